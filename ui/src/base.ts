@@ -13,6 +13,7 @@ import "./parts/act";
 import "./parts/badge";
 import "./parts/copy";
 import "./parts/empty";
+import "./parts/estimate";
 import "./parts/forecast";
 import "./parts/gpus";
 import "./parts/spark";

@@ -9,7 +9,7 @@ import { go } from "../lib/router";
 import { bulk, change } from "./change";
 import { changeTimeLimit, retryWithTimeLimit } from "./timelimit";
 import { health } from "../live/health";
-import { order, ownOnly } from "../live/live";
+import { me, order, ownOnly } from "../live/live";
 import { foresee, move, named, peers } from "./moves";
 
 // What people do to experiments, from any page. What can be undone is done at once and offers that.
@@ -48,7 +48,7 @@ export async function cancel(list: readonly Experiment[]): Promise<void> {
 export const priorities = ["urgent", "high", "normal", "low"] as const;
 
 /** Why somebody may not choose a priority; empty when they may. */
-export const reserved = (p: string) => (p === "urgent" && ownOnly.value ? t("queue.priority.reserved") : "");
+export const reserved = (p: string) => ((p === "urgent" && ownOnly.value) || (p === "high" && me.value?.high === false) ? t("queue.priority.reserved") : "");
 
 export async function prioritize(list: readonly Experiment[], priority: (typeof priorities)[number]): Promise<void> {
   const done = await bulk("patch", ids(list), { patch: { priority } });

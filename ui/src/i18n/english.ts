@@ -10,7 +10,6 @@ import { usage } from "./en/usage";
 import { files } from "./en/files";
 import { scheduling } from "./en/scheduling";
 import { home } from "./en/home";
-import { media } from "./en/media";
 import { reports } from "./en/reports";
 import { sweeps } from "./en/sweeps";
 import { search } from "./en/search";
@@ -18,5 +17,5 @@ import { search } from "./en/search";
 /** All strings of the web UI. Each area has its own file in en/ and in ko/. */
 export const texts = {
   ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
-  ...home, ...media, ...reports, ...sweeps, ...search,
+  ...home, ...reports, ...sweeps, ...search,
 };

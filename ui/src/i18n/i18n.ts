@@ -90,10 +90,18 @@ export function t(text: Text, values: Record<string, string | number> = {}): str
 }
 
 /** Inserts values into a label. */
-export function fill(label: string, values: Record<string, string | number>): string {
+function fill(label: string, values: Record<string, string | number>): string {
   // {n|file|files} selects the singular if n is 1 and the plural otherwise, as in fsm/message.
   return label.replace(/\{(\w+)(?:\|([^|}]*)\|([^}]*))?\}/g, (whole, name: string, one?: string, other?: string) => {
     const value = String(values[name] ?? whole);
     return (value === "1" ? one : other) ?? value;
   });
+}
+
+/**
+ * Returns a function like t for labels that are not part of the first load. They load with the
+ * pages that import it.
+ */
+export function lazyLabels<K extends string>(en: Record<K, string>, ko: Record<K, string>): (label: K, values?: Record<string, string | number>) => string {
+  return (label, values = {}) => fill((language.value === "ko" ? ko : en)[label], values);
 }

@@ -11,7 +11,6 @@ import { usage } from "./ko/usage";
 import { files } from "./ko/files";
 import { scheduling } from "./ko/scheduling";
 import { home } from "./ko/home";
-import { media } from "./ko/media";
 import { reports } from "./ko/reports";
 import { sweeps } from "./ko/sweeps";
 import { search } from "./ko/search";
@@ -19,5 +18,5 @@ import { search } from "./ko/search";
 /** The English strings define the type, so a missing Korean string is a compile error. */
 export const texts = {
   ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
-  ...home, ...media, ...reports, ...sweeps, ...search,
+  ...home, ...reports, ...sweeps, ...search,
 } satisfies Record<keyof typeof english, string>;

@@ -130,7 +130,7 @@ export function matches(e: Experiment, terms: readonly Term[]): boolean {
     switch (term.field) {
       case "user": case "owner": return e.user.toLowerCase() === term.text;
       case "project": return has(e.project);
-      case "status": return e.status === term.text;
+      case "status": return term.text === "paused" ? !!e.paused : e.status === term.text;
       case "tag": return (e.tags ?? []).some(has);
       case "name": return has(e.name);
     }

@@ -4,10 +4,10 @@ import { duration, now } from "../lib/format";
 import { cluster, link } from "./live";
 
 export interface Health {
-  state: "unknown" | "healthy" | "electing" | "no_quorum" | "stuck" | "cut_off" | "lost" | "refused";
+  state: "unknown" | "healthy" | "degraded" | "electing" | "no_quorum" | "stuck" | "cut_off" | "lost" | "refused";
   /** What the head shows, in a few words. */
   words: string;
-  /** The leader and the number of reachable voters, for the tooltip. Set only while healthy. */
+  /** The leader and the number of reachable voters, for the tooltip. Set only while healthy or degraded. */
   details?: string;
   /** A sentence for the page, "" when all is well. */
   sentence: string;
@@ -41,6 +41,9 @@ export const health = computed<Health>(() => {
     case "stuck":
       return make("stuck", t("health.stuck"), said(c, "trouble"), said(c, "trouble") || t("health.stuck"));
   }
-  const words = t(online.length < nodes.length ? "health.online.some" : "health.online", { n: online.length, all: nodes.length });
-  return { ...make("healthy", words), details: t("health.leads", { leader: c.leader?.name ?? "", answering, voters: c.voters }) };
+  const leads = t("health.leads", { leader: c.leader?.name ?? "", answering, voters: c.voters });
+  const offline = nodes.filter((n) => !online.includes(n)).map((n) => n.name);
+  if (!offline.length) return { ...make("healthy", t("health.online", { n: online.length })), details: leads };
+  const names = t("health.offline.one", { node: offline.join(", ") });
+  return { ...make("degraded", offline.length > 1 ? t("health.offline", { n: offline.length }) : names), details: `${names} · ${leads}` };
 });

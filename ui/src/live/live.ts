@@ -21,11 +21,13 @@ export const newest = signal(0);
 /** The order of the queue as the cluster tells it, in lines: only the experiments of one line can be moved past each other. */
 const lines = signal<readonly (readonly number[])[]>([]);
 const lineOf = computed(() => new Map(lines.value.flatMap((ids) => ids.map((id) => [id, ids] as const))));
-const told = computed(() => {
-  const places = new Map([...lineOf.value.keys()].map((id, i) => [id, i + 1]));
-  const place = (e: Experiment) => places.get(e.id) ?? e.position;
-  return [...experiments.value.values()].filter((e) => e.status === "pending").sort((a, b) => place(a) - place(b)).map((e) => e.id);
-});
+const positions = computed(() => new Map([...lineOf.value.keys()].map((id, i) => [id, i + 1])));
+/**
+ * The 1-based position of a pending experiment in the whole queue. Its own field serves only until
+ * the order arrives, because the field gets stale when other experiments move.
+ */
+export const positionOf = (e: Pick<Experiment, "id" | "position">): number => positions.value.get(e.id) ?? e.position;
+const told = computed(() => [...experiments.value.values()].filter((e) => e.status === "pending").sort((a, b) => positionOf(a) - positionOf(b)).map((e) => e.id));
 /** What the order becomes by what this page has just done, until the cluster tells it; null otherwise. */
 export const foreseen = signal<readonly number[] | null>(null);
 /** The waiting experiments in the order in which they start. It follows from them, so a list that is read has it. */

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { MediaComparison, MediaFile, MediaSeries } from "../api.gen";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { place, setQuery } from "../lib/router";
 import { Said } from "../parts/said";
@@ -76,17 +76,17 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
   };
   const having = runs.filter((_, i) => each[i]);
   return (
-    <section class="series side-by-side" aria-label={t("media.compare")}>
+    <section class="series side-by-side" aria-label={mt("media.compare")}>
       <header class="row">
-        <h2>{t("media.compare")}</h2>
+        <h2>{mt("media.compare")}</h2>
         {choices.length > 1 && (
-          <select aria-label={t("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
-            {choices.map((s) => <option key={s.id} value={s.id}>{shortName(s, choices)} · {t(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${t(`media.by.${s.axis as "step"}`)}`}</option>)}
+          <select aria-label={mt("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
+            {choices.map((s) => <option key={s.id} value={s.id}>{shortName(s, choices)} · {mt(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${mt(`media.by.${s.axis as "step"}`)}`}</option>)}
           </select>
         )}
         {samples.length > 1 && (
           <>
-            <select aria-label={t("media.sample")} value={samples[at]} onChange={(e) => setQuery({ sample: e.currentTarget.value })}>
+            <select aria-label={mt("media.sample")} value={samples[at]} onChange={(e) => setQuery({ sample: e.currentTarget.value })}>
               {samples.map((name) => <option key={name} value={name}>{name || "–"}</option>)}
             </select>
             <Pager of="sample" at={at} count={samples.length} move={(by) => setQuery({ sample: samples[(at + by + samples.length) % samples.length]! })} />
@@ -97,7 +97,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
       <div class={`tiles few is-${series?.kind}`}>
         {runs.map((run, i) => {
           const [own, media] = [each[i], mediaOf(run)];
-          if (!own) return <Missing key={run.id} run={run}>{media?.note ? <Said of={media} field="note" /> : media && t("media.missing")}</Missing>;
+          if (!own) return <Missing key={run.id} run={run}>{media?.note ? <Said of={media} field="note" /> : media && mt("media.missing")}</Missing>;
           return (
             <Sample key={`${run.id} ${own.id}`} run={run} series={own} sample={single ? own.newest.sample : samples[at]!} steps={steps} open={() => show(run.id)}
               viewer={open === run.id ? { at: having.indexOf(run), count: having.length, go: (to) => show(having[to]!.id), close: () => show(null) } : undefined} />
@@ -106,7 +106,7 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
       </div>
       {pages > 1 && (
         <p class="row muted">
-          {t("media.experiments", { from: number(page * perPage + 1), to: number(page * perPage + runs.length), count: number(all.length) })}
+          {mt("media.experiments", { from: number(page * perPage + 1), to: number(page * perPage + runs.length), count: number(all.length) })}
           <Pager of="page" at={page} count={pages} move={(by) => turn((page + by + pages) % pages)} />
         </p>
       )}
@@ -153,7 +153,7 @@ function Sample({ run, series, sample, steps, open, viewer }: SampleProps) {
   const wanted = steps.steps[placeOf(steps)] ?? 0;
   const file: MediaFile | undefined = answer?.files?.findLast((f) => f.step <= wanted);
   useEffect(() => void (answer && !file && viewer?.close()));
-  if (!file) return <Missing run={run}>{error ? t("media.away") : answer && t(answer.total ? "media.notyet" : "media.missing")}</Missing>;
+  if (!file) return <Missing run={run}>{error ? mt("media.away") : answer && mt(answer.total ? "media.notyet" : "media.missing")}</Missing>;
   return (
     <>
       <Tile from={from} file={file} kind={series.kind} size={768} open={open}>

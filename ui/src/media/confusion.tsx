@@ -1,7 +1,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Confusion, ConfusionCell } from "../api.gen";
 import { looks, resolve } from "../charts/colors";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number, percent } from "../lib/format";
 
 /** With more classes the cells are too small for numbers, and the matrix is drawn as a heatmap. */
@@ -24,9 +24,9 @@ export function ConfusionMatrix({ of, name }: { of: Confusion; name: string }) {
   return (
     <div class="confusion">
       <p class="row">
-        <b>{t("media.confusion")}</b>
-        {of.accuracy !== null && <span class="muted">{t("media.accuracy", { value: `${number(of.accuracy * 100, 1)}%` })}</span>}
-        {small && <button type="button" aria-pressed={shares} onClick={() => toggle(!shares)}>{t("media.shares")}</button>}
+        <b>{mt("media.confusion")}</b>
+        {of.accuracy !== null && <span class="muted">{mt("media.accuracy", { value: `${number(of.accuracy * 100, 1)}%` })}</span>}
+        {small && <button type="button" aria-pressed={shares} onClick={() => toggle(!shares)}>{mt("media.shares")}</button>}
       </p>
       {small ? <Numbers m={m} shares={shares} name={name} /> : <Heatmap m={m} />}
     </div>
@@ -34,15 +34,15 @@ export function ConfusionMatrix({ of, name }: { of: Confusion; name: string }) {
 }
 
 function sentence(m: Matrix, c: ConfusionCell): string {
-  return t("media.cell", { actual: m.classes[c.actual]!, predicted: m.classes[c.predicted]!, count: number(c.count, 2), share: percent(c.count / (m.totals[c.actual] || 1)) });
+  return mt("media.cell", { actual: m.classes[c.actual]!, predicted: m.classes[c.predicted]!, count: number(c.count, 2), share: percent(c.count / (m.totals[c.actual] || 1)) });
 }
 
 function Numbers({ m, shares, name }: { m: Matrix; shares: boolean; name: string }) {
   const counts = new Map(m.cells.map((c) => [c.actual * m.classes.length + c.predicted, c.count]));
   return (
-    <div class="scrolls" tabIndex={0} role="group" aria-label={`${t("media.confusion")}: ${name}`}>
+    <div class="scrolls" tabIndex={0} role="group" aria-label={`${mt("media.confusion")}: ${name}`}>
       <table class={m.classes.some((c) => c.length > 3) ? "turned" : ""}>
-        <caption>{t("media.axes")}</caption>
+        <caption>{mt("media.axes")}</caption>
         <thead><tr><td />{m.classes.map((c) => <th scope="col" title={c}><span>{c}</span></th>)}</tr></thead>
         <tbody>
           {m.classes.map((label, actual) => (
@@ -82,12 +82,12 @@ function Heatmap({ m }: { m: Matrix }) {
   const worst = useMemo(() => m.cells.filter((c) => c.actual !== c.predicted).sort((a, b) => b.count - a.count).slice(0, 8), [m]);
   return (
     <>
-      <canvas ref={canvas} width={n} height={n} role="img" aria-label={t("media.heatmap", { n: number(n) })} onPointerMove={(e) => {
+      <canvas ref={canvas} width={n} height={n} role="img" aria-label={mt("media.heatmap", { n: number(n) })} onPointerMove={(e) => {
         const [predicted, actual] = [e.offsetX, e.offsetY].map((at) => Math.max(0, Math.min(n - 1, Math.floor(at / e.currentTarget.clientWidth * n)))) as [number, number];
         e.currentTarget.title = sentence(m, m.cells.find((c) => c.actual === actual && c.predicted === predicted) ?? { actual, predicted, count: 0 });
       }} />
-      <p class="muted small">{t("media.axes")}</p>
-      {worst.length > 0 && <><b>{t("media.mistakes")}</b><ol class="small">{worst.map((c) => <li>{sentence(m, c)}</li>)}</ol></>}
+      <p class="muted small">{mt("media.axes")}</p>
+      {worst.length > 0 && <><b>{mt("media.mistakes")}</b><ol class="small">{worst.map((c) => <li>{sentence(m, c)}</li>)}</ol></>}
     </>
   );
 }

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Media, MediaFiles, MediaSeries } from "../api.gen";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { experiments } from "../live/live";
 import { useRead } from "../live/read";
@@ -58,11 +58,11 @@ export function useFiles(from: Source, series: MediaSeries, query: Query): { ans
 
 /** A step label such as "epoch 12", with the word that the file names use. */
 export function stepName(axis: string, step: number): string {
-  return t(`media.at.${axis as "epoch" | "step" | "number"}`, { n: number(step, 2) });
+  return mt(`media.at.${axis as "epoch" | "step" | "number"}`, { n: number(step, 2) });
 }
 
 export function seriesName(s: MediaSeries): string {
-  return s.dir === "." ? t("media.top") : s.dir;
+  return s.dir === "." ? mt("media.top") : s.dir;
 }
 
 export const baseName = (path: string): string => path.slice(path.lastIndexOf("/") + 1);

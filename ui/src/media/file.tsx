@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Sandbox } from "../api.gen";
 import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { bytes } from "../lib/format";
 import { Refused } from "../lib/http";
 import { useRead } from "../live/read";
@@ -14,7 +15,7 @@ interface Props { from: Source; file: Shown }
 export function Picture({ from, file, size }: Props & { size?: number | undefined }) {
   const src = fileAddress(from, "view", file, { size });
   const [broken, fail] = useState("");
-  if (broken === src) return <span class="picture none muted small">{t(size ? "media.nothumbnail" : "run.nopicture")}</span>;
+  if (broken === src) return <span class="picture none muted small">{size ? mt("media.nothumbnail") : t("run.nopicture")}</span>;
   return (
     <img class="picture" src={src} alt={file.path} loading={size ? "lazy" : "eager"} onError={() => fail(src)} onLoad={({ currentTarget: img }) => {
       // Digits and masks are only a few pixels wide, so scale them without blurring.
@@ -26,7 +27,7 @@ export function Picture({ from, file, size }: Props & { size?: number | undefine
 function Player({ from, file, kind }: Props & { kind: "video" | "audio" }) {
   const src = fileAddress(from, "view", file);
   const [broken, fail] = useState("");
-  if (broken === src) return <span class="picture none muted small">{t(kind === "video" ? "media.novideo" : "media.noaudio")}</span>;
+  if (broken === src) return <span class="picture none muted small">{mt(kind === "video" ? "media.novideo" : "media.noaudio")}</span>;
   return kind === "video"
     ? <video class="picture" src={src} aria-label={file.path} controls loop muted playsInline preload="metadata" onError={() => fail(src)} />
     : <audio src={src} aria-label={file.path} controls preload="metadata" onError={() => fail(src)} />;
@@ -38,7 +39,7 @@ function Player({ from, file, kind }: Props & { kind: "video" | "audio" }) {
  */
 function Page({ from, file }: Props) {
   const { answer, error } = useRead<Sandbox>(fileAddress(from, "sandbox", file), 0);
-  if (error) return <p class="bad" role="alert"><Refusal error={error} silent={t("media.away")} /></p>;
+  if (error) return <p class="bad" role="alert"><Refusal error={error} silent={mt("media.away")} /></p>;
   return answer ? <iframe class="sandbox" sandbox="allow-scripts" referrerpolicy="no-referrer" title={file.path} src={answer.url} /> : <div class="sandbox" aria-busy="true" />;
 }
 
@@ -59,7 +60,7 @@ function Text({ from, file }: Props) {
     look().catch((e) => stop.signal.aborted || fail(e));
     return () => stop.abort();
   }, [address]);
-  if (error) return <p class="bad" role="alert"><Refusal error={error} silent={t("media.away")} /></p>;
+  if (error) return <p class="bad" role="alert"><Refusal error={error} silent={mt("media.away")} /></p>;
   return (
     <>
       <pre class="preview" tabIndex={0} role="group" aria-label={file.path} aria-busy={text === null}>{text}</pre>

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { MediaSeries } from "../api.gen";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { Empty } from "../parts/empty";
 import { Refusal, Said } from "../parts/said";
@@ -21,8 +21,8 @@ export function Gallery({ from }: { from: Source }) {
   if (!error && (!answer || (answer.listing && all.length === 0))) return <div class="pane" aria-busy="true" />;
   if (all.length === 0) {
     return (
-      <Empty title={error ? <Refusal error={error} silent={t("media.away")} /> : answer?.note ? <Said of={answer} field="note" /> : t("media.none")}>
-        {!error && <p class="muted">{t("media.how")} <code>samples/epoch_012.png</code></p>}
+      <Empty title={error ? <Refusal error={error} silent={mt("media.away")} /> : answer?.note ? <Said of={answer} field="note" /> : mt("media.none")}>
+        {!error && <p class="muted">{mt("media.how")} <code>samples/epoch_012.png</code></p>}
       </Empty>
     );
   }
@@ -30,9 +30,9 @@ export function Gallery({ from }: { from: Source }) {
     <div class="pane gallery">
       {answer!.note && <p class="warn"><Said of={answer!} field="note" /></p>}
       {all.slice(0, shown).map((s) => <Series key={s.id} from={from} series={s} />)}
-      {all.length > shown && <p><button type="button" onClick={() => show(shown + atOnce)}>{t("media.more.series", { n: number(all.length - shown) })}</button></p>}
-      {answer!.listing && <p class="muted" role="status">{t("media.listing")}</p>}
-      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("media.away")} /></p>}
+      {all.length > shown && <p><button type="button" onClick={() => show(shown + atOnce)}>{mt("media.more.series", { n: number(all.length - shown) })}</button></p>}
+      {answer!.listing && <p class="muted" role="status">{mt("media.listing")}</p>}
+      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={mt("media.away")} /></p>}
     </div>
   );
 }
@@ -58,11 +58,11 @@ function Series({ from, series }: { from: Source; series: MediaSeries }) {
     <section class="series" data-series={series.id}>
       <header class="row">
         <h2>{seriesName(series)}</h2>
-        <span class="muted">{t(`media.count.${series.kind as "image"}`, { n: number(series.files) })}</span>
+        <span class="muted">{mt(`media.count.${series.kind as "image"}`, { n: number(series.files) })}</span>
         <StepSlider {...steps} />
         {pages > 1 && <Pager of="page" at={page} count={pages} move={(by) => go(((page + by + pages) % pages) * perPage)} />}
       </header>
-      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("media.away")} /></p>}
+      {!!error && <p class="warn" role="alert"><Refusal error={error} silent={mt("media.away")} /></p>}
       <div class={`tiles is-${series.kind} ${few ? "few" : ""}`}>
         {!answer && Array.from({ length: Math.min(perPage, Math.ceil(series.files / Math.max(1, steps.steps.length))) }, () => <div class={`tile is-${series.kind}`}><div class="well" /><div class="caption" /></div>)}
         {files.map((f, i) => (
@@ -87,7 +87,7 @@ function Strip({ from, series, sample, steps }: { from: Source; series: MediaSer
   const some = all.length <= inStrip ? all : Array.from({ length: inStrip }, (_, i) => all[Math.round(i * (all.length - 1) / (inStrip - 1))]!);
   const now = steps.steps[placeOf(steps)];
   return (
-    <div class="strip" role="group" aria-label={t("media.overtime", { name: sample || seriesName(series) })}>
+    <div class="strip" role="group" aria-label={mt("media.overtime", { name: sample || seriesName(series) })}>
       {some.map((f, i) => (
         <button key={i} type="button" aria-pressed={f.step === now} aria-label={stepName(series.axis, f.step)} title={f.path} onClick={() => steps.choose(f.step === steps.steps.at(-1) ? null : f.step)}>
           <Picture from={from} file={f} size={160} />

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { PRCurve } from "../api.gen";
 import { colorName, dash } from "../charts/colors";
 import { Sign } from "../charts/readout";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 
 /** The plot area within a 320 × 250 image. */
@@ -17,11 +17,11 @@ const marks = [0, 0.25, 0.5, 0.75, 1];
  */
 export function PRCurves({ curves, mean }: { curves: readonly PRCurve[]; mean: number | null }) {
   const [lit, light] = useState(-1);
-  const summary = t(curves.length > 1 ? "media.map" : "media.ap", { value: number(mean ?? 0, 3) });
+  const summary = mt(curves.length > 1 ? "media.map" : "media.ap", { value: number(mean ?? 0, 3) });
   return (
     <div class="pr">
-      <p class="row"><b>{t("media.pr")}</b><span class="muted">{summary}</span></p>
-      <svg viewBox="0 0 320 250" role="img" aria-label={`${t("media.pr")}: ${summary}`}>
+      <p class="row"><b>{mt("media.pr")}</b><span class="muted">{summary}</span></p>
+      <svg viewBox="0 0 320 250" role="img" aria-label={`${mt("media.pr")}: ${summary}`}>
         {marks.map((m) => (
           <>
             <path class="rule" d={`M${x(0)} ${y(m)}H${x(1)}M${x(m)} ${y(0)}V${y(1)}`} />
@@ -29,8 +29,8 @@ export function PRCurves({ curves, mean }: { curves: readonly PRCurve[]; mean: n
             <text x={x(m)} y={y(0) + 14} text-anchor="middle">{number(m, 2)}</text>
           </>
         ))}
-        <text x={x(0.5)} y={244} text-anchor="middle">{t("media.recall")}</text>
-        <text transform={`translate(10 ${y(0.5)}) rotate(-90)`} text-anchor="middle">{t("media.precision")}</text>
+        <text x={x(0.5)} y={244} text-anchor="middle">{mt("media.recall")}</text>
+        <text transform={`translate(10 ${y(0.5)}) rotate(-90)`} text-anchor="middle">{mt("media.precision")}</text>
         {curves.map((c, i) => (
           <path class={`curve ${lit < 0 ? "" : lit === i ? "lit" : "dim"}`} style={{ stroke: colorName(i) }} stroke-dasharray={dash(i).join(" ")}
             d={(c.recall ?? []).map((r, k) => `${k ? "V" : `M${x(0)} `}${y(c.precision![k]!).toFixed(1)}H${x(r).toFixed(1)}`).join("")} />

@@ -1,4 +1,4 @@
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { stepName } from "./data";
 
 export interface Steps {
@@ -36,7 +36,7 @@ export function StepSlider(p: Steps) {
   return (
     <span class="stepper">
       {p.steps.length > 1 && (
-        <input type="range" min={0} max={p.steps.length - 1} value={at} aria-label={t("media.step")} aria-valuetext={name}
+        <input type="range" min={0} max={p.steps.length - 1} value={at} aria-label={mt("media.step")} aria-valuetext={name}
           onInput={(e) => p.choose(choiceAt(p.steps, e.currentTarget.valueAsNumber))} onChange={(e) => p.done?.(choiceAt(p.steps, e.currentTarget.valueAsNumber))} />
       )}
       <b style={{ minWidth: `${stepName(p.axis, p.steps.at(-1)!).length + 1}ch` }}>{name}</b>

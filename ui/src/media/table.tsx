@@ -1,6 +1,6 @@
 import { useRef, useState } from "preact/hooks";
 import type { Table } from "../api.gen";
-import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { useRead } from "../live/read";
 import { Refusal, Said } from "../parts/said";
@@ -21,7 +21,7 @@ export function TableView({ from, file, brief }: { from: Source; file: Shown; br
   const read = useRead<Table>(fileAddress(from, "table", file, { offset, limit: brief ? rowsOf.tile : rowsOf.page }), 0, [file.modified_at]);
   const last = useRef(read.answer);
   const table = (last.current = read.answer ?? last.current);
-  if (read.error) return <p class="bad" role="alert"><Refusal error={read.error} silent={t("media.away")} /></p>;
+  if (read.error) return <p class="bad" role="alert"><Refusal error={read.error} silent={mt("media.away")} /></p>;
   if (!table) return <div class="sheet" aria-busy="true" />;
   const rows = table.rows ?? [];
   const charted = !!table.confusion || !!table.curves?.length;
@@ -44,11 +44,11 @@ export function TableView({ from, file, brief }: { from: Source; file: Shown; br
             </table>
           </div>
           <p class="row muted small">
-            {t("media.rows", { from: number(Math.min(offset + 1, table.total)), to: number(offset + rows.length), count: number(table.total) })}
+            {mt("media.rows", { from: number(Math.min(offset + 1, table.total)), to: number(offset + rows.length), count: number(table.total) })}
             {!brief && table.total > rowsOf.page && (
               <>
-                <button type="button" aria-disabled={offset === 0} onClick={() => go(offset - rowsOf.page)}>{t("media.previous.page")}</button>
-                <button type="button" aria-disabled={offset + rowsOf.page >= table.total} onClick={() => go(offset + rowsOf.page)}>{t("media.next.page")}</button>
+                <button type="button" aria-disabled={offset === 0} onClick={() => go(offset - rowsOf.page)}>{mt("media.previous.page")}</button>
+                <button type="button" aria-disabled={offset + rowsOf.page >= table.total} onClick={() => go(offset + rowsOf.page)}>{mt("media.next.page")}</button>
               </>
             )}
           </p>

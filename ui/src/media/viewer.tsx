@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { t } from "../i18n/i18n";
+import { mt } from "../i18n/media";
 import { bytes, number } from "../lib/format";
 import { Dialog } from "../parts/dialog";
 import { baseName, fileAddress, type Shown, type Source } from "./data";
@@ -47,25 +48,25 @@ export function Viewer(p: Props) {
         {p.steps && <StepSlider {...p.steps} />}
         <span class="space" />
         <span class="muted small">{bytes(p.file.size)}</span>
-        {p.kind === "image" && <button type="button" aria-pressed={actual} onClick={() => zoom(!actual)}>{t("media.actual")}</button>}
+        {p.kind === "image" && <button type="button" aria-pressed={actual} onClick={() => zoom(!actual)}>{mt("media.actual")}</button>}
         <a class="button" href={fileAddress(p.from, "files", p.file)} download={baseName(p.file.path)}>{t("log.download")}</a>
       </div>
       <div class={`stage is-${p.kind} ${large ? "actual" : ""}`} {...(large && { tabIndex: 0, role: "group", "aria-label": p.file.path })}>
         <FileView kind={p.kind} from={p.from} file={p.file} />
       </div>
-      {p.kind === "html" && <p class="muted small">{t("media.sandbox")}</p>}
+      {p.kind === "html" && <p class="muted small">{mt("media.sandbox")}</p>}
     </Dialog>
   );
 }
 
 /** Previous and next buttons with "3 of 12" between them. */
 export function Pager({ at, count, move, of = "file" }: { at: number; count: number; move: (by: number) => void; of?: "file" | "page" | "sample" }) {
-  const text = (n: number) => t("media.of", { at: number(n), count: number(count) });
+  const text = (n: number) => mt("media.of", { at: number(n), count: number(count) });
   return (
     <span class="pager">
-      <button type="button" aria-label={t(`media.previous.${of}`)} title={t(`media.previous.${of}`)} onClick={() => move(-1)}>←</button>
+      <button type="button" aria-label={mt(`media.previous.${of}`)} title={mt(`media.previous.${of}`)} onClick={() => move(-1)}>←</button>
       <span role="status" style={{ minWidth: `${text(count).length}ch` }}>{text(at + 1)}</span>
-      <button type="button" aria-label={t(`media.next.${of}`)} title={t(`media.next.${of}`)} onClick={() => move(1)}>→</button>
+      <button type="button" aria-label={mt(`media.next.${of}`)} title={mt(`media.next.${of}`)} onClick={() => move(1)}>→</button>
     </span>
   );
 }

@@ -5,16 +5,16 @@ import { Icon, type IconName } from "./icon";
 
 export type Status = Experiment["status"];
 
-/** A state as people see it: the cluster counts a frozen or stalled experiment as running, and a trial that was stopped early as cancelled. */
-export type Shown = Status | "frozen" | "stalled" | "stopped";
+/** A state as people see it: the cluster counts a frozen or stalled experiment as running, a paused one as pending, and a trial that was stopped early as cancelled. */
+export type Shown = Status | "frozen" | "stalled" | "paused" | "stopped";
 
 /** The stall of a running experiment, if it has stopped making progress. */
 export const stallOf = (e: Experiment): Stall | undefined => (e.status === "running" && e.progress?.stall) || undefined;
 
-export const shownStatus = (e: Experiment): Shown => (e.frozen_since ? "frozen" : stallOf(e) ? "stalled" : e.stopped_early ? "stopped" : e.status);
+export const shownStatus = (e: Experiment): Shown => (e.frozen_since ? "frozen" : stallOf(e) ? "stalled" : e.paused ? "paused" : e.stopped_early ? "stopped" : e.status);
 
 const looks: Record<Shown, string> = {
-  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn", stalled: "warn", stopped: "muted",
+  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", frozen: "warn", stalled: "warn", paused: "busy", stopped: "muted",
 };
 
 /** The state of an experiment: a sign, a word and a colour say the same. */
@@ -27,9 +27,9 @@ export function Badge({ status, bare }: { status: Shown; bare?: boolean }) {
   );
 }
 
-const counted: Status[] = ["running", "pending", "completed", "failed"];
+const counted: Shown[] = ["running", "paused", "pending", "completed", "failed"];
 
 /** How many experiments of a project are in each state that says something. */
-export function Counts({ counts }: { counts: Record<string, number> }) {
+export function Counts({ counts }: { counts: Partial<Record<string, number>> }) {
   return <span class="counts">{counted.map((s) => !!counts[s] && <span key={s} title={t(`status.${s}`)}><Badge status={s} bare /> {number(counts[s]!)}</span>)}</span>;
 }

@@ -4,24 +4,27 @@ import { number, value } from "../lib/format";
 import type { Status } from "./badge";
 import { Flag } from "./result";
 
-type State = Status | "stopped";
+type State = Status | "paused" | "stopped";
 type Counts = Partial<Record<State, number>>;
 
 const ended: State[] = ["completed", "stopped", "failed", "cancelled"];
-const inOrder: State[] = [...ended, "running", "held", "pending"];
+const inOrder: State[] = [...ended, "running", "paused", "held", "pending"];
 
 /**
  * The number of experiments in each state. Trials that a search stopped early are counted
- * separately from cancelled ones.
+ * separately from cancelled ones, and paused experiments separately from pending ones.
  */
 export function countsOf(list: Iterable<Experiment>): Counts {
   const counts: Counts = {};
   for (const e of list) {
-    const state = e.stopped_early ? "stopped" : e.status;
+    const state = e.stopped_early ? "stopped" : e.paused ? "paused" : e.status;
     counts[state] = (counts[state] ?? 0) + 1;
   }
   return counts;
 }
+
+/** Like countsOf, from the summary of a sweep. */
+export const sweepCounts = ({ counts, paused }: Sweep): Counts => ({ ...counts, paused, pending: (counts.pending ?? 0) - paused });
 
 /** Formats counts, such as "12 completed · 2 failed". States without experiments are omitted. */
 export function countsText(counts: Counts, states: readonly State[] = inOrder): string {

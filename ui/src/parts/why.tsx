@@ -1,8 +1,7 @@
 import type { Experiment, Explanation } from "../api.gen";
-import { said, t } from "../i18n/i18n";
-import { duration } from "../lib/format";
+import { t } from "../i18n/i18n";
 import { useRead } from "../live/read";
-import { Headline, keptFor, Points, TransferLine } from "./forecast";
+import { Basis, Headline, keptFor, Points, TransferLine } from "./forecast";
 import { Dialog } from "./dialog";
 import { model } from "./gpus";
 import { experiments } from "../live/live";
@@ -21,14 +20,14 @@ function Holder({ id }: { id: number }) {
 export function Why({ experiment: e, close }: { experiment: Experiment; close: () => void }) {
   const x = useRead<Explanation>(`/api/queue/${e.id}/why`, pace, [e.reason, e.status]).answer;
   return (
-    <Dialog kind="side" title={t("queue.why.of", { id: e.id })} close={close}>
+    <Dialog kind="side" title={t(e.paused ? "queue.why.paused" : "queue.why.of", { id: e.id })} close={close}>
       {x ? <Headline of={x} /> : <p><Said of={e} field="reason" /></p>}
-      {x?.summary && <p><Said of={x} field="sentence" /></p>}
+      {x && (x.summary || x.paused) && <p><Said of={x} field="sentence" /></p>}
       {x?.transfer && <TransferLine of={x.transfer} />}
       {x && <Points of={x} field="waited" />}
       {x && !x.waited?.length && (
         <>
-          <p class="muted">{x.estimate ? `${t("queue.why.estimate", { time: duration(x.estimate.seconds) })} (${said(x.estimate, "basis")})` : t(x.line ? "forecast.none.why" : "queue.why.none")} <a href="/timeline">{t("timeline")}</a></p>
+          <p class="muted"><Basis of={x} /> <a href="/timeline">{t("timeline")}</a></p>
           {x.start && <section><h2>{t("queue.why.start")}</h2><p><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
           {!!x.blocking?.length && <p>{t("queue.why.behind")} {x.blocking.slice(0, 20).map((id) => <><a key={id} href={`/runs/${id}`}>#{id}</a> </>)}</p>}
           {x.gpus?.length ? (

@@ -16,8 +16,6 @@ export const home = {
   "home.epoch": "epoch {n}",
   "home.took": "took {time}",
   "home.goeson": "in progress",
-  "home.place": "position {n}",
-  "home.noforecast": "no estimate",
   "home.lab": "Lab GPUs",
   "home.free": "Free",
   "home.free.of": "{free} of {all} GPUs free",

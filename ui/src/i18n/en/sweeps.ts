@@ -6,8 +6,6 @@ export const sweeps = {
   "sweeps.open": "Open sweep",
   "sweeps.unknown": "Sweep not found in this project",
   "sweeps.sofar": "best so far {metric} {value}",
-  "sweeps.left": "about {time} left",
-  "sweeps.left.unknown": "time left unknown",
   "sweeps.waits": "no experiments running",
   "sweeps.ended": "finished {when}",
   "sweeps.queue": "View in queue",

@@ -18,8 +18,6 @@ export const home = {
   "home.epoch": "에폭 {n}",
   "home.took": "{time} 소요",
   "home.goeson": "진행 중",
-  "home.place": "{n}번째",
-  "home.noforecast": "예상 시각 없음",
   "home.lab": "연구실 현황",
   "home.free": "비어 있음",
   "home.free.of": "GPU {all}개 중 {free}개 비어 있음",

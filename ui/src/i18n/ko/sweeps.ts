@@ -8,8 +8,6 @@ export const sweeps = {
   "sweeps.open": "스윕 열기",
   "sweeps.unknown": "이 프로젝트에는 그런 스윕이 없습니다",
   "sweeps.sofar": "현재 최고 {metric} {value}",
-  "sweeps.left": "약 {time} 남음",
-  "sweeps.left.unknown": "남은 시간은 아직 알 수 없음",
   "sweeps.waits": "지금 실행 중인 실험 없음",
   "sweeps.ended": "{when} 종료",
   "sweeps.queue": "대기열에서 보기",

@@ -1,6 +1,6 @@
 import "../../base";
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Device, Timeline } from "../../api.gen";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Device } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { t } from "../../i18n/i18n";
@@ -9,14 +9,13 @@ import { narrow } from "../../lib/media";
 import { place, setQuery } from "../../lib/router";
 import { useList } from "../../live/lists";
 import { cluster, devices, experiments, remember } from "../../live/live";
-import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { model, room } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
 import { Card, CardDetails } from "./gpu";
 import { Grid, type Shown } from "./grid";
 import { Machine } from "./machine";
-import { timeLeft, together, usersOf, type Left } from "./state";
+import { together, usersOf } from "./state";
 import { Summary } from "./summary";
 
 /** Whether the user has chosen the grid view, or null to decide by the size of the lab. */
@@ -60,7 +59,7 @@ function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
  * Machines with one line per GPU, always sorted by name, so that nothing moves under the pointer
  * when one is drained.
  */
-function Cards({ machines, left, show }: { machines: readonly Shown[]; left: Left; show: (uuid: string) => void }) {
+function Cards({ machines, show }: { machines: readonly Shown[]; show: (uuid: string) => void }) {
   // Each machine stores its own history.
   const answering = machines.filter(({ d }) => d.state === "active" && d.gpus?.length).map(({ d }) => d.id).join();
   useEffect(() => void remember(answering.split(",").filter(Boolean)), [answering]);
@@ -68,7 +67,7 @@ function Cards({ machines, left, show }: { machines: readonly Shown[]; left: Lef
     <div>
       {machines.map(({ d, gpus }) => (
         <Machine key={d.id} device={d} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
-          {gpus.map((g, i) => <Card key={g.uuid} device={d} gpu={g} continues={together(gpus[i - 1], g)} first={gpus.find((x) => together(x, g)) ?? g} left={left} show={() => show(g.uuid)} />)}
+          {gpus.map((g, i) => <Card key={g.uuid} device={d} gpu={g} continues={together(gpus[i - 1], g)} first={gpus.find((x) => together(x, g)) ?? g} show={() => show(g.uuid)} />)}
         </Machine>
       ))}
     </div>
@@ -85,8 +84,6 @@ function Back() {
 /** The cluster page: which GPUs are free, and who is using the rest. */
 export default function Cluster() {
   const { counts } = useList("status=running");
-  const forecast = useRead<Timeline>("/api/timeline", 20_000).answer;
-  const left = useMemo(() => timeLeft(forecast), [forecast]);
   const [shown, show] = useState("");
   const query = place.value.searchParams;
   useKeys([{ keys: "/", text: "keys.filter", run: () => document.querySelector<HTMLInputElement>(".filters input")?.focus() }]);
@@ -113,7 +110,7 @@ export default function Cluster() {
         <a class="button" href="/add-machine"><Icon name="add" size={14} /><span class={narrow.value ? "unseen" : ""}>{t("add")}</span></a>
       </Head>
       <div class="body">
-        {all && anyGPU && <Summary devices={all} left={left} />}
+        {all && anyGPU && <Summary devices={all} />}
         {all && one && <Back />}
         {anyGPU && !one && (
           <div class="filters" role="search">
@@ -130,10 +127,10 @@ export default function Cluster() {
         )}
         {!all && <Empty title={t("cluster.waiting")} />}
         {all && list.length === 0 && <Empty title={t("cluster.none")}><p class="muted">{t("cluster.none.hint")}</p><button type="button" onClick={() => setQuery({ find: null, free: null, machine: null })}>{t("clear")}</button></Empty>}
-        {list.length > 0 && (grid ? <Grid machines={list} /> : <Cards machines={list} left={left} show={show} />)}
+        {list.length > 0 && (grid ? <Grid machines={list} /> : <Cards machines={list} show={show} />)}
         {all && unused && <FirstSteps />}
       </div>
-      {device && <CardDetails device={device} gpu={device.gpus!.find((g) => g.uuid === shown)!} left={left} close={() => show("")} />}
+      {device && <CardDetails device={device} gpu={device.gpus!.find((g) => g.uuid === shown)!} close={() => show("")} />}
     </>
   );
 }

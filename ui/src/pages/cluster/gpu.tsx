@@ -1,17 +1,18 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Device, GPU, History, Kept } from "../../api.gen";
-import { t, type Text } from "../../i18n/i18n";
-import { bytes, duration, number, percent } from "../../lib/format";
+import { said, t, type Text } from "../../i18n/i18n";
+import { bytes, number, percent } from "../../lib/format";
 import { get } from "../../lib/http";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
 import { Badge, stallOf } from "../../parts/badge";
+import { Left } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
 import { free, model, named, open } from "../../parts/gpus";
 import { Bar, Spark } from "../../parts/spark";
-import { usersOf, type Left } from "./state";
+import { usersOf } from "./state";
 
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
@@ -30,14 +31,13 @@ function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
 }
 
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
-function Holder({ device: d, gpu: g, left }: { device: Device; gpu: GPU; left: Left }) {
+function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
   const kept = g.kept && <KeptFor of={g.kept} held={g.experiment !== null} />;
   if (g.holders && g.holders.length > 1) {
     return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
   }
   if (g.experiment !== null) {
     const e = experiments.value.get(g.experiment);
-    const seconds = left(g.experiment);
     const count = e?.gpus?.length ?? 1;
     return (
       <>
@@ -48,7 +48,7 @@ function Holder({ device: d, gpu: g, left }: { device: Device; gpu: GPU; left: L
           {kept}
         </span>
         <span class="far">{e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
-        <span class="time muted">{seconds !== null && t("cluster.left", { time: duration(seconds, seconds < 3600 ? 1 : 2) })}</span>
+        <span class="time muted">{e?.pausing ? <span title={said(e.pausing, "reason")}>{t("cluster.pausing")}</span> : e && <Left of={e.expected_end} />}</span>
       </>
     );
   }
@@ -69,12 +69,11 @@ interface CardProps {
   first: GPU;
   /** Whether the line above has the same experiment. */
   continues: boolean;
-  left: Left;
   show: () => void;
 }
 
 /** One card in one line. */
-export function Card({ device: d, gpu, first, continues, left, show }: CardProps) {
+export function Card({ device: d, gpu, first, continues, show }: CardProps) {
   const g = d.state === "active" ? gpu : { ...gpu, state: "away" };
   const isFree = free(d, g);
   const past = usage.value.get(g.uuid) ?? [];
@@ -87,7 +86,7 @@ export function Card({ device: d, gpu, first, continues, left, show }: CardProps
       <span class={`number heat ${g.temperature >= 83 ? "warn" : ""}`}>{heat(g)}</span>
       <span class="number power">{power(g)}</span>
       <span class="holder">
-        {first === gpu ? <Holder device={d} gpu={g} left={left} /> : (
+        {first === gpu ? <Holder device={d} gpu={g} /> : (
           <>
             <span class={continues ? "unseen" : "muted"}>{t("cluster.same", { index: first.index })}</span>
             {g.kept && keptFor(g.kept) !== (first.kept && keptFor(first.kept)) && <KeptFor of={g.kept} held />}
@@ -105,7 +104,7 @@ export function Card({ device: d, gpu, first, continues, left, show }: CardProps
 type Values = Array<number | null> | null;
 
 /** Everything about one card, with its last hour or day. */
-export function CardDetails({ device: d, gpu: g, left, close }: { device: Device; gpu: GPU; left: Left; close: () => void }) {
+export function CardDetails({ device: d, gpu: g, close }: { device: Device; gpu: GPU; close: () => void }) {
   const [hours, choose] = useState(1);
   const [past, set] = useState<History["gpus"]>(null);
   useEffect(() => {
@@ -134,7 +133,7 @@ export function CardDetails({ device: d, gpu: g, left, close }: { device: Device
   return (
     <Dialog kind="side" title={`${named(d, g)} · ${model(g.name)}`} close={close}>
       <dl class="traits">
-        <dt>{t("cluster.holder")}</dt><dd class="row"><Holder device={d} gpu={g} left={left} /></dd>
+        <dt>{t("cluster.holder")}</dt><dd class="row"><Holder device={d} gpu={g} /></dd>
         <dt>{t("cluster.uuid")}</dt><dd class="row"><code>{g.uuid}</code><Copy text={g.uuid} /></dd>
       </dl>
       {mine ? (

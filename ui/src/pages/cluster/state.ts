@@ -1,6 +1,4 @@
-import type { Device, GPU, Timeline } from "../../api.gen";
-import { now } from "../../lib/format";
-import { experiments } from "../../live/live";
+import type { Device, GPU } from "../../api.gen";
 import { free, open } from "../../parts/gpus";
 
 /** The availability states of a GPU, in the order of the summary. */
@@ -23,21 +21,4 @@ export function usersOf(g: GPU): string[] {
 /** Whether one experiment holds both GPUs exclusively. */
 export function together(a: GPU | undefined, b: GPU): boolean {
   return !!a && a.experiment !== null && a.experiment === b.experiment && (a.holders?.length ?? 0) < 2 && (b.holders?.length ?? 0) < 2;
-}
-
-/** Returns the remaining seconds of a running experiment, or null if unknown. */
-export type Left = (experiment: number) => number | null;
-
-/**
- * Prefers an experiment's own progress. Otherwise uses the planner's forecast, which is based on
- * earlier experiments or the time limit.
- */
-export function timeLeft(forecast: Timeline | null): Left {
-  const ends = new Map((forecast?.gpus ?? []).flatMap((g) => (g.spans ?? []).flatMap((s) => (s.running && s.to ? [[s.experiment, Date.parse(s.to)] as const] : []))));
-  return (id) => {
-    const end = ends.get(id);
-    const progress = experiments.value.get(id)?.progress;
-    if (progress?.stall) return null;
-    return progress?.left_s ?? (end === undefined ? null : Math.max(0, (end - now.value) / 1000));
-  };
 }

@@ -1,23 +1,23 @@
-import type { Device, Queue } from "../../api.gen";
+import type { Availability, Device, Queue } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, number, percent } from "../../lib/format";
+import { number, percent } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
 import { useRead } from "../../live/read";
-import { open } from "../../parts/gpus";
-import { kindOf, kinds, usersOf, type Left } from "./state";
+import { availabilityText } from "../../parts/estimate";
+import { kindOf, kinds, usersOf } from "./state";
 
 /** The number of users listed. The filter finds the others. */
 const named = 8;
 
 /**
- * A summary of the lab: how many GPUs are free, when the next one will be, and who is using the
+ * A summary of the lab: how many GPUs are free, when more will be, and who is using the
  * rest.
  */
-export function Summary({ devices, left }: { devices: readonly Device[]; left: Left }) {
+export function Summary({ devices }: { devices: readonly Device[] }) {
   const waiting = useRead<Queue>("/api/queue?status=pending&limit=1", 5000).answer?.counts.pending;
   const counts = { free: 0, busy: 0, kept: 0, outside: 0, off: 0 };
   const people = new Map<string, number>();
-  let all = 0, use = 0, heard = 0, watts = 0, next = Infinity;
+  let all = 0, use = 0, heard = 0, watts = 0;
   for (const d of devices) {
     for (const g of d.gpus ?? []) {
       all++;
@@ -27,11 +27,10 @@ export function Summary({ devices, left }: { devices: readonly Device[]; left: L
       use += g.utilization;
       watts += g.power;
       for (const user of usersOf(g)) people.set(user, (people.get(user) ?? 0) + 1);
-      // A GPU that is reserved, or whose machine is drained, does not become free when its
-      // experiments finish.
-      if (g.holders?.length && !g.kept && open(d)) next = Math.min(next, Math.max(...g.holders.map((h) => left(h.experiment) ?? Infinity)));
     }
   }
+  const availability = useRead<Availability>("/api/availability", 10_000, [Object.values(counts).join(), waiting]);
+  const ready = waiting !== undefined && !!(availability.answer ?? availability.error);
   const find = place.value.searchParams.get("find");
   // Pick the heaviest users, then sort them by name so that their positions are stable.
   const most = [...people].sort((a, b) => b[1] - a[1]).slice(0, named).sort((a, b) => a[0].localeCompare(b[0]));
@@ -39,9 +38,9 @@ export function Summary({ devices, left }: { devices: readonly Device[]; left: L
     <section class="gpu-sum" aria-label={t("cluster.summary")}>
       <div>
         <p class={`large ${counts.free ? "good" : ""}`}>{t("cluster.sum", { free: number(counts.free), all: number(all) })}</p>
-        <p class="next clip">
-          {waiting !== undefined && next < Infinity && <span>{t(waiting ? "cluster.next.ends" : "cluster.next", { time: duration(Math.max(next, 60), next < 3600 ? 1 : 2) })}</span>}
-          {waiting !== undefined && <a href="/queue">{waiting ? t("cluster.queue", { n: number(waiting) }) : t("cluster.queue.none")}</a>}
+        <p class="next">
+          {ready && availability.answer && <span title={t("cluster.availability")}>{availabilityText(availability.answer)}</span>}
+          {ready && <a href="/queue">{waiting ? t("cluster.queue", { n: number(waiting) }) : t("cluster.queue.none")}</a>}
         </p>
       </div>
       <div class="by-state">

@@ -1,8 +1,8 @@
 import type { ComponentChildren, JSX } from "preact";
 import type { TreeHolder } from "../../api.gen";
 import { dt } from "../../i18n/datasets";
-import { t } from "../../i18n/i18n";
-import { bytes, duration, percent } from "../../lib/format";
+import { bytes, percent } from "../../lib/format";
+import { timeLeft } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
@@ -15,7 +15,7 @@ function Status({ holder: h }: { holder: TreeHolder }): JSX.Element {
 
 function Progress({ holder: h, size }: { holder: TreeHolder; size: number }): JSX.Element {
   const share = Math.min(h.received / Math.max(size, 1), 0.99); // 100% means complete
-  const figures = [percent(share), h.rate > 0 && `${bytes(h.rate)}/s`, h.remaining > 0 && t("queue.left", { time: duration(h.remaining) })];
+  const figures = [percent(share), h.rate > 0 && `${bytes(h.rate)}/s`, h.remaining > 0 && timeLeft(h.remaining)];
   return <p class="small"><Bar share={share} high={2} /> {figures.filter(Boolean).join(" · ")}</p>;
 }
 

@@ -18,6 +18,7 @@ export interface Draft {
   config: string;
   priority?: (typeof priorities)[number];
   preemptible?: boolean;
+  resumable?: boolean | null;
   /** Whether a script runs as a Slurm job. By default it does if it has #SBATCH lines. */
   sbatch?: boolean;
   resume?: "in-place" | "clean";
@@ -99,7 +100,7 @@ export function request(d: Draft, device: string): AddRequest {
     ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
     ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
     ...(d.cpus && { cpus: Number(d.cpus) }), ...(d.memory?.trim() && { memory: d.memory.trim() }), ...(d.onStall && { on_stall: d.onStall }),
-    ...(!!d.datasets?.length && { datasets: d.datasets }),
+    ...(!!d.datasets?.length && { datasets: d.datasets }), ...(typeof d.resumable === "boolean" && { resumable: d.resumable }),
   };
 }
 

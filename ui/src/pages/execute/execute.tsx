@@ -25,6 +25,9 @@ import { templates } from "./templates";
 import type { Words } from "./complete";
 import type { Editor } from "./editor";
 
+/** How often an unchanged request is checked again for its expected start, in milliseconds. */
+const recheck = 30_000;
+
 /**
  * The plan of a request, fetched 200 ms after the last change. Superseded responses are dropped. An
  * empty text has no plan.
@@ -34,15 +37,18 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
   useEffect(() => {
     if (!text) return set({ plan: null, wrong: null, of: text });
     const stop = new AbortController();
-    const check = async () => {
+    const check = async (): Promise<void> => {
       try {
         const answer = await fetch("/api/queue/check", { method: "POST", headers: { "Content-Type": "application/json" }, body: text, signal: stop.signal });
         const body: unknown = await answer.json();
         const wrong = answer.ok ? (body as Checked).problem ?? null : (body as Wrong);
         set({ plan: wrong ? null : (body as Preview), wrong, of: text });
-        if (answer.status < 500) return;
+        if (answer.status < 500) return wrong ? undefined : later();
       } catch { /* overtaken, or the node is gone: the head says so */ }
       if (!stop.signal.aborted) timer = setTimeout(check, 2000);
+    };
+    const later = (): void => {
+      if (!stop.signal.aborted) timer = setTimeout(() => (document.hidden ? later() : void check()), recheck);
     };
     let timer = setTimeout(check, 200);
     return () => {

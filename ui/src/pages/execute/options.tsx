@@ -1,8 +1,10 @@
 import { useState } from "preact/hooks";
 import type { Spec } from "../../api.gen";
 import { priorities, reserved } from "../../actions/experiments";
+import { choices } from "../../actions/resumable";
 import { t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
+import { st } from "../../i18n/slicing";
 import { setQuery } from "../../lib/router";
 import { MenuButton } from "../../parts/menu";
 import { DatasetPicker } from "./dataset-picker";
@@ -17,6 +19,7 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
   const [picking, pick] = useState(false);
   const d = draft.value;
   const planned = (spec?.options ?? {}) as Record<string, unknown>;
+  const resumable = d.resumable ?? planned.resumable;
   const place = (next: string) => setQuery({ device: next === "any" ? null : next });
   return (
     <>
@@ -41,6 +44,11 @@ export function Options({ device, spec }: { device: string; spec: Spec | undefin
       </label>
       <label title={t("preemptible.what")}>
         <input type="checkbox" name="preemptible" checked={d.preemptible ?? planned.preemptible === true} onChange={(e) => revise({ preemptible: e.currentTarget.checked })} />{t("preemptible")}
+      </label>
+      <label title={st("resumable.what")}>{st("resumable")}
+        <select name="resumable" value={resumable === true ? "yes" : resumable === false ? "no" : "auto"} onChange={({ currentTarget: { value } }) => revise({ resumable: value === "auto" ? null : value === "yes" })}>
+          {choices.map((c) => <option key={c} value={c}>{st(`resumable.${c}`)}</option>)}
+        </select>
       </label>
       {isScript(d.config) && (
         <label title={t("execute.sbatch.what")}>

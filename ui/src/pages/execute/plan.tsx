@@ -1,8 +1,10 @@
 import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
 import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
+import { st } from "../../i18n/slicing";
 import { bytes, duration, number } from "../../lib/format";
 import { ChosenFiles } from "../../parts/chosen";
+import { aboutRange, details } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Inputs, inputsOf } from "../../parts/inputs";
 import { Said } from "../../parts/said";
@@ -58,7 +60,7 @@ function commandAt(config: string): [line: number, column: number] {
 }
 
 /** Options that the "Each needs" line or the page footer already shows. */
-const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "search", "script", "datasets"];
+const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "resumable", "search", "script", "datasets"];
 
 function valueText(v: unknown): string {
   if (Array.isArray(v)) return v.map(valueText).join(", ");
@@ -128,6 +130,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
       {p.fits && !reasons.length && (
         <section>
           <p class={p.fits.now ? "good" : "warn"}>{p.fits.now ? t("execute.fits", { n: number(p.fits.now) }) : t("execute.fits.none")}{!!p.fits.on?.length && <span class="muted"> · {t("execute.fits.on", { places: p.fits.on.map((f) => f.name + (f.gpus?.length ? `:${f.gpus.join(",")}` : "")).join(", ") })}</span>}</p>
+          {p.fits.now < p.count && <p id="execute-start" title={details(p.fits.expected_start)}><b>{st(p.fits.now ? "start.next" : "start.first", { time: aboutRange(p.fits.expected_start) })}</b></p>}
           {p.fits.waiting && <p class="muted"><Said of={p.fits} field="waiting" /></p>}
         </section>
       )}

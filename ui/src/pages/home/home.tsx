@@ -12,7 +12,7 @@ import { devices, experiments, me, order } from "../../live/live";
 import { useRead } from "../../live/read";
 import { telling } from "../../live/tell";
 import { toggleTelling } from "../../actions/telling";
-import { clock } from "../../parts/forecast";
+import { clock } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { toast } from "../../parts/toast";
 import { Why } from "../../parts/why";
@@ -114,7 +114,7 @@ function Mine({ user }: { user: string }) {
   const free = cards.filter((c) => c.kind === "free").length;
   const count = (status: Experiment["status"]) => lists.news.filter((e) => e.status === status).length;
   const failedFirst = grouped(lists.news).sort((a, b) => Number(b.every((e) => e.status === "failed")) - Number(a.every((e) => e.status === "failed")));
-  const sinceTime = clock(since.at, false);
+  const sinceTime = clock(since.at);
   const newsTitle = since.at === since.upTo ? t("home.news.first", { time: sinceTime }) : <>{t("home.news")} <span class="muted">{sinceTime}</span></>;
   const endedSince = (state: string) => `/queue?mine=1&state=${state}&find=${encodeURIComponent(`ended>${new Date(since.upTo + 1).toISOString()}`)}`;
   const explained = why === null ? undefined : all.get(why);

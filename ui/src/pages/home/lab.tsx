@@ -2,7 +2,8 @@ import type { Device, GPU, Shares, Timeline } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { hours, number, percent } from "../../lib/format";
 import { experiments } from "../../live/live";
-import { clock, keptFor } from "../../parts/forecast";
+import { upcoming } from "../../parts/estimate";
+import { keptFor } from "../../parts/forecast";
 import { free, model, named, open } from "../../parts/gpus";
 
 /** One GPU and its users. */
@@ -21,6 +22,7 @@ export function cardsOf(devices: readonly Device[], timeline: Timeline | null, m
   const running = new Map(timeline?.gpus?.map((g) => [g.gpu, (g.spans ?? []).filter((s) => s.running)]));
   return devices.flatMap((device) => (device.gpus ?? []).map((gpu): Card => {
     const card = (kind: Card["kind"], users: readonly string[] = [], until: number | null = null) => ({ device, gpu, kind, users: [...new Set(users)], until });
+    if (device.state !== "active") return card("away");
     if (free(device, gpu)) return card("free");
     if (gpu.experiment !== null) {
       const spans = running.get(gpu.uuid) ?? [];
@@ -38,7 +40,7 @@ export function cardsOf(devices: readonly Device[], timeline: Timeline | null, m
 function until(cards: readonly Card[]): string {
   const ends = cards.flatMap((c) => c.until ?? []);
   if (!ends.length) return t("timeline.open");
-  const [first, last] = [clock(Math.min(...ends), false), clock(Math.max(...ends), false)];
+  const [first, last] = [upcoming(Math.min(...ends)), upcoming(Math.max(...ends))];
   return t("home.until", { time: ends.length < cards.length ? t("forecast.later", { time: first }) : first === last ? first : `${first}–${last}` });
 }
 

@@ -1,17 +1,18 @@
 import type { ComponentChildren } from "preact";
 import type { Comparison, Experiment, Explanation } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, latest, number, percent } from "../../lib/format";
-import { devices } from "../../live/live";
+import { duration, latest, percent } from "../../lib/format";
+import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
 import { Badge, shownStatus, stallOf, type Shown } from "../../parts/badge";
-import { about, clock } from "../../parts/forecast";
+import { clock, Left, Start } from "../../parts/estimate";
+import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
 import { Flag, Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar, Spark } from "../../parts/spark";
-import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
+import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest, sweepCounts } from "../../parts/sweep";
 
 /** One line of a list: an experiment, or several from one sweep. */
 export type Group = readonly [Experiment, ...Experiment[]];
@@ -35,7 +36,7 @@ function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: s
 const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {e.name}</>;
 const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.sweep", { id: e.sweep! })}</span> {name}</>;
 
-/** The poll interval for curves and forecasts, in milliseconds. */
+/** The poll interval for curves and wait reasons, in milliseconds. */
 const pace = 10_000;
 
 function Curve({ experiment: e, metric }: { experiment: Experiment; metric: string }) {
@@ -53,8 +54,6 @@ function Curve({ experiment: e, metric }: { experiment: Experiment; metric: stri
   );
 }
 
-const left = (seconds: number | null | undefined) => (seconds ? <span title={t("forecast.ends", { time: clock(Date.now() + seconds * 1000) })}>{t("queue.left", { time: duration(seconds) })}</span> : "");
-
 /**
  * A running experiment or sweep, with its curve and remaining time. A sweep shows the curve of its
  * best experiment if that is running, and otherwise of the one that was submitted first.
@@ -65,15 +64,14 @@ export function Running({ group }: { group: Group }) {
   const metric = mainMetric(e);
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
   const stall = group.map(stallOf).find(Boolean);
-  const unknown = <span class="warn">{t("run.left.unknown")}</span>;
   if (e.sweep !== null) {
-    return <Line sign={stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={stall ? unknown : left(sweep?.left_s)} figure={figure}
-      below={sweep && <><StateBar counts={sweep.counts} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a href={`/queue?sweep=${e.sweep}`}>{countsText(sweep.counts, ["running", "pending", "failed"])}</a></span></>} />;
+    return <Line sign={stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
+      below={sweep && <><StateBar counts={sweepCounts(sweep)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep), ["running", "paused", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
-  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={stall ? unknown : left(p?.left_s)} figure={figure}
-    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
+  return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={<Left of={e.expected_end} />} figure={figure}
+    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : e.pausing ? <Said of={e.pausing} field="reason" /> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
 }
 
 /** A finished experiment or sweep, with its best value or its error line. */
@@ -82,7 +80,7 @@ export function Result({ group }: { group: Group }) {
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const failure = commonFailure(group);
   const error = failure && <a class="bad error" href={`/runs/${failure.id}#error`} title={failure.message}><span class="clip2"><Ended experiment={failure} /></span></a>;
-  const right = <span class="muted">{clock(e.ended_at!, false)}</span>;
+  const right = <span class="muted">{clock(e.ended_at!)}</span>;
   if (e.sweep !== null) {
     const counts = countsOf(group);
     return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}
@@ -100,13 +98,13 @@ export function Waiting({ group, explain }: { group: Group; explain: (id: number
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const x = useRead<Explanation>(`/api/queue/${e.id}/why`, pace, [e.reason, e.status]).answer;
-  const start = x?.estimate ? about(x.estimate) : x && e.status === "pending" ? t("home.noforecast") : "";
-  return <Line sign={e.status} href={e.sweep === null ? `/runs/${e.id}` : `/queue?sweep=${e.sweep}`} name={e.sweep === null ? nameOf(e) : sweepName(e, sweep?.name)}
-    right={<span class={x?.estimate ? "" : "muted"} title={start}>{x?.estimate ? start.replace(/ \(.*/, "") : start}</span>}
+  return <Line sign={shownStatus(e)} href={e.sweep === null ? `/runs/${e.id}` : `/queue?sweep=${e.sweep}`} name={e.sweep === null ? nameOf(e) : sweepName(e, sweep?.name)}
+    right={e.status === "pending" && <Start of={e} />}
     below={(
       <button type="button" class="clip" title={t("queue.why")} onClick={() => explain(e.id)}>
-        {[e.status === "pending" && t("home.place", { n: number(x?.line || e.position) }), e.sweep !== null && countsText(countsOf(group))].filter(Boolean).map((s) => `${s} · `)}
-        {x ? <Said of={x} field={x.summary ? "summary" : "sentence"} /> : t("queue.why")}
+        {[e.status === "pending" && inLine(positionOf(e)), e.sweep !== null && countsText(countsOf(group))].filter(Boolean).map((s) => `${s} · `)}
+        {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
+        {e.paused ? <Said of={e.paused} field="reason" /> : x ? <Said of={x} field={x.summary ? "summary" : "sentence"} /> : t("queue.why")}
       </button>
     )} />;
 }

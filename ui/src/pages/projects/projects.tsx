@@ -3,17 +3,18 @@ import { signal } from "@preact/signals";
 import type { Project, ProjectsAnswer } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
-import { age, duration, number, value } from "../../lib/format";
+import { age, number, value } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
 import { anew, newest } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Badge, Counts } from "../../parts/badge";
 import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
+import { Left } from "../../parts/estimate";
 import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
 import { Spark } from "../../parts/spark";
-import { StateBar } from "../../parts/sweep";
+import { StateBar, sweepCounts } from "../../parts/sweep";
 import { Table, type Column } from "../../parts/table";
 import { projectPath, useThrottled } from "./results";
 
@@ -43,8 +44,8 @@ export default function Projects() {
     { id: "records", name: t("projects.records"), width: "132px", cell: (p) => <Records of={p} /> },
     { id: "sweep", name: t("projects.sweep"), width: "184px", cell: (p) => p.sweep && (
       <div class="twoline">
-        <a href={projectPath(p.name, p.sweep.id)}><StateBar counts={p.sweep.counts} /></a>
-        <span class="small muted clip">{p.sweep.left_s !== null ? t("sweeps.left", { time: duration(p.sweep.left_s) }) : (p.sweep.keys ?? []).join(", ")}</span>
+        <a href={projectPath(p.name, p.sweep.id)}><StateBar counts={sweepCounts(p.sweep)} /></a>
+        <span class="small muted clip">{p.sweep.expected_end ? <Left of={p.sweep.expected_end} /> : (p.sweep.keys ?? []).join(", ")}</span>
       </div>
     ) },
     { id: "latest", name: t("projects.latest"), width: "18%", cell: (p) => p.latest && (

@@ -1,12 +1,14 @@
 import { cancel, hold, priorities, prioritize, reserved, retry } from "../../actions/experiments";
+import { resumableItems } from "../../actions/resumable";
 import type { Sweep } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, number, value, when } from "../../lib/format";
+import { number, value, when } from "../../lib/format";
 import { health } from "../../live/health";
 import { Counts } from "../../parts/badge";
+import { Left } from "../../parts/estimate";
 import { MenuButton, type Item } from "../../parts/menu";
 import { Flag } from "../../parts/result";
-import { StateBar } from "../../parts/sweep";
+import { StateBar, sweepCounts } from "../../parts/sweep";
 import { SearchStatus } from "../../parts/search";
 import { withExperiments } from "./menus";
 import { AddTrials } from "./extend";
@@ -16,10 +18,10 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
   return (
     <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>
       <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name !== `${s.project}-${s.id}` && s.name} <span class="muted">{s.user}</span></h2>
-      <StateBar counts={s.counts} />
-      <Counts counts={s.counts} />
+      <StateBar counts={sweepCounts(s)} />
+      <Counts counts={sweepCounts(s)} />
       {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}<Flag of={s.best} /></a>}
-      <span class="muted">{s.ended_at ? t("sweeps.ended", { when: when(s.ended_at) }) : s.left_s !== null ? t("sweeps.left", { time: duration(s.left_s) }) : t(s.counts.running ? "sweeps.left.unknown" : "sweeps.waits")}</span>
+      <span class="muted">{s.ended_at ? t("sweeps.ended", { when: when(s.ended_at) }) : s.expected_end || s.counts.running || s.paused ? <Left of={s.expected_end} /> : t("sweeps.waits")}</span>
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
       <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
@@ -40,6 +42,8 @@ function sweepMenu(s: Sweep): Item[] {
     item((n) => t("sweeps.retry", { n }), ["failed"], retry),
     "-",
     ...priorities.map((p) => item(() => `${t("queue.priority")}: ${t(`queue.priority.${p}`)}`, open, (list) => prioritize(list, p), reserved(p))),
+    "-",
+    ...(s.ended_at ? [] : resumableItems((act) => withExperiments(`sweep=${s.id}`, open, act))),
     "-",
     item((n) => t("sweeps.cancel.waiting", { n }), ["pending", "held"], cancel, "", true),
     item((n) => t("sweeps.cancel", { n }), open, cancel, "", true),

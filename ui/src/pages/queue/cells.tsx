@@ -3,12 +3,12 @@ import { said, t } from "../../i18n/i18n";
 import { age, duration, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
 import { Badge, shownStatus, stallOf } from "../../parts/badge";
+import { Left, Start } from "../../parts/estimate";
 import { places } from "../../parts/gpus";
 import { Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
 import { briefReason } from "./reason";
-import { startOf } from "./starts";
 
 const arrows = { urgent: "⇈", high: "↑", low: "↓" };
 
@@ -20,7 +20,7 @@ export function Priority({ experiment: { priority, ended_at } }: { experiment: E
 
 /** An experiment's status. fresh marks a failure not yet seen in this browser. */
 export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?: boolean }) {
-  const p = e.status === "running" && !stallOf(e) ? e.progress : null;
+  const p = (e.status === "running" && !stallOf(e)) || e.paused ? e.progress : null;
   return (
     <span class="state">
       <Badge status={shownStatus(e)} bare={(!e.frozen_since && !!p || !!e.transfer) && e.priority !== "normal"} />
@@ -33,17 +33,28 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
   );
 }
 
+/** When a waiting experiment starts, why it is in the queue again, and what it waits for. */
+export function WaitReason({ experiment: e }: { experiment: Experiment }) {
+  return (
+    <>
+      {e.status === "pending" && <><Start of={e} /> · </>}
+      {e.requeued && <><span class="warn"><Said of={e} field="requeued" /></span> · </>}
+      {e.paused ? <Said of={e.paused} field="reason" /> : briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}
+    </>
+  );
+}
+
 /** The main detail for an experiment's status: where it runs, why it waits, or how it ended. */
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = mainMetric(e);
-  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{e.attempt > 1 && ` · ${t("queue.attempts", { n: e.attempt })}`}</span>;
+  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{e.attempt > 1 + e.pauses && ` · ${t("queue.attempts", { n: e.attempt })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
   const trouble = stallOf(e) ?? e.progress?.slow;
   switch (e.status) {
     case "running":
-      return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : e.progress?.left_s ? ` · ${t("queue.left", { time: duration(e.progress.left_s) })}` : ""}{shown}</span>;
+      return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{shown}</span>;
     case "pending": case "held":
-      return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2">{e.status === "pending" && <b>{startOf(e.id)}</b>}{briefReason(e) ?? (e.reason ? <Said of={e} field="reason" /> : t("queue.why"))}</span></button>;
+      return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2"><WaitReason experiment={e} /></span></button>;
     case "failed":
       return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
   }

@@ -27,7 +27,6 @@ import { useNewFailures } from "./failures";
 import { drag, lifted, Lifted, lineup, release, step } from "./lift";
 import { Picked } from "./picked";
 import { flat, folded, since, sorted, usual, type Row } from "./rows";
-import { Starts } from "./starts";
 import { complete, sweepActions, SweepHead, type Known } from "./sweep";
 
 const now: Status[] = ["running", "pending", "held"];
@@ -100,8 +99,8 @@ export default function Queue() {
     return terms.length || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e, terms)) : ordered;
   }, [ordered, find, who, mine, sweep]);
   const counted = useMemo(() => {
-    const { stopped = 0, cancelled = 0, ...others } = countsOf(found);
-    return { ...others, cancelled: cancelled + stopped }; // both share one tab
+    const { stopped = 0, cancelled = 0, paused = 0, pending = 0, ...others } = countsOf(found);
+    return { ...others, cancelled: cancelled + stopped, pending: pending + paused }; // each pair shares one tab
   }, [found]);
   const known: Partial<Record<string, number>> = (!whole && (filter ? asked.counts : open.counts)) || counted;
   const count = (of: readonly Status[]) => (of.length ? of : [...now, ...ends]).reduce((n, s) => n + (known[s] ?? 0), 0);
@@ -185,7 +184,6 @@ export default function Queue() {
           drag={{ over: (r, at) => drag(r, rows, at), end: release }} lifted={lifted.value}
           phone={{ high: 62, cell: (r) => pocket(r, context) }}
           empty={open.counts === null || (filter && !whole && !asked.counts) ? <Empty title={t("queue.loading")} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
-        {positions.size > 0 && context.waiting && <Starts />}
         <Lifted />
         {picked.length > 0 && lifted.value === undefined && <Picked list={picked} close={() => (selected.value = new Set())} />}
       </div>

@@ -1,10 +1,11 @@
 import type { Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { positionOf } from "../../live/live";
 import { inLine } from "../../parts/forecast";
 
 interface Part {
   code?: string;
-  args?: { ahead?: number; count?: number; indexes?: number[]; node?: string; reason?: Part; request?: Part; status?: Part; slots?: Part; uses?: Part[] };
+  args?: { count?: number; indexes?: number[]; node?: string; reason?: Part; request?: Part; status?: Part; slots?: Part; uses?: Part[] };
 }
 
 /**
@@ -17,7 +18,7 @@ export function briefReason(e: Experiment): string | undefined {
   const behind = whole?.code === "plan.queued_behind" ? whole.args : undefined;
   const lack = behind?.reason ?? whole;
   const cause = lack?.code === "plan.insufficient_resources" ? briefCause(lack.args?.request, lack.args?.status) : undefined;
-  return cause && `${cause} · ${inLine((behind?.ahead ?? 0) + 1)}`;
+  return cause && `${cause} · ${inLine(positionOf(e))}`;
 }
 
 function briefCause(request: Part | undefined, status: Part | undefined): string | undefined {

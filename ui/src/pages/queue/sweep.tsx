@@ -1,21 +1,21 @@
 import type { Experiment, Queue, Sweep } from "../../api.gen";
 import { actions, cancel, places } from "../../actions/experiments";
+import { resumableItems } from "../../actions/resumable";
 import { t } from "../../i18n/i18n";
-import { duration, number } from "../../lib/format";
+import { number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go } from "../../lib/router";
 import { health } from "../../live/health";
 import { experiments, take } from "../../live/live";
 import { sweepPage, useSweep } from "../../live/sweeps";
+import { Left } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { MenuButton, type Item } from "../../parts/menu";
-import { Ended, Said } from "../../parts/said";
-import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest } from "../../parts/sweep";
-import { Priority } from "./cells";
+import { Ended } from "../../parts/said";
+import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest, sweepCounts } from "../../parts/sweep";
+import { Priority, WaitReason } from "./cells";
 import { waitingIn } from "./lift";
 import type { Row } from "./rows";
-import { briefReason } from "./reason";
-import { startOf } from "./starts";
 
 /** A sweep with all of its experiments that this page has loaded, in any state. */
 export interface Known { id: number; all: readonly Experiment[] }
@@ -44,24 +44,24 @@ export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boole
 export function SweepState({ of }: { of: Known }) {
   const sweep = useSummary(of);
   const open = of.all.find((e) => !e.ended_at);
-  return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
+  return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweepCounts(sweep) : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
 }
 
 /** A sweep's details: its best value, its remaining time, and why it is waiting or failing. */
 export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Experiment[]; why?: (id: number) => void }) {
   const sweep = useSummary(of);
-  const counts = sweep && sweep.total > of.all.length ? sweep.counts : countsOf(of.all);
+  const counts = sweep && sweep.total > of.all.length ? sweepCounts(sweep) : countsOf(of.all);
   const next = listed.find((e) => e.status === "pending" || e.status === "held");
   const failure = listed.every((e) => e.ended_at) ? commonFailure(listed) : undefined;
   return (
     <span class="lines">
       <span class="clip">
         {sweep?.best && <><SweepBest sweep={sweep} /> · </>}
-        {!!sweep?.left_s && `${t("queue.left", { time: duration(sweep.left_s) })} · `}
-        <span class="muted">{countsText(counts, ["running", "pending", "held", "failed"]) || countsText(counts)}</span>
+        {sweep && !!(counts.running || sweep.expected_end) && <><Left of={sweep.expected_end} /> · </>}
+        <span class="muted">{countsText(counts, ["running", "paused", "pending", "held", "failed"]) || countsText(counts)}</span>
       </span>
       {failure && !failure.hidden && <a class="bad clip" href={`/runs/${failure.id}#error`}><Ended experiment={failure} /></a>}
-      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><b>{startOf(next.id)}</b>{briefReason(next) ?? (next.reason ? <Said of={next} field="reason" /> : t("queue.why"))}</button>}
+      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><WaitReason experiment={next} /></button>}
     </span>
   );
 }
@@ -92,6 +92,7 @@ export function sweepActions({ id, all }: Known, row?: Row): Item[] {
     "-",
     ...moves,
     moves.some(Boolean) && "-",
+    ...(all.some((e) => !e.ended_at) ? resumableItems((act) => act(all.filter((e) => !e.ended_at))) : []),
     ...actions(all, true),
     waiting.length > 0 && all.some((e) => e.status === "running") && { text: t("queue.sweep.cancel", { n: number(waiting.length) }), bad: true, off: health.value.closed, run: () => cancel(waiting) },
   ];

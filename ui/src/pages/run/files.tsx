@@ -1,6 +1,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Detail, RunFile, RunFiles } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { mt } from "../../i18n/media";
 import { age, bytes, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { baseName, fileAddress } from "../../media/data";
@@ -51,7 +52,7 @@ function viewOf(f: RunFile): string {
   return f.view || (/\.(txt|log|out|err|ya?ml|jsonl?|md|py|toml|cfg|ini|sh|xml|tex)$/i.test(f.path) ? "text" : "");
 }
 
-const kindName = (f: RunFile) => (f.view && (f.kind === "other" || f.view === "table") ? t(`media.kind.${f.view as "image"}`) : t(`run.kind.${f.kind as "other"}`));
+const kindName = (f: RunFile) => (f.view && (f.kind === "other" || f.view === "table") ? mt(`media.kind.${f.view as "image"}`) : t(`run.kind.${f.kind as "other"}`));
 
 /** The files of an attempt, for viewing and downloading. */
 export function Files({ run, rank, query }: { run: Detail; rank: number; query: string }) {
@@ -92,7 +93,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
     <>
       <div class="bar-top">
         <input type="search" value={word} placeholder={t("run.files.filter")} aria-label={t("run.files.filter")} onInput={(e) => search(e.currentTarget.value)} />
-        <span class="muted" role="status">{more && files.length < limits.all ? t("media.listing") : t("run.files.sum", { count: number(rows.length), size: bytes(size) })}</span>
+        <span class="muted" role="status">{more && files.length < limits.all ? mt("media.listing") : t("run.files.sum", { count: number(rows.length), size: bytes(size) })}</span>
         <span class="space" />
         {run.status === "running" && <button type="button" onClick={() => again(round + 1)}>{t("run.files.refresh")}</button>}
         {files.length > 0 && <a class="button" href={`/api/queue/${run.id}/zip?${query}`} download>{t("run.files.all")}</a>}

@@ -4,6 +4,7 @@ import type { Line } from "../../charts/data";
 import { sourceOf } from "../../charts/export";
 import type { View } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
+import { mt } from "../../i18n/media";
 import { useRead } from "../../live/read";
 import { LastLines } from "../../log/last";
 import { baseName, stepName, useMedia } from "../../media/data";
@@ -87,9 +88,9 @@ function Newest({ id, series }: { id: number; series: MediaSeries }) {
   return (
     <section class="part latest">
       <header>
-        <h2 class="clip" title={file.path}>{t("media.newest")}</h2>
+        <h2 class="clip" title={file.path}>{mt("media.newest")}</h2>
         <span class="muted clip">{series.axis ? stepName(series.axis, file.step) : baseName(file.path)}</span>
-        <a href="?tab=media">{t("media.all")}</a>
+        <a href="?tab=media">{mt("media.all")}</a>
       </header>
       {series.kind === "image" ? <a class="newest" href="?tab=media" tabIndex={-1}>{view}</a> : <div class="newest">{view}</div>}
     </section>

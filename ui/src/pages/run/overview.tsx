@@ -1,9 +1,11 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import type { Verdict } from "../../actions/resumable";
 import type { Attempt, Detail } from "../../api.gen";
 import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
+import { st } from "../../i18n/slicing";
 import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
 import { devices } from "../../live/live";
@@ -17,12 +19,13 @@ import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
 import { Resources } from "./resources";
 import { Results } from "./results";
+import { pausedBefore, Resumability, type Controls } from "./slicing";
 import { Stacks, stuck } from "./stacks";
 import { Waiting } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
 /** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
-export function Overview({ run, goal, known }: { run: Detail; goal: string; known: Known }) {
+export function Overview({ run, goal, known, controls }: { run: Detail; goal: string; known: Known; controls: Controls }) {
   const [ready, set] = useState(run.attempt === 0);
   const params = Object.entries(run.params);
   const s = run.spec;
@@ -85,6 +88,7 @@ export function Overview({ run, goal, known }: { run: Detail; goal: string; know
             {command && <Pair name={t("run.command")}><code>{command}</code><Copy text={command} /></Pair>}
           </dl>
         </section>
+        {(!run.ended_at || run.resumable.record || run.pauses > 0) && <Resumability {...controls} />}
         {run.status !== "pending" && <Waiting run={run} />}
       </div>
       {!stuck(run) && <Stacks run={run} />}
@@ -106,17 +110,17 @@ function Disk({ run }: { run: Detail }) {
 }
 
 /** Options that have their own label on this page. The others are shown as in a config. */
-const shown = ["priority", "gpus", "gpu_memory", "nodes", "datasets", "local_data"];
+const shown = ["priority", "gpus", "gpu_memory", "nodes", "datasets", "local_data", "resumable"];
 
 function Pair({ name, children }: { name: ComponentChildren; children: ComponentChildren }) {
   return <><dt>{name}</dt><dd>{children}</dd></>;
 }
 
-const signs: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held", neighbor: "held", stalled: "stalled" };
+const signs: Record<string, IconName> = { completed: "completed", cancelled: "cancelled", preempted: "held", neighbor: "held", stalled: "stalled", paused: "paused" };
 
 function signOf(a: Attempt): [IconName, string] {
   if (a.state !== "ended") return ["running", "busy"];
-  return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class in signs ? "warn" : "bad"];
+  return [signs[a.class] ?? "failed", a.class === "completed" ? "good" : a.class === "cancelled" ? "muted" : a.class === "paused" ? "busy" : a.class in signs ? "warn" : "bad"];
 }
 
 /**
@@ -163,9 +167,10 @@ function Timeline({ run }: { run: Detail }) {
               <p><b>{all.length > 1 ? t("run.attempt.n", { n: a.number }) : t("run.started")}</b> · {where(a.node, a.gpus, devices.value)}{a.share > 0 && ` · ${t("attempt.share", { memory: bytes(a.share) })}`}{a.backfill && <> · <a href="/help/scheduling">{t("attempt.backfill")}</a></>}{from && <> · <span class="from">{from}</span></>}</p>
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
               {a.state === "ended" && (a !== all.at(-1) || !run.ended_at) && a.class !== "user error" && <p class="muted small"><Said of={a} field="sentence" how /></p>}
+              {a.verdict && <p class={a.verdict === "resumed" ? "muted small" : "warn"}>{st(`verdict.${a.verdict as Verdict}`)}{a.evidence && <>: <Said of={a} field="evidence" /></>}</p>}
               {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}
               <p class="muted small">
-                {waited >= 1 && <>{t("run.waited", { time: duration(waited) })} · </>}
+                {waited >= 1 && <>{pausedBefore(run, a.number) ? st("paused.for", { time: duration(waited) }) : t("run.waited", { time: duration(waited) })} · </>}
                 <a href="?tab=log" onClick={(e) => {
                   e.preventDefault();
                   setQuery({ tab: "log", attempt: a.number === run.attempt ? null : String(a.number) }, false);
@@ -178,7 +183,7 @@ function Timeline({ run }: { run: Detail }) {
       {run.status === "cancelled" && run.ended_at && (
         <li><Icon name="cancelled" size={14} /><time dateTime={run.ended_at}>{when(run.ended_at)}</time><span><b>{t("status.cancelled")}</b>{run.message && <> · <Said of={run} field="message" /></>}</span></li>
       )}
-      {run.status === "pending" && <li><Icon name="pending" size={14} /><span /><span>{t(all.length ? "run.again" : "run.waits")}</span></li>}
+      {run.status === "pending" && <li><Icon name={run.paused ? "paused" : "pending"} size={14} /><span /><span>{run.paused ? st("paused.waits") : t(all.length ? "run.again" : "run.waits")}</span></li>}
     </ol>
   );
 }

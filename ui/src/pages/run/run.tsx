@@ -4,7 +4,7 @@ import type { Changed, Detail, Metrics } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
-import { said, t, type Text } from "../../i18n/i18n";
+import { t, type Text } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
@@ -18,10 +18,11 @@ import { useRead } from "../../live/read";
 import { LogView } from "../../log/view";
 import { Gallery } from "../../media/gallery";
 import { Act } from "../../parts/act";
-import { Badge, stallOf } from "../../parts/badge";
+import { Badge, shownStatus, stallOf } from "../../parts/badge";
 import { copy } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
+import { Left } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Ended, Said } from "../../parts/said";
@@ -32,8 +33,9 @@ import { Files } from "./files";
 import { Overview } from "./overview";
 import { MainValues, withLiveValues } from "./results";
 import { debug, mayNotSubmit, Shell } from "./shell";
+import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
-import { sweepAddress, where } from "./words";
+import { runTime, sweepAddress, where } from "./words";
 
 const tabs = ["overview", "log", "charts", "config", "files", "system", "media", "shell"] as const;
 /** As they stand on the page; their keys are in the order above. */
@@ -44,9 +46,10 @@ type Tab = (typeof tabs)[number];
 const pace = 5000;
 
 /** Everything about a run: what is known of it, and the newer news of the cluster over that. */
-function useRun(id: number): { run: Detail | null; error: number } {
+function useRun(id: number): { run: Detail | null; error: number; refresh: () => void } {
   const [run, set] = useState<Detail | null>(null);
   const [error, fail] = useState(0); // the status of a refusal
+  const [round, setRound] = useState(0);
   const live = experiments.value.get(id);
   useEffect(() => {
     const stop = new AbortController();
@@ -75,16 +78,18 @@ function useRun(id: number): { run: Detail | null; error: number } {
       stop.abort();
       clearTimeout(timer);
     };
-  }, [id, live?.index, anew.value]);
+  }, [id, live?.index, anew.value, round]);
   const known = run?.id === id ? run : null;
   // An event's result row may be partial, so the complete one stays until the next response.
-  return { run: known && live && live.index > known.index ? { ...known, ...live, result: known.result } : known, error };
+  const newer = known && live && live.index > known.index ? { ...known, ...live, result: known.result } : known;
+  // Estimates change without a new index. The live ones are those that the lists show.
+  return { run: newer && live ? { ...newer, expected_start: live.expected_start, expected_end: live.expected_end } : newer, error, refresh: () => setRound((n) => n + 1) };
 }
 
 /** One experiment: /runs/981, with the tab and the attempt in the query and a line of the log behind the #. */
 export default function Run({ args }: { args: string[] }) {
   const id = Number(args[0]);
-  const { run, error } = useRun(id);
+  const { run, error, refresh } = useRun(id);
   useKeys([
     { keys: "[", text: "run.previous", run: () => id > 1 && go(`/runs/${id - 1}${place.value.search}`) },
     { keys: "]", text: "run.next", run: () => go(`/runs/${id + 1}${place.value.search}`) },
@@ -98,14 +103,14 @@ export default function Run({ args }: { args: string[] }) {
       </>
     );
   }
-  return <Loaded stored={run} />;
+  return <Loaded stored={run} refresh={refresh} />;
 }
 
 /** The poll interval for the curves of a running experiment, in milliseconds. */
 const curvePace = 4000;
 
 /** Loaded is the page of a run that exists. Its head and its overview share one list of curves. */
-function Loaded({ stored }: { stored: Detail }) {
+function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
   const { id } = stored;
   const known = useRead<Metrics>(`/api/queue/${id}/metrics?points=0`, stored.status === "running" ? curvePace : 0, [stored.status, stored.attempt]);
   const run = withLiveValues(stored, known.answer);
@@ -117,18 +122,20 @@ function Loaded({ stored }: { stored: Detail }) {
   const attempt = Math.min(Number(query.get("attempt")) || run.attempt, run.attempt);
   const chosen = attempt < run.attempt ? attempt : 0; // else curves and media are those of all attempts together
   const rank = Math.min(Number(query.get("rank")) || 0, Math.max(0, run.spec.nodes - 1));
+  const controls: Controls = { run, off: whyNotChange(run), refresh };
   const which = `attempt=${attempt}&rank=${rank}`;
   return (
     <>
       <Head title={`#${id} ${run.name}`} help="results"><Actions run={run} /></Head>
       <div key="run" class="body whole run">
-        <About run={run} goal={goal} />
+        <About run={run} goal={goal} controls={controls} />
         <nav class="tabs" aria-label={t("run.parts")}>
           {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
           {tab !== "overview" && tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}<Ranks run={run} attempt={attempt} now={rank} /></>}
         </nav>
-        {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} />}
+        {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} controls={controls} />}
         {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} />}
+        {tab === "log" && <EarlierOutput run={run} attempt={attempt} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
           : <LogView key={`${attempt} ${rank}`} id={id} attempt={attempt} rank={rank} wrong={run.error_line} />)}
@@ -164,7 +171,7 @@ function Attempts({ run, now: chosen }: { run: Detail; now: number }) {
       if (place.value.hash) go(place.value.pathname + place.value.search, true); // a line of the other attempt
       setQuery({ attempt: n === run.attempt ? null : String(n) });
     }}>
-      {run.attempts?.map((a) => <option key={a.number} value={a.number}>{t("run.attempt.of", { n: a.number, all: run.attempt })} · {a.node}</option>)}
+      {run.attempts?.map((a) => <option key={a.number} value={a.number}>{t("run.attempt.of", { n: a.number, all: run.attempt })} · {a.node}{a.class === "paused" && ` · ${t("status.paused")}`}</option>)}
     </select>
   );
 }
@@ -181,35 +188,34 @@ function Ranks({ run, attempt, now: chosen }: { run: Detail; attempt: number; no
 }
 
 /** What people want to know first: how it is, where, whose, how far. */
-function About({ run, goal }: { run: Detail; goal: string }) {
+function About({ run, goal, controls }: { run: Detail; goal: string; controls: Controls }) {
   const p = run.progress;
   const running = run.status === "running";
   const stall = stallOf(run);
-  const begun = run.started_at ? Date.parse(run.started_at) : 0;
-  const ended = run.ended_at ? Date.parse(run.ended_at) : now.value;
   return (
     <section class="about" aria-label={t("run.about")}>
       <div class="glance">
-        <Badge status={run.frozen_since ? "frozen" : stall ? "stalled" : run.status} />
+        <Badge status={run.stopped_early ? run.status : shownStatus(run)} />
         {run.cancelling && <span class="warn">{t("run.cancelling")}</span>}
         {run.node && <span><a href="/">{(run.nodes?.length ?? 0) > 1 ? run.nodes!.join(", ") : where(run.node, run.gpus, devices.value)}</a></span>}
         <span>{run.user}</span>
         <a href={`/projects/${encodeURIComponent(run.project)}`}>{run.project}</a>
         {run.sweep && <a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a>}
-        {begun > 0 && run.status !== "pending" && <span title={when(run.started_at!)}>{t(running ? "run.since" : "run.took", { time: duration((ended - begun) / 1000) })}</span>}
+        {run.started_at && run.status !== "pending" && <span title={when(run.started_at)}>{t(running ? "run.since" : "run.took", { time: duration(runTime(run, running ? now.value : Date.now())) })}</span>}
         {p && p.epochs > 0 && (
           <span class="far">
             <Bar share={p.fraction} high={2} />
             <b>{percent(p.fraction)}</b>
             <span class="muted">{t("run.epoch", { epoch: p.epoch, epochs: p.epochs })}</span>
-            {running && p.left_s !== null && <span title={said(p, "basis")}>{t("run.left", { time: duration(p.left_s) })}</span>}
           </span>
         )}
         {p && p.epochs === 0 && p.epoch > 0 && <span class="muted">{t("run.epochalone", { epoch: p.epoch })}</span>}
-        {stall && <span class="warn">{t("run.left.unknown")}</span>}
+        {running && <Left of={run.expected_end} />}
         <MainValues run={run} goal={goal} />
       </div>
-      {run.reason && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
+      <PauseNotices {...controls} />
+      {run.requeued && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
+      {run.reason && !run.paused && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
       {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href={`/runs/${run.id}`}>{it("stacks.see")}</a></span></p>}
       {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
@@ -229,9 +235,11 @@ function mayChange(run: Detail): boolean {
   return !me.value || me.value.role === "admin" || (me.value.role === "member" && me.value.user === run.user);
 }
 
+const whyNotChange = (run: Detail): string => (mayChange(run) ? "" : t("run.notyours", { user: run.user }));
+
 function Actions({ run }: { run: Detail }) {
   const path = `/api/queue/${run.id}`;
-  const off = mayChange(run) ? "" : t("run.notyours", { user: run.user });
+  const off = whyNotChange(run);
   const over = ["completed", "failed", "cancelled"].includes(run.status);
   const post = (what: string) => change<Changed>("POST", `${path}/${what}`, {});
   const cancel = async () => {

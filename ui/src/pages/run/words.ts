@@ -39,3 +39,15 @@ function checkpoint(a: Attempt, d: Detail): string {
 export function sweepAddress(run: Detail): string {
   return `/projects/${encodeURIComponent(run.project)}?sweep=${run.sweep}`;
 }
+
+/** The URL of an attempt's log. */
+export function attemptAddress(run: Detail, attempt: number): string {
+  return `/runs/${run.id}?tab=log&attempt=${attempt}`;
+}
+
+/** The seconds that a run's attempts have run, without the time in the queue between them. */
+export function runTime(run: Detail, now: number): number {
+  const lasted = (from: string | null, to: string | null) => (from ? Math.max(0, (to ? Date.parse(to) : now) - Date.parse(from)) / 1000 : 0);
+  if (!run.attempts?.length) return lasted(run.started_at, run.ended_at);
+  return run.attempts.reduce((sum, a) => sum + lasted(a.started_at, a.ended_at ?? run.ended_at), 0);
+}

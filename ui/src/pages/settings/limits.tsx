@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Limit, LimitOf, LimitsAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { st } from "../../i18n/slicing";
 import { bytes, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { change } from "../../actions/change";
@@ -8,6 +9,9 @@ import { me } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
 
 const amounts = ["gpus", "waiting", "disk"] as const;
+const rights = ["high", "urgent"] as const;
+type Right = (typeof rights)[number];
+const rightName = (r: Right): string => (r === "high" ? st("limits.high") : t("limits.urgent"));
 const gb = 1e9;
 
 /** The display name of a limit's subject. */
@@ -43,7 +47,7 @@ export function Limits() {
       <p class="muted small">{t("limits.what")}</p>
       <div class="scrolls" tabIndex={0} role="region" aria-label={t("limits")}>
         <table>
-          <thead><tr><th>{t("secrets.for")}</th><th class="end">{t("limits.gpus")}</th><th class="end">{t("limits.waiting")}</th><th class="end">{t("limits.disk")}</th><th>{t("limits.urgent")}</th>{admin && <th><span class="unseen">{t("limits.change")}</span></th>}</tr></thead>
+          <thead><tr><th>{t("secrets.for")}</th><th class="end">{t("limits.gpus")}</th><th class="end">{t("limits.waiting")}</th><th class="end">{t("limits.disk")}</th>{rights.map((r) => <th key={r}>{rightName(r)}</th>)}{admin && <th><span class="unseen">{t("limits.change")}</span></th>}</tr></thead>
           <tbody>
             {list.map((l) => (
               <tr key={`${l.project}/${l.user}`} data-limit={l.user || l.project || "everyone"}>
@@ -51,7 +55,7 @@ export function Limits() {
                 <td class="end"><Used of={l.gpus} write={number} /></td>
                 <td class="end"><Used of={l.waiting} write={number} /></td>
                 <td class="end"><Used of={l.disk} write={bytes} /><DiskParts of={l} /></td>
-                <td>{l.project ? "–" : t(l.urgent ? "limits.yes" : "limits.no")}</td>
+                {rights.map((r) => <td key={r} data-right={r}>{l.project ? "–" : t(l[r] ? "limits.yes" : "limits.no")}</td>)}
                 {admin && <td class="end"><button type="button" class="bare" aria-label={`${t("limits.change")}: ${whose(l)}`} onClick={() => open(l)}>{t("limits.change")}</button></td>}
               </tr>
             ))}
@@ -73,7 +77,7 @@ function Change({ of: l, close, read }: { of: Partial<Limit>; close: () => void;
     const limit = l.set?.includes(name) ? l[name]?.limit ?? -1 : undefined;
     return limit === undefined ? "" : String(limit > 0 && name === "disk" ? limit / gb : limit);
   };
-  const right = l.set?.includes("urgent") ? (l.urgent ? "yes" : "no") : "";
+  const right = (name: Right): string => (l.set?.includes(name) ? (l[name] ? "yes" : "no") : "");
   return (
     <Dialog title={known ? whose(l as Limit) : t("limits.set")} close={close}>
       <form class="fields" onSubmit={(e) => {
@@ -88,9 +92,10 @@ function Change({ of: l, close, read }: { of: Partial<Limit>; close: () => void;
           if (value === "") unset.push(x);
           else patch[x] = Number(value) > 0 && x === "disk" ? Math.round(Number(value) * gb) : Number(value);
         }
-        if ((data["urgent"] ?? "") !== right) {
-          if (data["urgent"]) patch["urgent"] = data["urgent"] === "yes";
-          else unset.push("urgent");
+        for (const r of rights) {
+          if ((data[r] ?? "") === right(r)) continue;
+          if (data[r]) patch[r] = data[r] === "yes";
+          else unset.push(r);
         }
         void change<Limit>("PATCH", "/api/limits", { ...patch, unset }).then((a) => {
           if (!a) return;
@@ -105,7 +110,11 @@ function Change({ of: l, close, read }: { of: Partial<Limit>; close: () => void;
           </>
         )}
         {amounts.map((x) => <label key={x}>{t(x === "disk" ? "limits.disk.gb" : `limits.${x}`)}<input name={x} type="number" min={-1} step={x === "disk" ? "any" : 1} defaultValue={was(x)} autoFocus={known && x === "gpus"} /></label>)}
-        {!l.project && <label>{t("limits.urgent")}<select name="urgent" defaultValue={right}><option value="">{t("limits.default")}</option><option value="yes">{t("limits.yes")}</option><option value="no">{t("limits.no")}</option></select></label>}
+        {!l.project && rights.map((r) => (
+          <label key={r}>{rightName(r)}
+            <select name={r}>{(["", "yes", "no"] as const).map((value) => <option key={value} value={value} selected={value === right(r)}>{t(`limits.${value || "default"}`)}</option>)}</select>
+          </label>
+        ))}
         <p class="muted small">{t("limits.how")}</p>
         <div class="ends"><button class="main">{t("notify.save")}</button></div>
       </form>

@@ -1,21 +1,26 @@
 import type { GPUTimeline, Reservation, Span, Timeline } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { st } from "../../i18n/slicing";
 import { duration } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
-import { clock, keptFor } from "../../parts/forecast";
+import { clock, upcoming } from "../../parts/estimate";
+import { keptFor } from "../../parts/forecast";
 import { model } from "../../parts/gpus";
+import { Icon } from "../../parts/icon";
 
 const minute = 60_000;
 /**
  * The time ranges that the chart can show, in minutes. A sixth of each is a round step for the
  * axis.
  */
-const ranges = [1, 3, 6, 12, 30, 60, 180, 360, 720, 1440, 4320, 8640];
+const ranges = [6, 12, 30, 60, 180, 360, 720, 1440, 4320, 8640];
 const offered = [12, 60, 360, 1440, 8640];
 /**
  * The fraction of the width that shows the past, so that a run about to finish is still visible.
  */
 const past = 0.06;
+/** The width that an experiment's label needs, in percent. */
+const labelWidth = 9;
 
 /**
  * The shortest range that includes every expected start and most ends, so that one week-long run
@@ -29,45 +34,80 @@ function fitting(x: Timeline): number {
   return ranges.find((r) => r >= needed) ?? ranges.at(-1)!;
 }
 
-/**
- * Assigns each bar the first row that is free at its start, so that runs that share a GPU or
- * overlap a reservation are stacked.
- */
-function stacked<T extends { from: string; to: string | null }>(bars: readonly T[]): { bar: T; row: number }[] {
-  const ends: number[] = [];
-  return [...bars].sort((a, b) => Date.parse(a.from) - Date.parse(b.from)).map((bar) => {
-    const free = ends.findIndex((end) => end <= Date.parse(bar.from));
-    const row = free < 0 ? ends.length : free;
-    ends[row] = bar.to ? Date.parse(bar.to) : Infinity;
-    return { bar, row };
-  });
-}
-
 interface Scale {
   /** The position of a time, from 0 to 100 percent of the width. */
   at: (time: string | number) => number;
   color: (user: string) => string;
 }
 
+/** A reservation, an experiment, or several short experiments in a row. Its edges are in percent. */
+interface Bar { of: Reservation | [Span, ...Span[]]; from: number; to: number }
+
+/** Converts spans to bars. Expected runs that are too short for a label of their own share one. */
+function barsOf(spans: readonly Span[], at: Scale["at"]): Bar[] {
+  const bars: Bar[] = [];
+  let open: (Bar & { of: Span[] }) | undefined;
+  for (const s of spans) {
+    const [from, to] = [at(s.from), s.to ? at(s.to) : 100];
+    const short = !s.running && !!s.to && to - from < labelWidth;
+    if (short && open && from < open.from + labelWidth) {
+      open.of.push(s);
+      open.to = Math.max(open.to, to);
+      continue;
+    }
+    const bar = { of: [s] as [Span], from, to };
+    bars.push(bar);
+    open = short ? bar : undefined;
+  }
+  return bars;
+}
+
+/**
+ * Widens each bar to fit its label, and assigns it the first row that is free at its start. Runs
+ * that share a GPU, overlap a reservation or follow a widened bar are thus stacked.
+ */
+function stacked(bars: readonly Bar[]): { bar: Bar; row: number; left: number; width: number }[] {
+  const ends: number[] = [];
+  return [...bars].sort((a, b) => a.from - b.from).map((bar) => {
+    const left = Math.min(bar.from, 100 - labelWidth);
+    const right = Math.max(bar.to, left + labelWidth);
+    const free = ends.findIndex((end) => end <= left);
+    const row = free < 0 ? ends.length : free;
+    ends[row] = right;
+    return { bar, row, left, width: right - left };
+  });
+}
+
+function describe(s: Span): string {
+  const end = s.to ? upcoming(s.to) : t(s.overrun ? "forecast.overrun" : "timeline.open");
+  const time = `${t(s.running ? "timeline.running" : "timeline.expected")} ${s.running ? clock(s.from) : upcoming(s.from)} – ${end}`;
+  return [`#${s.experiment} ${s.user}`, s.name, time, s.paused && st("timeline.continues"), s.pauses && st("timeline.pauses")].filter(Boolean).join(" · ");
+}
+
 function Lane({ gpu: g, reservations, scale: { at, color } }: { gpu: GPUTimeline; reservations: readonly Reservation[]; scale: Scale }) {
-  const bars = stacked<Span | Reservation>([...(g.spans ?? []), ...reservations].filter((b) => at(b.from) < 100));
+  const bars = stacked([...barsOf(g.spans ?? [], at), ...reservations.map((r) => ({ of: r, from: at(r.from), to: at(r.to) }))].filter((b) => b.from < 100));
   const [look, state] = g.state === "kept" && g.kept ? ["warn", keptFor(g.kept)] : g.state === "idle" ? ["good", t("cluster.free")] : ["muted", t(g.state === "foreign" ? "cluster.outside" : "cluster.kept")];
-  const gap = (bars[0] ? at(bars[0].bar.from) : 100) - past * 100;
+  const gap = (bars[0]?.left ?? 100) - past * 100;
   return (
     <li class="lane" data-gpu={`${g.name}:${g.index}`}>
       <b class="clip" title={`${g.name}:${g.index} · ${model(g.model)}`}>{g.name}:{g.index}</b>
       <div class="track">
         {gap > 5 && g.state !== "busy" && <span class={`clip ${look}`} title={state} style={{ marginLeft: `${past * 100}%`, width: `${gap}%` }}>{state}</span>}
-        {bars.map(({ bar: b, row }) => {
-          const style = { gridRow: `${row + 1}`, marginLeft: `${at(b.from)}%`, width: `${(b.to ? at(b.to) : 100) - at(b.from)}%` };
-          const time = `${clock(b.from)} – ${b.to ? clock(b.to) : t("timeline.open")}`;
-          if ("id" in b) {
-            const text = `${t("timeline.reserved")}: ${b.for || t("reserve.maintenance")}`;
-            return <span key={`r${b.id}`} class="slot reserved clip" style={style} title={`${text} · ${time}`}>{text}</span>;
+        {bars.map(({ bar: { of, from, to }, row, left, width }) => {
+          // A widened bar is filled only for its true duration.
+          const style = { gridRow: `${row + 1}`, marginLeft: `${left}%`, width: `${width}%`, "--from": `${(100 * (from - left)) / width}%`, "--to": `${(100 * (to - left)) / width}%` };
+          if (!Array.isArray(of)) {
+            const text = `${t("timeline.reserved")}: ${of.for || t("reserve.maintenance")}`;
+            return <span key={`r${of.id}`} class={`slot reserved clip ${to - from < labelWidth ? "short" : ""}`} style={style} title={`${text} · ${clock(of.from)} – ${clock(of.to)}`}>{text}</span>;
           }
-          const text = `#${b.experiment} ${b.user} · ${b.name}`;
-          const whole = `${text} · ${t(b.running ? "timeline.running" : "timeline.expected")} ${time}`;
-          return <a key={b.experiment} href={`/runs/${b.experiment}`} class={`slot clip ${b.running ? "" : "expected"} ${b.to ? "" : "endless"}`} style={{ ...style, "--person": color(b.user) }} title={whole} aria-label={whole}>{text}</a>;
+          const [s, ...more] = of;
+          const classes = ["slot clip", !s.running && "expected", !s.to && "endless", s.pauses && "pauses", to - from < labelWidth && "short"].filter(Boolean).join(" ");
+          const whole = of.map(describe).join("\n");
+          return (
+            <a key={`${s.experiment} ${s.running} ${s.paused}`} href={`/runs/${s.experiment}`} class={classes} style={{ ...style, "--person": color(s.user) }} title={whole} aria-label={whole}>
+              {s.paused && <Icon name="paused" size={12} />}#{s.experiment} {more.length ? `+${more.length}` : `${s.user} · ${s.name}`}{s.overrun && <b> · {t("forecast.overrun")}</b>}
+            </a>
+          );
         })}
       </div>
     </li>
@@ -101,7 +141,7 @@ export function Lanes({ of: x }: { of: Timeline }) {
         <div class="scrolls" tabIndex={0} role="region" aria-label={t("timeline.gpus")}>
           <div class="lanes">
             <div class="hours" aria-hidden="true">
-              {[now, ...ticks].map((tick, i) => <span key={i} style={{ left: `${scale.at(tick)}%` }}>{i ? clock(tick, step < minute) : t("timeline.now")}</span>)}
+              {[now, ...ticks].map((tick, i) => <span key={i} style={{ left: `${scale.at(tick)}%` }}>{i ? clock(tick) : t("timeline.now")}</span>)}
             </div>
             {[...new Set(gpus.map((g) => g.name))].map((name) => (
               <ul key={name} aria-label={name}>
@@ -114,6 +154,8 @@ export function Lanes({ of: x }: { of: Timeline }) {
       <p class="row small samples">
         <span class="slot">{t("timeline.running")}</span>
         <span class="slot expected">{t("timeline.expected")}</span>
+        <span class="slot expected"><Icon name="paused" size={12} />{st("timeline.continues")}</span>
+        <span class="slot pauses">{st("timeline.pauses")}</span>
         <span class="slot endless">{t("timeline.open")}</span>
         <span class="slot reserved">{t("timeline.reserved")}</span>
         <span class="space" />

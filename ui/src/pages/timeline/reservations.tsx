@@ -5,7 +5,7 @@ import { said, t, type Text } from "../../i18n/i18n";
 import { devices, me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { ask, Dialog } from "../../parts/dialog";
-import { clock } from "../../parts/forecast";
+import { clock } from "../../parts/estimate";
 import { toast } from "../../parts/toast";
 
 function Runs({ text, ids }: { text: Text; ids: readonly number[] | null }) {

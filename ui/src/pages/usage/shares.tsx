@@ -1,5 +1,6 @@
 import type { Shares as Answer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { st } from "../../i18n/slicing";
 import { hours, number, percent } from "../../lib/format";
 import { me } from "../../live/live";
 import { useRead } from "../../live/read";
@@ -28,7 +29,7 @@ export function Shares({ by }: { by: "user" | "project" }) {
           </tbody>
         </table>
       </div>
-      <p class="muted small">{t("share.decay", { days: x.half_life_s / 86400 })} {t(x.order === "fair" ? "share.on" : "share.off")} <a href="/help/scheduling">{t("scheduling")}</a></p>
+      <p class="muted small">{t("share.decay", { days: x.half_life_s / 86400 })} {t(x.order === "fair" ? "share.on" : "share.off")} {x.rates.high > 1 && st("share.rates", { resumable: percent(x.rates.resumable), high: percent(x.rates.high) })} <a href="/help/scheduling">{t("scheduling")}</a></p>
     </section>
   );
 }
