@@ -30,7 +30,7 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	t.Run("the sum says how many are free, when the next one ends, and who has the rest", func(t *testing.T) {
-		for _, text := range []string{"1 of 7 GPUs free", "Next GPU free in about 1", "pending", "In use 5", "Outside cvlab 1", "minji 4"} {
+		for _, text := range []string{"1 of 7 GPUs free", "1 GPU now", "pending", "In use 5", "Outside cvlab 1", "minji 4"} {
 			x.read(text, ".gpu-sum")
 		}
 		x.pictures("cluster")
@@ -126,7 +126,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 	x.read("vit large 3 GPUs", ".gpu")
 	x.read("left", ".gpu") // by its time limit
 	x.pictures("cluster-kept")
-	if eval[bool](x, `/Run here|Next GPU/.test(document.querySelector(".body").innerText)`) {
+	if eval[bool](x, `/Run here|GPUs? now/.test(document.querySelector(".body").innerText)`) {
 		t.Error("a kept GPU is offered")
 	}
 	if n := eval[int](x, fmt.Sprintf(`document.querySelectorAll(".gpu a[href='/runs/%d']").length`, long)); n != 1 {

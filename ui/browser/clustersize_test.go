@@ -10,7 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/ui/api"
 )
 
 func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
@@ -43,8 +42,6 @@ func TestClusterOf100Machines(t *testing.T) {
 		busy += 36 * gpus
 	}
 	l.plan()
-	left := 250.0
-	l.change(func() { l.progress[1] = api.Progress{Fraction: 0.9, Left: &left} })
 	x := l.open("/help")
 	x.size(1440, 900)
 	began := time.Now()
@@ -52,7 +49,7 @@ func TestClusterOf100Machines(t *testing.T) {
 	x.until(`document.querySelectorAll(".machine-grid a").length === 100`)
 	t.Logf("100 machines of 8 GPUs are shown after %s", time.Since(began).Round(10*time.Millisecond))
 	x.read(fmt.Sprintf("%d of 800 GPUs free", 800-busy), ".gpu-sum")
-	x.read("Next GPU in about 4m", ".gpu-sum")
+	x.read("8 GPUs now", ".gpu-sum")
 	x.until(`document.querySelectorAll(".machine-grid .is-busy").length >= 216 && document.querySelectorAll(".machine-grid .is-free").length === ` + fmt.Sprint(800-busy))
 	if !eval[bool](x, `document.querySelector(".machine-grid").getBoundingClientRect().bottom <= innerHeight`) {
 		t.Error("the lab does not fit on one screen")

@@ -114,7 +114,7 @@ func TestDatasetsPage(t *testing.T) {
 	l.change(func() {
 		l.transfers = map[string][]sched.Transfer{nodes[1].ID: {{Tree: tree.ID, Done: 4 * gib, Total: 10 * gib, Rate: gib / 32}}}
 	})
-	x.read("40% · 32 MiB/s · 3m 12s left", "[data-holder=gpu-2]")
+	x.read("40% · 32 MiB/s · 3m left", "[data-holder=gpu-2]")
 	x.read("filled up during the copy", "[data-holder=gpu-4]")
 	x.read("/home/minji/envs/vision", "#environments")
 	x.read("300 GiB / 1,000 GiB", "#caches")
@@ -145,7 +145,7 @@ func TestDatasetsPage(t *testing.T) {
 	x.walk("/queue?sweep=1")
 	x.read("40%", ".state")
 	x.click(".why", "pets")
-	x.read("4 GiB / 10 GiB · 32 MiB/s · 3m 12s left", "dialog .transfer")
+	x.read("4 GiB / 10 GiB · 32 MiB/s · 3m left", "dialog .transfer")
 	x.accessible()
 	x.press("Escape")
 	x.walk("/runs/1?tab=overview")

@@ -29,10 +29,10 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 		x.read("gpu-3 runs 0.9.9", ".pill[href='/settings/about']")
 	})
-	t.Run("an offline machine is counted", func(t *testing.T) {
+	t.Run("an offline machine is named", func(t *testing.T) {
 		id := l.state.View().FindNode("gpu-2").ID
 		l.change(func() { l.silent[id] = true })
-		x.healthy("2 of 3 machines online", "Leader: gpu-1 · 2/3 voters")
+		x.read("gpu-2 offline", ".pill[data-health=degraded][title*='Leader: gpu-1 · 2/3 voters']:has(.warn)")
 		l.change(func() { clear(l.silent) })
 		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 	})

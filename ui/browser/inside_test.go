@@ -87,7 +87,7 @@ func TestStalledRunIsMarked(t *testing.T) {
 	x.picture("stalled-home")
 	x.goTo("/")
 	x.read("Stalled", ".gpu")
-	x.until(`document.querySelector(".gpu .time").innerText === ""`)
+	x.until(`document.querySelector(".gpu .time").innerText === "time left unknown"`)
 	x.picture("stalled-cluster")
 }
 

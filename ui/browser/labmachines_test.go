@@ -18,8 +18,17 @@ func (m machinesOf) input() sched.Input {
 	in := sched.Input{View: m.l.state.View(), Now: time.Now().UTC(), Leading: time.Hour, Health: map[string]sched.Health{}}
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
+	// Machines measure the speed from which the estimator derives each run's Progress.Left.
+	runs := map[uint64]sched.RunHealth{}
+	for id, p := range m.l.progress {
+		r := sched.RunHealth{Silent: p.Stall != nil}
+		if p.Left != nil {
+			r.Speed = fsm.Speed{Fraction: p.Fraction, Whole: time.Duration(*p.Left / (1 - p.Fraction) * float64(time.Second))}
+		}
+		runs[id] = r
+	}
 	for id, d := range m.l.devices {
-		h := sched.Health{Node: id, Heard: time.Duration(*d.LastHeard * float64(time.Second)), CPU: d.CPU.Utilization / 100}
+		h := sched.Health{Node: id, Heard: time.Duration(*d.LastHeard * float64(time.Second)), CPU: d.CPU.Utilization / 100, Runs: runs}
 		h.Travel.Transfers = m.l.transfers[id]
 		for _, g := range d.GPUs {
 			x := sched.GPUHealth{UUID: g.UUID, State: sched.StateOK, MemoryUsed: g.MemoryUsed, MemoryTotal: g.MemoryTotal, Utilization: int(g.Utilization), Foreign: len(g.Processes) > 0}

@@ -33,7 +33,7 @@ func TestPictures(t *testing.T) {
 		x.see(".running .spark path")
 		x.picture("home")
 		x.goTo("/queue")
-		x.read("about ", ".why b")
+		x.read("about ", ".why .start")
 		x.picture("queue")
 	})
 	t.Run("a run", func(t *testing.T) {

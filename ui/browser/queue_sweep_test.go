@@ -24,7 +24,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 	x.read("best val_acc 0.85", ".table")
 	x.read("left · 4 running · 8 pending", ".table")
 	x.read("0/12", ".statebar")
-	x.read("about ", ".why b")
+	x.read("about ", ".why .start")
 	x.read("GPU 0 on gpu-2 busy · 1st in line", ".why")
 	x.read("All 4 GPUs on gpu-1 busy · 2nd in line", ".why")
 	x.read("High", ".priority")

@@ -271,7 +271,7 @@ const pixel = "\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x00\x01\x00\x00\x00\x
 func TestRun(t *testing.T) {
 	l, id := story(t)
 	x := l.open(fmt.Sprintf("/runs/%d", id))
-	x.read("about 1h 10m left", ".about")
+	x.read("1h 10m left", ".about")
 	x.read("Machine went offline after 1h 10m", ".timeline")
 	x.read("resumed from epoch 29 of attempt 1", ".timeline")
 	x.picture("run-overview")
