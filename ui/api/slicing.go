@@ -49,6 +49,10 @@ func (c *Choice) UnmarshalJSON(data []byte) (err error) {
 	if json.Unmarshal(data, &text) != nil {
 		text = string(data)
 	}
+	if text == "" { // the zero value
+		*c = ""
+		return nil
+	}
 	*c, err = ParseChoice(text)
 	return err
 }

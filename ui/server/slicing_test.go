@@ -157,6 +157,7 @@ func TestResumableOptionChanges(t *testing.T) {
 		}
 	}
 	l.want(403, "PATCH", "/api/queue/1", tokenBob, `{"resumable": false}`)
+	l.want(400, "PATCH", "/api/queue/1", tokenAna, `{"resumable": ""}`)
 	if body := l.want(400, "PATCH", "/api/queue/1", tokenAna, `{"resumable": "maybe"}`).Body.String(); !strings.Contains(body, "yes, no or auto") {
 		t.Errorf("the error does not list the choices: %s", body)
 	}

@@ -120,6 +120,9 @@ func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 		return nil, err
 	}
 	if p.Resumable != nil {
+		if _, err := api.ParseChoice(string(*p.Resumable)); err != nil {
+			return nil, api.NewError(http.StatusBadRequest, message.New("api.bad_choice", "value", ""))
+		}
 		c.Resumable = map[api.Choice]fsm.ResumableChoice{api.Yes: fsm.ResumableYes, api.No: fsm.ResumableNo, api.Auto: fsm.ResumableAuto}[*p.Resumable]
 	}
 	if p.Order != nil {

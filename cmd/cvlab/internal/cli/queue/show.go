@@ -206,7 +206,7 @@ func origin(a api.Attempt) string {
 	}
 	switch {
 	case a.Verdict == api.StartedOver:
-		return files + "started over instead of resuming; "
+		return files + strings.TrimSuffix("started over instead of resuming: "+a.Evidence, ": ") + "; "
 	case a.Resumed != nil:
 		return fmt.Sprintf("%sresumed from checkpoint %d of attempt %d; ", files, a.Resumed.Seq, a.Resumed.Attempt)
 	case files != "":
