@@ -42,7 +42,8 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	if len(ex.reserver.claims) > 0 && startsWith(func(s *fsm.Spec) { s.Preemptible = true }) {
 		hints = append(hints, message.New("plan.hint_preemptible"))
 	}
-	if ex.s.slice > 0 && o.queued.Submission.Spec.Resumable == nil && startsWith(func(s *fsm.Spec) { s.Resumable = new(true) }) {
+	lends := slices.ContainsFunc(ex.reserver.claims, func(c *claim) bool { return c.pausable && o.need.entry(c) == barred })
+	if lends && ex.s.view.ResumableIn(o.queued.Experiment, o.queued.Submission) == fsm.ResumableUnknown && startsWith(func(s *fsm.Spec) { s.Resumable = new(true) }) {
 		hints = append(hints, message.New("plan.hint_resumable"))
 	}
 	for gpus := o.need.gpus / 2; gpus > 0; gpus /= 2 {

@@ -234,9 +234,7 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 
 // start assigns an experiment its slots, and returns its run.
 func (p *pass) start(q *fsm.Queued, n *need, on []verdict) *run {
-	inherits := n.heir != 0 && slices.ContainsFunc(on, func(v verdict) bool {
-		return slices.ContainsFunc(v.give[:n.gpus], func(c *card) bool { return c.heir() == q.ID })
-	})
+	inherits := n.heir != 0 && len(p.slicer.heirs[q.ID].vacancies) > 0
 	a := p.placer.take(q, n, on)
 	r := p.runs[len(p.runs)-1]
 	r.borrowed = r.backfill == fsm.BackfillPausable

@@ -61,10 +61,8 @@ type heir struct {
 
 // vacancy describes the GPUs that a paused experiment has left.
 type vacancy struct {
-	heir     uint64
-	cards    []*card
-	since    time.Duration
-	priority fsm.Priority // of the paused experiment
+	cards []*card
+	since time.Duration
 }
 
 // heir returns the experiment for which a pause frees the GPU, or 0 if there is none.
@@ -168,9 +166,11 @@ func (sl *slicer) inheritance(h *heir) (seats []seat) {
 	})
 	var freed []*card
 	for _, left := range h.vacancies {
-		if len(expected) > 0 || s.at < left.since+settleTime {
+		// A request that was made by then belongs to the same set of pauses.
+		settled := left.since + settleTime
+		if s.at < settled || slices.ContainsFunc(expected, func(r *run) bool { return r.request.made <= settled }) {
 			freed = append(freed, left.cards...)
-			sl.plan.wake(s.now, s.began.Add(left.since+settleTime))
+			sl.plan.wake(s.now, s.began.Add(settled))
 		}
 	}
 	leaves := func(r *run) bool { return slices.Contains(expected, r) }

@@ -83,7 +83,8 @@ type step struct {
 	Limit      *fsm.SetLimit      `json:"limit"`
 	Reserve    *fsm.Reserve       `json:"reserve"`
 	Scheduling *fsm.SetScheduling `json:"scheduling"`
-	Plan       bool               `json:"plan"` // plans are carried out, and what they assign starts
+	Pause      uint64             `json:"pause"` // whose run saves and stops as it was asked to
+	Plan       bool               `json:"plan"`  // plans are carried out, and what they assign starts
 	Wait       string             `json:"wait"`
 	treeStep
 }
@@ -195,6 +196,8 @@ func (st step) apply(t *testing.T, w *world) {
 		w.do(st.Reserve)
 	case st.Scheduling != nil:
 		w.do(st.Scheduling)
+	case st.Pause != 0:
+		w.pause(st.Pause)
 	case st.Plan:
 		w.settle()
 	case st.Wait != "":

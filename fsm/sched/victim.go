@@ -69,14 +69,21 @@ func (s *survey) newVictim(r *run) *victim {
 			}
 		}
 	}
-	if v.every <= 0 || v.saved+v.every+max(s.patience(), v.every/4) < 0 {
-		v.every = 0 // it no longer keeps its interval
+	due := v.saved + v.every
+	if r.request.waiter != 0 {
+		due = min(due, r.request.made+2*v.every)
+	}
+	if v.every <= 0 || due+s.grace(v) <= 0 {
+		v.every = 0 // it no longer keeps its interval, or its checkpoints do not end in a pause
 	}
 	return v
 }
 
 // patience is how long a request may go unanswered before another run is asked as well.
 func (s *survey) patience() time.Duration { return min(max(s.slice/10, 3*time.Second), 3*time.Minute) }
+
+// grace is how late a run's checkpoint may be.
+func (s *survey) grace(v *victim) time.Duration { return max(s.patience(), v.every/4) }
 
 // nextSave returns when a run that keeps running from the given time is expected to write its next
 // checkpoint.
@@ -97,8 +104,10 @@ func (s *survey) doubtfulAt(v *victim, slots int64) time.Duration {
 	switch {
 	case v.request.waiter == 0:
 		return never
+	case v.every > 0 && v.request.made <= 0:
+		return v.saved + v.every + s.grace(v)
 	case v.every > 0:
-		return s.nextSave(v, v.request.made) + max(s.patience(), v.every/4)
+		return s.nextSave(v, v.request.made) + s.grace(v)
 	case slots == 1:
 		return v.request.made + s.patience()
 	}
@@ -322,7 +331,7 @@ func (s *survey) commitPauses(next time.Duration) time.Duration {
 // takesEffect returns when the request for a run is committed in a look-ahead.
 func (s *survey) takesEffect(v *victim) time.Duration {
 	wait := s.nextSave(v, s.at) - s.at
-	f := fsm.Forecast{Expected: wait, High: wait + max(s.patience(), v.every/4), Basis: fsm.BasisProgress}
+	f := fsm.Forecast{Expected: wait, High: wait + s.grace(v), Basis: fsm.BasisProgress}
 	if v.attempt != nil && v.attempt.Pause != nil && v.every == 0 && s.doubtfulAt(v, 1) <= 0 {
 		f.Basis = fsm.BasisNone // it does not save on request
 	}
@@ -342,7 +351,7 @@ func (s *survey) requeuePaused(queue []*fsm.Queued, r *run, e fsm.Experiment, at
 	q := s.view.Queued(&e)
 	q.Forecast, q.Ordinary = c.Forecast, false
 
-	left := vacancy{heir: r.request.waiter, since: at, priority: e.Priority}
+	left := vacancy{since: at}
 	for _, m := range s.machines {
 		for _, card := range m.cards {
 			if slices.Contains(card.runs, r) {

@@ -156,6 +156,12 @@ func (w *world) settle() {
 		for _, c := range p.Preemptions {
 			w.do(&c)
 		}
+		for _, c := range p.Pauses {
+			w.do(&c)
+		}
+		for _, c := range p.Unpauses {
+			w.do(&c)
+		}
 		w.order(p)
 		if p.Promise != nil {
 			w.do(p.Promise)
