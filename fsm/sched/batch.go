@@ -79,7 +79,8 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		k.home = last.Node
 	case rebooted && last.Class == fsm.ClassPreempted: // an orderly reboot
 		k.home = e.AvoidNode
-	case rebooted && last.Class == fsm.ClassNodeLost: // the run may have crashed the machine
+	case rebooted, last != nil && (last.Class == fsm.ClassNodeLost || last.Class == fsm.ClassSupervisorLost):
+		// The machine works again if it is in service, but the run may have brought it down.
 		k.avoid = e.AvoidNode
 	case last != nil && last.Class == fsm.ClassNeighbor: // the cause has been stopped, so do not wait for another machine
 		k.avoid = e.AvoidNode
