@@ -41,6 +41,8 @@ type Forecast struct {
 	Overrun bool `json:",omitempty"`
 	// rough is set if the earlier runs say little about this one.
 	rough bool
+	// scaled is set if it is the fraction of the time limit that earlier runs used.
+	scaled bool
 }
 
 // Reliable reports whether a forecast is good enough to be shown: it is based on progress, a sweep,
@@ -227,9 +229,9 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	if times == nil {
 		return unknown
 	}
-	samples, unit := times.ran, time.Millisecond
+	samples, unit, scaled := times.ran, time.Millisecond, false
 	if limit := min(longestRun, time.Duration(timeLimit)); limit >= time.Second && len(times.ofLimit) >= times.basis.enough() {
-		samples, unit = times.ofLimit, limit/million
+		samples, unit, scaled = times.ofLimit, limit/million, true
 	}
 	passed, _ := slices.BinarySearch(samples, Millis(worked/unit))
 	left := func(s Millis) time.Duration { return max(0, time.Duration(s)*unit-worked) }
@@ -239,7 +241,7 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 		longest := time.Duration(samples[passed-1]) * unit
 		over := max(worked/10, worked-longest)
 		overrun := !rough && worked-longest > longest/time.Duration(all)+max(longest/4, overrunGrace)
-		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis, Overrun: overrun, rough: rough}
+		return Forecast{Low: over / 10, Expected: over, High: 10 * over, Basis: times.basis, Overrun: overrun, rough: rough, scaled: scaled}
 	}
 	samples = samples[passed:]
 	n := len(samples)
@@ -248,7 +250,7 @@ func (times *runTimes) left(timeLimit Duration, worked time.Duration) Forecast {
 	// time.
 	return Forecast{
 		Low: left(samples[outside] * all / (all + 1)), Expected: left(samples[n/2]), High: left(samples[n-1-outside] * (all + 1) / all),
-		Basis: times.basis, rough: rough,
+		Basis: times.basis, rough: rough, scaled: scaled,
 	}
 }
 

@@ -19,6 +19,11 @@ const (
 	veryLongAging = 3
 )
 
+// Informative reports whether the scheduler acts on a forecast: it is reliable, or at least derived
+// from the run's own time limit. Other forecasts would order and place runs by chance, which
+// shortens no wait and prolongs the longest.
+func (f Forecast) Informative() bool { return f.Reliable() || f.scaled && !f.Overrun }
+
 // prospect holds a pending experiment's forecast and the length by which it is ranked.
 type prospect struct {
 	Forecast Forecast
@@ -32,9 +37,6 @@ func (f *Forecaster) prospectOf(e *Experiment, b *Batch) prospect {
 
 // length returns the run time by which an experiment is ranked if it cannot be paused. No time limit
 // gives it a worse rank than omitting the limit would.
-//
-// A rough forecast is ignored: it would order runs by chance, which shortens no wait and prolongs
-// the longest.
 func (f *Forecaster) length(e *Experiment, b *Batch, forecast Forecast) time.Duration {
 	limit := b.Spec.TimeLimit
 	switch {
@@ -44,7 +46,7 @@ func (f *Forecaster) length(e *Experiment, b *Batch, forecast Forecast) time.Dur
 		return long
 	}
 	length := forecast.Expected
-	if !forecast.Reliable() && !f.nearest(b).knowsMargin() {
+	if !forecast.Informative() {
 		length = min(longestRun, time.Duration(e.LimitLeft(limit)))
 	}
 	unlimited := *b
@@ -53,11 +55,6 @@ func (f *Forecaster) length(e *Experiment, b *Batch, forecast Forecast) time.Dur
 		return min(length, without.Expected)
 	}
 	return length
-}
-
-// knowsMargin reports whether enough earlier runs show what fraction of its limit a run uses.
-func (times *runTimes) knowsMargin() bool {
-	return times != nil && len(times.ofLimit) >= times.basis.enough()
 }
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }

@@ -36,6 +36,7 @@ func (l *lab) order() (ids []uint64) {
 }
 
 func TestOrderOfTheQueue(t *testing.T) {
+	interactive := func(s *fsm.Spec) { s.Interactive = true }
 	inProject := func(s *fsm.Spec) { s.Project = "other" }
 	for _, c := range []struct {
 		story string
@@ -85,6 +86,34 @@ func TestOrderOfTheQueue(t *testing.T) {
 			l.submitFor("ana", 1, 2*time.Hour)
 			l.submitFor("ana", 1, time.Hour)
 		}, []uint64{1, 3, 2}},
+		{"a run without a time limit counts as long", func(l *lab) {
+			l.submitFor("bob", 1, 2*time.Hour)
+			l.submitFor("kim", 1, 0)
+			l.submitFor("lee", 2, 30*time.Minute)
+		}, []uint64{3, 1, 4, 2}},
+		{"an interactive run passes a sweep only with a short time limit", func(l *lab) {
+			l.submitFor("bob", 2, 8*time.Hour)
+			l.submitFor("ana", 1, 0, interactive)
+			l.submitFor("kim", 1, time.Hour, interactive)
+		}, []uint64{4, 1, 3, 2}},
+		{"a program that always takes minutes counts as short, with or without a time limit", func(l *lab) {
+			l.ok(&fsm.SetScheduling{Order: fsm.OrderShortest})
+			for range 3 {
+				l.runFor(l.submitFor("ana", 1, 0), 10*time.Minute)
+			}
+			l.submitFor("bob", 1, 2*time.Hour)
+			l.submitFor("ana", 1, 100*time.Hour)
+			l.submitFor("ana", 1, 0)
+		}, []uint64{5, 6, 4}},
+		{"a program whose runs differ widely says nothing about the next", func(l *lab) {
+			l.ok(&fsm.SetScheduling{Order: fsm.OrderShortest})
+			for _, ran := range []time.Duration{time.Minute, time.Minute, 10 * time.Hour} {
+				l.runFor(l.submitFor("ana", 1, 0), ran)
+			}
+			l.submitFor("ana", 1, 0)
+			l.submitFor("ana", 1, 4*time.Hour)
+			l.submitFor("bob", 1, 2*time.Hour)
+		}, []uint64{6, 5, 4}},
 		{"what was moved to the top stays before later ones", func(l *lab) {
 			l.submitFor("ana", 2, 8*time.Hour)
 			l.ok(l.state.View().Move([]uint64{2}, fsm.Top, 0))
@@ -104,6 +133,46 @@ func TestOrderOfTheQueue(t *testing.T) {
 			t.Errorf("%s: the queue is %v, want %v", c.story, l.order(), c.want)
 		}
 	}
+}
+
+// Whatever ran before and whoever else waits, no time limit puts a run further back than none.
+func TestOmittingTheTimeLimitGainsNothing(t *testing.T) {
+	type run struct {
+		user        string
+		times       int
+		limit, wait time.Duration
+	}
+	lengths := rapid.SampledFrom([]time.Duration{time.Second, 10 * time.Minute, time.Hour, 20 * time.Hour, 40 * time.Hour, 500 * time.Hour})
+	runs := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) run {
+		return run{
+			user: rapid.SampledFrom([]string{"ana", "ana", "bob", "kim"}).Draw(t, "user"), times: rapid.IntRange(1, 2).Draw(t, "times"),
+			limit: lengths.Draw(t, "limit") * time.Duration(rapid.IntRange(0, 2).Draw(t, "factor")), wait: lengths.Draw(t, "wait"),
+		}
+	}), 0, 8)
+	rapid.Check(t, func(t *rapid.T) {
+		earlier, others, usual := runs.Draw(t, "earlier"), runs.Draw(t, "others"), lengths.Draw(t, "usual")
+		consistent, interactive := rapid.Bool().Draw(t, "consistent"), rapid.Bool().Draw(t, "interactive")
+		resumable := !interactive && rapid.Bool().Draw(t, "resumable")
+		position := func(limit time.Duration) int {
+			l := foundedAs(t, fsm.Newest)
+			for _, r := range earlier {
+				if consistent {
+					r.user, r.wait = "ana", usual
+				}
+				l.runFor(l.submitFor(r.user, 1, r.limit), r.wait)
+			}
+			id := l.submitFor("ana", 1, limit, func(s *fsm.Spec) { s.Interactive, s.Resumable = interactive, &resumable })
+			for _, r := range others {
+				l.now = l.now.Add(r.wait)
+				l.submitFor(r.user, r.times, r.limit)
+			}
+			return l.state.View().Position(id)
+		}
+		limit := lengths.Draw(t, "limit")
+		if with, without := position(limit), position(0); with > without {
+			t.Fatalf("position %d with a limit of %s, and %d without", with, limit, without)
+		}
+	})
 }
 
 // Regardless of the computed order and earlier moves, a move changes the visible order as it would

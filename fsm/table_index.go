@@ -116,6 +116,8 @@ type Queued struct {
 	// Slots is the number of GPUs or CPU slots that the experiment needs simultaneously.
 	Slots    int64
 	Workload Workload
+	// Created is the Unix time of the submission.
+	Created int64
 
 	// The experiment is ranked by length, relative to the seconds that it has waited.
 	length time.Duration
@@ -125,7 +127,8 @@ type Queued struct {
 // fill sets all fields except Forecast and length.
 func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 	q.Experiment, q.Submission, q.ID, q.Batch, q.Priority, q.Moved = e.experiment, e.batch, at.id, e.batchID, at.priority, e.moved
-	q.Ordinary, q.Slots, q.Workload, q.waited = e.ordinary, int64(e.slots), e.workload, max(0, now.Unix()-e.created)
+	q.Ordinary, q.Slots, q.Workload = e.ordinary, int64(e.slots), e.workload
+	q.Created, q.waited = e.created, max(0, now.Unix()-e.created)
 }
 
 func (f *Forecaster) queuedOf(e *Experiment, b *Batch, r *Ranker) Queued {

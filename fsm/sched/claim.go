@@ -22,11 +22,13 @@ type reserver struct {
 	keeping      bool
 	scratch      []entry
 	lastEntries  string
-	// promised holds the promise, on promisedSeats. first and oldest are candidates for the next
-	// promise.
+	// promised holds the promise, on promisedSeats.
 	promised      *fsm.Queued
 	promisedSeats []seat
-	first, oldest waiter
+	// first, oldest and oldestLarge are the candidates for the next promise.
+	first, oldest, oldestLarge waiter
+	// largestRuns holds the GPUs of each user's largest open attempt. It is nil until it is needed.
+	largestRuns map[string]int64
 	// victims maps each pending experiment to the experiments that are preempted for it.
 	victims map[uint64][]uint64
 }
@@ -80,13 +82,42 @@ func backfillOf(e entry) fsm.Backfill {
 	return ""
 }
 
-// unknownClearance is how long before a reservation work of unknown length may still start on its
-// machines. Without this bound, maintenance planned for next month would empty the lab today.
-const unknownClearance = 24 * time.Hour
+const (
+	// unknownClearance is how long before a reservation work of unknown length may still start on
+	// its machines. Without this bound, maintenance planned for next month would empty the lab today.
+	unknownClearance = 24 * time.Hour
+	// Earlier runs below smokeTest may have been tests, which say nothing about the real run.
+	// A run with such a history starts until smokeClearance before a reservation.
+	smokeTest      = 5 * time.Minute
+	smokeClearance = time.Hour
+	// A run that is admitted by the history of its program has a time limit of at most limitPerGap
+	// times the gap, which bounds the delay if the history misleads.
+	limitPerGap = 3
+)
+
+// gapFor returns the time that must be left before a claim's start to admit an experiment by its
+// forecast. A program's history does not show what its next run was asked to do, so it admits no
+// run without a time limit, unless a reservation will preempt the run anyway.
+func (c *claim) gapFor(q *fsm.Queued) time.Duration {
+	f := q.Forecast
+	switch limit := time.Duration(q.Submission.Spec.TimeLimit); {
+	case f.Basis == fsm.BasisProgress && f.Reliable(), f.Basis == fsm.BasisSweep && f.Reliable() && f.Expected >= smokeTest:
+		return f.High
+	case c.reservation != nil && !f.Informative():
+		return unknownClearance
+	case c.reservation != nil && f.Expected < smokeTest:
+		return max(f.High, smokeClearance)
+	case c.reservation != nil:
+		return f.High
+	case limit > 0 && f.Informative():
+		return max(f.High, limit/limitPerGap)
+	}
+	return never
+}
 
 // entryOf returns a pending experiment's entry for a claim.
 func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
-	spec, f := &q.Submission.Spec, q.Forecast
+	spec := &q.Submission.Spec
 	switch {
 	case c.reservation != nil && c.reservation.IsFor(q.User):
 		if c.start > rs.s.at {
@@ -102,8 +133,7 @@ func (rs *reserver) entryOf(c *claim, q *fsm.Queued) entry {
 		if c.stoppable && (q.Class != fsm.ClassPreempted || c.reservation != nil || rs.s.now.Sub(q.QueuedAt) >= settleTime) {
 			return byStopping
 		}
-	case f.Basis != fsm.BasisNone && f.High < c.forecastBy-rs.s.at,
-		f.Basis == fsm.BasisNone && c.reservation != nil && unknownClearance < c.forecastBy-rs.s.at:
+	case c.gapFor(q) < c.forecastBy-rs.s.at:
 		return byForecast
 	}
 	if c.pausable && rs.s.mayBorrow(q) {

@@ -60,7 +60,7 @@ func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []s
 			add(c, c.runs)
 		case next != nil && next.index == closed && next.experiment != q:
 			f := next.experiment.Forecast
-			seats = append(seats, seat{machine: v.machine, card: c, free: rs.s.at + f.Expected, limit: never, guessed: f.Basis == fsm.BasisNone, taken: true})
+			seats = append(seats, seat{machine: v.machine, card: c, free: rs.s.at + f.Expected, limit: never, guessed: !f.Informative(), taken: true})
 		}
 	}
 	return seats
@@ -103,10 +103,45 @@ func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised
 			last++
 		}
 		if chosen := rs.withResources(q, n, seats[last+1-want:last+1], seats, func(seat) bool { return true }, sooner); chosen != nil {
-			options = cheapest(options, n.nodes, option{chosen, max(seats[last].free, chosen[len(chosen)-1].free), want - v.has(n)})
+			options = cheapest(options, n.nodes, option{chosen, rs.costOf(chosen), want - v.has(n)})
 		}
 	}
 	return seatsIn(options, n.nodes)
+}
+
+// unbounded reports whether a seat is held by a run without a time limit.
+func unbounded(seats []seat) bool {
+	return slices.ContainsFunc(seats, func(s seat) bool { return s.limit >= never })
+}
+
+const (
+	// unknownDelay is the delay that a run of unknown length adds, besides a third of its age.
+	unknownDelay = 4 * time.Hour
+	// idleWeight is the weight of the time that seats stay idle, relative to the wait for them.
+	idleWeight = 2
+)
+
+// costOf returns the cost of waiting for seats. Where time limits bound the wait, it is the wait.
+// Otherwise the runs of unknown length add up, since any of them may turn out to be the long one, and
+// the mean time for which the seats stay idle counts too, since hardly anything can backfill them.
+func (rs *reserver) costOf(seats []seat) time.Duration {
+	var wait, guesses, busy time.Duration
+	var counted []*run
+	for _, s := range seats {
+		left := max(0, s.free-rs.s.at)
+		if s.guessed {
+			left = unknownDelay + left/3
+			if len(s.runs) == 0 || !slices.Contains(counted, s.runs[0]) {
+				guesses, counted = min(never/4, guesses+left), append(counted, s.runs...)
+			}
+		}
+		wait, busy = max(wait, left), busy+left/time.Duration(len(seats))
+	}
+	if !unbounded(seats) {
+		return wait
+	}
+	wait = min(never/4, max(wait, guesses))
+	return wait + idleWeight*max(0, wait-busy)
 }
 
 // option holds the seats of one machine, the cost of getting them, and how many of them are held.
@@ -158,7 +193,7 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 		}
 	}
 	// A run may never write a checkpoint, so it must not enter where a latest start is promised.
-	if q == rs.promised && !slices.ContainsFunc(seats, func(s seat) bool { return s.limit >= never }) {
+	if q == rs.promised && !unbounded(seats) {
 		c.pausable = false
 	}
 	c.limitBy = max(c.limitBy, c.start)
@@ -215,14 +250,17 @@ func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
 	}
 	n.sought = true
 	seats := rs.soonestOfAll(q, n)
-	if q == rs.promised {
-		seats = rs.reconsider(seats)
+	if seats == nil && q != rs.promised {
+		return
 	}
-	if seats != nil {
-		rs.keeping = true
-		if !rs.clear(q, seats) {
-			rs.keep(q, seats, 0)
-		}
+	rs.keeping = true
+	// While there is a promise, no second machine is emptied for a time that nothing bounds.
+	second := rs.promised != nil && q.Priority <= rs.promised.Priority && unbounded(seats)
+	if q == rs.promised && (second || seats == nil) {
+		seats, second = rs.promisedSeats, false
+	}
+	if !rs.clear(q, seats) && !second {
+		rs.keep(q, seats, 0)
 	}
 }
 

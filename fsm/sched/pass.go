@@ -91,21 +91,29 @@ func (p *pass) walk(queue []*fsm.Queued) {
 	if p.promise != nil {
 		promised = slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == p.promise.Experiment })
 	}
-	p.slicer.begin(queue)
-	for _, q := range queue {
-		p.handOver(q.Priority)
-		if promised >= 0 && q.Priority == queue[promised].Priority {
-			p.honor(queue[promised])
-			promised = -1
-		}
-		if len(p.watch) == 0 && p.hopeless(q) {
-			continue
-		}
+	decide := func(q *fsm.Queued) (more bool) {
 		o := p.visit(q)
 		if p.watch[q.ID] {
 			p.outcomes[q.ID] = o
 		}
-		if p.most > 0 && len(p.plan.Assignments) == p.most {
+		return p.most == 0 || len(p.plan.Assignments) < p.most
+	}
+	var early *fsm.Queued // the promised experiment, if it has started before its turn
+	p.slicer.begin(queue)
+	for _, q := range queue {
+		p.handOver(q.Priority)
+		if promised >= 0 && q.Priority == queue[promised].Priority {
+			if p.honor(queue[promised]) {
+				if early = queue[promised]; !decide(early) {
+					return
+				}
+			}
+			promised = -1
+		}
+		if q == early || len(p.watch) == 0 && p.hopeless(q) {
+			continue
+		}
+		if !decide(q) {
 			return
 		}
 	}
@@ -120,7 +128,7 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 	if q == p.reserver.promised || p.slicer.heirs[q.ID] != nil {
 		return false
 	}
-	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && p.reserver.oldest.Queued != nil && q.ID > p.reserver.oldest.ID && !p.slicer.mayPause(q) {
+	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && !p.reserver.mayGetPromise(q) && !p.slicer.mayPause(q) {
 		return true
 	}
 	if q.Ordinary && p.hasGPU && p.demand.allowances.usedUp(q) && !p.slicer.mayPause(q) {

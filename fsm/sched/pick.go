@@ -243,12 +243,16 @@ func byName(a, b *machine) int { return cmp.Compare(a.place, b.place) }
 
 // misfit says how badly an experiment's end fits that of the work on a machine. Runs that end together leave a whole machine free for a
 // large one, while one long run on each machine blocks them all. Best is to end just before the others, and next to end soon after them.
+// A run of unknown length goes where the work ends last.
 func (pl *placer) misfit(q *fsm.Queued, n *need, o *offer) time.Duration {
-	if n.gpus == 0 || q.Forecast.Basis == fsm.BasisNone || pl.s.limits.NoGrouping {
+	if n.gpus == 0 || pl.s.limits.NoGrouping {
 		return 0
 	}
 	if !o.timed {
 		o.busyUntil, o.timed = pl.s.busyUntil(o.machine), true
+	}
+	if !q.Forecast.Informative() && q.Submission.Spec.TimeLimit == 0 {
+		return never - o.busyUntil
 	}
 	longer := pl.s.at + q.Forecast.Expected - o.busyUntil
 	if longer > 0 {

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -19,11 +20,14 @@ type waiter struct {
 
 // honor claims the slots of the current promise before the pass reaches other experiments of its
 // priority. A promise is ignored while its experiment could not start there anyway.
-func (p *pass) honor(q *fsm.Queued) {
-	b := p.demand.batchOf(q.Submission)
+//
+// If the promise has no latest start, honor instead reports whether the experiment fits anywhere
+// now. It then goes first, because its own machine may stay busy for days.
+func (p *pass) honor(q *fsm.Queued) (goesFirst bool) {
+	rs, b := &p.reserver, p.demand.batchOf(q.Submission)
 	n := p.demand.needOf(b, q)
 	if p.hindrance(q, b) != noSlot || b.overLimit(n, q.ID) != nil {
-		return
+		return false
 	}
 	var verdicts []verdict
 	if n.avoids() {
@@ -36,47 +40,115 @@ func (p *pass) honor(q *fsm.Queued) {
 		}
 	}
 	by := max(p.at, p.promise.By.Sub(p.began))
-	if seats := p.reserver.soonest(q, n, verdicts, by); seats != nil {
-		p.reserver.promised, p.reserver.promisedSeats = q, seats
-		p.reserver.keep(q, seats, by)
-		p.reserve(b, n, q.ID)
+	seats := rs.soonest(q, n, verdicts, by)
+	if seats == nil {
+		return false
 	}
+	if rs.latestStart(seats).IsZero() {
+		if p.placer.find(q, n) != nil {
+			return true
+		}
+		if other := rs.soonestOfAll(q, n); rs.improves(other, seats) {
+			seats, by = other, rs.promiseSeats(q.ID, other, false)
+		}
+	}
+	rs.promised, rs.promisedSeats = q, seats
+	rs.keep(q, seats, by)
+	p.reserve(b, n, q.ID)
+	return false
 }
 
-// noteWaiter records the candidates for the next promise: the first and the oldest experiment of
-// the highest priority that is waiting for GPUs.
+// yieldsTo reports whether w has waited less than an experiment that has waited since a Unix time.
+func (w waiter) yieldsTo(since int64, id uint64) bool {
+	return w.Queued == nil || cmp.Or(cmp.Compare(since, w.QueuedAt.Unix()), cmp.Compare(id, w.ID)) < 0
+}
+
+// mayGetPromise reports whether an experiment that is not first may replace a candidate for the next
+// promise. It seldom reads the experiment, and therefore assumes that it has waited since its
+// submission.
+func (rs *reserver) mayGetPromise(q *fsm.Queued) bool {
+	return rs.oldest.yieldsTo(q.Created, q.ID) || rs.outwaits(q, q.Created)
+}
+
+// outwaits reports whether an experiment that has waited since a Unix time replaces oldestLarge. One
+// whose user already runs an equally large one does not, or a sweep of them would take over the lab.
+func (rs *reserver) outwaits(q *fsm.Queued, since int64) bool {
+	if q.Slots == 1 || rs.promised != nil || time.Duration(rs.s.now.Unix()-since)*time.Second < patience || !rs.oldestLarge.yieldsTo(since, q.ID) {
+		return false
+	}
+	if rs.largestRuns == nil {
+		rs.largestRuns = rs.s.largestRuns()
+	}
+	return rs.largestRuns[q.User] < q.Slots
+}
+
+// largestRuns returns the GPUs of each user's largest run.
+func (s *survey) largestRuns() map[string]int64 {
+	largest := map[string]int64{}
+	for _, r := range s.runs {
+		largest[r.batch.User] = max(largest[r.batch.User], r.gpus)
+	}
+	for p := range s.view.OpenParts() {
+		if len(p.GPUs) < 2 {
+			continue
+		}
+		if m := s.byID[p.Node]; m != nil && m.full {
+			largest[p.Batch.User] = max(largest[p.Batch.User], int64(len(p.GPUs)))
+		}
+	}
+	return largest
+}
+
+// noteWaiter records the candidates for the next promise among the experiments of the highest
+// priority that is waiting for GPUs.
 func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
-	switch {
-	case n.gpus == 0 && !n.large() && !n.outsized || rs.first.Queued != nil && (q.Priority < rs.first.Priority || q.ID > rs.oldest.ID) || !rs.s.possible(n):
-	case rs.first.Queued == nil:
-		rs.first, rs.oldest = waiter{q, n}, waiter{q, n}
-	default:
+	if n.gpus == 0 && !n.large() && !n.outsized || rs.first.Queued != nil && q.Priority < rs.first.Priority {
+		return
+	}
+	since := q.QueuedAt.Unix()
+	oldest, oldestLarge := rs.oldest.yieldsTo(since, q.ID), n.gpus > 0 && rs.outwaits(q, since)
+	if !oldest && !oldestLarge || !rs.s.possible(n) {
+		return
+	}
+	if rs.first.Queued == nil {
+		rs.first = waiter{q, n}
+	}
+	if oldest {
 		rs.oldest = waiter{q, n}
 	}
+	if oldestLarge {
+		rs.oldestLarge = waiter{q, n}
+	}
 }
 
-// makePromise grants the promise to the first experiment in the queue if it would starve, and
-// periodically to the oldest, which the order alone might never bring to the front.
+// makePromise grants the promise to the first experiment in the queue if it would starve. Two others
+// take precedence once they have waited long, because the order alone might never bring them to the
+// front: periodically the oldest, and the oldest large one if no time limits bound its wait.
 func (rs *reserver) makePromise() {
-	w := rs.first
-	if rs.s.view.Version() < fsm.VersionOfScheduling || w.Queued == nil || rs.promised != nil && rs.promised.Priority >= w.Priority {
+	if rs.s.view.Version() < fsm.VersionOfScheduling || rs.first.Queued == nil || rs.promised != nil && rs.promised.Priority >= rs.first.Priority {
 		return
 	}
-	overdue := rs.s.now.Sub(rs.oldest.QueuedAt) >= patience && rs.s.now.Sub(rs.s.overdueAt) >= patience
-	if overdue {
+	seatsOf := func(w waiter) []seat {
+		n := *w.need
+		n.entries = n.entries[:rs.reservations] // a promise overrides other claims of its priority
+		return rs.soonestOfAll(w.Queued, &n)
+	}
+	w, overdue := rs.first, rs.s.now.Sub(rs.oldest.QueuedAt) >= patience && rs.s.now.Sub(rs.s.overdueAt) >= patience
+	switch {
+	case overdue:
 		w = rs.oldest
-	} else if !rs.starves(w.need) {
+	case rs.oldestLarge.Queued != nil && unbounded(seatsOf(rs.oldestLarge)):
+		w = rs.oldestLarge
+	case !rs.starves(w.need):
 		return
 	}
-	n := *w.need
-	n.entries = n.entries[:rs.reservations] // a promise overrides other claims of its priority
-	seats := rs.soonestOfAll(w.Queued, &n)
-	if seats != nil {
+	if seats := seatsOf(w); seats != nil {
 		rs.promiseSeats(w.ID, seats, overdue)
 	}
 }
 
-func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) {
+// promiseSeats promises seats to an experiment, and returns the time by which they must be free.
+func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) time.Duration {
 	promise, by := &fsm.Promise{Experiment: experiment, Overdue: overdue}, rs.s.at
 	for _, s := range seats {
 		promise.Nodes = append(promise.Nodes, s.ID)
@@ -88,23 +160,16 @@ func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) 
 	if old := rs.s.promise; old == nil || old.Experiment != experiment || !slices.Equal(old.Nodes, promise.Nodes) {
 		rs.plan.Promise = promise
 	}
+	return by
 }
 
-// reconsider returns the seats that the promised experiment claims on its turn, given the seats
-// that now appear to be free soonest. A promise without a latest start moves to them only if fewer
-// of them are still held, so it cannot move indefinitely.
-func (rs *reserver) reconsider(soonest []seat) []seat {
+// improves reports whether a promise without a latest start moves from its seats to others. It moves
+// on a guess only if fewer seats are still held there, so it cannot move indefinitely.
+func (rs *reserver) improves(other, promised []seat) bool {
 	elsewhere := func(s seat) bool { return !slices.Contains(rs.s.promise.Nodes, s.ID) }
-	switch {
-	case !slices.ContainsFunc(soonest, elsewhere):
-	case rs.startsBy(rs.promised.ID).IsZero() && stillHeld(soonest) < stillHeld(rs.promisedSeats):
-		rs.promiseSeats(rs.promised.ID, soonest, false)
-		return soonest
-	case !slices.ContainsFunc(soonest, func(s seat) bool { return s.guessed }):
-		// Do not empty a second machine on a guess.
-		return soonest
-	}
-	return rs.promisedSeats
+	guessed := func(s seat) bool { return s.guessed }
+	return slices.ContainsFunc(other, elsewhere) && rs.costOf(other) < rs.costOf(promised) &&
+		(stillHeld(other) < stillHeld(promised) || !slices.ContainsFunc(other, guessed))
 }
 
 // stillHeld counts the seats with runs that were not backfilled.
@@ -117,14 +182,19 @@ func stillHeld(seats []seat) (count int) {
 	return count
 }
 
-// startsBy returns the latest start of the promised experiment. It returns zero while a run on its
-// slots neither has a time limit that expires in time nor can be preempted.
+// startsBy returns the latest start of an experiment, or zero if none is promised.
 func (rs *reserver) startsBy(id uint64) time.Time {
 	if rs.promised == nil || rs.promised.ID != id {
 		return time.Time{}
 	}
+	return rs.latestStart(rs.promisedSeats)
+}
+
+// latestStart returns when the promised experiment starts on seats at the latest. It returns zero
+// while a run on them neither has a time limit that expires in time nor can be preempted.
+func (rs *reserver) latestStart(seats []seat) time.Time {
 	latest := rs.s.promise.By.Add(StopTime)
-	if slices.ContainsFunc(rs.promisedSeats, func(s seat) bool { return s.limit > latest.Sub(rs.s.began) }) {
+	if slices.ContainsFunc(seats, func(s seat) bool { return s.limit > latest.Sub(rs.s.began) }) {
 		return time.Time{}
 	}
 	return latest.Add(StopTime) // once for runs at their limit, once for preempted runs

@@ -65,6 +65,13 @@ func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	if r.batch.Spec.TimeLimit > 0 {
 		r.limit = min(never, r.start+min(never, s.limitOf(r)))
 	}
+	switch {
+	case f.Informative():
+	case r.limit < never:
+		r.end, r.basis = max(made, r.limit), fsm.BasisLimit
+	default: // run times are heavy-tailed, so an older run has more left
+		r.end, r.basis = made+max(time.Hour, made-r.start), fsm.BasisNone
+	}
 	if r.stopping {
 		s.stop(r)
 	}
