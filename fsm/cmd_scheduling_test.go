@@ -42,7 +42,7 @@ func TestForecastsLearn(t *testing.T) {
 		if e.Status == fsm.Running {
 			got = v.Forecaster().Running(v.Attempt(e.Token), v.Batch(e.Batch), l.now)
 		}
-		got.Low, got.Expected, got.High = got.Low.Round(m), got.Expected.Round(m), got.High.Round(m)
+		got = fsm.Forecast{Low: got.Low.Round(m), Expected: got.Expected.Round(m), High: got.High.Round(m), Basis: got.Basis}
 		if want := (fsm.Forecast{Low: low, Expected: expected, High: high, Basis: basis}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

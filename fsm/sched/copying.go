@@ -71,7 +71,7 @@ func (s *survey) copying(n *need, on ...*machine) *Copying {
 	if trees == nil {
 		return nil
 	}
-	c.What, c.Nodes, c.Left = message.New("plan.inputs", "inputs", namesOfInputs(trees)), slices.Compact(c.Nodes), roughly(c.Left)
+	c.What, c.Nodes, c.Left = message.New("plan.inputs", "inputs", namesOfInputs(trees)), slices.Compact(c.Nodes), coarse(c.Left)
 	return &c
 }
 
@@ -82,14 +82,6 @@ func (c *Copying) progress() message.Message {
 		percent = part(100, c.Done, c.Total)
 	}
 	return message.New("plan.copy_progress", "percent", percent, "size", bytes(uint64(c.Total)), "left", c.Left)
-}
-
-// roughly rounds an estimated duration to a precision that suits it.
-func roughly(d time.Duration) time.Duration {
-	if d >= 10*time.Minute {
-		return d.Round(time.Minute)
-	}
-	return seconds(d)
 }
 
 // withCopies adds the effect of copies to the reason why a watched experiment has no slot.
@@ -149,7 +141,7 @@ func (s *survey) copyTime(n *need, m *machine) (took time.Duration) {
 	for _, in := range s.missingOn(n, m) {
 		took += s.newDelivery(in.stock, m, 0).arrives - s.at
 	}
-	return roughly(took)
+	return coarse(took)
 }
 
 // judgeForReasons is like judgeAll, but a busy machine that could get the inputs counts as merely

@@ -209,7 +209,7 @@ func (s *survey) obstacle(in input, m *machine) message.Message {
 		slices.Sort(names)
 		return message.New("plan.node_sources_offline", "input", in.name, "nodes", few(names), "count", len(names))
 	case s.backsOff(h):
-		return message.New("plan.node_copy_failed", "input", in.name, "reason", h.Reason, "delay", seconds(retryAt(h).Sub(s.now)))
+		return message.New("plan.node_copy_failed", "input", in.name, "reason", h.Reason, "delay", coarse(retryAt(h).Sub(s.now)))
 	}
 	return message.Message{}
 }

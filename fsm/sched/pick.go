@@ -108,7 +108,7 @@ func (s *survey) judgeAll(n *need) []verdict {
 		case f != nil && v.ID == n.avoid:
 			v.unfit = message.New("plan.node_faulty_again", "reason", f.Why(s.view))
 		case f != nil && f.Until.After(s.now):
-			v.unfit = message.New("plan.node_faulty", "reason", f.Why(s.view), "delay", seconds(f.Until.Sub(s.now)))
+			v.unfit = message.New("plan.node_faulty", "reason", f.Why(s.view), "delay", coarse(f.Until.Sub(s.now)))
 		case f != nil && v.tries:
 			v.unfit = message.New("plan.node_faulty_tries", "reason", f.Why(s.view))
 		case n.strictly && v.ID == n.avoid:

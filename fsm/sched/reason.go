@@ -113,7 +113,7 @@ func (ex *explainer) notWaiting(e *fsm.Experiment) message.Message {
 	case fsm.Running:
 		if a := ex.s.view.Attempt(e.Token); a != nil {
 			if m := ex.s.stalledBy(a); m != nil && !ex.demand.substitute(a) {
-				return message.New("plan.stalled", "node", m.Name, "duration", seconds(ex.s.now.Sub(a.AssignedAt)))
+				return message.New("plan.stalled", "node", m.Name, "duration", coarse(ex.s.now.Sub(a.AssignedAt)))
 			}
 			if !a.Preempting.IsZero() {
 				return message.New("plan.being_stopped", "reason", a.Preempting)
@@ -144,7 +144,7 @@ func (s *survey) nameOf(id string) string {
 }
 
 func (ex *explainer) backoff(e *fsm.Experiment) message.Message {
-	delay, attempt := seconds(e.NotBefore.Sub(ex.s.now)), e.Attempts+1
+	delay, attempt := coarse(e.NotBefore.Sub(ex.s.now)), e.Attempts+1
 	if e.Class == "" {
 		return message.New("plan.backoff", "delay", delay, "attempt", attempt)
 	}

@@ -218,5 +218,5 @@ func (s *survey) outOfService(n *fsm.Node, h Health, heard bool) message.Message
 }
 
 func heardAgo(h Health) message.Message {
-	return message.New("plan.node_last_heard", "ago", seconds(h.Heard))
+	return message.New("plan.node_last_heard", "ago", coarse(h.Heard))
 }

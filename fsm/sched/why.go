@@ -124,7 +124,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 			x.Start = message.New("plan.dependencies_end", "experiments", numbered(o.parents))
 		}
 	case notYet:
-		x.Start = message.New("plan.backoff_ends", "delay", seconds(e.NotBefore.Sub(ex.s.now)))
+		x.Start = message.New("plan.backoff_ends", "delay", coarse(e.NotBefore.Sub(ex.s.now)))
 	case enoughSiblings:
 		x.Blocking, x.Start = distinct(o.running), message.New("plan.one_ends", "experiments", numbered(o.running))
 	case atLimit:

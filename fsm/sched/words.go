@@ -25,8 +25,13 @@ func numbered(ids []uint64) any { return few(distinct(ids)) }
 
 func distinct(ids []uint64) []uint64 { return slices.Compact(slices.Sorted(slices.Values(ids))) }
 
-// seconds rounds a duration to whole seconds, never less than one.
-func seconds(d time.Duration) time.Duration { return max(time.Second, d.Round(time.Second)) }
+// coarse rounds a duration for a message: to minutes, or below a minute to at least one second.
+func coarse(d time.Duration) time.Duration {
+	if d >= time.Minute {
+		return d.Round(time.Minute)
+	}
+	return max(time.Second, d.Round(time.Second))
+}
 
 // bytes writes a size in GiB with at most one digit after the point, and one that would be nothing then in MiB.
 func bytes(n uint64) string {
@@ -38,7 +43,7 @@ func bytes(n uint64) string {
 
 // rounded writes a duration as people say it, rounded down: 45s, 12m, 3h20m.
 func rounded(d time.Duration) string {
-	if d >= 10*time.Minute {
+	if d >= time.Minute {
 		d = d.Truncate(time.Minute)
 	}
 	text := max(time.Second, d.Truncate(time.Second)).String()
