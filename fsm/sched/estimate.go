@@ -185,6 +185,11 @@ type play struct {
 	on    map[uint64][]string
 	// last holds the latest run of each experiment.
 	last map[uint64]*run
+	// guess is when the first run of unknown length ends, which happens only in the early scenario.
+	guess time.Duration
+	// promised is the experiment that is promised to start by startsBy, or 0.
+	promised uint64
+	startsBy time.Time
 	// cut is set if the look-ahead ran out of steps.
 	cut bool
 }
@@ -196,11 +201,19 @@ type plays [3]*play
 func (es *estimator) play(in scenario, queue []*fsm.Queued, more func(*pass, *play) bool) *play {
 	s := newSurvey(es.in)
 	s.future = future{scenario: in, estimator: es, rest: map[uint64]time.Duration{}}
-	pl := &play{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}}
+	pl := &play{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}, guess: never}
+	note := func(r *run) {
+		if pl.last[r.experiment] = s.timed(r); es.runTime(r, r.forecast).Basis == fsm.BasisNone {
+			pl.guess = min(pl.guess, r.finishes)
+		}
+	}
 	for _, r := range s.runs {
-		pl.last[r.experiment] = s.timed(r)
+		note(r)
 	}
 	pl.cut = s.lookAhead(queue, func(p *pass) bool {
+		if q := p.reserver.promised; q != nil && p.at == 0 {
+			pl.promised, pl.startsBy = q.ID, p.reserver.startsBy(q.ID)
+		}
 		started := s.runs[len(s.runs)-len(p.plan.Assignments):]
 		for i, a := range p.plan.Assignments {
 			if pl.last[a.Experiment] == nil {
@@ -209,7 +222,7 @@ func (es *estimator) play(in scenario, queue []*fsm.Queued, more func(*pass, *pl
 					pl.on[a.Experiment] = append(pl.on[a.Experiment], other.Node)
 				}
 			}
-			pl.last[a.Experiment] = started[i]
+			note(started[i])
 		}
 		return more(p, pl)
 	})
@@ -272,22 +285,50 @@ func (es *estimator) between(at func(scenario) time.Duration, basis message.Mess
 	return e
 }
 
+// overtaken widens an estimate for the submissions that will go ahead of an experiment in the
+// meantime, and for runs that end outside their ranges. The constants are tuned with bench sim.
+func (es *estimator) overtaken(e Estimate, id uint64) Estimate {
+	x := es.in.View.Experiment(id)
+	switch {
+	case e.Earliest.Equal(e.Latest): // it waits for a fixed time, not for other runs
+		return e
+	case !e.Latest.IsZero() && (x == nil || x.Priority < fsm.High) && es.in.View.Scheduling().Order != fsm.OrderSubmitted:
+		wait := e.Expected.Sub(es.now)
+		e.Latest = e.Latest.Add(wait + min(wait, 10*time.Minute))
+	}
+	e.Earliest = es.now.Add(e.Earliest.Sub(es.now) / 4 * 3)
+	return e
+}
+
+// A start is unknown if runs of unknown length could advance it by more than vagueGap and by a
+// factor of more than vagueRatio. The expected time would be just an upper bound.
+const (
+	vagueGap   = 2 * time.Hour
+	vagueRatio = 20
+)
+
 func (es *estimator) startIn(all *plays, id uint64) Estimate {
-	if all[expected].starts(id) >= never {
+	soonest, wait := all[early].starts(id), all[expected].starts(id)
+	if wait >= never || all[early].guess <= soonest && wait-soonest > vagueGap && wait/vagueRatio > soonest {
 		return es.unknownStart(all, id)
 	}
 	var names []string
 	for _, node := range all[expected].on[id] {
 		names = append(names, es.present.nameOf(node))
 	}
-	return es.between(func(s scenario) time.Duration { return all[s].starts(id) }, message.New("plan.basis_plan", "nodes", few(names)))
+	e := es.between(func(s scenario) time.Duration { return all[s].starts(id) }, message.New("plan.basis_plan", "nodes", few(names)))
+	e = es.overtaken(e, id)
+	if by := all[expected].startsBy; all[expected].promised == id && !by.Before(e.Expected) && by.Before(e.Latest) {
+		e.Latest = by
+	}
+	return e
 }
 
-// unknownStart explains why an experiment does not start in the expected scenario.
+// unknownStart explains why an experiment has no expected start.
 func (es *estimator) unknownStart(all *plays, id uint64) Estimate {
 	on := all[early].on[id]
 	switch {
-	case all[expected].cut:
+	case all[expected].cut && all[expected].first[id] == nil:
 		return Estimate{Basis: message.New("plan.unknown_far")}
 	case len(on) == 0:
 		return Estimate{Basis: message.New("plan.unknown_blocked")}
@@ -313,17 +354,22 @@ func (s *survey) promisedTo(id uint64) []string {
 
 // endIn returns the end of a run's experiment, including the time for which it is stopped.
 func (es *estimator) endIn(all *plays, r *run) Estimate {
-	switch t := es.runTime(r, fsm.Forecast{}); {
+	t := es.runTime(r, fsm.Forecast{})
+	switch {
 	case t.trouble || t.Basis == fsm.BasisNone:
 		return Estimate{Basis: t.basis, Overrun: t.Overrun}
 	case all[expected].ends(r.experiment) >= never:
 		return Estimate{Basis: message.New("plan.unknown_others")}
-	default:
-		return es.between(func(s scenario) time.Duration { return all[s].ends(r.experiment) }, t.basis)
 	}
+	e := es.between(func(s scenario) time.Duration { return all[s].ends(r.experiment) }, t.basis)
+	if r.attempt != nil && es.in.View.Pausable(r.attempt) {
+		e.Latest = es.overtaken(e, r.experiment).Latest
+	}
+	return e
 }
 
-// sweepEnd returns when the last of a sweep's running and pending experiments finishes.
+// sweepEnd returns when the last of a sweep's running and pending experiments finishes. members
+// lists the running ones first.
 func (es *estimator) sweepEnd(all *plays, members []uint64, o Outlook) Estimate {
 	basis := message.New("api.basis_plan")
 	for _, id := range members {
@@ -357,5 +403,9 @@ func (es *estimator) sweepEnd(all *plays, members []uint64, o Outlook) Estimate 
 	if at(expected) >= never {
 		return Estimate{Basis: message.New("plan.unknown_others")}
 	}
-	return es.between(at, basis)
+	last := members[len(members)-1]
+	if _, running := o.Ends[last]; running { // and so are all others
+		return es.between(at, basis)
+	}
+	return es.overtaken(es.between(at, basis), last)
 }

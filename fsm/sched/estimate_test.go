@@ -300,13 +300,75 @@ func TestAvailabilityAndPreview(t *testing.T) {
 	large := limited(4, time.Hour)
 	preview := sched.Preview(w.input(), "ana", &large, 1).Start
 	w.expectIn(preview, 25*m)
-	if diff := cmp.Diff(preview.Expected, sched.Why(w.input(), w.launch(large)).Estimate.Expected); diff != "" {
-		t.Error(diff)
-	}
+	id := w.launch(large)
+	w.expectIn(*sched.Why(w.input(), id).Estimate, 25*m)
 	// The idle GPU is now reserved for that run.
 	if diff := cmp.Diff([]sched.Availability{{GPUs: 4, At: epoch.Add(85 * m)}}, sched.Predict(w.input()).Free); diff != "" {
 		t.Error(diff)
 	}
+}
+
+func TestRangesAllowForLaterSubmissions(t *testing.T) {
+	const m = time.Minute
+	for _, c := range []struct {
+		name   string
+		change func(*fsm.Spec)
+		latest time.Duration
+	}{
+		{"an ordinary run", func(*fsm.Spec) {}, 130 * m},
+		{"a high priority", func(s *fsm.Spec) { s.Priority = fsm.High }, 60 * m},
+		{"a promised start", func(s *fsm.Spec) { s.Device.Count = 2 }, 63 * m},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := oneMachine(t, 2)
+			w.launch(limited(2, time.Hour))
+			s := limited(1, time.Hour)
+			c.change(&s)
+			id := w.launch(s)
+			e := *sched.Why(w.input(), id).Estimate
+			if w.expectIn(e, time.Hour); !e.Latest.Equal(epoch.Add(c.latest)) {
+				t.Errorf("the latest start is in %s, want %s", e.Latest.Sub(epoch), c.latest)
+			}
+		})
+	}
+}
+
+func TestAMereUpperBoundIsNoEstimate(t *testing.T) {
+	w := oneMachine(t, 2)
+	w.launch(limited(1, 48*time.Hour))
+	w.launch(gpus(1))
+	id := w.launch(gpus(1))
+	w.expectUnknown(*sched.Why(w.input(), id).Estimate, "plan.unknown_others")
+}
+
+func TestAPauseIsForecast(t *testing.T) {
+	const m = time.Minute
+	w := oneMachine(t, 1)
+	s := program("train")
+	s.Resumable = new(true)
+	long := w.launch(s)
+	w.now = w.now.Add(10 * m)
+	w.reach(long, 0.01)
+	w.by = "bob"
+	short := w.launch(limited(1, 5*m))
+
+	// The slice ends in 20 minutes, and a checkpoint is assumed to take one more.
+	o := sched.Predict(w.input())
+	w.expectIn(o.Starts[short], 21*m)
+	w.expectIn(o.Ends[long], (990+5)*m)
+	if line := o.GPUs["gpu1-0"]; len(line) != 3 || !line[0].Pauses || !line[2].Paused || line[2].Experiment != long {
+		t.Fatalf("the timeline is %+v", line)
+	}
+
+	w.now = w.now.Add(20 * m)
+	token := w.current(long).Token
+	w.do(&fsm.RequestPause{Token: token, Experiment: short})
+	w.do(&fsm.ConfirmPause{Token: token, Node: "gpu1"})
+	w.end(long, fsm.ClassPaused)
+	w.settle()
+	o = sched.Predict(w.input())
+	w.expectIn(o.Starts[long], 5*m)
+	w.expectIn(o.GPUs["gpu1-0"][1].End, (5+970)*m)
 }
 
 func TestADistantReservationIsNotShownOnGPUs(t *testing.T) {
