@@ -60,7 +60,7 @@ func (c Contender) plainLength() time.Duration {
 	switch {
 	case c.length > 0:
 		return c.length
-	case c.Forecast.Reliable():
+	case c.Forecast.Informative():
 		return c.Forecast.Expected
 	case c.Submission.Spec.TimeLimit > 0:
 		return max(0, time.Duration(c.Submission.Spec.TimeLimit)-c.Service)

@@ -247,7 +247,7 @@ func (p *pass) start(q *fsm.Queued, n *need, on []verdict) *run {
 	r := p.runs[len(p.runs)-1]
 	r.borrowed = r.backfill == fsm.BackfillPausable
 	if r.overtook = inherits && !p.view.ResumableIn(q.Experiment, q.Submission).OK(); r.overtook {
-		p.slicer.overtaking[q.User]++
+		p.slicer.overtaking[q.User] += r.gpus
 	}
 	a.Borrowed, a.Overtook = r.borrowed, r.overtook
 	if p.plan.Assignments = append(p.plan.Assignments, a); p.slicer.gathered {

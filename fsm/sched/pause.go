@@ -9,10 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// mostOvertaking is how many runs of one user may hold GPUs that they got through a pause and cannot
-// give back, before that user's other such runs no longer count as short for being new.
-const mostOvertaking = 2
-
 const (
 	// mostSearches bounds the experiments for which one pass looks for runs to pause, beyond those
 	// that have some, and mostHeirs those that have some.
@@ -40,8 +36,8 @@ type slicer struct {
 	worst    fsm.Rank
 	lowest   fsm.Priority
 	indebted bool
-	// overtaking counts the runs and heirs that mostOvertaking limits, by user.
-	overtaking map[string]int
+	// overtaking counts the GPUs that each user gets from pauses and cannot give back.
+	overtaking map[string]int64
 	searches   int
 	last       bidder // caches bidderOf
 	// awaited maps each pending experiment to the experiments whose pause it waits for.
@@ -81,7 +77,7 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 	if s.slice == 0 {
 		return
 	}
-	sl.heirs, sl.overtaking, sl.awaited = map[uint64]*heir{}, map[string]int{}, map[uint64][]uint64{}
+	sl.heirs, sl.overtaking, sl.awaited = map[uint64]*heir{}, map[string]int64{}, map[uint64][]uint64{}
 	heirOf := func(id uint64) *heir {
 		if sl.heirs[id] == nil {
 			sl.heirs[id] = &heir{level: fsm.Low}
@@ -90,7 +86,7 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 	}
 	for _, r := range s.runs {
 		if r.overtook {
-			sl.overtaking[r.batch.User]++
+			sl.overtaking[r.batch.User] += r.gpus
 		}
 		if r.request.waiter != 0 {
 			h := heirOf(r.request.waiter)
@@ -228,18 +224,26 @@ func (sl *slicer) enlist(r *run) {
 	}
 }
 
+// mostOvertaking returns how many GPUs a user may get from pauses for new runs that cannot give them
+// back.
+func (s *survey) mostOvertaking() int64 { return max(2, int64(s.cards)/8) }
+
 // bidderOf returns a pending experiment with the rank by which it pauses others.
 //
 // A run that cannot be paused keeps its GPUs to its end, so the queue never counts it as short for
-// being new. But most new runs are short, and borrowing a GPU is the only way for them to pass long
-// ones. A few of each user therefore get the rank that they would have if they were resumable.
+// being new. But most new runs are short, and a pause is the only way for them to pass long ones.
+// Up to mostOvertaking, they therefore get the rank that they would have if they were resumable.
 func (sl *slicer) bidderOf(q *fsm.Queued, keeps bool) bidder {
-	if sl.last.Queued != q {
+	if s := sl.s; sl.last.Queued != q {
 		sl.last = bidder{Queued: q}
-		if !q.Submission.Spec.Interactive && sl.overtaking[q.User] < mostOvertaking {
-			sl.last.rank = sl.s.ranker.Hopeful(q.Contender(), sl.s.now)
-		} else {
-			sl.last.rank = sl.s.ranker.Rank(q.Contender(), sl.s.now)
+		switch c := q.Contender(); {
+		case !c.Submission.Spec.Interactive && sl.overtaking[q.User]+q.Slots <= s.mostOvertaking():
+			sl.last.rank = s.ranker.Hopeful(c, s.now)
+		case c.Forecast.Basis == fsm.BasisProgram && c.Submission.Spec.TimeLimit == 0:
+			// Nothing bounds the run if its program's earlier runs were tests.
+			sl.last.rank = s.ranker.Rank(fsm.Contender{Experiment: c.Experiment, Submission: c.Submission, Service: c.Service}, s.now)
+		default:
+			sl.last.rank = s.ranker.Rank(c, s.now)
 		}
 	}
 	sl.last.keeps = keeps
@@ -299,7 +303,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 		return noPause
 	}
 	if !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
-		sl.overtaking[q.User]++
+		sl.overtaking[q.User] += q.Slots
 	}
 	var victims []*victim
 	for _, r := range runsOn(seats) {
