@@ -123,6 +123,9 @@ func (c *cluster) saved(a *attempt) {
 	c.publish(a)
 	for _, p := range a.Parts() {
 		if c.try(p.Node, &fsm.ConfirmPause{Token: a.Token, Node: p.Node}).Refused() {
+			if c.CheckpointEvery > 0 && c.state.View().Attempt(a.Token).Pause != nil {
+				c.requestPause(a) // the next periodic checkpoint may still be used
+			}
 			return
 		}
 	}
