@@ -113,7 +113,7 @@ func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 	t.tally(a)
 	if t.meta.version() >= VersionOfScheduling {
 		t.learn(a)
-		if class == ClassPreempted {
+		if class == ClassPreempted || class == ClassPaused {
 			t.meta.PreemptedAt = t.now
 		}
 	}

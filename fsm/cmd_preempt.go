@@ -59,7 +59,7 @@ func (v View) Evicts(r *Reservation, a *Attempt) bool {
 	return r.Made.Less(a.Token) || a.Backfill != "" || v.Stoppable(e, s)
 }
 
-// PreemptedAt is when a preempted attempt last ended.
+// PreemptedAt is when a preempted or paused attempt last ended.
 func (v View) PreemptedAt() time.Time { return v.meta.PreemptedAt }
 
 // Preempt stops an attempt after a checkpoint, in favor of a pending experiment or a reservation.

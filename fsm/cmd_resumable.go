@@ -227,6 +227,7 @@ func (c *ReportResume) apply(t *tx) Result {
 		return ok() // a duplicate, which must not restore a record that its owner has cleared
 	}
 	a.Verdict, a.Evidence = c.Verdict, c.Evidence
+	a.Proven = a.Proven || a.Discounted && a.Open() && c.Verdict == VerdictResumed
 	t.putAttempt(a)
 	e := t.experiment(a.Experiment)
 	if c.Verdict == VerdictStartedOver {

@@ -43,7 +43,7 @@ type schedulingState struct {
 	Protected uint64 `json:"protected,omitempty"`
 	// Unsliced is the number of experiments submitted before VersionOfSlicing. They are never paused.
 	Unsliced uint64 `json:"unsliced,omitempty"`
-	// PreemptedAt is when a preempted attempt last ended.
+	// PreemptedAt is when a preempted or paused attempt last ended.
 	PreemptedAt time.Time `json:"preempted_at,omitzero"`
 	Promise     *Promise  `json:"promise,omitempty"`
 	// OverdueAt is when an experiment last got a promise because it had waited longest.

@@ -213,6 +213,7 @@ func TestWire(t *testing.T) {
 	seen := map[string]bool{}
 	commands := grownCommands()
 	maps.Copy(commands, treeCommands())
+	maps.Copy(commands, slicingCommands())
 	for _, c := range everyCommand() {
 		commands[c.Kind()] = c
 	}

@@ -67,7 +67,9 @@ func (d draws) attempt() (fsm.Token, string) {
 }
 
 func (d draws) command() fsm.Command {
-	switch d.pick("kind", 35) {
+	switch d.pick("kind", 38) {
+	case 35, 36, 37:
+		return d.slicing()
 	case 33, 34:
 		return d.search()
 	case 31, 32:
@@ -204,6 +206,9 @@ func (d draws) lateCommand() fsm.Command {
 func (d draws) submit() fsm.Command {
 	s := sweep(1 + d.pick("times", 3))
 	s.Retries = d.pick("retries", 3)
+	if d.view.Version() >= fsm.VersionOfSlicing && d.pick("resumable", 2) == 0 {
+		s.Resumable = new(true)
+	}
 	if d.pick("cpu", 3) == 0 {
 		s.Device = fsm.Device{Kind: fsm.DeviceCPU}
 	}

@@ -133,6 +133,9 @@ func recordLogs(t *testing.T, version int) {
 	for i, scenario := range resourceLogs() {
 		keep(fmt.Sprint("resources ", i), scenario(t).log)
 	}
+	for _, s := range slicingScenarios() {
+		keep("slicing: "+s.name, s.play(t).log)
+	}
 	for seed := range 10 {
 		keep(fmt.Sprint("trees ", seed), randomTreeLog(seed))
 	}

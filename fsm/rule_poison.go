@@ -110,15 +110,15 @@ func (t *tx) absolve(id uint64, nodes []string) {
 // budget, on machines that are switched off every night.
 const versionOfNights = 4
 
-// gotOn reports whether an attempt made progress, that is, published a checkpoint from which the
-// next attempt resumes. An experiment that makes progress eventually finishes, however often
-// machines are lost.
+// gotOn reports whether an attempt made progress, that is, was paused or published a checkpoint
+// from which the next attempt resumes. An experiment that makes progress eventually finishes,
+// however often machines are lost.
 func (t *tx) gotOn(e *Experiment, a *Attempt) bool {
 	if t.meta.version() < versionOfNights {
 		return false
 	}
 	known := t.view().Checkpoints(e.ID)
-	return len(known) > 0 && known[0].Token == a.Token
+	return a.Class == ClassPaused || len(known) > 0 && known[0].Token == a.Token
 }
 
 func without(list, gone []string) []string {

@@ -90,6 +90,32 @@ func command(t *testing.T, l *lab, verb string, a args) fsm.Command {
 		token, node := a.attempt(l)
 		return &fsm.ReportSizes{Node: node, Runs: []fsm.RunSize{{Token: token, Bytes: uint64(a.number("bytes"))}}}
 	}
+	return slicingCommand(t, l, verb, a)
+}
+
+func slicingCommand(t *testing.T, l *lab, verb string, a args) fsm.Command {
+	switch verb {
+	case "slicing":
+		c := &fsm.SetScheduling{TimeSlicing: new(a.has("on"))}
+		if a.named["slice"] != "" {
+			c.MinSlice = new(a.duration("slice"))
+		}
+		return c
+	case "pause":
+		token, _ := a.attempt(l)
+		return &fsm.RequestPause{Token: token, Experiment: uint64(a.number("for"))}
+	case "unpause":
+		token, _ := a.attempt(l)
+		return &fsm.WithdrawPause{Token: token}
+	case "confirm":
+		token, node := a.attempt(l)
+		return &fsm.ConfirmPause{Token: token, Node: node}
+	case "verdict":
+		token, node := a.attempt(l)
+		return &fsm.ReportResume{Token: token, Node: node, Verdict: fsm.Verdict(a.named["is"])}
+	case "forget":
+		return &fsm.ForgetResume{Experiment: a.ids()[0]}
+	}
 	return memberCommand(t, l, verb, a)
 }
 
@@ -171,6 +197,9 @@ func submission(t *testing.T, a args) fsm.Command {
 	}
 	s.Device.Nodes = a.number("nodes")
 	s.Interactive, s.Notify = a.has("interactive"), a.list("notify")
+	if a.has("resumable") {
+		s.Resumable = new(true)
+	}
 	s.Retries, s.After = a.number("retries"), ids(t, a.list("after"))
 	s.AfterAny, s.AfterFailure = ids(t, a.list("after_any")), ids(t, a.list("after_failure"))
 	p, err := fsm.ParsePriority(a.named["priority"])
@@ -196,7 +225,7 @@ func ending(l *lab, a args) fsm.Command {
 }
 
 func note(t *testing.T, a args) fsm.Command {
-	c := &fsm.Annotate{Experiments: a.ids()}
+	c := &fsm.Annotate{Experiments: a.ids(), Resumable: fsm.ResumableChoice(a.named["resumable"])}
 	if v, given := a.named["priority"]; given {
 		p, err := fsm.ParsePriority(v)
 		if err != nil {

@@ -55,6 +55,9 @@ func show(v fsm.View) string {
 			for rank, p := range a.Gang {
 				fmt.Fprintf(&b, "    rank %d %s on %s%s\n", rank, p.State(), p.Node, flags("GPUs", strings.Join(p.GPUs, " "), "boot", p.BootID, "exit", exit(p.ExitCode), "class", string(p.Class), "says", p.Message.String()))
 			}
+			if a.Open() && a.Pause != nil {
+				fmt.Fprintf(&b, "    asked to pause for %d%s\n", a.Pause.For, flags("ready", strings.Join(a.Pause.Ready, " ")))
+			}
 			if why, as := e.Stop(a); !why.IsZero() {
 				fmt.Fprintf(&b, "    to be stopped as %s: %s\n", as, why)
 			}
@@ -62,8 +65,11 @@ func show(v fsm.View) string {
 	}
 	for e := range v.Experiments() {
 		for _, c := range v.Checkpoints(e.ID) {
-			fmt.Fprintf(&b, "checkpoint of %d: %d of attempt %d, %s, %d bytes in %d files on %s\n", c.Experiment, c.Seq, c.Attempt, c.Path, c.Size, c.Files, c.Node)
+			fmt.Fprintf(&b, "checkpoint of %d: %d of attempt %d, %s, %d bytes in %d files on %s%s\n", c.Experiment, c.Seq, c.Attempt, c.Path, c.Size, c.Files, c.Node, flags("kept", c.Kept))
 		}
+	}
+	for r := range v.ResumeRecords("") {
+		fmt.Fprintf(&b, "program %s of %s: %s in %d\n", r.Program, r.User, r.Verdict, r.Experiment)
 	}
 	counts := v.Counts()
 	for _, s := range slices.Sorted(maps.Keys(counts)) {
@@ -128,7 +134,7 @@ func experimentFlags(e *fsm.Experiment) string {
 	if e.Priority != fsm.Normal {
 		pairs = append(pairs, "priority", e.Priority.String())
 	}
-	pairs = append(pairs, "attempts", e.Attempts, "cancelling", e.Cancelling, "failures", e.Failures, "losses", e.Losses, "downed", strings.Join(e.Downed, " "), "avoids", e.AvoidNode, "excused", e.Excused,
+	pairs = append(pairs, "attempts", e.Attempts, "cancelling", e.Cancelling, "failures", e.Failures, "losses", e.Losses, "downed", strings.Join(e.Downed, " "), "avoids", e.AvoidNode, "excused", e.Excused, "paused", e.Paused != nil, "pauses", e.Pauses,
 		"exit", exit(e.ExitCode), "class", string(e.Class), "says", e.Message.String(), "results", told(e.Results), "bytes", int(e.DiskBytes), "files deleted", deleted(e))
 	for _, t := range []struct {
 		name string

@@ -258,8 +258,8 @@ type Attempt struct {
 	// Borrowed and Overtook are as in Assign.
 	Borrowed bool `json:"borrowed,omitempty"`
 	Overtook bool `json:"overtook,omitempty"`
-	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate. The
-	// discount requires Proven: it has published a checkpoint, or its program was seen to resume.
+	// High and Discounted specify that fair share charges it at HighRate and at ResumableRate.
+	// Proven is set if it has published a checkpoint, or its program was seen to resume.
 	High       bool `json:"high,omitempty"`
 	Discounted bool `json:"discounted,omitempty"`
 	Proven     bool `json:"proven,omitempty"`

@@ -85,10 +85,14 @@ func (v View) worked(a *Attempt) time.Duration {
 }
 
 func (v View) workedBefore(a *Attempt) time.Duration {
-	if a.Resumed == nil {
-		return 0
+	switch {
+	case a.Verdict == VerdictStartedOver:
+	case a.Resumed != nil:
+		return v.worked(v.Attempt(a.Resumed.Token))
+	case a.Restored != nil && (a.Verdict == VerdictResumed || v.FollowsPause(a)):
+		return v.worked(v.Attempt(a.Restored.Token)) // its program publishes no checkpoints
 	}
-	return v.worked(v.Attempt(a.Resumed.Token))
+	return 0
 }
 
 // Pace holds the first and the latest progress that an open attempt has reported.

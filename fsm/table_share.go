@@ -80,14 +80,30 @@ func (a *Attempt) undiscounted(used Millis) Millis {
 	return used
 }
 
-// charged returns the charge for GPU time of an attempt. The discount is for attempts that could
-// have been paused. A running one gets it provisionally until its first checkpoint is overdue.
+// charged returns the charge for GPU time of an attempt.
 func (v View) charged(a *Attempt, used Millis, now time.Time) Millis {
 	used = a.undiscounted(used)
-	if a.Discounted && (a.Proven || a.Open() && a.Age(now) < pausePatience) && !v.ignoresPause(a, now) {
+	if a.Discounted && v.earnsDiscount(a, now) {
 		return used * ResumableRate / 100
 	}
 	return used
+}
+
+// earnsDiscount reports whether an attempt that was assigned as resumable could have been paused.
+// Many programs publish no checkpoints, so an unproven claim counts until a pause request goes
+// unanswered. It does not count for an attempt that ended too soon to be asked.
+func (v View) earnsDiscount(a *Attempt, now time.Time) bool {
+	switch {
+	case a.Class == ClassPaused || a.Pause.Committed():
+		return true
+	case v.ignoresPause(a, now):
+		return false
+	case a.Proven:
+		return true
+	case a.Open():
+		return a.PauseWithdrawnAt.IsZero()
+	}
+	return a.PauseWithdrawnAt.IsZero() && a.Pause == nil && a.ran(now) >= time.Duration(v.Scheduling().MinSlice)
 }
 
 // addShare charges GPU time to the user and the project of e.

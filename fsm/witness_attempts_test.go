@@ -116,6 +116,7 @@ func (w *witness) experiment(v fsm.View, e *fsm.Experiment, holders map[string]f
 		last = a
 	}
 	w.checkpoints(v, e)
+	w.pauses(v, e)
 	if open > 1 || open == 1 && !last.Open() {
 		w.failf("I2: experiment %d has %d open attempts, the newest is %s", e.ID, open, last.State)
 	}

@@ -166,6 +166,14 @@ func (w *witness) command(v fsm.View, e fsm.Entry, r fsm.Result) {
 			e.Trial, e.ModifyIndex = v.Experiment(e.ID).Trial, v.Experiment(e.ID).ModifyIndex
 			w.ended[e.ID] = e
 		}
+	case *fsm.ReportResume: // a verdict may arrive after the attempt's end
+		a := v.Attempt(c.Token)
+		if before := w.attempts[c.Token]; before != nil {
+			before.Verdict, before.Evidence = a.Verdict, a.Evidence
+		}
+		w.resumeRecordChanged(v, a.Experiment)
+	case *fsm.ForgetResume:
+		w.resumeRecordChanged(v, c.Experiment)
 	case *fsm.ReportSizes:
 		w.measured(v, r.Experiments)
 	case *fsm.Annotate:

@@ -23,6 +23,8 @@ func TestOptions(t *testing.T) {
 		"--gres=gpu:0":                          {HasGPUs: true},
 		"-G v100:2":                             {HasGPUs: true, GPUs: 2, GPUType: "v100"},
 		"--gpus-per-task=1 --gpu-bind=none":     {HasGPUs: true, GPUsPerTask: 1, SharedGPUs: true},
+		"--no-requeue -N 2":                     {Resumable: new(false), Nodes: 2},
+		"--comment=resumable":                   {Resumable: new(true)},
 		"-t 90":                                 {TimeLimit: 90 * time.Minute},
 		"-t 1:30":                               {TimeLimit: 90 * time.Second},
 		"--time=48:00:01":                       {TimeLimit: 48*time.Hour + time.Second},

@@ -191,10 +191,8 @@ func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []strin
 	if !a.Evidence.IsZero() {
 		lines = append(lines, a.Evidence.In(w.language))
 	}
-	for _, k := range w.view.Checkpoints(e.ID) {
-		if k.Kept {
-			lines = append(lines, w.say("notify.started_over_kept", "path", k.Path, "attempt", k.Attempt))
-		}
+	if paused := w.view.Ancestors(a); len(paused) > 0 && paused[0].Class == fsm.ClassPaused {
+		lines = append(lines, w.say("notify.started_over_kept", "attempt", paused[0].Number))
 	}
 	if a.Spent > 0 && w.view.Spec(e).TimeLimit > 0 {
 		lines = append(lines, w.say("notify.started_over_limit"))

@@ -161,6 +161,47 @@ To see where it is stuck, run: cvlab stack 5`
 	}
 }
 
+func TestPausesInTheText(t *testing.T) {
+	r := told(t)
+	r.send()
+	spec := fsm.Spec{Project: "cats", Name: "resnet", Command: []string{"python", "train.py"}, Device: fsm.Device{Kind: fsm.DeviceAuto}, Resumable: new(true)}
+	id := r.do("ana", &fsm.Submit{Spec: spec}).Experiments[0]
+	waiting := r.do("bob", &fsm.Submit{Spec: spec}).Experiments[0]
+	start := func(from *fsm.Restored) fsm.Token {
+		token := r.do("n1", &fsm.Assign{Experiment: id, Node: "n1", GPUs: []string{"GPU-1"}}).Token
+		r.do("n1", &fsm.Start{Token: token, Node: "n1", BootID: "boot", Restored: from})
+		r.now = r.now.Add(90 * time.Minute)
+		return token
+	}
+	first := start(nil)
+	r.do("n1", &fsm.RequestPause{Token: first, Experiment: waiting})
+	r.do("n1", &fsm.ConfirmPause{Token: first, Node: "n1"})
+	r.do("n1", &fsm.Finish{Token: first, Node: "n1", Class: fsm.ClassPaused})
+	second := start(&fsm.Restored{Token: first})
+	r.do("n1", &fsm.ReportResume{Token: second, Node: "n1", Verdict: fsm.VerdictStartedOver, Evidence: message.Plain("It is back at epoch 1.")})
+	r.do("n1", &fsm.Finish{Token: second, Node: "n1", Class: fsm.ClassCompleted})
+
+	var got []string
+	for n := range r.state.View().Notifications() {
+		got = nil // every channel gets the same events
+		for _, x := range (writer{view: r.state.View(), language: message.English}).compose(n).Events {
+			got = append(got, x.Event+": "+x.Title+"\n"+x.Text)
+		}
+	}
+	want := []string{`started-over: Experiment 5 started over: resnet
+Project cats, submitted by ana
+Attempt 2 started from scratch instead of resuming, so your runs of train.py are no longer paused.
+It is back at epoch 1.
+The checkpoint from before the pause is kept among the files of attempt 1.
+Once the program loads its checkpoint, allow pauses again with: cvlab resumable clear 5`, `ended: Experiment 5 completed: resnet
+Project cats, submitted by ana
+Ran for 1h30m on gpu1
+Paused 1 time; all attempts together ran for 3h0m`}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 // A name cannot inject a header into an email.
 func TestLetterKeepsItsHeaders(t *testing.T) {
 	m, err := letter("cvlab@lab.example", []string{"ana@lab.example"}, Content{ID: "c1-1-7", Title: "x\r\nBcc: eve@evil.example", Text: "why", URL: "https://lab/runs/1"})
