@@ -11,7 +11,7 @@ import (
 func TestReadPeriod(t *testing.T) {
 	now := time.Date(2026, 12, 25, 12, 0, 0, 0, time.FixedZone("", 9*3600))
 	for _, c := range [][3]string{
-		{"", "90s", "12:00:00 12:01:30"},
+		{"", "120s", "12:00 12:02"},
 		{"22:00", "6:00", "22:00 tomorrow 06:00"},
 		{"tomorrow 9:00", "+2h", "tomorrow 09:00 tomorrow 11:00"},
 		{"+1h", "1d3h", "13:00 tomorrow 15:00"},
