@@ -32,7 +32,7 @@ func TestTimeSlicingCommands(t *testing.T) {
 		{"resumable 2 1", "Missing yes, no or auto", exitUsage},
 		{"resumable 2 perhaps", `Invalid value "perhaps"`, exitUsage},
 		{"resumable", "No program has been seen", 0},
-		{"queue --status paused", "0 running, 0 pending", 0},
+		{"queue --status paused", "0 pending, 0 running", 0},
 		{"cancel --status paused", "have the status pending", exitUsage},
 		{"share", "resumable run is charged as 0.", 0},
 		{"limit set --everyone --high no", "everyone unlimited unlimited unlimited no no", 0},
