@@ -64,9 +64,12 @@ func (f *Forecaster) courseAfter(from resumePoint) (course, bool) {
 		return course{}, false
 	}
 	c, ok := f.courseOf(from.attempt)
-	if c.ends = max(0, c.ends-toMillis(from.age())); from.anew {
+	if from.anew {
 		c.ends, c.done = c.whole, 0
+		return c, ok
 	}
+	// The time after the last progress does not count, since the attempt may have been stalled.
+	c.ends = max(c.ends-toMillis(from.age()), c.whole*Millis(million-c.done)/million)
 	return c, ok
 }
 

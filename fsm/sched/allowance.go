@@ -264,16 +264,16 @@ func (a *allowance) atLimit(n *need) message.Message {
 
 // missingAllowance returns the experiments that must finish for an experiment to fit within a
 // limit, and how many GPUs they must free.
-func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message, lack int) {
+func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message) {
 	gpus := n.gpusAtOnce()
 	if !a.Allows(gpus) {
-		return nil, message.New("plan.raise_limit"), 0
+		return nil, message.New("plan.raise_limit")
 	}
-	blocking, lack = ex.holders(a), int(max(1, a.used+gpus-a.Most))
+	blocking, lack := ex.holders(a), int(max(1, a.used+gpus-a.Most))
 	if a.Allows(a.used + gpus) {
 		blocking, lack = distinct(append(blocking, a.reservedFor)), int(a.used+a.reserved+gpus-a.Most)
 	}
-	return blocking, whenEnded(message.New("plan.fewer_gpus_used", "count", lack, "who", a.Name()), blocking, lack), lack
+	return blocking, whenEnded(message.New("plan.fewer_gpus_used", "count", lack, "who", a.Name()), blocking, lack)
 }
 
 // holders returns the experiments that use an allowance, including those that this plan starts.

@@ -330,7 +330,7 @@ func (es *estimator) unknownStart(all *plays, id uint64) Estimate {
 	switch {
 	case all[expected].cut && all[expected].first[id] == nil:
 		return Estimate{Basis: message.New("plan.unknown_far")}
-	case len(on) == 0:
+	case len(on) == 0 && !all[early].cut:
 		return Estimate{Basis: message.New("plan.unknown_blocked")}
 	}
 	for _, node := range slices.Concat(es.present.promisedTo(id), on) {

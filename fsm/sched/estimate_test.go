@@ -361,6 +361,7 @@ func TestAPauseIsForecast(t *testing.T) {
 	}
 
 	w.now = w.now.Add(20 * m)
+	w.reach(long, 0.03)
 	token := w.current(long).Token
 	w.do(&fsm.RequestPause{Token: token, Experiment: short})
 	w.do(&fsm.ConfirmPause{Token: token, Node: "gpu1"})

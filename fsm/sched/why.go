@@ -128,7 +128,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	case enoughSiblings:
 		x.Blocking, x.Start = distinct(o.running), message.New("plan.one_ends", "experiments", numbered(o.running))
 	case atLimit:
-		x.Blocking, x.Start, _ = ex.missingAllowance(o.over, n)
+		x.Blocking, x.Start = ex.missingAllowance(o.over, n)
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
 		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e.User, verdicts)
