@@ -263,7 +263,7 @@ func (a *allowance) atLimit(n *need) message.Message {
 }
 
 // missingAllowance returns the experiments that must finish for an experiment to fit within a
-// limit, and how many GPUs they must free.
+// limit, and a description of what they must free.
 func (ex *explainer) missingAllowance(a *allowance, n *need) (blocking []uint64, start message.Message) {
 	gpus := n.gpusAtOnce()
 	if !a.Allows(gpus) {

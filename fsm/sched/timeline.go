@@ -130,7 +130,7 @@ func (p *pass) noteFree(free []Availability) []Availability {
 	most, before := 0, 0
 	for _, m := range p.machines {
 		if v := p.judge(n, m); v.fits() {
-			most = max(most, v.has(n))
+			most = max(most, len(v.give))
 		}
 	}
 	if len(free) > 0 {
