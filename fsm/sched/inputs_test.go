@@ -261,11 +261,11 @@ func TestPreviewShowsCopies(t *testing.T) {
 	w := holderAndIdle(t, 6)
 	s := w.using(gpus(1), "pets")
 	f := sched.Preview(w.input(), "ana", &s, 4)
-	if want := "2 would wait for others to finish, or for a copy of dataset ana/pets to gpu2 (about 1m1s)"; f.Now != 2 || f.Waiting.String() != want {
+	if want := "2 would wait for others to finish, or for a copy of dataset ana/pets to gpu2 (about 1m)"; f.Now != 2 || f.Waiting.String() != want {
 		t.Errorf("%d would start and %q, want 2 and %q", f.Now, f.Waiting, want)
 	}
 	s.Device.Node = "gpu2"
-	if got, want := sched.Preview(w.input(), "ana", &s, 1).Waiting.String(), "Waiting for a copy of dataset ana/pets to gpu2 (about 1m1s)"; got != want {
+	if got, want := sched.Preview(w.input(), "ana", &s, 1).Waiting.String(), "Waiting for a copy of dataset ana/pets to gpu2 (about 1m)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
