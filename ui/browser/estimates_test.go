@@ -146,7 +146,7 @@ func TestOnePositionEverywhere(t *testing.T) {
 	l.plan()
 	ahead := submit("bob", "gpu-1")
 	submit("bob", "gpu-1")
-	submit("minji", "gpu-2")
+	submit("minji", "gpu-2:0")
 
 	x := l.open("/queue")
 	x.match(`^\s*3 #5 .*3rd in line`, ".table tbody tr:has(a[href='/runs/5'])")

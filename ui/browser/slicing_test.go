@@ -95,6 +95,7 @@ func TestPausedRuns(t *testing.T) {
 	x.pictures("paused-timeline")
 	x.walk("/projects/cifar?sweep=2")
 	x.see(`.sweepbar [role=img][aria-label="1 running · 1 paused"]`)
+	x.see(`.table [title=Paused]`)
 	x.pictures("paused-sweep")
 	x.click(".sweepbar button", "Sweep actions")
 	x.click("[role=menu] button", "Resumable: No")
@@ -140,7 +141,7 @@ func TestTimeSlicingSettings(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/settings/scheduling")
 	x.until(`document.querySelector("[name=time_slicing]").checked && !document.querySelector("[name=min_slice]").matches(":disabled") && document.querySelector("[name=min_slice]").value === "30m"`)
-	x.allow("400")
+	x.allow("422")
 	setSlice := func(text string) {
 		eval[bool](x, `((e) => (e.focus(), e.select(), true))(document.querySelector("[name=min_slice]"))`)
 		x.write(text)

@@ -24,7 +24,7 @@ export const inLine = (n: number): string => t("forecast.line", { n: language.va
 export function Headline({ of: x }: { of: Explanation }) {
   return (
     <>
-      <p class={`headline ${x.summary ? "summary" : ""}`}>
+      <p class={`headline ${x.summary && !x.paused ? "summary" : ""}`}>
         {x.paused ? <Said of={x.paused} field="reason" /> : <Said of={x} field={x.summary ? "summary" : "sentence"} />}
         {x.line > 0 && ` · ${inLine(positionOf({ id: x.id, position: x.line }))}`}
         {(x.estimate || x.status === "pending") && ` · ${startText(x.estimate, !!x.paused, aboutRange)}`}

@@ -27,7 +27,8 @@ export function Why({ experiment: e, close }: { experiment: Experiment; close: (
       {x && <Points of={x} field="waited" />}
       {x && !x.waited?.length && (
         <>
-          <p class="muted"><Basis of={x} /> <a href="/timeline">{t("timeline")}</a></p>
+          <p class="muted"><Basis of={x} /></p>
+          <p><a href="/timeline">{t("timeline")}</a></p>
           {x.start && <section><h2>{t("queue.why.start")}</h2><p><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
           {!!x.blocking?.length && <p>{t("queue.why.behind")} {x.blocking.slice(0, 20).map((id) => <><a key={id} href={`/runs/${id}`}>#{id}</a> </>)}</p>}
           {x.gpus?.length ? (

@@ -21,7 +21,7 @@ export const scheduling = {
   "forecast.free.unknown": "Next free GPU: unknown",
   "forecast.promise": "Starts by {time}, unless a higher-priority experiment arrives or a backfilled one overruns",
   "forecast.ends": "Expected end: {time}",
-  "forecast.waited": "Queue time",
+  "forecast.waited": "Wait and forecast",
   "kept.for": "reserved for {who} {when}",
   "kept.from": "from {time}",
   "kept.until": "until {time}",

@@ -23,7 +23,7 @@ export const scheduling = {
   "forecast.free.unknown": "다음 GPU가 비는 시각 미정",
   "forecast.promise": "우선순위가 더 높은 실험이 들어오거나 백필된 실험이 늦어지지 않으면 늦어도 {time}에 시작합니다",
   "forecast.ends": "종료 예상: {time}",
-  "forecast.waited": "대기 시간",
+  "forecast.waited": "대기와 예상 시각",
   "kept.for": "{when} {who}용으로 예약됨",
   "kept.from": "{time}부터",
   "kept.until": "{time}까지",

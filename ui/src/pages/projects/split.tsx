@@ -5,6 +5,8 @@ import type { Ranking, ResultRow } from "../../api.gen";
 import { Charts, type Run } from "../../charts/charts";
 import { t } from "../../i18n/i18n";
 import { place, setQuery } from "../../lib/router";
+import { useList } from "../../live/lists";
+import { experiments } from "../../live/live";
 import { SampleComparison } from "../../media/compare";
 import { Badge } from "../../parts/badge";
 import { Icon } from "../../parts/icon";
@@ -83,6 +85,7 @@ interface Props {
 
 /** A table next to the curves of its rows. Hovering or focusing a row highlights its line. */
 export function Split(p: Props) {
+  useList("status=pending&text=status:paused"); // result rows do not tell paused from pending
   const light = (e: Event) => {
     const line = p.line(Number((e.target as Element).closest("tr")?.ariaRowIndex) - 2);
     p.of.lit.value = p.runs.some((r) => (p.grouped ? r.group : r.id) === line) ? line! : null;
@@ -101,10 +104,11 @@ export function Split(p: Props) {
   );
 }
 
-/** The status of a run, extended by the outcomes diverged and stopped. */
+/** The status of a run, extended by paused and by the outcomes diverged and stopped. */
 export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
   const outcome = of.result?.diverged ? "diverged" : of.outcome;
-  if (outcome !== "diverged" && outcome !== "stopped") return <span title={t(`status.${of.status}`)}><Badge status={of.status} bare={!!bare} /></span>;
+  const status = of.status === "pending" && experiments.value.get(of.id)?.paused ? "paused" : of.status;
+  if (outcome !== "diverged" && outcome !== "stopped") return <span title={t(`status.${status}`)}><Badge status={status} bare={!!bare} /></span>;
   const text = t(`sweeps.${outcome}`);
   return <span class={`badge ${outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
 }

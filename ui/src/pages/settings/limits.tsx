@@ -47,7 +47,7 @@ export function Limits() {
       <p class="muted small">{t("limits.what")}</p>
       <div class="scrolls" tabIndex={0} role="region" aria-label={t("limits")}>
         <table>
-          <thead><tr><th>{t("secrets.for")}</th><th class="end">{t("limits.gpus")}</th><th class="end">{t("limits.waiting")}</th><th class="end">{t("limits.disk")}</th>{rights.map((r) => <th key={r}>{rightName(r)}</th>)}{admin && <th><span class="unseen">{t("limits.change")}</span></th>}</tr></thead>
+          <thead><tr><th>{t("secrets.for")}</th><th class="end">{t("limits.gpus")}</th><th class="end">{t("limits.waiting")}</th><th class="end">{t("limits.disk")}</th>{rights.map((r) => <th key={r} class="right-name">{rightName(r)}</th>)}{admin && <th><span class="unseen">{t("limits.change")}</span></th>}</tr></thead>
           <tbody>
             {list.map((l) => (
               <tr key={`${l.project}/${l.user}`} data-limit={l.user || l.project || "everyone"}>

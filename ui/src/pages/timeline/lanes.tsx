@@ -78,10 +78,12 @@ function stacked(bars: readonly Bar[]): { bar: Bar; row: number; left: number; w
   });
 }
 
+const nameOf = (s: Span): string => [s.user, s.overrun && t("forecast.overrun"), s.name].filter(Boolean).join(" · ");
+
 function describe(s: Span): string {
-  const end = s.to ? upcoming(s.to) : t(s.overrun ? "forecast.overrun" : "timeline.open");
+  const end = s.to ? upcoming(s.to) : t("timeline.open");
   const time = `${t(s.running ? "timeline.running" : "timeline.expected")} ${s.running ? clock(s.from) : upcoming(s.from)} – ${end}`;
-  return [`#${s.experiment} ${s.user}`, s.name, time, s.paused && st("timeline.continues"), s.pauses && st("timeline.pauses")].filter(Boolean).join(" · ");
+  return [`#${s.experiment} ${nameOf(s)}`, time, s.paused && st("timeline.continues"), s.pauses && st("timeline.pauses")].filter(Boolean).join(" · ");
 }
 
 function Lane({ gpu: g, reservations, scale: { at, color } }: { gpu: GPUTimeline; reservations: readonly Reservation[]; scale: Scale }) {
@@ -102,10 +104,11 @@ function Lane({ gpu: g, reservations, scale: { at, color } }: { gpu: GPUTimeline
           }
           const [s, ...more] = of;
           const classes = ["slot clip", !s.running && "expected", !s.to && "endless", s.pauses && "pauses", to - from < labelWidth && "short"].filter(Boolean).join(" ");
-          const whole = of.map(describe).join("\n");
+          const text = `#${s.experiment} ${more.length ? `+${more.length}` : nameOf(s)}`;
+          const whole = [...(more.length ? [text] : []), ...of.map(describe)].join("\n");
           return (
             <a key={`${s.experiment} ${s.running} ${s.paused}`} href={`/runs/${s.experiment}`} class={classes} style={{ ...style, "--person": color(s.user) }} title={whole} aria-label={whole}>
-              {s.paused && <Icon name="paused" size={12} />}#{s.experiment} {more.length ? `+${more.length}` : `${s.user} · ${s.name}`}{s.overrun && <b> · {t("forecast.overrun")}</b>}
+              {s.paused && <Icon name="paused" size={12} />}{text}
             </a>
           );
         })}
