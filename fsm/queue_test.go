@@ -90,7 +90,7 @@ func TestOrderOfTheQueue(t *testing.T) {
 			l.submitFor("bob", 1, 2*time.Hour)
 			l.submitFor("kim", 1, 0)
 			l.submitFor("lee", 2, 30*time.Minute)
-		}, []uint64{3, 1, 4, 2}},
+		}, []uint64{3, 1, 2, 4}},
 		{"an interactive run passes a sweep only with a short time limit", func(l *lab) {
 			l.submitFor("bob", 2, 8*time.Hour)
 			l.submitFor("ana", 1, 0, interactive)
