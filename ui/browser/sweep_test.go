@@ -57,6 +57,9 @@ func sweepOf300(t *testing.T) *lab {
 	}
 	l.plan()
 	l.change(func() { l.now = time.Time{} })
+	for _, id := range l.running("cifar") { // without a pace of their own, they would have overrun
+		l.progressing(id, 5*time.Minute)
+	}
 	return l
 }
 
