@@ -108,7 +108,6 @@ func (c *SetRole) apply(t *tx) Result {
 	}
 	if c.Role == "" && t.meta.version() >= versionOfSecrets {
 		t.dropSecretsOf(c.User)
-		t.dropResumeRecordsOf(c.User)
 	}
 	for _, a := range theirs {
 		if c.Role == "" {

@@ -95,6 +95,7 @@ func (t *tx) removeUser(user string, tokens []*Access) Result {
 		t.drop(a)
 	}
 	t.dropSecretsOf(user)
+	t.dropResumeRecordsOf(user)
 	t.dropReader(user)
 	for _, c := range t.view().ActivityOf(user, t.now).Stop(user) {
 		c.apply(t) // derived from this state, so never rejected
