@@ -47,9 +47,14 @@ func Predict(in Input) Outlook {
 	queue := whole[:min(len(whole), outlookQueue+timelineDepth*es.present.cards)]
 	line := timeline{on: map[*card][]*run{}, planned: map[*card]int{}}
 	var all plays
+	first := true
 	all[expected] = es.play(expected, queue, func(p *pass, _ *play) bool {
 		line.note(p)
-		o.Free = p.noteFree(o.Free)
+		at := p.now
+		if first { // a later pass may have the same time, but waits for a run that is due to end
+			at, first = time.Time{}, false
+		}
+		o.Free = p.noteFree(o.Free, at)
 		return true
 	})
 	for _, s := range []scenario{early, late} {

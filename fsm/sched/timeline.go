@@ -119,8 +119,8 @@ type Availability struct {
 }
 
 // noteFree appends the GPUs that a pass leaves for a new run of unknown length, if they suffice for
-// a larger one than before. Runs usually ask for a power of two.
-func (p *pass) noteFree(free []Availability) []Availability {
+// a larger one than before. Runs usually ask for a power of two. at is as in Availability.
+func (p *pass) noteFree(free []Availability, at time.Time) []Availability {
 	if p.placer.freeCards == 0 {
 		return free
 	}
@@ -139,9 +139,8 @@ func (p *pass) noteFree(free []Availability) []Availability {
 	if bits.Len(uint(most)) <= bits.Len(uint(before)) {
 		return free
 	}
-	a := Availability{GPUs: most}
-	if p.at > 0 {
-		a.At = p.now
+	if len(free) > 0 && free[len(free)-1].At.Equal(at) {
+		free = free[:len(free)-1]
 	}
-	return append(free, a)
+	return append(free, Availability{GPUs: most, At: at})
 }
