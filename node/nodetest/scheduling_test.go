@@ -78,7 +78,8 @@ func TestReservationEvictsAndServes(t *testing.T) {
 func TestSingleRunsPassASweep(t *testing.T) {
 	l := newSharedLab(t, 24)
 	sweep := l.start("ana", "await end", api.AddRequest{Config: "seed: [1, 2, 3, 4, 5, 6, 7, 8]"})
-	singles := []uint64{l.submit("ben", "true", api.AddRequest{}), l.submit("chul", "true", api.AddRequest{})}
+	quick := api.AddRequest{TimeLimit: spec.Duration(time.Hour)}
+	singles := []uint64{l.submit("ben", "true", quick), l.submit("chul", "true", quick)}
 	if singles[0] != sweep+8 {
 		t.Fatalf("the sweep has %d runs, want 8", singles[0]-sweep)
 	}
