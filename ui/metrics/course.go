@@ -1,7 +1,9 @@
 package metrics
 
 import (
+	"bytes"
 	"math"
+	"strconv"
 	"time"
 )
 
@@ -89,6 +91,17 @@ func (c *Courses) add(s sign) {
 	default:
 		c.Epochs.add(float64(s.epoch))
 		c.Epochs.total = max(c.Epochs.total, float64(s.epochs))
+	}
+}
+
+// addQuoted takes the epoch from a log line of transformers 5, which prints numbers as strings.
+// Progress does not use it, because the Trainer's bar covers the whole run.
+func (c *Courses) addQuoted(line []byte) {
+	_, rest, _ := bytes.Cut(line, []byte("'epoch': '"))
+	if text, _, closed := bytes.Cut(rest, []byte("'")); closed {
+		if epoch, err := strconv.ParseFloat(string(text), 64); err == nil && epoch >= 0 && epoch < math.MaxInt32 {
+			c.Epochs.add(epoch)
+		}
 	}
 }
 

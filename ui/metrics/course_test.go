@@ -48,6 +48,7 @@ func TestJudge(t *testing.T) {
 		"replays its history":             {counting(epoch, 1, 8), counting(epoch, 1, 9), 20 * time.Second, Continued},
 		"counts the remaining epochs":     {counting(epoch, 1, 8), counting("Epoch %d/12\n", 1, 2), 0, Continued},
 		"has too few epochs left":         {counting(epoch, 1, 3), counting("Epoch %d/5\n", 1, 5), 0, Undecided},
+		"quotes its epochs":               {counting("{'loss': '0.5', 'epoch': '%d'}\n", 1, 4), counting("{'epoch': '%d.5'}\n", 4, 5), 0, Continued},
 		"has no progress":                 {"hello", "hello", 0, Undecided},
 		"bar that skips ahead":            {counting(barOf(900), 0, 300), counting(barOf(900), 0, 0) + counting(barOf(900), 291, 310), 0, Continued},
 		"bar that runs through the past":  {counting(barOf(900), 0, 300), counting(barOf(900), 0, 200), 20 * time.Second, Undecided},

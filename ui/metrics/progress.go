@@ -72,6 +72,7 @@ func (t *Tracker) Planned() int { return t.planned }
 func (t *Tracker) line(line []byte, epochs int) {
 	s, ok := readSign(line)
 	if !ok {
+		t.courses.addQuoted(line)
 		return
 	}
 	t.courses.add(s)
