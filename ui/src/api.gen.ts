@@ -60,6 +60,7 @@ export interface AddRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resumable?: boolean | null;
   resume?: string;
   retries?: number | null;
   sbatch?: boolean;
@@ -108,11 +109,12 @@ export interface Attempt {
   anew?: string;
   assigned_at: string;
   backfill: string;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   clean?: string;
   codes?: Codes;
   displaced?: string;
   ended_at: string | null;
+  evidence?: string;
   exit_code: number | null;
   frozen_since: string | null;
   gpus: Array<string> | null;
@@ -131,6 +133,7 @@ export interface Attempt {
   started_at: string | null;
   state: string;
   token: string;
+  verdict?: string;
 }
 
 export interface Audit {
@@ -148,6 +151,11 @@ export interface AuditEntry {
   refused: boolean;
   sentence: string;
   what: string;
+}
+
+export interface Availability {
+  free: Array<FreeGPUs> | null;
+  now: string;
 }
 
 export interface Best {
@@ -292,6 +300,7 @@ export interface CloneRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resumable?: boolean | null;
   resume?: string;
   retries?: number | null;
   sbatch?: boolean;
@@ -516,7 +525,7 @@ export interface Detail {
   attempts: Array<Attempt> | null;
   cancelling: boolean;
   checkpoints: Array<Checkpoint> | null;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
   config: string;
   created_at: string;
@@ -524,6 +533,8 @@ export interface Detail {
   ended_at: string | null;
   error_line: string;
   exit_code: number | null;
+  expected_end: Estimate | null;
+  expected_start: Estimate | null;
   files_deleted: FilesDeleted | null;
   files_expire_at: string | null;
   files_kept_for: string;
@@ -544,13 +555,18 @@ export interface Detail {
   notes: string;
   order: number;
   params: Record<string, unknown>;
+  paused: Pause | null;
+  pauses: number;
+  pausing: Pause | null;
   position: number;
   priority: "low" | "normal" | "high" | "urgent";
   progress: Progress | null;
   project: string;
   reason: string;
+  requeued: string;
   rerun_of: number | null;
   result: Result | null;
+  resumable: Resumable;
   secrets: Array<ReceivedSecret> | null;
   spec: Spec;
   started_at: string | null;
@@ -675,7 +691,7 @@ export interface EffectLevel {
 
 export interface EndedEvent {
   attempt: number;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
   ended_at: string;
   exit_code: number | null;
@@ -718,6 +734,7 @@ export interface Estimate {
   codes?: Codes;
   earliest: string | null;
   latest: string | null;
+  overrun: boolean;
   seconds: number;
 }
 
@@ -740,13 +757,15 @@ export interface ExecResult {
 export interface Experiment {
   attempt: number;
   cancelling: boolean;
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
   created_at: string;
   disk_bytes: number;
   ended_at: string | null;
   error_line: string;
   exit_code: number | null;
+  expected_end: Estimate | null;
+  expected_start: Estimate | null;
   files_deleted: FilesDeleted | null;
   files_expire_at: string | null;
   files_kept_for: string;
@@ -766,11 +785,15 @@ export interface Experiment {
   notes: string;
   order: number;
   params: Record<string, unknown>;
+  paused: Pause | null;
+  pauses: number;
+  pausing: Pause | null;
   position: number;
   priority: "low" | "normal" | "high" | "urgent";
   progress: Progress | null;
   project: string;
   reason: string;
+  requeued: string;
   result: Result | null;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -803,7 +826,12 @@ export interface Explanation {
   id: number;
   left: Estimate | null;
   line: number;
+  no_estimate?: string;
   nodes: Array<NodeReason> | null;
+  overrun?: boolean;
+  paused?: Pause | null;
+  pausing?: Pause | null;
+  requeued?: string;
   sentence: string;
   slow?: Slowdown | null;
   stall?: Stall | null;
@@ -838,9 +866,15 @@ export interface FitOn {
 export interface Fits {
   backfilled: boolean;
   codes?: Codes;
+  expected_start: Estimate | null;
   now: number;
   on: Array<FitOn> | null;
   waiting: string;
+}
+
+export interface FreeGPUs {
+  from: Estimate | null;
+  gpus: number;
 }
 
 export interface Frozen {
@@ -1062,6 +1096,7 @@ export interface LikeRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resumable?: boolean | null;
   resume?: string;
   retries?: number | null;
   sbatch?: boolean;
@@ -1078,6 +1113,7 @@ export interface Limit {
   disk_parts?: DiskParts;
   everyone: boolean;
   gpus: LimitOf;
+  high: boolean;
   project: string;
   set: Array<string> | null;
   urgent: boolean;
@@ -1094,6 +1130,7 @@ export interface LimitPatch {
   disk?: number | null;
   everyone?: boolean;
   gpus?: number | null;
+  high?: boolean | null;
   project?: string;
   unset?: Array<string> | null;
   urgent?: boolean | null;
@@ -1134,6 +1171,7 @@ export interface MachineCache {
 export interface Me {
   experiment?: number;
   expires: string | null;
+  high: boolean;
   role: "viewer" | "member" | "admin";
   token: string;
   urgent: boolean;
@@ -1322,7 +1360,7 @@ export interface PRCurve {
 }
 
 export interface Part {
-  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled";
+  class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
   ended_at: string | null;
   exit_code: number | null;
@@ -1343,8 +1381,16 @@ export interface Patch {
   order?: Array<number> | null | null;
   priority?: string | null;
   remove_tags?: Array<string> | null | null;
+  resumable?: string | null;
   tags?: Array<string> | null | null;
   time_limit?: number | string | null;
+}
+
+export interface Pause {
+  codes?: Codes;
+  for: number;
+  reason: string;
+  since: string;
 }
 
 export interface Peer {
@@ -1480,6 +1526,7 @@ export interface Queue {
   counts: Record<string, number>;
   experiments: Array<Experiment> | null;
   next: string;
+  paused: number;
   since?: string | null;
   until?: string | null;
 }
@@ -1492,6 +1539,11 @@ export interface Ranking {
   goal: string;
   guessed: boolean;
   metric: string;
+}
+
+export interface Rates {
+  high: number;
+  resumable: number;
 }
 
 export interface Reach {
@@ -1723,6 +1775,7 @@ export interface RerunRequest {
   preemptible?: boolean;
   priority?: string;
   project?: string;
+  resumable?: boolean | null;
   resume?: string;
   retries?: number | null;
   sbatch?: boolean;
@@ -1841,6 +1894,26 @@ export interface ResultTable {
   total: number;
 }
 
+export interface Resumable {
+  codes?: Codes;
+  option: string;
+  reason: string;
+  record: string;
+  value: boolean;
+}
+
+export interface ResumeRecord {
+  at: string;
+  experiment: number;
+  program: string;
+  user: string;
+  verdict: string;
+}
+
+export interface ResumeRecords {
+  records: Array<ResumeRecord> | null;
+}
+
 export interface RolePatch {
   account?: string | null;
   allow_setuid?: boolean | null;
@@ -1941,13 +2014,18 @@ export interface ScannedTree {
 
 export interface Scheduling {
   available: boolean;
+  min_slice_s: number;
   order: string;
   packing: boolean;
+  time_slicing: boolean;
+  time_slicing_available: boolean;
 }
 
 export interface SchedulingPatch {
+  min_slice?: number | string | null;
   order?: string;
   packing?: boolean | null;
+  time_slicing?: boolean | null;
 }
 
 export interface Search {
@@ -2050,6 +2128,7 @@ export interface Shares {
   order: string;
   people: Array<Share> | null;
   projects: Array<Share> | null;
+  rates: Rates;
 }
 
 export interface Slowdown {
@@ -2075,6 +2154,9 @@ export interface Span {
   experiment: number;
   from: string;
   name: string;
+  overrun: boolean;
+  paused: boolean;
+  pauses: boolean;
   running: boolean;
   to: string | null;
   user: string;
@@ -2191,10 +2273,12 @@ export interface Sweep {
   counts: Record<string, number>;
   created_at: string;
   ended_at: string | null;
+  expected_end: Estimate | null;
   id: number;
   keys: Array<string> | null;
   left_s: number | null;
   name: string;
+  paused: number;
   project: string;
   ranking: Ranking | null;
   search: boolean;
