@@ -74,7 +74,7 @@ func Predict(in Input) Outlook {
 			sweeps[q.Batch] = append(sweeps[q.Batch], q.ID)
 		}
 	}
-	for id, members := range sweeps {
+	for id, members := range sweeps { // any order: each sweep has its own entry
 		o.Sweeps[id] = es.sweepEnd(&all, members, o)
 	}
 	o.GPUs = line.spans(es, func(r *run) Estimate { return es.endIn(&all, r) })

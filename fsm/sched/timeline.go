@@ -95,7 +95,7 @@ func (t *timeline) note(p *pass) {
 // spans returns the timeline by UUID. end returns the estimated end of an experiment.
 func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Span {
 	lines := map[string][]Span{}
-	for c, runs := range t.on {
+	for c, runs := range t.on { // any order: each GPU has its own entry
 		for _, r := range runs {
 			span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: es.now.Add(r.start), End: end(r)}
 			if r.leaves < never {
