@@ -105,11 +105,12 @@ func stall(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, net.ErrClosed
 }
 
-// corrupt changes the content of data frames, but not their headers.
+// corrupt changes the content of data frames, but not their headers. It changes many bytes, because
+// a compressed frame with one changed byte may still decode to the same content.
 func corrupt(_ context.Context, p []byte) ([]byte, error) {
 	if len(p) > 4096 {
 		p = slices.Clone(p)
-		p[len(p)/2]++
+		copy(p[len(p)/2:], noise(-7, 64))
 	}
 	return p, nil
 }
