@@ -151,8 +151,12 @@ func TestTimeSlicingSettings(t *testing.T) {
 	x.read("between 1s and 7d", ".toasts")
 	setSlice("90m")
 	x.until(`document.querySelector("[name=min_slice]").value === "1h30m"`)
+	changed := l.state.Changed()
 	eval[bool](x, `document.querySelector("[name=time_slicing]").click(), true`)
-	x.until(`performance.getEntriesByType("resource").filter((e) => e.name.endsWith("/api/scheduling")).length >= 7`)
+	select {
+	case <-changed:
+	case <-time.After(patience):
+	}
 	if got := l.state.View().Scheduling(); got.TimeSlicing || time.Duration(got.MinSlice) != 90*time.Minute {
 		t.Errorf("settings are %+v", got)
 	}
