@@ -97,7 +97,8 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	wantEnd(t, l.firstEnded(own), fsm.ClassUserError, "No space left on device")
 
 	victim := l.start("ana", diskTools+`await save; LC_ALL=C fallocate -l 24M model.pt && await end`, api.AddRequest{})
-	careless := l.submit("bob", diskTools+`fallocate -l $(( $(kib) - 6144 ))K cache; await end`, api.AddRequest{})
+	// The kernel undoes an fallocate that is killed, so the first one stops short of the guard.
+	careless := l.submit("bob", diskTools+`fallocate -l $(( $(kib) - 12288 ))K cache; fallocate -l 6M more; await end`, api.AddRequest{})
 	wantEnd(t, l.firstEnded(careless), fsm.ClassDiskFull, "this run wrote")
 
 	l.open(victim, "save")
