@@ -33,7 +33,7 @@ type LikeRequest spec.Request
 // SearchHelp describes the search syntax for the API description.
 const SearchHelp = `Words separated by spaces; an experiment must match all of them. Case does not matter. "two words" in quotes are one.
 A word alone is looked for in name, project, user, tags, notes, message, number and swept values.
-user:ana, project:vit, status:failed, tag:best, name:x, node:gpu1 look in one place. status:paused finds the pending experiments that time-slicing has paused.
+user:ana, project:vit, status:failed, tag:best, name:x, node:gpu1 look in one place.
 lr<0.01, val_acc>=0.9, seed=3, model!=vit compare a swept value (by its key or the last part of it) or else the last value of a metric; min.loss and max.acc name the extremes.
 ended>2026-12-19, started>=2026-12-19T14:30, created>-7d compare times: dates, also with a time of day, today, yesterday, and -30m, -12h, -7d or -2w from now. A date is in the time zone of the parameter zone, and > has the day itself, too.`
 

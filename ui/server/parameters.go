@@ -84,7 +84,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"status":                                 {kind: "string", about: "Filter by status", enum: statuses, many: true},
 		"sweep":                                  {kind: "integer", about: "ID of the sweep's first experiment"},
 		"tail":                                   {kind: "integer", about: "Return only this many lines from the end"},
-		"text":                                   {kind: "string", about: api.SearchHelp},
+		"text":                                   {kind: "string", about: api.SearchHelp + "\nstatus:paused finds the pending experiments that time-slicing has paused."},
 		"topic":                                  {kind: "string", about: "Filter by event type", enum: api.Topics(), many: true},
 		"/api/results metric":                    {kind: "string", about: "Rank by this metric instead of the sweep's or project's"},
 		"/api/results goal":                      {kind: "string", about: "Whether lower or higher is better; by default it follows from the metric's name", enum: []string{"min", "max"}},
