@@ -96,16 +96,17 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	own := l.submit("ana", `LC_ALL=C head -c 1 /dev/zero > /dev/full`, api.AddRequest{})
 	wantEnd(t, l.firstEnded(own), fsm.ClassUserError, "No space left on device")
 
-	victim := l.start("ana", diskTools+`await save; LC_ALL=C fallocate -l 24M model.pt && await end`, api.AddRequest{})
+	victim := l.start("ana", diskTools+`await save$CVLAB_ATTEMPT; LC_ALL=C fallocate -l 24M model.pt && await end`, api.AddRequest{})
 	// The kernel undoes an fallocate that is killed, so the first one stops short of the guard.
 	careless := l.submit("bob", diskTools+`fallocate -l $(( $(kib) - 12288 ))K cache; fallocate -l 6M more; await end`, api.AddRequest{})
 	wantEnd(t, l.firstEnded(careless), fsm.ClassDiskFull, "this run wrote")
 
-	l.open(victim, "save")
+	l.open(victim, "save1")
 	wantEnd(t, l.firstEnded(victim), fsm.ClassNeighbor, fmt.Sprintf("disk was full: experiment %d of bob", careless))
 	if err := os.Remove(filepath.Join(l.DataDir(), "runs", fmt.Sprint(careless), "1", "cache")); err != nil {
 		t.Fatal(err)
 	}
+	l.open(victim, "save2") // the second attempt may have started before the space was free
 	l.complete(victim, fsm.ClassNeighbor)
 	if e := l.View().Experiment(victim); e.Failures != 0 {
 		t.Errorf("the victim has spent %d retries", e.Failures)
