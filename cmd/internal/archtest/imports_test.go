@@ -141,6 +141,7 @@ var owners = map[string][]string{
 	"github.com/wneessen/go-mail":      {"node/internal/notify"},
 	"github.com/modelcontextprotocol":  {"ui/assistant"},
 	"github.com/c-bata/goptuna":        {"cluster/search"},
+	"github.com/jedib0t/go-pretty":     {"cmd/cvlab/internal/term"},
 	"github.com/spf13/cobra":           {"cmd"},
 }
 

@@ -33,18 +33,19 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 }
 
+var sizeUnits = []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
+
 // Size formats a byte count in binary units.
 func Size(n uint64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	v, i := float64(n), 0
-	for v >= 1024 && i < len(units)-1 {
+	for v >= 1024 && i < len(sizeUnits)-1 {
 		v /= 1024
 		i++
 	}
 	if i == 0 {
 		return strconv.FormatUint(n, 10) + " B"
 	}
-	return fmt.Sprintf("%.1f %s", v, units[i])
+	return fmt.Sprintf("%.1f %s", v, sizeUnits[i])
 }
 
 // Count formats n with the singular or plural of thing.

@@ -1,5 +1,5 @@
-// Package term handles terminal input and output: prompts, tables, CSV, formatted values, and the
-// escaping of untrusted text.
+// Package term handles terminal input and output: prompts, tables, colors, progress bars, CSV,
+// formatted values, and the escaping of untrusted text.
 package term
 
 import (
@@ -95,12 +95,6 @@ func (ios *IO) ReadSecret(ctx context.Context, prompt, otherwise string) (string
 		return "", fmt.Errorf("read the token: %w", err)
 	}
 	return strings.TrimSpace(string(text)), nil
-}
-
-// IsTerminal reports whether w is a terminal.
-func IsTerminal(w any) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // ErrNoTerminal reports that a prompt is needed but standard input is not a terminal.

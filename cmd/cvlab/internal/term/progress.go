@@ -48,7 +48,7 @@ type Progress struct {
 // printing anything else.
 func NewProgress(w io.Writer) *Progress {
 	return &Progress{
-		w: w, terminal: IsTerminal(w), width: func() int { return Width(w) },
+		w: w, terminal: CanRedraw(w), width: func() int { return Width(w) },
 		now: time.Now, next: time.Now().Add(progressDelay),
 	}
 }

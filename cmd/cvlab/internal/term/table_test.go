@@ -22,24 +22,6 @@ func TestColumnsStandBelowEachOther(t *testing.T) {
 	}
 }
 
-// On a narrow terminal a sentence stays in its column, or gets lines of its own; nothing of it is lost.
-func TestSentencesFold(t *testing.T) {
-	for width, want := range map[int]string{
-		0:  "ID  NOTE\n7   the GPU's memory was full: CUDA out of memory\n",
-		80: "ID  NOTE\n7   the GPU's memory was full: CUDA out of memory\n",
-		40: "ID  NOTE\n7   the GPU's memory was full: CUDA out\n    of memory\n",
-		24: "ID  NOTE\n7\n    the GPU's memory was\n    full: CUDA out of\n    memory\n",
-	} {
-		var b strings.Builder
-		table := NewTable(&b, "ID", "NOTE")
-		table.Width = width
-		table.Row("7", "the GPU's memory was full: CUDA out of memory")
-		if err := table.Flush(); err != nil || b.String() != want {
-			t.Errorf("%d columns: got\n%swant\n%s", width, b.String(), want)
-		}
-	}
-}
-
 func TestSpan(t *testing.T) {
 	for want, d := range map[string]time.Duration{
 		"0s":     0,

@@ -34,7 +34,7 @@ func TestBoardFitsTheTerminal(t *testing.T) {
 				if r < ' ' {
 					t.Errorf("%v: control character in %q", size, l)
 				}
-				width += term.RuneColumns(r)
+				width += term.Columns(string(r))
 			}
 			if width > size[0] {
 				t.Errorf("%v: %d columns: %q", size, width, l)

@@ -1,0 +1,54 @@
+package term
+
+import (
+	"io"
+	"sync"
+	"time"
+)
+
+// Transfer shows the progress of one upload or download, with its speed and remaining time. It
+// prints nothing unless its output is a terminal. It is safe for concurrent use.
+//
+// A Transfer is an io.Writer that counts bytes, for use with io.TeeReader and io.MultiWriter.
+type Transfer struct {
+	bar *Progress
+
+	mu      sync.Mutex
+	task    Task
+	started time.Time
+	skipped int64
+}
+
+// NewTransfer returns a Transfer of total bytes that draws on w, usually standard error. A total of
+// 0 means unknown. Call Clear before printing anything else.
+func NewTransfer(w io.Writer, label string, total int64) *Transfer {
+	bar := NewProgress(w)
+	return &Transfer{bar: bar, task: Task{Label: label, Total: total}, started: bar.now()}
+}
+
+// Write counts len(b) bytes as transferred. It never fails.
+func (t *Transfer) Write(b []byte) (int, error) {
+	t.add(int64(len(b)), 0)
+	return len(b), nil
+}
+
+// Skip counts n bytes that need no transfer, such as a file that is already up to date.
+func (t *Transfer) Skip(n int64) { t.add(n, n) }
+
+func (t *Transfer) add(done, skipped int64) {
+	if !t.bar.terminal {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.task.Done, t.skipped = t.task.Done+done, t.skipped+skipped
+	if moved, elapsed := t.task.Done-t.skipped, t.bar.now().Sub(t.started); moved > 0 && elapsed > 0 {
+		rate := float64(moved) / elapsed.Seconds()
+		t.task.Note = Size(uint64(rate)) + "/s"
+		t.task.Left = time.Duration(float64(max(t.task.Total-t.task.Done, 0)) / rate * float64(time.Second))
+	}
+	t.bar.Update(t.task)
+}
+
+// Clear erases the bar from the terminal. Further bytes draw it again.
+func (t *Transfer) Clear() { t.bar.Clear() }
