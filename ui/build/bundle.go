@@ -52,8 +52,10 @@ func builds(root string) ([]api.BuildOptions, error) {
 	worker.EntryPointsAdvanced = []api.EntryPoint{{InputPath: "src/live/worker.ts", OutputPath: "worker"}}
 	pages := options
 	pages.EntryPointsAdvanced = []api.EntryPoint{{InputPath: "src/main.tsx", OutputPath: "app"}, {InputPath: "src/app.css", OutputPath: "app"}}
-	// The terminal links its styles when it loads.
-	pages.EntryPointsAdvanced = append(pages.EntryPointsAdvanced, api.EntryPoint{InputPath: "third_party/xterm.css", OutputPath: "xterm"})
+	// These styles are linked on first use.
+	pages.EntryPointsAdvanced = append(pages.EntryPointsAdvanced,
+		api.EntryPoint{InputPath: "src/pages.css", OutputPath: "pages"},
+		api.EntryPoint{InputPath: "third_party/xterm.css", OutputPath: "xterm"})
 	pages.Splitting = true
 	return []api.BuildOptions{worker, pages}, nil
 }

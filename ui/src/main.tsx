@@ -2,7 +2,7 @@ import "./base";
 import { render, type ComponentType } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { FinderProps } from "./app/finder";
-import { Frame, Head } from "./app/frame";
+import { Frame, Head, type Page } from "./app/frame";
 import { listenKeys } from "./lib/keys";
 import { dress } from "./app/look";
 import { loadLanguage, t } from "./i18n/i18n";
@@ -20,6 +20,25 @@ function Missing() {
 
 const finder = () => import("./pages/finder/results").then(({ default: Results }) => (props: FinderProps) => <Results {...props} pages={pages} />);
 
+let styles: Promise<void> | undefined;
+
+/** Links pages.css once. After a failure, the next call tries again. */
+function loadStyles(): Promise<void> {
+  return (styles ??= new Promise((resolve, reject) => {
+    const link = Object.assign(document.createElement("link"), { rel: "stylesheet", href: "/pages.css" });
+    link.onload = () => resolve();
+    link.onerror = () => {
+      link.remove();
+      styles = undefined;
+      reject(new Error("load pages.css"));
+    };
+    document.head.append(link);
+  }));
+}
+
+/** Loads a page's code and styles. */
+const load = (page: Page) => Promise.all([page.load(), page.first || loadStyles()]).then(([module]) => module);
+
 /** Shows the page of the address. The one before stays until the next is there, so nothing is ever blank. */
 function App() {
   const path = place.value.pathname;
@@ -28,12 +47,11 @@ function App() {
     let current = true;
     const page = pages.find((p) => p.path.test(path));
     if (!page) return show({ Page: Missing, args: [], path });
-    const load = (): Promise<void> => page.load().then((m) => {
-      if (current) show({ Page: m.default, args: page.path.exec(path)!.slice(1).map(decodeURIComponent), path });
+    load(page).then((m) => {
+      if (current) show({ Page: m.default, args: page.path.exec(path)!.slice(1).map((arg) => arg && decodeURIComponent(arg)), path });
     }, () => {
       if (current) wrong(t("page.late"));
     });
-    void load();
     return () => void (current = false);
   }, [path]);
   return <Frame pages={pages} finder={finder}>{shown && <shown.Page key={shown.path} args={shown.args} />}</Frame>;
@@ -45,7 +63,8 @@ listen();
 listenKeys();
 tell();
 connect();
-pages.find((p) => p.path.test(location.pathname))?.load().catch(() => {}); // beside the texts, not after them; App tells of a failure
+const opened = pages.find((p) => p.path.test(location.pathname));
+if (opened) load(opened).catch(() => {}); // beside the texts, not after them; App tells of a failure
 const root = document.getElementById("app")!;
 loadLanguage().then(() => render(<App />, root), () => {
   root.textContent = "The page could not be loaded. Reload it. · 페이지를 불러오지 못했습니다. 새로 고침하세요.";

@@ -23,6 +23,8 @@ export interface Page {
   path: RegExp;
   /** Loaded when it is first shown. Its file's name becomes the name of the built file. */
   load: () => Promise<{ default: ComponentType<{ args: string[] }> }>;
+  /** Set for the pages of the first load, which do not need pages.css. */
+  first?: boolean;
   /** Its place in the navigation, with the key that follows g; within says for which paths it is marked. */
   nav?: { href: string; within: RegExp; text: Text; icon: IconName; key: string };
 }

@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { language } from "../i18n/i18n";
+import { language, t } from "../i18n/i18n";
 
 /** The time now in milliseconds, once a second while somebody looks; what shows an age reads it. */
 export const now = signal(Date.now());
@@ -25,12 +25,30 @@ export function number(n: number, digits = 0): string {
   return format({ maximumFractionDigits: digits }).format(n);
 }
 
+const exponent = (n: number) => Number(n.toPrecision(3)).toExponential().replace("e+", "e");
+
 /** A measured value, such as a loss: four significant digits, small and large ones with an exponent. */
 export function value(n: number | string | null | undefined): string {
   if (typeof n !== "number" || !Number.isFinite(n)) return n == null ? "–" : String(n);
   const size = Math.abs(n);
-  if (size !== 0 && (size < 1e-3 || size >= 1e6)) return n.toExponential(2);
+  if (size !== 0 && (size < 1e-3 || size >= 1e6)) return exponent(n);
   return format({ maximumSignificantDigits: 4 }).format(n);
+}
+
+/**
+ * Returns the format for a column of measured values. All get the same number of decimals, so that
+ * they line up: 0.9300 above 0.8646. Format their standard deviations with it, too.
+ */
+export function column(values: readonly (number | null | undefined)[]): (n: number | null | undefined) => string {
+  const sizes = values.flatMap((n) => (n && Number.isFinite(n) ? [Math.abs(n)] : [])).sort((a, b) => a - b);
+  // The median decides, so that one diverged run does not take the digits of the others.
+  const usual = sizes[(sizes.length - 1) >> 1] ?? 1;
+  const digits = values.every((n) => n == null || Number.isInteger(n)) ? 0 : Math.max(0, 3 - Math.floor(Math.log10(usual)));
+  return (n) => {
+    if (n == null || !Number.isFinite(n) || usual < 1e-3 || Math.abs(n) >= 1e6) return value(n);
+    // A value that would be rounded to zero keeps its own digits.
+    return n !== 0 && Math.abs(n) < 0.5 / 10 ** digits ? value(n) : format({ minimumFractionDigits: digits, maximumFractionDigits: digits }).format(n);
+  };
 }
 
 /** The last value of a metric as lists have it. */
@@ -77,9 +95,27 @@ export function age(at: string | null): string {
   return at ? duration(seconds, seconds < 3600 || seconds > 86400 ? 1 : 2) : "–";
 }
 
-/** Date and time for people, with the day only when it is not today. */
-export function when(at: string | number): string {
-  const d = new Date(at);
-  const today = d.toDateString() === new Date(now.value).toDateString();
-  return new Intl.DateTimeFormat(language.value, today ? { timeStyle: "medium" } : { dateStyle: "medium", timeStyle: "short" }).format(d);
+const dates = new Map<string, Intl.DateTimeFormat>();
+
+function date(at: Date, options: Intl.DateTimeFormatOptions): string {
+  const key = language.value + JSON.stringify(options);
+  if (!dates.has(key)) dates.set(key, new Intl.DateTimeFormat(language.value, { hourCycle: "h23", ...options }));
+  return dates.get(key)!.format(at);
 }
+
+/**
+ * Formats a time in the user's time zone on a 24-hour clock: "06:22", "tomorrow 06:22" or
+ * "Dec 26, 06:22". Every time of day in the web UI has this format.
+ */
+export function when(at: string | number, seconds = false): string {
+  const d = new Date(at);
+  const days = Math.round((new Date(d).setHours(12) - new Date().setHours(12)) / 86_400_000);
+  const time = date(d, {
+    hour: "2-digit", minute: "2-digit", ...(seconds && { second: "2-digit" }),
+    ...(days !== 0 && days !== 1 && { month: "short", day: "numeric" }), ...(Math.abs(days) > 180 && { year: "numeric" }),
+  });
+  return days === 1 ? t("forecast.tomorrow", { time }) : time;
+}
+
+/** Formats a time in full, for a tooltip. */
+export const exactly = (at: string | number): string => date(new Date(at), { dateStyle: "medium", timeStyle: "long" });

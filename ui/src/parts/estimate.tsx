@@ -1,6 +1,6 @@
 import type { Availability, Estimate, Experiment } from "../api.gen";
-import { language, said, t } from "../i18n/i18n";
-import { duration, now } from "../lib/format";
+import { said, t } from "../i18n/i18n";
+import { duration, now, when } from "../lib/format";
 
 // This file formats every expected time in the web UI, as ui/api/forecasttext.go does for the
 // command line. The times come from the server. Their texts follow the clock, so that an open page
@@ -10,24 +10,8 @@ const minute = 60_000;
 /** How long an estimate may be overdue before it counts as unknown. The server sends a newer one. */
 const grace = 2 * minute;
 
-const formats = new Map<string, Intl.DateTimeFormat>();
-
-/** Formats a time to the minute in the user's time zone, with the day unless it is today. */
-export function clock(at: string | number): string {
-  const d = new Date(at);
-  const days = Math.round((new Date(d).setHours(12) - new Date().setHours(12)) / 86_400_000);
-  const options: Intl.DateTimeFormatOptions = {
-    hourCycle: "h23", hour: "2-digit", minute: "2-digit",
-    ...(days !== 0 && days !== 1 && { month: "short", day: "numeric" }), ...(Math.abs(days) > 180 && { year: "numeric" }),
-  };
-  const key = language.value + Object.keys(options).join();
-  if (!formats.has(key)) formats.set(key, new Intl.DateTimeFormat(language.value, options));
-  const time = formats.get(key)!.format(d);
-  return days === 1 ? t("forecast.tomorrow", { time }) : time;
-}
-
-/** Like clock, for an expected time. One that has passed is shown as the current time. */
-export const upcoming = (at: string | number): string => clock(Math.max(+new Date(at), now.value));
+/** Like when, for an expected time. One that has passed is shown as the current time. */
+export const upcoming = (at: string | number): string => when(Math.max(+new Date(at), now.value));
 
 /** Formats a latest time. It rounds up, so that the text is never earlier than the time. */
 export const deadline = (at: string): string => upcoming(Date.parse(at) + minute - 1);
@@ -46,7 +30,7 @@ function untilOf(e: Maybe): number | null {
 export function about(e: Maybe): string {
   const until = untilOf(e);
   if (until === null) return t(e?.overrun ? "forecast.unknown.overrun" : "forecast.unknown");
-  return until > 0 ? t("forecast.about", { time: clock(now.value + until) }) : t("forecast.soon");
+  return until > 0 ? t("forecast.about", { time: when(now.value + until) }) : t("forecast.soon");
 }
 
 /** Like about, with the range: "about 14:20 (13:50–15:30)". */
@@ -91,7 +75,7 @@ export function availabilityText({ free }: Availability): string {
   for (const { gpus, from } of free ?? []) {
     const until = untilOf(from);
     if (from && until === null) continue;
-    counts.set(until === null ? t("timeline.now") : until > 0 ? t("forecast.at", { time: clock(from!.at) }) : t("forecast.soon"), gpus);
+    counts.set(until === null ? t("timeline.now") : until > 0 ? t("forecast.at", { time: when(from!.at) }) : t("forecast.soon"), gpus);
   }
-  return [...counts].map(([when, n], i) => t(i ? "forecast.free.more" : "forecast.free", { n, when })).join(", ") || t("forecast.free.unknown");
+  return [...counts].map(([time, n], i) => t(i ? "forecast.free.more" : "forecast.free", { n, when: time })).join(", ") || t("forecast.free.unknown");
 }

@@ -1,18 +1,18 @@
 import type { Explanation, Kept, Transfer } from "../api.gen";
 import { language, t } from "../i18n/i18n";
-import { bytes, now } from "../lib/format";
+import { bytes, now, when } from "../lib/format";
 import { positionOf } from "../live/live";
-import { aboutRange, clock, deadline, startText, timeLeft, upcoming } from "./estimate";
+import { aboutRange, deadline, startText, timeLeft, upcoming } from "./estimate";
 import { Said } from "./said";
 import { Bar } from "./spark";
 
 /** Describes for whom a GPU is reserved, and until when. */
 export function keptFor(k: Kept): string {
-  const when = [
-    k.from && Date.parse(k.from) > now.value && t("kept.from", { time: clock(k.from) }),
-    k.until ? t("kept.until", { time: k.experiment ? t("forecast.about", { time: upcoming(k.until) }) : clock(k.until) }) : t("kept.starts"),
+  const span = [
+    k.from && Date.parse(k.from) > now.value && t("kept.from", { time: when(k.from) }),
+    k.until ? t("kept.until", { time: k.experiment ? t("forecast.about", { time: upcoming(k.until) }) : when(k.until) }) : t("kept.starts"),
   ].filter(Boolean).join(" ");
-  return t("kept.for", { who: k.experiment ? `${k.user} #${k.experiment}` : k.user || t("reserve.maintenance"), when });
+  return t("kept.for", { who: k.experiment ? `${k.user} #${k.experiment}` : k.user || t("reserve.maintenance"), when: span });
 }
 
 const ordinal = (n: number) => n + ((Math.floor(n / 10) % 10 !== 1 && ["", "st", "nd", "rd"][n % 10]) || "th");

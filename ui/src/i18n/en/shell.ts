@@ -24,6 +24,7 @@ export const shell = {
   "columns": "Columns",
   "hold": "Hold",
   "last": "Last",
+  "loading": "Loading…",
   "memory": "Memory",
   "more": "More",
   "notes": "Notes",

@@ -26,6 +26,7 @@ export const shell = {
   "columns": "표시 항목",
   "hold": "보류",
   "last": "최근",
+  "loading": "불러오는 중…",
   "memory": "메모리",
   "more": "더 보기",
   "notes": "메모",

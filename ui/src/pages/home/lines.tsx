@@ -1,12 +1,12 @@
 import type { ComponentChildren } from "preact";
 import type { Comparison, Experiment, Explanation } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, latest, percent } from "../../lib/format";
+import { duration, latest, percent, when } from "../../lib/format";
 import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
 import { Badge, shownStatus, stallOf, type Shown } from "../../parts/badge";
-import { clock, Left, Start } from "../../parts/estimate";
+import { Left, Start } from "../../parts/estimate";
 import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
 import { Flag, Headline, mainMetric } from "../../parts/result";
@@ -80,7 +80,7 @@ export function Result({ group }: { group: Group }) {
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const failure = commonFailure(group);
   const error = failure && <a class="bad error" href={`/runs/${failure.id}#error`} title={failure.message}><span class="clip2"><Ended experiment={failure} /></span></a>;
-  const right = <span class="muted">{clock(e.ended_at!)}</span>;
+  const right = <span class="muted">{when(e.ended_at!)}</span>;
   if (e.sweep !== null) {
     const counts = countsOf(group);
     return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}

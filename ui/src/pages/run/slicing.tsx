@@ -5,7 +5,7 @@ import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
-import { aboutRange, clock, startText } from "../../parts/estimate";
+import { aboutRange, startText } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { attemptAddress } from "./words";
@@ -35,7 +35,7 @@ export function PauseNotices(controls: Controls) {
       {run.paused && (
         <p class="why" id="run-paused">
           <Icon name="paused" size={14} />
-          <span><PauseReason of={run.paused} /> · {st("paused.since", { time: clock(run.paused.since) })} · <b>{startText(run.expected_start, true, aboutRange)}</b></span>
+          <span><PauseReason of={run.paused} /> · {st("paused.since", { time: when(run.paused.since) })} · <b>{startText(run.expected_start, true, aboutRange)}</b></span>
         </p>
       )}
       {run.pausing && <p class="why" id="run-pausing"><Icon name="paused" size={14} /><span><PauseReason of={run.pausing} /></span></p>}

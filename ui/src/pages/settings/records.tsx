@@ -1,11 +1,11 @@
 import { clearRecord, type Verdict } from "../../actions/resumable";
 import type { ResumeRecords as Answer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { when } from "../../lib/format";
 import { st } from "../../i18n/slicing";
 import { me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
-import { clock } from "../../parts/estimate";
 
 /** The programs that were seen to resume or to start over: the user's, or all for an administrator. */
 export function ResumeRecords() {
@@ -30,7 +30,7 @@ function Records({ user }: { user: string }) {
                   {!user && <td>{r.user}</td>}
                   <td><code>{r.program}</code></td>
                   <td class={r.verdict === "resumed" ? "good" : "warn"}>{st(`verdict.${r.verdict as Verdict}`)}</td>
-                  <td class="more"><a href={`/runs/${r.experiment}`}>#{r.experiment}</a> <span class="muted">{clock(r.at)}</span></td>
+                  <td class="more"><a href={`/runs/${r.experiment}`}>#{r.experiment}</a> <span class="muted">{when(r.at)}</span></td>
                   <td class="end"><Act class="bare" run={() => clearRecord(r.experiment, r.verdict as Verdict).then(again)}>{st("record.clear")}</Act></td>
                 </tr>
               ))}

@@ -1,9 +1,9 @@
 import type { GPUTimeline, Reservation, Span, Timeline } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { st } from "../../i18n/slicing";
-import { duration } from "../../lib/format";
+import { duration, when } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
-import { clock, upcoming } from "../../parts/estimate";
+import { upcoming } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
 import { model } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
@@ -82,7 +82,7 @@ const nameOf = (s: Span): string => [s.user, s.overrun && t("forecast.overrun"),
 
 function describe(s: Span): string {
   const end = s.to ? upcoming(s.to) : t("timeline.open");
-  const time = `${t(s.running ? "timeline.running" : "timeline.expected")} ${s.running ? clock(s.from) : upcoming(s.from)} – ${end}`;
+  const time = `${t(s.running ? "timeline.running" : "timeline.expected")} ${s.running ? when(s.from) : upcoming(s.from)} – ${end}`;
   return [`#${s.experiment} ${nameOf(s)}`, time, s.paused && st("timeline.continues"), s.pauses && st("timeline.pauses")].filter(Boolean).join(" · ");
 }
 
@@ -100,7 +100,7 @@ function Lane({ gpu: g, reservations, scale: { at, color } }: { gpu: GPUTimeline
           const style = { gridRow: `${row + 1}`, marginLeft: `${left}%`, width: `${width}%`, "--from": `${(100 * (from - left)) / width}%`, "--to": `${(100 * (to - left)) / width}%` };
           if (!Array.isArray(of)) {
             const text = `${t("timeline.reserved")}: ${of.for || t("reserve.maintenance")}`;
-            return <span key={`r${of.id}`} class={`slot reserved clip ${to - from < labelWidth ? "short" : ""}`} style={style} title={`${text} · ${clock(of.from)} – ${clock(of.to)}`}>{text}</span>;
+            return <span key={`r${of.id}`} class={`slot reserved clip ${to - from < labelWidth ? "short" : ""}`} style={style} title={`${text} · ${when(of.from)} – ${when(of.to)}`}>{text}</span>;
           }
           const [s, ...more] = of;
           const classes = ["slot clip", !s.running && "expected", !s.to && "endless", s.pauses && "pauses", to - from < labelWidth && "short"].filter(Boolean).join(" ");
@@ -144,7 +144,7 @@ export function Lanes({ of: x }: { of: Timeline }) {
         <div class="scrolls" tabIndex={0} role="region" aria-label={t("timeline.gpus")}>
           <div class="lanes">
             <div class="hours" aria-hidden="true">
-              {[now, ...ticks].map((tick, i) => <span key={i} style={{ left: `${scale.at(tick)}%` }}>{i ? clock(tick) : t("timeline.now")}</span>)}
+              {[now, ...ticks].map((tick, i) => <span key={i} style={{ left: `${scale.at(tick)}%` }}>{i ? when(tick) : t("timeline.now")}</span>)}
             </div>
             {[...new Set(gpus.map((g) => g.name))].map((name) => (
               <ul key={name} aria-label={name}>

@@ -2,10 +2,10 @@ import { useState } from "preact/hooks";
 import type { MessageAnswer, Reservation, Reserved, ReserveRequest } from "../../api.gen";
 import { change, warn } from "../../actions/change";
 import { said, t, type Text } from "../../i18n/i18n";
+import { when } from "../../lib/format";
 import { devices, me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { ask, Dialog } from "../../parts/dialog";
-import { clock } from "../../parts/estimate";
 import { toast } from "../../parts/toast";
 
 function Runs({ text, ids }: { text: Text; ids: readonly number[] | null }) {
@@ -38,8 +38,8 @@ export function Reservations({ list, read }: { list: readonly Reservation[]; rea
                   <td>{r.id}</td>
                   <td><b>{r.nodes?.join(", ")}</b></td>
                   <td>{r.for || t("reserve.maintenance")}</td>
-                  <td>{clock(r.from)} {r.active && <span class="tag">{t("timeline.now")}</span>}</td>
-                  <td>{clock(r.to)}</td>
+                  <td>{when(r.from)} {r.active && <span class="tag">{t("timeline.now")}</span>}</td>
+                  <td>{when(r.to)}</td>
                   <td class="more">{r.by}</td>
                   <td class="remarks">{r.note}<Runs text="reserve.preempts" ids={r.preempts} /><Runs text="reserve.overlaps" ids={r.overlaps} /></td>
                   <td class="end">{(admin || (member && [r.by, r.for].includes(who.user))) && <Act class="bare" title={t("reserve.end.n", { id: r.id })} run={() => end(r)}>{t("reserve.end")}</Act>}</td>
