@@ -64,7 +64,7 @@ func TestWrongUsage(t *testing.T) {
 		"queue extra":                       "cvlab show",
 		"queue --status done":               "pending",
 		"show":                              "Missing experiment ID. Usage: cvlab show ID",
-		"show abc":                          "cvlab queue",
+		"show 1-2":                          "cvlab queue",
 		"show 1 2":                          `Unexpected argument "2". Usage: cvlab show ID`,
 		"why 0":                             "cvlab queue",
 		"logs":                              "Missing experiment ID. Usage: cvlab logs ID",
@@ -77,7 +77,7 @@ func TestWrongUsage(t *testing.T) {
 		"run /nonexistent.yaml":             "no such file",
 		"run --":                            "FILE.yaml",
 		"run --env X -- true":               "KEY=VALUE",
-		"run --after x -- true":             "Invalid experiment ID",
+		"run --after 0 -- true":             "Invalid experiment ID",
 		"run --gpus two -- true":            "--help",
 		"run --time-limit soon -- true":     "--help",
 		"cancel":                            "Missing experiment IDs",
@@ -135,7 +135,7 @@ func TestNoServer(t *testing.T) {
 func TestMessagesAreHarmless(t *testing.T) {
 	clitest.AtHome(t)
 	var out, errs bytes.Buffer
-	if code := run([]string{"show", "\x1b]52;c;eA==\x07"}, nil, &out, &errs); code != exitUsage || strings.ContainsAny(errs.String(), "\x1b\x07") {
+	if code := run([]string{"queue", "--\x1b]52;c;eA==\x07"}, nil, &out, &errs); code != exitUsage || strings.ContainsAny(errs.String(), "\x1b\x07") {
 		t.Errorf("exit code %d, said %q", code, errs.String())
 	}
 }

@@ -44,6 +44,8 @@ type QueueQuery struct {
 	User    string
 	Node    string // name or ID
 	Sweep   uint64
+	// Name selects the experiments with exactly this name. Older nodes reject it.
+	Name string
 	// Text holds search terms that must all match; see SearchHelp.
 	Text string
 	// Since and Until are times in the same syntax as in Text. They apply to a finished

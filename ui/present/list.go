@@ -36,7 +36,7 @@ type Query struct {
 // means seven days before now.
 func ParseQuery(v url.Values, caller string, now time.Time) (Query, error) {
 	q := Query{clock: clock{now: now}, QueueQuery: api.QueueQuery{
-		Project: v.Get("project"), User: v.Get("user"), Node: v.Get("node"), Text: v.Get("text"),
+		Project: v.Get("project"), User: v.Get("user"), Node: v.Get("node"), Name: v.Get("name"), Text: v.Get("text"),
 		Sort: cmp.Or(v.Get("sort"), "-id"), Cursor: v.Get("cursor"), Limit: DefaultLimit,
 	}}
 	var err error
@@ -141,6 +141,9 @@ func (s *Presenter) find(q Query) (rows []row, counts map[fsm.Status]int, paused
 // machine that the query filters by.
 func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
 	if q.Project != "" && e.Project != q.Project || q.User != "" && e.User != q.User || q.Sweep != 0 && e.Batch != q.Sweep || !q.during(e) {
+		return false
+	}
+	if q.Name != "" && s.Name(e) != q.Name {
 		return false
 	}
 	if node != "" {

@@ -86,6 +86,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"tail":                                   {kind: "integer", about: "Return only this many lines from the end"},
 		"text":                                   {kind: "string", about: api.SearchHelp + "\nstatus:paused finds the pending experiments that time-slicing has paused."},
 		"topic":                                  {kind: "string", about: "Filter by event type", enum: api.Topics(), many: true},
+		"/api/queue name":                        {kind: "string", about: "Only experiments with exactly this name"},
 		"/api/results metric":                    {kind: "string", about: "Rank by this metric instead of the sweep's or project's"},
 		"/api/results goal":                      {kind: "string", about: "Whether lower or higher is better; by default it follows from the metric's name", enum: []string{"min", "max"}},
 		"/api/results resolve":                   {kind: "string", about: "A metric name, such as one from a saved view, to look up in resolved", many: true},

@@ -37,7 +37,7 @@ type route struct {
 // routes returns the route table. On a zero Server, the result is still sufficient for the API
 // description.
 func (s *Server) routes() []route {
-	list := []string{"status", "project", "user", "node", "sweep", "text", "since", "until", "zone", "sort", "limit", "cursor"}
+	list := []string{"status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
 	owner := []string{"owner"}
 	return []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},

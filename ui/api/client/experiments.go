@@ -66,7 +66,7 @@ func queueValues(q api.QueueQuery) url.Values {
 		v.Add("status", string(s))
 	}
 	for key, value := range map[string]string{"project": q.Project, "user": q.User, "node": q.Node, "text": q.Text, "sort": q.Sort, "cursor": q.Cursor,
-		"since": q.Since, "until": q.Until, "zone": q.Zone} {
+		"since": q.Since, "until": q.Until, "zone": q.Zone, "name": q.Name} {
 		if value != "" {
 			v.Set(key, value)
 		}

@@ -39,10 +39,10 @@ func Request[T any](env *Env, ask func(ctx context.Context, c *client.Client, ar
 	})
 }
 
-// WithID wraps a command whose first argument is an experiment ID.
-func WithID(do func(cmd *cobra.Command, id uint64, args []string) error) RunE {
+// WithID wraps a command whose first argument is an experiment's ID or name.
+func (env *Env) WithID(do func(cmd *cobra.Command, id uint64, args []string) error) RunE {
 	return func(cmd *cobra.Command, args []string) error {
-		id, err := ParseID(args[0])
+		id, err := env.ExperimentID(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.
 		Use:   use + " ID",
 		Short: short,
 		Args:  ExactArgs(1, "experiment ID"),
-		RunE: WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			return Request(env, func(ctx context.Context, c *client.Client, _ []string) (T, error) { return ask(ctx, c, id) },
 				func(ios *term.IO, answer T) error { return render(ios, id, answer) })(cmd, args)
 		}),

@@ -31,9 +31,10 @@ func New(env *cli.Env) *cobra.Command {
   cvlab run config.yaml   Submit a cvlab-kit config, or a command: cvlab run -- python train.py
   cvlab queue             List running and queued experiments
   cvlab dev               Try cvlab with a local demo cluster`,
-		Args:          cobra.ArbitraryArgs,
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Args:              cobra.ArbitraryArgs,
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return cli.ResolveFlags(cmd) },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return noCommand(cmd, args[0])

@@ -3,7 +3,6 @@ package output
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/http"
 	"strconv"
@@ -279,10 +278,7 @@ func (l *liveLogs) waiting(ctx context.Context, e *fsm.Experiment) error {
 		return l.paused(ctx, shown)
 	}
 	l.s.live.FillReasons(ctx, l.s.View(l.r), shown)
-	stage := shown[0].Reason
-	if t := shown[0].Transfer; t != nil { // its progress changes every second, so report each tenth
-		stage = fmt.Sprint(t.What, t.Nodes, int(10*t.Fraction))
-	}
+	stage := shown[0].WaitStage()
 	if stage == l.waits {
 		return nil
 	}

@@ -9,25 +9,51 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 func openCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:   "open",
-		Short: "Print a one-time sign-in link to the web UI",
-		Args:  cli.NoArgs,
-		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
-			text, err := SignInLink(ctx, c)
+	var noBrowser bool
+	c := &cobra.Command{
+		Use:   "open [ID]",
+		Short: "Get a sign-in link to the web UI, or open an experiment there",
+		Long: `Print a one-time link that signs you in to the web UI.
+
+With an experiment, the link leads to its page. On a desktop, the page also opens in your browser,
+or in the one that BROWSER names. Use the link if that browser is not signed in.`,
+		Example: `  cvlab open      # sign in
+  cvlab open 17   # sign in and show experiment 17`,
+		Args: cli.MaxArgs(1),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			page := ""
+			if len(args) == 1 {
+				id, err := env.ExperimentID(ctx, args[0])
+				if err == nil {
+					_, err = c.Get(ctx, id)
+				}
+				if err != nil {
+					return err
+				}
+				page = "/runs/" + term.ID(id)
+			}
+			text, link, err := signInLink(ctx, c, page)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(env.Stdout, text)
-			return err
+			if _, err = fmt.Fprint(env.Stdout, text); err != nil || page == "" || noBrowser || !term.IsTerminal(env.Stdout) {
+				return err
+			}
+			if err := openBrowser(link); err != nil {
+				_, _ = fmt.Fprintf(env.Stderr, "Cannot start a browser (%v). Open the link yourself.\n", err)
+			}
+			return nil
 		}),
 	}
+	c.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the link")
+	return c
 }
 
 // LoginCode creates a login code for the calling user.
@@ -46,13 +72,20 @@ func LoginCode(ctx context.Context, c *client.Client) (string, error) {
 // SignInLink creates a sign-in link for the calling user, pointing to the web UI of the machine
 // that responded.
 func SignInLink(ctx context.Context, c *client.Client) (string, error) {
+	text, _, err := signInLink(ctx, c, "")
+	return text, err
+}
+
+// signInLink returns the text to print, whose links lead to page unless that is empty. It also
+// returns the page's plain URL for a browser's command line, where other users could read a code.
+func signInLink(ctx context.Context, c *client.Client, page string) (text, link string, err error) {
 	code, err := LoginCode(ctx, c)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	status, err := c.Cluster(ctx)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	remote := ""
 	for _, n := range status.Nodes {
@@ -60,9 +93,13 @@ func SignInLink(ctx context.Context, c *client.Client) (string, error) {
 			remote = n.HTTP
 		}
 	}
+	server, login := strings.TrimSuffix(c.URL(), "/"), "/login?code="+code
+	if page != "" {
+		login += "&next=" + page
+	}
 	var b strings.Builder
-	WriteSignIn(&b, strings.TrimSuffix(c.URL(), "/"), remote, "/login?code="+code)
-	return b.String(), nil
+	WriteSignIn(&b, server, remote, login)
+	return b.String(), server + page, nil
 }
 
 // WriteSignIn writes the sign-in URL for a local browser and for other machines, since a GPU server

@@ -87,7 +87,7 @@ func tagCommand(env *cli.Env) *cobra.Command {
 
 func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection, done, next string) error {
 	var err error
-	if r.IDs, err = cli.ParseIDs(numbers); err != nil {
+	if r.IDs, err = env.ExperimentIDs(cmd.Context(), numbers); err != nil {
 		return err
 	}
 	selected, err := cli.ParseStatuses(s.status)

@@ -38,7 +38,7 @@ them. Rerunning such a run then needs --code or --environment.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := api.DeleteRequest{}
 			var err error
-			if q.IDs, err = cli.ParseIDs(args); err != nil {
+			if q.IDs, err = env.ExperimentIDs(cmd.Context(), args); err != nil {
 				return err
 			}
 			selected, err := cli.ParseStatuses(s.status)

@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -35,15 +33,15 @@ func moveCommand(env *cli.Env) *cobra.Command {
 		Short: "Reorder pending experiments within their priority",
 		Args:  cli.RangeArgs(2, math.MaxInt, "experiment IDs or position, such as 3 5-9 top"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			numbers, err := cli.ParseIDs(args[:len(args)-1])
+			numbers, err := env.ExperimentIDs(cmd.Context(), args[:len(args)-1])
 			if err != nil {
 				return err
 			}
 			m := api.MoveRequest{To: args[len(args)-1]}
 			if other, is := strings.CutPrefix(m.To, "before="); is {
 				m.To = ""
-				if m.Before, err = strconv.ParseUint(other, 10, 64); err != nil || m.Before == 0 {
-					return exitcode.Usagef("Invalid position: before= requires an experiment ID")
+				if m.Before, err = env.ExperimentID(cmd.Context(), other); err != nil {
+					return fmt.Errorf("before=: %w", err)
 				}
 			}
 			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Moved, error) {

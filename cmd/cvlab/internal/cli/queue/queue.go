@@ -58,7 +58,7 @@ finished experiments are included too. Dates are in this machine's time zone.
 	c.Flags().StringVar(&f.project, "project", "", "filter by project")
 	c.Flags().StringVar(&f.user, "user", "", "filter by user")
 	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of experiments to list, up to 1000")
-	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "filter by sweep, identified by the ID of its first experiment")
+	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "filter by sweep, given by name or by the ID of its first experiment")
 	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
 	c.Flags().StringVar(&f.since, "since", "", "list experiments that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
 	c.Flags().StringVar(&f.until, "until", "", "list experiments that had finished by this time")

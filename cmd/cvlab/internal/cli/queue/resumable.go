@@ -44,15 +44,20 @@ observations. Learn more: cvlab help time-slicing
 				return cli.UsageError(cmd, "Missing yes, no or auto")
 			}
 			last := args[len(args)-1]
-			ids, err := cli.ParseIDs([]string{last})
-			switch {
-			case err == nil && len(args) == 1 && len(ids) == 1 && !selected:
-				return showResumable(env, cmd, ids[0])
-			case err == nil: // 1 and 0 are also choices, but here they are more likely IDs
-				return cli.UsageError(cmd, "Missing yes, no or auto")
-			}
+			ids, notIDs := cli.ParseIDs([]string{last})
 			choice, err := api.ParseChoice(last)
-			if err != nil {
+			switch {
+			case len(args) == 1 && !selected && len(ids) == 1:
+				return showResumable(env, cmd, ids[0])
+			case len(args) == 1 && !selected && cli.IsName(last) && err != nil:
+				id, err := env.ExperimentID(cmd.Context(), last)
+				if err != nil {
+					return err
+				}
+				return showResumable(env, cmd, id)
+			case notIDs == nil: // 1 and 0 are also choices, but here they are more likely IDs
+				return cli.UsageError(cmd, "Missing yes, no or auto")
+			case err != nil:
 				return cli.UsageError(cmd, fmt.Sprintf("Invalid value %q: expected yes, no or auto", last))
 			}
 			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Resumable: &choice}}

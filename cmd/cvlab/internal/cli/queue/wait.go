@@ -46,7 +46,7 @@ cancelled, and 124 on timeout.
   cvlab wait --sweep 17 --timeout 12h
   cvlab wait --project vit --any`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			numbers, err := cli.ParseIDs(args)
+			numbers, err := env.ExperimentIDs(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ cancelled, and 124 on timeout.
 			return runWait(cmd.Context(), env, f, numbers)
 		},
 	}
-	c.Flags().Uint64Var(&f.sweep, "sweep", 0, "wait for a sweep, identified by the ID of its first experiment")
+	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "wait for a sweep, given by name or by the ID of its first experiment")
 	c.Flags().StringVar(&f.project, "project", "", "wait for the running and queued experiments of this project")
 	c.Flags().BoolVar(&f.any, "any", false, "return as soon as one experiment finishes")
 	c.Flags().Var(&f.timeout, "timeout", "maximum time to wait, such as 90m or 12h")

@@ -21,11 +21,11 @@ func diffCommand(env *cli.Env) *cobra.Command {
 		Short: "Compare the config, code, machine and results of two experiments",
 		Args:  cli.ExactArgs(2, "experiment ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := cli.ParseID(args[0])
+			a, err := env.ExperimentID(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			b, err := cli.ParseID(args[1])
+			b, err := env.ExperimentID(cmd.Context(), args[1])
 			if err != nil {
 				return err
 			}

@@ -22,7 +22,7 @@ func filesCommand(env *cli.Env) *cobra.Command {
 		Use:   "files ID",
 		Short: "List an experiment's files",
 		Args:  cli.ExactArgs(1, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
 				return err

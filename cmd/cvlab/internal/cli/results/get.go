@@ -39,7 +39,7 @@ files that are up to date are skipped.`,
   cvlab get 17 checkpoints -o /data   # one directory, as /data/checkpoints
   cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt`,
 		Args: cli.RangeArgs(1, 2, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			wanted := ""
 			if len(args) == 2 {
 				if wanted = path.Clean(strings.TrimSuffix(args[1], "/")); !fs.ValidPath(wanted) {

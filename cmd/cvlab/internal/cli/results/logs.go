@@ -28,7 +28,7 @@ exit with the experiment's exit code. Streaming continues across attempts and no
 
 The output of a run that was paused includes the attempts before its pauses.`,
 		Args: cli.ExactArgs(1, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
 				return exitcode.Usagef("--attempt, --rank and --tail must not be negative")
 			}

@@ -29,7 +29,7 @@ func mediaCommand(env *cli.Env) *cobra.Command {
   cvlab media 17 --dir samples --step 12
   cvlab media 17 --table predictions.csv`,
 		Args: cli.ExactArgs(1, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
 			c, err := env.Connect()
 			if err != nil {
 				return err

@@ -35,7 +35,7 @@ value is at its own step. --csv prints every value; a repeated step has several 
 Metrics are read from the run's tables, JSON Lines files and TensorBoard events or, if it has none,
 from the epoch lines in its output. A run that was interrupted and resumed has one continuous series.`,
 		Args: cli.RangeArgs(1, math.MaxInt, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if attempt < 0 {
 				return exitcode.Usagef("--attempt must not be negative")
 			}

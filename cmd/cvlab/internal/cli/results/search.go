@@ -28,9 +28,13 @@ func searchCommand(env *cli.Env) *cobra.Command {
 	c.Flags().IntVar(&q.Trials, "extend", 0, "add this many trials to the search, whether or not it has finished")
 	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; repeating --extend with the same key adds the trials only once")
 	show := c.RunE
-	c.RunE = cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		id, err := env.SweepID(cmd.Context(), args[0])
+		if err != nil {
+			return err
+		}
 		if !cmd.Flags().Changed("extend") {
-			return show(cmd, args)
+			return show(cmd, []string{term.ID(id)})
 		}
 		if q.Trials < 1 {
 			return exitcode.Usagef("Invalid --extend %d: %s", q.Trials, message.New("search.extend_count"))
@@ -38,7 +42,7 @@ func searchCommand(env *cli.Env) *cobra.Command {
 		return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Added, error) {
 			return cli.UnderKey(&q.Key, func() (api.Added, error) { return c.ExtendSearch(ctx, id, q) })
 		}, printExtended)(cmd, args)
-	})
+	}
 	return c
 }
 

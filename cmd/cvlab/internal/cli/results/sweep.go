@@ -49,7 +49,7 @@ func sweepCommand(env *cli.Env) *cobra.Command {
 			if project != "" || user != "" || active {
 				return exitcode.Usagef("--project, --user and --active filter the list and cannot be combined with an ID")
 			}
-			id, err := cli.ParseID(args[0])
+			id, err := env.SweepID(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

@@ -43,7 +43,7 @@ One number selects a sweep. Several numbers or a range select those experiments.
 		Args: cobra.ArbitraryArgs,
 	}
 	c.RunE = env.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
-		if err := selectTable(&q, args, sweeps, runs); err != nil {
+		if err := selectTable(ctx, env, &q, args, sweeps, runs); err != nil {
 			return err
 		}
 		if c.Flags().Changed("digits") {
@@ -70,8 +70,8 @@ One number selects a sweep. Several numbers or a range select those experiments.
 	})
 	f := c.Flags()
 	f.StringVar(&q.Project, "project", "", "select a project")
-	f.StringArrayVar(&sweeps, "sweep", nil, "select sweeps by ID, such as 12 or 12,30")
-	f.StringArrayVar(&runs, "runs", nil, "select experiments by ID, such as 3,5-9")
+	f.StringArrayVar(&sweeps, "sweep", nil, "select sweeps by ID or name, such as 12 or 12,30")
+	f.StringArrayVar(&runs, "runs", nil, "select experiments by ID or name, such as 3,5-9")
 	f.StringVar(&q.Text, "search", "", "select experiments with a search, such as 'tag:final lr<0.01'")
 	f.StringArrayVar(&q.By, "by", nil, "settings to group by, comma-separated, or none (default: all that differ, except seeds and labels)")
 	f.StringArrayVarP(&q.Metrics, "metric", "m", nil, "metrics to show, comma-separated; last.NAME, min.NAME and max.NAME override --at (default: the main metrics)")
@@ -93,11 +93,11 @@ One number selects a sweep. Several numbers or a range select those experiments.
 }
 
 // selectTable adds the experiments that the arguments and the flags --sweep and --runs select to q.
-func selectTable(q *api.TableQuery, args, sweeps, runs []string) (err error) {
+func selectTable(ctx context.Context, env *cli.Env, q *api.TableQuery, args, sweeps, runs []string) (err error) {
 	var numbers []string
 	for _, arg := range args {
 		switch {
-		case arg != "" && strings.Trim(arg, "0123456789#,-") == "":
+		case arg != "" && !cli.IsName(arg):
 			numbers = append(numbers, arg)
 		case strings.ContainsAny(arg, ":<>="):
 			q.Text = strings.TrimSpace(q.Text + " " + arg)
@@ -110,10 +110,10 @@ func selectTable(q *api.TableQuery, args, sweeps, runs []string) (err error) {
 	if len(numbers) == 1 && !strings.ContainsAny(numbers[0], ",-") {
 		sweeps, numbers = append(slices.Clone(sweeps), numbers[0]), nil
 	}
-	if q.Sweeps, err = cli.ParseIDs(sweeps); err != nil {
+	if q.Sweeps, err = env.SweepIDs(ctx, sweeps); err != nil {
 		return err
 	}
-	q.IDs, err = cli.ParseIDs(slices.Concat(runs, numbers))
+	q.IDs, err = env.ExperimentIDs(ctx, slices.Concat(runs, numbers))
 	return err
 }
 

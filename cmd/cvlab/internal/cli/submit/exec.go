@@ -52,7 +52,7 @@ experiment keeps running when it exits. If the experiment is pending, exec waits
 			}
 			return nil
 		},
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if !cmd.Flags().Changed("tty") {
 				tty = term.IsTerminal(env.Stdin) && term.IsTerminal(env.Stdout)
 			}
@@ -216,12 +216,7 @@ func awaitSession(ctx context.Context, ios *term.IO, c *client.Client, id uint64
 			return nil, fmt.Errorf("experiment %d is held\nRelease it with: cvlab release %d", id, id)
 		case refused && refusal.Status == http.StatusConflict && (d.Status == fsm.Pending || !started(d)):
 			since, waited = time.Now(), true
-			// A transfer's progress changes every second, so print only its start.
-			stage := d.Reason
-			if d.Transfer != nil {
-				stage = fmt.Sprint(d.Transfer.What, d.Transfer.Nodes)
-			}
-			if d.Reason != "" && stage != said {
+			if stage := d.WaitStage(); d.Reason != "" && stage != said {
 				_, _ = fmt.Fprintf(ios.Stderr, "Experiment %d is queued: %s\n", id, term.Plain(d.Reason))
 				said = stage
 			}

@@ -33,7 +33,7 @@ listens on can be reached.`,
 		Example: `  cvlab forward 17 8888           # http://127.0.0.1:8888 is port 8888 of experiment 17
   cvlab forward 17 6006 9000:80   # two ports; local port 9000 is the experiment's port 80`,
 		Args: cli.RangeArgs(2, math.MaxInt, "experiment ID or port"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			var ports []forwarded
 			for _, text := range args[1:] {
 				f, err := readForwarded(text)

@@ -11,7 +11,7 @@ import (
 // placeLike submits a shell like an earlier experiment. Nothing is taken from the local directory
 // or environment, except for the code that --code names.
 func placeLike(ctx context.Context, env *cli.Env, f *submitFlags, like string, r api.LikeRequest) (api.Added, error) {
-	id, err := cli.ParseID(like)
+	id, err := env.ExperimentID(ctx, like)
 	if err != nil {
 		return api.Added{}, err
 	}

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"strconv"
@@ -13,7 +14,7 @@ import (
 )
 
 // optionFlags defines a flag for each submission option. The flags write into r.
-func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
+func optionFlags(env *cli.Env, flags *pflag.FlagSet, r *spec.Request) {
 	for _, o := range spec.Options() {
 		if o.Flag == "" {
 			continue
@@ -46,22 +47,64 @@ func optionFlags(flags *pflag.FlagSet, r *spec.Request) {
 				flags.StringArrayVar(field, o.Flag, nil, help+" (repeatable)")
 			}
 		case *[]uint64:
-			flags.Var(textFlag{"IDs", func(text string) error {
-				more, err := cli.ParseIDs([]string{text})
-				*field = append(*field, more...)
-				return err
-			}}, o.Flag, help)
+			flags.Var(env.ExperimentsFlag(field), o.Flag, help)
 		case *map[string]string:
-			flags.Var(textFlag{"KEY=VALUE", func(text string) error {
+			set := func(text string) error {
 				more, err := cli.ParsePairs(o.Flag, []string{text})
 				if *field == nil {
 					*field = more
 				}
 				maps.Copy(*field, more)
 				return err
-			}}, o.Flag, help+" (repeatable)")
+			}
+			if field == &r.Files {
+				flags.Var(fileFlag(env, set), o.Flag, help+" (repeatable)")
+			} else {
+				flags.Var(textFlag{"KEY=VALUE", set}, o.Flag, help+" (repeatable)")
+			}
 		}
 	}
+}
+
+// fileFlag returns the flag --file. It replaces the name of an experiment or a sweep in the source
+// by its ID, and passes the value to set.
+func fileFlag(env *cli.Env, set func(text string) error) *cli.NameFlag {
+	hasName := func(text string) bool {
+		_, run, _ := splitSource(text)
+		return cli.IsName(run)
+	}
+	return &cli.NameFlag{Kind: "KEY=VALUE", HasName: hasName, Store: func(ctx context.Context, text string) error {
+		before, run, after := splitSource(text)
+		if !cli.IsName(run) {
+			return set(text)
+		}
+		resolve := env.ExperimentID
+		if strings.HasSuffix(before, "=sweep:") {
+			resolve = env.SweepID
+		}
+		id, err := resolve(ctx, run)
+		if err != nil {
+			return err
+		}
+		return set(before + strconv.FormatUint(id, 10) + after)
+	}}
+}
+
+// splitSource splits FILE=[sweep:]RUN/PATH or FILE=[sweep:]RUN:best around RUN. run is empty if
+// text has neither form.
+func splitSource(text string) (before, run, after string) {
+	file, source, _ := strings.Cut(text, "=")
+	before = file + "="
+	source, ofSweep := strings.CutPrefix(strings.TrimSpace(source), "sweep:")
+	if ofSweep {
+		before += "sweep:"
+	}
+	run, _, hasPath := strings.Cut(source, "/")
+	run, best := strings.CutSuffix(strings.TrimSpace(run), ":best")
+	if !hasPath && !best {
+		return text, "", ""
+	}
+	return before, run, strings.TrimPrefix(source, run)
 }
 
 // textFlag is a flag that is parsed by a function.

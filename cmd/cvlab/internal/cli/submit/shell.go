@@ -50,7 +50,7 @@ experiment, and a copy of its files if it is yours. Other flags override its opt
   cvlab forward 17 8888                  # forward its port 8888, for example for Jupyter`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() < 0 && len(args) == 1 && like == "" {
-				id, err := cli.ParseID(args[0])
+				id, err := env.ExperimentID(cmd.Context(), args[0])
 				if err != nil {
 					return err
 				}
@@ -63,7 +63,7 @@ experiment, and a copy of its files if it is yours. Other flags override its opt
 		},
 	}
 	flags := c.Flags()
-	optionFlags(flags, &f.request)
+	optionFlags(env, flags, &f.request)
 	// These do not apply to a single terminal.
 	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
@@ -189,11 +189,7 @@ func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Co
 		if d.Position > 1 {
 			why = fmt.Sprintf("Experiment %d is queued at position %d: %s", s.id, d.Position, d.Reason)
 		}
-		stage := why
-		if t := d.Transfer; t != nil { // its progress changes every second, so print each tenth
-			stage = fmt.Sprint(t.What, t.Nodes, int(10*t.Fraction))
-		}
-		if d.Reason != "" && stage != said {
+		if stage := fmt.Sprint(d.Position, d.WaitStage()); d.Reason != "" && stage != said {
 			fmt.Fprintln(ios.Stderr, term.Plain(why))
 			said = stage
 		}

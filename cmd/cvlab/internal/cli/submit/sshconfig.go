@@ -49,7 +49,7 @@ earlier. The rest of the file is left unchanged.`,
 		Args: cli.NoArgs,
 	}
 	flags, options := c.Flags(), pflag.NewFlagSet("", pflag.ContinueOnError)
-	optionFlags(options, &f.request)
+	optionFlags(env, options, &f.request)
 	// The other options describe batch runs, or uploads from the current directory.
 	offered := []string{
 		"gpus", "gpu-memory", "cpus", "memory", "device", "where", "time-limit", "idle-limit", "project", "priority",

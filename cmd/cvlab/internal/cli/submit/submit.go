@@ -45,7 +45,7 @@ func runCommand(env *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return runSubmit(env, cmd, f, args) },
 	}
 	flags := c.Flags()
-	optionFlags(flags, &f.request)
+	optionFlags(env, flags, &f.request)
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&f.noCode, "no-code", false, "do not upload any code")
 	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
@@ -240,7 +240,7 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 		Use:   "rerun ID [flags]",
 		Short: "Submit a new experiment with the config and code of an earlier one",
 		Args:  cli.ExactArgs(1, "experiment ID"),
-		RunE: cli.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
+		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			c, err := env.Connect()
 			if err != nil {
 				return err
@@ -258,7 +258,7 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 			return err
 		}),
 	}
-	optionFlags(c.Flags(), &q)
+	optionFlags(env, c.Flags(), &q)
 	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	return c
 }
