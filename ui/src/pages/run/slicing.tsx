@@ -5,6 +5,7 @@ import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
+import { when } from "../../lib/format";
 import { aboutRange, startText } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
