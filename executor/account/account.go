@@ -26,6 +26,8 @@ type Account struct {
 	Umask  uint32   `json:"umask"`
 	// MayGain allows gaining privileges through setuid programs, which some container tools need.
 	MayGain bool `json:"may_gain,omitempty"`
+	// Passage, if set, applies to the account's file operations and processes.
+	Passage *Passage `json:"passage,omitempty"`
 }
 
 // Validate rejects root, regardless of the requester.
@@ -46,12 +48,28 @@ func (a *Account) Do(f func()) error {
 		f()
 		return nil
 	}
+	return a.onThread(func() error {
+		err := a.borrow()
+		if err == nil {
+			f()
+		}
+		return err
+	})
+}
+
+// onThread calls f on a dedicated thread that has entered the account's passage, and that exits
+// afterwards.
+func (a *Account) onThread(f func() error) error {
 	var err error
 	var done sync.WaitGroup
 	done.Go(func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits too
-		if err = a.borrow(); err == nil {
-			f()
+		runtime.LockOSThread()
+		if unix.Gettid() == unix.Getpid() {
+			// The main thread never exits, and /proc/self describes it. Holding it forces another.
+			defer runtime.UnlockOSThread()
+			err = a.onThread(f)
+		} else if err = a.enterPassage(); err == nil {
+			err = f()
 		}
 	})
 	done.Wait()
@@ -155,16 +173,12 @@ func (a *Account) Start(c *exec.Cmd) error {
 		c.SysProcAttr = new(syscall.SysProcAttr)
 	}
 	c.SysProcAttr.Credential = a.Credential()
-	var err error
-	var done sync.WaitGroup
-	done.Go(func() {
-		runtime.LockOSThread() // never unlocked, as in Do
-		if err = a.Confine(); err == nil {
-			err = c.Start()
+	return a.onThread(func() error {
+		if err := a.Confine(); err != nil {
+			return err
 		}
+		return c.Start()
 	})
-	done.Wait()
-	return err
 }
 
 // Run runs a command as the user and waits for it to exit.

@@ -113,9 +113,12 @@ func start(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger) (int
 	if rec.Account != nil {
 		defer unix.Umask(unix.Umask(int(rec.Account.Umask)))
 	}
-	if len(rec.Mounts) > 0 && rec.Container == nil { // a container runtime mounts them itself
+	if rec.Container != nil {
+		rec.Mounts = nil // its runtime mounts them itself
+	}
+	if mounts.Needed(rec.Mounts, rec.Account) {
 		pid, err := startStaged(rec, *attr, group, log)
-		if !errors.Is(err, errNoNamespace) || mounts.Required(rec.Mounts) {
+		if !errors.Is(err, errNoNamespace) || mounts.Required(rec.Mounts, rec.Account) {
 			return pid, err
 		}
 		log.Info("starting the job without its optional mounts", "error", err)

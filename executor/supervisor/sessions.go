@@ -182,9 +182,9 @@ func (j *job) forkSession(rec *Record, files []uintptr) (int, error) {
 		return fork(ownProgram, argv, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys}, j.group, j.log)
 	}
 	sys := syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	if len(rec.Mounts) > 0 {
+	if mounts.Needed(rec.Mounts, rec.Account) {
 		pid, err := start(inNamespace(sys))
-		if err == nil || mounts.Required(rec.Mounts) {
+		if err == nil || mounts.Required(rec.Mounts, rec.Account) {
 			return pid, err
 		}
 		rec.Mounts = nil
@@ -299,7 +299,7 @@ func (j *job) closeSessions() {
 // unavailable, that process starts anyway in order to tell the client why.
 func executeSession(rec Record, parent int) error {
 	var failed error
-	if len(rec.Mounts) > 0 { // otherwise this is the machine's own namespace
+	if mounts.Needed(rec.Mounts, rec.Account) { // otherwise this is the machine's own namespace
 		failed = mounts.Apply(rec.Mounts, rec.Account)
 	}
 	if rec.Account != nil {

@@ -1,6 +1,6 @@
 // Package channel parses notification addresses. They use shoutrrr's syntax, so that users can
-// reuse addresses from other tools. Plain Slack, Discord and Mattermost webhook URLs are recognized
-// as well.
+// reuse addresses from other tools. Plain Slack, Discord, Mattermost and Teams webhook URLs are
+// recognized as well.
 //
 //	c, err := channel.Parse("https://hooks.slack.com/services/T0/B0/x")
 //	c.Kind      // slack
@@ -26,6 +26,7 @@ const (
 	Discord    Kind = "discord"
 	Telegram   Kind = "telegram"
 	Mattermost Kind = "mattermost"
+	Teams      Kind = "teams"
 	Mail       Kind = "e-mail"
 )
 
@@ -82,17 +83,26 @@ func pattern(text string) func() *regexp.Regexp {
 // mattermostHook matches the path of a Mattermost webhook, which may be on any host.
 var mattermostHook = pattern(`^(/[^/]+)*/hooks/[a-z0-9]{26}$`)
 
+// discordHook and teamsHook match the host and path of a webhook. Those of Teams are the triggers of
+// workflows.
+var (
+	discordHook = pattern(`^((canary|ptb)\.)?discord(app)?\.com/api(/v[0-9]+)?/webhooks/`)
+	teamsHook   = pattern(`^[^/]+\.(logic\.azure\.com|api\.powerplatform\.com)(/.*)?/workflows/[^/]+/triggers/`)
+)
+
 // web parses an HTTP URL, as copied from a browser or a chat service's settings.
 func web(u *url.URL) (Channel, bool) {
 	c := Channel{Kind: Webhook}
 	if scheme, is := strings.CutPrefix(u.Scheme, "generic+"); is {
 		u.Scheme = scheme
 	} else {
-		switch host := u.Hostname(); {
+		switch host := strings.ToLower(u.Hostname()); {
 		case host == "hooks.slack.com":
 			c.Kind = Slack
-		case (host == "discord.com" || host == "discordapp.com") && strings.HasPrefix(u.Path, "/api/webhooks/"):
+		case discordHook().MatchString(host + u.Path):
 			c.Kind = Discord
+		case teamsHook().MatchString(host + u.Path):
+			c.Kind = Teams
 		case mattermostHook().MatchString(u.Path):
 			c.Kind = Mattermost
 		}
@@ -167,9 +177,19 @@ func mattermost(u *url.URL) (Channel, bool) {
 	return c, u.Hostname() != "" && parts[last] != ""
 }
 
-// smtp parses smtp://[USER:PASSWORD@]HOST[:PORT]/?from=A&to=B,C.
+// smtp parses smtp://[USER:PASSWORD@]HOST[:PORT]/?from=A&to=B,C. As in shoutrrr, parameter names
+// are case-insensitive, and encryption=ImplicitTLS is the same as smtps://.
 func smtp(u *url.URL) (Channel, bool) {
-	q := u.Query()
+	q := url.Values{}
+	for pair := range strings.SplitSeq(u.RawQuery, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		if value, err := url.PathUnescape(value); err == nil { // a plus sign belongs to the address
+			q.Add(strings.ToLower(name), value)
+		}
+	}
+	if strings.EqualFold(q.Get("encryption"), "ImplicitTLS") {
+		u.Scheme = "smtps"
+	}
 	c := Channel{Kind: Mail, From: first(q, "from", "fromaddress"), To: items(first(q, "to", "toaddresses"))}
 	c.URL = (&url.URL{Scheme: u.Scheme, User: u.User, Host: u.Host}).String()
 	return c, u.Hostname() != "" && mailAddress(c.From) && len(c.To) > 0 && everyMailAddress(c.To)

@@ -28,6 +28,9 @@ type ClusterStatus struct {
 	Index    uint64        `json:"index"`
 	Nodes    []ClusterNode `json:"nodes"`
 	Voters   int           `json:"voters"`
+	// URL is the responding node's web UI as other machines reach it, under the name in its
+	// certificate if it has one. It is empty if the node listens only on loopback.
+	URL string `json:"url,omitempty"`
 	// Tolerates is the number of additional voters that can fail without losing quorum.
 	Tolerates int `json:"tolerates"`
 	// Trouble explains in one sentence why the cluster currently accepts no changes, and NoRoom why

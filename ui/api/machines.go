@@ -101,6 +101,8 @@ type GPU struct {
 	Temperature  float64      `json:"temperature"` // degrees Celsius
 	Power        float64      `json:"power"`       // watts
 	Processes    []GPUProcess `json:"processes"`
+	// UtilizationUnknown is set if the driver reports no utilization, as for MIG instances.
+	UtilizationUnknown bool `json:"utilization_unknown,omitempty"`
 	// Experiment is the number of the experiment that holds the card, the oldest of several; null when none does.
 	Experiment *uint64 `json:"experiment"`
 	// Holders are all that hold it: more than one when it is shared.

@@ -49,9 +49,12 @@ func (m Mount) Validate() error {
 	return nil
 }
 
-// Required reports whether a job cannot run without one of the mounts.
-func Required(list []Mount) bool {
-	return slices.ContainsFunc(list, func(m Mount) bool { return !m.Optional })
+// Needed reports whether a job of user has any mounts, including the user's passage.
+func Needed(list []Mount, user *account.Account) bool { return len(list) > 0 || Required(nil, user) }
+
+// Required reports whether a job of user cannot run without a mount namespace.
+func Required(list []Mount, user *account.Account) bool {
+	return user != nil && user.Passage != nil || slices.ContainsFunc(list, func(m Mount) bool { return !m.Optional })
 }
 
 // Outside returns the path outside the namespace of a path inside it.
@@ -64,12 +67,12 @@ func Outside(list []Mount, path string) string {
 	return path
 }
 
-// Apply performs the mounts in order, for a job that will run as user. The calling process must be
-// alone in a new mount namespace.
+// Apply performs the mounts in order, after those of the passage, for a job that will run as user.
+// The calling process must be alone in a new mount namespace.
 func Apply(list []Mount, user *account.Account) error {
 	// As a slave, the namespace receives the machine's later mounts and exports none of its own.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		if !Required(list) {
+		if !Required(list, user) {
 			return nil
 		}
 		return fmt.Errorf("isolate the mount namespace: %w", err)
@@ -87,7 +90,10 @@ func Apply(list []Mount, user *account.Account) error {
 			}
 		}
 	}
-	t := &tree{user: user, own: map[string]bool{}}
+	if err := user.MountPassage(); err != nil {
+		return err
+	}
+	t := &tree{user: user.Direct(), own: map[string]bool{}}
 	for i, m := range list {
 		if errs[i] == nil {
 			errs[i] = t.mount(m, sources[i])

@@ -65,6 +65,12 @@ func (c *Client) Reach(ctx context.Context) (api.Reach, error) {
 	return Get[api.Reach](ctx, c, "/api/cluster/reach", nil)
 }
 
+// Check runs a test job on every machine, and checks the machines' certificates, binaries and
+// accounts. It changes neither the queue nor the usage.
+func (c *Client) Check(ctx context.Context) (api.Check, error) {
+	return answer[api.Check](ctx, c, call{method: http.MethodPost, path: "/api/cluster/check"})
+}
+
 // RaiseVersion immediately raises the cluster to the newest state version that all nodes support.
 func (c *Client) RaiseVersion(ctx context.Context) (api.StateVersion, error) {
 	return answer[api.StateVersion](ctx, c, call{method: http.MethodPost, path: "/api/cluster/raise"})
