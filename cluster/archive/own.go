@@ -57,7 +57,7 @@ const youngShare = 900
 
 // grows says whether a file is one that is appended to, by its name.
 func grows(name string) bool {
-	return name == runs.Output || slices.Contains([]string{".jsonl", ".csv", ".log", ".txt", ".out"}, path.Ext(name)) || strings.Contains(path.Base(name), ".tfevents.")
+	return name == runs.Output || name == runs.OutputTimes || slices.Contains([]string{".jsonl", ".csv", ".log", ".txt", ".out"}, path.Ext(name)) || strings.Contains(path.Base(name), ".tfevents.")
 }
 
 // look walks over the run's files, unless that was done lately: at most a twentieth of the time is spent walking.

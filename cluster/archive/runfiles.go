@@ -94,7 +94,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 		}
 		w := walker{dir: d, batch: maxPage, looks: math.MaxInt, visit: func(name string, info fs.FileInfo, why error) error {
 			first, _, _ := strings.Cut(name, "/")
-			if why != nil || place.records && !isRecord(first) {
+			if why != nil || place.records && (!isRecord(first) || name == path.Base(runs.OutputTimes)) {
 				return nil
 			}
 			id := StampOf(info)
@@ -124,7 +124,7 @@ func (rf *runFiles) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 // isRecord reports whether the named file in an attempt's record directory is archived with the
 // attempt's own files.
 func isRecord(name string) bool {
-	return name == path.Base(runs.Output) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, keptMark)
+	return name == path.Base(runs.Output) || name == path.Base(runs.OutputTimes) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, keptMark)
 }
 
 func fileOf(path string, id Stamp) runs.File {

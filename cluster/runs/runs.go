@@ -44,6 +44,9 @@ const TokenFile = ".cvlab-token"
 // Output is the path of what the run has printed.
 const Output = Records + "/out.log"
 
+// OutputTimes is the path of the file that records when the output was written. Listings omit it.
+const OutputTimes = Records + "/out.times"
+
 // File is one file of a run.
 type File struct {
 	Path     string    `json:"path"` // slash-separated; in the run directory or Records

@@ -11,6 +11,7 @@
 //	cgroups.json    the directories of its cgroup
 //	exit.json       how it ended; pre-allocated, so that a full disk cannot eat an exit code
 //	out.log         the job's stdout and stderr: the file itself, no pipe and nobody who copies
+//	out.times       when out.log grew; see outlog.Recorder
 //	ctl.sock        a unix socket for stop, signal, status: one line of JSON each way
 //	supervisor.log  what the supervisor had to say, and its stack if it ever crashes
 //	tombstone       this attempt is settled and can never be launched again

@@ -20,6 +20,7 @@ const (
 	ExitFile      = "exit.json"
 	LifeFile      = "pid.json"
 	LogFile       = "out.log"
+	TimesFile     = "out.times"
 	SocketFile    = "ctl.sock"
 	TerminalFile  = "terminal.sock"
 	OwnLogFile    = "supervisor.log"

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
@@ -195,4 +197,25 @@ func (r *outputRoom) release() {
 	if err != nil {
 		r.log.Warn("release the output's reserved space", "error", err)
 	}
+}
+
+// recordTimes records when the output grows, until ctx ends. If that fails, the job runs without
+// timestamps.
+func (s *standing) recordTimes(ctx context.Context, work *sync.WaitGroup) {
+	output, err := OpenRegular(filepath.Join(s.path, LogFile), os.O_RDONLY)
+	if err != nil {
+		s.log.Warn("the output gets no timestamps", "error", err)
+		return
+	}
+	times, err := OpenRegular(filepath.Join(s.path, TimesFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		s.log.Warn("the output gets no timestamps", "error", errors.Join(err, output.Close()))
+		return
+	}
+	recorder := outlog.NewRecorder(output, times)
+	work.Go(func() {
+		if err := errors.Join(recorder.Run(ctx), times.Close(), output.Close()); err != nil {
+			s.log.Warn("some of the output has no timestamps", "error", err)
+		}
+	})
 }

@@ -228,6 +228,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	defer stopServing()
 	room := newOutputRoom(out, filepath.Join(s.path, LogFile), s.log)
 	work.Go(func() { room.run(serving) })
+	s.recordTimes(serving, &work)
 	work.Go(func() { bell.run(serving) })
 	stdio, term := out, (*terminal)(nil)
 	if s.rec.Terminal != nil {

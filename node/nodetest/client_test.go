@@ -33,7 +33,7 @@ import (
 
 // Names that must round-trip through a URL path and query.
 const (
-	oddProject = "연구 50% a+b?c=d#e"
+	oddProject = "연구/../50%2F a+b?c=d#e.v1"
 	oddFile    = "결과 50% a+b?c#d.csv"
 )
 
@@ -189,6 +189,8 @@ func (c calls) files(x *client.Client, id uint64) {
 	logs, err := x.Logs(ctx, id, client.LogOptions{From: 1})
 	text, err := readAll(logs, err)
 	c.check("Logs", text, err, text == "ello\n")
+	times, err := x.LogTimes(ctx, id, client.LogOptions{From: 1})
+	c.check("LogTimes", times, err, times.Recorded && len(times.Times) == 1 && times.Times[0].End == 6 && times.Times[0].At != nil)
 	metrics, err := x.Metrics(ctx, id, 0, 10, "loss")
 	c.check("Metrics", metrics, err, len(metrics.Series) == 1 && metrics.Series[0].Last == 0.5)
 	sampled := api.MetricSeries{Key: "loss", Count: 1, Min: []api.Number{0.5}}

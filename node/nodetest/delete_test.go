@@ -19,7 +19,7 @@ import (
 func filesOf(t *testing.T, m *nodetest.Node, e api.Detail) (found []string) {
 	t.Helper()
 	token := e.Attempts[0].Token.String()
-	for _, pattern := range []string{"runs/1/*", "metrics/1/*", "metrics/copies/columns/1/*", "archive/runs/" + token + "_*", "attempts/" + token + "/out.log"} {
+	for _, pattern := range []string{"runs/1/*", "metrics/1/*", "metrics/copies/columns/1/*", "archive/runs/" + token + "_*", "attempts/" + token + "/out.*"} {
 		some, err := filepath.Glob(filepath.Join(m.DataDir(), pattern))
 		if err != nil {
 			t.Fatal(err)

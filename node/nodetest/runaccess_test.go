@@ -382,7 +382,7 @@ func TestNoPathLeaksARunsSecrets(t *testing.T) {
 	})
 	t.Run("transcript", func(t *testing.T) {
 		for reader, want := range map[*user]int{ana: 200, newUser(t, m, "boss", fsm.Admin): 200, bob: 403, newUser(t, m, "vera", fsm.Viewer): 403} {
-			for _, path := range []string{"/logs", "/logs/lines", "/logs/find?text=export", "/files/.cvlab/out.log"} {
+			for _, path := range []string{"/logs", "/logs/lines", "/logs/times", "/logs/find?text=export", "/files/.cvlab/out.log", "/files/.cvlab/out.times"} {
 				if status, body := reader.request("GET", api.QueuePath(shell.ID, path), ""); status != want {
 					t.Errorf("%s: %d, want %d: %s", path, status, want, body)
 				}

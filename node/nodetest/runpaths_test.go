@@ -68,7 +68,7 @@ func routesWithRunBytes() map[string][]string {
 	for _, path := range strings.Fields(`
 		/api/queue /api/queue/{id} /api/queue/{id}/why /api/queue/{id}/logs/lines /api/queue/{id}/metrics /api/queue/{id}/system
 		/api/queue/{id}/checkpoints /api/queue/{id}/draft /api/queue/{id}/search /api/queue/{id}/media /api/queue/{id}/zip /api/queue/{id}/stacks
-		/api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /metrics`) {
+		/api/queue/{id}/logs/times /api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /metrics`) {
 		routes["GET "+path] = []string{path}
 	}
 	return routes

@@ -22,10 +22,12 @@ type UsageSum struct {
 	DiskBytes uint64 `json:"disk_bytes"`
 }
 
-// UsageRow is one month's usage by a user, a project, or a user in a project. A field that was
+// UsageRow is one month's or day's usage by a user, a project, or a user in a project. A field that was
 // aggregated over is empty.
 type UsageRow struct {
-	Month   string `json:"month"` // in UTC, such as 2026-12
+	Month string `json:"month"` // in UTC, such as 2026-12
+	// Day is set only if daily rows were requested, such as 2026-12-24.
+	Day     string `json:"day,omitempty"`
 	User    string `json:"user"`
 	Project string `json:"project"`
 	UsageSum
@@ -36,6 +38,6 @@ type UsageAnswer struct {
 	// From and Until are the first and last day, in UTC. From is empty if there is no lower bound.
 	From  string     `json:"from"`
 	Until string     `json:"until"`
-	Rows  []UsageRow `json:"rows"` // newest month first, then by highest GPU usage
+	Rows  []UsageRow `json:"rows"` // newest first, then by highest GPU usage
 	Total UsageSum   `json:"total"`
 }

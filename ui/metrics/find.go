@@ -52,6 +52,13 @@ func usual(stem string) bool {
 	return slices.ContainsFunc([]string{"metric", "scalar", "log", "history", "loss", "result", "stats", "progress", "trainer_state"}, func(w string) bool { return strings.Contains(stem, w) })
 }
 
+// NamedLikeLog reports whether metrics are read from a file, and its name is typical of a training
+// log rather than of predictions.
+func NamedLikeLog(name string) bool {
+	base := strings.ToLower(path.Base(name))
+	return Holds(name) && usual(strings.TrimSuffix(base, path.Ext(base)))
+}
+
 // textReader reads a file of which only the beginning tells whether it has JSON lines or a table.
 type textReader struct {
 	file   string

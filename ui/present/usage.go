@@ -19,16 +19,17 @@ import (
 type UsageQuery struct {
 	from, until fsm.Day
 	// perUser and perProject specify how rows are grouped, in addition to by month.
-	perUser, perProject bool
+	perUser, perProject, perDay bool
 }
 
 // monthLayout is the time layout of a month.
 const monthLayout = "2006-01"
 
-// ParseUsageQuery parses month=2026-12, by=user or by=project, and since= and until=, which take a
-// day, a month, or a value such as 30d for 30 days ago.
+// ParseUsageQuery parses month=2026-12, by=user or by=project, daily=true, and since= and until=,
+// which take a day, a month, or a value such as 30d for 30 days ago.
 func ParseUsageQuery(v url.Values, now time.Time) (UsageQuery, error) {
 	q := UsageQuery{until: fsm.DayOf(now), perUser: true, perProject: true}
+	q.perDay, _ = strconv.ParseBool(v.Get("daily")) // the router rejects invalid values
 	switch by := v.Get("by"); by {
 	case "":
 	case "user":
@@ -78,16 +79,18 @@ func daysOf(text string, now time.Time) (first, last fsm.Day, good bool) {
 
 // Usage aggregates the usage of users and projects.
 func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
-	type key struct{ month, user, project string }
-	months := map[fsm.Day]string{}
+	type key struct{ month, day, user, project string }
+	periods := map[fsm.Day]key{}
 	sums, total := map[key]fsm.Used{}, fsm.Used{}
 	rowOf := func(k fsm.UsageKey) key {
-		month, known := months[k.Day]
+		of, known := periods[k.Day]
 		if !known {
-			month = k.Day.Begin().Format(monthLayout)
-			months[k.Day] = month
+			of.month = k.Day.Begin().Format(monthLayout)
+			if q.perDay {
+				of.day = k.Day.Begin().Format(time.DateOnly)
+			}
+			periods[k.Day] = of
 		}
-		of := key{month: month}
 		if q.perUser {
 			of.user = k.User
 		}
@@ -122,10 +125,10 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 		out.From = q.from.Begin().Format(time.DateOnly)
 	}
 	keys := slices.SortedFunc(maps.Keys(sums), func(a, b key) int {
-		return cmp.Or(strings.Compare(b.month, a.month), cmp.Compare(sums[b].GPUTime, sums[a].GPUTime), strings.Compare(a.user, b.user), strings.Compare(a.project, b.project))
+		return cmp.Or(strings.Compare(b.month, a.month), strings.Compare(b.day, a.day), cmp.Compare(sums[b].GPUTime, sums[a].GPUTime), strings.Compare(a.user, b.user), strings.Compare(a.project, b.project))
 	})
 	for _, k := range keys {
-		row := api.UsageRow{Month: k.month, User: k.user, Project: k.project, UsageSum: UsageSum(sums[k])}
+		row := api.UsageRow{Month: k.month, Day: k.day, User: k.user, Project: k.project, UsageSum: UsageSum(sums[k])}
 		row.DiskBytes = disk[k]
 		out.Total.DiskBytes += disk[k]
 		out.Rows = append(out.Rows, row)

@@ -179,6 +179,23 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	return c, nil
 }
 
+// OutputTimes returns up to limit marks that tell when a run's output was written, from an offset on.
+func (f Files) OutputTimes(ctx context.Context, run runs.Ref, from int64, limit int) (marks []outlog.Mark, err error) {
+	if err := f.Check(run.Experiment, runs.Output); err != nil {
+		return nil, err
+	}
+	file, err := f.gate.store.Open(ctx, run, runs.OutputTimes)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	output, err := f.gate.store.Follow(ctx, run, runs.Output, runs.Part{Most: 1})
+	if err != nil {
+		return nil, err
+	}
+	return outlog.ReadTimes(file, file.Size, output.Gap, from, limit)
+}
+
 // outputRange returns the unmasked output between two offsets, which refer to the given gap.
 func (f Files) outputRange(ctx context.Context, run runs.Ref, gap outlog.Gap, from, to int64) (data []byte, err error) {
 	for from < to {

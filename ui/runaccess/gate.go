@@ -167,7 +167,7 @@ func (g *grant) check(name string) error {
 		return nil
 	}
 	for _, o := range g.origins(name) {
-		if o.name == runs.Output && g.view.Spec(o.experiment).Interactive {
+		if (o.name == runs.Output || o.name == runs.OutputTimes) && g.view.Spec(o.experiment).Interactive {
 			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
 		}
 		// While a run is open, its copy of the code includes git data and the file list, which may

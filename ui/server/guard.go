@@ -99,6 +99,9 @@ func (s *Server) knows(host string) bool {
 func (s *Server) straight(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p := r.URL.Path
+		if namesProject(p) { // slashes and dots in the name are not path elements
+			p = r.URL.EscapedPath()
+		}
 		if strings.HasPrefix(p, "/api/") && path.Clean(p) != strings.TrimSuffix(p, "/") {
 			s.Refuse(w, r, api.NewError(http.StatusBadRequest, message.New("api.url_not_clean", "path", message.Clip(p, 100)), message.New("api.clean_url")))
 			return

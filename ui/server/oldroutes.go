@@ -40,7 +40,7 @@ var oldRoutes = sync.OnceValue(func() (list []struct {
 })
 
 // nowCalled returns the current equivalent of an old route, or "" if there is none. It also handles
-// the trailing slash that cvlab-kit's web UI sends.
+// the trailing slash that cvlab-kit's web UI sends, and unescaped slashes in a project's name.
 func (s *Server) nowCalled(path string) string {
 	for _, x := range oldRoutes() {
 		if m := x.was.FindStringSubmatchIndex(path); m != nil {
@@ -49,6 +49,9 @@ func (s *Server) nowCalled(path string) string {
 	}
 	if short := strings.TrimRight(path, "/"); short != path && s.hasPath(short) {
 		return short
+	}
+	if name, ok := strings.CutPrefix(path, "/api/projects/"); ok && strings.Contains(name, "/") {
+		return "/api/projects/" + strings.ReplaceAll(name, "/", "%2F")
 	}
 	return ""
 }

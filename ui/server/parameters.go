@@ -45,6 +45,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"by":                                     {kind: "string", about: "Group by user, project or both"},
 		"columns":                                {kind: "integer", about: "Terminal width in columns"},
 		"cursor":                                 {kind: "string", about: "Start of the page: the next field of the previous page"},
+		"daily":                                  {kind: "boolean", about: "Return a row for each day (UTC) instead of each month"},
 		"deleted":                                {kind: "boolean", about: "Return only the deleted items that you can restore"},
 		"downsample":                             {kind: "integer", about: "Maximum number of rows"},
 		"dry_run":                                {kind: "boolean", about: "Validate the request without applying it"},

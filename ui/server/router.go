@@ -18,7 +18,7 @@ import (
 )
 
 func (s *Server) newRouter(table []route) *mux.Router {
-	router := mux.NewRouter()
+	router := mux.NewRouter().UseEncodedPath() // a project's name may contain %2F
 	// Literal paths first: routes are tried in order.
 	slices.SortStableFunc(table, func(a, b route) int {
 		return strings.Count(a.path, "{") - strings.Count(b.path, "{")
@@ -57,6 +57,10 @@ func (s *Server) serve(row route) http.Handler {
 		}
 		if row.personal && handler.CallerOf(r).Experiment != 0 {
 			s.Refuse(w, r, api.NewError(http.StatusForbidden, message.New("api.only_people"), message.New("api.use_own_token")))
+			return
+		}
+		if !decodeVars(row, r) {
+			s.Refuse(w, r, s.notFound(w, r))
 			return
 		}
 		if err := checkQuery(row, r); err != nil {
@@ -98,6 +102,28 @@ func (s *Server) serve(row route) http.Handler {
 	})
 }
 
+// decodeVars unescapes the variables of a request's path. It reports false if one has a slash that
+// belongs neither to a file's path nor to the name of a project or its run.
+func decodeVars(row route, r *http.Request) bool {
+	vars := mux.Vars(r)
+	for name, escaped := range vars {
+		value, err := url.PathUnescape(escaped)
+		if err != nil || strings.Contains(value, "/") && name != "path" && !namesProject(row.path) {
+			return false
+		}
+		if namesProject(row.path) {
+			value = *handler.NFC(&value)
+		}
+		vars[name] = value
+	}
+	return true
+}
+
+// namesProject reports whether a path of the API contains a project's name, which may be any text.
+func namesProject(path string) bool {
+	return strings.HasPrefix(path, "/api/projects/") || strings.HasPrefix(path, "/api/runs/")
+}
+
 // stampRead sets the response's age. If the caller requests it, it first brings the replica up to
 // date.
 func (s *Server) stampRead(ctx context.Context, w http.ResponseWriter, r *http.Request, always bool) error {
@@ -128,16 +154,17 @@ func (s *Server) stampRead(ctx context.Context, w http.ResponseWriter, r *http.R
 }
 
 func (s *Server) notFound(_ http.ResponseWriter, r *http.Request) error {
-	if now := s.nowCalled(r.URL.Path); now != "" {
+	if now := s.nowCalled(r.URL.EscapedPath()); now != "" {
 		return api.NewError(http.StatusNotFound, message.New("api.route_not_found", "path", message.Clip(r.URL.Path, 100)), message.New("api.route_is_now", "route", message.Clip(now, 300)))
 	}
 	return api.NewError(http.StatusNotFound, message.New("api.route_not_found", "path", message.Clip(r.URL.Path, 100)), message.New("api.list_routes"))
 }
 
-// hasPath reports whether a GET route matches path.
+// hasPath reports whether a GET route matches an escaped path.
 func (s *Server) hasPath(path string) bool {
 	var match mux.RouteMatch
-	return s.router.Match(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}}, &match) && match.MatchErr == nil
+	u, err := url.Parse(path)
+	return err == nil && s.router.Match(&http.Request{Method: http.MethodGet, URL: u}, &match) && match.MatchErr == nil
 }
 
 func (s *Server) wrongMethod(w http.ResponseWriter, r *http.Request) error {

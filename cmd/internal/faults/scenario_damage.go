@@ -166,7 +166,7 @@ func filesOf(dir string) (names []string, err error) {
 // live says whether a file is written while the node's daemon is away, by a supervisor or a job.
 func live(name string) bool {
 	base := filepath.Base(name)
-	return base == "out.log" || base == "lock" || strings.HasSuffix(base, ".sock")
+	return base == "out.log" || base == "out.times" || base == "lock" || strings.HasSuffix(base, ".sock")
 }
 
 // copyFiles copies what can be damaged.

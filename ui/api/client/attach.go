@@ -51,7 +51,7 @@ func (c *Client) upgrade(ctx context.Context, path string, query url.Values, pro
 	var failed error
 	for try := range c.Servers {
 		i, e := c.server(try)
-		conn, _, err := websocket.Dial(ctx, e.url(path, query), &websocket.DialOptions{
+		conn, _, err := websocket.Dial(ctx, e.url(path, query, ""), &websocket.DialOptions{
 			HTTPClient:   &http.Client{Transport: refusing{cmp.Or(e.Http.Transport, http.DefaultTransport)}},
 			HTTPHeader:   http.Header{"Authorization": {"Bearer " + c.token}, "User-Agent": {"cvlab"}},
 			Subprotocols: []string{protocol},

@@ -75,16 +75,18 @@ type endpoint struct {
 	Http *http.Client
 }
 
-// url returns the address of a request. It is the only place that escapes paths and queries.
-func (e endpoint) url(path string, query url.Values) string {
+// url returns the address of a request. It is the only place that escapes paths and queries. name
+// is appended to path with its slashes escaped.
+func (e endpoint) url(path string, query url.Values, name string) string {
 	target := *e.base
 	target.Path += path
+	target.Path, target.RawPath = target.Path+name, target.EscapedPath()+url.PathEscape(name)
 	target.RawQuery = query.Encode()
 	return target.String()
 }
 
-// segment returns a name as one element of an unescaped path. The server splits paths after decoding
-// them, so a slash is replaced to keep the name from selecting another route.
+// segment returns a name as one element of an unescaped path. A slash, which such names
+// never contain, is replaced to keep the name from selecting another route.
 func segment(name string) string { return strings.ReplaceAll(name, "/", "%2F") }
 
 // NewClient makes a client; it connects to nothing yet.

@@ -155,12 +155,12 @@ func (c *Client) Reindex(ctx context.Context) (api.ReindexAnswer, error) {
 
 // Project returns one project.
 func (c *Client) Project(ctx context.Context, name string) (api.Project, error) {
-	return Get[api.Project](ctx, c, "/api/projects/"+segment(name), nil)
+	return answer[api.Project](ctx, c, call{method: http.MethodGet, path: "/api/projects/", name: name})
 }
 
 // PatchProject updates the editable fields of a project and returns the updated project.
 func (c *Client) PatchProject(ctx context.Context, name string, p api.ProjectPatch) (api.Project, error) {
-	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/" + segment(name), body: p})
+	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/", name: name, body: p})
 }
 
 // PatchReaders changes who may read a project.

@@ -137,7 +137,7 @@ func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile)
 // response.
 func (c *Client) send(ctx context.Context, path string, query url.Values, kind string, body io.Reader, out any) error {
 	_, e := c.server(0)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url(path, query), body)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url(path, query, ""), body)
 	if err != nil {
 		return fmt.Errorf("create request: %w", err)
 	}

@@ -37,6 +37,7 @@ func staleOf(h http.Header) *api.Stale {
 type call struct {
 	method string
 	path   string // not escaped, and without a query
+	name   string // a last path element that may contain slashes; not escaped
 	query  url.Values
 	body   any     // nil for none
 	key    string  // idempotency key; writes get one when it is empty
@@ -263,7 +264,7 @@ func retryPause(round int, last bool) time.Duration {
 func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte) (*http.Response, bool, error) {
 	var sent atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
-	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query, q.name), bytes.NewReader(body))
 	if err != nil {
 		return nil, false, fmt.Errorf("create request: %w", err)
 	}

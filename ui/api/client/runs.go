@@ -125,6 +125,8 @@ type Output struct {
 	Incomplete bool
 	// Attempt is the number of the attempt, or 0 if there is none yet.
 	Attempt int
+	// From is the offset of the first byte within the attempt's output.
+	From int64
 }
 
 // Logs returns the output so far as a byte stream. The caller must close it.
@@ -134,7 +136,14 @@ func (c *Client) Logs(ctx context.Context, id uint64, o LogOptions) (*Output, er
 		return nil, err
 	}
 	attempt, _ := strconv.Atoi(resp.Header.Get("X-Cvlab-Attempt")) // absent before the first attempt
-	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != "", attempt}, nil
+	from, _ := strconv.ParseInt(resp.Header.Get("X-Cvlab-From"), 10, 64)
+	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != "", attempt, from}, nil
+}
+
+// LogTimes returns the times at which the output from o.From on was written. It ignores o.Tail.
+func (c *Client) LogTimes(ctx context.Context, id uint64, o LogOptions) (api.LogTimes, error) {
+	o.Tail = 0
+	return Get[api.LogTimes](ctx, c, api.QueuePath(id, "/logs/times"), o.values())
 }
 
 // FollowLogs passes each chunk of output to fn as it arrives, across attempts, and returns the

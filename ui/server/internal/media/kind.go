@@ -3,6 +3,7 @@
 package media
 
 import (
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // TypeOf returns the media type of a file that a browser can display or an HTML page may load, and
@@ -75,6 +77,27 @@ func KindOf(name string) string {
 func IsResult(f runs.File) bool {
 	return KindOf(f.Path) != "" && !isThumbnail(f.Path) && isOwn(f)
 }
+
+// IsTrainingLog reports whether a table is a log such as metrics.csv, which is shown as charts and
+// not as media. It calls open only for a table with the name of a log, to look for a step column.
+func IsTrainingLog(f runs.File, open func() (*runs.Reader, error)) bool {
+	if KindOf(f.Path) != api.MediaTable || !metrics.NamedLikeLog(f.Path) {
+		return false
+	}
+	file, err := open()
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	start, _ := io.ReadAll(io.LimitReader(file, maxHeader)) // a partial header is still examined
+	header, _, _ := strings.Cut(string(metrics.Text(start)), "\n")
+	return slices.ContainsFunc(strings.FieldsFunc(header, func(r rune) bool { return strings.ContainsRune(",;\t", r) }), func(column string) bool {
+		return metrics.IsStep(strings.Trim(column, "\" \r"))
+	})
+}
+
+// maxHeader is how many bytes of a table are searched for a step column.
+const maxHeader = 16 << 10
 
 // IsEvents reports whether a file is a TensorBoard event file created by the run.
 func IsEvents(f runs.File) bool {

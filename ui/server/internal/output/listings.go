@@ -150,7 +150,7 @@ func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref,
 			return false, err
 		}
 		for _, f := range page.Files {
-			if media.IsResult(f) {
+			if media.IsResult(f) && !media.IsTrainingLog(f, func() (*runs.Reader, error) { return from.Open(ctx, run, f.Path) }) {
 				l.files = append(l.files, f)
 			} else if media.IsEvents(f) && len(l.unscanned) < maxEventFiles {
 				l.unscanned = append(l.unscanned, f)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,16 +22,17 @@ import (
 
 func usageCommand(env *cli.Env) *cobra.Command {
 	var month, since, by string
-	var asCSV bool
+	var asCSV, daily bool
 	c := &cobra.Command{
 		Use:   "usage",
 		Short: "Report GPU hours, idle time and wait times by user or project",
 		Long: `Report this month's usage by user or project. Two GPUs for one hour count as two GPU hours, and
 running attempts count up to now. Months start at midnight UTC. DISK is the current size of the
 files of attempts that started in that month, and of the code, environment snapshots and dataset
-copies added then.`,
+copies added then. FAILED counts attempts, so a run that was retried can count more than once.`,
 		Example: `  cvlab usage                         # this month, by user
   cvlab usage --month 2026-11 --by project
+  cvlab usage --since 30d --daily     # one row per day and user
   cvlab usage --since 2026-01 --csv   # one row per user, project and month`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,6 +48,9 @@ copies added then.`,
 			if (asCSV || env.JSON) && !cmd.Flags().Changed("by") {
 				q.Del("by")
 			}
+			if daily {
+				q.Set("daily", "true")
+			}
 			switch {
 			case month != "" && since != "":
 				return exitcode.Usagef("--month and --since cannot be combined")
@@ -58,27 +63,28 @@ copies added then.`,
 				return client.Get[api.UsageAnswer](ctx, c, "/api/usage", q)
 			}, func(ios *term.IO, answer api.UsageAnswer) error {
 				if asCSV {
-					return usageCSV(ios, answer)
+					return usageCSV(ios, answer, daily)
 				}
-				return printUsage(ios, answer, q.Get("by"))
+				return printUsage(ios, answer, q.Get("by"), daily)
 			})(cmd, args)
 		},
 	}
 	c.Flags().StringVar(&month, "month", "", "month to report, such as 2026-12 (default: the current month)")
 	c.Flags().StringVar(&since, "since", "", "report all usage since a month, a date such as 2026-12-24, or a duration such as 30d")
 	c.Flags().StringVar(&by, "by", "person", "group by user (or person) or by project")
+	c.Flags().BoolVar(&daily, "daily", false, "print a row for each day instead of each month")
 	c.Flags().BoolVar(&asCSV, "csv", false, "print CSV with one row per user and project")
 	return c
 }
 
-func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
+func printUsage(ios *term.IO, answer api.UsageAnswer, by string, daily bool) error {
 	if len(answer.Rows) == 0 {
 		fmt.Fprintf(ios.Stdout, "No usage from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, "MONTH", map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
+	t := term.NewTable(ios.Stdout, strings.ToUpper(periodName(daily)), map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
 	for _, r := range answer.Rows {
-		t.Row(append([]string{r.Month, cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)...)
+		t.Row(append([]string{cmp.Or(r.Day, r.Month), cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)...)
 	}
 	if len(answer.Rows) > 1 {
 		t.Row(append([]string{"", "all"}, usageCells(answer.Total)...)...)
@@ -88,6 +94,13 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string) error {
 	}
 	ios.Hint("Export as CSV: cvlab usage --csv")
 	return nil
+}
+
+func periodName(daily bool) string {
+	if daily {
+		return "day"
+	}
+	return "month"
 }
 
 func usageCells(u api.UsageSum) []string {
@@ -121,15 +134,15 @@ func idleHours(u api.UsageSum) string {
 }
 
 // usageCSV prints the response as CSV, with durations in seconds.
-func usageCSV(ios *term.IO, answer api.UsageAnswer) error {
+func usageCSV(ios *term.IO, answer api.UsageAnswer, daily bool) error {
 	out := term.NewSheet(ios.Stdout)
-	out.Row("month", "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")
+	out.Row(periodName(daily), "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")
 	for _, r := range answer.Rows {
 		idle := ""
 		if r.IdleGPUSeconds != nil {
 			idle = plainNumber(*r.IdleGPUSeconds)
 		}
-		out.Row(r.Month, term.AsText(r.User), term.AsText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
+		out.Row(cmp.Or(r.Day, r.Month), term.AsText(r.User), term.AsText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
 			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10))
 	}
 	return out.Flush()

@@ -19,7 +19,7 @@ import (
 
 func logsCommand(env *cli.Env) *cobra.Command {
 	var o client.LogOptions
-	var follow, raw bool
+	var follow, raw, timestamps bool
 	c := &cobra.Command{
 		Use:   "logs ID",
 		Short: "Show an experiment's output",
@@ -33,24 +33,25 @@ The output of a run that was paused includes the attempts before its pauses.`,
 				return exitcode.Usagef("--attempt, --rank and --tail must not be negative")
 			}
 			if !follow {
-				return logs(cmd.Context(), env, id, o, raw)
+				return logs(cmd.Context(), env, id, o, raw, timestamps)
 			}
 			c, err := env.ConnectAll(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return Follow(cmd.Context(), env.IO, c, id, o, raw)
+			return followLogs(cmd.Context(), env.IO, c, id, o, raw, timestamps)
 		}),
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream output until the experiment finishes")
 	c.Flags().IntVar(&o.Attempt, "attempt", 0, "attempt number (default: the latest)")
 	c.Flags().IntVar(&o.Rank, "rank", 0, "rank of the machine in a multi-node experiment")
 	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "show only this many lines from the end")
+	c.Flags().BoolVarP(&timestamps, "timestamps", "t", false, "show the time at which each line was written")
 	c.Flags().BoolVar(&raw, "raw", false, "do not escape control characters on a terminal")
 	return c
 }
 
-func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw bool) error {
+func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw, timestamps bool) error {
 	c, err := env.Connect()
 	if err != nil {
 		return err
@@ -61,10 +62,12 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 	}
 	defer body.Close()
 	out := env.Output(raw)
-	if err := printPaused(ctx, c, id, body.Attempt, o, out, env.Stderr); err != nil {
+	lines := newLogWriter(ctx, c, id, o.Rank, timestamps, out, env.Stderr)
+	if err := printPaused(ctx, c, id, body.Attempt, o, lines, env.Stderr); err != nil {
 		return err
 	}
-	if _, err := io.Copy(out, body); err != nil {
+	lines.seek(body.Attempt, body.From)
+	if _, err := io.Copy(lines, body); err != nil {
 		return fmt.Errorf("print the output: %w", err)
 	}
 	if err := out.Flush(); err != nil {
@@ -79,12 +82,17 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 // Follow prints an experiment's output until it finishes, and returns an error with its exit code
 // unless it succeeded.
 func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw bool) error {
+	return followLogs(ctx, ios, c, id, o, raw, false)
+}
+
+func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw, timestamps bool) error {
 	out := ios.Output(raw)
+	lines := newLogWriter(ctx, c, id, o.Rank, timestamps, out, ios.Stderr)
 	begun := false
 	final, err := c.FollowLogs(ctx, id, o, func(piece client.LogPiece) error {
 		if !begun {
 			begun = true
-			if err := printPaused(ctx, c, id, piece.Attempt, o, out, ios.Stderr); err != nil {
+			if err := printPaused(ctx, c, id, piece.Attempt, o, lines, ios.Stderr); err != nil {
 				return err
 			}
 		}
@@ -92,7 +100,8 @@ func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o cl
 			fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(piece.Note))
 			return nil
 		}
-		if _, err := out.Write(piece.Data); err != nil {
+		lines.seek(piece.Attempt, piece.From)
+		if _, err := lines.Write(piece.Data); err != nil {
 			return fmt.Errorf("print the output: %w", err)
 		}
 		return nil

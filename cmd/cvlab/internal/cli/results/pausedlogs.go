@@ -31,7 +31,7 @@ func pausedBefore(attempts []api.Attempt, number int) (paused []int) {
 // printPaused prints the output of the paused attempts that attempt number continues, so that a
 // paused run reads as one. With o.Tail, it prints only the lines that the attempt itself lacks.
 // Output that is unavailable is reported and skipped.
-func printPaused(ctx context.Context, c *client.Client, id uint64, number int, o client.LogOptions, out, notes io.Writer) error {
+func printPaused(ctx context.Context, c *client.Client, id uint64, number int, o client.LogOptions, out *logWriter, notes io.Writer) error {
 	if o.Attempt > 0 || number <= 1 {
 		return nil
 	}
@@ -82,12 +82,15 @@ func lastLines(ctx context.Context, c *client.Client, id uint64, earlier []clien
 	return earlier
 }
 
-func copyOutput(ctx context.Context, c *client.Client, id uint64, o client.LogOptions, to io.Writer) error {
+func copyOutput(ctx context.Context, c *client.Client, id uint64, o client.LogOptions, to *lineCounter) error {
 	body, err := c.Logs(ctx, id, o)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
+	if w, ok := to.Writer.(*logWriter); ok {
+		w.seek(body.Attempt, body.From)
+	}
 	_, err = io.Copy(to, body)
 	return err
 }

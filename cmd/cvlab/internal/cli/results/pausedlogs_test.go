@@ -49,7 +49,7 @@ func TestPrintPaused(t *testing.T) {
 		{}: "a\nb\nc\nd\n", {Tail: 1}: "", {Tail: 2}: "d\n", {Tail: 4}: "b\nc\nd\n", {Tail: 9}: "a\nb\nc\nd\n", {Attempt: 5}: "",
 	} {
 		var out strings.Builder
-		if err := printPaused(t.Context(), c, 7, 5, options, &out, &out); err != nil || out.String() != want {
+		if err := printPaused(t.Context(), c, 7, 5, options, &logWriter{out: &out}, &out); err != nil || out.String() != want {
 			t.Errorf("%+v: got %q, %v; want %q", options, out.String(), err, want)
 		}
 	}
