@@ -161,7 +161,7 @@ func TestQuorumLostRestartsNothing(t *testing.T) {
 				d := l.get(host, id)
 				return d.FrozenSince != nil && d.Attempts[0].FrozenSince != nil && strings.Contains(d.Reason, "no cluster contact for 8s")
 			})
-			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "Frozen since ") || !strings.Contains(out, "resumes when the node reconnects") {
+			if out, errs, code := host.cvlab("show", word(id)); code != exitUnreachable || !strings.Contains(out, "Frozen for ") || !strings.Contains(out, "resumes when the node reconnects") {
 				t.Errorf("without a leader show ends with exit code %d and says:\n%s%s", code, errs, out)
 			}
 		} else {

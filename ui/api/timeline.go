@@ -22,6 +22,9 @@ type GPUTimeline struct {
 	State string `json:"state"`
 	Kept  *Kept  `json:"kept"`
 	Spans []Span `json:"spans"`
+	// Past holds the attempts that have ended within the period that the request names, oldest
+	// first, and at most the latest 50.
+	Past []Span `json:"past,omitempty"`
 }
 
 // Span is the period during which one experiment uses a GPU.
@@ -29,7 +32,8 @@ type Span struct {
 	Experiment uint64 `json:"experiment"`
 	Name       string `json:"name"`
 	User       string `json:"user"`
-	// Running reports whether the experiment holds the GPU now. Otherwise the span is a forecast.
+	// Running reports whether the experiment holds the GPU now. Otherwise the span is a
+	// forecast, or part of the past.
 	Running bool      `json:"running"`
 	From    time.Time `json:"from"`
 	// To is null if unknown. Basis is the source of the estimate: progress, sweep, program, person,

@@ -49,6 +49,8 @@ type Experiment struct {
 	// Nodes names all machines of that attempt, in the order of ranks; more than one for a gang, of which Node is rank 0's.
 	Nodes []string `json:"nodes"`
 	GPUs  []string `json:"gpus"` // UUIDs, of all machines
+	// GPUCount is the number of GPUs that it requests, on all machines together. It is 0 for a CPU run.
+	GPUCount int `json:"gpu_count,omitempty"`
 	// Attempt is the number of the newest attempt, 0 before the first.
 	Attempt  int       `json:"attempt"`
 	Progress *Progress `json:"progress"`

@@ -48,18 +48,19 @@ func Unheard(a *fsm.Attempt, silent map[string]string) message.Message {
 	return message.Message{}
 }
 
-// FrozenMessage explains since when and why an attempt is frozen. The attempt resumes
-// automatically.
-func FrozenMessage(f api.Frozen, zone *time.Location) message.Message {
-	format := "15:04"
-	if time.Since(f.Since) > 20*time.Hour {
-		format = "2006-01-02 15:04"
+// FrozenMessage explains for how long and why an attempt has been frozen. It gives no time of day,
+// because the reader's time zone is unknown. The attempt resumes automatically.
+func FrozenMessage(f api.Frozen, now time.Time) message.Message {
+	since := now.Sub(f.Since).Truncate(time.Second)
+	if since >= time.Minute {
+		since = since.Truncate(time.Minute)
 	}
-	at, lease := f.Since.In(zone).Format(format), api.DurationText(time.Duration(f.Lease*float64(time.Second)))
+	frozen := api.DurationText(max(since, 0))
+	lease := api.DurationText(time.Duration(f.Lease * float64(time.Second)))
 	if f.Presumed {
-		return message.New("api.frozen_presumed", "since", at, "lease", lease)
+		return message.New("api.frozen_presumed", "duration", frozen, "lease", lease)
 	}
-	return message.New("api.frozen_since", "since", at, "lease", lease)
+	return message.New("api.frozen_since", "duration", frozen, "lease", lease)
 }
 
 // Standing describes a running attempt that is frozen, or whose state is unknown because its

@@ -2,6 +2,7 @@ package present
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -92,6 +93,33 @@ func spans(v fsm.View, byGPU map[string][]sched.Span) map[string][]api.Span {
 			}
 			lines[uuid] = append(lines[uuid], x)
 		}
+	}
+	return lines
+}
+
+// maxPastSpans limits the past of one GPU, because a sweep of short runs can have thousands.
+const maxPastSpans = 50
+
+// PastSpans returns the attempts that ended after since by GPU UUID, oldest first.
+func (s *Presenter) PastSpans(since time.Time) map[string][]api.Span {
+	lines := map[string][]api.Span{}
+	for e := range s.View.Experiments() {
+		if e.Attempts == 0 || e.Status.Ended() && !e.EndedAt.After(since) {
+			continue
+		}
+		for a := range s.View.Attempts(e.ID) {
+			if a.StartedAt.IsZero() || !a.EndedAt.After(since) {
+				continue
+			}
+			span := api.Span{Experiment: e.ID, Name: s.Name(e), User: e.User, From: a.StartedAt, To: new(a.EndedAt), Pauses: a.Class == fsm.ClassPaused}
+			for _, uuid := range gpusOf(a) {
+				lines[uuid] = append(lines[uuid], span)
+			}
+		}
+	}
+	for uuid, line := range lines {
+		slices.SortStableFunc(line, func(a, b api.Span) int { return a.To.Compare(*b.To) })
+		lines[uuid] = line[max(0, len(line)-maxPastSpans):]
 	}
 	return lines
 }

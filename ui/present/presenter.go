@@ -146,7 +146,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		x.Position = s.View.Position(e.ID)
 	}
 	x.Paused, x.Pausing = s.Pauses(e)
-	x.Pauses = e.Pauses
+	x.Pauses, x.GPUCount = e.Pauses, b.Spec.Device.Count*max(1, b.Spec.Device.Nodes)
 	x.Requeued = x.Codes.Say("requeued", s.Requeued(e))
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message

@@ -51,9 +51,9 @@ func TestSentences(t *testing.T) {
 	}
 	fmt.Fprintln(&text, sh.Outcome(&fsm.Attempt{Node: nodeA, State: fsm.AttemptEnded, Class: fsm.ClassUserError, EndedAt: began}))
 	f := api.Frozen{Since: began, Lease: 300}
-	fmt.Fprintln(&text, present.FrozenMessage(f, time.UTC))
+	fmt.Fprintln(&text, present.FrozenMessage(f, began.Add(12*time.Minute+40*time.Second)))
 	f.Presumed = true
-	fmt.Fprintln(&text, present.FrozenMessage(f, time.UTC))
+	fmt.Fprintln(&text, present.FrozenMessage(f, began.Add(40*time.Second)))
 	golden(t, "sentences.txt", text.String())
 }
 
@@ -62,7 +62,7 @@ func TestFrozenIsShown(t *testing.T) {
 	token := l.state.View().Experiment(3).Token
 	since := time.Now().Add(-6 * time.Minute).UTC().Truncate(time.Second)
 	l.devices = []api.Device{{ID: nodeA, Frozen: []api.Frozen{{Token: token, Experiment: 3, Since: since, Lease: 300}}}}
-	want := "Frozen since " + since.Local().Format("15:04") + ": no cluster contact for 5m; resumes when the node reconnects"
+	want := "Frozen for 6m: no cluster contact for 5m; resumes when the node reconnects"
 
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince == nil || !d.FrozenSince.Equal(since) {

@@ -53,6 +53,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"everyone":                               {kind: "boolean", about: "Select the default limits, which apply to users who have none of their own"},
 		"files":                                  {kind: "string", about: "File name pattern or directory"},
 		"from":                                   {kind: "integer", about: "Byte offset to start at"},
+		"past":                                   {kind: "integer", about: "Also return the attempts that ended within this many minutes, up to a week"},
 		"hours":                                  {kind: "integer", about: "Hours of history, from 1 to 24"},
 		"id":                                     {kind: "string", about: "Experiment IDs, comma-separated or repeated", many: true},
 		"key":                                    {kind: "string", about: "Exact series name, which may contain commas", many: true},

@@ -45,6 +45,23 @@ func halfDoneSweep(l *lab) fsm.Token {
 	return running
 }
 
+func TestTimelineHasThePastOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := plannedLab(t)
+		halfDoneSweep(l)
+		past := read[api.Timeline](l, tokenViewer, "/api/timeline?past=6").GPUs[0].Past
+		if len(past) != 1 || past[0].Experiment != 2 || past[0].Running || past[0].To.Sub(past[0].From) != 20*time.Minute {
+			t.Errorf("the last 6 minutes: %+v, want the 20 minutes of experiment 2", past)
+		}
+		for _, path := range []string{"/api/timeline", "/api/timeline?past=4"} {
+			if past := read[api.Timeline](l, tokenViewer, path).GPUs[0].Past; len(past) != 0 {
+				t.Errorf("%s has the past %+v", path, past)
+			}
+		}
+		l.want(400, "GET", "/api/timeline?past=-1", tokenViewer, "")
+	})
+}
+
 func TestEveryRouteShowsTheSameTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := plannedLab(t)

@@ -47,7 +47,7 @@ func silent(d api.Device) bool {
 // mistake.
 func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
 	if f, is := x.frozen[a.Token]; is {
-		return present.FrozenMessage(f, time.Local), &f.Since
+		return present.FrozenMessage(f, time.Now()), &f.Since
 	}
 	if why := present.Unheard(a, x.silent); !why.IsZero() {
 		return why, nil

@@ -109,13 +109,21 @@ func (s *Handlers) Availability(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
+	minutes, err := handler.BoundedInt(r.URL.Query(), "past", 0, 0, 7*24*60)
+	if err != nil {
+		return err
+	}
 	spans := s.Live.Outlook(r.Context()).GPUs
 	devices, _ := s.Live.Devices(r.Context())
 	presenter := present.New(s.View(r))
 	out := api.Timeline{Now: s.NowOf(presenter.View), GPUs: []api.GPUTimeline{}, Reservations: s.reservations(r)}
+	var past map[string][]api.Span
+	if minutes > 0 {
+		past = presenter.PastSpans(out.Now.Add(-time.Duration(minutes) * time.Minute))
+	}
 	for _, d := range devices {
 		for _, g := range d.GPUs {
-			line := api.GPUTimeline{Node: d.ID, Name: d.Name, GPU: g.UUID, Index: g.Index, Model: g.Name, State: g.State, Kept: g.Kept, Spans: []api.Span{}}
+			line := api.GPUTimeline{Node: d.ID, Name: d.Name, GPU: g.UUID, Index: g.Index, Model: g.Name, State: g.State, Kept: g.Kept, Spans: []api.Span{}, Past: past[g.UUID]}
 			if d.State != "active" || d.Draining || d.NoExec {
 				line.State = "unavailable"
 			}
