@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/node/internal/localtoken"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/worker"
 )
@@ -22,6 +23,7 @@ func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.No
 		b.Alerts = append(b.Alerts, status.AccountsAdvice(n.member.State().View())...)
 	}
 	b.Astray, b.Replica = n.onWrongGPU(), n.member.ReplicaCheck()
+	b.Account = localtoken.Account()
 	b.Stalls = n.stalls.Statuses()
 	if n.member.IsLeader() {
 		b.Missing = n.member.Unavailable()

@@ -312,8 +312,9 @@ func (n *Node) openHandlers(context.Context) error {
 	n.api, err = server.New(server.Options{
 		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
-		Imports: &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
-		Version: n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
+		Imports:   &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
+		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
+		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
 		Local: &own, AllowedHosts: n.allowedHosts, NoUI: n.o.NoUI, Pages: ui.Handler(),
 	})
 	if err != nil {

@@ -33,6 +33,9 @@ type Device struct {
 	CPUSlots int               `json:"cpu_slots"`
 	Labels   map[string]string `json:"labels"`
 	Version  string            `json:"version"`
+	// Account is the Unix account of the machine's node, or "" if it is unknown. Unless it is root,
+	// all experiments on the machine run as that account.
+	Account string `json:"account,omitempty"`
 	// KitCode names the code of its cvlab-kit: COMMIT, or COMMIT+DIGEST where files differ from it; "" if it is not known.
 	KitCode string `json:"kit_code"`
 	// Frozen are the attempts here that stand still because their lease has ended without a word from the cluster.

@@ -157,6 +157,8 @@ type NewToken struct {
 	Expires *time.Time `json:"expires"`
 	// Login is the command that signs a person in on their own computer. It asks for the token.
 	Login string `json:"login,omitempty"`
+	// Install is the command that installs cvlab on a new machine and joins it with this join token.
+	Install string `json:"install,omitempty"`
 }
 
 // SessionsAnswer is the answer to a question for sessions.

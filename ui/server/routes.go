@@ -198,6 +198,8 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/events", role: fsm.Viewer, handle: s.events.Stream, stream: true, summary: "Stream changes as server-sent events; resume with Last-Event-ID", query: []string{"topic", "project", "user"}},
 		{method: "POST", path: api.AssistantPath, role: fsm.Viewer, handle: s.assistant, stream: true, summary: "Serve the Model Context Protocol to a coding assistant; write=1 allows it to submit, cancel and retry", query: []string{"write"}},
 		{method: "GET", path: "/api/openapi.json", role: fsm.Viewer, always: true, handle: s.description, summary: "Get this OpenAPI document"},
+		{method: "GET", path: "/join.sh", role: signin.Anyone, handle: s.bootstrap.Script, summary: "Get the script that installs cvlab on a new machine and joins it"},
+		{method: "GET", path: "/join/{token}/cvlab", role: signin.Anyone, handle: s.bootstrap.Binary, stream: true, summary: "Download this node's binary, given the ID of a valid join token"},
 		{method: "GET", path: "/healthz", role: signin.Anyone, handle: s.cluster.Healthz, summary: "Check that the process is alive"},
 		{method: "GET", path: "/readyz", role: signin.Anyone, handle: s.cluster.Readyz, summary: "Check that this node has a leader and is caught up"},
 		{method: "GET", path: "/metrics", role: fsm.Viewer, handle: s.prometheus.Metrics, summary: "Get cluster, experiment, machine and GPU metrics in Prometheus format"},

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/attach"
+	"github.com/deveronica/cvlab/ui/server/internal/bootstrap"
 	"github.com/deveronica/cvlab/ui/server/internal/clusterapi"
 	"github.com/deveronica/cvlab/ui/server/internal/code"
 	"github.com/deveronica/cvlab/ui/server/internal/datasets"
@@ -55,6 +56,8 @@ type Options struct {
 	Imports Imports
 	// Programs upgrades the cvlab binary on machines. It is nil if unsupported.
 	Programs Programs
+	// Bootstrap offers the binary to new machines. It is nil if unsupported.
+	Bootstrap *Bootstrap
 	// Attachments connects to terminals and ports. It is nil if unsupported.
 	Attachments Attachments
 	// Trees reaches the machines' caches of datasets and environments. If it is nil, datasets can
@@ -94,6 +97,7 @@ type Server struct {
 
 	// The handlers of the route table, by resource.
 	attach        *attach.Handlers
+	bootstrap     *bootstrap.Handlers
 	cluster       *clusterapi.Handlers
 	code          *code.Service
 	datasets      *datasets.Handlers
@@ -160,6 +164,7 @@ func (s *Server) wire(o Options) {
 	s.metrics = &output.Metrics{Base: base, Charts: o.Charts}
 
 	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}
+	s.bootstrap = bootstrap.New(base, o.NodeID, o.Bootstrap)
 	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, NodeName: o.NodeName}
 	s.datasets = &datasets.Handlers{Base: base, Trees: o.Trees, NodeID: o.NodeID}
 	s.events = events.New(base, status, o.NodeName, o.Version)
@@ -181,7 +186,7 @@ func (s *Server) wire(o Options) {
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
 	s.stacks = output.NewStacks(base, gate, o.Stacks)
 	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit}
-	s.users = &signin.Users{Base: base, Joins: o.Joins}
+	s.users = &signin.Users{Base: base, JoinCommand: s.bootstrap.Command, Joins: o.Joins}
 }
 
 // Handler returns the router wrapped in all middleware. The caller's http.Server must set the
@@ -266,6 +271,8 @@ type (
 	ScanOrder = datasets.ScanOrder
 	// ScanQuery asks for the state of a scan.
 	ScanQuery = datasets.ScanQuery
+	// Bootstrap is what a node offers to new machines.
+	Bootstrap = bootstrap.Source
 	// CacheStatus is the state of a machine's cache.
 	CacheStatus = datasets.CacheStatus
 )

@@ -53,6 +53,7 @@ func Quarantined(found []executor.Found, dir string) []message.Message {
 
 // show adds what a machine said of its attempts to a device, and what follows from its silence: a lease ends without a word.
 func (b NodeAlerts) show(d *api.Device, v fsm.View, heard time.Duration, everHeard bool) {
+	d.Account = b.Account
 	warnings := slices.Clone(b.Alerts)
 	for _, a := range b.Astray {
 		d.Astray = append(d.Astray, a.shown())

@@ -66,6 +66,8 @@ type NodeAlerts struct {
 	// Replica is the result of comparing the node's replica with the voters'. Older versions do not
 	// send it.
 	Replica cluster.ReplicaCheck `json:"replica,omitzero"`
+	// Account is the Unix account that the node runs as. Older versions do not send it.
+	Account string `json:"as,omitempty"`
 	// Unable is the reason why the machine runs no experiments, unless its settings are the cause.
 	Unable message.Message `json:"q,omitzero"`
 }

@@ -20,6 +20,8 @@ import (
 type Users struct {
 	*handler.Base
 	Joins JoinTokens
+	// JoinCommand returns the command that adds a machine with a join token, or "".
+	JoinCommand func(token string) string
 }
 
 // JoinTokens creates the tokens with which machines join.
@@ -141,7 +143,7 @@ func (s *Users) createJoinToken(w http.ResponseWriter, r *http.Request, q api.To
 	if err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)})
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Install: s.JoinCommand(text)})
 }
 
 func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
