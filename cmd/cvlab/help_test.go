@@ -20,11 +20,12 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		want string
 	}{
 		{"", 0, "  network"},
-		{"", 0, "cvlab run config.yaml"},
+		{"", 0, "Run experiments:"},
 		{"network", 0, "8001/tcp"},
 		{"network#firewall", 0, "ufw allow"},
 		{"network#nothing", exitUsage, "has no heading #nothing"},
 		{"run", 0, "--gpus"},
+		{"cluster raise", 0, "Raise the state version"},
 		{"token create", 0, "--join"},
 		{"nonsense", exitUsage, "List them with: cvlab help"},
 	} {

@@ -3,8 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,14 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -76,7 +69,8 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// A Korean page shows the same examples as the English one, apart from their comments.
+// A Korean page shows the same examples as the English one, apart from their comments, and the
+// commands in its text exist.
 func TestManualInKorean(t *testing.T) {
 	files, err := filepath.Glob(manual + "/ko/*.md")
 	if err != nil || len(files) == 0 {
@@ -92,6 +86,7 @@ func TestManualInKorean(t *testing.T) {
 			t.Error(err)
 			continue
 		}
+		t.Run(filepath.Base(file), func(t *testing.T) { checkSpans(t, string(korean)) })
 		want, got := blocks(string(english)), blocks(string(korean))
 		if len(want) != len(got) {
 			t.Errorf("%s has %d blocks, the English page %d", file, len(got), len(want))
@@ -202,55 +197,6 @@ func checkSpans(t *testing.T, page string) {
 			}
 		}
 	}
-}
-
-var ours = regexp.MustCompile(`(?:^|[;&|(]|sudo|sudo -E)\s*(?:[A-Z_]+=\S+\s+)*cvlab((?: [^;&|>\n]*)?)`)
-
-// checkCommand checks that every cvlab command in a line, and its flags, exist.
-func checkCommand(line string) error {
-	for _, found := range ours.FindAllStringSubmatch(line, -1) {
-		words := strings.Fields(found[1])
-		if i := slices.Index(words, "--"); i >= 0 {
-			words = words[:i]
-		}
-		env := &cli.Env{IO: &term.IO{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}}
-		root := root.New(env)
-		root.InitDefaultHelpCmd()
-		cmd, rest, err := root.Find(words)
-		if err != nil {
-			return fmt.Errorf("cvlab %s: %w", strings.Join(words, " "), err)
-		}
-		if err := checkFlags(cmd, rest); err != nil {
-			return fmt.Errorf("cvlab %s: %w", strings.Join(words, " "), err)
-		}
-	}
-	return nil
-}
-
-func checkFlags(cmd *cobra.Command, words []string) error {
-	cmd.InitDefaultHelpFlag()
-	for _, w := range words {
-		name, _, _ := strings.Cut(w, "=")
-		var flag *pflag.Flag
-		switch long, isLong := strings.CutPrefix(name, "--"); {
-		case cmd.DisableFlagParsing:
-			return nil
-		case isLong:
-			if flag = cmd.Flags().Lookup(long); flag == nil {
-				flag = cmd.InheritedFlags().Lookup(long)
-			}
-		case len(name) == 2 && name[0] == '-':
-			flag = cmd.Flags().ShorthandLookup(name[1:])
-		case !cmd.HasParent() && w[0] >= 'a' && w[0] <= 'z', cmd.HasSubCommands() && !cmd.Runnable():
-			return fmt.Errorf("there is no command %s", w)
-		default:
-			continue
-		}
-		if flag == nil {
-			return fmt.Errorf("there is no flag %s", name)
-		}
-	}
-	return nil
 }
 
 // runPage runs the blocks of a page.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -133,23 +133,28 @@ func settingsPage(l message.Language) string {
 
 func commandsPage() string {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nEvery command also accepts `--json`, `--server` and `--data`. `cvlab COMMAND --help` prints the same information, with examples.\n")
-	var write func(c *cobra.Command)
-	write = func(c *cobra.Command) {
-		c.InitDefaultHelpFlag()
-		if c.HasParent() && c.Name() != "completion" {
-			fmt.Fprintf(&b, "\n## %s\n\n%s.\n\n```text\n%s\n", c.CommandPath(), c.Short, c.UseLine())
-			if flags := c.NonInheritedFlags().FlagUsagesWrapped(160); flags != "" {
-				b.WriteString("\n" + flags)
-			}
-			b.WriteString("```\n")
+	b.WriteString("# Commands\n\nEvery command also accepts `--json`, `--server` and `--data`. `cvlab COMMAND --help` prints the same information, with examples. `cvlab --version` prints the version.\n\n" +
+		"An experiment's `ID` may also be its name; see [names and IDs](cli.md#names-and-ids).\n")
+	for _, c := range allCommands(root.New(&cli.Env{IO: &term.IO{}})) {
+		if !c.HasParent() || help.Canonical(c) != c.CommandPath() || c.Parent().Name() == "completion" {
+			continue
 		}
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() && c.Name() != "completion" {
-				write(sub)
-			}
+		about := c.Short + "."
+		if names := help.OtherNames(c); len(names) > 0 {
+			about += " Also `" + strings.Join(names, "`, `") + "`."
+		}
+		b.WriteString("\n## " + c.CommandPath() + "\n\n" + about + "\n\n```text\n" + help.Reference(c, 100) + "```\n")
+	}
+	return b.String()
+}
+
+// allCommands returns c and all visible commands below it.
+func allCommands(c *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{c}
+	for _, sub := range c.Commands() {
+		if !sub.Hidden {
+			all = append(all, allCommands(sub)...)
 		}
 	}
-	write(root.New(&cli.Env{IO: &term.IO{}}))
-	return b.String()
+	return all
 }

@@ -273,9 +273,14 @@ def responses(routes: list[str]) -> dict[str, Any]:
 def commands(path: tuple[str, ...] = ()) -> dict[str, list[str]]:
     """Returns the long flags of a command and of all commands below it, according to --help."""
     usage = cvlab(*path, "--help").rpartition("Usage:\n")[2]
-    above, _, flags = usage.partition("\nFlags:\n")
-    found = {" ".join(path): sorted(set(re.findall(r"^ +(?:-\w, )?--([\w-]+)", flags, re.M)))}
-    for name in re.findall(r"^  ([a-z][\w-]*) ", above, re.M):
+    above, *flags = re.split(r"\n(?:\w[\w ]* f|F)lags:\n", usage, maxsplit=1)
+    pattern = r"^ {2,6}(?:-\w, )?--([\w-]+)"
+    found = {" ".join(path): sorted({"help", *re.findall(pattern, "".join(flags), re.M)})}
+    names = re.findall(r"^  ([a-z][\w-]*) ", above, re.M)
+    if not path:  # the root's help lists only some commands
+        found[""] = sorted(re.findall(r"^--([\w-]+)\t", cvlab("__complete", "--"), re.M))
+        names = re.findall(r"^([a-z][\w-]*)\t", cvlab("__complete", ""), re.M)
+    for name in names:
         if name not in ("cvlab", "example", "help"):  # the last two parse their own arguments
             found |= commands((*path, name))
     return found

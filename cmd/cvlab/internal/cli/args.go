@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -78,7 +79,7 @@ func MaxArgs(n int) cobra.PositionalArgs { return RangeArgs(0, n, "") }
 // NoArgs accepts no arguments.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 && cmd.HasSubCommands() {
-		return exitcode.Usagef("Unknown command %q. See %s --help", args[0], cmd.CommandPath())
+		return UnknownCommand(cmd, args[0])
 	}
 	return MaxArgs(0)(cmd, args)
 }
@@ -101,9 +102,7 @@ func RangeArgs(least, most int, what string) cobra.PositionalArgs {
 
 // UsageError returns a usage error that states a problem, followed by the command's synopsis.
 func UsageError(cmd *cobra.Command, problem string) error {
-	parent := strings.TrimSuffix(cmd.CommandPath(), cmd.Name())
-	synopsis := parent + strings.ReplaceAll(cmd.Use, " | ", " | "+parent)
-	return exitcode.Usagef("%s. Usage: %s", problem, synopsis)
+	return exitcode.Usagef("%s. Usage: %s", problem, strings.Join(help.Synopsis(cmd), " | "))
 }
 
 // ParsePairs parses key=value flags.

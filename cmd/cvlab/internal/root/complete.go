@@ -3,6 +3,7 @@ package root
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,24 +20,32 @@ import (
 // completeTime is how long somebody who has pressed Tab waits for a server.
 const completeTime = 2 * time.Second
 
-// completing lets a shell complete what a command is about: the numbers of experiments, or the names of machines.
-func completing(env *cli.Env, root *cobra.Command) {
-	waiting := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
-	for _, c := range root.Commands() {
-		if c.Flags().Lookup("dataset") != nil {
-			// Registration fails only if the flag is missing or already has a completion.
-			_ = c.RegisterFlagCompletionFunc("dataset", datasets.CompleteNames(env))
+// completing adds the completion of experiments, machines and datasets to the commands of parent.
+func completing(env *cli.Env, parent *cobra.Command) {
+	unfinished := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
+	anyExperiment := completeExperiments(env, nil)
+	for _, c := range parent.Commands() {
+		for flag, complete := range map[string]cobra.CompletionFunc{
+			"dataset": datasets.CompleteNames(env), "like": anyExperiment, "sweep": anyExperiment, "runs": anyExperiment,
+			"after": anyExperiment, "after-any": anyExperiment, "after-failure": anyExperiment,
+		} {
+			if c.Flags().Lookup(flag) != nil {
+				// Registration fails only if the flag is missing or already has a completion.
+				_ = c.RegisterFlagCompletionFunc(flag, complete)
+			}
 		}
 		switch c.Name() {
-		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag":
-			c.ValidArgsFunction = completeExperiments(env, nil)
+		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag", "open", "media", "stack", "sweep", "search", "resumable":
+			c.ValidArgsFunction = anyExperiment
+		case "ckpt":
+			find(c, "ls").ValidArgsFunction = anyExperiment
 		case "delete":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Completed, fsm.Failed, fsm.Cancelled})
 		case "retry":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
 		case "cancel", "hold", "priority", "time-limit", "move", "wait":
-			c.ValidArgsFunction = completeExperiments(env, waiting)
-		case "exec":
+			c.ValidArgsFunction = completeExperiments(env, unfinished)
+		case "exec", "forward":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Running})
 		case "release":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Held})
@@ -46,20 +55,32 @@ func completing(env *cli.Env, root *cobra.Command) {
 	}
 }
 
-// completeExperiments gives the newest ones with these statuses, each with its name. Where no server answers there is nothing to complete.
+// completeExperiments completes the newest experiments with these statuses: their IDs, or their
+// names once the user has typed the start of one. Without a server there is nothing to complete.
 func completeExperiments(env *cli.Env, s []fsm.Status) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, given []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, given []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
 		defer cancel()
 		c, err := env.Connect()
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		page, _ := c.Queue(ctx, api.QueueQuery{Status: s, Limit: queue.DefaultLimit})
+		q := api.QueueQuery{Status: s, Limit: queue.DefaultLimit}
+		byName := cli.IsName(typed)
+		if byName {
+			q.Text = cli.NameSearch(typed)
+		}
+		page, _ := c.Queue(ctx, q)
 		var found []cobra.Completion
+		taken := slices.Clone(given)
 		for _, e := range page.Experiments {
-			if !slices.Contains(given, term.ID(e.ID)) {
-				found = append(found, cobra.CompletionWithDesc(term.ID(e.ID), term.Plain(display.Name(e)+", "+display.Status(e))))
+			word, about := term.ID(e.ID), display.Name(e)
+			if byName {
+				word, about = term.Plain(e.Name), "#"+word
+			}
+			if !slices.Contains(taken, word) && (!byName || strings.HasPrefix(word, typed)) {
+				taken = append(taken, word)
+				found = append(found, cobra.CompletionWithDesc(word, term.Plain(about+", "+display.Status(e))))
 			}
 		}
 		return found, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder

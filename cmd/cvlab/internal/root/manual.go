@@ -31,7 +31,9 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 			return all, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
+			about, rest, err := root.Find(args)
+			isCommand := err == nil && len(rest) == 0
+			if len(args) == 1 || !isCommand && len(args) > 0 { // one word may be both, such as cluster
 				topic, _, _ := strings.Cut(args[0], "#")
 				if sections, err := docs.Contents(); err != nil {
 					return err
@@ -39,8 +41,7 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 					return printPage(ios, args[0])
 				}
 			}
-			about, rest, err := root.Find(args)
-			if err != nil || len(rest) > 0 {
+			if !isCommand {
 				return exitcode.Usagef("Unknown command or help topic %q. List them with: cvlab help", strings.Join(args, " "))
 			}
 			if err := about.Help(); err != nil || about != root {

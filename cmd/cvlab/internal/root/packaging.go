@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/cobra/doc"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/node/upgrade"
 )
@@ -30,8 +30,7 @@ func packageFiles(root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(man, 0o755); err != nil {
 		return fmt.Errorf("create the directory: %w", err)
 	}
-	root.DisableAutoGenTag = true // the tag contains the date
-	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "cvlab", Manual: "cvlab"}, man); err != nil {
+	if err := writeManPages(root, man); err != nil {
 		return fmt.Errorf("write the man pages: %w", err)
 	}
 	if err := root.GenBashCompletionFileV2(filepath.Join(dir, "cvlab.bash"), true); err != nil {
@@ -51,4 +50,17 @@ func packageFiles(root *cobra.Command, dir string) error {
 		return fmt.Errorf("write the unit: %w", err)
 	}
 	return nil
+}
+
+// writeManPages writes a page for c and for each visible command below it.
+func writeManPages(c *cobra.Command, dir string) error {
+	for _, sub := range c.Commands() {
+		if sub.Hidden {
+			continue
+		}
+		if err := writeManPages(sub, dir); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, help.ManName(c)+".1"), []byte(help.Man(c)), 0o644)
 }

@@ -2,6 +2,7 @@
 package root
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,27 +18,31 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/submit"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 )
 
 // New returns the root command. It binds the global flags to env.
 func New(env *cli.Env) *cobra.Command {
+	var version bool
 	root := &cobra.Command{
-		Use:   "cvlab",
+		Use:   "cvlab COMMAND [--json] [--server URL] [--data DIR] | cvlab --version",
 		Short: "One experiment queue for all of a lab's GPU machines, without a central server",
-		Long: `cvlab runs experiments on the best idle GPU of any machine in your lab.
-
-  cvlab up                Start a node; it prints the command for other machines to join
-  cvlab join HOST         Start a node and join HOST's cluster
-  cvlab run config.yaml   Submit a cvlab-kit config, or a command: cvlab run -- python train.py
-  cvlab queue             List running and queued experiments
-  cvlab dev               Try cvlab with a local demo cluster`,
+		Long:  "cvlab runs experiments on the best idle GPU of any machine in your lab. Without a command, it lists the queue.",
+		Example: `  cvlab dev                      # try cvlab with a local demo cluster
+  sudo cvlab install             # set up a lab's first machine
+  cvlab run -- python train.py   # submit a command
+  cvlab run config.yaml          # submit a cvlab-kit config
+  cvlab help                     # list the pages of the manual`,
 		Args:              cobra.ArbitraryArgs,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return cli.ResolveFlags(cmd) },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return noCommand(cmd, args[0])
+			switch {
+			case len(args) > 0:
+				return cli.UnknownCommand(cmd, args[0])
+			case version:
+				return printVersion(env.IO)
 			}
 			return queue.Default(env, cmd)
 		},
@@ -45,9 +50,13 @@ func New(env *cli.Env) *cobra.Command {
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return exitcode.Usagef("%w. See %s --help", err, cmd.CommandPath())
+	root.SetFlagErrorFunc(cli.FlagError)
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
+		if err := help.Write(env.Stdout, cmd); err != nil {
+			cmd.PrintErrln("cvlab:", err)
+		}
 	})
+	root.Flags().BoolVar(&version, "version", false, "print the version")
 	f := root.PersistentFlags()
 	f.BoolVar(&env.JSON, "json", false, "print JSON instead of tables")
 	for _, s := range (&config.Settings{}).Table() {
@@ -58,62 +67,58 @@ func New(env *cli.Env) *cobra.Command {
 			f.StringVar(&env.Data, s.Flag, "", s.Help())
 		}
 	}
-	add := func(id, title string, commands []*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: id, Title: title})
-		for _, c := range commands {
-			c.GroupID = id
-			root.AddCommand(c)
-		}
-	}
-	add("submit", "Run experiments:", append(submit.Commands(env), datasets.Command(env), exampleCommand()))
-	add("queue", "Manage the queue:", queue.Commands(env))
-	ckpt := results.CkptCommand(env)
-	ckpt.AddCommand(ckptDoneCommand())
-	add("results", "Inspect results:", append(results.Commands(env), ckpt))
-	add("capacity", "Share GPUs:", capacity.Commands(env))
-	add("access", "Manage access:", access.Commands(env))
-	add("cluster", "Manage the cluster:", machines.Commands(env))
-	add("node", "Run a node on this machine:", nodeCommands(env))
-	add("integration", "Connect other tools:", integration.Commands(env))
-	root.AddCommand(versionCommand(env.IO))
-	for _, c := range root.Commands() {
-		c.SuggestFor = elsewhere()[c.Name()]
-	}
-	root.AddCommand(packagingCommands()...)
-	completing(env, root)
+	addCommands(env, root)
+	addNouns(root, func() *cobra.Command { return addCommands(env, &cobra.Command{}) })
 	root.SetHelpCommand(helpCommand(env.IO, root))
 	root.InitDefaultCompletionCmd()
-	if c, _, err := root.Find([]string{"completion"}); err == nil {
-		c.Short = "Generate a shell completion script"
-		c.Args = cobra.ArbitraryArgs
-		c.RunE = func(*cobra.Command, []string) error {
-			return exitcode.Usagef("Expected a shell: bash, zsh, fish or powershell. Usage: cvlab completion SHELL")
+	completion := find(root, "completion")
+	completion.Short = "Generate a shell completion script"
+	completion.Args = cobra.ArbitraryArgs
+	completion.RunE = func(*cobra.Command, []string) error {
+		return exitcode.Usagef("Expected a shell: bash, zsh, fish or powershell. Usage: cvlab completion SHELL")
+	}
+	for _, g := range overview {
+		var group []*cobra.Command
+		for name := range strings.FieldsSeq(g.commands) {
+			group = append(group, find(root, name))
 		}
+		help.Group(root, g.title, group...)
 	}
 	return root
 }
 
-// elsewhere has the words by which other queues call a command.
-func elsewhere() map[string][]string {
-	return map[string][]string{
-		"run":     {"submit", "sbatch", "srun", "add"},
-		"shell":   {"ssh", "salloc", "attach"},
-		"forward": {"tunnel", "port-forward"},
-		"queue":   {"ps", "squeue", "sacct", "jobs"},
-		"cancel":  {"stop", "kill", "scancel"},
-		"delete":  {"rm", "prune", "clean"},
-		"devices": {"nodes", "sinfo", "gpus"},
-		"usage":   {"sreport", "hours"},
+// addCommands adds new instances of the top-level commands to parent, and returns it.
+func addCommands(env *cli.Env, parent *cobra.Command) *cobra.Command {
+	ckpt := results.CkptCommand(env)
+	ckpt.AddCommand(ckptDoneCommand())
+	parent.AddCommand(slices.Concat(
+		submit.Commands(env), queue.Commands(env), results.Commands(env), capacity.Commands(env),
+		access.Commands(env), machines.Commands(env), nodeCommands(env), integration.Commands(env), packagingCommands(),
+		[]*cobra.Command{ckpt, datasets.Command(env), exampleCommand(), versionCommand(env.IO)},
+	)...)
+	for _, c := range parent.Commands() {
+		c.SuggestFor = otherTools[c.Name()]
+		help.GroupFlags(c, flagGroups[c.Name()])
 	}
+	completing(env, parent)
+	return parent
 }
 
-// noCommand says that a word is no command, and which one was probably meant.
-func noCommand(cmd *cobra.Command, word string) error {
-	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(word); len(near) > 0 {
-		return exitcode.Usagef("Unknown command %q. Did you mean %s?", word, strings.Join(near, " or "))
-	}
-	return exitcode.Usagef("Unknown command %q. See %s --help", word, cmd.CommandPath())
+// otherTools holds the words that other tools use for a command.
+var otherTools = map[string][]string{
+	"run":     {"submit", "sbatch", "srun", "add", "launch"},
+	"shell":   {"ssh", "salloc", "attach"},
+	"forward": {"tunnel", "port-forward"},
+	"queue":   {"list", "ps", "squeue", "sacct", "jobs", "runs", "history"},
+	"show":    {"describe", "inspect", "info"},
+	"logs":    {"tail", "output"},
+	"get":     {"download", "pull"},
+	"open":    {"ui", "web", "browse", "dashboard"},
+	"cancel":  {"stop", "kill", "scancel"},
+	"delete":  {"rm", "prune", "clean"},
+	"devices": {"sinfo", "gpus", "machines"},
+	"usage":   {"sreport", "hours"},
+	"install": {"init", "setup"},
 }
 
 // exampleCommand only holds the help: run hands "example" to the trainer before flags are read.

@@ -2,44 +2,162 @@ package root
 
 import (
 	"bytes"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
 
-// Each command has a description, belongs to a group, and accepts --help.
-func TestCommands(t *testing.T) {
+// execute runs a command line that needs no server.
+func execute(line string) (string, error) {
 	var out bytes.Buffer
-	env := &cli.Env{IO: &term.IO{Stdout: &out, Stderr: &out}}
-	root := New(env)
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
-	var walk func(c *cobra.Command)
-	walk = func(c *cobra.Command) {
-		for _, sub := range c.Commands() {
-			if sub.Short == "" || strings.HasSuffix(sub.Short, ".") {
-				t.Errorf("%s: Short is %q, want a phrase without a full stop", sub.CommandPath(), sub.Short)
-			}
-			if sub.Run == nil && sub.RunE == nil && !sub.HasSubCommands() && sub.Name() != "example" {
-				t.Errorf("%s does nothing", sub.CommandPath())
-			}
-			walk(sub)
+	root := New(cli.NewEnv(&term.IO{Stdout: &out, Stderr: &out}))
+	root.SetArgs(strings.Fields(line))
+	err := root.Execute()
+	return out.String(), err
+}
+
+// allCommands returns the visible commands of a new tree.
+func allCommands() []*cobra.Command {
+	all := []*cobra.Command{New(cli.NewEnv(&term.IO{}))}
+	for i := 0; i < len(all); i++ {
+		all = append(all, slices.DeleteFunc(slices.Clone(all[i].Commands()), func(c *cobra.Command) bool { return c.Hidden })...)
+	}
+	return all
+}
+
+func TestCommands(t *testing.T) {
+	for _, c := range allCommands()[1:] {
+		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
+			t.Errorf("%s: Short is %q, want a phrase without a period", c.CommandPath(), c.Short)
+		}
+		if !c.Runnable() && !c.HasSubCommands() && c.Name() != "example" {
+			t.Errorf("%s does nothing", c.CommandPath())
+		}
+		underNoun := slices.ContainsFunc(help.OtherNames(c), func(path string) bool { return strings.Count(path, " ") > 1 })
+		if c.Parent() == c.Root() && c.GroupID == "" && !underNoun {
+			t.Errorf("no help lists %s; add it to nouns.go", c.CommandPath())
 		}
 	}
-	walk(root)
-	for name := range strings.FieldsSeq("up join install uninstall dev example run queue show why logs ckpt cancel retry hold release priority move projects devices cluster drain resume remove token login top doctor backup restore recover upgrade") {
-		c, _, err := root.Find([]string{name})
-		if err != nil || c.Name() != name || c.GroupID == "" {
-			t.Errorf("cvlab %s is not there or in no group (%v)", name, err)
+}
+
+func TestOverviewFitsOneScreen(t *testing.T) {
+	text, err := execute("--help")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lines := strings.Count(text, "\n"); lines > 45 {
+		t.Errorf("%d lines, want at most 45; shorten the summaries that wrap:\n%s", lines, text)
+	}
+	if !regexp.MustCompile(`(?s)\n  dev .*\n  run .*\n  queue .*\n  cancel .*\n  node .*\n  admin `).MatchString(text) {
+		t.Errorf("the commands are not in order of use:\n%s", text)
+	}
+}
+
+// Only example commands may exceed 80 columns, since wrapping would break them.
+func TestHelpWrapsAndListsEveryFlag(t *testing.T) {
+	for _, c := range allCommands() {
+		var out bytes.Buffer
+		if err := help.Write(&out, c); err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.SplitSeq(out.String(), "\n") {
+			isExample := strings.HasPrefix(line, "  ") && strings.Contains(c.Long+"\n"+c.Example, line) && !strings.Contains(line, "  # ")
+			if term.Columns(line) > 80 && !isExample {
+				t.Errorf("%s: too wide: %s", c.CommandPath(), line)
+			}
+		}
+		count := 0
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if count++; !f.Hidden && !strings.Contains(out.String(), "--"+f.Name) {
+				t.Errorf("%s: the help lacks --%s", c.CommandPath(), f.Name)
+			}
+		})
+		if count > 14 && strings.Contains(out.String(), "\nFlags:") {
+			t.Errorf("%s has %d flags; group them in flaggroups.go", c.CommandPath(), count)
 		}
 	}
-	for name := range strings.FieldsSeq("version openapi completion help") {
-		if c, _, err := root.Find([]string{name}); err != nil || c.Name() != name {
-			t.Errorf("cvlab %s is not there (%v)", name, err)
+}
+
+// A command under a noun has the code, flags and completion of its top-level synonym.
+func TestSynonymsAreTheSameCommand(t *testing.T) {
+	describe := func(c *cobra.Command) []string {
+		facts := []string{fmt.Sprint(reflect.ValueOf(c.RunE).Pointer(), reflect.ValueOf(c.Args).Pointer(), c.ValidArgsFunction != nil)}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			_, completes := c.GetFlagCompletionFunc(f.Name)
+			facts = append(facts, fmt.Sprintln(f.Name, f.Shorthand, f.Value.Type(), f.DefValue, completes))
+		})
+		return facts
+	}
+	pairs := 0
+	for _, c := range allCommands() {
+		path := help.Canonical(c)
+		if path == c.CommandPath() || c.Name() == "projects" { // split into list, show and set
+			continue
+		}
+		pairs++
+		if diff := cmp.Diff(describe(find(c.Root(), strings.TrimPrefix(path, "cvlab"))), describe(c)); diff != "" {
+			t.Errorf("%s differs from %s:\n%s", c.CommandPath(), path, diff)
+		}
+	}
+	if pairs < 50 {
+		t.Errorf("compared only %d pairs", pairs)
+	}
+}
+
+func TestUsageErrors(t *testing.T) {
+	for line, want := range map[string]string{
+		"list":              `Unknown command "list". Did you mean queue?`,
+		"list --all":        `Unknown command "list". Did you mean queue?`,
+		"lsit":              `Unknown command "lsit". See cvlab --help`,
+		"lgos":              `Unknown command "lgos". Did you mean logs?`,
+		"drian":             `Unknown command "drian". Did you mean node drain?`,
+		"sinfo":             `Unknown command "sinfo". Did you mean node list?`,
+		"fair-share":        `Unknown command "fair-share". Did you mean gpu fair-share?`,
+		"node lsit":         `Unknown command "lsit". Did you mean list?`,
+		"node rm gpu1":      `Unknown command "rm". Did you mean remove?`,
+		"experiment kill 3": `Unknown command "kill". Did you mean cancel?`,
+		"admin nonsense":    `Unknown command "nonsense". See cvlab admin --help`,
+		"run --gpu 2":       "unknown flag: --gpu. Did you mean --gpus or --gpu-memory? See cvlab run --help",
+		"logs 3 --nonsense": "unknown flag: --nonsense. See cvlab logs --help",
+		"logs":              "Missing experiment ID. Usage: cvlab logs ID",
+		"exp logs":          "Missing experiment ID. Usage: cvlab experiment logs ID",
+		"project set p":     "Missing --metric or --keep. Usage: cvlab project set [NAME] [flags]",
+		"project list p":    `Unexpected argument "p". Usage: cvlab project list`,
+	} {
+		if _, err := execute(line); err == nil || err.Error() != want || cli.ExitCode(err) != exitcode.Usage {
+			t.Errorf("cvlab %s: got %v, want the usage error %s", line, err, want)
+		}
+	}
+}
+
+func TestVersionFlag(t *testing.T) {
+	for _, format := range []string{"", " --json"} {
+		want, err := execute("version" + format)
+		if err != nil || !strings.Contains(want, cli.Version()) {
+			t.Fatalf("cvlab version%s: %q, %v", format, want, err)
+		}
+		if got, err := execute("--version" + format); err != nil || got != want {
+			t.Errorf("cvlab --version%s: got %q, %v; want %q", format, got, err, want)
+		}
+	}
+}
+
+func TestCommandsOutsideTheOverviewComplete(t *testing.T) {
+	for line, want := range map[string]string{"dra": "drain\t", "node dra": "drain\t", "node drain --no": "--now\t", "exp ret": "retry\t"} {
+		if got, err := execute("__complete " + line); err != nil || !strings.HasPrefix(got, want) {
+			t.Errorf("completing %q: got %q, %v; want %q", line, got, err, want)
 		}
 	}
 }

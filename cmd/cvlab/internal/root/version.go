@@ -16,15 +16,17 @@ func versionCommand(ios *term.IO) *cobra.Command {
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cli.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			if ios.JSON {
-				// Nodes parse this output when they receive a new binary.
-				return ios.PrintJSON(map[string]any{
-					"version": cli.Version(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "oldest": fsm.Oldest, "newest": fsm.Newest,
-				})
-			}
-			_, err := fmt.Fprintf(ios.Stdout, "cvlab %s (%s, %s/%s)\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return err
-		},
+		RunE:  func(*cobra.Command, []string) error { return printVersion(ios) },
 	}
+}
+
+func printVersion(ios *term.IO) error {
+	if ios.JSON {
+		// Nodes parse this output when they receive a new binary.
+		return ios.PrintJSON(map[string]any{
+			"version": cli.Version(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "oldest": fsm.Oldest, "newest": fsm.Newest,
+		})
+	}
+	_, err := fmt.Fprintf(ios.Stdout, "cvlab %s (%s, %s/%s)\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return err
 }

@@ -18,7 +18,7 @@ import (
 func notifyCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "notify",
-		Short: "Configure notifications for finished runs, idle GPUs and offline machines",
+		Short: "Configure notifications about runs, idle GPUs and machines",
 		Example: `  cvlab notify add https://hooks.slack.com/services/T…/B…/…
   cvlab notify add ana@uni.example --on failed
   cvlab notify test ID`,

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -30,7 +29,7 @@ If it cannot be renamed, mark it as complete after writing it:
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return exitcode.Usagef("Unknown command %q. See cvlab ckpt --help", "ckpt "+args[0])
+				return cli.UnknownCommand(cmd, args[0])
 			}
 			return cli.UsageError(cmd, "Missing subcommand: ls ID or done PATH")
 		},

@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// maxSuggestions is the number of commands that an error offers.
+const maxSuggestions = 3
+
+// UnknownCommand returns the error for a word that is not a subcommand of cmd.
+func UnknownCommand(cmd *cobra.Command, word string) error {
+	if meant := suggestions(cmd, strings.ToLower(word)); len(meant) > 0 {
+		return exitcode.Usagef("Unknown command %q. Did you mean %s?", word, strings.Join(meant, " or "))
+	}
+	return exitcode.Usagef("Unknown command %q. See %s --help", word, cmd.CommandPath())
+}
+
+// suggestions returns the commands below cmd that word may stand for. It tries, in order, the
+// names that other tools use, commands further down, abbreviations and typos.
+func suggestions(cmd *cobra.Command, word string) []string {
+	for _, matches := range []func(c *cobra.Command) bool{
+		func(c *cobra.Command) bool { return c.Parent() == cmd && slices.Contains(c.SuggestFor, word) },
+		func(c *cobra.Command) bool { return c.Parent() == cmd && isSynonym(c.Name(), word) },
+		func(c *cobra.Command) bool { return c.Name() == word || slices.Contains(c.SuggestFor, word) },
+		func(c *cobra.Command) bool {
+			return c.Parent() == cmd && len(word) > 1 && strings.HasPrefix(c.Name(), word)
+		},
+		func(c *cobra.Command) bool { return c.Parent() == cmd && isTypo(word, c.Name()) },
+	} {
+		var found []string
+		var visit func(parent *cobra.Command)
+		visit = func(parent *cobra.Command) {
+			for _, c := range parent.Commands() {
+				if c.Hidden {
+					continue
+				}
+				path := c.CommandPath()
+				if !cmd.HasParent() {
+					path = help.Canonical(c)
+				}
+				if path = strings.TrimPrefix(path, cmd.CommandPath()+" "); matches(c) && !slices.Contains(found, path) {
+					found = append(found, path)
+				}
+				visit(c)
+			}
+		}
+		if visit(cmd); len(found) > 0 {
+			return found[:min(len(found), maxSuggestions)]
+		}
+	}
+	return nil
+}
+
+// isSynonym reports whether two verbs mean the same under any noun.
+func isSynonym(a, b string) bool {
+	return slices.ContainsFunc([][]string{
+		{"list", "ls"}, {"rm", "remove", "delete", "del", "revoke"}, {"add", "create", "new", "invite", "save", "set"},
+	}, func(verbs []string) bool { return slices.Contains(verbs, a) && slices.Contains(verbs, b) })
+}
+
+// isTypo reports whether word is a plausible misspelling of name. Two edits turn most short words
+// into unrelated ones, such as list into limit, so those may have only one.
+func isTypo(word, name string) bool {
+	if len(word) > 5 {
+		return spec.Nearest(word, []string{name}) != ""
+	}
+	for word != "" && name != "" && word[0] == name[0] {
+		word, name = word[1:], name[1:]
+	}
+	for word != "" && name != "" && word[len(word)-1] == name[len(name)-1] {
+		word, name = word[:len(word)-1], name[:len(name)-1]
+	}
+	swapped := len(word) == 2 && len(name) == 2 && word[0] == name[1] && word[1] == name[0]
+	return swapped || len(word) <= 1 && len(name) <= 1
+}
+
+// FlagError converts an error in the flags of cmd to a usage error, with the flag that was probably
+// meant.
+func FlagError(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return exitcode.Usagef("%w. See %s --help", err, cmd.CommandPath())
+	}
+	// The flag probably belongs to a misspelled command.
+	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() && (!cmd.HasParent() || cmd.ValidateArgs(args[:1]) != nil) {
+		return UnknownCommand(cmd, args[0])
+	}
+	word := strings.ToLower(unknown.GetSpecifiedName())
+	var typos, longer []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case f.Hidden || len(word) < 2:
+		case isTypo(word, f.Name):
+			typos = append(typos, "--"+f.Name)
+		case strings.HasPrefix(f.Name, word):
+			longer = append(longer, "--"+f.Name)
+		}
+	})
+	if meant := append(typos, longer...); len(meant) > 0 {
+		return exitcode.Usagef("%w. Did you mean %s? See %s --help", err, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "), cmd.CommandPath())
+	}
+	return exitcode.Usagef("%w. See %s --help", err, cmd.CommandPath())
+}

@@ -1,0 +1,216 @@
+// Package help renders the help of a command: as text that fits the terminal, and as a man page.
+package help
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Annotations of commands and flags.
+const (
+	orderKey     = "help.order"
+	groupKey     = "help.group"
+	synonymKey   = "help.synonym"
+	canonicalKey = "help.canonical"
+)
+
+// Group lists commands of parent under a title, in the given order.
+func Group(parent *cobra.Command, title string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: title, Title: title})
+	for i, c := range commands {
+		c.GroupID = title
+		annotate(c, orderKey, strconv.Itoa(i))
+	}
+}
+
+// Synonyms records that two commands in a tree are the same, and which one the manual uses. If
+// other has several synonyms, the manual uses the first.
+func Synonyms(canonical, other *cobra.Command) {
+	if path := canonical.Annotations[canonicalKey]; path != "" { // itself a synonym
+		annotate(other, canonicalKey, path)
+		return
+	}
+	annotate(other, canonicalKey, cmp.Or(other.Annotations[canonicalKey], canonical.CommandPath()))
+	annotate(canonical, synonymKey, strings.TrimPrefix(canonical.Annotations[synonymKey]+", "+other.CommandPath(), ", "))
+}
+
+// Canonical returns the path by which the manual refers to a command.
+func Canonical(c *cobra.Command) string {
+	if path := c.Annotations[canonicalKey]; path != "" {
+		return path
+	}
+	if !c.HasParent() || c.Annotations[synonymKey] != "" {
+		return c.CommandPath()
+	}
+	return Canonical(c.Parent()) + " " + c.Name()
+}
+
+// OtherNames returns the other ways to invoke a command, including its aliases.
+func OtherNames(c *cobra.Command) []string {
+	var names []string
+	if other := cmp.Or(c.Annotations[canonicalKey], c.Annotations[synonymKey]); other != "" {
+		names = strings.Split(other, ", ")
+	}
+	for _, alias := range c.Aliases {
+		names = append(names, c.Parent().CommandPath()+" "+alias)
+	}
+	return names
+}
+
+func annotate(c *cobra.Command, key, value string) {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[key] = value
+}
+
+// FlagGroup is a heading in a long list of flags.
+type FlagGroup struct {
+	Title string
+	// Flags holds flag names, separated by spaces, in the order in which they are listed.
+	Flags string
+}
+
+// GroupFlags sorts the flags of c into groups. Names that c lacks are skipped, so that similar
+// commands can share their groups. The remaining flags are listed last.
+func GroupFlags(c *cobra.Command, groups []FlagGroup) {
+	position := 0
+	for _, g := range groups {
+		for name := range strings.FieldsSeq(g.Flags) {
+			position++
+			// The only error is that c has no such flag.
+			_ = c.Flags().SetAnnotation(name, groupKey, []string{g.Title, strconv.Itoa(position)})
+		}
+	}
+}
+
+// Synopsis returns the alternative forms of a command, each with the command's full path. In Use,
+// a further form starts with " | " and the command's name.
+func Synopsis(c *cobra.Command) []string {
+	forms := strings.Split(strings.TrimPrefix(c.Use, c.Name()), " | "+c.Name()+" ")
+	for i, form := range forms {
+		forms[i] = strings.TrimSpace(c.CommandPath() + " " + strings.TrimSpace(form))
+	}
+	return forms
+}
+
+// section is a titled list of commands or flags.
+type section struct {
+	title string
+	items []item
+}
+
+type item struct{ name, text string }
+
+// commandSections returns the subcommands of c by group. The root lists only grouped commands: the
+// others are listed under their nouns.
+func commandSections(c *cobra.Command) []section {
+	groups := c.Groups()
+	if c.HasParent() {
+		groups = append(slices.Clone(groups), &cobra.Group{Title: "Commands"})
+	}
+	commands := slices.Clone(c.Commands())
+	slices.SortStableFunc(commands, func(a, b *cobra.Command) int {
+		return cmp.Compare(number(a.Annotations[orderKey]), number(b.Annotations[orderKey]))
+	})
+	var sections []section
+	for _, g := range groups {
+		s := section{title: g.Title}
+		for _, sub := range commands {
+			if sub.GroupID == g.ID && !sub.Hidden {
+				s.items = append(s.items, item{sub.Name(), sub.Short})
+			}
+		}
+		if len(s.items) > 0 {
+			sections = append(sections, s)
+		}
+	}
+	return sections
+}
+
+// flagSections returns the flags by group, without --help.
+func flagSections(set *pflag.FlagSet) []section {
+	var grouped, rest []*pflag.Flag
+	set.VisitAll(func(f *pflag.Flag) {
+		switch {
+		case f.Hidden || f.Name == "help":
+		case f.Annotations[groupKey] != nil:
+			grouped = append(grouped, f)
+		default:
+			rest = append(rest, f)
+		}
+	})
+	slices.SortFunc(grouped, func(a, b *pflag.Flag) int {
+		return cmp.Compare(number(a.Annotations[groupKey][1]), number(b.Annotations[groupKey][1]))
+	})
+	var sections []section
+	for _, f := range append(grouped, rest...) {
+		title := "Flags"
+		if group := f.Annotations[groupKey]; group != nil {
+			title = group[0] + " flags"
+		} else if len(grouped) > 0 {
+			title = "Other flags"
+		}
+		if len(sections) == 0 || sections[len(sections)-1].title != title {
+			sections = append(sections, section{title: title})
+		}
+		last := &sections[len(sections)-1]
+		last.items = append(last.items, flagItem(f))
+	}
+	return sections
+}
+
+func flagItem(f *pflag.Flag) item {
+	value, text := pflag.UnquoteUsage(f)
+	// pflag names values after their Go types.
+	value = cmp.Or(map[string]string{"stringArray": "string", "uint": "int", "bool": " "}[value], value)
+	name := "--" + f.Name
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+		text += " (default: " + f.DefValue + ")"
+	}
+	return item{strings.TrimSpace(name + " " + value), text}
+}
+
+func number(text string) int {
+	n, _ := strconv.Atoi(text) // 0 if there is no annotation
+	return n
+}
+
+// block is a paragraph of a description, or consecutive indented lines, which are kept verbatim.
+type block struct {
+	text  string
+	lines []string
+}
+
+// blocks splits a description at blank lines and wherever its indentation starts or ends.
+func blocks(text string) []block {
+	var all []block
+	open := false
+	for line := range strings.SplitSeq(text, "\n") {
+		indented := strings.HasPrefix(line, " ")
+		if strings.TrimSpace(line) == "" {
+			open = false
+			continue
+		}
+		if !open || indented != (all[len(all)-1].lines != nil) {
+			all, open = append(all, block{}), true
+		}
+		if last := &all[len(all)-1]; indented {
+			last.lines = append(last.lines, line)
+		} else {
+			last.text = strings.TrimSpace(last.text + " " + line)
+		}
+	}
+	return all
+}
+
+// description returns the long description of c, or else its summary as a sentence.
+func description(c *cobra.Command) string { return cmp.Or(c.Long, c.Short+".") }

@@ -1,0 +1,182 @@
+package help
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+)
+
+// Inline is the title of a group whose commands are listed by name only.
+const Inline = "Other"
+
+// Widths in columns.
+const (
+	pipedWidth = 80
+	minWidth   = 40
+	maxWidth   = 100
+	// maxName is the widest name that shares a line with its description.
+	maxName = 26
+)
+
+// Write prints the help of c, wrapped to the width of the terminal.
+func Write(w io.Writer, c *cobra.Command) error {
+	p := page{out: w, width: pipedWidth}
+	if width := term.Width(w); width > 0 {
+		p.width = min(max(width, minWidth), maxWidth)
+	}
+	if c.HasParent() {
+		p.command(c)
+	} else {
+		p.overview(c)
+	}
+	if _, err := io.WriteString(w, strings.TrimRight(p.String(), "\n")+"\n"); err != nil {
+		return fmt.Errorf("print the help: %w", err)
+	}
+	return nil
+}
+
+// Reference returns the synopsis and the flags of c as plain text.
+func Reference(c *cobra.Command, width int) string {
+	p := page{out: io.Discard, width: width}
+	p.WriteString(strings.Join(Synopsis(c), "\n") + "\n\n")
+	p.sections(flagSections(c.NonInheritedFlags()))
+	return strings.TrimRight(p.String(), "\n") + "\n"
+}
+
+// page collects text in parts, each of which ends with a blank line.
+type page struct {
+	strings.Builder
+	out   io.Writer // decides whether headings are bold
+	width int
+}
+
+// overview writes the root's help, which must fit on one screen.
+func (p *page) overview(c *cobra.Command) {
+	p.hanging("", c.Short+".")
+	p.WriteByte('\n')
+	p.labeled("Usage", strings.Join(Synopsis(c), " | "))
+	p.WriteByte('\n')
+	p.sections(commandSections(c))
+	p.labeled("Learn more", "cvlab COMMAND --help, or cvlab help for the manual")
+}
+
+func (p *page) command(c *cobra.Command) {
+	p.blocks(description(c))
+	p.heading("Usage")
+	flags := flagSections(c.NonInheritedFlags())
+	for _, form := range forms(c) {
+		p.hanging("  ", form)
+	}
+	p.WriteByte('\n')
+	if names := OtherNames(c); len(names) > 0 {
+		p.labeled("Same as", strings.Join(names, ", "))
+		p.WriteByte('\n')
+	}
+	if c.Example != "" {
+		p.heading("Examples")
+		p.blocks(c.Example)
+	}
+	p.sections(commandSections(c))
+	p.sections(flags)
+	if !c.DisableFlagParsing {
+		for _, s := range flagSections(c.InheritedFlags()) {
+			p.sections([]section{{"Global flags", s.items}})
+		}
+	}
+}
+
+// forms returns the synopsis of c, with a further form for its subcommands if it does not name them.
+func forms(c *cobra.Command) []string {
+	all := Synopsis(c)
+	if c.HasAvailableSubCommands() && !strings.Contains(c.Use, "COMMAND") {
+		all = append(all, c.CommandPath()+" COMMAND")
+	}
+	return all
+}
+
+func (p *page) heading(title string) {
+	p.WriteString(term.Paint(p.out, term.Bold, title+":") + "\n")
+}
+
+// labeled writes a heading and its text on the same line.
+func (p *page) labeled(title, text string) {
+	indent := strings.Repeat(" ", len(title)+2)
+	lines := term.Fold(text, p.width-len(indent))
+	p.WriteString(term.Paint(p.out, term.Bold, title+":") + " " + strings.Join(lines, "\n"+indent) + "\n")
+}
+
+// hanging writes text after prefix, and aligns its further lines below its start.
+func (p *page) hanging(prefix, text string) {
+	indent := strings.Repeat(" ", term.Columns(prefix))
+	p.WriteString(prefix + strings.Join(term.Fold(text, p.width-len(indent)), "\n"+indent) + "\n")
+}
+
+// sections writes lists whose descriptions all start in the same column.
+func (p *page) sections(all []section) {
+	column := 0
+	for _, s := range all {
+		for _, it := range s.items {
+			if n := term.Columns(it.name); n <= min(maxName, p.width/3) && s.title != Inline {
+				column = max(column, n)
+			}
+		}
+	}
+	for _, s := range all {
+		if s.title == Inline {
+			var names []string
+			for _, it := range s.items {
+				names = append(names, it.name)
+			}
+			p.labeled(s.title, strings.Join(names, ", "))
+			p.WriteByte('\n')
+			continue
+		}
+		p.heading(s.title)
+		for _, it := range s.items {
+			if term.Columns(it.name) > column {
+				p.WriteString("  " + it.name + "\n")
+				it.name = ""
+			}
+			p.hanging(fmt.Sprintf("  %-*s  ", column, it.name), it.text)
+		}
+		p.WriteByte('\n')
+	}
+}
+
+func (p *page) blocks(text string) {
+	for _, b := range blocks(text) {
+		if b.lines == nil {
+			p.hanging("", b.text)
+		}
+		for _, line := range fitExamples(b.lines, p.width) {
+			p.WriteString(line + "\n")
+		}
+		p.WriteByte('\n')
+	}
+}
+
+// fitExamples moves the comments of example commands above them if any line is too wide. A command
+// is never wrapped, so that it can be copied.
+func fitExamples(lines []string, width int) []string {
+	if !slices.ContainsFunc(lines, func(line string) bool { return term.Columns(line) > width && strings.Contains(line, "  # ") }) {
+		return lines
+	}
+	var fitted []string
+	for _, line := range lines {
+		command, comment, found := strings.Cut(line, "  # ")
+		if found {
+			for _, part := range term.Fold(comment, width-len("  # ")) {
+				fitted = append(fitted, "  # "+part)
+			}
+		}
+		if command = strings.TrimRight(command, " "); command != "" {
+			fitted = append(fitted, command)
+		}
+	}
+	return fitted
+}
