@@ -70,7 +70,7 @@ func TestALostLogIsNotBootstrappedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := m.tryStart(found("lab"))
-	if !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), "cvlab recover") {
+	if !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), "cvlab admin recover") {
 		t.Fatalf("open gave %v, want ErrDamaged with advice", err)
 	}
 }

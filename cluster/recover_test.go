@@ -155,7 +155,7 @@ func TestARecoveryThatIsCutShortIsFinished(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Power cut: the old log is away and the new one is not in its place.
-	if err := m.tryStart(again); !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), "cvlab recover") {
+	if err := m.tryStart(again); !errors.Is(err, raftlog.ErrDamaged) || !strings.Contains(err.Error(), "cvlab admin recover") {
 		t.Fatalf("start gave %v", err)
 	}
 	r = m.recover()

@@ -96,7 +96,7 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 			said := begin(t, dir, "A", raftlog.ErrDamaged)
-			for _, want := range []string{datadir.KeyFile, "cvlab recover", "Running experiments continue"} {
+			for _, want := range []string{datadir.KeyFile, "cvlab admin recover", "Running experiments continue"} {
 				if !strings.Contains(said, want) {
 					t.Errorf("%q is not in: %s", want, said)
 				}
@@ -117,7 +117,7 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 func TestADirectoryOfAnotherMachineIsRefused(t *testing.T) {
 	dir := founded(t)
 	said := begin(t, dir, "B", mesh.ErrCopied)
-	if !strings.Contains(said, "cvlab reset-identity") || !strings.Contains(said, "--keep") {
+	if !strings.Contains(said, "cvlab node reset-identity") || !strings.Contains(said, "--keep") {
 		t.Errorf("no advice: %s", said)
 	}
 	begin(t, dir, "A", nil)

@@ -45,7 +45,7 @@ func (e *DamageError) Error() string {
 	fmt.Fprintf(&b, "%v), so this node cannot rejoin under its old identity: it may have lost votes or entries that it acknowledged. "+
 		"Running experiments continue. ", e.Err)
 	join := fmt.Sprintf("create a token on another member with: cvlab token create --join, then run here: cvlab join %s --as-new", e.peer())
-	alone := "to see what can be recovered, run here: cvlab recover"
+	alone := "to see what can be recovered, run here: cvlab admin recover"
 	switch {
 	case e.Members > 0:
 		fmt.Fprintf(&b, "To rejoin as a new node, %s (after confirmation, this stops the experiments on this machine; the damaged files are preserved). "+

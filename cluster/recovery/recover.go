@@ -173,7 +173,7 @@ func (r *Recovery) judge() {
 		case p.Leader != "" && p.Leader != r.o.Identity.ID():
 			r.Against = append(r.Against, fmt.Sprintf("%s is reachable and has a leader, so the cluster is working. Start this node with: cvlab up; if its files are damaged, join as a new node with: cvlab join %s --as-new", p.Name, p.Addr))
 		case p.Term > r.Term || p.Term == r.Term && p.Last > r.Last:
-			r.Against = append(r.Against, fmt.Sprintf("%s has more recent data: its log ends at entry %d of term %d, and this node's at entry %d of term %d; run cvlab recover there", p.Name, p.Last, p.Term, r.Last, r.Term))
+			r.Against = append(r.Against, fmt.Sprintf("%s has more recent data: its log ends at entry %d of term %d, and this node's at entry %d of term %d; run cvlab admin recover there", p.Name, p.Last, p.Term, r.Last, r.Term))
 		}
 	}
 }

@@ -264,7 +264,7 @@ func TestTheOldSelfStaysWhileItMayRunSomething(t *testing.T) {
 	l.must(os.RemoveAll(wiped.dir))
 	wiped.join(witness, strings.TrimSpace(witness.must("token", "create", "--join")))
 	l.eventually(30*time.Second, "people to be told", func() bool {
-		return strings.Contains(witness.must("cluster"), "cvlab remove "+wiped.name+" --it-is-off")
+		return strings.Contains(witness.must("cluster"), "cvlab node remove "+wiped.name+" --it-is-off")
 	})
 	witness.must("remove", wiped.name, "--it-is-off")
 	l.eventually(30*time.Second, "the new self to have the name", func() bool {

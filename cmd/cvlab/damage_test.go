@@ -67,7 +67,7 @@ func TestDamageStory(t *testing.T) {
 	// The disk of m2 is copied to another machine, and to another directory of the same one, while m2 runs.
 	c := m2.copied("copy")
 	said, code := c.runs([]string{"CVLAB_TEST_MACHINE=B"}, "up")
-	refusedWith(t, said, code, "copied from another machine", "cvlab reset-identity")
+	refusedWith(t, said, code, "copied from another machine", "cvlab node reset-identity")
 	said, code = c.runs(nil, "up")
 	refusedWith(t, said, code, "another machine at "+m2.mesh+" uses this node's key")
 	c.must("reset-identity")

@@ -91,7 +91,7 @@ func TestSilentMachineIsTold(t *testing.T) {
 	l := story(t)
 	heard := 9.5
 	l.devices = []api.Device{{ID: nodeA, State: "stale", LastHeard: &heard}}
-	want := "gpu1 is unreachable. The experiment may still be running there; if the machine is permanently off, run: cvlab remove gpu1 --it-is-off"
+	want := "gpu1 is unreachable. The experiment may still be running there; if the machine is permanently off, run: cvlab node remove gpu1 --it-is-off"
 	d := decoded[api.Detail](t, l.ask("GET", "/api/queue/3", tokenViewer, ""))
 	if d.Reason != want || d.FrozenSince != nil || !strings.HasSuffix(d.Attempts[0].Sentence, want) {
 		t.Errorf("the experiment says %q, its attempt %q", d.Reason, d.Attempts[0].Sentence)
