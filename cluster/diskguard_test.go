@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -62,6 +63,7 @@ func votingLab(t *testing.T, tune func(*Tuning)) (leader *machine, followers []*
 }
 
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, noElectionTimer)
 	release := leader.disk.Hang()
@@ -84,6 +86,7 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 }
 
 func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.DeadDisk = 4 * time.Second })
 	release := leader.disk.Hang()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
@@ -269,6 +270,7 @@ func TestLateLaunch(t *testing.T) {
 
 // An attempt that nobody vouches for stands still, whatever is renewed, until somebody ends it.
 func TestFrozenForGood(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for _, lease := range []time.Duration{0, 2 * time.Second} {
 		t.Run(fmt.Sprintf("lease %s", lease), func(t *testing.T) {

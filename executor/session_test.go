@@ -288,6 +288,7 @@ func TestSessionsDieWithTheirSupervisor(t *testing.T) {
 }
 
 func TestSessionActivityDelaysTheIdleTimeout(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	b.shell("1-1", 6*time.Second, "sh", "-i")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
@@ -66,6 +67,7 @@ func TestTidy(t *testing.T) {
 }
 
 func TestTidyKeepsTheNewest(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	const more = 3

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // training is a lab in which machine a runs a job.
@@ -152,6 +153,7 @@ func TestTornSaveFallsBack(t *testing.T) {
 
 // The format of the file is unknown, so only the open descriptor reveals that it is unfinished.
 func TestOpenFileStaysOutOfRestorePoints(t *testing.T) {
+	needs.Slow(t)
 	tr := newTraining(t, 1)
 	want := map[string]string{"ckpt_1.bin": string(noise(1, 100<<10))}
 	tr.a.write(t, "ckpt_1.bin", want["ckpt_1.bin"])

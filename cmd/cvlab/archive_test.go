@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -78,6 +79,7 @@ func (l *lab) sweepOfThree() string {
 // Three machines run a sweep with checkpoints. One of them is destroyed, with all that was on its disk. Every byte of what it had run can be
 // read on the others, and what it was running goes on there from its last checkpoint.
 func TestNothingDiesWithAMachine(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	any := l.machines[0]

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // A lab of one writes a backup and burns down. A new machine has the queue again, and the old one's work waits for a word.
 func TestBackupAndRestore(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--sim-gpus", "1")
 	old := l.machines[0]

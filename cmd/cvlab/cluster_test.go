@@ -83,6 +83,7 @@ func TestLeaderKilledUnderWork(t *testing.T) {
 
 // All three nodes are killed at once and started again: nothing acknowledged is lost, and what ran goes on.
 func TestAllKilledAndRestarted(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	_, others := l.leader()
@@ -217,6 +218,7 @@ func TestJoinRefused(t *testing.T) {
 // A follower loses its disk and joins again on the same address: it comes as a new node, and its old self has no vote
 // that somebody else could cast.
 func TestWipedFollowerIsANewNode(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3)
 	_, others := l.leader()
@@ -253,6 +255,7 @@ func TestWipedFollowerIsANewNode(t *testing.T) {
 // A wiped machine ran something: nobody can know whether it still does, so its old self stays listed, and a person is told
 // what to say once it is known.
 func TestTheOldSelfStaysWhileItMayRunSomething(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	_, others := l.leader()

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -35,6 +36,7 @@ type dataLab struct {
 }
 
 func TestADatasetFollowsItsRuns(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	datasetTravels(t, dataScale{small: 1000, large: 32 << 20, rate: "8MiB", patience: 2 * time.Minute})
 }

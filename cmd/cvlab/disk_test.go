@@ -104,6 +104,7 @@ func (m *machine) refused(limit time.Duration) *api.Error {
 // F44, F45: a leader on a full disk hands over; while two of three disks are full nothing new is taken, by name; and when
 // both machines have stopped for it, the third still says why. With room they come back by themselves.
 func TestFullDisksAreToldByName(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	needs.Root(t)
 	l := newLabOn(t, smallDisk(t), []string{"CVLAB_TEST_DISK=8MiB,16MiB"}, 3)
@@ -220,6 +221,7 @@ func (m *machine) waitFailed() {
 // F41, F42: the leader's disk hangs, so that not even its process can end; another leads. Then a follower's hangs, and the
 // leader is not touched.
 func TestHungDisks(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	needs.Root(t)
 	l := newLabOn(t, frozenDisk(t), []string{"CVLAB_TEST_DISK=4MiB,8MiB"}, 3)

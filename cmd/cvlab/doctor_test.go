@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/node/doctor"
 )
 
 // Machines that reach each other get ticks; one that is gone is found by the others.
 func TestDoctor(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2)
 	asked, other := l.machines[0], l.machines[1]

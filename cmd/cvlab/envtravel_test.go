@@ -166,6 +166,7 @@ func TestAVenvTravels(t *testing.T) {
 }
 
 func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	needsVenv(t)
 	l := newEnvironmentLab(t, diskOptions{ordinary: true}, createVenv, inVenv)
@@ -183,6 +184,7 @@ func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
 }
 
 func TestSnapshotsNeverStopASubmission(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	needsVenv(t)
 	platform := filepath.Join(t.TempDir(), "old.json")

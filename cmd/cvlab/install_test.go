@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/upgrade"
 	"github.com/deveronica/cvlab/ui/api"
@@ -95,6 +96,7 @@ var anyPorts = []string{"--http", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--gos
 
 // A node that was started by hand becomes a service: the same cluster, the same options, and what runs is not touched.
 func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	u, calls := newInstaller(t)
 	byHand, cancel := u.command(append([]string{"up", "--cpu-slots", "3", "--label", "zone=b"}, anyPorts...)...)
@@ -181,6 +183,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 
 // A machine is installed and joins in one command; a token that is refused leaves nothing behind.
 func TestInstallJoins(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1)
 	first := l.machines[0]

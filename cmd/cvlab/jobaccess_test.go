@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -17,6 +18,7 @@ import (
 // administrator token. Its cvlab requests are still made as the member, even after its node has
 // restarted and another node leads.
 func TestExperimentsUseCvlabAsTheirPerson(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
 	m := l.machines[0]

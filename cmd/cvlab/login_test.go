@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // Bo signs in once, and from then on names neither server nor token; the server's key is looked at each time.
@@ -124,6 +126,7 @@ func TestInterruptedQuestion(t *testing.T) {
 
 // Whoever has signed in at one machine goes on with the others when it dies, without a word about it.
 func TestLoginKnowsAllMachines(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	first := l.machines[0]

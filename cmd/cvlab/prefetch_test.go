@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 func TestAWaitingRunShowsItsCopy(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	args := []string{"--sim-gpus", "1", "--transfer-rate", "1MiB"}
 	l := dataLab{privateDisks: newPrivateDisksWith(t, diskOptions{args: args}), dataScale: dataScale{large: 128 << 20, patience: time.Minute}}

@@ -13,11 +13,13 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // The repair of one node's replica is reported by every node, until the saved state is moved away.
 func TestARepairedReplicaIsReported(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3)
 	l.waitVoters(3)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -63,6 +64,7 @@ func TestScriptsRunAsInATerminal(t *testing.T) {
 }
 
 func TestSlurmJobScripts(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, "--sim-gpus", "2")
 	sh := projectShell(t, l, map[string]string{

@@ -99,6 +99,7 @@ print(bad)
 // The Python client and cvlab wait fail over to another machine when theirs dies, and report the
 // outcome.
 func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	python := needs.Python(t, "json")
 	l := newLab(t, 1, "--cpu-slots", "4")

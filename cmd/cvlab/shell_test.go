@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -171,6 +172,7 @@ func (w *window) code() int {
 // goes through and a restart of the node that hosts the shell. The user then detaches, reattaches
 // through a third machine, connects to their own server, and exits.
 func TestShell(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
 	entry, works, other := l.machines[0], l.machines[1], l.machines[2]
@@ -239,6 +241,7 @@ func TestShell(t *testing.T) {
 
 // Ctrl-C while the shell is queued also cancels the experiment. A batch job has no terminal.
 func TestShellWaitsForItsTurn(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "1")
 	m := l.machines[0]

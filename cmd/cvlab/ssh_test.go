@@ -166,6 +166,7 @@ const identity = `echo $(id -u) $CVLAB_EXPERIMENT $CVLAB_NODE gpus=$CUDA_VISIBLE
 
 // A user with only a token enters a batch job on another machine, with OpenSSH and with cvlab exec.
 func TestSSH(t *testing.T) {
+	needs.Slow(t)
 	needOpenSSH(t)
 	needs.Program(t, "rsync", "rsync")
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -36,6 +37,7 @@ func (m *machine) clientOf(token string, stale func(api.Stale)) *client.Client {
 
 // After a power loss, the first machine to restart must not make the queue appear empty.
 func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
+	needs.Slow(t)
 	l := newLab(t, 3, "--sim-gpus", "1")
 	first, second := l.machines[1], l.machines[2]
 	ana := l.tokenOf("ana")
@@ -108,6 +110,7 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 
 // A client that continuously polls one machine does not notice its restart.
 func TestARestartGoesUnnoticed(t *testing.T) {
+	needs.Slow(t)
 	l := newLab(t, 3)
 	m := l.machines[2]
 	ana := l.tokenOf("ana")

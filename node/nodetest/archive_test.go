@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -15,6 +16,7 @@ import (
 
 // The metrics of a machine that is gone are read again from copies. When it comes back with an archive that cannot be opened, it starts and says so.
 func TestRunsOfAGoneMachineAreReadAgain(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
 	id := lab.Nodes[0].Run(`printf 'step,loss\n1,0.5\n2,0.25\n' > m.csv; printf '\rEpoch [1/4]:  50%%|xx| 1/2 [00:01'`)
 	made := lab.Nodes[0].WaitStatus(id, fsm.Completed)

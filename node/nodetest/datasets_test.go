@@ -218,6 +218,7 @@ func TestAChangedOriginalIsWithdrawn(t *testing.T) {
 }
 
 func TestWipedCachesAgreeWithTheStateAgain(t *testing.T) {
+	needs.Slow(t)
 	lab, c := withStorageNode(t, func(*node.Options) {})
 	source, second := lab.Nodes[0], lab.Nodes[1]
 	for _, name := range []string{"loose", "pinned", "removed"} {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
@@ -32,6 +33,7 @@ func filesOf(t *testing.T, m *nodetest.Node, e api.Detail) (found []string) {
 // The machine that ran an experiment is offline while a user deletes its files. When it returns, it
 // deletes them and does not restore them anywhere. The run's metadata remains.
 func TestFilesAreDeletedOnMachinesThatWereAway(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
 	id := lab.Nodes[0].Run(`printf 'step,loss\n1,0.5\n2,0.25\n' > m.csv; head -c 100000 /dev/urandom > last.pt; echo hello`)
 	e := lab.Nodes[0].WaitStatus(id, fsm.Completed)

@@ -148,6 +148,7 @@ echo the end`, api.AddRequest{})
 
 // Both runs complete. "bench neighbors" measures the innocent one's speed.
 func TestNeighborWithManyProcessesOrFiles(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for name, script := range map[string]string{
 		"32 busy processes": `for i in $(seq 32); do while kill -0 $TEST; do :; done & all="$all $!"; done`,

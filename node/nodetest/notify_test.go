@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/internal/notify"
@@ -20,6 +21,7 @@ import (
 // The leader stops after a notification is delivered but before it commits the delivery. The next
 // leader resends it with the same ID.
 func TestNotificationSurvivesItsLeader(t *testing.T) {
+	needs.Slow(t)
 	arrived := make(chan notify.Content, 10)
 	var told atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -44,6 +44,7 @@ func (l *sharedLab) verdict(id uint64) fsm.Verdict {
 // Three machines are full of trainings that know nothing of cvlab. A short run borrows a GPU, and
 // the training that lent it ends like the others.
 func TestShortRunBorrowsAGPU(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	python := needs.Python(t, "torch")
 	script, err := filepath.Abs("testdata/resumable.py")
@@ -103,6 +104,7 @@ func TestShortRunBorrowsAGPU(t *testing.T) {
 }
 
 func TestProgramStartsOverAfterAPause(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newSharedLab(t, 24).sliced()
 	long := l.start("ana", `for i in 1 2 3 4 5 6; do echo "epoch $i/50"; done
@@ -126,6 +128,7 @@ func TestProgramStartsOverAfterAPause(t *testing.T) {
 // The program answers SIGTERM with a save that it never finishes, and its node restarts while the
 // pause is requested.
 func TestPauseSurvivesATornSave(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newSharedLab(t, 24).sliced()
 	long := l.start("ana", `[ -e checkpoint.json ] && exec cat checkpoint.json

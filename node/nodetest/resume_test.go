@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -196,6 +197,7 @@ func TestGangResumesInPlace(t *testing.T) {
 
 // The job saves once more after the daemon has stopped, and the machine goes down in order.
 func TestRebootKeepsTheLastCheckpoint(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l, lab := twoMachines(t)
 	id := l.start("ana", `[ -n "$CVLAB_RESUME_FROM" ] && exec cat $CVLAB_RESUME_FROM

@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -261,6 +262,7 @@ func (p visitor) callTools(id, other uint64) {
 // Another member requests a run and a shell through every path in routesWithRunBytes and
 // optionsWithRunBytes, while following the events and receiving the notifications.
 func TestNoPathLeaksARunsSecrets(t *testing.T) {
+	needs.Slow(t)
 	notified := make(chan []byte, 1000)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // a short body fails the test below

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -26,6 +27,7 @@ func searchOf(t *testing.T, m *nodetest.Node, id uint64) *api.Search {
 // Three trials on three machines each write two values and wait. The worst trial writes last, is
 // stopped, and is then resumed.
 func TestATrialThatFallsBehindIsStoppedAndContinued(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
 	m, signs := lab.Nodes[0], t.TempDir()
 	allow := func(name string) {
@@ -83,6 +85,7 @@ printf 'step,val_acc\n10,{acc}\n20,0.05\n' > m.csv; await end`
 // The leader stops in the middle of a search. Each trial runs once, with the values stored in the
 // state, and the metric is inferred.
 func TestASearchSurvivesItsLeader(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
 	leader, log := lab.Leader(), filepath.Join(t.TempDir(), "ran")
 	m := lab.Other(leader)

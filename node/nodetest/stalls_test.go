@@ -191,6 +191,7 @@ train()
 `
 
 func TestDeadlockedLoaderIsReported(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newStallLab(t, 1)
 	id := l.submit(l.python(needs.Python(t, "torch"), "loader.py", deadlockedLoader), api.AddRequest{})
@@ -204,6 +205,7 @@ func TestDeadlockedLoaderIsReported(t *testing.T) {
 }
 
 func TestRankThatSkipsACollectiveIsReported(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newStallLab(t, 2)
 	id := l.submit("export RANK=$NODE_RANK WORLD_SIZE=2 GLOO_SOCKET_IFNAME=lo\n"+l.python(needs.Python(t, "torch"), "ranks.py", `import torch, torch.distributed as dist
@@ -280,6 +282,7 @@ func TestBlockedReadIsReported(t *testing.T) {
 }
 
 func TestThrottledRunIsSlowerThanItsTwins(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	file := mountSlowFile(t, 2*time.Second)
 	l := newStallLab(t, 1)
@@ -315,6 +318,7 @@ echo weights > tmp; mv tmp "$CVLAB_CKPT_DIR/1"
 
 // The py-spy of a run's environment is the user's program, so it must run inside the run.
 func TestOwnPySpyRunsInsideTheRun(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("py-spy"); err == nil {
 		t.Skip("the node's own py-spy takes precedence")
@@ -333,6 +337,7 @@ echo '[{"frames": [{"name": "experiment_'$CVLAB_EXPERIMENT'", "filename": "train
 }
 
 func TestStallSurvivesARestartOfTheNode(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newStallLab(t, 1)
 	id := l.submit("steps; await go; await never 'echo step'", api.AddRequest{})
@@ -351,6 +356,7 @@ func TestStallSurvivesARestartOfTheNode(t *testing.T) {
 }
 
 func TestQuietRunsRaiseNoAlarm(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newStallLab(t, 2)
 	const mark = `touch "$LAB/quiet-$CVLAB_EXPERIMENT"; `

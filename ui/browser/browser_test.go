@@ -122,6 +122,7 @@ func (l *lab) open(path string) *tab {
 
 func (l *lab) openAs(user string, role fsm.Role, path string) *tab {
 	l.t.Helper()
+	needs.Slow(l.t)
 	chromium.once.Do(start)
 	if chromium.err != nil {
 		needs.Missing(l.t, "there is no browser: %v; apt-get install chromium", chromium.err)

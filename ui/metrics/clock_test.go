@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // cvlab-kit writes no times; a run that is watched has them all the same.
@@ -47,6 +49,7 @@ func TestTimesOfAWatchedRun(t *testing.T) {
 }
 
 func TestClockStaysSmall(t *testing.T) {
+	needs.Slow(t)
 	var c clock
 	for i := range 100_000 {
 		c.see(float64(i), float64(10*i))

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // printedScript returns the plain PyTorch example as it is shown to users.
@@ -42,6 +44,7 @@ assert a["model"].keys() == b["model"].keys() and all(torch.equal(a["model"][k],
 // The printed example, when killed at any point and resumed from its checkpoint, finishes with the
 // same weights as an uninterrupted run.
 func TestPrintedExampleResumes(t *testing.T) {
+	needs.Slow(t)
 	interpreter := python(t, "torch")
 	whole := newPlace(t)
 	script := printedScript(t, whole)

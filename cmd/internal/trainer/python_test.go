@@ -199,6 +199,7 @@ epochs = int(os.environ["EPOCHS"])
 }
 
 func TestPythonFileWithTorch(t *testing.T) {
+	needs.Slow(t)
 	trains(t, "torch", "last.pt", `
 layer = torch.nn.Linear(4, 1); optimizer = torch.optim.SGD(layer.parameters(), lr=0.1)
 run = cvlab_run.Run()

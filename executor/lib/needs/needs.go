@@ -4,6 +4,7 @@
 package needs
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"testing"
@@ -29,6 +30,16 @@ func Machine(t testing.TB) {
 	t.Helper()
 	if !All() {
 		t.Skip("this test needs the entire machine; set CVLAB_TEST=all to run it")
+	}
+}
+
+// Slow marks a test that takes more than about five seconds, which keeps "go test ./..." short. It
+// runs with CVLAB_TEST=all, and whenever -run or -bench selects it.
+func Slow(t testing.TB) {
+	t.Helper()
+	selects := func(name string) bool { return flag.Lookup(name).Value.String() != "" }
+	if !All() && !selects("test.run") && !selects("test.bench") {
+		t.Skip("this test is slow; select it with -run, or set CVLAB_TEST=all")
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 const small = "submit_s,run_s,gpus,user,limit_s\n0,100,1,ana,100\n1,50,2,bob,50\n2,200,1,kim,200\n3,10.5,1,kim,20\n"
@@ -143,6 +145,7 @@ func TestThePlannerDoesNotSeeRunTimes(t *testing.T) {
 // Virtual time yields the same figures on every machine. Six traces vary more than the thirty used
 // in the manual, so the bounds are loose.
 func TestPeopleWaitLessThanWithEASY(t *testing.T) {
+	needs.Slow(t)
 	var traces []Trace
 	for seed := range uint64(6) {
 		traces = append(traces, Workload{Jobs: 1500, Load: 0.8, Longest: 48 * time.Hour, Sweeps: 0.02}.Generate(Lab{4, 8}, seed))

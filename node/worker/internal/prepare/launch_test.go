@@ -185,6 +185,7 @@ func near(a, b []float64) bool {
 // The seed promises that device: [0, 1] trains data-parallel. Two ranks, on one machine or on two, must come to what one has with
 // the whole batch.
 func TestTwoGPUsTrainAsOne(t *testing.T) {
+	needs.Slow(t)
 	python, kit := aKit(t)
 	one := trainOn(t, python, kit, 1, 1)
 	if one.code != 0 || len(one.seen) != 36 || len(one.parameters[0]) != 8 {
@@ -226,6 +227,7 @@ func same(t *testing.T, one, two trained) {
 
 // What went wrong first is said last, whichever rank it was: that line becomes the experiment's message.
 func TestRankThatFails(t *testing.T) {
+	needs.Slow(t)
 	python, kit := aKit(t)
 	got := trainOn(t, python, kit, 2, 1, `dataset: {train: 'counted(split="TRAIN")', val: 'nothing()'}`)
 	if last := outcome.LastLine([]byte(got.output)); got.code != 1 || !strings.Contains(last, "nothing") {

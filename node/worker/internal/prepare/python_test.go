@@ -99,6 +99,7 @@ func sum(text []byte) string {
 // Three runs with one GPU each start concurrently on a machine that does not have CIFAR-10 yet. One
 // downloads it, and all three train on the complete dataset.
 func TestRunsDownloadADataSetOnce(t *testing.T) {
+	needs.Slow(t)
 	python := needs.Python(t, "torchvision")
 	made := t.TempDir()
 	if out, err := exec.Command(python, "testdata/kit/smallcifar.py", made).CombinedOutput(); err != nil {
@@ -152,6 +153,7 @@ func TestRunsThatBeginTogetherFindWhatPythonReads(t *testing.T) {
 // torchvision unpacks VOC every time a run requests it, overwriting images that other runs are
 // reading.
 func TestWhatOthersReadIsNotUnpackedAgain(t *testing.T) {
+	needs.Slow(t)
 	python := needs.Python(t, "torchvision")
 	made := t.TempDir()
 	for name, text := range map[string]string{"ImageSets/Main/train.txt": "1\n", "JPEGImages/1.jpg": "a picture", "Annotations/1.xml": "<annotation/>"} {
