@@ -93,6 +93,7 @@ const routesWithoutRunBytes = `
 	PATCH /api/notifications/delivery  DELETE /api/notifications/{subscription}  GET /api/users  GET /api/usage
 	PATCH /api/users/{name}  DELETE /api/users/{name}  GET /api/reservations  POST /api/reservations  DELETE /api/reservations/{id}
 	GET /api/shares  GET /api/scheduling  PATCH /api/scheduling  GET /api/limits  PATCH /api/limits  DELETE /api/limits
+	POST /api/users  GET /api/users/{name}/removal
 	GET /api/availability  DELETE /api/resumable/{id}
 	GET /api/sessions  DELETE /api/sessions/{session}  GET /api/me  GET /api/me/tokens  POST /api/me/tokens
 	DELETE /api/me/tokens/{token}  GET /api/openapi.json  GET /healthz  GET /readyz  GET /login  GET /login/provider

@@ -43,6 +43,18 @@ type User struct {
 	Subject   string `json:"subject,omitempty"`
 	SignsInAs string `json:"signs_in_as,omitempty"`
 	Blocked   bool   `json:"blocked,omitempty"`
+	// Status is empty in responses of older releases.
+	Status UserStatus `json:"status,omitempty"`
+	// AssignedRole is Role, or else the role of the user's invitation, admission rule or most
+	// recently expired token. It is empty if unknown.
+	AssignedRole fsm.Role `json:"assigned_role,omitempty"`
+	// Expires is when the access or the invitation ends or ended. It is omitted if it never does.
+	Expires *time.Time `json:"expires,omitempty"`
+	// Machines lists the machines whose node runs under the user's account, which makes the user an
+	// administrator.
+	Machines []string `json:"machines,omitempty"`
+	// RunsAs is sent only to administrators, and omitted if the lookup fails.
+	RunsAs *UnixAccount `json:"runs_as,omitempty"`
 }
 
 // UserRemoval lists what removing a user has stopped, and what continues.
@@ -54,6 +66,14 @@ type UserRemoval struct {
 	// Running are the experiments that continue. CancelCommand cancels them; it is empty for none.
 	Running       []uint64 `json:"running"`
 	CancelCommand string   `json:"cancel_command"`
+	// Tokens, Sessions and Secrets count what is deleted. Tokens includes invitations.
+	Tokens   int `json:"tokens"`
+	Sessions int `json:"sessions"`
+	Secrets  int `json:"secrets"`
+	// Blocked reports that the user's account at the identity provider can no longer sign in.
+	Blocked bool `json:"blocked"`
+	// Machines is as in User. The user remains an administrator until these are removed.
+	Machines []string `json:"machines,omitempty"`
 }
 
 // AttemptTokenPrefix begins the tokens with which experiments act for the people who submitted them.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -186,7 +187,7 @@ func (s *Server) wire(o Options) {
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
 	s.stacks = output.NewStacks(base, gate, o.Stacks)
 	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit}
-	s.users = &signin.Users{Base: base, JoinCommand: s.bootstrap.Command, Joins: o.Joins}
+	s.users = &signin.Users{Base: base, FindAccount: account.Find, JoinCommand: s.bootstrap.Command, Joins: o.Joins}
 }
 
 // Handler returns the router wrapped in all middleware. The caller's http.Server must set the

@@ -123,7 +123,19 @@ func (s *Handlers) identify(r *http.Request) handler.Caller {
 			return c
 		}
 	}
-	return handler.Caller{Refused: s.failed.add(AddressOf(r), message.New("api.token_unknown"))}
+	return handler.Caller{Refused: s.rejectToken(r, text, message.New("api.token_unknown"))}
+}
+
+// rejectToken counts a failure and returns its error. The reason is unknown, unless the token has
+// expired; only a holder of the secret can learn that.
+func (s *Handlers) rejectToken(r *http.Request, text string, unknown message.Message) *api.Error {
+	e := s.failed.add(AddressOf(r), unknown)
+	a := s.Cluster.State().View().AccessBySecret(SecretOf(text))
+	if e.Status != http.StatusUnauthorized || a == nil || a.Kind != fsm.AccessUser || !a.Expired(s.Cluster.Now()) {
+		return e
+	}
+	expired := message.New("api.token_expired_at", "user", a.User, "time", a.ExpiresAt.UTC().Format("2006-01-02 15:04"))
+	return api.NewError(http.StatusUnauthorized, expired, message.New("api.token_renew", "user", shellWord(a.User)))
 }
 
 // credentials returns the token text and its expected kind. An Authorization header takes

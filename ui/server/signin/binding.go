@@ -58,7 +58,7 @@ func (k known) admitted(p *fsm.IdentityProvider, user *fsm.Person) fsm.Role {
 
 func (k known) matches(who string, user *fsm.Person) bool {
 	if group, is := strings.CutPrefix(who, "group:"); is {
-		return slices.Contains(k.groups, group)
+		return slices.Contains(k.groups, strings.TrimPrefix(group, "/"))
 	}
 	if domain, is := strings.CutPrefix(who, "@"); is {
 		_, own, _ := strings.Cut(k.email, "@")
@@ -81,15 +81,49 @@ func (k known) admissionHint(p *fsm.IdentityProvider) message.Message {
 			return k.bindingHint(a.Who)
 		}
 	}
-	if k.unverified {
+	trusted := k
+	trusted.email = k.unverified
+	switch {
+	case k.unverified != "" && trusted.admitted(p, nil) != "":
 		return message.New("api.email_unverified")
+	case k.groupsOmitted && slices.ContainsFunc(p.Admit, isGroupRule):
+		return message.New("api.groups_overage")
+	case k.email+k.unverified == "" && slices.ContainsFunc(p.Admit, isAddressRule):
+		return message.New("api.email_missing")
 	}
 	return message.New("api.ask_admission")
 }
 
+func isGroupRule(a fsm.Admission) bool { return strings.HasPrefix(a.Who, "group:") }
+
+func isAddressRule(a fsm.Admission) bool { return !isGroupRule(a) && strings.Contains(a.Who, "@") }
+
+// isUserRule reports whether a admits the user of that name.
+func isUserRule(a fsm.Admission) bool { return a.Who != "*" && !isGroupRule(a) && !isAddressRule(a) }
+
+// ownRule returns the role of the rule that names user, or "". p may be nil.
+func ownRule(p *fsm.IdentityProvider, user string) fsm.Role {
+	if p == nil {
+		return ""
+	}
+	for _, a := range p.Admit {
+		if isUserRule(a) && strings.EqualFold(a.Who, user) {
+			return a.Role
+		}
+	}
+	return ""
+}
+
+// hasIdentity reports whether p is bound to an account at the identity provider, or will be at
+// their first sign-in. p may be nil.
+func hasIdentity(p *fsm.Person) bool { return p != nil && (p.Subject != "" || p.SignsInAs != "") }
+
 // bindingHint returns the command with which an administrator binds the account to a user.
 func (k known) bindingHint(user string) message.Message {
 	command := "cvlab user bind " + shellWord(user) + " " + shellWord(k.subject)
+	if strings.HasPrefix(k.subject, "-") { // Entra ID's subjects are base64url
+		command = "cvlab user bind -- " + shellWord(user) + " " + shellWord(k.subject)
+	}
 	if k.email != "" {
 		command = "cvlab user sign-in " + shellWord(user) + " " + shellWord(k.email)
 	}

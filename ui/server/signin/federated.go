@@ -38,12 +38,19 @@ type tried struct {
 	Nonce    string `json:"nonce"`
 	Verifier string `json:"verifier"`
 	Next     string `json:"next"`
+	// Groups reports that the optional scope "groups" was requested.
+	Groups bool `json:"groups,omitempty"`
 }
 
 // ToProvider redirects a browser to the identity provider.
 func (s *Handlers) ToProvider(w http.ResponseWriter, r *http.Request) error {
-	t := tried{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: ownPath(r.URL.Query().Get("next"))}
-	address, err := s.addressAtProvider(r, t)
+	return s.toProvider(w, r, r.URL.Query().Get("next"), true)
+}
+
+// toProvider starts a sign-in. If groups is set, it requests that scope where a rule may need it.
+func (s *Handlers) toProvider(w http.ResponseWriter, r *http.Request, next string, groups bool) error {
+	t := tried{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Next: ownPath(next), Groups: groups}
+	address, err := s.addressAtProvider(r, &t)
 	if err != nil {
 		return s.signInAgain(w, r, credential{Next: t.Next}, err)
 	}
@@ -56,7 +63,9 @@ func (s *Handlers) ToProvider(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (s *Handlers) addressAtProvider(r *http.Request, t tried) (string, error) {
+// addressAtProvider returns the URL that starts the sign-in t. It clears t.Groups if that scope is
+// not requested.
+func (s *Handlers) addressAtProvider(r *http.Request, t *tried) (string, error) {
 	p := s.Cluster.State().View().IdentityProvider()
 	if p == nil {
 		return "", api.NewError(http.StatusNotFound, message.New("api.no_provider"))
@@ -65,9 +74,12 @@ func (s *Handlers) addressAtProvider(r *http.Request, t tried) (string, error) {
 	if err != nil {
 		return "", providerFailed(err)
 	}
-	_, way, err := s.provider(ctx, r, p)
+	found, way, err := s.provider(ctx, r, p)
 	if err != nil {
 		return "", err
+	}
+	if t.Groups = t.Groups && needsGroupsScope(p, found); t.Groups {
+		way.Scopes = append(way.Scopes, "groups")
 	}
 	return way.AuthCodeURL(t.State, oidc.Nonce(t.Nonce), oauth2.S256ChallengeOption(t.Verifier)), nil
 }
@@ -84,6 +96,11 @@ func (s *Handlers) FromProvider(w http.ResponseWriter, r *http.Request) error {
 		if text, err := base64.RawURLEncoding.DecodeString(c.Value); err == nil {
 			_ = json.Unmarshal(text, &t) // a corrupt cookie has no state and is rejected below
 		}
+	}
+	// Keycloak advertises every scope of the realm, but rejects those that this client lacks. A
+	// mapper may send the groups anyway.
+	if q := r.URL.Query(); t.Groups && q.Get("error") == "invalid_scope" && q.Get("state") == t.State {
+		return s.toProvider(w, r, t.Next, false)
 	}
 	s.setTried(w, r, "", -time.Second)
 	user, role, err := s.personFrom(w, r, t)
@@ -140,14 +157,15 @@ type known struct {
 	issuer, subject string
 	name            string
 	email           string // empty unless verified
-	unverified      bool   // the account has an unverified address
+	unverified      string // the address, if it is not verified
 	groups          []string
+	groupsOmitted   bool // Entra ID omits the groups of an account that has too many
 }
 
 func (k known) identity() string { return fsm.Identity(k.issuer, k.subject) }
 
 // called returns the account's display name.
-func (k known) called() string { return cmp.Or(k.email, k.name, k.subject) }
+func (k known) called() string { return cmp.Or(k.email, k.unverified, k.name, k.subject) }
 
 // as returns the addresses for which an administrator may have announced the account.
 func (k known) as() []string {
@@ -211,20 +229,25 @@ func merge(claims, info map[string]any) {
 	}
 }
 
+// read extracts the claims that cvlab uses.
 func read(p *fsm.IdentityProvider, id *oidc.IDToken, claims map[string]any) known {
-	k := known{issuer: id.Issuer, subject: id.Subject}
-	claim := p.Claim
-	if claim == "" {
-		claim = "preferred_username"
-	}
-	k.name, _ = claims[claim].(string)
-	if address, is := claims["email"].(string); is && (p.TrustEmail || claims["email_verified"] == true || claims["email_verified"] == "true") {
+	k := known{issuer: id.Issuer, subject: id.Subject, groupsOmitted: claimAt(claims, "_claim_names", "groups") != nil}
+	address, _ := claims["email"].(string)
+	if p.TrustEmail || claims["email_verified"] == true || claims["email_verified"] == "true" {
 		k.email = address
 	} else {
-		k.unverified = address != ""
+		k.unverified = address
 	}
-	for _, key := range []string{"groups", "roles"} {
-		list, _ := claims[key].([]any)
+	k.name, _ = claims[cmp.Or(p.Claim, "preferred_username")].(string)
+	if k.name == "" && p.Claim == "" { // Google sends no user name
+		k.name = address
+	}
+	for _, path := range [][]string{{"groups"}, {"roles"}, {"isMemberOf"}, {"realm_access", "roles"}, {"resource_access", p.ClientID, "roles"}} {
+		value := claimAt(claims, path...)
+		list, isList := value.([]any)
+		if !isList { // some providers send a single group as a string
+			list = []any{value}
+		}
 		for _, g := range list {
 			if name, is := g.(string); is {
 				k.groups = append(k.groups, strings.TrimPrefix(name, "/")) // Keycloak writes a path
@@ -232,4 +255,14 @@ func read(p *fsm.IdentityProvider, id *oidc.IDToken, claims map[string]any) know
 		}
 	}
 	return k
+}
+
+// claimAt returns a nested claim, or nil if it is absent.
+func claimAt(claims map[string]any, path ...string) any {
+	var value any = claims
+	for _, key := range path {
+		object, _ := value.(map[string]any)
+		value = object[key]
+	}
+	return value
 }

@@ -112,7 +112,7 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 		return handler.NotReady(message.New("start.token"))
 	}
 	if user == "" {
-		return s.failed.add(AddressOf(r), message.New("api.sign_in_failed"))
+		return s.rejectToken(r, got.Token, message.New("api.sign_in_failed"))
 	}
 	access, err := s.startSession(w, r, session{user: user, role: role, from: fsm.FromLink, with: with, spend: spend, ends: s.Cluster.Ends(sessionLife)})
 	if err != nil {
@@ -123,6 +123,9 @@ func (s *Handlers) signIn(w http.ResponseWriter, r *http.Request, got credential
 	}
 	if wantsJSON {
 		return handler.Answer(w, http.StatusOK, api.Me{User: user, Role: role, Token: access.ID, Expires: api.TimeOrNull(access.ExpiresAt)})
+	}
+	if with != nil && isInvitation(with) {
+		return s.welcome(w, r, access)
 	}
 	w.Header().Set("Location", s.destination(got.Next, user))
 	w.WriteHeader(http.StatusSeeOther)
@@ -150,7 +153,8 @@ func (s *Handlers) startSession(w http.ResponseWriter, r *http.Request, n sessio
 			return access, err
 		}
 	}
-	if _, err := s.Propose(w, r, fsm.Entry{By: n.user, At: time.Now(), Command: &fsm.Grant{Access: access, Spend: n.spend, Tidy: true}}); err != nil {
+	tidy := manyExpired(s.Cluster.State().View(), s.Cluster.Now())
+	if _, err := s.Propose(w, r, fsm.Entry{By: n.user, At: time.Now(), Command: &fsm.Grant{Access: access, Spend: n.spend, Tidy: tidy}}); err != nil {
 		return access, err
 	}
 	http.SetCookie(w, &http.Cookie{

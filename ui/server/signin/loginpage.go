@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -23,6 +24,13 @@ type signInPage struct {
 	Hint   string
 	// Provider says that one can sign in with another account; "" where that is not so.
 	Provider string
+	// Address is the configured URL of the web UI, or "". A sign-in through the provider must start
+	// there, because the provider redirects to it and cookies belong to one host.
+	Address string
+	// Invited describes the invitation that Code belongs to, if any.
+	Invited string
+	// Welcome, Token and Login are set after an invitation was accepted.
+	Welcome, Token, Login string
 }
 
 // LoginPage shows a form. It changes nothing: link previews and prefetching must not spend the code.
@@ -30,6 +38,9 @@ func (s *Handlers) LoginPage(w http.ResponseWriter, r *http.Request) error {
 	p := signInPage{Code: message.Clip(r.URL.Query().Get("code"), 100), User: handler.CallerOf(r).User, Next: ownPath(r.URL.Query().Get("next"))}
 	if from, err := url.Parse(r.Referer()); err == nil && from.Host == r.Host && p.Next == "/" {
 		p.Next = ownPath(from.RequestURI())
+	}
+	if a := s.holder(p.Code, fsm.AccessLogin).Access; a != nil && isInvitation(a) {
+		p.Invited = message.New("api.page_invited", "user", a.User, "role", message.Word(a.Role)).In(languageOf(r))
 	}
 	s.showSignIn(w, r, http.StatusOK, p)
 	return nil
@@ -81,6 +92,7 @@ func (s *Handlers) showSignIn(w http.ResponseWriter, r *http.Request, status int
 	p.Node, p.Text = s.NodeName, signInTexts(languageOf(r))
 	if provider := s.Cluster.State().View().IdentityProvider(); provider != nil {
 		p.Provider = message.New("api.page_provider", "provider", cmp.Or(provider.Title, hostOf(provider.Issuer))).In(languageOf(r))
+		p.Address = strings.TrimRight(provider.Address, "/")
 	}
 	// The reader being gone is nobody's problem.
 	_ = signInTemplate().Execute(w, p)
@@ -124,6 +136,7 @@ func signInTexts(l message.Language) map[string]string {
 		"title": message.New("api.page_title"), "on": message.New("api.page_node"), "as": message.New("api.page_signed_in"),
 		"out": message.New("api.page_sign_out"), "in": message.New("api.page_sign_in"), "link": message.New("api.page_link"),
 		"token": message.New("api.page_token"), "where": message.New("api.page_where"), "or": message.New("api.page_terminal_link"), "help": message.New("api.page_help"),
+		"accept": message.New("api.page_accept"), "save": message.New("api.page_welcome_token"), "cli": message.New("api.page_welcome_cli"), "continue": message.New("api.page_continue"),
 	} {
 		texts[name] = m.In(l)
 	}
@@ -137,18 +150,22 @@ func signInTemplate() *template.Template {
 <title>{{.Text.title}} · cvlab</title><link rel="icon" href="/icon.svg"><link rel="stylesheet" href="/app.css"></head><body><main class="signin">
 <img src="/icon.svg" width="40" height="40" alt="">
 <h1>cvlab</h1><p class="muted">{{.Text.on}} {{.Node}}</p>
-{{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>{{end}}
+{{if .Token}}<h2>{{.Welcome}}</h2>
+<p>{{.Text.save}}</p><p class="copyable"><code id="token">{{.Token}}</code></p>
+{{if .Login}}<p>{{.Text.cli}}</p><p class="copyable"><code id="login">CVLAB_TOKEN={{.Token}} {{.Login}}</code></p>{{end}}
+<p><a class="button main" href="{{.Next}}">{{.Text.continue}}</a></p>
+{{else}}{{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>{{end}}
 <form method="post" action="/login">
 {{if .Failed}}<p class="bad" role="alert">{{.Failed}}{{if .Hint}} · {{.Hint}}{{end}}</p>{{end}}
 <input type="hidden" name="next" value="{{.Next}}">
-{{if .Code}}<p>{{.Text.link}}</p><input type="hidden" name="code" value="{{.Code}}">
-<button class="main" autofocus>{{.Text.in}}</button>
-{{else}}{{if .Provider}}<p><a class="button main" href="/login/provider?next={{.Next}}">{{.Provider}}</a></p>{{end}}
+{{if .Code}}<p>{{or .Invited .Text.link}}</p><input type="hidden" name="code" value="{{.Code}}">
+<button class="main" autofocus>{{if .Invited}}{{.Text.accept}}{{else}}{{.Text.in}}{{end}}</button>
+{{else}}{{if .Provider}}<p><a class="button main" href="{{.Address}}/login/provider?next={{.Next}}">{{.Provider}}</a></p>{{end}}
 <label>{{.Text.token}} <input type="password" name="token" autocomplete="current-password" required autofocus></label>
 <button class="main">{{.Text.in}}</button>
-<p class="muted small">{{.Text.where}} <code>cvlab token create --user NAME --role member</code></p>
+<p class="muted small">{{.Text.where}} <code>cvlab user invite NAME</code></p>
 <p class="muted small">{{.Text.or}}</p>
-<p class="small"><a href="/help/sharing#invite-a-colleague">{{.Text.help}}</a></p>{{end}}</form>
+<p class="small"><a href="/help/sharing#invite-a-colleague">{{.Text.help}}</a></p>{{end}}</form>{{end}}
 </main></body></html>
 `))
 }

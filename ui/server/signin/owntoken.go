@@ -39,7 +39,7 @@ func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: s.loginCommand(r.Context())})
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: loginCommand(r.Context(), s.Cluster)})
 }
 
 // RevokeOwnToken revokes one of the caller's tokens.

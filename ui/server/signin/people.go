@@ -12,7 +12,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
@@ -20,6 +19,8 @@ import (
 type Users struct {
 	*handler.Base
 	Joins JoinTokens
+	// FindAccount looks up a Unix account on this machine.
+	FindAccount func(ctx context.Context, name string) (*account.Person, error)
 	// JoinCommand returns the command that adds a machine with a join token, or "".
 	JoinCommand func(token string) string
 }
@@ -29,65 +30,6 @@ type JoinTokens interface {
 	// CreateJoinToken creates and commits a token. Its text is returned only once and is never
 	// stored.
 	CreateJoinToken(ctx context.Context, by string, uses int, ttl time.Duration) (token string, access *fsm.Access, err error)
-}
-
-// ListUsers lists users with their experiment counts.
-func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
-	view, now := s.Cluster.State().View(), s.Cluster.Now()
-	by := map[string]*api.User{}
-	get := func(name string) *api.User {
-		if by[name] == nil {
-			by[name] = &api.User{Name: name, Counts: map[fsm.Status]int{}}
-		}
-		return by[name]
-	}
-	for a := range view.AllAccess() {
-		if (a.Kind == fsm.AccessUser || a.Kind == fsm.AccessSession) && !a.Expired(now) {
-			if u := get(a.User); a.Role.Allows(u.Role) || u.Role == "" {
-				u.Role = a.Role
-			}
-		}
-	}
-	for p := range view.People() {
-		if p.Subject != "" || p.SignsInAs != "" {
-			get(p.Name)
-		}
-	}
-	for sub := range view.Subscriptions() { // subscriptions outlast their user's tokens
-		get(sub.User)
-	}
-	for e := range view.Experiments() {
-		u := get(e.User)
-		u.Experiments++
-		u.Counts[e.Status]++
-	}
-	for subject, disk := range view.Disks() {
-		if u := by[subject.User]; u != nil && subject.User != "" {
-			u.DiskBytes = disk.Total()
-		}
-	}
-	used := map[string]fsm.Used{}
-	view.Usage(0, now, func(k fsm.UsageKey, u fsm.Used) {
-		sum := used[k.User]
-		sum.Add(u)
-		used[k.User] = sum
-	})
-	out := make([]api.User, 0, len(by))
-	for _, u := range by {
-		sum := present.UsageSum(used[u.Name])
-		u.GPUSeconds, u.IdleGPUSeconds, u.WaitedSeconds = sum.GPUSeconds, sum.IdleGPUSeconds, sum.WaitedSeconds
-		if p := view.Person(u.Name); p != nil {
-			u.Account, u.UserID, u.AllowSetuid = p.Account, p.ID, p.MayGain
-			u.OnlyUserID, u.Removed = p.OnlyID(), p.Removed || p.Blocked && u.Role == ""
-			if handler.CallerOf(r).Role.Allows(fsm.Admin) {
-				u.Issuer, u.Subject = p.Identity()
-				u.SignsInAs, u.Blocked = p.SignsInAs, p.Blocked
-			}
-		}
-		out = append(out, *u)
-	}
-	slices.SortFunc(out, func(a, b api.User) int { return strings.Compare(a.Name, b.Name) })
-	return handler.Answer(w, http.StatusOK, api.UsersAnswer{Users: out})
 }
 
 // Me describes the caller and their token.
@@ -182,16 +124,16 @@ func (s *Users) createUserToken(w http.ResponseWriter, r *http.Request, q api.To
 	}
 	made := api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)}
 	if q.Kind == fsm.AccessUser {
-		made.Login = s.loginCommand(r.Context())
+		made.Login = loginCommand(r.Context(), s.Cluster)
 	}
 	return handler.Answer(w, http.StatusCreated, made)
 }
 
 // loginCommand returns the command that signs another computer's CLI in to this node. The node's ID
 // serves as its fingerprint.
-func (s *Users) loginCommand(ctx context.Context) string {
-	id := s.Cluster.Status(ctx).Answered.ID
-	if n := s.Cluster.State().View().Node(id); n != nil && n.HTTP != "" {
+func loginCommand(ctx context.Context, cluster handler.Cluster) string {
+	id := cluster.Status(ctx).Answered.ID
+	if n := cluster.State().View().Node(id); n != nil && n.HTTP != "" {
 		return "cvlab login https://" + n.HTTP + " --fingerprint " + id
 	}
 	return ""
@@ -251,13 +193,7 @@ func (s *Users) PatchUser(w http.ResponseWriter, r *http.Request) error {
 	if p.Account != nil || p.AllowSetuid != nil || p.SignsInAs != nil || p.Subject != nil || p.Blocked != nil {
 		return s.patchAccount(w, r, name, p)
 	}
-	if !p.Role.Valid() {
-		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_invalid"))
-	}
-	if _, err := s.Commit(w, r, &fsm.SetRole{User: name, Role: p.Role}); err != nil {
-		return err
-	}
-	return handler.Done(w, message.New("api.role_changed", "user", name, "role", message.Word(p.Role)))
+	return s.changeRole(w, r, name, p.Role)
 }
 
 // patchAccount changes a user's Unix account, or their account at the identity provider.

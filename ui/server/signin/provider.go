@@ -75,26 +75,21 @@ func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
 	if err := handler.ReadBody(r, &q, false); err != nil {
 		return err
 	}
-	p := fsm.IdentityProvider{
-		Issuer: strings.TrimSpace(q.Issuer), ClientID: strings.TrimSpace(q.ClientID), Title: q.Title, Claim: q.Claim, Address: q.Address, TrustEmail: q.TrustEmail, Authorities: q.Authorities,
-	}
-	if p.Issuer != "" && !strings.Contains(p.Issuer, "://") {
-		p.Issuer = "https://" + p.Issuer
-	}
-	for _, a := range q.Admit {
-		p.Admit = append(p.Admit, fsm.Admission(a))
-	}
-	if err := handler.CheckText("title", q.Title, api.MaxName); err != nil {
+	p, err := providerOf(q)
+	if err != nil {
 		return err
 	}
 	ctx, err := contextFor(r.Context(), &p)
 	if err == nil {
 		_, err = oidc.NewProvider(ctx, p.Issuer)
 	}
+	if err != nil && strings.Contains(err.Error(), "{tenantid}") { // Entra ID's "common" endpoint
+		return api.NewError(http.StatusBadGateway, message.New("api.provider_failed", "error", message.Clip(err.Error(), 300)), message.New("api.provider_multitenant"))
+	}
 	if err != nil {
 		return providerFailed(err)
 	}
-	if r.URL.Query().Get("dry_run") == "1" {
+	if handler.Flag(r, "dry_run") {
 		return handler.Done(w, message.New("api.provider_answers", "provider", p.Issuer))
 	}
 	if q.ClientSecret != "" {
@@ -110,10 +105,51 @@ func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	said := []message.Message{message.New("api.provider_set", "provider", p.Issuer)}
+	if users := usersLosingRules(s.Cluster.State().View(), &p); len(users) > 0 {
+		said = append(said, message.New("api.provider_rules_dropped", "users", users))
+	}
 	if _, err := s.Commit(w, r, &fsm.SetIdentityProvider{Provider: &p}); err != nil {
 		return err
 	}
-	return handler.Done(w, message.New("api.provider_set", "provider", p.Issuer))
+	return handler.Done(w, message.All(said))
+}
+
+// providerOf validates a request and returns the record to store.
+func providerOf(q api.IdentityProvider) (fsm.IdentityProvider, error) {
+	p := fsm.IdentityProvider{
+		Issuer: withScheme(q.Issuer), ClientID: strings.TrimSpace(q.ClientID), Title: q.Title, Claim: strings.TrimSpace(q.Claim),
+		Address: withScheme(q.Address), TrustEmail: q.TrustEmail, Authorities: q.Authorities,
+	}
+	if u, err := url.Parse(p.Address); p.Address != "" && (err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.RequestURI(), "/") != "") {
+		return p, api.NewError(http.StatusUnprocessableEntity, message.New("api.address_invalid"))
+	}
+	for _, a := range q.Admit {
+		rule := fsm.Admission{Who: strings.TrimSpace(a.Who), Role: fsm.Role(strings.ToLower(strings.TrimSpace(string(a.Role))))}
+		if rule.Who == "" || !rule.Role.Valid() {
+			return p, api.NewError(http.StatusUnprocessableEntity, message.New("state.admission_invalid", "who", message.Clip(rule.Who, 100)))
+		}
+		p.Admit = append(p.Admit, rule)
+	}
+	return p, handler.CheckText("title", q.Title, api.MaxName)
+}
+
+// withScheme completes a bare host name to an HTTPS URL.
+func withScheme(address string) string {
+	if address = strings.TrimSpace(address); address != "" && !strings.Contains(address, "://") {
+		return "https://" + address
+	}
+	return address
+}
+
+// usersLosingRules returns the users who have an admission rule of their own in v, but not in next.
+func usersLosingRules(v fsm.View, next *fsm.IdentityProvider) (users []string) {
+	for p := range v.People() {
+		if !p.Removed && ownRule(v.IdentityProvider(), p.Name) != "" && ownRule(next, p.Name) == "" {
+			users = append(users, p.Name)
+		}
+	}
+	return users
 }
 
 // RemoveProvider disables sign-in through the identity provider.
@@ -186,14 +222,17 @@ func (s *Handlers) provider(ctx context.Context, r *http.Request, p *fsm.Identit
 			return nil, nil, api.NewError(http.StatusServiceUnavailable, message.New("api.provider_secret"), message.New("api.provider_secret_hint"))
 		}
 	}
+	scopes := []string{oidc.ScopeOpenID, "profile", "email"}
+	return found, &oauth2.Config{ClientID: p.ClientID, ClientSecret: secret, Endpoint: found.Endpoint(), RedirectURL: ownAddress(r, p.Address) + callbackPath, Scopes: scopes}, nil
+}
+
+// needsGroupsScope reports whether a rule admits a group and the provider offers the scope
+// "groups".
+func needsGroupsScope(p *fsm.IdentityProvider, found *oidc.Provider) bool {
 	var offers struct {
 		Scopes []string `json:"scopes_supported"`
 	}
-	scopes := []string{oidc.ScopeOpenID, "profile", "email"}
-	if err := found.Claims(&offers); err == nil && slices.Contains(offers.Scopes, "groups") {
-		scopes = append(scopes, "groups")
-	}
-	return found, &oauth2.Config{ClientID: p.ClientID, ClientSecret: secret, Endpoint: found.Endpoint(), RedirectURL: ownAddress(r, p.Address) + callbackPath, Scopes: scopes}, nil
+	return slices.ContainsFunc(p.Admit, isGroupRule) && found.Claims(&offers) == nil && slices.Contains(offers.Scopes, "groups")
 }
 
 func hostOf(address string) string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -11,13 +12,28 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
+// PreviewRemoval returns what RemoveUser would do. It is a route of its own rather than a
+// parameter, so that a node of an older release cannot mistake it for the removal.
+func (s *Users) PreviewRemoval(w http.ResponseWriter, r *http.Request) error {
+	name, view := handler.PathValue(r, "name"), s.Cluster.State().View()
+	if !view.Mentions(name) {
+		return api.NewError(http.StatusNotFound, message.New("state.user_not_found", "user", name))
+	}
+	if err := s.keepAnAdmin(r, view, name); err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusOK, removalOf(view, name, s.Cluster.Now()))
+}
+
 // RemoveUser revokes a user's access, ends their shells, subscriptions and reservations, and holds
 // their pending experiments. Running experiments continue, and the response lists them.
 func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	name := handler.PathValue(r, "name")
 	_ = s.CatchUpWithLeader(r.Context()) // a lagging replica must not block the removal
 	before := s.Cluster.State().View()
-	stopped := before.ActivityOf(name, s.Cluster.Now())
+	if err := s.keepAnAdmin(r, before, name); err != nil {
+		return err
+	}
 	stepwise := before.Version() < fsm.VersionOfIdentity
 	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
 	if stepwise && (err == nil || result.Code == fsm.NotFound && before.Mentions(name)) {
@@ -26,17 +42,31 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	running := s.Cluster.State().View().ActivityOf(name, s.Cluster.Now()).Running
-	removal := &api.UserRemoval{
-		Shells: orEmpty(stopped.Shells), Held: orEmpty(stopped.Pending), Running: orEmpty(running),
-		Subscriptions: len(stopped.Subscriptions), Reservations: orEmpty(stopped.Reservations),
-	}
-	if len(running) > 0 {
-		removal.CancelCommand = "cvlab cancel " + ranges(running)
-	}
+	// An experiment may have started or ended in the meantime.
+	removal, after := removalOf(before, name, s.Cluster.Now()), removalOf(s.Cluster.State().View(), name, s.Cluster.Now())
+	removal.Running, removal.CancelCommand = after.Running, after.CancelCommand
 	out := api.MessageAnswer{Removal: removal}
 	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise))
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// removalOf returns what removing a user from v does.
+func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
+	activity, held := v.ActivityOf(name, now), credentialsByUser(v, now)[name]
+	x := &api.UserRemoval{
+		Shells: orEmpty(activity.Shells), Held: orEmpty(activity.Pending), Running: orEmpty(activity.Running),
+		Subscriptions: len(activity.Subscriptions), Reservations: orEmpty(activity.Reservations),
+		Tokens: held.tokens + len(held.invitations), Sessions: held.sessions, Blocked: hasIdentity(v.Person(name)), Machines: held.machines,
+	}
+	for secret := range v.Secrets() {
+		if secret.User == name {
+			x.Secrets++
+		}
+	}
+	if len(x.Running) > 0 {
+		x.CancelCommand = "cvlab cancel " + ranges(x.Running)
+	}
+	return x
 }
 
 // stopStepwise uses several log entries to do what SetRole does in one since fsm.VersionOfIdentity.
@@ -68,6 +98,9 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool) message.Mes
 	}
 	if len(x.Held) > 0 {
 		said = append(said, message.New("api.removal_held", "experiments", ranges(x.Held)))
+	}
+	if len(x.Machines) > 0 {
+		said = append(said, message.New("api.removal_machines", "user", name, "machines", x.Machines))
 	}
 	if len(x.Running) > 0 && stepwise {
 		said = append(said, message.New("api.removal_before_upgrade"))

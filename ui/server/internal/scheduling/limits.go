@@ -14,11 +14,12 @@ import (
 
 // Limits lists the default limit, the limits of all users, and those of the projects that have any.
 func (s *Handlers) Limits(w http.ResponseWriter, r *http.Request) error {
-	return handler.Answer(w, http.StatusOK, api.LimitsAnswer{Limits: s.limitTable(r, func(fsm.Subject) bool { return true })})
+	return handler.Answer(w, http.StatusOK, api.LimitsAnswer{Limits: s.limitTable(r, nil)})
 }
 
-// limitTable returns the rows of the wanted users and projects, with their current usage.
-func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []api.Limit {
+// limitTable returns the rows of all users and projects with their current usage, or only the row
+// of one subject.
+func (s *Handlers) limitTable(r *http.Request, only *fsm.Subject) []api.Limit {
 	v := s.View(r)
 	used, waiting, roles := v.GPUsInUse(), v.WaitingNow(), s.roles(v)
 	subjects := map[fsm.Subject]bool{{}: true}
@@ -41,8 +42,11 @@ func (s *Handlers) limitTable(r *http.Request, wanted func(fsm.Subject) bool) []
 			subjects[subject] = true
 		}
 	}
+	if only != nil {
+		subjects = map[fsm.Subject]bool{*only: true}
+	}
 	for subject := range subjects {
-		if !wanted(subject) || v.HidesProject(subject.Project) {
+		if v.HidesProject(subject.Project) {
 			continue
 		}
 		row := limitRow(v, subject)
@@ -85,11 +89,11 @@ func limitRow(v fsm.View, subject fsm.Subject) api.Limit {
 	return row
 }
 
-// roles returns the highest role of every user who has a token.
+// roles returns the highest role of every user who has a token, a session or an invitation.
 func (s *Handlers) roles(v fsm.View) map[string]fsm.Role {
 	roles, now := map[string]fsm.Role{}, s.Cluster.Now()
 	for a := range v.AllAccess() {
-		if a.Kind == fsm.AccessUser && !a.Expired(now) && (roles[a.User] == "" || a.Role.Allows(roles[a.User])) {
+		if a.Kind != fsm.AccessJoin && !a.Expired(now) && (roles[a.User] == "" || a.Role.Allows(roles[a.User])) {
 			roles[a.User] = a.Role
 		}
 	}
@@ -112,7 +116,7 @@ func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusOK, s.limitTable(r, func(of fsm.Subject) bool { return of == subject })[0])
+	return handler.Answer(w, http.StatusOK, s.limitTable(r, &subject)[0])
 }
 
 func (s *Handlers) RemoveLimit(w http.ResponseWriter, r *http.Request) error {

@@ -1,0 +1,95 @@
+package signin
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// changeRole sets the role of all of a user's tokens, sessions and invitations, and of their future
+// sign-ins through the identity provider.
+func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, role fsm.Role) error {
+	if !role.Valid() {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_invalid"))
+	}
+	_ = s.CatchUpWithLeader(r.Context()) // without a leader, the commit fails
+	view := s.Cluster.State().View()
+	if role != fsm.Admin {
+		if err := s.mayDemote(r, view, name); err != nil {
+			return err
+		}
+	}
+	// The rule comes first, so that a sign-in between the two entries gets the new role either way.
+	note, err := s.pinRole(w, r, view, name, role)
+	if err != nil {
+		return err
+	}
+	switch result, err := s.Commit(w, r, &fsm.SetRole{User: name, Role: role}); {
+	case result.Code == fsm.NotFound && !note.IsZero() && isUserRule(fsm.Admission{Who: name}):
+		// The user is signed out, so there is only the rule.
+	case result.Code == fsm.NotFound && view.Knows(name):
+		return api.NewError(http.StatusNotFound, message.New("api.role_without_access", "user", name, "command", "cvlab user invite "+shellWord(name)+" --again --role "+string(role)))
+	case result.Code == fsm.NotFound:
+		return api.NewError(http.StatusNotFound, message.New("state.user_not_found", "user", name))
+	case err != nil:
+		return err
+	}
+	said := []message.Message{message.New("api.role_changed", "user", name, "role", message.Word(role))}
+	if !note.IsZero() {
+		said = append(said, note)
+	}
+	return handler.Done(w, message.All(said))
+}
+
+// mayDemote returns an error if a user must remain an administrator. Demoting a node's account
+// would lock the commands on that machine out of administration.
+func (s *Users) mayDemote(r *http.Request, v fsm.View, name string) error {
+	switch machines := credentialsByUser(v, s.Cluster.Now())[name].machines; {
+	case len(machines) > 0 && name == "root":
+		return api.NewError(http.StatusConflict, message.New("api.role_of_root"))
+	case len(machines) > 0:
+		return api.NewError(http.StatusConflict, message.New("api.role_of_node_account", "user", name, "machines", machines))
+	}
+	return s.keepAnAdmin(r, v, name)
+}
+
+// keepAnAdmin returns an error if name is the caller and the last administrator. A change to anyone
+// else leaves the caller. If two administrators remove each other at once, the nodes' accounts
+// remain.
+func (s *Users) keepAnAdmin(r *http.Request, v fsm.View, name string) error {
+	if name != handler.CallerOf(r).User {
+		return nil
+	}
+	for user, held := range credentialsByUser(v, s.Cluster.Now()) {
+		if held.admin && user != name {
+			return nil
+		}
+	}
+	return api.NewError(http.StatusConflict, message.New("api.last_admin"))
+}
+
+// pinRole gives a user of the identity provider an admission rule of their own, ahead of all
+// others, because the rules decide the role at every sign-in. It returns a note for the response,
+// which is zero for other users.
+func (s *Users) pinRole(w http.ResponseWriter, r *http.Request, v fsm.View, name string, role fsm.Role) (message.Message, error) {
+	provider, person := v.IdentityProvider(), v.Person(name)
+	if provider == nil || !hasIdentity(person) || person.Blocked {
+		return message.Message{}, nil
+	}
+	rule := fsm.Admission{Who: name, Role: role}
+	if !isUserRule(rule) { // the name would be read as an address or a group
+		return message.New("api.role_until_sign_in"), nil
+	}
+	next := *provider
+	others := slices.DeleteFunc(slices.Clone(next.Admit), func(a fsm.Admission) bool { return strings.EqualFold(a.Who, name) })
+	next.Admit = append([]fsm.Admission{rule}, others...)
+	// Omit the request's idempotency key, which belongs to SetRole.
+	_, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetIdentityProvider{Provider: &next}})
+	return message.New("api.role_rule_added", "rule", name+"="+string(role)), err
+}
