@@ -1,8 +1,6 @@
 package access
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,10 +9,8 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // AccountsCommand returns "cvlab cluster accounts".
@@ -83,64 +79,6 @@ func idRange(text string) (first, last uint32, err error) {
 		return 0, 0, exitcode.Usagef("Invalid --ids %s: expected FIRST-LAST, such as 2100000000-2100099999", text)
 	}
 	return uint32(a), uint32(b), nil
-}
-
-func userCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "user", Short: "Manage users and their accounts", Args: cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	c.AddCommand(userListCommand(env), userRemoveCommand(env), userAccountCommand(env), userSignInCommand(env), userBindCommand(env), userUnbindCommand(env), userUnblockCommand(env))
-	return c
-}
-
-func userListCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:   "list",
-		Short: "List users with their roles and accounts",
-		Args:  cli.NoArgs,
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.UsersAnswer, error) {
-			return client.Get[api.UsersAnswer](ctx, c, "/api/users", nil)
-		}, func(ios *term.IO, answer api.UsersAnswer) error {
-			t := term.NewTable(ios.Stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "IDENTITY")
-			for _, u := range answer.Users {
-				id := ""
-				if u.UserID != 0 {
-					id = fmt.Sprint(u.UserID)
-				}
-				role, account, identity := string(u.Role), cmp.Or(u.Account, u.Name), u.SignsInAs
-				if u.Removed {
-					role = "removed"
-				}
-				if u.OnlyUserID {
-					account = ""
-				}
-				if u.Subject != "" {
-					identity = u.Subject + " at " + u.Issuer
-				}
-				t.Row(u.Name, role, fmt.Sprint(u.Experiments), account, id, identity)
-			}
-			return t.Flush()
-		}),
-	}
-}
-
-func userRemoveCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:     "remove NAME",
-		Aliases: []string{"rm"},
-		Short:   "Remove a user and revoke their access",
-		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their
-shells, cancels their notifications and reservations, and holds their pending experiments.
-
-Results are kept. Running experiments continue; they are listed with the command to cancel them.
-
-  cvlab user remove kim`,
-		Args: cli.ExactArgs(1, "user name\nList users with: cvlab user list"),
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
-			return c.RemoveUser(ctx, args[0])
-		}, func(ios *term.IO, m api.MessageAnswer) error {
-			return ios.DoneLines(m, strings.ReplaceAll(m.Message, "; ", "\n"))
-		}),
-	}
 }
 
 func userAccountCommand(env *cli.Env) *cobra.Command {

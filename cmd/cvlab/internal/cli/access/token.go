@@ -117,19 +117,25 @@ func tokenListCommand(env *cli.Env) *cobra.Command {
 			if env.JSON {
 				return env.PrintJSON(map[string]any{"tokens": list})
 			}
-			t := term.NewTable(env.Stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "CREATED BY", "CREATED", "PARENT")
+			t := term.NewTable(env.Stdout, "ID", "KIND", "USER", "ROLE", "USES", "EXPIRES", "CREATED BY", "CREATED", "PARENT").Optional("CREATED", "CREATED BY", "USES", "PARENT")
 			for _, x := range list {
-				if x.Expired {
-					continue // the cluster deletes it soon
+				if x.Expired && x.Kind != fsm.AccessUser {
+					continue
 				}
 				expires, uses := "never", ""
 				if x.Expires != nil {
 					expires = x.Expires.Local().Format(time.DateTime)
 				}
+				if x.Expired {
+					expires = "expired " + strings.TrimSuffix(expires, "never") // or its parent was revoked
+				}
 				if x.Kind == fsm.AccessJoin {
 					uses = fmt.Sprint(x.Uses)
 				}
 				t.Row(x.ID, string(x.Kind), x.User, string(x.Role), uses, expires, x.By, term.Ago(x.CreatedAt, time.Now()), x.Parent)
+				if x.Expired {
+					t.Paint(term.Yellow, "EXPIRES")
+				}
 			}
 			return t.Flush()
 		}),

@@ -77,7 +77,7 @@ func limited(l api.LimitOf, amount func(int64) string) string {
 	case l.Limit == nil && l.Used == nil:
 		return "unlimited"
 	case l.Limit == nil:
-		return amount(*l.Used)
+		return amount(*l.Used) + " of ∞"
 	case l.Used == nil:
 		return amount(*l.Limit)
 	}

@@ -1,0 +1,103 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func userRemoveCommand(env *cli.Env) *cobra.Command {
+	var yes, dry bool
+	c := &cobra.Command{
+		Use:     "remove NAME",
+		Aliases: []string{"rm"},
+		Short:   "Remove a user and revoke their access",
+		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their shells, cancels their notifications and reservations, and holds their pending experiments.
+
+Results are kept. Running experiments continue; they are listed with the command to cancel them. On a terminal, the command first shows what will happen and asks for confirmation.`,
+		Example: "  cvlab user remove kim --dry-run\n  cvlab user remove kim",
+		Args:    cli.ExactArgs(1, "user name\nList users with: cvlab user list"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			if dry {
+				return previewRemoval(ctx, env.IO, c, args[0])
+			}
+			if !yes && term.IsTerminal(env.Stdin) {
+				if err := confirmRemoval(ctx, env.IO, c, args[0]); err != nil {
+					return err
+				}
+			}
+			m, err := c.RemoveUser(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return env.DoneLines(m, strings.ReplaceAll(m.Message, "; ", "\n"))
+		}),
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show what would happen without removing the user")
+	return c
+}
+
+func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name string) error {
+	removal, err := c.PreviewUserRemoval(ctx, name)
+	switch {
+	case err != nil:
+		return err
+	case ios.JSON:
+		return ios.PrintJSON(removal)
+	}
+	printRemoval(ios.Stdout, name, removal)
+	return nil
+}
+
+func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name string) error {
+	removal, err := c.PreviewUserRemoval(ctx, name)
+	// A node of an older release has no preview, and responds with 404 for a user who exists.
+	if e, is := errors.AsType[*api.Error](err); is && e.Status == http.StatusNotFound {
+		term.PrintText(ios.Stderr, "Cannot preview the removal: ", e.Detail)
+	} else if err != nil {
+		return err
+	} else {
+		printRemoval(ios.Stderr, name, removal)
+	}
+	agreed, err := ios.Confirm(ctx, "Remove "+term.Plain(name)+"?")
+	if err == nil && !agreed {
+		return errors.New("the user was not removed")
+	}
+	return err
+}
+
+// printRemoval lists the effects that removing a user will have.
+func printRemoval(w io.Writer, name string, x api.UserRemoval) {
+	term.PrintText(w, "", "Removing "+name+" will:")
+	for _, effect := range []struct {
+		applies bool
+		text    string
+	}{
+		{x.Tokens+x.Sessions > 0, fmt.Sprintf("revoke %s and %s", term.Count(x.Tokens, "token"), term.Count(x.Sessions, "browser session"))},
+		{x.Blocked, "block their single sign-on account"},
+		{x.Secrets > 0, "delete " + term.Count(x.Secrets, "secret")},
+		{x.Subscriptions > 0, "delete " + term.Count(x.Subscriptions, "notification destination")},
+		{len(x.Reservations) > 0, "cancel " + term.Count(len(x.Reservations), "reservation")},
+		{len(x.Shells) > 0, "close their shells: " + display.Ranges(x.Shells)},
+		{len(x.Held) > 0, "hold their pending experiments: " + display.Ranges(x.Held)},
+		{len(x.Running) > 0, "let their running experiments continue: " + display.Ranges(x.Running)},
+		{len(x.Machines) > 0, "leave them an administrator, because their account runs the node of " + strings.Join(x.Machines, ", ")},
+		{true, "keep their results, files, datasets and reports"},
+	} {
+		if effect.applies {
+			term.PrintText(w, "  - ", effect.text)
+		}
+	}
+}
