@@ -262,9 +262,9 @@ func TestNumbersAreTheSameHoweverWritten(t *testing.T) {
 }
 
 func TestOptionsOfACommand(t *testing.T) {
-	settings, options := WithCommand([]fsm.Param{number("wd", 0)}, strings.Fields("torchrun --standalone train.py --lr 0.1 --bias -1 --wd {wd} model.depth=50 --amp --name=실험 -v"))
+	settings, options := WithCommand([]fsm.Param{number("wd", 0)}, strings.Fields("torchrun --standalone train.py --lr 0.1 --bias -1 --wd {wd} {--seed} --out {wd}.pt model.depth=50 --amp --name=실험 -v"))
 	got, _ := json.Marshal(api.Params(settings))
-	want := `{"wd":0,"standalone":true,"lr":"0.1","bias":"-1","model.depth":"50","amp":true,"name":"실험","command":"torchrun train.py --wd {wd} -v"}`
+	want := `{"wd":0,"standalone":true,"lr":"0.1","bias":"-1","model.depth":"50","amp":true,"name":"실험","command":"torchrun train.py --out {wd}.pt -v"}`
 	if string(got) != want || len(options) != 7 {
 		t.Errorf("settings %s, options %v", got, options)
 	}

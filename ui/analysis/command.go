@@ -12,7 +12,8 @@ import (
 
 // WithCommand adds a command's options to the settings of its config: --lr 0.1, --lr=0.1, lr=0.1
 // and flags such as --amp. The rest of the command becomes the setting "command". It also returns
-// the keys that it added. An option whose value is a placeholder is already in the config.
+// the keys that it added. An option whose value is a placeholder is already in the config. {--lr}
+// and --lr {lr} are left out of the command, which then equals that of a run with --lr 0.1.
 func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options []string) {
 	all = slices.Clone(settings)
 	add := func(key string, v json.RawMessage) bool {
@@ -28,6 +29,9 @@ func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options
 		name, text, joined := strings.Cut(words[i], "=")
 		key := strings.TrimLeft(name, "-+")
 		v := json.RawMessage("true")
+		if strings.HasPrefix(name, "{--") && strings.HasSuffix(name, "}") {
+			continue
+		}
 		if !isName(key) || !joined && !strings.HasPrefix(name, "--") {
 			rest = append(rest, words[i])
 			continue
@@ -35,6 +39,9 @@ func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options
 		if !joined && i+1 < len(words) && isValue(words[i+1]) {
 			i++
 			text, joined = words[i], true
+		}
+		if text == "{"+key+"}" {
+			continue
 		}
 		if joined {
 			v = quoted(text)

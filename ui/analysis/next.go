@@ -31,6 +31,10 @@ func (t *Table) next(groups []*group, effects []api.Effect) *api.NextSweep {
 	if len(groups) == 0 || len(effects) == 0 || ranked < minCompared {
 		return nil
 	}
+	// While results are still coming in, too few of them are no reason for another sweep.
+	if slices.ContainsFunc(t.trials, func(x Trial) bool { return x.Outcome == Open }) && !slices.ContainsFunc(effects, func(e api.Effect) bool { return e.Verdict != unknown }) {
+		return nil
+	}
 	best := groups[0]
 	columns := t.worthVarying(best, groups, effects)
 	if len(columns) == 0 {

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { t } from "../i18n/i18n";
+import { rt } from "../i18n/results";
 import { number } from "../lib/format";
 import type { Axis } from "./data";
 import { maxSmoothing, setView, view } from "./settings";
@@ -10,7 +11,7 @@ const weightOf = (at: number) => (at === 0 ? 0 : Math.min(maxSmoothing, 1 - (1 -
 const placeOf = (weight: number) => Math.round(100 * (1 - Math.sqrt(1 - weight)));
 
 /** How all charts of a page are drawn. */
-export function ViewBar({ axes, children }: { axes: readonly Axis[]; children?: ComponentChildren }) {
+export function ViewBar({ axes, ranked, children }: { axes: readonly Axis[]; ranked: boolean; children?: ComponentChildren }) {
   const v = view.value;
   const [at, slide] = useState(placeOf(v.smoothing));
   const said = useRef(v.smoothing); // what comes back from here must not move a slider that somebody still holds
@@ -39,12 +40,13 @@ export function ViewBar({ axes, children }: { axes: readonly Axis[]; children?: 
         {flip(v.logX, t("charts.logx"), () => setView({ logX: !v.logX }))}
         {flip(v.logY, t("charts.logy"), () => setView({ logY: !v.logY }))}
         {flip(v.calm, t("charts.calm"), () => setView({ calm: !v.calm }), t("charts.calm.why"))}
+        {ranked && flip(!!v.focus, rt("chart.focus"), () => setView({ focus: !v.focus }), rt("chart.focus.why"))}
       </span>
       <label>{t("charts.smoothing")}
         <input type="range" min="0" max="97" value={at} onInput={(e) => slide(Number(e.currentTarget.value))} aria-valuetext={number(weightOf(at), 3)} />
         <output>{number(weightOf(at), 2)}</output>
       </label>
-      {v.zoom && <button type="button" class="main" onClick={() => setView({ zoom: null })}>{t("charts.all")}</button>}
+      {v.zoom && <button type="button" onClick={() => setView({ zoom: null })}>{t("charts.all")}</button>}
     </div>
   );
 }

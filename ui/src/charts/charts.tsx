@@ -4,13 +4,16 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Metrics } from "../api.gen";
 import { said, t } from "../i18n/i18n";
 import { number } from "../lib/format";
+import { narrow } from "../lib/media";
 import { Empty } from "../parts/empty";
 import { Refusal, Said } from "../parts/said";
+import { Skeleton } from "../parts/skeleton";
 import { ViewBar } from "./bar";
+import { colors } from "./colors";
 import type { Axis, Line } from "./data";
+import { Legend, type Entry } from "./legend";
 import { ask, Metric, pinned } from "./metric";
 import { arrange, type Panel } from "./order";
-import { Sign } from "./readout";
 
 /** A run whose metrics are drawn. */
 export interface Run {
@@ -44,6 +47,10 @@ export interface Props {
   onKeys?: (keys: readonly string[]) => void;
   /** The metric that comes first, empty for none. */
   goal: string;
+  /** Whether lower ("min") or higher ("max") is better, by metric. */
+  goals?: Readonly<Record<string, string>> | null | undefined;
+  /** The control for the colors of the runs. */
+  coloring?: ComponentChildren;
   first?: First | undefined;
   /** Stands below the first two charts, where twenty more would hide it. */
   between?: ComponentChildren;
@@ -94,7 +101,7 @@ export function Charts(p: Props) {
   }, [found]);
   const keys = [...counts.keys()];
   useEffect(() => p.onKeys?.(keys), [keys.join("\n")]);
-  if (!found && !error) return <div class="charts" aria-busy="true" />;
+  if (!found && !error) return <div class="charts" aria-busy="true"><Skeleton height={320} /></div>;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
   const timed = (found?.runs ?? []).length > 0;
   const axes: Axis[] = ["step", ...(epochs ? ["epoch" as const] : []), ...(timed ? ["relative" as const, "wall" as const] : [])];
@@ -103,17 +110,20 @@ export function Charts(p: Props) {
   const last = (key: string) => Math.max(1, found?.runs[0]?.series?.find((s) => s.key === key)?.last_step ?? 1);
   const sections = arrange(wanted, p.goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
-  const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
+  const ranked = p.runs.length > 1 && keys.some((key) => p.goals?.[key]);
+  const tools = <><ViewBar axes={axes} ranked={ranked} />{p.coloring}</>;
+  const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
     return <>{p.between}<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : away[0] ? <Said of={away[0]} field="error" /> : t(running ? "charts.soon" : "charts.nothing")}>{(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}<p class="muted">{t("charts.how")}</p></Empty></>;
   }
   return (
     <div class="charts">
-      <ViewBar axes={axes}>
+      <ViewBar axes={axes} ranked={ranked}>
         {keys.length > 6 && <input type="search" placeholder={t("charts.search", { n: keys.length })} aria-label={t("charts.search", { n: keys.length })} value={word} onInput={(e) => search(e.currentTarget.value)} />}
       </ViewBar>
-      {p.grouped && <Groups runs={p.runs} lit={p.lit} />}
+      {p.coloring}
+      {(p.grouped || p.runs.length > 1) && <Legend entries={entriesOf(p)} lit={p.lit} most={narrow.value ? 4 : colors} />}
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
       {(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}
       {away.length > 0 && <p class="warn">{t("charts.away", { n: away.length, why: said(away[0]!, "error") })}</p>}
@@ -147,17 +157,8 @@ function Fold({ name, n, open, inside }: { name: string; n: number; open: boolea
   );
 }
 
-/** Which colour is which group, and how many runs each has. */
-function Groups({ runs, lit }: { runs: readonly Run[]; lit: Props["lit"] }) {
-  const all = new Map<string, Run[]>();
-  for (const r of runs) all.set(r.group ?? "", [...(all.get(r.group ?? "") ?? []), r]);
-  return (
-    <ul class="legend">
-      {[...all].map(([name, list]) => (
-        <li key={name} class={lit?.value === name ? "lit" : ""} onPointerEnter={() => lit && (lit.value = name)} onPointerLeave={() => lit && (lit.value = null)}>
-          <Sign color={list[0]!.color} /> {name} <span class="muted">n = {list.length}</span>
-        </li>
-      ))}
-    </ul>
-  );
+/** Returns the legend of runs, or that of their groups with the number of runs in each. */
+function entriesOf({ runs, grouped }: Props): readonly Entry[] {
+  if (!grouped) return runs;
+  return [...Map.groupBy(runs, (r) => r.group ?? "")].map(([name, list]) => ({ id: name, name, color: list[0]!.color, note: `n = ${list.length}` }));
 }

@@ -4,16 +4,27 @@ import { theme } from "../app/look";
 /** How many colours there are; after them lines are dashed. */
 export const colors = 8;
 
+/** The place of the last color, which is gray. */
+export const gray = colors - 1;
+
+/** Places from here on are percentages on a gradient from blue through magenta to orange. */
+const rampStart = 1000;
+
+/** Returns the place of the gradient's color at a share between 0 and 1. */
+export const onRamp = (share: number): number => rampStart + Math.round(100 * share);
+
 const dashes = [[], [7, 4], [2, 3], [10, 3, 2, 3]];
 
 /** The dashes of the line at this place, in pixels. */
 export function dash(place: number): number[] {
-  return dashes[Math.floor(place / colors) % dashes.length]!;
+  return place >= rampStart ? [] : dashes[Math.floor(place / colors) % dashes.length]!;
 }
 
 /** The name of a place's colour, for styles. */
 export function colorName(place: number): string {
-  return `var(--line-${place % colors})`;
+  const at = place - rampStart;
+  if (at < 0) return `var(--line-${place % colors})`;
+  return `color-mix(in oklab, var(--line-3), var(--line-${at < 50 ? 0 : 1}) ${2 * Math.abs(at - 50)}%)`;
 }
 
 const dark = matchMedia("(prefers-color-scheme: dark)");

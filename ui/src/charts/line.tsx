@@ -3,11 +3,15 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type uPlot from "uplot";
 import { language, t } from "../i18n/i18n";
+import { rt } from "../i18n/results";
 import { number, value } from "../lib/format";
+import { Dialog } from "../parts/dialog";
 import { MenuButton, type Item } from "../parts/menu";
 import { looks } from "./colors";
 import { draw, nearest, type Line, type Trace } from "./data";
 import { saveCSV } from "./export";
+import { focusRange, type Direction } from "./focus";
+import { Legend } from "./legend";
 import { Numbers } from "./numbers";
 import { emphasize, lineNear, plot, tableOf } from "./plot";
 import { Readout, Tip } from "./readout";
@@ -32,8 +36,16 @@ interface Props {
   /** What stands beside the title. */
   extra?: ComponentChildren;
   menu?: Item[];
-  /** Height of the plot in pixels. */
+  /** Height of the plot in pixels. By default it grows with the width. */
   high?: number;
+  /** Which values are better. With it, view.focus fits the y axis to the best lines. */
+  direction?: Direction | undefined;
+  /** Called when the user asks for the full y range. */
+  onUnfocus?: () => void;
+  /** Controls that the full-screen view shows above the chart. */
+  tools?: ComponentChildren;
+  /** Set for the chart inside the full-screen view. */
+  full?: boolean;
 }
 
 /** One chart of any number of lines over a common x axis. */
@@ -46,15 +58,18 @@ export function LineChart(p: Props) {
   const chart = useRef<uPlot | null>(null);
   const own = useMemo(() => signal<Line["id"] | null>(null), []);
   const lit = p.lit ?? own;
-  const newest = useRef({ p, traces });
-  newest.current = { p, traces };
+  const direction = p.view.focus ? p.direction : undefined;
+  const focus = useMemo(() => (direction ? focusRange(traces, direction, zoom, logY) : null), [traces, direction, zoom?.[0], zoom?.[1]]);
+  const newest = useRef({ p, traces, focus });
+  newest.current = { p, traces, focus };
   const [table, showTable] = useState(false);
+  const [full, showFull] = useState(false);
 
   // New data goes into the same chart; another chart is made only when its form changes.
-  const form = JSON.stringify([axis, logX, logY, calm, looks.value, language.value, p.range, traces.map((x) => [x.line.id, x.line.color, !!x.raw, !!x.low, !!x.line.points.smooth])]);
+  const form = JSON.stringify([axis, logX, logY, calm, direction, looks.value, language.value, p.range, traces.map((x) => [x.line.id, x.line.color, !!x.raw, !!x.low, !!x.line.points.smooth])]);
   useLayoutEffect(() => {
     const el = box.current!;
-    const u = plot(el, { axis, logX, logY, calm, range: p.range, say }, () => newest.current.traces);
+    const u = plot(el, { axis, logX, logY, calm, range: p.range, say, title: p.title, focus: () => newest.current.focus }, () => newest.current.traces);
     chart.current = u;
     const see = new ResizeObserver(() => el.clientWidth > 0 && u.setSize({ width: el.clientWidth, height: el.clientHeight }));
     see.observe(el);
@@ -93,28 +108,52 @@ export function LineChart(p: Props) {
     drawn.hidden > 0 && t("charts.hidden", { n: number(drawn.hidden) }),
     ...traces.filter((x) => x.diverged !== undefined).slice(0, 3).map((x) => t("charts.diverged", { name: traces.length > 1 ? x.line.name : p.title, step: number(x.line.points.diverged!, 2) })),
   ].filter(Boolean);
+  const downloads = [
+    { text: t("charts.png"), run: () => savePNG(p.title, chart.current!, newest.current.traces) },
+    { text: t("charts.csv"), run: () => saveCSV(p.title, newest.current.p.lines) },
+  ];
+  const lastOf = (x: Trace): string => {
+    const y = x.ys.findLast((v) => v !== null);
+    return `${t("last")} ${x.diverged !== undefined ? "NaN" : y == null ? "–" : say(y)}`;
+  };
   return (
     <figure class="chart" aria-label={sentence(p.title, traces, say)}>
       <header>
-        <h2 class="clip" title={p.title}>{p.heading || p.title}</h2>
+        {!p.full && <h2 class="clip" title={p.title}>{p.heading || p.title}</h2>}
         {p.extra}
         <span class="space" />
         <Readout traces={traces} lit={lit} say={say} axis={axis} />
-        <MenuButton label={t("charts.menu", { name: p.title })} items={() => [
-          { text: t("charts.table"), run: () => showTable(true) },
-          { text: t("charts.png"), run: () => savePNG(p.title, chart.current!, newest.current.traces) },
-          { text: t("charts.csv"), run: () => saveCSV(p.title, newest.current.p.lines) },
-          zoom && p.onZoom && { text: t("charts.all"), run: () => p.onZoom!(null) },
-          ...(p.menu?.length ? ["-" as const, ...p.menu] : []),
-        ]} />
+        {focus && p.onUnfocus && <button type="button" class="link small unfocus" title={rt("chart.unfocus.why")} onClick={p.onUnfocus}>{rt("chart.unfocus")}</button>}
+        {p.full ? downloads.map((d) => <button key={d.text} type="button" class="bare" onClick={() => void d.run()}>{d.text}</button>) : (
+          <>
+            <button type="button" class="bare expand" aria-label={rt("chart.full.of", { name: p.title })} title={rt("chart.full")} onClick={() => showFull(true)}>
+              <svg width="14" height="14" viewBox="0 0 16 16" aria-hidden="true"><path d="M9.5 2.5h4v4M13.5 2.5L9 7M6.5 13.5h-4v-4M2.5 13.5L7 9" /></svg>
+            </button>
+            <MenuButton label={t("charts.menu", { name: p.title })} items={() => [
+              { text: t("charts.table"), run: () => showTable(true) },
+              ...downloads,
+              zoom && p.onZoom && { text: t("charts.all"), run: () => p.onZoom!(null) },
+              ...(p.menu?.length ? ["-" as const, ...p.menu] : []),
+            ]} />
+          </>
+        )}
       </header>
-      <div class="plot" style={{ height: `${p.high ?? 190}px` }}>
+      <div class="plot" style={p.high && !p.full ? { height: `${p.high}px` } : {}}>
         <div class="canvas" ref={box} />
         <Tip by={own} traces={traces} lit={lit} say={say} axis={axis} />
         {traces.length === 0 && <p class="none muted">{t("charts.empty")}</p>}
       </div>
       {notes.length > 0 && <figcaption class="muted small">{notes.join(" · ")}</figcaption>}
       {table && <Numbers title={p.title} axis={axis} traces={traces} say={say} close={() => showTable(false)} />}
+      {full && (
+        <Dialog title={p.title} kind="wide" close={() => showFull(false)}>
+          <div class="fullscreen">
+            {p.tools}
+            <LineChart {...p} lit={lit} full />
+            <Legend entries={traces.map((x) => ({ ...x.line, note: lastOf(x) }))} lit={lit} />
+          </div>
+        </Dialog>
+      )}
     </figure>
   );
 }
@@ -197,7 +236,7 @@ function guide(u: uPlot, own: object, lit: Signal<Line["id"] | null>, newest: { 
       point(left, null);
       tell();
     } else if (e.key === "+" || e.key === "=") newest.current.p.onZoom?.([Math.max(min, at - span), Math.min(max, at + span)]);
-    else if (e.key === "-" || e.key === "Escape") newest.current.p.onZoom?.(null);
+    else if (newest.current.p.view.zoom && (e.key === "-" || e.key === "Escape")) newest.current.p.onZoom?.(null);
     else return;
     e.preventDefault();
     e.stopPropagation();

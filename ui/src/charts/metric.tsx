@@ -1,12 +1,15 @@
+import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Comparison, Metrics, MetricSeries } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { latest } from "../lib/format";
 import { get } from "../lib/http";
 import { kept } from "../lib/keep";
+import { Skeleton } from "../parts/skeleton";
 import type { Props } from "./charts";
 import { means, patch, stepsIn, type Line } from "./data";
 import { sourceOf } from "./export";
+import type { Direction } from "./focus";
 import { LineChart } from "./line";
 import { Sign } from "./readout";
 import { setView, view } from "./settings";
@@ -33,7 +36,7 @@ function brought(p: Props, name: string): boolean {
  * A chart of one metric across runs, or of several series of one run. It fetches its points once it
  * is near the viewport, and again when there are more.
  */
-export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[]; p: Props; ids: string; epochs: string | undefined; count: number }) {
+export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly string[]; p: Props; ids: string; epochs: string | undefined; count: number; tools: ComponentChildren }) {
   const name = keys.join(" · ");
   const box = useRef<HTMLDivElement>(null);
   const [near, see] = useState(false);
@@ -101,8 +104,9 @@ export function Metric({ keys, p, ids, epochs, count }: { keys: readonly string[
   const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output><span class="muted small">{t("last")} </span>{last(key)}</output></span>);
   return (
     <div ref={box} class="metric">
-      {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header></figure> : (
+      {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header><div class="plotroom"><Skeleton height={120} /></div></figure> : (
         <LineChart title={name} heading={legend} lines={shown} view={v} onZoom={(z) => setView({ zoom: z })} {...(p.lit && !legend ? { lit: p.lit } : {})}
+          tools={tools} direction={p.runs.length > 1 ? (p.goals?.[name] as Direction | undefined) : undefined} onUnfocus={() => setView({ focus: false })}
           extra={star && <span title={t("charts.pinned")} aria-label={t("charts.pinned")} role="img">★</span>}
           menu={[{ text: t("charts.pin"), on: star, run: () => (pinned.value = star ? pinned.value.filter((x) => !keys.includes(x)) : [...pinned.value, keys[0]!]) }]} />
       )}

@@ -1,8 +1,9 @@
 import uPlot from "uplot";
+import { t } from "../i18n/i18n";
 import { value } from "../lib/format";
 import { colorName, dash, faint, resolve } from "./colors";
 import { nearest, type Axis, type Line, type Trace } from "./data";
-import { brief, markNames, powers, seconds } from "./ticks";
+import { brief, countable, markNames, powers, seconds, stridesOf } from "./ticks";
 
 /** One thing that is drawn of a line. */
 interface Part {
@@ -36,6 +37,10 @@ export interface Style {
   calm: boolean;
   range?: readonly [number, number] | undefined;
   say: (v: number) => string;
+  /** The title of the y axis. */
+  title: string;
+  /** Returns the y range that fits the best lines, or null for the full range. */
+  focus: () => [number, number] | null;
 }
 
 /** Makes a chart in an element. traces gives the newest ones. */
@@ -45,7 +50,8 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
   const font = `11px ${getComputedStyle(el).fontFamily}`;
   const off = new Date().getTimezoneOffset() * 60;
   const timed = style.axis === "relative" || style.axis === "wall";
-  const axis = { font, stroke: text, grid: { stroke: line, width: 1 }, ticks: { show: false }, gap: 6 };
+  const axis = { font, stroke: text, grid: { stroke: line, width: 1 }, ticks: { show: false }, gap: 6, labelFont: font, labelSize: 18, labelGap: 0 };
+  const letters = Math.floor((el.clientHeight - 50) / 6.2); // of the y axis's title
   const log: uPlot.Axis = { splits: (_u, _i, min, max) => powers(min, max), filter: (_u, marks) => marks };
   const dots = traces().length <= 12;
   return new uPlot({
@@ -62,21 +68,28 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
     },
     scales: {
       x: { time: false, distr: style.logX ? 3 : 1, range: (_u, min, max) => [min, max] },
-      y: { distr: style.logY ? 3 : 1, range: (u, min, max) => heights(u, min, max, style, traces()) },
+      y: { distr: style.logY ? 3 : 1, range: (u, min, max) => style.focus() ?? heights(u, min, max, style, traces()) },
     },
     axes: [
       {
         ...axis,
         size: style.axis === "wall" ? 38 : 24,
         space: timed ? 76 : 56,
-        values: (_u, marks) => markNames(style.axis, marks),
-        ...(style.logX ? log : {}),
-        ...(timed && !style.logX ? { incrs: seconds } : {}),
+        label: t(`charts.axis.${style.axis}`),
+        values: (_u, marks) => {
+          const names = markNames(style.axis, marks);
+          el.dataset.marks = names.join(" ");
+          return names;
+        },
+        ...(style.logX
+          ? { ...log, splits: (_u, _i, min, max) => powers(min, max).filter((m) => timed || Number.isInteger(m) || !countable(min, max)) }
+          : { incrs: timed ? seconds : (_u, _i, min, max) => stridesOf(min, max) }),
         ...(style.axis === "wall" && !style.logX ? { splits: (_u: uPlot, _i: number, min: number, max: number, step: number) => marksOf(min - off, max - off, step).map((m) => m + off) } : {}),
       },
       {
         ...axis,
         space: 30,
+        label: style.title.length > letters ? `${style.title.slice(0, letters - 1)}…` : style.title,
         ...(style.logY ? log : {}),
         values: (_u, marks) => marks.map((m) => (m === null ? "" : style.say === value ? brief(Number(m.toPrecision(10))) : style.say(m))),
         size: (_u, names) => 14 + 6.2 * Math.max(2, ...(names ?? []).map((n) => n.length)),
@@ -93,7 +106,12 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
         spanGaps: false,
       };
     })],
-    hooks: { draw: [(u) => ends(u, traces(), (t) => paint[parts.findIndex((p) => p.trace.line.id === t.line.id)] ?? text)] },
+    hooks: {
+      draw: [
+        (u) => ends(u, traces(), (trace) => paint[parts.findIndex((p) => p.trace.line.id === trace.line.id)] ?? text),
+        (u) => Object.assign(u.over.dataset, { low: u.scales.y!.min, high: u.scales.y!.max }),
+      ],
+    },
     bands: parts.flatMap((p, i) => (p.what === "high" ? [{ series: [i + 1, i + 2] as [number, number], fill: faint(paint[i]!, 0.18) }] : [])),
   }, tableOf(traces()), el);
 }

@@ -12,6 +12,8 @@ export interface View {
   smoothing: number;
   /** Whether the y axis leaves out the outermost hundredths. */
   calm: boolean;
+  /** Whether the y axis fits the best runs, in charts of several runs whose metric has a direction. */
+  focus?: boolean;
   /** The part of the x axis that is shown; null for all. */
   zoom: readonly [number, number] | null;
 }
@@ -19,7 +21,7 @@ export interface View {
 /** The greatest weight that the server takes. */
 export const maxSmoothing = 0.999;
 
-const usual = kept("charts", { x: "step", log: "", smooth: "", calm: "" });
+const usual = kept("charts", { x: "step", log: "", smooth: "", calm: "", y: "" });
 
 /** How all charts of a page are drawn. It stands in the address, so that a reload and a colleague see the same; what it does not
  * say is as this browser had it last. */
@@ -33,6 +35,7 @@ export const view = computed<View>(() => {
     logY: say("log").includes("y"),
     smoothing: Math.min(Math.max(Number(say("smooth")) || 0, 0), maxSmoothing),
     calm: say("calm") === "1",
+    focus: say("y") !== "full",
     zoom: zoom?.length === 2 && zoom[0]! < zoom[1]! ? [zoom[0]!, zoom[1]!] : null,
   };
 });
@@ -41,7 +44,7 @@ export const view = computed<View>(() => {
 export function setView(change: Partial<View>): void {
   const next = { ...view.value, ...change };
   if (change.axis || change.logX !== undefined) next.zoom = change.zoom ?? null;
-  const words = { x: next.axis, log: (next.logX ? "x" : "") + (next.logY ? "y" : "") || "no", smooth: String(next.smoothing), calm: next.calm ? "1" : "0" };
+  const words = { x: next.axis, log: (next.logX ? "x" : "") + (next.logY ? "y" : "") || "no", smooth: String(next.smoothing), calm: next.calm ? "1" : "0", y: next.focus ? "best" : "full" };
   usual.value = words;
   setQuery({ ...words, zoom: next.zoom ? next.zoom.map((v) => Number(v.toPrecision(12))).join("_") : null });
 }

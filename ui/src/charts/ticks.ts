@@ -1,9 +1,18 @@
 import { language, t } from "../i18n/i18n";
-import { duration, number, value } from "../lib/format";
+import { duration, number, value, when } from "../lib/format";
 import type { Axis } from "./data";
 
 /** Distances of marks on an axis of seconds that people can count by. */
 export const seconds = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800, 1_209_600, 2_592_000];
+
+/** Round distances between marks, from a thousandth on. */
+const strides = Array.from({ length: 19 }, (_, i) => [1, 2, 5].map((n) => Number(`${n}e${i - 3}`))).flat();
+
+/** Whether a range of steps or epochs has enough whole numbers to need no other marks. */
+export const countable = (min: number, max: number): boolean => Math.floor(max) > Math.ceil(min);
+
+/** Returns the distances between marks that a range of steps or epochs may have. */
+export const stridesOf = (min: number, max: number): number[] => strides.filter((s) => s >= 1 || !countable(min, max));
 
 /** A round number in as few letters as it needs. */
 export function brief(n: number): string {
@@ -30,7 +39,7 @@ export function placeName(axis: Axis, x: number): string {
     case "step": return t("charts.at.step", { n: number(x, 2) });
     case "epoch": return t("charts.at.epoch", { n: number(x, 2) });
     case "relative": return duration(x);
-    case "wall": return new Intl.DateTimeFormat(language.value, { dateStyle: "short", timeStyle: "medium" }).format(x * 1000);
+    case "wall": return when(x * 1000, true);
   }
 }
 

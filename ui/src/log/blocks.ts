@@ -95,8 +95,8 @@ export class Blocks {
     if (this.#loaded.size > mostLoaded) this.#loaded.delete(this.#loaded.keys().next().value!);
   }
 
-  /** The text of a line, or the blocks that must be loaded to tell it. cut is how many bytes of a long line are left out. */
-  line(n: number): { text: string; cut: number } | { missing: number[] } {
+  /** The text of a line, or the blocks that must be loaded to tell it. cut is how many bytes of a long line are left out, and from is its offset. */
+  line(n: number): { text: string; cut: number; from: number } | { missing: number[] } {
     const ends = [n === 0 ? 0 : this.#holding(n), n < this.newlines ? this.#holding(n + 1) : Math.max(0, Math.ceil(this.size / blockSize) - 1)];
     let missing = ends.filter((i) => !this.#whole(i));
     if (missing.length) return { missing };
@@ -107,10 +107,10 @@ export class Blocks {
     missing = parts.flatMap(([a, b]) => this.#within(a, b)).filter((i) => !this.#whole(i));
     if (missing.length) return { missing };
     const text = this.#text(...parts[0]);
-    if (!cut) return { text, cut };
+    if (!cut) return { text, cut, from };
     const over = text.indexOf("\r"); // of a progress bar only the end counts
-    if (over >= 0 && text.slice(over).trim()) return { text: text.slice(over), cut: 0 };
-    return { text: this.#text(...parts[1]!), cut };
+    if (over >= 0 && text.slice(over).trim()) return { text: text.slice(over), cut: 0, from };
+    return { text: this.#text(...parts[1]!), cut, from };
   }
 
   #within(from: number, to: number): number[] {

@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import type { LogFound, LogLines } from "../api.gen";
 import { get } from "../lib/http";
 import { Blocks, blockSize } from "./blocks";
+import { Times } from "./times";
 
 /** Which output: of an experiment's attempt, on the machine of that rank when several run it together. */
 export interface Which { id: number; attempt: number; rank: number }
@@ -25,6 +26,8 @@ export class Source {
   #stop = new AbortController();
   #sleep = new AbortController(); // a hidden page holds no connection
   #loading = new Set<number>();
+
+  readonly times = new Times((from) => this.url("/times", { from }), this.#stop.signal, () => this.changed.value++);
 
   constructor(readonly which: Which) {
     document.addEventListener("visibilitychange", this.#look);
@@ -137,6 +140,7 @@ export class Source {
         if (name !== "log") continue;
         if (news.from !== this.blocks.size) {
           this.blocks.clear(); // the middle of the output was dropped
+          this.times.clear();
           await reader.cancel();
           return false;
         }

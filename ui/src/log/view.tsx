@@ -1,22 +1,26 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { rt } from "../i18n/results";
 import { useKeys } from "../lib/keys";
 import { t } from "../i18n/i18n";
-import { age, bytes, number, percent } from "../lib/format";
+import { age, bytes, exactly, number, percent, when } from "../lib/format";
 import { kept } from "../lib/keep";
 import { go, place } from "../lib/router";
 import { copy } from "../parts/copy";
 import { Icon } from "../parts/icon";
 import { Refusal } from "../parts/said";
+import { Skeleton } from "../parts/skeleton";
 import { toast } from "../parts/toast";
 import { Found, useSearch } from "./find";
-import { spans } from "./line";
+import { plain, spans } from "./line";
 import { useRows, type Mode } from "./rows";
 import { anchored, placeOf, rowHeight, tall, windowOf } from "./scroll";
 import { Source } from "./source";
+import { tracePart } from "./traceback";
 
 const wrap = kept("log-wrap", false);
+const stamps = kept("log-timestamps", false);
 
 /** Lines that the address names, counted from 1: #L8112 or #L8112-L8120. */
 function named(): [number, number] | null {
@@ -61,11 +65,27 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
 
   const missing = new Set<number>();
   const shown: ComponentChildren[] = [];
+  const texts = new Map<number, string>();
+  const textOf = (n: number): string => {
+    if (!texts.has(n)) {
+      const line = source.blocks.line(n);
+      texts.set(n, "text" in line ? plain(line.text) : "");
+    }
+    return texts.get(n)!;
+  };
+  const timed = stamps.value && source.times.recorded;
+  let untimed: number | undefined; // the first visible offset whose time is not loaded
+  let stampWidth = 8;
   for (let row = part.first; row < part.last; row++) {
     const { line: n, fold } = layout.at(row);
     const line = source.blocks.line(n);
     if ("missing" in line) for (const i of line.missing) missing.add(i);
-    const look = [chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
+    const at = timed && "from" in line ? source.times.at(line.from) : null;
+    if (at === undefined && "from" in line) untimed ??= line.from;
+    const stamp = at ? when(at, true) : "";
+    stampWidth = Math.max(stampWidth, stamp.length + (stamp.match(/[가-힣]/g)?.length ?? 0));
+    const trace = tracePart(textOf, n);
+    const look = [trace && `trace ${trace}`, chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
     shown.push(
       <div key={fold ? `fold ${fold.from}` : n} class={`logline ${look}`} data-line={n + 1}>
         <a href={`#L${n + 1}`} tabIndex={-1} onClick={(e) => {
@@ -74,6 +94,7 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
           e.preventDefault();
           go(`#L${Math.min(chosen[0], n + 1)}-L${Math.max(chosen[0], n + 1)}`, true);
         }}>{n + 1}</a>
+        {timed && <time dateTime={at ?? undefined} title={at ? exactly(at) : undefined}>{stamp}</time>}
         {fold && (
           <button type="button" class="fold" aria-expanded={fold.open} onClick={() => (pause(), flip(fold))}>
             <Icon name="down" size={12} />{t("log.fold", { epoch: fold.epoch, count: number(fold.to - fold.from) })}
@@ -87,6 +108,7 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
     );
   }
   useEffect(() => source.want(missing));
+  useEffect(() => void (untimed !== undefined && source.times.load(untimed)));
 
   const pause = () => {
     follow.value = false;
@@ -172,6 +194,7 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
           {(["", "epochs", "warnings", "errors"] as const).map((m) => <option key={m} value={m}>{t(`log.mode.${m || "all"}`)}</option>)}
         </select>
         <button type="button" class="bare" onClick={() => void error()}>{t("log.error")}</button>
+        <button type="button" class="bare" aria-pressed={stamps.value} onClick={() => (stamps.value = !stamps.value)}>{rt("log.times")}</button>
         <button type="button" class="bare" aria-pressed={wrap.value} onClick={() => (wrap.value = !wrap.value)}>{t("log.wrap")}</button>
         <a class="button bare" href={source.url()} download={`run-${id}-attempt-${attempt}${rank ? `-rank-${rank}` : ""}.log`}>{t("log.download")}</a>
       </div>
@@ -187,11 +210,13 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
         scrolled({ top: el.scrollTop, room: el.clientHeight });
       }}>
         <div class="all" style={{ height: `${high}px` }}>
-          <div ref={rows} class="rows" style={{ "--digits": String(lines).length }}>{shown}</div>
+          <div ref={rows} class="rows" style={{ "--digits": String(lines).length, "--stamp": stampWidth }}>{shown}</div>
         </div>
+        {!opened && <Skeleton rows={10} />}
         {filtered && lines > 0 && layout.count === 0 && <p class="muted none">{t(found?.done ? "log.nolines" : "log.seeking")}</p>}
         {opened && lines === 0 && <p class="muted none">{state === "away" ? "" : t(state === "live" ? "log.quiet" : "log.empty")}</p>}
       </div>
+      {stamps.value && !timed && <p class="muted small some" role="status">{rt("log.notimes")}</p>}
       {filtered && found && found.count > found.lines.length && <p class="muted small some">{t("log.some", { shown: number(found.lines.length), count: number(found.count) })}</p>}
       {!follow.value && (
         <button type="button" class="main more" onClick={() => (follow.value = true)}>

@@ -1,14 +1,17 @@
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { MediaComparison, MediaFile, MediaSeries } from "../api.gen";
+import { t } from "../i18n/i18n";
 import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { place, setQuery } from "../lib/router";
+import { Dialog } from "../parts/dialog";
 import { Said } from "../parts/said";
-import { baseName, seriesName, stepName, useFiles, useGrowing } from "./data";
-import { placeOf, StepSlider, type Steps } from "./slider";
+import { baseName, fileAddress, seriesName, stepName, useFiles, useGrowing } from "./data";
+import { Picture } from "./file";
+import { moveStep, placeOf, StepSlider, type Steps } from "./slider";
 import { Tile } from "./tile";
-import { Pager, Viewer } from "./viewer";
+import { Pager, useArrows, Viewer } from "./viewer";
 
 interface Run { id: number; name: string }
 
@@ -75,42 +78,87 @@ function Comparison({ runs: all }: { runs: readonly Run[] }) {
     done: (chosen) => setQuery({ at: chosen === null ? null : String(chosen) }),
   };
   const having = runs.filter((_, i) => each[i]);
+  const turnSample = (by: number): void => setQuery({ sample: samples[(at + by + samples.length) % samples.length]! });
+  const controls = (
+    <>
+      {choices.length > 1 && (
+        <select aria-label={mt("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
+          {choices.map((s) => <option key={s.id} value={s.id}>{shortName(s, choices)} · {mt(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${mt(`media.by.${s.axis as "step"}`)}`}</option>)}
+        </select>
+      )}
+      {samples.length > 1 && (
+        <>
+          <select aria-label={mt("media.sample")} value={samples[at]} onChange={(e) => setQuery({ sample: e.currentTarget.value })}>
+            {samples.map((name) => <option key={name} value={name}>{name || "–"}</option>)}
+          </select>
+          <Pager of="sample" at={at} count={samples.length} move={turnSample} />
+        </>
+      )}
+      <StepSlider {...steps} />
+    </>
+  );
+  const images = series?.kind === "image";
+  const tiles = (large: boolean): JSX.Element[] => runs.map((run, i) => {
+    const [own, media] = [each[i], mediaOf(run)];
+    if (!own) return <Missing key={run.id} run={run}>{media?.note ? <Said of={media} field="note" /> : media && mt("media.missing")}</Missing>;
+    return (
+      <Sample key={`${run.id} ${own.id}`} run={run} series={own} sample={single ? own.newest.sample : samples[at]!} steps={steps} large={large} open={() => (images ? setQuery({ full: "1" }) : show(run.id))}
+        viewer={open === run.id ? { at: having.indexOf(run), count: having.length, go: (to) => show(having[to]!.id), close: () => show(null) } : undefined} />
+    );
+  });
+  const pager = pages > 1 && (
+    <p class="row muted">
+      {mt("media.experiments", { from: number(page * perPage + 1), to: number(page * perPage + runs.length), count: number(all.length) })}
+      <Pager of="page" at={page} count={pages} move={(by) => turn((page + by + pages) % pages)} />
+    </p>
+  );
   return (
     <section class="series side-by-side" aria-label={mt("media.compare")}>
       <header class="row">
         <h2>{mt("media.compare")}</h2>
-        {choices.length > 1 && (
-          <select aria-label={mt("media.series")} value={series?.id} onChange={(e) => setQuery({ media: e.currentTarget.value, sample: null })}>
-            {choices.map((s) => <option key={s.id} value={s.id}>{shortName(s, choices)} · {mt(`media.kind.${s.kind as "image"}`)}{s.axis && ` · ${mt(`media.by.${s.axis as "step"}`)}`}</option>)}
-          </select>
-        )}
-        {samples.length > 1 && (
-          <>
-            <select aria-label={mt("media.sample")} value={samples[at]} onChange={(e) => setQuery({ sample: e.currentTarget.value })}>
-              {samples.map((name) => <option key={name} value={name}>{name || "–"}</option>)}
-            </select>
-            <Pager of="sample" at={at} count={samples.length} move={(by) => setQuery({ sample: samples[(at + by + samples.length) % samples.length]! })} />
-          </>
-        )}
-        <StepSlider {...steps} />
+        {controls}
+        {images && <button type="button" class="enlarge" onClick={() => setQuery({ full: "1" })}>{mt("media.full")}</button>}
       </header>
-      <div class={`tiles few is-${series?.kind}`}>
-        {runs.map((run, i) => {
-          const [own, media] = [each[i], mediaOf(run)];
-          if (!own) return <Missing key={run.id} run={run}>{media?.note ? <Said of={media} field="note" /> : media && mt("media.missing")}</Missing>;
-          return (
-            <Sample key={`${run.id} ${own.id}`} run={run} series={own} sample={single ? own.newest.sample : samples[at]!} steps={steps} open={() => show(run.id)}
-              viewer={open === run.id ? { at: having.indexOf(run), count: having.length, go: (to) => show(having[to]!.id), close: () => show(null) } : undefined} />
-          );
-        })}
-      </div>
-      {pages > 1 && (
-        <p class="row muted">
-          {mt("media.experiments", { from: number(page * perPage + 1), to: number(page * perPage + runs.length), count: number(all.length) })}
-          <Pager of="page" at={page} count={pages} move={(by) => turn((page + by + pages) % pages)} />
-        </p>
+      <div class={`tiles few is-${series?.kind}`}>{tiles(false)}</div>
+      {pager}
+      {images && query.has("full") && (
+        <FullSize count={runs.length} controls={<>{controls}{pager}</>} steps={steps} move={samples.length > 1 ? turnSample : (by) => moveStep(steps, by)}>{tiles(true)}</FullSize>
       )}
     </section>
+  );
+}
+
+interface FullSizeProps {
+  count: number;
+  controls: ComponentChildren;
+  steps: Steps;
+  move: (by: number) => void;
+  children: ComponentChildren;
+}
+
+/**
+ * FullSize fills the window with the original images of all experiments. At their actual size they
+ * scroll together, so that the same region stays side by side.
+ */
+function FullSize({ count, controls, steps, move, children }: FullSizeProps): JSX.Element {
+  const [actual, zoom] = useState(false);
+  useArrows(move, steps);
+  const follow = (e: Event): void => {
+    const from = e.target as HTMLElement;
+    if (from.dataset.followed) return void delete from.dataset.followed; // a smaller image must not pull the others back
+    for (const to of (e.currentTarget as Element).querySelectorAll<HTMLElement>(".well")) {
+      const before = [to.scrollLeft, to.scrollTop].join();
+      to.scrollTo(from.scrollLeft, from.scrollTop);
+      if ([to.scrollLeft, to.scrollTop].join() !== before) to.dataset.followed = "true";
+    }
+  };
+  return (
+    <Dialog title={mt("media.compare")} kind="wide" close={() => setQuery({ full: null })}>
+      <div class="fullscreen">
+        <div class="viewer row">{controls}<span class="space" /><button type="button" aria-pressed={actual} onClick={() => zoom(!actual)}>{mt("media.actual")}</button></div>
+        <div class={`originals ${actual ? "actual" : ""}`} style={{ "--across": count <= 3 ? count : Math.ceil(count / 2), "--across-phone": count <= 3 ? 1 : 2 }} onScrollCapture={follow}>{children}</div>
+      </div>
+    </Dialog>
   );
 }
 
@@ -127,7 +175,7 @@ function shortName(s: MediaSeries, all: readonly MediaSeries[]): string {
 const label = (run: Run) => (`${run.name} `.startsWith(`#${run.id} `) ? run.name : `#${run.id} ${run.name}`);
 
 function Name({ run }: { run: Run }) {
-  return <a class="clip" href={`/runs/${run.id}?tab=media`} title={run.name}>{label(run)}</a>;
+  return <a class="name clip" href={`/runs/${run.id}?tab=media`} title={run.name}>{label(run)}</a>;
 }
 
 function Missing({ run, children }: { run: Run; children: ComponentChildren }) {
@@ -139,6 +187,8 @@ interface SampleProps {
   series: MediaSeries;
   sample: string;
   steps: Steps;
+  /** Shows the original file instead of a thumbnail. */
+  large: boolean;
   open: () => void;
   viewer: { at: number; count: number; go: (to: number) => void; close: () => void } | undefined;
 }
@@ -147,19 +197,25 @@ interface SampleProps {
  * The sample of one experiment at the chosen step, or else at the last step before it, which the
  * caption then points out.
  */
-function Sample({ run, series, sample, steps, open, viewer }: SampleProps) {
+function Sample({ run, series, sample, steps, large, open, viewer }: SampleProps) {
   const from = { id: run.id };
   const { answer, error } = useFiles(from, series, { sample, limit: 10_000 });
   const wanted = steps.steps[placeOf(steps)] ?? 0;
   const file: MediaFile | undefined = answer?.files?.findLast((f) => f.step <= wanted);
   useEffect(() => void (answer && !file && viewer?.close()));
   if (!file) return <Missing run={run}>{error ? mt("media.away") : answer && mt(answer.total ? "media.notyet" : "media.missing")}</Missing>;
+  const caption = <><Name run={run} />{series.axis && <span class={file.step === wanted ? "muted" : "warn"}>{stepName(series.axis, file.step)}</span>}</>;
+  if (large) {
+    return (
+      <figure class="tile is-image">
+        <div class="well" tabIndex={0} role="group" aria-label={file.path}><Picture from={from} file={file} /></div>
+        <figcaption>{caption}<span class="space" /><a href={fileAddress(from, "files", file)} download={baseName(file.path)}>{t("log.download")}</a></figcaption>
+      </figure>
+    );
+  }
   return (
     <>
-      <Tile from={from} file={file} kind={series.kind} size={768} open={open}>
-        <Name run={run} />
-        {series.axis && <span class={file.step === wanted ? "muted" : "warn"}>{stepName(series.axis, file.step)}</span>}
-      </Tile>
+      <Tile from={from} file={file} kind={series.kind} size={768} open={open}>{caption}</Tile>
       {viewer && <Viewer {...viewer} from={from} file={file} kind={series.kind} title={`${label(run)} · ${file.path}`} steps={steps.steps.length > 1 ? steps : undefined} />}
     </>
   );

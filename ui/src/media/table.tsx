@@ -4,6 +4,7 @@ import { mt } from "../i18n/media";
 import { number } from "../lib/format";
 import { useRead } from "../live/read";
 import { Refusal, Said } from "../parts/said";
+import { Skeleton } from "../parts/skeleton";
 import { ConfusionMatrix } from "./confusion";
 import { fileAddress, type Shown, type Source } from "./data";
 import { PRCurves } from "./pr";
@@ -22,7 +23,7 @@ export function TableView({ from, file, brief }: { from: Source; file: Shown; br
   const last = useRef(read.answer);
   const table = (last.current = read.answer ?? last.current);
   if (read.error) return <p class="bad" role="alert"><Refusal error={read.error} silent={mt("media.away")} /></p>;
-  if (!table) return <div class="sheet" aria-busy="true" />;
+  if (!table) return <Skeleton rows={6} />;
   const rows = table.rows ?? [];
   const charted = !!table.confusion || !!table.curves?.length;
   const go = (to: number) => to >= 0 && to < table.total && turn({ path: file.path, offset: to });

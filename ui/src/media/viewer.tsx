@@ -27,19 +27,7 @@ interface Props {
 export function Viewer(p: Props) {
   const [actual, zoom] = useState(false);
   const move = (by: number) => (p.count > 1 ? p.go((p.at + by + p.count) % p.count) : p.steps && moveStep(p.steps, by));
-  const keys = useRef<Record<string, (() => void) | undefined>>({});
-  keys.current = { ArrowLeft: () => move(-1), ArrowRight: () => move(1), ArrowUp: p.steps && (() => moveStep(p.steps!, 1)), ArrowDown: p.steps && (() => moveStep(p.steps!, -1)) };
-  useLayoutEffect(() => {
-    const hear = (e: KeyboardEvent) => {
-      const run = keys.current[e.key];
-      // Sliders, players and scrollable elements handle the arrow keys themselves.
-      if (!run || e.altKey || e.ctrlKey || e.metaKey || (e.target as Element).matches("input, select, video, audio, [tabindex='0']")) return;
-      e.preventDefault();
-      run();
-    };
-    document.addEventListener("keydown", hear);
-    return () => document.removeEventListener("keydown", hear);
-  }, []);
+  useArrows(move, p.steps);
   const large = p.kind === "image" && actual;
   return (
     <Dialog title={p.title ?? p.file.path} kind="wide" close={p.close}>
@@ -57,6 +45,23 @@ export function Viewer(p: Props) {
       {p.kind === "html" && <p class="muted small">{mt("media.sandbox")}</p>}
     </Dialog>
   );
+}
+
+/** Makes the left and right arrow keys call move, and the up and down keys change the step. */
+export function useArrows(move: (by: number) => void, steps: Steps | undefined): void {
+  const keys = useRef<Record<string, (() => void) | undefined>>({});
+  keys.current = { ArrowLeft: () => move(-1), ArrowRight: () => move(1), ArrowUp: steps && (() => moveStep(steps, 1)), ArrowDown: steps && (() => moveStep(steps, -1)) };
+  useLayoutEffect(() => {
+    const hear = (e: KeyboardEvent) => {
+      const run = keys.current[e.key];
+      // Sliders, players and scrollable elements handle the arrow keys themselves.
+      if (!run || e.altKey || e.ctrlKey || e.metaKey || (e.target as Element).matches("input, select, video, audio, [tabindex='0']")) return;
+      e.preventDefault();
+      run();
+    };
+    document.addEventListener("keydown", hear);
+    return () => document.removeEventListener("keydown", hear);
+  }, []);
 }
 
 /** Previous and next buttons with "3 of 12" between them. */

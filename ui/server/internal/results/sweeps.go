@@ -94,11 +94,17 @@ func sweptKeys(s *fsm.Spec) []string {
 }
 
 // sweepName returns the experiments' name without the swept values: "resnet_{{lr}}_{{seed}}"
-// becomes "resnet".
+// and "resnet_lr{{lr}}" become "resnet".
 func sweepName(first *fsm.Experiment) string {
-	name, _, templated := strings.Cut(first.Name, "{{")
+	const separators = " _-=.,:/"
+	name, rest, templated := strings.Cut(first.Name, "{{")
 	if templated {
-		name = strings.TrimRight(name, " _-=.,:/")
+		key, _, _ := strings.Cut(rest, "}}")
+		key = strings.TrimSpace(key[strings.LastIndex(key, ".")+1:])
+		name = strings.TrimRight(name, separators)
+		if before, labeled := strings.CutSuffix(name, key); labeled && (before == "" || before != strings.TrimRight(before, separators)) {
+			name = strings.TrimRight(before, separators)
+		}
 	}
 	return cmp.Or(name, first.Project)
 }

@@ -27,6 +27,7 @@ export const media = {
   "media.next.page": "Next page",
   "media.previous.sample": "Previous sample",
   "media.next.sample": "Next sample",
+  "media.full": "Full size",
   "media.actual": "Actual size",
   "media.overtime": "{name} over time",
   "media.none": "No images, videos or tables",

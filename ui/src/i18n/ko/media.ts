@@ -29,6 +29,7 @@ export const media = {
   "media.next.page": "다음 페이지",
   "media.previous.sample": "이전 샘플",
   "media.next.sample": "다음 샘플",
+  "media.full": "크게 보기",
   "media.actual": "원본 크기",
   "media.overtime": "학습에 따른 {name}의 변화",
   "media.none": "이미지, 동영상, 표가 없습니다",

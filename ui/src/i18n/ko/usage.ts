@@ -2,12 +2,11 @@ import type { usage as en } from "../en/usage";
 
 export const usage = {
   "usage": "사용량",
-  "usage.month": "월",
   "usage.group": "그룹화",
   "usage.person": "사용자별",
   "usage.project": "프로젝트별",
   "usage.runs": "실험",
-  "usage.failed": "실패",
+  "usage.failed": "실패한 시도",
   "usage.hours": "GPU 시간",
   "usage.share": "비율",
   "usage.idle": "유휴",
@@ -17,10 +16,10 @@ export const usage = {
   "usage.waited": "평균 대기",
   "usage.disk": "디스크",
   "usage.unassigned": "환경과 데이터셋",
-  "usage.disk.what": "이 달의 실험 파일, 전송한 코드, 환경 스냅샷, 데이터셋 사본이 지금 차지하는 용량",
+  "usage.disk.what": "이 기간의 실험 파일, 전송한 코드, 환경 스냅샷, 데이터셋 사본이 지금 차지하는 용량",
   "usage.run": "{hours} GPU 시간",
   "usage.run.idle": "{hours} GPU 시간, 그중 {idle} 시간은 유휴",
   "usage.csv": "전체 기간 다운로드 (CSV)",
   "usage.none": "아직 실행된 실험이 없습니다",
-  "usage.how": "GPU 두 개를 한 시간 쓰면 2 GPU 시간입니다. 실행 중인 실험은 지금까지의 시간을 셉니다. 달은 UTC 자정에 바뀝니다.",
+  "usage.how": "GPU 두 개를 한 시간 쓰면 2 GPU 시간입니다. 실행 중인 실험은 지금까지의 시간을 셉니다. 날짜와 달은 UTC 자정에 바뀝니다.",
 } satisfies Record<keyof typeof en, string>;

@@ -19,13 +19,15 @@ import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import type { Key } from "../../parts/table";
 import { chosenValues, ValuesSelect } from "../../parts/values";
+import { ColorBy, coloringOf } from "./coloring";
 import { groupingOf, groupName, overSeeds } from "./grouping";
 import { useNamed } from "./names";
 import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./results";
 import { Outcome, TraitCell, useColors } from "./split";
-import { bestFirst, goalOf, keyTraits, label, mainKeys, metricTraits, nextSort, otherResults, positionOf, sortRows, word } from "./values";
+import { bestFirst, directions, goalOf, keyTraits, labelsOf, mainKeys, metricTraits, nextSort, otherResults, positionOf, sortRows, word } from "./values";
 
 /** The maximum number of runs drawn together. The rest are only counted. */
 const most = 100;
@@ -74,9 +76,11 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const line = (e: ResultRow): Key => (grouping ? groupName(e, grouping) : e.id);
   const asked = all.toSorted((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id));
   const colors = useColors([...new Set(asked.map(line))]);
-  const color = (e: ResultRow) => colors.get(line(e))!;
+  const coloring = grouping ? null : coloringOf(all, keys);
+  const color = (e: ResultRow) => coloring?.of(coloring.by.of(e)) ?? colors.get(line(e))!;
+  const label = labelsOf(all, named);
   const drawn = asked.filter((e) => !hidden.has(e.id) && taken.has(e.id));
-  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: color(e), running: e.outcome === "open", start: e.started_at, ...(grouping && { group: groupName(e, grouping) }) }));
+  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e), color: color(e), running: e.outcome === "open", start: e.started_at, ...(grouping && { group: groupName(e, grouping) }) }));
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
   const lit = useMemo(() => signal<Key | null>(null), []);
   const [pointed, point] = useState(false);
@@ -93,7 +97,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   return (
     <>
       <Head title={all.length > 1 ? t("compare.of", { n: all.length }) : t("compare")} help="sweeps" sum={[...new Set(all.map((e) => e.project))].map((p, i) => <span key={p}>{i > 0 && ", "}<a href={projectPath(p)}>{p}</a></span>)} />
-      {!results ? <div key="waits" class="body" aria-busy={!error}>{!!error && <Empty title={<Refusal error={error} silent={t("charts.silent")} />} />}</div> : (
+      {!results ? <div key="waits" class="body" aria-busy={!error}>{error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <Skeleton height={420} />}</div> : (
         <div class="body workspace compare">
           <div class="sieve">
             <label>{t("compare.group")}
@@ -111,7 +115,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
           </div>
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
-              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
+              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
               {axes.length > 2 && all.length > 2 && (
                 <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
                   set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />
@@ -119,7 +123,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
             </section>
             <section class="runs" aria-label={t("compare.runs")} tabIndex={0} onPointerEnter={(e) => point(e.pointerType === "mouse")} onPointerLeave={() => point(false)}>
               <table>
-                <thead><tr>{head("id", "#")}{columns.map((x) => head(x.id, x.name, x.metric))}<th scope="col">{t("projects.run")}</th><th><span class="unseen">{t("table.menu")}</span></th></tr></thead>
+                <thead><tr>{head("id", "#")}{head("name", t("projects.run"))}{columns.map((x) => head(x.id, x.name, x.metric))}<th><span class="unseen">{t("table.menu")}</span></th></tr></thead>
                 <tbody>
                   {rows.map((e) => (
                     <Row key={e.id} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(e.id)}>
@@ -127,8 +131,8 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                         <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button>
                         <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare />
                       </td>
+                      <td class="name" title={e.name}>{e.name}</td>
                       {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""}><TraitCell x={x} e={e} goal={goal} best={best} /></td>)}
-                      <td title={e.name}>{e.name}</td>
                       <td><MenuButton label={t("table.actions", { row: String(e.id) })} items={() => [
                         { text: t("projects.clone"), run: () => go(clonePath(e.id)) },
                         e.sweep !== null && { text: t("sweeps.open"), run: () => go(projectPath(e.project, e.sweep)) },

@@ -1,11 +1,13 @@
 import type { Analysis, Effect, NextSweep, Ranking, ResultRow } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { number, percent, value } from "../../lib/format";
+import { rt } from "../../i18n/results";
+import { column, number, percent } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
+import { narrow } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
 import { clonePath } from "./results";
 import { Scatter } from "./scatter";
-import { plusMinus, setting, type Trait } from "./values";
+import { setting, type Trait } from "./values";
 
 interface Props {
   analysis: Analysis;
@@ -22,51 +24,53 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const effects = a.effects ?? [];
   const effect = effects.find((e) => e.key === place.value.searchParams.get("by")) ?? effects[0];
   const by = keys.find((x) => x.id === effect?.key);
-  const rank = (key: string) => (effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
+  const rank = (key: string) => (key === "command" ? effects.length + 2 : effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
   const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
   const metric = t(ranking.goal === "min" ? "projects.min" : "projects.max", { name: ranking.metric });
+  const format = column(a.groups!.flatMap((g) => [g.mean, ...(g.deviation && g.mean !== null ? [g.mean + g.deviation] : [])]));
   const n = best.outcomes.completed;
   const failed = rows.filter((e) => e.outcome === "left_out" && e.status === "failed").length;
   const counts = { ...a.outcomes, failed, left_out: a.outcomes.left_out - failed };
   const counted = (["diverged", "failed", "stopped", "open", "left_out"] as const).filter((k) => counts[k] > 0).map((k) => t(k === "failed" ? "count.failed" : `sweeps.count.${k}`, { n: number(counts[k]) }));
-  return (
-    <>
-      <div class="insights">
-        <section class="winner" aria-labelledby="winner" tabIndex={0}>
-          <div class="row small">
-            <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
-            <span class="space" />
-            <a href={`/runs/${best.best}`}>#{best.best}</a>
-            <a href={clonePath(best.best)}>{t("projects.clone")}</a>
-          </div>
-          <p class="chips">
-            {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
-            {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
-          </p>
-          <p>
-            {metric} <b class="best">{value(best.mean)}</b> {best.deviation !== null && plusMinus(best.deviation)}{" "}
-            <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span>
-          </p>
-          {a.tied && <p class="muted small">{t("sweeps.tied")}</p>}
-          <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")}</p>
+  const panels = (
+    <div class="insights">
+      <section class="winner" aria-labelledby="winner" tabIndex={0}>
+        <div class="row small">
+          <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+          <span class="space" />
+          <a href={`/runs/${best.best}`}>#{best.best}</a>
+          <a href={clonePath(best.best)}>{t("projects.clone")}</a>
+        </div>
+        <p class="chips">
+          {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
+          {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
+        </p>
+        <p>
+          {metric} <b class="best">{format(best.mean)}</b> {best.deviation !== null && `± ${format(best.deviation)}`}{" "}
+          <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span>
+        </p>
+        {a.tied && <p class="muted small">{t("sweeps.tied")}</p>}
+        <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")}</p>
+      </section>
+      {effect && (
+        <section class="effects" aria-labelledby="effects">
+          <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
+          <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
+          <p class="muted small"><a href="/help/sweeps#hyperparameter-importance">{t("sweeps.how")}</a></p>
         </section>
-        {effect && (
-          <section class="effects" aria-labelledby="effects">
-            <h2 id="effects" title={t("sweeps.effects.how")}>{t("sweeps.effects")}</h2>
-            <ul>{effects.map((e) => <li key={e.key}><EffectRow e={e} on={e === effect} /></li>)}</ul>
-            <p class="muted small"><a href="/help/sweeps#hyperparameter-importance">{t("sweeps.how")}</a></p>
-          </section>
-        )}
-        {effect && by && (
-          <section class="response" aria-labelledby="response">
-            <h2 id="response" class="clip">{t("sweeps.response", { metric, key: effect.key })}</h2>
-            <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
-          </section>
-        )}
-      </div>
+      )}
+      {effect && by && (
+        <section class="response" aria-labelledby="response">
+          <h2 id="response" class="clip">{t("sweeps.response", { metric, key: effect.key })}</h2>
+          <Scatter effect={effect} by={by} rows={rows} ranking={ranking} />
+        </section>
+      )}
       {a.next && <Next next={a.next} />}
-    </>
+    </div>
   );
+  if (!narrow.value) return panels;
+  // On a phone, the runs come first.
+  return <details class="analysis"><summary>{rt("project.analysis")} <span class="muted">{settings.slice(0, 3).map(([k, v]) => `${k} ${setting(v)}`).join(" · ")}</span></summary>{panels}</details>;
 }
 
 function Next({ next }: { next: NextSweep }) {
@@ -74,11 +78,12 @@ function Next({ next }: { next: NextSweep }) {
   useKeys([{ keys: "n", text: "sweeps.next.key", run: () => go(path) }]);
   const steps = (next.keys ?? []).map((k) => t(k.edge === "low" ? "sweeps.next.low" : k.edge === "high" ? "sweeps.next.high" : "sweeps.next.refine", { key: k.key, value: setting(k.around) }));
   return (
-    <div class="nextsweep">
+    <section class="nextsweep" aria-labelledby="nextsweep">
+      <h2 id="nextsweep">{rt("project.next")}</h2>
       <p><b>{t("sweeps.next", { what: next.kind === "repeat" ? t("sweeps.next.repeat") : steps.join(", ") })}</b> {next.kind !== "refine" && <span class="muted">{t(next.kind === "repeat" ? "sweeps.next.noise" : "sweeps.next.edge")}</span>}</p>
       <code class="clip muted" title={next.set?.join("\n")}>{next.set?.join("  ")}</code>
-      <a class="button main" href={path}>{t("sweeps.next.open", { n: next.count })}</a>
-    </div>
+      <a class="button" href={path}>{t("sweeps.next.open", { n: next.count })}</a>
+    </section>
   );
 }
 

@@ -2,13 +2,13 @@ import { useMemo, useState } from "preact/hooks";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
-import { number, value } from "../../lib/format";
+import { column, number } from "../../lib/format";
 import { go } from "../../lib/router";
 import { Table, type Column } from "../../parts/table";
 import type { Group, Grouping } from "./grouping";
 import { clonePath, useSteady } from "./results";
 import { drawnAtFirst, Marked, Split, useColors, type Shared } from "./split";
-import { goalOf, plusMinus, show, spread, widthOf, type Trait } from "./values";
+import { goalOf, show, spread, widthOf, type Trait } from "./values";
 
 /**
  * Grouped runs: the mean, spread and count of each metric on a shared scale, next to the mean
@@ -36,11 +36,12 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
   const of = (g: Group, x: Trait) => spread(g.completed.map(x.of));
   const scales = useMemo(() => metrics.map((x) => {
     const all = p.groups.map((g) => of(g, x)).filter((s) => s.n > 0);
-    return { from: Math.min(...all.map((s) => s.mean - s.deviation)), to: Math.max(...all.map((s) => s.mean + s.deviation)) };
+    return { from: Math.min(...all.map((s) => s.mean - s.deviation)), to: Math.max(...all.map((s) => s.mean + s.deviation)), format: column(all.flatMap((s) => [s.mean, ...(Number.isInteger(s.deviation) ? [] : [s.mean + s.deviation])])) };
   }), [p.groups, p.shown]);
   const mean = (g: Group, x: Trait) => {
     const s = of(g, x);
-    return s.n === 0 ? <span class="muted">–</span> : <><Marked best={x.id === goal && g === p.groups[0]}><b>{value(s.mean)}</b></Marked> <span class="muted">{s.n > 1 && plusMinus(s.deviation)}{s.n < g.completed.length && ` (n = ${s.n})`}</span></>;
+    const { format } = scales[metrics.indexOf(x)]!;
+    return s.n === 0 ? <span class="muted">–</span> : <><Marked best={x.id === goal && g === p.groups[0]}><b>{format(s.mean)}</b></Marked> <span class="muted">{s.n > 1 && `± ${format(s.deviation)}`}{s.n < g.completed.length && ` (n = ${s.n})`}</span></>;
   };
   const keys = p.grouping.keys.slice(0, 6);
   const sign = (g: Group) => p.curves && (colors.has(g.name) ? <Sign color={colors.get(g.name)!} /> : <span class="swatch" />);

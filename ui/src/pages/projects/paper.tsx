@@ -7,6 +7,7 @@ import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
 import { Means, ValueOptions } from "../../parts/means";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 
 const formats = {
   latex: { name: "LaTeX", extension: "tex" },
@@ -54,7 +55,7 @@ function Editor({ name, selection }: Props) {
   const last = useRef(answer); // retained until the next response, to avoid flicker
   const table = (last.current = answer ?? last.current);
   const refusal = !!error && <p class="warn" role="alert"><Refusal error={error} silent={t("reports.silent")} /></p>;
-  if (!table) return refusal || <div aria-busy="true" />;
+  if (!table) return refusal || <Skeleton rows={5} />;
   const text = answer?.text ?? "";
   return (
     <div class="means-dialog">

@@ -6,6 +6,7 @@ import { Head } from "../../app/frame";
 import { colorName } from "../../charts/colors";
 import { Parallel, within } from "../../charts/parallel";
 import { t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { bytes, number, value, when } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
 import { go, place, setQuery } from "../../lib/router";
@@ -14,9 +15,11 @@ import { anew } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Counts } from "../../parts/badge";
 import { Empty } from "../../parts/empty";
+import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import type { Key } from "../../parts/table";
 import { chosenValues, ValuesSelect, type Values } from "../../parts/values";
 import { Views } from "../../parts/views";
@@ -31,7 +34,7 @@ import { useLastChange, useResults, useThrottled } from "./results";
 import { Runs } from "./runs";
 import { useSelection } from "./split";
 import { SweepBar } from "./sweep";
-import { bestFirst, goalOf, idsOf, keyTraits, mainKeys, metricTraits, otherResults, partsOf, positionOf, sortRows, type Trait } from "./values";
+import { bestFirst, directions, goalOf, idsOf, keyTraits, mainKeys, metricTraits, otherResults, partsOf, positionOf, sortRows, type Trait } from "./values";
 
 /**
  * The maximum number of runs that the page loads, best first. It shows a notice if there are more.
@@ -56,13 +59,14 @@ function Project({ name }: { name: string }) {
   const lastChange = useLastChange((e) => e.project === name, name);
   const { results, of, error, again } = useResults(`${filtered}&limit=${most}&analysis=true${zone}`, lastChange);
   const changed = useThrottled(lastChange, 2000);
-  // List all: a name with a slash cannot be in a path.
+  // A request for only this project would log an error in the browser if it does not exist.
   const projects = useRead<ProjectsAnswer>("/api/projects", 0, [changed, anew.value]);
   const sweeps = useRead<SweepsAnswer>(`/api/sweeps?${project}`, 30_000, [changed, anew.value]);
   const summary = projects.answer?.projects?.find((p) => p.name === name);
   const sweep = sweeps.answer?.sweeps?.find((s) => s.id === sweepID);
   const reload = () => [again, projects.again, sweeps.again].forEach((f) => f());
   const [readers, showReaders] = useState(false);
+  const [options, showOptions] = useState(false);
   const [noted, note] = useState<Noted | null>(null);
   const search = useRef<HTMLInputElement>(null);
 
@@ -120,19 +124,20 @@ function Project({ name }: { name: string }) {
       {summary && (text || sweepID > 0) && <button type="button" onClick={() => setQuery({ text: null, sweep: text ? query.get("sweep") : null })}>{t("projects.clear")}</button>}
     </Empty>
   );
-  const shared = { rows: sorted, keys, shown, ranking, selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
+  const shared = { rows: sorted, keys, shown, ranking, directions: directions(results), selected, lit, curves: curves && rows.some((e) => e.attempt > 0), empty, compare, view: `${of} ${query.get("axes")}` };
   return (
     <>
       <Head title={name} help="sweeps" sum={summary && <><Counts counts={summary.counts} /> {summary.top && <a href={`/runs/${summary.top.experiment}`}>{t("projects.bestis", { metric: summary.ranking?.metric ?? "", value: value(summary.top.value) })}<Flag of={summary.top} /></a>}</>}>
         {summary && name !== "default" && <button type="button" onClick={() => showReaders(true)}>{t(summary.private ? "readers.private" : "readers")}</button>}
       </Head>
-      {!ready ? <div key="waits" class="body" aria-busy="true" /> : (
+      {!ready ? <div key="waits" class="body" aria-busy="true"><Skeleton rows={10} /></div> : (
         <div class="body workspace">
           {sweep && <SweepBar sweep={sweep} />}
           {(summary?.notes || !!summary?.tags?.length) && <p class="remark">{(summary.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)} {summary.notes}</p>}
           {summary?.expiring && <p class="remark warn" role="status">{t("files.expiring", { when: when(summary.expiring.at), n: number(summary.expiring.runs), size: bytes(summary.expiring.bytes) })} {t("files.keep.how")}</p>}
-          <div class="sieve">
+          <div class={options ? "sieve" : "sieve folded"}>
             <input ref={search} type="search" placeholder={t("projects.search")} title={t("projects.grammar")} aria-label={t("projects.filter")} value={text} onInput={(e) => setQuery({ text: e.currentTarget.value })} />
+            <button type="button" class="phone-only" aria-expanded={options} onClick={() => showOptions(!options)}>{rt("project.options")} <Icon name={options ? "up" : "down"} size={12} /></button>
             {!!sweeps.answer?.sweeps?.length && (
               <select aria-label={t("sweeps.sweep")} value={sweep?.id ?? ""} onChange={(e) => setQuery({ sweep: e.currentTarget.value })}>
                 <option value="">{t("sweeps.all")}</option>

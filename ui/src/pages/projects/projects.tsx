@@ -13,6 +13,7 @@ import { Empty } from "../../parts/empty";
 import { Left } from "../../parts/estimate";
 import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Spark } from "../../parts/spark";
 import { StateBar, sweepCounts } from "../../parts/sweep";
 import { Table, type Column } from "../../parts/table";
@@ -59,11 +60,11 @@ export default function Projects() {
   return (
     <>
       <Head title={t("nav.projects")} help="sweeps" sum={list && t("projects.sum", { runs: number(list.reduce((sum, p) => sum + p.experiments, 0)) })}>
-        <a class="button" href="/usage">{t("usage")}</a>
+        <a class="button on-phone" href="/usage">{t("usage")}</a>
         {(list?.length ?? 0) > 8 && <input type="search" placeholder={t("projects.find")} aria-label={t("projects.find")} value={word} onInput={(e) => setQuery({ text: e.currentTarget.value })} />}
       </Head>
       <div class="body whole projects">
-        {list === null && !error ? <div aria-busy="true" /> : (
+        {list === null && !error ? <Skeleton rows={8} /> : (
           <Table label={t("nav.projects")} columns={columns} rows={rows} id={(p) => p.name} open={(p) => go(projectPath(p.name))} high={56}
             phone={{ high: 72, cell: (p) => (
               <div class="twoline">

@@ -5,13 +5,14 @@ import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
 import { age, number } from "../../lib/format";
 import { get } from "../../lib/http";
-import { go, setQuery } from "../../lib/router";
+import { go, place, setQuery } from "../../lib/router";
 import { flagText } from "../../parts/result";
 import { Table, type Column } from "../../parts/table";
+import { ColorBy, coloringOf } from "./coloring";
 import type { Noted } from "./menus";
 import { clonePath, useSteady } from "./results";
 import { drawnAtFirst, Outcome, Split, TraitCell, useColors, type Shared } from "./split";
-import { cellText, goalOf, label, nextSort, widthOf, type Trait } from "./values";
+import { cellText, goalOf, labelsOf, nextSort, widthOf, type Trait } from "./values";
 
 interface Props extends Shared {
   project: string;
@@ -33,29 +34,31 @@ export function Runs(p: Props) {
   const top = any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst);
   // So that reordering the rows causes no request.
   const drawn = top.toSorted((a, b) => a.id - b.id);
-  const colors = useColors(p.curves ? top.map((e) => e.id) : []);
-  const named = p.shown.filter((x) => !x.metric);
-  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e, named), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
+  const own = useColors(p.curves ? top.map((e) => e.id) : []);
+  const coloring = useMemo(() => coloringOf(p.rows, p.keys), [p.rows, p.keys, place.value.searchParams.get("color")]);
+  const colors = coloring && p.curves ? new Map(top.map((e) => [e.id, coloring.of(coloring.by.of(e))])) : own;
+  const label = labelsOf(drawn, p.shown.filter((x) => !x.metric));
+  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
 
   const goal = goalOf(p.ranking);
   const widths = useMemo(() => {
     const some = p.rows.filter((e, i) => i % Math.ceil(p.rows.length / 200) === 0 || flagText(e.result));
-    return { name: widthOf("", some.map((e) => e.name), p.curves ? 150 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
+    return { name: widthOf("", some.map((e) => e.name), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
   }, [p.rows, p.shown, p.curves]);
   const cell = (x: Trait, e: ResultRow) => <TraitCell x={x} e={e} goal={goal} best={p.best} />;
   const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
     { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
-    ...(p.curves ? [] : [name]),
+    name,
     ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "136px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
     ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => cell(x, e) })),
-    ...(p.curves ? [name] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
+    ...(p.curves ? [] : [{ id: "created", name: t("age"), width: "80px", end: true, sorts: true, cell: (e: ResultRow) => <span class="muted">{age(e.created_at)}</span> }]),
   ];
   const caption = !any ? t("projects.drawn.first", { n: drawn.length })
     : marked.length > drawn.length ? t("projects.drawn.some", { shown: drawn.length, all: number(marked.length) }) : t(drawn.length > 0 ? "projects.drawn.marked" : "projects.drawn.none", { n: drawn.length });
   return (
-    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
+    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} coloring={<ColorBy keys={p.keys} coloring={coloring} />} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
       <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={(e) => e.id} selected={p.selected} empty={p.empty}
         sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.goals) })}
         open={(e) => go(`/runs/${e.id}`)} menu={(e) => [

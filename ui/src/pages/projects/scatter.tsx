@@ -2,7 +2,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Effect, EffectLevel, Ranking, ResultRow } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { value } from "../../lib/format";
-import { plusMinus, setting, word, type Cell, type Trait } from "./values";
+import { setting, word, type Cell, type Trait } from "./values";
 
 const high = 108;
 const margin = { left: 46, right: 14, top: 8, bottom: 20 };
@@ -34,7 +34,7 @@ export function Scatter({ effect, by, rows, ranking }: { effect: Effect; by: Tra
     return paths;
   }, [rows, across, wide]);
   const means = levels.map((l, i) => ({ l, at: across.levels[i] })).filter(({ l, at }) => l.mean !== null && at != null);
-  const said = (l: EffectLevel) => `${effect.key} ${levelName(l)}: ${value(l.mean)}${l.deviation !== null ? ` ${plusMinus(l.deviation)}` : ""}, n = ${l.outcomes.completed}${l.outcomes.diverged ? `, ${t("sweeps.count.diverged", { n: l.outcomes.diverged })}` : ""}`;
+  const said = (l: EffectLevel) => `${effect.key} ${levelName(l)}: ${value(l.mean)}${l.deviation !== null ? ` ± ${value(Number(l.deviation.toPrecision(2)))}` : ""}, n = ${l.outcomes.completed}${l.outcomes.diverged ? `, ${t("sweeps.count.diverged", { n: l.outcomes.diverged })}` : ""}`;
   const every = Math.ceil((across.ticks.length * 48) / Math.max(wide - 60, 48));
   return (
     <div class="scatter" ref={box}>

@@ -20,6 +20,7 @@ export interface Shared {
   keys: readonly Trait[];
   shown: readonly Trait[];
   ranking: Ranking | null | undefined;
+  directions: Readonly<Record<string, string>>;
   /** The checked rows, which are also the ones drawn. */
   selected: Signal<ReadonlySet<Key>>;
   lit: Signal<Key | null>;
@@ -77,6 +78,7 @@ interface Props {
   wide: number;
   runs: readonly Run[];
   grouped?: boolean;
+  coloring?: ComponentChildren;
   /** Describes which runs are drawn. */
   caption: string;
   onPointer: (inside: boolean) => void;
@@ -97,7 +99,7 @@ export function Split(p: Props) {
       {p.of.curves && (
         <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
           <p class="muted small">{p.caption}</p>
-          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} between={!p.grouped && <SampleComparison runs={p.runs} />} />}
+          {p.runs.length > 0 && <Charts runs={p.runs} grouped={!!p.grouped} lit={p.of.lit} goal={p.of.ranking?.metric ?? ""} goals={p.of.directions} coloring={p.coloring} between={!p.grouped && <SampleComparison runs={p.runs} />} />}
         </section>
       )}
     </div>

@@ -55,6 +55,11 @@ export function keyTraits(results: ResultTable | null): Trait[] {
 /** The id of the trait by which runs are ranked, or "" without a ranking. */
 export const goalOf = (r: Ranking | null | undefined) => (r ? `${r.goal}:${r.metric}` : "");
 
+/** Returns the direction of each metric that has one. The ranking's overrides the one that its name implies. */
+export function directions(results: ResultTable | null): Record<string, string> {
+  return { ...results?.goals, ...(results?.ranking && { [results.ranking.metric]: results.ranking.goal }) };
+}
+
 /** The ways to choose a metric's value. "at" is the step where the goal is best. */
 const hows = ["at", "last", "min", "max"] as const;
 
@@ -128,10 +133,20 @@ export function mainKeys(results: ResultTable | null, keys: readonly Trait[], mo
   return keys.filter((x) => chosen.includes(x));
 }
 
-/** A run's chart label: its ID and its distinguishing settings. */
-export function label(e: ResultRow, keys: readonly Trait[]): string {
-  const own = keys.map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
-  return [`#${e.id}`, ...(own.length > 0 ? own.map(([k, v]) => `${k}=${v}`) : [e.name])].join(" ");
+/**
+ * Returns the chart label of each run: its ID and name, and its distinguishing settings unless the
+ * name tells it from the others.
+ */
+export function labelsOf(rows: readonly ResultRow[], keys: readonly Trait[]): (e: ResultRow) => string {
+  const namesakes = Map.groupBy(rows, (e) => e.name);
+  const varies = (k: Trait, list: readonly ResultRow[]): boolean => list.some((x) => k.of(x) !== k.of(list[0]!));
+  return (e) => {
+    // A generated name is only the project and the ID.
+    const generated = e.name === `${e.project}-${e.id}`;
+    const own = keys.filter((k) => varies(k, generated ? rows : namesakes.get(e.name) ?? []))
+      .map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
+    return [`#${e.id}`, ...(generated && own.length > 0 ? [] : [e.name]), ...own.map(([k, v]) => `${k}=${v}`)].join(" ");
+  };
 }
 
 const collator = new Intl.Collator("en", { numeric: true });
@@ -177,9 +192,6 @@ export function spread(cells: readonly Cell[]): { n: number; mean: number; devia
   const mean = all.reduce((sum, v) => sum + v, 0) / all.length;
   return { n: all.length, mean, deviation: all.length > 1 ? Math.sqrt(all.reduce((sum, v) => sum + (v - mean) ** 2, 0) / (all.length - 1)) : 0 };
 }
-
-/** Formats a standard deviation to follow a mean. */
-export const plusMinus = (deviation: number) => `± ${value(Number(deviation.toPrecision(2)))}`;
 
 /** The width in pixels of a column with these strings, so that no number is truncated. */
 export function widthOf(head: string, cells: readonly string[], most = 190): number {

@@ -11,6 +11,7 @@ import { Badge } from "../../parts/badge";
 import { Means } from "../../parts/means";
 import { Flag } from "../../parts/result";
 import { Refusal, Said } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 
 /** The poll interval of a report, in milliseconds. */
 export const pace = 5000;
@@ -83,7 +84,7 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
       <div class="report-charts">
         {metrics.map((metric, i) => (answer || error
           ? <LineChart key={metric} title={metric} lines={lines[i]!} view={view} onZoom={setZoom} lit={lit} high={220} />
-          : <div key={metric} class="chart waits" aria-busy="true" />))}
+          : <Skeleton key={metric} height={260} />))}
       </div>
       <ul class="report-legend">
         {runs.map((r) => (

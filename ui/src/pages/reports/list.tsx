@@ -2,13 +2,14 @@ import { useMemo, useRef } from "preact/hooks";
 import type { ReportsAnswer, ReportSummary } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { t } from "../../i18n/i18n";
-import { age, when } from "../../lib/format";
+import { age, exactly } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
 import { go, place, setQuery } from "../../lib/router";
 import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Table, type Column } from "../../parts/table";
 import { changes, mayWrite, reportMenu } from "./actions";
 import { draftPath, drafts } from "./draft";
@@ -27,7 +28,7 @@ export function List() {
   ]);
   const rows = (answer?.reports ?? []).filter((r) => [r.title, r.project, r.author].some((x) => x.toLowerCase().includes(word.trim().toLowerCase())));
   const title = (r: ReportSummary) => <><a href={`/reports/${r.id}`}><b>{r.title}</b></a> {r.private && <span class="tag">{t("reports.private")}</span>}</>;
-  const edited = (r: ReportSummary) => <span class="muted" title={when(r.edited_at)}>{t("reports.edited.by", { age: age(r.edited_at), user: r.edited_by })}</span>;
+  const edited = (r: ReportSummary) => <span class="muted" title={exactly(r.edited_at)}>{t("reports.edited.by", { age: age(r.edited_at), user: r.edited_by })}</span>;
   const columns: Column<ReportSummary>[] = [
     { id: "title", name: t("reports.title"), cell: title },
     { id: "project", name: t("reports.project"), width: "18%", cell: (r) => r.project },
@@ -53,10 +54,10 @@ export function List() {
         {!deleted && unsaved.length > 0 && (
           <p class="bar-top report-drafts">
             <span class="muted">{t("reports.drafts")}</span>
-            {unsaved.map((d) => <a key={d.key} class="clip" href={draftPath(d)} title={when(d.at)}>{d.title || t("reports.untitled")}</a>)}
+            {unsaved.map((d) => <a key={d.key} class="clip" href={draftPath(d)} title={exactly(d.at)}>{d.title || t("reports.untitled")}</a>)}
           </p>
         )}
-        {!answer && !error ? <div aria-busy="true" /> : (
+        {!answer && !error ? <Skeleton rows={6} /> : (
           <Table label={t("nav.reports")} columns={columns} rows={rows} id={(r) => r.id} open={(r) => go(`/reports/${r.id}`)} menu={reportMenu} high={38} empty={empty}
             phone={{ high: 60, cell: (r) => <><p class="clip">{title(r)}</p><p class="clip small">{r.project && `${r.project} · `}{edited(r)}</p></> }} />
         )}

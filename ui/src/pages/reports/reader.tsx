@@ -11,6 +11,7 @@ import { Act } from "../../parts/act";
 import { Empty } from "../../parts/empty";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { changes, exportPath, reportMenu, restore } from "./actions";
 import { pace } from "./blocks";
 import { Content } from "./content";
@@ -30,7 +31,7 @@ export function Reader({ id }: { id: string }) {
     [...document.querySelectorAll(".report-text [id]")].find((h) => new URL(`#${h.id}`, location.href).hash === heading)?.scrollIntoView();
   }, [heading, !!report]);
   if (!report) {
-    return <><Head title={t("nav.reports")} help="reports" />{error ? <Empty title={<Refusal error={error} silent={t("reports.silent")} />}><a href="/reports">{t("reports.list")}</a></Empty> : <div aria-busy="true" />}</>;
+    return <><Head title={t("nav.reports")} help="reports" />{error ? <Empty title={<Refusal error={error} silent={t("reports.silent")} />}><a href="/reports">{t("reports.list")}</a></Empty> : <Skeleton rows={8} />}</>;
   }
   return (
     <div class="report-page">

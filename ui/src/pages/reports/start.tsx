@@ -5,6 +5,7 @@ import { language, t } from "../../i18n/i18n";
 import { get, send } from "../../lib/http";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { mayWrite } from "./actions";
 import { picturesPath } from "./blocks";
 import { fieldsOf, readDraft, type Draft, type Fields } from "./draft";
@@ -18,7 +19,7 @@ function Opening({ load }: { load: () => Promise<{ draft: Draft; report: Report 
   useEffect(() => void load().then(set, fail), []);
   if (first && mayWrite()) return <Writer first={first.draft} report={first.report} />;
   const why = !mayWrite() ? t("reports.viewer") : !!error && <Refusal error={error} silent={t("reports.silent")} />;
-  return <><Head title={t("nav.reports")} help="reports" />{why ? <Empty title={why}><a href="/reports">{t("reports.list")}</a></Empty> : <div aria-busy="true" />}</>;
+  return <><Head title={t("nav.reports")} help="reports" />{why ? <Empty title={why}><a href="/reports">{t("reports.list")}</a></Empty> : <Skeleton rows={8} />}</>;
 }
 
 /**

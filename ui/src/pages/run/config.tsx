@@ -1,11 +1,14 @@
+import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Detail, Queue } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { useRead } from "../../live/read";
 import { Copy } from "../../parts/copy";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { diff, type Edit } from "./diff";
 
 async function textOf(id: number, signal: AbortSignal): Promise<string> {
@@ -34,6 +37,7 @@ export function Config({ run }: { run: Detail }) {
     return () => stop.abort();
   }, [other]);
   const edits = useMemo(() => (mine === null || theirs === null ? null : diff(theirs.trimEnd().split("\n"), mine.trimEnd().split("\n"))), [mine, theirs]);
+  const values = useMemo(() => valuesOf(mine ?? "", run), [mine, run.id]);
   const same = edits?.every((e) => e.kind === "same");
   return (
     <div class="config">
@@ -45,11 +49,13 @@ export function Config({ run }: { run: Detail }) {
         {mine && <Copy text={mine} label={t("copy")} />}
         <a class="button bare" href={`/api/queue/${run.id}/config`} download={`run-${run.id}.yaml`}>{t("log.download")}</a>
       </div>
+      {mine === null && !error && <Skeleton rows={8} />}
       <pre tabIndex={0} aria-label={t("run.config")}>
         {(edits ?? (mine ?? "").trimEnd().split("\n").map((text): Edit => ({ kind: "same", text }))).map((e, i) => (
           <div key={i} class={e.kind}>
             {edits && <span class="mark" aria-hidden={e.kind === "same"}>{{ same: " ", added: "+", removed: "−" }[e.kind]}</span>}
             <Yaml line={e.text} />
+            {e.kind !== "removed" && <Resolved line={e.text} values={values} />}
           </div>
         ))}
         {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}
@@ -83,6 +89,19 @@ function Other({ run, chosen }: { run: Detail; chosen: number }) {
       {words && found && others.length === 0 && <span class="muted" role="status">{t("log.nomatch")}</span>}
     </label>
   );
+}
+
+/** Returns the values that {{NAME}} can refer to: the config's top-level scalars and the swept parameters. */
+function valuesOf(config: string, run: Detail): ReadonlyMap<string, string> {
+  const scalars = [...config.matchAll(/^([\w.-]+): +["']?([^\s"'#{[|>][^"'#\n]*?)["']? *(?:#.*)?$/gm)].map((m): [string, string] => [m[1]!, m[2]!]);
+  return new Map([...scalars, ...Object.entries(run.params).map(([key, v]): [string, string] => [key, typeof v === "string" ? v : JSON.stringify(v)])]);
+}
+
+/** Resolved shows a line's value with its {{NAME}} templates filled in. The program receives the templates. */
+function Resolved({ line, values }: { line: string; values: ReadonlyMap<string, string> }): JSX.Element | null {
+  const written = /^[^#]*?: +(["']?)(.*\{\{.*?)\1(?: +#.*)?$/.exec(line)?.[2];
+  const filled = written?.replace(/\{\{\s*([\w.-]+)\s*\}\}/g, (whole, key: string) => values.get(key) ?? whole);
+  return filled === written ? null : <span class="resolved" title={rt("config.resolved")}>→ {filled}</span>;
 }
 
 /** A line of YAML with its key and its comment told apart. */

@@ -1,20 +1,25 @@
+import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Detail, RunFile, RunFiles } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { mt } from "../../i18n/media";
-import { age, bytes, number } from "../../lib/format";
+import { rt } from "../../i18n/results";
+import { age, bytes, exactly, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { baseName, fileAddress } from "../../media/data";
 import { Viewer } from "../../media/viewer";
 import { Empty } from "../../parts/empty";
+import { Icon } from "../../parts/icon";
 import { Refusal, Said } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Table, type Column } from "../../parts/table";
+import { rowsOf, treeOf, type Row } from "./tree";
 
 /** The maximum number of files in the first response, in each later one, and in total. */
 const limits = { first: 1000, page: 10_000, all: 200_000 };
 
-const kinds = ["checkpoint", "metrics", "config", "log", "other"];
-const natural = new Intl.Collator("en", { numeric: true }).compare;
+/** With this many files or fewer, all folders are open at first. */
+const fewFiles = 30;
 
 interface Found { files: readonly RunFile[]; last: RunFiles | null; error?: unknown }
 
@@ -32,8 +37,7 @@ function useFiles(run: Detail, query: string, round: number): Found | null {
       try {
         do {
           page = await get<RunFiles>(`/api/queue/${run.id}/files?${query}&limit=${page ? `${limits.page}&cursor=${page.next}` : limits.first}`, stop.signal);
-          // Sorting is fast, because all but the last page are already sorted.
-          files = [...files, ...(page.files ?? [])].sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || natural(a.path, b.path));
+          files = [...files, ...(page.files ?? [])];
           const now = { files, last: page };
           set((old) => (now.last.next && old && old.files.length > now.files.length ? old : now));
         } while (page.next && files.length < limits.all);
@@ -66,40 +70,49 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
   const [sort, order] = useState("");
   const [word, search] = useState("");
   const from = { id: run.id, rank };
-  const sorted = useMemo(() => {
-    const by = sort.replace("-", "") as "size" | "path" | "modified_at";
-    if (!by || !files) return files ?? [];
-    const list = files.toSorted((a, b) => (by === "size" ? a.size - b.size : by === "path" ? natural(a.path, b.path) : Date.parse(a[by]) - Date.parse(b[by])));
-    return sort.startsWith("-") ? list.reverse() : list;
-  }, [files, sort]);
-  const rows = useMemo(() => {
-    const want = word.trim().normalize().toLowerCase();
-    return want ? sorted.filter((f) => f.path.normalize().toLowerCase().includes(want)) : sorted;
-  }, [sorted, word]);
-  const viewable = useMemo(() => (shown ? rows.filter(viewOf) : []), [rows, !shown]);
-  const size = useMemo(() => rows.reduce((sum, f) => sum + f.size, 0), [rows]);
-  if (!found || !files) return <div class="pane" aria-busy="true" />;
+  const want = word.trim().normalize().toLowerCase();
+  const matching = useMemo(() => (want ? files?.filter((f) => f.path.normalize().toLowerCase().includes(want)) : files) ?? [], [files, want]);
+  const tree = useMemo(() => treeOf(matching, sort), [matching, sort]);
+  // Folders are open if there are few files or a filter, until the user opens or closes them.
+  const [choice, choose] = useState<{ all?: boolean; of: ReadonlyMap<string, boolean> }>({ of: new Map() });
+  const allOpen = choice.all ?? (!!want || matching.length <= fewFiles);
+  const rows = useMemo(() => rowsOf(tree, (folder) => choice.of.get(folder.path) ?? allOpen), [tree, choice, allOpen]);
+  const flip = (r: Row, open = !r.open): void => choose({ ...choice, of: new Map(choice.of).set(r.path, open) });
+  const viewable = useMemo(() => (shown ? rows.flatMap((r) => (r.file && viewOf(r.file) ? [r.file] : [])) : []), [rows, !shown]);
+  const size = tree.reduce((sum, e) => sum + e.size, 0);
+  if (!found || !files) return <Skeleton rows={8} />;
   const at = viewable.findIndex((f) => f.path === shown);
-  const name = (f: RunFile) => <a href={fileAddress(from, "files", f)} download={baseName(f.path)}>{f.path}</a>;
-  const columns: Column<RunFile>[] = [
+  const name = (r: Row): JSX.Element => (
+    <span class="branch" style={{ "--depth": r.depth }} data-path={r.path}>
+      {r.file ? <a class="clip" href={fileAddress(from, "files", r.file)} download={baseName(r.path)} title={r.path}>{r.name}</a> : (
+        <button type="button" class="bare" tabIndex={-1} aria-expanded={r.open} onClick={() => flip(r)}><Icon name="down" size={12} /><b class="clip">{r.name}</b></button>
+      )}
+    </span>
+  );
+  const kind = (r: Row): string => (r.file ? kindName(r.file) : rt("folder.files", { n: number(r.count) }));
+  const changed = (r: Row): string => t("run.ago", { age: age(new Date(r.modified).toISOString()) });
+  const columns: Column<Row>[] = [
     { id: "path", name: t("run.file"), sorts: true, cell: name },
-    { id: "kind", name: t("run.kind"), width: "130px", cell: (f) => <span class="muted">{kindName(f)}</span> },
-    { id: "size", name: t("run.size"), width: "110px", end: true, sorts: true, cell: (f) => bytes(f.size) },
-    { id: "modified_at", name: t("run.changed"), width: "130px", end: true, sorts: true, cell: (f) => <span class="muted">{t("run.ago", { age: age(f.modified_at) })}</span> },
-    { id: "look", name: t("run.preview"), width: "100px", end: true, cell: (f) => viewOf(f) && <button type="button" class="bare" aria-label={t("run.preview.of", { name: f.path })} onClick={() => show(f.path)}>{t("run.preview")}</button> },
+    { id: "kind", name: t("run.kind"), width: "130px", cell: (r) => <span class="muted">{kind(r)}</span> },
+    { id: "size", name: t("run.size"), width: "110px", end: true, sorts: true, descending: true, cell: (r) => bytes(r.size) },
+    { id: "modified_at", name: t("run.changed"), width: "130px", end: true, sorts: true, descending: true, cell: (r) => <span class="muted" title={exactly(r.modified)}>{changed(r)}</span> },
+    { id: "look", name: t("run.preview"), width: "100px", end: true, cell: (r) => r.file && viewOf(r.file) && <button type="button" class="bare" aria-label={t("run.preview.of", { name: r.path })} onClick={() => show(r.path)}>{t("run.preview")}</button> },
   ];
+  const closed = rows.some((r) => !r.file && !r.open);
   const more = !!found.last?.next;
   return (
     <>
       <div class="bar-top">
-        <input type="search" value={word} placeholder={t("run.files.filter")} aria-label={t("run.files.filter")} onInput={(e) => search(e.currentTarget.value)} />
-        <span class="muted" role="status">{more && files.length < limits.all ? mt("media.listing") : t("run.files.sum", { count: number(rows.length), size: bytes(size) })}</span>
+        <input type="search" value={word} placeholder={t("run.files.filter")} aria-label={t("run.files.filter")} onInput={(e) => (search(e.currentTarget.value), choose({ of: new Map() }))} />
+        <span class="muted" role="status">{more && files.length < limits.all ? mt("media.listing") : t("run.files.sum", { count: number(matching.length), size: bytes(size) })}</span>
         <span class="space" />
+        {tree.some((e) => !e.file) && <button type="button" class="bare" onClick={() => choose({ all: closed, of: new Map() })}>{rt(closed ? "folder.expand" : "folder.collapse")}</button>}
         {run.status === "running" && <button type="button" onClick={() => again(round + 1)}>{t("run.files.refresh")}</button>}
         {files.length > 0 && <a class="button" href={`/api/queue/${run.id}/zip?${query}`} download>{t("run.files.all")}</a>}
       </div>
-      <Table label={t("run.files")} columns={columns} rows={rows} id={(f) => f.path} sort={sort} onSort={order} open={(f) => viewOf(f) && show(f.path)}
-        phone={{ high: 52, cell: (f) => <><div class="clip">{name(f)}</div><span class="muted small">{bytes(f.size)} · {t("run.ago", { age: age(f.modified_at) })}</span></> }}
+      <Table label={t("run.files")} columns={columns} rows={rows} id={(r) => r.path} sort={sort} onSort={order} open={(r) => (r.file ? viewOf(r.file) && show(r.path) : flip(r))}
+        keys={[{ keys: "ArrowRight", text: "open", run: (r) => flip(r, true) }, { keys: "ArrowLeft", text: "close", run: (r) => flip(r, false) }]}
+        phone={{ high: 44, cell: (r) => <div class="row twig">{name(r)}<span class="muted small">{r.file ? "" : `${kind(r)} · `}{bytes(r.size)}</span></div> }}
         empty={<Empty title={found.error ? <Refusal error={found.error} silent={t("run.nofiles.now")} /> : found.last?.note ? <Said of={found.last} field="note" /> : t(files.length ? "run.files.nomatch" : "run.nofiles")} />} />
       {(more ? files.length >= limits.all : !!found.error && files.length > 0) && <p class="pane-note muted">{t("run.somefiles", { count: number(files.length) })}</p>}
       {at >= 0 && <Viewer key={opened} from={from} file={viewable[at]!} kind={viewOf(viewable[at]!)} at={at} count={viewable.length} go={(to) => turn(viewable[to]!.path)} close={() => turn("")} />}

@@ -10,6 +10,7 @@ import { LastLines } from "../../log/last";
 import { baseName, stepName, useMedia } from "../../media/data";
 import { FileView } from "../../media/file";
 import { newestSeries } from "../../media/newest";
+import { Skeleton } from "../../parts/skeleton";
 import { mainCharts } from "./order";
 import { LegendChart, systemCharts, useHistory } from "./system";
 
@@ -78,7 +79,7 @@ function Curves({ id, names, count }: { id: number; names: readonly string[]; co
     const points = answer?.series?.find((s) => s.key === name);
     return points ? [{ id: name, name, color, points, source: sourceOf(id, name) }] : [];
   }), [answer]);
-  if (!answer) return <div class="legended waits" aria-busy="true" />;
+  if (!answer) return <div class="legended waits"><Skeleton rows={6} /></div>;
   return <LegendChart title={names.join(" · ")} lines={lines} high={high} view={{ ...plain, zoom }} onZoom={mark} />;
 }
 

@@ -15,6 +15,7 @@ import { Icon, type IconName } from "../../parts/icon";
 import { Inputs, inputsOf } from "../../parts/inputs";
 import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
+import { Skeleton } from "../../parts/skeleton";
 import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
 import { Resources } from "./resources";
@@ -34,8 +35,15 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
   const environments = inputsOf(s, "environment");
   return (
     <div class="overview" aria-busy={!ready}>
+      {!ready && <Skeleton height={258} />}
       {run.status === "pending" && <Waiting run={run} />}
       {stuck(run) && <Stacks run={run} />}
+      {(params.length > 0 || command) && (
+        <dl class="part pairs setup">
+          {params.length > 0 && <Pair name={t("run.params")}>{params.map(([key, v]) => <code key={key}><span class="muted">{key}</span> {typeof v === "string" ? v : JSON.stringify(v)}</code>)}</Pair>}
+          {command && <Pair name={t("run.command")}><code>{command}</code><Copy text={command} /></Pair>}
+        </dl>
+      )}
       {run.attempt > 0 && <Glance run={run} goal={goal} known={known} ready={() => set(true)} />}
       <div class="details">
         {s.options.interactive === true && run.status === "running" && (
@@ -57,12 +65,6 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
           <Timeline run={run} />
           {(run.gpu_seconds ?? 0) > 0 && <p class="muted small">{run.idle_gpu_seconds === null ? t("usage.run", { hours: hours(run.gpu_seconds ?? 0) }) : t("usage.run.idle", { hours: hours(run.gpu_seconds ?? 0), idle: hours(run.idle_gpu_seconds) })}</p>}
         </section>
-        {params.length > 0 && (
-          <section class="part">
-            <h2>{t("run.params")}</h2>
-            <dl class="pairs">{params.map(([key, v]) => <Pair key={key} name={<code>{key}</code>}><code>{typeof v === "string" ? v : JSON.stringify(v)}</code></Pair>)}</dl>
-          </section>
-        )}
         <section class="part">
           <h2>{t("run.asked")}</h2>
           <dl class="pairs">
@@ -85,7 +87,6 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
             {(run.disk_bytes > 0 || run.files_deleted) && <Pair name={t("run.files")}><Disk run={run} /></Pair>}
             {run.work_dir && <Pair name={t("run.directory")}><code>{run.work_dir}</code><Copy text={run.work_dir} /></Pair>}
             {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
-            {command && <Pair name={t("run.command")}><code>{command}</code><Copy text={command} /></Pair>}
           </dl>
         </section>
         {(!run.ended_at || run.resumable.record || run.pauses > 0) && <Resumability {...controls} />}

@@ -41,12 +41,12 @@ export function MainValues({ run, goal }: { run: Detail; goal: string }) {
   const values = chosenValues(!!row);
   const at = values === "result" ? row : null;
   return (
-    <>
-      <ValuesSelect ranked={!!row} />
-      {at && position(at) && <span class="muted position">{position(at)}</span>}
+    <div class="glance figures">
       {values === "best" ? <BestOfEach run={run} names={names} /> : names.map((name) => <Named key={name} name={name} text={at ? valueIn(at, name) : latest(run.metrics[name]!)} />)}
       {run.result?.diverged && <Flag of={run.result} />}
-    </>
+      <ValuesSelect ranked={!!row} />
+      {at && position(at) && <span class="muted position">{position(at)}</span>}
+    </div>
   );
 }
 

@@ -26,6 +26,7 @@ import { Left } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Ended, Said } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
 import { Config } from "./config";
@@ -99,7 +100,7 @@ export default function Run({ args }: { args: string[] }) {
     return (
       <>
         <Head title={`#${args[0]}`} />
-        <div class="body" aria-busy={!error}>{error > 0 && <Empty title={error === 403 ? t("readers.hidden") : t("run.missing", { id: args[0]! })}><a class="button main" href="/queue">{t("nav.queue")}</a></Empty>}</div>
+        <div class="body" aria-busy={!error}>{!error ? <Skeleton rows={8} /> : <Empty title={error === 403 ? t("readers.hidden") : t("run.missing", { id: args[0]! })}><a class="button main" href="/queue">{t("nav.queue")}</a></Empty>}</div>
       </>
     );
   }
@@ -134,7 +135,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
           {tab !== "overview" && tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}<Ranks run={run} attempt={attempt} now={rank} /></>}
         </nav>
         {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} controls={controls} />}
-        {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} />}
+        {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} project={run.project} sweep={run.sweep} />}
         {tab === "log" && <EarlierOutput run={run} attempt={attempt} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
@@ -211,8 +212,8 @@ function About({ run, goal, controls }: { run: Detail; goal: string; controls: C
         )}
         {p && p.epochs === 0 && p.epoch > 0 && <span class="muted">{t("run.epochalone", { epoch: p.epoch })}</span>}
         {running && <Left of={run.expected_end} />}
-        <MainValues run={run} goal={goal} />
       </div>
+      <MainValues run={run} goal={goal} />
       <PauseNotices {...controls} />
       {run.requeued && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
       {run.reason && !run.paused && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}

@@ -11,6 +11,7 @@ import { devices } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Resources } from "./resources";
 
 /** The poll interval for a running experiment, in milliseconds. */
@@ -71,7 +72,7 @@ export function System({ run, query, attempt }: { run: Detail; query: string; at
   const [zoom, mark] = useState<View["zoom"]>(null);
   const machine = devices.value?.find((d) => d.name === history?.name);
   const charts = useMemo(() => (history ? systemCharts(history, start, machine) : []), [history, start, machine?.memory.total, t("memory")]);
-  if (!history && !error) return <div class="pane" aria-busy="true" />;
+  if (!history && !error) return <div class="pane"><Skeleton height={320} /></div>;
   if (charts.length === 0) {
     return <div class="pane"><Resources attempt={attempt} /><Empty title={error ? <Refusal error={error} silent={t("log.away")} /> : t(run.status === "running" ? "run.sys.soon" : "run.sys.none")} /></div>;
   }
@@ -80,7 +81,7 @@ export function System({ run, query, attempt }: { run: Detail; query: string; at
     <div class="pane charts">
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("log.away")} /></p>}
       <Resources attempt={attempt} />
-      <div class="grid">{charts.map((c) => <LegendChart key={c.id} view={view} onZoom={mark} high={150} {...c} />)}</div>
+      <div class="grid">{charts.map((c) => <LegendChart key={c.id} view={view} onZoom={mark} {...c} />)}</div>
     </div>
   );
 }

@@ -1,53 +1,51 @@
 import "../../base";
-import { useEffect, useState } from "preact/hooks";
+import type { JSX } from "preact";
 import type { UsageAnswer, UsageRow } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { csv, save } from "../../charts/save";
 import { language, t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { bytes, duration, hours, number } from "../../lib/format";
-import { get } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { anew, me } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Select } from "../../parts/select";
+import { Skeleton } from "../../parts/skeleton";
+import { UsageChart } from "./chart";
 import { Shares } from "./shares";
 
 type By = "user" | "project";
 
-/** Monthly usage: GPU hours, idle GPU hours, and waiting time. */
-export default function Usage() {
-  const [answer, set] = useState<UsageAnswer | null>(null);
-  const [error, fail] = useState<unknown>(null);
-  const stale = anew.value;
-  useEffect(() => {
-    const stop = new AbortController();
-    get<UsageAnswer>("/api/usage", stop.signal).then((a) => (set(a), fail(null)), (e) => stop.signal.aborted || fail(e));
-    return () => stop.abort();
-  }, [stale]);
+/** The periods besides single months. */
+const recent = "30d";
+const ever = "all";
 
+/** Usage over time and by user or project: GPU hours, idle GPU hours, and waiting time. */
+export default function Usage() {
+  const { answer, error } = useRead<UsageAnswer>("/api/usage", 0, [anew.value]);
   const all = answer?.rows ?? [];
   const months = [...new Set(all.map((r) => r.month))];
   const query = place.value.searchParams;
-  const month = months.find((m) => m === query.get("month")) ?? months[0];
+  const period = [...months, recent, ever].find((m) => m === query.get("month")) ?? months[0];
   const by: By = query.get("by") === "project" ? "project" : "user";
-  const rows = sums(all.filter((r) => r.month === month), by);
   return (
     <>
       <Head title={t("usage")} help="usage" />
       <div class="body usage">
-        {error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : !answer ? <div aria-busy="true" /> : !month ? <Empty title={t("usage.none")} /> : (
+        {error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : !answer ? <Skeleton height={420} /> : !months[0] || !period ? <Empty title={t("usage.none")} /> : (
           <section class="box">
             <header>
-              <select aria-label={t("usage.month")} value={month} onChange={(e) => setQuery({ month: e.currentTarget.value })}>
-                {months.map((m) => <option key={m} value={m}>{monthName(m)}</option>)}
-              </select>
+              <Select label={rt("usage.period")} value={period} onChange={(month) => setQuery({ month })}
+                options={[[recent, rt("usage.recent")], [ever, rt("usage.ever")], ...months.map((m) => [m, monthName(m)] as const)]} />
               <nav class="tabs" aria-label={t("usage.group")}>
                 {(["user", "project"] as const).map((x) => <button key={x} type="button" aria-pressed={x === by} onClick={() => setQuery({ by: x === "user" ? null : x })}>{t(x === "user" ? "usage.person" : "usage.project")}</button>)}
               </nav>
               <span class="space" />
               <button type="button" onClick={() => saveUsage(all)}>{t("usage.csv")}</button>
             </header>
-            <Sums rows={rows} by={by} />
+            {period === ever ? <Period rows={all} by={by} from={months.at(-1)!} until={answer.until.slice(0, 7)} /> : <Days period={period} by={by} />}
             <p class="muted small">{t("usage.how")}</p>
           </section>
         )}
@@ -55,6 +53,20 @@ export default function Usage() {
       </div>
     </>
   );
+}
+
+/** Days shows the usage of a month or of the last 30 days, day by day. */
+function Days({ period, by }: { period: string; by: By }): JSX.Element {
+  const { answer, error } = useRead<UsageAnswer>(`/api/usage?daily=true&${period === recent ? "since=29d" : `month=${period}`}`, 0, [anew.value]);
+  if (answer) return <Period rows={answer.rows ?? []} by={by} from={answer.from} until={answer.until} />;
+  return error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <Skeleton height={420} />;
+}
+
+function Period({ rows, by, from, until }: { rows: readonly UsageRow[]; by: By; from: string; until: string }): JSX.Element {
+  const totals = sums(rows, by);
+  if (totals.length === 0) return <Empty title={rt("usage.quiet")} />;
+  const names = totals.filter((r) => r.gpu_seconds).map((r) => r[by]);
+  return <>{names.length > 0 && <UsageChart rows={rows} by={by} names={names} from={from} until={until} />}<Sums rows={totals} by={by} /></>;
 }
 
 function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
@@ -107,7 +119,7 @@ function idleKnown(r: UsageRow): boolean {
 
 /** The number of attempts that failed by their own fault rather than a machine's. */
 function failures(r: UsageRow): number {
-  const others = ["completed", "cancelled", "preempted", "node lost", "supervisor lost", "GPU fault"];
+  const others = ["completed", "cancelled", "preempted", "paused", "neighbor", "node lost", "supervisor lost", "GPU fault"];
   return Object.entries(r.ended).reduce((sum, [end, n]) => sum + (others.includes(end) ? 0 : n), 0);
 }
 
