@@ -9,6 +9,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/hpke"
 	"errors"
@@ -120,6 +121,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 	}
+	o.Name = cmp.Or(o.Name, datadir.ReadName(o.DataDir))
 	if o, err = o.withDefaults(hostname, runtime.NumCPU()); err != nil {
 		return nil, optionError{err}
 	}
@@ -130,6 +132,9 @@ func New(ctx context.Context, o Options) (*Node, error) {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.closers.closeAll())
 		}
+	}
+	if err := datadir.KeepName(n.o.DataDir, n.o.Name, hostname); err != nil {
+		n.o.Logger.WarnContext(ctx, "pass --name again at the next start", "error", err)
 	}
 	return n, nil
 }

@@ -22,7 +22,7 @@ type Options struct {
 	// DataMount is for a node that was here before: where the file system with its data directory is mounted. The node waits for that, and
 	// founds nothing in an empty directory.
 	DataMount string
-	// Name is what people call this machine; default: the host name.
+	// Name is what people call this machine; default: the name of the last start, or the host name.
 	Name string
 	// HTTP, Mesh and Gossip are the addresses of the three ports as host:port; an empty host means all interfaces and
 	// port 0 any free one. Defaults: ":8000", ":8001", ":8002".

@@ -31,7 +31,7 @@ func openOnAnyDisk(t *testing.T, dir string) *Node {
 func TestPowerLossAfterTheFirstStart(t *testing.T) {
 	disk := powerloss.New(t)
 	n := openOnAnyDisk(t, filepath.Join(disk.Dir, "lib", "cvlab"))
-	for _, name := range []string{datadir.KeyFile, datadir.MachineFile, "token", "cluster.json"} {
+	for _, name := range []string{datadir.KeyFile, datadir.MachineFile, "token", "cluster.json", "name"} {
 		disk.WantDurable(filepath.Join("lib", "cvlab", name))
 	}
 	image := disk.Image()

@@ -124,7 +124,8 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	before := cluster()
 
 	out, errs, code := u.cvlab("install", "--user", "--label", "zone=c")
-	if code != 0 || !strings.Contains(out, "/login?code=") || !strings.Contains(out, "Enabled lingering") || !strings.Contains(errs, "not affected") {
+	if code != 0 || !strings.Contains(out, "/login?code=") || !strings.Contains(out, "Enabled lingering") || !strings.Contains(out, "stays in the cluster") ||
+		!strings.Contains(out, "sudo cvlab install --account root") && os.Geteuid() != 0 || !strings.Contains(errs, "not affected") {
 		t.Fatalf("install: exit code %d, said %s%s", code, out, errs)
 	}
 	if err := byHand.Wait(); err != nil {
@@ -203,7 +204,7 @@ func TestInstallJoins(t *testing.T) {
 		t.Errorf("it is no member:\n%s", out)
 	}
 	u.env = bare // a tool for many machines says the same each time, and has no token left
-	if out, errs, code = u.cvlab(install...); code != 0 || !strings.Contains(out, "already in a cluster of 2 machines") {
+	if out, errs, code = u.cvlab(install...); code != 0 || !strings.Contains(out, "(2 machines)") || !strings.Contains(out, "stays in the cluster") {
 		t.Errorf("installed again: exit code %d, said %s%s", code, out, errs)
 	}
 }

@@ -49,7 +49,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	var quiet *exitcode.Error
 	if !errors.As(err, &quiet) || quiet.Err != nil {
 		// A server's words, and with them other people's, may be in it.
-		fmt.Fprintf(stderr, "cvlab: %s\n", term.PlainLines(err.Error()+cli.Advice(err)+env.LocalNodeHint(err)))
+		fmt.Fprintf(stderr, "cvlab: %s\n", term.PlainLines(env.Explain(err)))
 	}
 	return env.ExitCode(err)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"debug/buildinfo"
 	"embed"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -44,7 +45,7 @@ func (b builder) packages(ctx context.Context) error {
 	for _, arch := range []string{"amd64", "arm64"} {
 		program := filepath.Join(out, filepath.Base(b.program("linux", arch)))
 		info, err := buildinfo.ReadFile(program)
-		if os.IsNotExist(err) {
+		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {

@@ -20,7 +20,7 @@ func Missing(dataDir, mount, fstab string) (message.Message, error) {
 	if err != nil {
 		return message.Message{}, err
 	}
-	mounted, err := mountPoints()
+	mounted, err := MountPoints()
 	if err != nil {
 		return message.Message{}, err
 	}
@@ -59,7 +59,7 @@ func MountOf(dataDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	mounted, err := mountPoints()
+	mounted, err := MountPoints()
 	if err != nil {
 		return "", err
 	}
@@ -95,8 +95,8 @@ func above(path string, dirs map[string]bool) string {
 	}
 }
 
-// mountPoints reads /proc/self/mountinfo.
-func mountPoints() (map[string]bool, error) {
+// MountPoints returns the set of paths on which a file system is mounted.
+func MountPoints() (map[string]bool, error) {
 	table, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil, fmt.Errorf("find the mount point of the data directory: %w", err)

@@ -3,6 +3,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,7 @@ func Recover(ctx context.Context, o RecoverOptions) (_ *Recovered, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, lockFile.Close()) }()
-	if o.Name == "" {
+	if o.Name = cmp.Or(o.Name, datadir.ReadName(o.DataDir)); o.Name == "" {
 		if o.Name, err = os.Hostname(); err != nil {
 			return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 		}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ type RestoreOptions struct {
 // Restore makes the cluster of a backup in a data directory that holds none. The node that is then started there is its only
 // voter.
 func Restore(o RestoreOptions, backup io.Reader) (_ *recovery.Recovery, err error) {
-	if o.Name == "" {
+	if o.Name = cmp.Or(o.Name, datadir.ReadName(o.DataDir)); o.Name == "" {
 		if o.Name, err = os.Hostname(); err != nil {
 			return nil, fmt.Errorf("get the host name: %w; set a name with --name", err)
 		}

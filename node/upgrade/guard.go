@@ -1,11 +1,13 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -30,6 +32,8 @@ type guard struct {
 	before   string        // path of the binary that ran before the upgrade
 	patience time.Duration // timeout for the node to become ready
 	logger   *slog.Logger
+	// displaced is set once the backup of the previous upgrade has been renamed to older.
+	displaced bool
 }
 
 // GuardUpgrade performs the upgrade described in DATA/upgrade.json and records the outcome there.
@@ -58,11 +62,15 @@ func guardUpgrade(ctx context.Context, dataDir, before string, patience time.Dur
 
 func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 	if err := g.putInPlace(); err != nil {
+		if g.displaced {
+			err = errors.Join(err, g.restoreOlder())
+		}
 		return api.UpgradePutBack, message.New("upgrade.failed", "why", err)
 	}
 	err := g.Service.restart(ctx)
 	if err == nil {
 		if why = g.awaitNode(ctx, g.PID); why.IsZero() {
+			_ = os.Remove(g.older()) // otherwise the next upgrade replaces it
 			return api.UpgradeDone, why
 		}
 	} else {
@@ -86,6 +94,17 @@ func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 }
 
 func (g *guard) old() string { return g.File + ".old" }
+
+// older holds the backup of the previous upgrade until this one has succeeded.
+func (g *guard) older() string { return g.File + ".older" }
+
+// restoreOlder gives the backup of the previous upgrade its name back.
+func (g *guard) restoreOlder() error {
+	if err := os.Rename(g.older(), g.old()); err != nil {
+		return fmt.Errorf("restore the earlier backup: %w", err)
+	}
+	return nil
+}
 
 // putInPlace swaps the binaries, unless that was already done manually or by another machine that
 // shares the directory.
@@ -118,7 +137,12 @@ func (g *guard) keepOld() error {
 	if kept, err := programSum(g.old()); !same && err == nil && kept == runs {
 		return nil
 	}
-	if err := os.Remove(g.old()); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(g.older()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("back up the old binary: %w", err)
+	}
+	if err := os.Rename(g.old(), g.older()); err == nil {
+		g.displaced = true
+	} else if !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("back up the old binary: %w", err)
 	}
 	if same && os.Link(g.File, g.old()) == nil {
@@ -128,6 +152,15 @@ func (g *guard) keepOld() error {
 }
 
 func (g *guard) putBack() error {
+	if g.displaced {
+		if err := swap(g.old(), g.File); err != nil {
+			return err
+		}
+		if err := g.restoreOlder(); err != nil {
+			g.logger.Warn("the earlier backup keeps its temporary name", "file", g.older(), "error", err)
+		}
+		return nil
+	}
 	back := g.File + ".new"
 	if err := copyProgram(g.old(), back, g.old()); err != nil {
 		return err
@@ -168,12 +201,22 @@ func swap(from, to string) error {
 	return nil
 }
 
-// awaitNode waits until a node process with a PID other than before is ready. On timeout it returns
-// the reason.
+// maxExits is how often a node may exit before the guard stops waiting for it.
+const maxExits = 3
+
+// awaitNode waits until a node process with a PID other than before is ready. It returns the reason
+// if the node keeps exiting, or on timeout.
 func (g *guard) awaitNode(ctx context.Context, before int) message.Message {
 	limit, cancel := context.WithTimeout(ctx, g.patience)
 	defer cancel()
+	began, fewest := time.Now(), math.MaxInt
 	for !g.ready(limit, before) {
+		if n, known := g.Service.restarts(limit); known {
+			if fewest = min(fewest, n); n-fewest >= maxExits {
+				why := ExitReason(ctx, cmp.Or(g.Service.Name, Unit), g.Service.User, began)
+				return message.New("upgrade.exits", "why", message.Clip(cmp.Or(why, "?"), 300))
+			}
+		}
 		if backoff.Sleep(limit, 200*time.Millisecond) != nil {
 			return message.New("upgrade.not_up", "time", g.patience)
 		}

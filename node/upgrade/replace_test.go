@@ -143,3 +143,21 @@ func TestPowerLossWhileTheProgramIsReplaced(t *testing.T) {
 		return nil
 	})
 }
+
+// A binary that keeps exiting is rolled back without waiting for the timeout, with the node's own
+// error, and the backup of the previous upgrade survives.
+func TestABinaryThatKeepsExitingIsRolledBack(t *testing.T) {
+	dir, r := begun(t, `[ "$1" = show ] || exit 0; echo >>"$0.calls"; echo NRestarts=$(wc -l <"$0.calls")`)
+	fixture.Must(t, errors.Join(
+		os.WriteFile(filepath.Join(dir, "bin", "journalctl"), []byte("#!/bin/sh\necho 'cvlab: unknown flag'\n"), 0o755),
+		os.WriteFile(r.File+".old", []byte("much older"), 0o755)))
+	fixture.Must(t, guardUpgrade(t.Context(), dir, filepath.Join(dir, "runs"), time.Hour, fixture.Quiet()))
+	if u, err := lastUpgrade(dir, ""); err != nil || !strings.Contains(u.Reason, "exits right after it starts: unknown flag") {
+		t.Errorf("the outcome is %+v (%v), want the node's error", u, err)
+	}
+	for name, want := range map[string]string{r.File: "old", r.File + ".old": "much older", r.File + ".older": ""} {
+		if got, _ := os.ReadFile(name); string(got) != want {
+			t.Errorf("%s contains %q, want %q", filepath.Base(name), got, want)
+		}
+	}
+}

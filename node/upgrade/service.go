@@ -48,6 +48,14 @@ func (s service) restart(ctx context.Context) error {
 	return err
 }
 
+// restarts returns how often systemd has restarted the node after an exit. A manual restart resets
+// the count, and systemd before version 235 has none.
+func (s service) restarts(ctx context.Context) (n int, known bool) {
+	out, err := s.systemctl(ctx, "show", "--property=NRestarts", cmp.Or(s.Name, Unit))
+	n, perr := strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(out, "NRestarts=")))
+	return n, err == nil && perr == nil
+}
+
 // findService finds the unit whose main process is this process. If there is none, the message
 // explains why the node's binary cannot be replaced automatically. It queries systemd, because the
 // environment variables that systemd sets are inherited by all descendants.

@@ -34,6 +34,9 @@ func tryProgram(ctx context.Context, file string) (api.Program, error) {
 	if built := builtFor(file); built != "" && built != platform() {
 		return api.Program{}, message.Err("upgrade.other_platform", "platform", built, "here", platform())
 	}
+	if err := checkFormat(file); err != nil {
+		return api.Program{}, err
+	}
 	out, err := askVersion(ctx, file)
 	if err != nil {
 		return api.Program{}, message.Err("upgrade.not_cvlab", "why", strings.ReplaceAll(err.Error(), file+": ", ""))
@@ -49,6 +52,43 @@ func tryProgram(ctx context.Context, file string) (api.Program, error) {
 		p.Oldest, p.Newest = fsm.Oldest, fsm.Oldest
 	}
 	return p, nil
+}
+
+// checkFormat recognizes packages and truncated binaries, which would fail with an obscure error
+// when run. It accepts any other file.
+func checkFormat(file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil // running it reports the error
+	}
+	defer func() { _ = f.Close() }()
+	head := make([]byte, 16)
+	_, _ = f.ReadAt(head, 0) // a shorter file matches nothing
+	if bytes.HasPrefix(head, []byte("!<arch>\ndebian")) || bytes.HasPrefix(head, []byte("\xed\xab\xee\xdb")) {
+		return message.Err("upgrade.package")
+	}
+	if !bytes.HasPrefix(head, []byte(elf.ELFMAG)) {
+		return nil
+	}
+	parsed, err := elf.NewFile(f)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return message.Err("upgrade.incomplete")
+	}
+	info, serr := f.Stat()
+	if err != nil || serr != nil {
+		return nil
+	}
+	for _, segment := range parsed.Progs {
+		if segment.Off+segment.Filesz > uint64(info.Size()) {
+			return message.Err("upgrade.incomplete")
+		}
+	}
+	for _, section := range parsed.Sections {
+		if section.Type != elf.SHT_NOBITS && section.Offset+section.FileSize > uint64(info.Size()) {
+			return message.Err("upgrade.incomplete")
+		}
+	}
+	return nil
 }
 
 func askVersion(ctx context.Context, file string) ([]byte, error) {

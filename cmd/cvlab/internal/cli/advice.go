@@ -97,14 +97,23 @@ func (s *staleness) code(err error) int {
 	return ExitCode(err)
 }
 
-// LocalNodeHint tells somebody who is not known to this machine's node that it is another account's, so that they do not start a second one.
-func (env *Env) LocalNodeHint(err error) string {
+// Explain returns the text to print for a command's error.
+func (env *Env) Explain(err error) string {
+	if text := env.explainLocalNode(err); text != "" {
+		return text
+	}
+	return err.Error() + Advice(err)
+}
+
+// explainLocalNode tells a user without credentials that this machine's node belongs to another
+// account, so that they do not start a second one. It returns "" for any other error.
+func (env *Env) explainLocalNode(err error) string {
 	refusal, ok := errors.AsType[*api.Error](err)
 	if !ok || refusal.Status != http.StatusUnauthorized {
 		return ""
 	}
 	o, err := env.ClientOptions()
-	if err != nil {
+	if err != nil || o.Token != "" {
 		return ""
 	}
 	address, err := HostPort(o.URL)
@@ -116,10 +125,17 @@ func (env *Env) LocalNodeHint(err error) string {
 	if err != nil || host != "127.0.0.1" {
 		return ""
 	}
-	if owner := local.OtherOwner(port); owner != "" {
-		return fmt.Sprintf("\nThe node on this machine runs as %s. Sign in to it with: cvlab login http://%s", owner, address)
+	owner := local.OtherOwner(port)
+	if owner == "" {
+		return ""
 	}
-	return ""
+	sudo := "sudo"
+	if owner != "root" {
+		sudo += " -iu " + owner
+	}
+	return fmt.Sprintf("you are not signed in to this machine's node, which runs as %s\n"+
+		"As its administrator, put %s before the command, such as: %[2]s cvlab queue\n"+
+		"As a user, ask an administrator for a token, and sign in: cvlab login http://%s", owner, sudo, address)
 }
 
 // ExitCode chooses the code that scripts rely on.

@@ -27,13 +27,19 @@ func (s *Settings) Table() []Setting {
 	}, s.Node.settings()...)
 }
 
+const systemFile = "/etc/cvlab/cvlab.yaml"
+
 // Load reads the system's settings file and then the user's. Missing files are skipped.
 func Load() (Settings, error) {
-	var s Settings
-	files := []string{"/etc/cvlab/cvlab.yaml"}
+	files := []string{systemFile}
 	if dir, err := os.UserConfigDir(); err == nil {
 		files = append(files, filepath.Join(dir, "cvlab", "cvlab.yaml"))
 	}
+	return load(files...)
+}
+
+func load(files ...string) (Settings, error) {
+	var s Settings
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {

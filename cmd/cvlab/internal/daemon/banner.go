@@ -23,7 +23,7 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	if err != nil {
 		return nil // the node is exiting and reports the cause itself
 	}
-	invited := joinUses
+	invited := JoinUses
 	if inJournal(ios.Stdout) {
 		invited = 0
 	}
@@ -44,7 +44,7 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 			access.WriteSignIn(&b, w.URL, w.HTTP, w.Login)
 		}
 		if w.JoinToken != "" {
-			fmt.Fprintf(&b, "add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", joinUses, w.JoinToken, access.JoinAddress(w.Mesh))
+			fmt.Fprintf(&b, "add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", JoinUses, w.JoinToken, access.JoinAddress(w.Mesh))
 		}
 		b.WriteString("submit   cvlab run config.yaml\n\n")
 	}
@@ -52,9 +52,9 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	return err
 }
 
-// joinUses is the number of machines that may join with the token that a node prints at startup. It
+// JoinUses is the number of machines that may join with the token that a node prints at startup. It
 // is enough for a room of machines.
-const joinUses = 10
+const JoinUses = 10
 
 // inJournal reports whether output to w goes to the systemd journal.
 func inJournal(w io.Writer) bool {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,22 +20,29 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/daemon"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/doctor"
 	"github.com/deveronica/cvlab/node/procinfo"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 type installFlags struct {
-	user, print   bool
-	join, account string
-	node          config.NodeFlags
+	user, print, now      bool
+	join, account, moveTo string
+	node                  config.NodeFlags
+	// jobsAsRoot is set if this command line has --accounts node.
+	jobsAsRoot bool
+	// before holds the node's flags from an interrupted conversion.
+	before []string
 	// up are the flags of node, as up defines them.
 	up *pflag.FlagSet
 }
@@ -50,22 +58,29 @@ func InstallCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "install [--join PEER]",
 		Short: "Install this machine's node as a systemd service",
-		Long: `Write a systemd unit for this machine's node, then enable and start it. Restarting or upgrading
-the node does not affect running experiments.
+		Long: `Run this machine's node as a systemd service. On a machine without a node, install creates a
+new cluster and prints a sign-in link and the line that adds other machines. An existing node keeps
+its cluster, data, account and options, and its experiments keep running.
 
-install accepts every flag of "cvlab up". A node that is already running keeps its data, account
-and options, and the options of an earlier install are preserved.
+With sudo, a new node runs as root, and each experiment runs as the user who submitted it. With
+--user or --account NAME, all experiments share one account.
 
-As root, this installs a system service, and all users' experiments run as the account that owns
-the data directory: root, or --account. With --user, it installs a user service, and they run as
-you.`,
+To convert an ordinary user's node, pass --account root. This drains the node, moves its data out
+of the home directory, and resumes it. If it is interrupted, run it again.
+
+install accepts every flag of "cvlab up".`,
+		Example: `  sudo cvlab install                  # set up the first machine
+  sudo cvlab install --join gpu1      # join gpu1's cluster; asks for a join token
+  sudo cvlab install --account root   # convert a node that was started with cvlab up`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInstall(cmd.Context(), env, f) },
 	}
 	f.define(c)
 	f.node.Define(f.up, false)
 	c.Flags().AddFlagSet(f.up)
-	c.Flags().StringVar(&f.account, "account", "", "account that the node and all its experiments run as (default: the existing node's account, or root)")
+	c.Flags().StringVar(&f.account, "account", "", "account that the node runs as; only root runs experiments as their submitters (default: the existing node's account, or root)")
+	c.Flags().StringVar(&f.moveTo, "move-to", "", "drain the existing node and move its data to this directory")
+	c.Flags().BoolVar(&f.now, "now", false, "when draining, checkpoint running experiments and move them instead of waiting for them")
 	c.Flags().StringVar(&f.join, "join", "", "join the cluster of this member (host or host:port) instead of creating a new one")
 	c.Flags().StringVar(&f.node.Token, "token", "", "join token")
 	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "read the join token from this file")
@@ -85,68 +100,128 @@ func UninstallCommand(ios *term.IO) *cobra.Command {
 	return c
 }
 
-// temporary says whether the program is one that "go run" has built and will remove.
-func temporary(program string) bool {
-	inside, err := filepath.Rel(os.TempDir(), program)
-	return err == nil && !strings.HasPrefix(inside, "..") || strings.Contains(program, "/go-build")
-}
-
 // installation is what install has found and is going to do.
 type installation struct {
 	systemd.Unit
 	dir string
+	// self is the running binary, and binary the one that the service runs.
+	self, binary string
+	// flags are the options of the node.
+	flags *pflag.FlagSet
+	// runsAs is the account of the system service, and owner that of the existing data.
+	runsAs, owner account
 	// here is the node that runs now, nil for none.
 	here *procinfo.Process
+	// userUnit is the owner's user service for this node, if the system service is to replace it.
+	userUnit *systemd.Unit
 	// began says that the data directory has had a node before.
 	began bool
+	// move is the planned conversion, or nil.
+	move *datamove.Move
 }
 
-func runInstall(ctx context.Context, env *cli.Env, f *installFlags) error {
+func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) {
+	f.jobsAsRoot = f.node.Accounts == string(fsm.AccountOfNode)
+	var m *datamove.Move
+	if !f.user && !f.print {
+		if os.Geteuid() != 0 {
+			return errors.New("installing the system service requires root\nRun: sudo cvlab install. Without root, all experiments run as you: cvlab install --user")
+		}
+		lock, err := lockInstall()
+		if err != nil {
+			return err
+		}
+		defer func() { _ = lock.Close() }()
+		if m, err = recoverConversion(ctx, env, f); err != nil {
+			return err
+		}
+	}
 	i, err := planInstall(env, f)
 	if err != nil {
 		return err
 	}
-	s := serviceOf(env.IO, i.Unit)
 	if f.print {
-		text, err := i.Text()
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(env.Stdout, "# %s\n%s\n# then:\n", i.Path, text)
-		for _, c := range s.startCommands() {
-			fmt.Fprintf(env.Stdout, "# %s\n", strings.Join(c, " "))
-		}
-		if f.user {
-			fmt.Fprintln(env.Stdout, "# loginctl enable-linger")
-		} else if i.Account != "root" {
-			fmt.Fprintln(env.Stdout, "# loginctl enable-linger", i.Account)
-		}
-		if f.join != "" {
-			fmt.Fprintf(env.Stdout, "# cvlab join %s\n", f.join)
-		}
-		return nil
+		return printPlan(env.IO, i, f)
 	}
-	if err := s.available(ctx); err != nil {
+	if err := serviceOf(env.IO, i.Unit).available(ctx); err != nil {
 		return err
 	}
-	if f.join != "" && !datadir.Admitted(i.dir) {
-		if f.node.Token, err = daemon.JoinToken(ctx, env.IO, &f.node); err != nil {
-			return err
+	did := kept
+	if !datadir.Admitted(i.dir) {
+		did = founded
+		if f.join != "" {
+			if f.node.Token, err = daemon.JoinToken(ctx, env.IO, &f.node); err != nil {
+				return err
+			}
 		}
 	}
-	undo, err := startInstalled(ctx, env.IO, i, s)
+	fresh := !i.began || i.here == nil && i.move == nil && systemd.InstalledWords(i.Path) == nil
+	if i.move != nil {
+		if err := convert(ctx, env.IO, i, f, m); err != nil {
+			return err
+		}
+		m = i.move
+	}
+	undo, err := startInstalled(ctx, env.IO, i)
+	if err == nil && m != nil {
+		err = finishConversion(ctx, m, i.dir)
+	}
+	if err != nil && m != nil {
+		return unfinished(err)
+	}
 	if err != nil {
 		return err
 	}
 	if f.join != "" {
-		if err := joinInstalled(ctx, env.IO, i, f); err != nil {
-			if !i.began {
-				err = errors.Join(err, undo(ctx))
+		if did, err = joinInstalled(ctx, env.IO, i, f); err != nil {
+			if fresh {
+				err = errors.Join(err, undo(context.WithoutCancel(ctx)))
 			}
 			return err
 		}
 	}
-	return tellInstalled(ctx, env.IO, i, s)
+	report(ctx, env.IO, i, did, m)
+	return nil
+}
+
+// printPlan prints what install would do.
+func printPlan(ios *term.IO, i *installation, f *installFlags) error {
+	var b strings.Builder
+	step := func(words ...string) { b.WriteString("# " + strings.Join(words, " ") + "\n") }
+	if m := i.move; m != nil {
+		step("drain and stop the node on", m.From)
+		if m.From != m.To {
+			step("move its data to", m.To)
+		}
+		step("give the data to", i.Account+", and resume the node once it has started")
+		i.dir = m.To
+	}
+	if i.binary != i.self {
+		step("cp", i.self, i.binary)
+	}
+	if err := i.completeUnit(); err != nil {
+		return err
+	}
+	text, err := i.Text()
+	if err != nil {
+		return err
+	}
+	step(i.Path)
+	b.WriteString(text + "\n")
+	step("then:")
+	for _, c := range serviceOf(ios, i.Unit).startCommands() {
+		step(c...)
+	}
+	if f.user {
+		step("loginctl enable-linger")
+	} else if i.runsAs.UID != 0 {
+		step("loginctl enable-linger", i.Account)
+	}
+	if f.join != "" {
+		step("cvlab join", f.join)
+	}
+	_, err = fmt.Fprint(ios.Stdout, b.String())
+	return err
 }
 
 // planInstall finds out which node is meant, and with which options and rights it is to run.
@@ -155,14 +230,7 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("find the cvlab binary: %w", err)
-	}
-	if temporary(self) && !f.print {
-		return nil, exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o /usr/local/bin/cvlab ./cmd/cvlab", self)
-	}
-	i := &installation{}
+	i := &installation{flags: f.up}
 	if i.Unit, err = systemd.FindUnit(f.user); err != nil {
 		return nil, err
 	}
@@ -170,23 +238,53 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 		return nil, err
 	}
 	i.began = datadir.Begun(i.dir)
-	if err := i.chooseAccount(f); err != nil {
-		return nil, err
-	}
-	if err := i.mayKeep(); err != nil {
-		return nil, err
-	}
-	if err := i.chooseOptions(f, s); err != nil {
-		return nil, err
-	}
-	i.Words = append([]string{self, "up", "--data", i.dir}, commandWords(f.up)...)
-	if !f.print {
-		if err := i.checkDisk(); err != nil {
+	for _, step := range []func(*installFlags) error{i.chooseAccount, i.chooseBinary, i.planMove, i.mayKeep} {
+		if err := step(f); err != nil {
 			return nil, err
 		}
 	}
-	i.Mount, err = datadir.MountOf(i.dir)
+	if err := i.chooseOptions(f, s); err != nil || f.print {
+		return i, err
+	}
+	if err := i.checkDisk(); err != nil {
+		return nil, err
+	}
+	if _, named := env.DataDir(s); !named && !f.user && !i.began && datadir.Admitted(systemData) {
+		return nil, fmt.Errorf("the service's directory %s is empty, but %s holds a node's data\n"+
+			"To use that data, add --data %[2]s. To start without it, add --data %[1]s", i.dir, systemData)
+	}
+	if dir := i.dir; !f.user && i.runsAs.UID == 0 && !f.node.ServerOnly {
+		if i.move != nil {
+			dir = i.move.To
+		}
+		// An existing node reports this itself, and may still be needed as a voter.
+		if !i.began || i.move != nil {
+			err = doctor.CheckAccess(dir)
+		}
+	}
 	return i, err
+}
+
+// chooseBinary selects the binary of the service. Root must not run one that others can replace.
+func (i *installation) chooseBinary(f *installFlags) (err error) {
+	if i.self, err = os.Executable(); err != nil {
+		return fmt.Errorf("find the cvlab binary: %w", err)
+	}
+	i.binary = i.self
+	switch {
+	case !f.user && i.runsAs.UID == 0 && (temporary(i.self) || foreignPart(i.self) != ""):
+		i.binary = systemBinary
+	case temporary(i.self) && !f.print:
+		return exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o %s ./cmd/cvlab", i.self, systemBinary)
+	}
+	return nil
+}
+
+// completeUnit fills in the parts of the unit that depend on the data directory.
+func (i *installation) completeUnit() (err error) {
+	i.Words = append([]string{i.binary, "up", "--data", i.dir}, commandWords(i.flags)...)
+	i.Mount, err = datadir.MountOf(i.dir)
+	return err
 }
 
 // chooseOptions completes the options given now by those of before.
@@ -199,11 +297,20 @@ func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
 		return err
 	}
 	before := systemd.InstalledWords(i.Path)
+	if i.userUnit != nil {
+		before = systemd.InstalledWords(i.userUnit.Path)
+	}
 	if i.here != nil {
 		before, cwd = i.here.Args, i.here.Cwd
 	}
-	if len(before) > 1 {
-		if err := carryOver(f.up, before[1:], cwd); err != nil {
+	var fromFile []string
+	if i.move != nil && i.owner.UID != i.runsAs.UID && i.owner.home != "" {
+		if fromFile, err = config.UserFlags(filepath.Join(i.owner.home, ".config", "cvlab", "cvlab.yaml")); err != nil {
+			return err
+		}
+	}
+	for _, words := range [][]string{f.before, before, fromFile} { // the first that has a flag wins
+		if err := carryOver(f.up, words, cwd); err != nil {
 			return err
 		}
 	}
@@ -236,11 +343,12 @@ func (i *installation) checkDisk() error {
 
 // startInstalled writes the unit and has systemd start it; a node that runs in another way is ended first. When the service does not start,
 // all is as before, and the error says why.
-func startInstalled(ctx context.Context, ios *term.IO, i *installation, s service) (undo func(context.Context) error, err error) {
-	if err := i.prepareData(); err != nil {
+func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo func(context.Context) error, err error) {
+	s := serviceOf(ios, i.Unit)
+	if err := errors.Join(i.prepareData(), i.completeUnit()); err != nil {
 		return nil, err
 	}
-	putBack, err := i.Write()
+	putBack, err := i.writeFiles(ios)
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +360,8 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation, s servic
 		return errors.Join(s.run(ctx, "disable", "--now", i.Name), putBack(), s.run(ctx, "daemon-reload"))
 	}
 	if i.here != nil && i.here.Unit != i.Name {
-		if err := endHere(ctx, ios, i, s); err != nil {
+		_, _ = fmt.Fprintf(ios.Stderr, "Handing the running node (PID %d, user %s) over to systemd. Its experiments are not affected\n", i.here.PID, local.AccountName(i.here.UID))
+		if err := endHere(ctx, i.here, s); err != nil {
 			return nil, errors.Join(err, putBack())
 		}
 	}
@@ -265,7 +374,7 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation, s servic
 	if err == nil {
 		return undo, nil
 	}
-	why := cmp.Or(s.reason(ctx, began), err.Error())
+	why := cmp.Or(upgrade.ExitReason(ctx, s.name, s.user, began), err.Error())
 	err = fmt.Errorf("the service failed to start: %s", why)
 	if uerr := undo(context.WithoutCancel(ctx)); uerr != nil {
 		return nil, fmt.Errorf("%w\nRolling back the installation also failed: %w", err, uerr)
@@ -276,29 +385,44 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation, s servic
 	return nil, fmt.Errorf("%w\nNothing was installed", err)
 }
 
+// writeFiles writes the unit, and the binary if it needs a copy. undo restores the previous files.
+func (i *installation) writeFiles(ios *term.IO) (undo func() error, err error) {
+	undoBinary := func() error { return nil }
+	if i.binary != i.self {
+		if undoBinary, err = copyBinary("/proc/self/exe", i.binary); err != nil {
+			return nil, err
+		}
+		_, _ = fmt.Fprintf(ios.Stderr, "Copied the binary to %s, where only root can change it\n", i.binary)
+	}
+	undoUnit, err := i.Write()
+	if err != nil {
+		return nil, errors.Join(err, undoBinary())
+	}
+	return func() error { return errors.Join(undoUnit(), undoBinary()) }, nil
+}
+
 // endLimit bounds how long a node may take to end.
 const endLimit = 45 * time.Second
 
-// endHere ends a node that was started by hand; its experiments go on.
-func endHere(ctx context.Context, ios *term.IO, i *installation, s service) error {
-	fmt.Fprintf(ios.Stderr, "Converting the running node (PID %d, user %s) to a service. Its experiments are not affected\n", i.here.PID, local.AccountName(i.here.UID))
-	if i.here.Unit != "" { // it would be started again
-		if err := s.run(ctx, "stop", i.here.Unit); err != nil {
+// endHere stops a node that s does not manage. Its experiments keep running.
+func endHere(ctx context.Context, here *procinfo.Process, s service) error {
+	if here.Unit != "" { // it would be started again
+		if err := s.run(ctx, "stop", here.Unit); err != nil {
 			return err
 		}
-	} else if err := syscall.Kill(i.here.PID, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+	} else if err := syscall.Kill(here.PID, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("stop the running node: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, endLimit)
 	defer cancel()
-	return local.Until(ctx, "the running node to exit", func() bool { return !datadir.Locked(i.dir) })
+	return local.Until(ctx, "the running node to exit", func() bool { return !datadir.Locked(here.Dir) })
 }
 
 // joinInstalled has the node that was just started join a cluster, unless it is in one with others.
-func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *installFlags) error {
+func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *installFlags) (outcome, error) {
 	c, err := local.Client(i.dir)
 	if err != nil {
-		return err
+		return kept, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*daemon.JoinTimeout)
 	defer cancel()
@@ -310,48 +434,13 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 		}
 		return members > 1 || members == 1 && s.Leader != nil
 	})
-	if err != nil {
-		return err
+	if err != nil || members > 1 {
+		return kept, err
 	}
-	if members > 1 {
-		fmt.Fprintf(ios.Stdout, "This machine is already in a cluster of %d machines and stays there\n", members)
-		return nil
-	}
-	_, err = daemon.JoinRunning(ctx, ios, &f.node, i.dir, f.join)
-	return err
-}
-
-// tellInstalled says what there is now, and where.
-func tellInstalled(ctx context.Context, ios *term.IO, i *installation, s service) error {
-	fmt.Fprintf(ios.Stdout, "Installed %s. The node is running and starts automatically at boot\n", i.Path)
-	if i.User {
-		s.linger(ctx)
-	} else if i.Account != "root" {
-		fmt.Fprintf(ios.Stdout, "All users' experiments on this machine run as %s\n", i.Account)
-		s.delegate(ctx, i.Account)
-	}
-	if c, err := local.Client(i.dir); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-		defer cancel()
-		text := ""
-		if err := local.Until(ctx, "a leader", func() bool { text, err = access.SignInLink(ctx, c); return err == nil }); err == nil {
-			if s, err := c.Cluster(ctx); err == nil && i.Account == "root" {
-				fmt.Fprintln(ios.Stdout, term.Plain(s.Accounts.Sentence))
-			}
-			fmt.Fprint(ios.Stdout, text)
-		} else {
-			fmt.Fprintf(ios.Stdout, "open     %s\n         (sign in with cvlab open once the cluster has a leader)\n", c.URL())
-		}
-	}
-	ios.Hint("Status: systemctl%s status %s\nLogs: journalctl%s -u %s", userFlag(i.User), i.Name, userFlag(i.User), i.Name)
-	return nil
-}
-
-func userFlag(user bool) string {
-	if user {
-		return " --user"
-	}
-	return ""
+	quiet := *ios
+	quiet.Stdout = io.Discard // the report follows
+	_, err = daemon.JoinRunning(ctx, &quiet, &f.node, i.dir, f.join)
+	return joined, err
 }
 
 func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {

@@ -3,7 +3,7 @@
 package service
 
 import (
-	"fmt"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +17,10 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/daemon"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
 // Install accepts every flag of up and passes it to the node unchanged, including flags carried
@@ -55,23 +58,6 @@ func TestInstallTakesWhatUpTakes(t *testing.T) {
 	}
 }
 
-func TestReasonIn(t *testing.T) {
-	const around = "Starting cvlab.service - cvlab, the lab's experiment queue...\ntime=2026-12-20T14:36:12Z level=INFO msg=x\n%scvlab.service: Main process exited, code=exited, status=1/FAILURE\ncvlab.service: Failed with result 'exit-code'.\n"
-	for said, want := range map[string]string{
-		"cvlab: the join token was used already\n":            "the join token was used already",
-		"cvlab: listen: in use\nchoose another with --http\n": "listen: in use\nchoose another with --http",
-		"cvlab: first\ntime=x\nnot this\ncvlab: last\n":       "last",
-	} {
-		if got := reasonIn(fmt.Sprintf(around, said)); got != want {
-			t.Errorf("%q: %q, want %q", said, got, want)
-		}
-	}
-	const noUser = "cvlab.service: Failed to determine user credentials: No such process"
-	if got := reasonIn(noUser + "\ncvlab.service: Failed at step USER spawning /usr/local/bin/cvlab: No such process\n"); !strings.Contains(got, "step USER") {
-		t.Errorf("the program was not started: %q", got)
-	}
-}
-
 func TestTemporary(t *testing.T) {
 	for program, want := range map[string]bool{
 		filepath.Join(os.TempDir(), "go-build1/b001/exe/cvlab"): true, "/var/x/go-build77/b001/exe/cvlab": true,
@@ -79,6 +65,82 @@ func TestTemporary(t *testing.T) {
 	} {
 		if got := temporary(program); got != want {
 			t.Errorf("temporary(%s) = %v", program, got)
+		}
+	}
+}
+
+func TestMain(m *testing.M) {
+	if !powerloss.Serve() {
+		m.Run()
+	}
+}
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPowerLossAfterTheBinaryIsCopied(t *testing.T) {
+	disk := powerloss.New(t)
+	from, to := filepath.Join(t.TempDir(), "new"), filepath.Join(disk.Dir, "cvlab")
+	must(t, os.WriteFile(from, []byte("new"), 0o755), os.WriteFile(to, []byte("old"), 0o755))
+	disk.Settle()
+	undo, err := copyBinary(from, to)
+	must(t, err)
+	disk.WantDurable("cvlab")
+	for _, want := range []string{"new", "old"} {
+		if got, err := os.ReadFile(to); string(got) != want {
+			t.Errorf("the binary is %q (%v), want %q", got, err, want)
+		}
+		must(t, undo())
+	}
+}
+
+// A conversion moves the data only out of the owner's home, unless a destination is given.
+func TestPlanMove(t *testing.T) {
+	needs.Root(t)
+	top, err := filepath.EvalSymlinks(t.TempDir())
+	must(t, err)
+	ana := account{Owner: datamove.Owner{UID: 1000, GID: 1000}, name: "ana", home: top + "/home"}
+	must(t, os.MkdirAll(top+"/home/cvlab", 0o700), os.MkdirAll(top+"/disk/cvlab", 0o700), os.Symlink(top+"/disk/cvlab", top+"/home/link"))
+	for _, c := range []struct {
+		dir, moveTo, want string
+		runsAs            account
+	}{
+		{dir: "/home/cvlab", runsAs: ana},
+		{dir: "/home/cvlab", moveTo: "/home/cvlab", runsAs: ana},
+		{dir: "/home/cvlab", moveTo: "/disk/new", want: "/disk/new", runsAs: ana},
+		{dir: "/home/cvlab", moveTo: "/disk/new", want: "/disk/new"},
+		{dir: "/disk/cvlab", want: "/disk/cvlab"},
+		{dir: "/home/link", want: "/disk/cvlab"},
+	} {
+		i, f := &installation{dir: top + c.dir, began: true, owner: ana, runsAs: c.runsAs}, &installFlags{}
+		if c.moveTo != "" {
+			f.moveTo = top + c.moveTo
+		}
+		must(t, i.planMove(f))
+		got := ""
+		if i.move != nil {
+			got = strings.TrimPrefix(i.move.To, top)
+		}
+		if got != c.want {
+			t.Errorf("%+v: the destination is %q", c, got)
+		}
+	}
+}
+
+func TestForeignPart(t *testing.T) {
+	needs.Root(t)
+	top := t.TempDir()
+	if foreignPart(top) != "" {
+		t.Skip("the temporary directory does not belong to root")
+	}
+	must(t, os.MkdirAll(top+"/ana/bin", 0o755), os.Chown(top+"/ana", 1000, 1000), os.Mkdir(top+"/open", 0o755), os.Chmod(top+"/open", 0o777))
+	for path, want := range map[string]string{"/ana/bin/cvlab": "/ana", "/open/cvlab": "/open", "/cvlab": ""} {
+		if got := strings.TrimPrefix(foreignPart(top+path), top); got != want {
+			t.Errorf("foreignPart(%s) = %q, want %q", path, got, want)
 		}
 	}
 }

@@ -16,8 +16,10 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/procinfo"
 )
@@ -30,6 +32,7 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", nil, fmt.Errorf("data directory: %w", err)
 	}
+	dir = followMove(dir)
 	if here = procinfo.FindProcess(dir); here != nil {
 		return dir, here, nil
 	}
@@ -58,53 +61,75 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	return "", nil, errors.New(local.PortInUseMessage(port, other.UID))
 }
 
-// invokersData returns the default data directory of the user who invoked sudo, or "" if not
-// running under sudo.
-func invokersData() string {
-	name := os.Getenv("SUDO_USER")
-	if name == "" || os.Geteuid() != 0 {
-		return ""
+// followMove returns the directory to which a conversion has moved dir, or else dir. The unit of a
+// root node must not depend on the symlink that is left in a user's home directory.
+func followMove(dir string) string {
+	info, err := os.Lstat(dir)
+	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || foreignPart(filepath.Dir(dir)) == "" {
+		return dir
 	}
-	u, err := user.Lookup(name)
-	if err != nil {
-		return ""
+	if to, err := os.Readlink(dir); err == nil && filepath.IsAbs(to) {
+		return to
 	}
-	return filepath.Join(u.HomeDir, ".local", "share", "cvlab")
+	return dir
 }
 
-// chooseAccount selects the account that the node runs as: the owner of its data.
-func (i *installation) chooseAccount(f *installFlags) error {
+// invokersData returns the data directory of the user who invoked sudo, or "" if not running under
+// sudo.
+func invokersData() string {
+	a, ok := invoker()
+	if !ok {
+		return ""
+	}
+	if u, ok := a.userUnit(); ok && systemd.InstalledData(u.Path) != "" {
+		return systemd.InstalledData(u.Path)
+	}
+	return followMove(filepath.Join(a.home, ".local", "share", "cvlab"))
+}
+
+// chooseAccount selects the account of the system service: by default, the owner of the data.
+func (i *installation) chooseAccount(f *installFlags) (err error) {
 	if f.user {
 		if f.account != "" {
 			return exitcode.Usagef("--account and --user cannot be combined: a user service always runs as you")
 		}
 		return nil
 	}
-	owner := ""
+	uid := 0
 	if info, err := os.Stat(i.dir); err == nil && i.began {
-		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			owner = local.AccountName(int(st.Uid))
+		uid = int(info.Sys().(*syscall.Stat_t).Uid)
+	}
+	if i.owner, err = accountOf(user.LookupId(strconv.Itoa(uid))); err != nil {
+		i.owner = account{Owner: datamove.Owner{UID: uid}, name: strconv.Itoa(uid)} // systemd accepts a number
+	}
+	i.runsAs = i.owner
+	if f.account != "" && f.account != i.owner.name {
+		if i.runsAs, err = accountOf(user.Lookup(f.account)); err != nil {
+			return exitcode.Usagef("--account: %w", err)
 		}
 	}
-	i.Account = cmp.Or(f.account, owner, "root")
-	if owner != "" && i.Account != owner {
-		return fmt.Errorf("%s is owned by %s\nStop the node and change the owner first: chown -R %s: %[1]s", i.dir, owner, i.Account)
-	}
-	if _, err := user.Lookup(i.Account); err != nil && f.account != "" {
-		return exitcode.Usagef("--account: %w", err)
+	i.Account = i.runsAs.name
+	if u, ok := i.owner.userUnit(); ok && sameFile(systemd.InstalledData(u.Path), i.dir) {
+		i.userUnit = &u
 	}
 	return nil
 }
 
+func sameFile(a, b string) bool {
+	x, xerr := os.Stat(a)
+	y, yerr := os.Stat(b)
+	return xerr == nil && yerr == nil && os.SameFile(x, y)
+}
+
 // mayKeep returns an error if another account or service already manages the running node.
-func (i *installation) mayKeep() error {
+func (i *installation) mayKeep(*installFlags) error {
 	h := i.here
 	switch {
 	case h == nil || h.Unit == "" && h.UID == os.Geteuid() || h.Unit == i.Name && h.UserUnit == i.User && !i.User:
 		return nil
 	case i.User && h.UID != os.Geteuid():
 		return fmt.Errorf("this machine's node is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
-	case h.Unit == "" || i.User && h.UserUnit:
+	case h.Unit == "" || h.UserUnit && (i.User || i.move != nil && i.userUnit != nil):
 		return nil
 	case h.UserUnit:
 		return fmt.Errorf("this node is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))
@@ -117,18 +142,8 @@ func (i *installation) prepareData() error {
 	if i.began {
 		return nil
 	}
-	uid, gid := os.Geteuid(), os.Getegid()
-	if i.Account != "" && os.Geteuid() == 0 {
-		u, err := user.Lookup(i.Account)
-		if err != nil {
-			return fmt.Errorf("look up the node's account: %w", err)
-		}
-		var uerr, gerr error
-		uid, uerr = strconv.Atoi(u.Uid)
-		gid, gerr = strconv.Atoi(u.Gid)
-		if err := errors.Join(uerr, gerr); err != nil {
-			return fmt.Errorf("look up the node's account: %w", err)
-		}
+	if i.User {
+		return datadir.Begin(i.dir, os.Geteuid(), os.Getegid())
 	}
-	return datadir.Begin(i.dir, uid, gid)
+	return datadir.Begin(i.dir, i.runsAs.UID, i.runsAs.GID)
 }

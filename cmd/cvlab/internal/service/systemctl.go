@@ -3,7 +3,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
@@ -81,41 +79,6 @@ func (s service) available(ctx context.Context) error {
 
 func (s service) active(ctx context.Context) bool {
 	return s.run(ctx, "is-active", "--quiet", s.name) == nil
-}
-
-// reason searches the journal for the reason why the service exited after it was started.
-func (s service) reason(ctx context.Context, since time.Time) string {
-	args := []string{"--unit=" + s.name, "--since=@" + strconv.FormatInt(since.Unix(), 10), "--output=cat", "--no-pager"}
-	if s.user {
-		args[0] = "--user-unit=" + s.name
-	}
-	out, err := exec.CommandContext(ctx, "journalctl", args...).Output()
-	if err != nil {
-		return ""
-	}
-	return reasonIn(string(out))
-}
-
-// reasonIn returns the node's last exit message in the journal, or else systemd's message.
-func reasonIn(journal string) string {
-	own, systemd := "", ""
-	inOwn := false
-	for line := range strings.Lines(journal) {
-		line = strings.TrimRight(line, "\n")
-		said, begins := strings.CutPrefix(line, "cvlab: ")
-		switch {
-		case begins:
-			own, inOwn = said, true
-		case inOwn && !strings.HasPrefix(line, "time=") && !strings.Contains(line, ".service"):
-			own += "\n" + line
-		default:
-			inOwn = false
-		}
-		if strings.Contains(line, ".service: Failed ") {
-			systemd = line
-		}
-	}
-	return cmp.Or(own, systemd)
 }
 
 // linger lets a user's services keep running while the user is logged out. Otherwise experiments

@@ -53,6 +53,11 @@ func FindUnit(user bool) (Unit, error) {
 	if err != nil {
 		return Unit{}, fmt.Errorf("find the user's unit directory: %w", err)
 	}
+	return UserUnit(home)
+}
+
+// UserUnit returns the name and path of this machine's unit in a user's config directory.
+func UserUnit(home string) (Unit, error) {
 	u := Unit{User: true, Name: upgrade.Unit}
 	dir := filepath.Join(home, "systemd", "user")
 	if datadir.OnNetwork(home) {

@@ -63,6 +63,10 @@ change applies to experiments that start afterward.
 					text += "\nExperiments may gain privileges through setuid programs"
 				}
 			}
+			if s, err := c.Cluster(cmd.Context()); err == nil {
+				s.Accounts = now
+				text = strings.TrimSpace(text + "\n" + OtherAccounts(cmd.Context(), c, s))
+			}
 			return env.DoneLines(now, text)
 		},
 	}

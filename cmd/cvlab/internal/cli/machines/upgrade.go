@@ -71,6 +71,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 		return err
 	}
 	plan := planUpgrade(ctx, c, status, program)
+	warnOfPackages(env.IO, plan)
 	if dryRun {
 		if env.JSON {
 			return printUpgrade(env.IO, program, plan)
@@ -112,6 +113,23 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	printByHand(env.IO, plan)
 	env.Hint("Check the version of each machine: cvlab cluster")
 	return nil
+}
+
+// packagedBinary is the path at which the .deb and .rpm packages install cvlab.
+const packagedBinary = "/usr/bin/cvlab"
+
+// warnOfPackages names the machines on which the plan overwrites a package's file.
+func warnOfPackages(ios *term.IO, plan []upgradeOf) {
+	var names []string
+	for _, x := range replaced(plan) {
+		if x.of.File == packagedBinary {
+			names = append(names, term.Plain(x.node.Name))
+		}
+	}
+	if len(names) > 0 {
+		_, _ = fmt.Fprintf(ios.Stderr, "warning: this replaces %s on %s, which belongs to the cvlab package\n"+
+			"         apt or dnf will overwrite it again; prefer upgrading the package\n", packagedBinary, strings.Join(names, ", "))
+	}
 }
 
 // sendProgram uploads the binary to the connected node, which tests it.
