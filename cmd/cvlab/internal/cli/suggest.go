@@ -67,10 +67,10 @@ func isSynonym(a, b string) bool {
 	}, func(verbs []string) bool { return slices.Contains(verbs, a) && slices.Contains(verbs, b) })
 }
 
-// isTypo reports whether word is a plausible misspelling of name. Two edits turn most short words
-// into unrelated ones, such as list into limit, so those may have only one.
+// isTypo reports whether word is a plausible misspelling of name. Two edits turn short words into
+// unrelated ones, such as list into limit or restart into restore, so those may have only one.
 func isTypo(word, name string) bool {
-	if len(word) > 5 {
+	if len(word) > 7 {
 		return spec.Nearest(word, []string{name}) != ""
 	}
 	for word != "" && name != "" && word[0] == name[0] {

@@ -115,6 +115,7 @@ var otherTools = map[string][]string{
 	"get":     {"download", "pull"},
 	"open":    {"ui", "web", "browse", "dashboard"},
 	"cancel":  {"stop", "kill", "scancel"},
+	"retry":   {"restart", "requeue"},
 	"delete":  {"rm", "prune", "clean"},
 	"devices": {"sinfo", "gpus", "machines"},
 	"usage":   {"sreport", "hours"},

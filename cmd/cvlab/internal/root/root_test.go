@@ -121,6 +121,7 @@ func TestUsageErrors(t *testing.T) {
 		"list":              `Unknown command "list". Did you mean queue?`,
 		"list --all":        `Unknown command "list". Did you mean queue?`,
 		"lsit":              `Unknown command "lsit". See cvlab --help`,
+		"resport":           `Unknown command "resport". Did you mean report?`,
 		"lgos":              `Unknown command "lgos". Did you mean logs?`,
 		"drian":             `Unknown command "drian". Did you mean node drain?`,
 		"sinfo":             `Unknown command "sinfo". Did you mean node list?`,

@@ -17,7 +17,7 @@ import (
 )
 
 func whyCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, was delayed, stalled or failed", askWhy, printWhy)
+	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, stalled or failed", askWhy, printWhy)
 }
 
 // explanation is an api.Explanation with the stacks of a run that stalled.
