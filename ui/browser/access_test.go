@@ -123,7 +123,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 				x.press("Enter")
 			}},
 			{path: "/settings/about", shows: "1.0.0", within: ".box"},
-			{path: "/add-machine", shows: "cvlab join", within: ".command", open: clicks("button", "Generate command")},
+			{path: "/add-machine", shows: "/join.sh", within: ".command", open: clicks("button", "Generate command")},
 		})
 	})
 }

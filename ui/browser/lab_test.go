@@ -2,6 +2,8 @@ package browser
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,6 +107,9 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
 		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
 		Secrets: sealer{machines[0].ID}, Trees: treesOf{l},
+		Bootstrap: &server.Bootstrap{Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return &tls.Certificate{Leaf: &x509.Certificate{}}, nil
+		}},
 		Logger: slog.New(slog.DiscardHandler), Pages: ui.Handler(),
 	})
 	if err != nil {

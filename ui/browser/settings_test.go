@@ -64,11 +64,8 @@ func TestSettings(t *testing.T) {
 func TestAddMachine(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/add-machine")
-	x.click(".steps input")
-	x.write("ana@gpu4")
-	x.read(`scp "$(command -v cvlab)" ana@gpu4:`, ".command")
 	x.click("button", "Generate command")
-	x.read("CVLAB_JOIN_TOKEN=cvj1_join2_7kq492fd_check cvlab join ", ".command")
+	x.read("/join.sh | CVLAB_JOIN_TOKEN=cvj1_join2_7kq492fd_check sh", ".command")
 	x.read("Waiting for", ".steps .current")
 	if eval[bool](x, `!!document.querySelector(".steps .done")`) {
 		t.Error("a step is ticked before the machine has joined")

@@ -16,12 +16,11 @@ import { Said } from "../../parts/said";
 /** After so long without the machine, what usually is in its way is listed. Milliseconds. */
 const patience = 60_000;
 
-/** Adds a machine in three steps: the program, a command that joins, and an experiment to see that it works. */
+/** Adds a machine in two steps: a line that installs and joins, and an experiment that tests it. */
 export default function AddMachine() {
   const c = cluster.value;
   const [code, set] = useState<(NewToken & { at: number }) | null>(null);
   const [before, remember] = useState<ReadonlySet<string> | null>(null);
-  const [ssh, name] = useState("");
   const here = c?.nodes?.find((n) => n.id === c.answered.id);
   const [host, port] = useMemo(() => /^(.*?):(\d+)$/.exec(here?.mesh ?? "")?.slice(1) ?? [here?.mesh || location.hostname, "8001"], [here?.mesh]) as [string, string];
   const peer = port === "8001" ? host : `${host}:${port}`;
@@ -37,26 +36,20 @@ export default function AddMachine() {
     if (code && !before && c) remember(new Set((c.nodes ?? []).map((n) => n.id)));
   }, [code, before, c]);
   if (me.value && me.value.role !== "admin") return <><Head title={t("add")} help="cluster#add-a-machine" /><div class="body settings"><p class="muted">{t("settings.admins")}</p></div></>;
-  const joined = arrived.length > 0; // the only proof that the first two steps were done
-  const target = /^\w[\w.@-]*$/.test(ssh.trim()) ? ssh.trim() : "NEW-MACHINE";
+  const joined = arrived.length > 0; // the only proof that the line was run
   return (
     <>
       <Head title={t("add")} help="cluster#add-a-machine" sum={c && t("add.sum", { n: c.nodes?.length ?? 0 })} />
       <div class="body settings">
         <ol class="steps">
-          <li class={joined ? "done" : code ? "" : "current"}>
-            <h2>{t("add.copy")}</h2>
-            <p class="muted">{t("add.program", { name: c?.answered.name ?? location.hostname })} <a href="/help/install">{t("add.other")}</a></p>
-            <label>{t("add.host")}<input value={ssh} placeholder="ana@gpu4" autoComplete="off" autoCapitalize="off" spellcheck={false} onInput={(e) => name(e.currentTarget.value)} /></label>
-            <Command text={`scp "$(command -v cvlab)" ${target}:cvlab.new && ssh -t ${target} 'sudo install cvlab.new /usr/local/bin/cvlab && rm cvlab.new'`} />
-          </li>
-          <li class={joined ? "done" : code ? "current" : ""}>
+          <li class={joined ? "done" : "current"}>
             <h2>{t("add.run")}</h2>
+            <p class="muted">{t("add.program", { name: c?.answered.name ?? location.hostname })} <a href="/help/install">{t("add.other")}</a></p>
             {!code ? <p><Act class="main" run={begin}>{t("add.make")}</Act></p> : (
               <>
-                <Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} />
+                <Command text={code.install || `CVLAB_JOIN_TOKEN=${code.token} sudo -E cvlab install --join ${peer}`} />
                 <p class="muted small">{left > 0 ? t("add.valid", { time: duration(left) }) : <span class="warn">{t("add.over")}</span>} <button type="button" class="bare" onClick={() => void begin()}>{t("add.another")}</button></p>
-                <details><summary>{t("add.service")}</summary><Command text={`sudo cvlab install --join ${peer} --token ${code.token}`} /></details>
+                <details><summary>{t("add.manual")}</summary><Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} /></details>
                 {/^(127\.|localhost|\[?::1)/.test(host) && <p class="warn">{t("add.loopback", { host })}</p>}
               </>
             )}
