@@ -16,6 +16,7 @@ setup_full_run() {
 		mkfs.ext4:e2fsprogs fsfreeze:util-linux # disks that hang
 		systemd-analyze:systemd                 # the unit file
 		chromium:chromium npm:npm               # the web UI and its types
+		firefox-esr:firefox-esr                 # its main flows in a second browser
 		ssh:openssh-client rsync:rsync          # access to runs
 		etcd:etcd-server tsp:task-spooler       # peers in cmd/bench
 		# The release build for ARM.

@@ -108,6 +108,8 @@ type tab struct {
 	t   testing.TB
 	ctx context.Context
 	lab *lab
+	// firefox is nil in Chromium.
+	firefox *firefox
 
 	mu      sync.Mutex
 	console []string
@@ -239,14 +241,16 @@ func (x *tab) arrive(path string) {
 	x.t.Helper()
 	x.do(func(ctx context.Context) error {
 		for {
-			if at, err := chromedp.Run(ctx, chromedp.Location()); err == nil && at == x.lab.url+path {
-				return chromedp.Do(ctx, chromedp.WaitReady("header.top h1"))
+			// A script fails while the document is being replaced.
+			if at, err := evaluate[string](ctx, x, "location.href"); err == nil && at == x.lab.url+path {
+				return nil
 			} else if ctx.Err() != nil {
 				return fmt.Errorf("%s: still at %s", path, at)
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
+	x.see("header.top h1")
 }
 
 // eval runs JavaScript in the page and gives its value; a promise is waited for.
@@ -254,11 +258,19 @@ func eval[T any](x *tab, script string) T {
 	x.t.Helper()
 	ctx, cancel := context.WithTimeout(x.ctx, patience)
 	defer cancel()
-	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
+	v, err := evaluate[T](ctx, x, script)
 	if err != nil {
 		x.t.Fatalf("%s: %v", clip(script), err)
 	}
 	return v
+}
+
+func evaluate[T any](ctx context.Context, x *tab, script string) (v T, err error) {
+	if x.firefox != nil {
+		err = x.firefox.evaluate(ctx, script, &v)
+		return v, err
+	}
+	return chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 }
 
 func clip(s string) string { return s[:min(len(s), 200)] }
@@ -316,6 +328,10 @@ func (x *tab) click(selector string, text ...string) {
 	if len(at) != 2 {
 		x.t.Fatalf("%s %q went away before it could be clicked", selector, text)
 	}
+	if x.firefox != nil {
+		x.do(func(ctx context.Context) error { return x.firefox.click(ctx, at[0], at[1]) })
+		return
+	}
 	x.steps(chromedp.MouseClickXY(at[0], at[1]))
 }
 
@@ -362,6 +378,10 @@ func (x *tab) tap(key string, options []chromedp.KeyOption) {
 // write types text into what has the focus.
 func (x *tab) write(text string) {
 	x.t.Helper()
+	if x.firefox != nil {
+		x.do(func(ctx context.Context) error { return x.firefox.write(ctx, text) })
+		return
+	}
 	x.steps(chromedp.KeyEvent(text))
 }
 

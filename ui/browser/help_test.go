@@ -14,9 +14,15 @@ func TestHelp(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/help")
 	x.read("GPUs", ".contents")
+	if eval[bool](x, `!!document.querySelector(".empty")`) {
+		t.Error("the front page says that a page is missing")
+	}
 	x.accessible()
 	x.click(".contents a", "Network")
 	x.read("8001/tcp", "article")
+	x.see("article pre [data-token]")
+	x.click(".outline a", "Firewall")
+	x.read("Firewall", ".outline [aria-current]")
 	x.accessible()
 	x.picture("help")
 	x.size(390, 800)
@@ -36,6 +42,8 @@ func TestHelp(t *testing.T) {
 	x.click(".found a", "Firewall")
 	x.read("ufw allow", "article")
 	x.until(`!document.querySelector(".found")`)
+	x.walk("/help?find=out+of+memory")
+	x.read("CUDA out of memory", ".found li:first-child a")
 	x.goTo("/help/nothing-of-the-kind")
 	x.read("Page not found")
 }

@@ -23,7 +23,7 @@ func builds(root string) ([]api.BuildOptions, error) {
 	lib := func(name string) string { return filepath.Join(root, "third_party", name) }
 	alias := map[string]string{
 		"preact": lib("preact.js"), "preact/hooks": lib("preact.js"), "preact/jsx-runtime": lib("preact.js"), "@preact/signals": lib("preact.js"),
-		"uplot": lib("uplot.js"), "uplot.css": lib("uplot.css"),
+		"prismjs": lib("prism.js"), "uplot": lib("uplot.js"), "uplot.css": lib("uplot.css"),
 		"@xterm/xterm": lib("xterm.js"), "@xterm/addon-fit": lib("xterm.js"),
 	}
 	for _, p := range []string{"autocomplete", "commands", "lang-yaml", "language", "lint", "search", "state", "view"} {

@@ -1,7 +1,7 @@
 import { computed } from "@preact/signals";
 import { said, t } from "../i18n/i18n";
 import { duration, now } from "../lib/format";
-import { cluster, link } from "./live";
+import { cluster, devices, link } from "./live";
 
 export interface Health {
   state: "unknown" | "healthy" | "degraded" | "electing" | "no_quorum" | "stuck" | "cut_off" | "lost" | "refused";
@@ -42,7 +42,9 @@ export const health = computed<Health>(() => {
       return make("stuck", t("health.stuck"), said(c, "trouble"), said(c, "trouble") || t("health.stuck"));
   }
   const leads = t("health.leads", { leader: c.leader?.name ?? "", answering, voters: c.voters });
-  const offline = nodes.filter((n) => !online.includes(n)).map((n) => n.name);
+  // A machine that still gossips is offline too if its reports or the leader's connections fail.
+  const silent = (id: string) => devices.value?.some((d) => d.id === id && d.last_heard_s !== null && (d.state === "lost" || d.state === "unreachable"));
+  const offline = nodes.filter((n) => !online.includes(n) || silent(n.id)).map((n) => n.name);
   if (!offline.length) return { ...make("healthy", t("health.online", { n: online.length })), details: leads };
   const names = t("health.offline.one", { node: offline.join(", ") });
   return { ...make("degraded", offline.length > 1 ? t("health.offline", { n: offline.length }) : names), details: `${names} · ${leads}` };

@@ -15,6 +15,28 @@ export function open(d: Device): boolean {
   return d.state === "active" && !d.draining && !d.no_exec;
 }
 
+/** The availability states of a GPU, in the order of the summary. */
+export const kinds = ["free", "busy", "kept", "outside", "off"] as const;
+export type Kind = (typeof kinds)[number];
+
+/** Classifies a GPU. Every page counts with it, so that their numbers agree. */
+export function kindOf(d: Device, g: GPU): Kind {
+  if (d.state !== "active") return "off";
+  if (g.experiment !== null) return "busy";
+  if (g.processes?.length) return "outside";
+  if (g.state === "kept" && open(d)) return "kept";
+  return free(d, g) ? "free" : "off";
+}
+
+/**
+ * Returns the color of each user: the accent for the reader, and a hue for each of the others in the
+ * order of the list.
+ */
+export function personColors(users: readonly string[], me: string | undefined): (user: string) => string {
+  const others = [...new Set(users)].filter((user) => user !== me);
+  return (user) => (user === me ? "var(--accent)" : `var(--person-${Math.max(0, others.indexOf(user)) % 6})`);
+}
+
 /** A GPU as people and configs call it: MACHINE:INDEX. */
 export function named(d: Device, g: GPU): string {
   return `${d.name}:${g.index}`;

@@ -80,8 +80,8 @@ export function Views({ of, query }: { of: string; query: string }) {
             {!naming.old && member ? (
               <fieldset>
                 <legend>{t("views.for")}</legend>
-                <label class="report-tick"><input type="radio" name="for" value="me" defaultChecked />{t("views.mine")}</label>
-                <label class="report-tick"><input type="radio" name="for" value="lab" />{t("views.lab")}</label>
+                <label class="check"><input type="radio" name="for" value="me" defaultChecked />{t("views.mine")}</label>
+                <label class="check"><input type="radio" name="for" value="lab" />{t("views.lab")}</label>
               </fieldset>
             ) : !naming.old?.lab && <p class="muted small">{t("views.where")}</p>}
             {!!naming.error && <p class="bad" role="alert"><Refusal error={naming.error} silent={t("act.silent")} /></p>}

@@ -8,6 +8,7 @@ export const shell = {
   "nav.settings": "Settings",
   "nav.help": "Help",
   "help.contents": "Contents",
+  "help.outline": "On this page",
   "help.find": "Search the manual",
   "help.nothing": "No results for “{words}”",
   "help.late": "Could not load the manual. Check that this node is reachable.",

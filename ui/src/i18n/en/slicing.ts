@@ -35,6 +35,7 @@ export const slicing = {
   "start.next": "Expected start of the next one: {time}",
   "timeline.continues": "continues after a pause",
   "timeline.pauses": "ends with a pause",
+  "timeline.ended": "ended",
   "limits.high": "Can use High",
   "share.rates": "Resumable runs count {resumable} while time-slicing is on, and High and Urgent runs {high}.",
 };

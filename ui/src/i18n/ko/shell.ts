@@ -10,6 +10,7 @@ export const shell = {
   "nav.settings": "설정",
   "nav.help": "도움말",
   "help.contents": "목차",
+  "help.outline": "이 페이지의 내용",
   "help.find": "도움말 검색",
   "help.nothing": "“{words}”에 대한 결과가 없습니다",
   "help.late": "도움말을 불러오지 못했습니다. 이 노드가 켜져 있나요?",

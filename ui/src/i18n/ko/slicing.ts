@@ -37,6 +37,7 @@ export const slicing = {
   "start.next": "다음 실험의 예상 시작: {time}",
   "timeline.continues": "일시 정지 후 재개",
   "timeline.pauses": "일시 정지로 끝남",
+  "timeline.ended": "종료",
   "limits.high": "높은 우선순위",
   "share.rates": "시분할이 켜져 있으면 재개 가능한 실험은 {resumable}, 높음과 긴급 실험은 {high}로 반영됩니다.",
 } satisfies Record<keyof typeof en, string>;

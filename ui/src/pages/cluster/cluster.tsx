@@ -12,11 +12,14 @@ import { cluster, devices, experiments, remember } from "../../live/live";
 import { Empty } from "../../parts/empty";
 import { model, room } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
+import { Select } from "../../parts/select";
+import { Skeleton } from "../../parts/skeleton";
 import { Card, CardDetails } from "./gpu";
 import { Grid, type Shown } from "./grid";
 import { Machine } from "./machine";
 import { together, usersOf } from "./state";
 import { Summary } from "./summary";
+import { SharedWarnings, sharedWarnings, type Shared } from "./warnings";
 
 /** Whether the user has chosen the grid view, or null to decide by the size of the lab. */
 const dense = kept<boolean | null>("cluster-dense", null);
@@ -30,7 +33,7 @@ function FirstSteps() {
     <div class="firsts">
       <section><h2>{t("cluster.first.run")}</h2><p class="muted">{t("cluster.first.run.text")}</p><a class="button main" href="/execute?template=sample">{t("cluster.first.run.go")}</a></section>
       <section><h2>{t("cluster.first.add")}</h2><p class="muted">{t("cluster.first.add.text")}</p><a class="button" href="/add-machine">{t("add")}</a></section>
-      <section><h2>{t("cluster.first.invite")}</h2><p class="muted">{t("cluster.first.invite.text")}</p><a class="button" href="/settings/tokens">{t("cluster.first.invite.go")}</a></section>
+      <section><h2>{t("cluster.first.invite")}</h2><p class="muted">{t("cluster.first.invite.text")}</p><a class="button" href="/settings/people">{t("cluster.first.invite.go")}</a></section>
     </div>
   );
 }
@@ -59,14 +62,19 @@ function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
  * Machines with one line per GPU, always sorted by name, so that nothing moves under the pointer
  * when one is drained.
  */
-function Cards({ machines, show }: { machines: readonly Shown[]; show: (uuid: string) => void }) {
+function Cards({ machines, shared, show }: { machines: readonly Shown[]; shared: Shared; show: (uuid: string) => void }) {
   // Each machine stores its own history.
   const answering = machines.filter(({ d }) => d.state === "active" && d.gpus?.length).map(({ d }) => d.id).join();
   useEffect(() => void remember(answering.split(",").filter(Boolean)), [answering]);
   return (
     <div>
+      {machines.some(({ gpus }) => gpus.length) && (
+        <div class="gpu-heads" aria-hidden="true">
+          <span class="use-head">{t("cluster.use")}</span><span>{t("memory")}</span><span class="heat">{t("cluster.heat")}</span><span class="power">{t("power")}</span><span class="holder-head">{t("cluster.holder")}</span>
+        </div>
+      )}
       {machines.map(({ d, gpus }) => (
-        <Machine key={d.id} device={d} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
+        <Machine key={d.id} device={d} shared={shared} node={cluster.value?.nodes?.find((n) => n.id === d.id)}>
           {gpus.map((g, i) => <Card key={g.uuid} device={d} gpu={g} continues={together(gpus[i - 1], g)} first={gpus.find((x) => together(x, g)) ?? g} show={() => show(g.uuid)} />)}
         </Machine>
       ))}
@@ -92,6 +100,7 @@ export default function Cluster() {
   // by one would shift the layout.
   const all = cluster.value && devices.value;
   const list = filtered(all ?? [], query);
+  const shared = sharedWarnings(list.map(({ d }) => d));
   const one = query.has("machine");
   const grid = !one && (dense.value ?? list.reduce((n, x) => n + x.gpus.length, 0) > mostCards);
   const anyGPU = !!all?.some((d) => d.gpus?.length);
@@ -111,23 +120,22 @@ export default function Cluster() {
       </Head>
       <div class="body">
         {all && anyGPU && <Summary devices={all} />}
+        <SharedWarnings shared={shared} total={all?.length ?? 0} />
         {all && one && <Back />}
         {anyGPU && !one && (
           <div class="filters" role="search">
             <input type="search" aria-label={t("cluster.find")} placeholder={t("cluster.find")} value={query.get("find") ?? ""} onInput={(e) => setQuery({ find: e.currentTarget.value })} onKeyDown={toList} />
-            <select aria-label={t("cluster.room")} value={query.get("free") ?? ""} onChange={(e) => setQuery({ free: e.currentTarget.value })}>
-              <option value="">{t("cluster.room.any")}</option>
-              {sizes.map((n) => <option key={n} value={n}>{t("cluster.room.gib", { n })}</option>)}
-            </select>
+            <Select label={t("cluster.room")} value={query.get("free") ?? ""} onChange={(free) => setQuery({ free })}
+              options={[["", t("cluster.room.any")], ...sizes.map((n) => [String(n), t("cluster.room.gib", { n })] as const)]} />
             <span class="tabs" role="group" aria-label={t("cluster.view")}>
               <button type="button" aria-pressed={!grid} onClick={() => (dense.value = false)}>{t("cluster.cards")}</button>
               <button type="button" aria-pressed={grid} onClick={() => (dense.value = true)}>{t("cluster.dense")}</button>
             </span>
           </div>
         )}
-        {!all && <Empty title={t("cluster.waiting")} />}
+        {!all && <div class="loading"><Skeleton height={104} /><Skeleton height={180} /><Skeleton height={180} /></div>}
         {all && list.length === 0 && <Empty title={t("cluster.none")}><p class="muted">{t("cluster.none.hint")}</p><button type="button" onClick={() => setQuery({ find: null, free: null, machine: null })}>{t("clear")}</button></Empty>}
-        {list.length > 0 && (grid ? <Grid machines={list} /> : <Cards machines={list} show={show} />)}
+        {list.length > 0 && (grid ? <Grid machines={list} shared={shared} /> : <Cards machines={list} shared={shared} show={show} />)}
         {all && unused && <FirstSteps />}
       </div>
       {device && <CardDetails device={device} gpu={device.gpus!.find((g) => g.uuid === shown)!} close={() => show("")} />}

@@ -16,6 +16,8 @@ import { usersOf } from "./state";
 
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
+/** Returns a GPU without the last readings of its machine, unless they are current. */
+const current = (d: Device, g: GPU): GPU => (d.state === "active" ? g : { ...g, state: "away", utilization: 0, memory_used: 0, temperature: 0, power: 0, processes: [] });
 const heat = (g: GPU) => (known(g) && g.temperature ? `${number(g.temperature)} °C` : t("cluster.na"));
 const power = (g: GPU) => (known(g) && g.power ? `${number(g.power)} W` : t("cluster.na"));
 const used = (g: GPU) => (known(g) ? percent(g.utilization / 100) : t("cluster.na"));
@@ -27,14 +29,14 @@ const state = (g: GPU) => (states[g.state] ? t(states[g.state]!) : g.state);
 /** For whom a GPU is kept. Beside the experiment that still holds it there is room only for a name. */
 function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
   if (!k.experiment) return <span class="warn kept clip" title={keptFor(k)}>{keptFor(k)}</span>;
-  return <a class="warn kept clip" href={`/runs/${k.experiment}`} title={keptFor(k)}>{held ? t("cluster.then", { user: k.user, id: k.experiment }) : keptFor(k)}</a>;
+  return <a class="warn kept clip name" href={`/runs/${k.experiment}`} title={keptFor(k)}>{held ? t("cluster.then", { user: k.user, id: k.experiment }) : keptFor(k)}</a>;
 }
 
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
 function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
   const kept = g.kept && <KeptFor of={g.kept} held={g.experiment !== null} />;
   if (g.holders && g.holders.length > 1) {
-    return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
+    return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a class="name" href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
   }
   if (g.experiment !== null) {
     const e = experiments.value.get(g.experiment);
@@ -43,11 +45,11 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
       <>
         <span class="person clip">{usersOf(g)[0]}</span>
         <span class="what">
-          <a class="clip" href={`/runs/${g.experiment}`}>#{g.experiment} {e?.name}</a>
+          <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e?.name}</a>
           {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
           {kept}
         </span>
-        <span class="far">{e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
+        <span class="far">{d.state !== "active" ? null : e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
         <span class="time muted">{e?.pausing ? <span title={said(e.pausing, "reason")}>{t("cluster.pausing")}</span> : e && <Left of={e.expected_end} />}</span>
       </>
     );
@@ -59,6 +61,7 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
   }
   if (kept && open(d) && !states[g.state]) return kept;
   if (free(d, g)) return <span class="good">{t("cluster.free")}</span>;
+  if (d.state !== "active") return <span class="muted">{t("cluster.tile.away")}</span>;
   return <span class="muted">{g.state === "lost" && open(d) ? state(g) : known(g) ? (open(d) ? state(g) : t("cluster.kept")) : t("cluster.na")}</span>;
 }
 
@@ -74,9 +77,9 @@ interface CardProps {
 
 /** One card in one line. */
 export function Card({ device: d, gpu, first, continues, show }: CardProps) {
-  const g = d.state === "active" ? gpu : { ...gpu, state: "away" };
+  const g = current(d, gpu);
   const isFree = free(d, g);
-  const past = usage.value.get(g.uuid) ?? [];
+  const past = (known(g) && usage.value.get(g.uuid)) || [];
   return (
     <li class={`gpu ${isFree ? "idle" : ""} ${continues ? "continues" : ""}`} data-gpu={named(d, g)}>
       <span class="index">{g.index}</span>
@@ -94,7 +97,7 @@ export function Card({ device: d, gpu, first, continues, show }: CardProps) {
         )}
       </span>
       <span class="acts row">
-        {isFree && <a class="button" href={`/execute?device=${encodeURIComponent(named(d, g))}`}>{t("cluster.here")}</a>}
+        {isFree && <a class="button small" href={`/execute?device=${encodeURIComponent(named(d, g))}`}>{t("cluster.here")}</a>}
         <button type="button" class="bare" aria-label={t("cluster.details", { gpu: named(d, g) })} title={t("cluster.details", { gpu: named(d, g) })} onClick={show}><Icon name="more" /></button>
       </span>
     </li>
@@ -104,7 +107,8 @@ export function Card({ device: d, gpu, first, continues, show }: CardProps) {
 type Values = Array<number | null> | null;
 
 /** Everything about one card, with its last hour or day. */
-export function CardDetails({ device: d, gpu: g, close }: { device: Device; gpu: GPU; close: () => void }) {
+export function CardDetails({ device: d, gpu, close }: { device: Device; gpu: GPU; close: () => void }) {
+  const g = current(d, gpu);
   const [hours, choose] = useState(1);
   const [past, set] = useState<History["gpus"]>(null);
   useEffect(() => {

@@ -3,9 +3,10 @@ import type { Device, GPU } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { experiments, me } from "../../live/live";
 import { keptFor } from "../../parts/forecast";
-import { free, model } from "../../parts/gpus";
+import { free, kindOf, model } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
-import { kindOf, together, usersOf } from "./state";
+import { together, usersOf } from "./state";
+import type { Shared } from "./warnings";
 
 /** A machine with the GPUs that match the filter. */
 export interface Shown { d: Device; gpus: readonly GPU[] }
@@ -53,7 +54,7 @@ function move(e: KeyboardEvent): void {
 }
 
 /** A large lab on one screen: one tile per machine, which links to its details. */
-export function Grid({ machines }: { machines: readonly Shown[] }) {
+export function Grid({ machines, shared }: { machines: readonly Shown[]; shared: Shared }) {
   const at = useRef<HTMLUListElement>(null);
   useLayoutEffect(() => {
     if (document.activeElement === document.body) [...at.current!.querySelectorAll("a")].find((a) => a.dataset.machine === opened)?.focus();
@@ -69,7 +70,7 @@ export function Grid({ machines }: { machines: readonly Shown[] }) {
             <a href={`?machine=${encodeURIComponent(d.name)}`} data-machine={d.name} data-begin={i === 0 ? "" : undefined} class={d.state === "active" ? "" : "away"} onClick={() => (opened = d.name)}
               title={[d.name, ...new Set((d.gpus ?? []).map((g) => model(g.name)))].join(" · ")}>
               <b class="clip">{d.name}</b>
-              {!!(d.warnings?.length || d.strays?.length) && <span class="warn"><Icon name="warning" size={12} /><span class="unseen">{t("execute.warnings")}</span></span>}
+              {!!(d.warnings?.some((w) => !shared.has(w)) || d.strays?.length) && <span class="warn"><Icon name="warning" size={12} /><span class="unseen">{t("execute.warnings")}</span></span>}
               <span class={d.state !== "active" || d.draining ? "warn" : n ? "good" : "muted"}>{word || t("cluster.tile.free", { n })}</span>
               <Cells d={d} gpus={gpus} />
             </a>

@@ -12,6 +12,7 @@ import { model } from "../../parts/gpus";
 import { Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
+import { Warning, type Shared } from "./warnings";
 
 async function drain(d: Device, on: boolean, now = false): Promise<void> {
   const lost = now ? d.unsaved ?? [] : [];
@@ -27,7 +28,7 @@ async function remove(d: Device): Promise<void> {
 }
 
 /** A machine with its cards. One that is not heard is dashed and says since when, and what that means for its experiments. */
-export function Machine({ device: d, node, children }: { device: Device; node: ClusterNode | undefined; children: ComponentChildren }) {
+export function Machine({ device: d, node, shared, children }: { device: Device; node: ClusterNode | undefined; shared: Shared; children: ComponentChildren }) {
   const off = me.value?.role === "admin" ? "" : t("cluster.admin");
   const models = [...new Set((d.gpus ?? []).map((g) => model(g.name)))];
   const away = d.state !== "active";
@@ -41,7 +42,7 @@ export function Machine({ device: d, node, children }: { device: Device; node: C
         <div class="facts">
           {d.draining && <span class="warn">{t("cluster.draining")}</span>}
           {models.length > 0 && <span class="muted clip">{models.join(", ")} ×{d.gpus!.length}</span>}
-          {node?.role === "leader" && <span class="tag">{t("part.leader")}</span>}
+          {node?.role === "leader" && !away && <span class="tag">{t("part.leader")}</span>}
           {node?.version && (cluster.value?.versions?.length ?? 0) > 1 && <span class="muted">{t("cluster.version", { version: node.version })}</span>}
           {!away && <span class="figure"><b>{t("cluster.cpu")}</b> {d.cpu.cores ? percent(d.cpu.utilization / 100) : t("cluster.na")}</span>}
           {!away && <span class="figure"><b>{t("cluster.ram")}</b> {d.memory.total ? size(d.memory) : t("cluster.na")}</span>}
@@ -62,7 +63,7 @@ export function Machine({ device: d, node, children }: { device: Device; node: C
           {!!d.running?.length && <> · {t("cluster.away.holds", { list: d.running.map((id) => `#${id}`).join(", ") })}</>}
         </p>
       )}
-      {d.warnings?.map((w, i) => <p key={w} class="note row"><span class="warn"><Icon name="warning" size={14} /></span><span><Said of={d} field={`warnings.${i}`} how /></span></p>)}
+      {d.warnings?.map((w) => !shared.has(w) && <Warning key={w} device={d} text={w} />)}
       {d.strays?.map((s) => <p key={s.token} class="note row"><span class="warn"><Icon name="warning" size={14} /></span><span>#{s.experiment}: <Said of={s} field="reason" /></span></p>)}
       {d.gpus?.length ? <ul>{children}</ul> : <p class="note muted">{t(d.no_exec ? "cluster.noexec" : "cluster.nogpu")}</p>}
     </section>

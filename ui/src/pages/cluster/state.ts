@@ -1,17 +1,4 @@
-import type { Device, GPU } from "../../api.gen";
-import { free, open } from "../../parts/gpus";
-
-/** The availability states of a GPU, in the order of the summary. */
-export const kinds = ["free", "busy", "kept", "outside", "off"] as const;
-export type Kind = (typeof kinds)[number];
-
-export function kindOf(d: Device, g: GPU): Kind {
-  if (d.state !== "active") return "off";
-  if (g.experiment !== null) return "busy";
-  if (g.processes?.length) return "outside";
-  if (g.state === "kept" && open(d)) return "kept";
-  return free(d, g) ? "free" : "off";
-}
+import type { GPU } from "../../api.gen";
 
 /** The users of a GPU, whether through the queue or outside it. */
 export function usersOf(g: GPU): string[] {

@@ -4,7 +4,8 @@ import { number, percent } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
 import { useRead } from "../../live/read";
 import { availabilityText } from "../../parts/estimate";
-import { kindOf, kinds, usersOf } from "./state";
+import { kindOf, kinds } from "../../parts/gpus";
+import { usersOf } from "./state";
 
 /** The number of users listed. The filter finds the others. */
 const named = 8;

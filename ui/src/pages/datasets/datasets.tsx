@@ -13,6 +13,7 @@ import { Act } from "../../parts/act";
 import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Bar } from "../../parts/spark";
 import { Card } from "./card";
 import { changes } from "./changes";
@@ -47,7 +48,7 @@ export default function Datasets(): JSX.Element {
         {mayWrite && answer && <Act class="main" run={() => setAdding(true)}>{dt("add")}</Act>}
       </Head>
       <div class="body settings datasets">
-        {!answer ? (error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div aria-busy="true" />) : (
+        {!answer ? (error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div class="loading"><Skeleton height={140} /><Skeleton height={140} /></div>) : (
           <>
             {(filter || all.length + environments.length > 0) && (
               <input type="search" data-begin aria-label={dt("find")} placeholder={dt("find")} value={filter} onInput={(e) => setQuery({ find: e.currentTarget.value })} />

@@ -5,6 +5,7 @@ import { dt } from "../../i18n/datasets";
 import { cluster } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
 import { Said } from "../../parts/said";
+import { Select } from "../../parts/select";
 import { modify, urlOf } from "./changes";
 import { follow } from "./scans";
 
@@ -47,9 +48,7 @@ export function SourceForm({ dataset, machines, close }: { dataset?: Dataset; ma
       <p class="muted">{dt(dataset ? "move.what" : "add.what")}</p>
       {!dataset && <label>{dt("name")}<input name="name" required placeholder="imagenet" autoComplete="off" autoCapitalize="off" autoFocus /></label>}
       <label>{dt("machine")}
-        <select value={node} onChange={(e) => setNode(e.currentTarget.value)}>
-          {machines.map((m) => <option key={m.node} value={m.node}>{m.online ? m.node : `${m.node} (${dt("offline")})`}</option>)}
-        </select>
+        <Select value={node} onChange={setNode} options={machines.map((m) => [m.node, m.online ? m.node : `${m.node} (${dt("offline")})`])} />
       </label>
       <label>{dt("directory")}<input name="path" required placeholder="/mnt/data/imagenet" defaultValue={dataset?.path ?? ""} autoComplete="off" autoCapitalize="off" spellcheck={false} /></label>
       {failed && <p class="bad" role="alert"><Said of={failed} field="error" /></p>}
@@ -69,7 +68,7 @@ export function ShareForm({ dataset, close }: { dataset: Dataset; close: () => v
   };
   return (
     <Form title={dt("share.of", { name: dataset.ref })} button={dt("save")} submit={submit} close={close}>
-      <label class="choice">{dt("share.lab")}<input type="checkbox" name="lab" defaultChecked={initial.lab} autoFocus /></label>
+      <label class="check"><input type="checkbox" name="lab" defaultChecked={initial.lab} autoFocus />{dt("share.lab")}</label>
       <label>{dt("share.projects")}<textarea name="projects" rows={3} spellcheck={false} defaultValue={(initial.projects ?? []).join("\n")} /></label>
       <p class="muted small">{dt("share.public")}</p>
     </Form>

@@ -1,14 +1,17 @@
 import "../../base";
 import { signal } from "@preact/signals";
 import { h, type ComponentChildren } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Head } from "../../app/frame";
 import { language, t, type Language } from "../../i18n/i18n";
 import { useKeys } from "../../lib/keys";
+import { medium } from "../../lib/media";
 import { place, setQuery } from "../../lib/router";
-import { Copy } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
-import { find, text, type Chapter, type Node, type Page } from "./manual";
+import { Skeleton } from "../../parts/skeleton";
+import { Code } from "./code";
+import { text, type Chapter, type Node, type Page } from "./manual";
+import { find } from "./search";
 
 /** The manual in each requested language, or null if it failed to load. */
 const manuals = signal<Partial<Record<Language, Chapter[] | null>>>({});
@@ -25,21 +28,49 @@ async function load(l: Language): Promise<void> {
 function draw(node: Node): ComponentChildren {
   if (typeof node === "string") return node;
   const [name, attributes, ...inside] = node;
+  if (name === "pre") return <Code source={text(node).trimEnd()} language={Array.isArray(inside[0]) ? inside[0][1]["class"]?.replace("language-", "") ?? "" : ""} />;
   const inner = inside.map(draw);
-  if (name === "pre") return <div class="code"><pre tabIndex={0}>{inner}</pre><Copy text={text(node).trimEnd()} /></div>;
   if (name === "table") return <div class="wide" tabIndex={0}><table>{inner}</table></div>;
   return h(name, attributes, ...inner);
 }
 
+/** The headings of a page. It marks the section that is at the top of the window. */
+function Outline({ page }: { page: Page }) {
+  const headings = useMemo(() => page.body.flatMap((node) => (typeof node !== "string" && /^h[23]$/.test(node[0]) ? [{ level: node[0], id: node[1].id ?? "", title: text(node) }] : [])), [page]);
+  const [current, setCurrent] = useState("");
+  useEffect(() => {
+    const body = document.querySelector(".body.manual")!;
+    const follow = () => {
+      const top = body.getBoundingClientRect().top + 48;
+      setCurrent(headings.findLast(({ id }) => (document.getElementById(id)?.getBoundingClientRect().top ?? Infinity) <= top)?.id ?? "");
+    };
+    follow();
+    body.addEventListener("scroll", follow, { passive: true });
+    return () => body.removeEventListener("scroll", follow);
+  }, [headings]);
+  if (headings.length < 2) return null;
+  // A wide window shows the list beside the text, and a narrow one folds it above the text.
+  return (
+    <nav class="outline" aria-label={t("help.outline")}>
+      <details open={!medium.value}>
+        <summary>{t("help.outline")}</summary>
+        <ul lang={page.language}>
+          {headings.map(({ level, id, title }) => <li key={id} class={level}><a href={`#${id}`} aria-current={id === current ? "location" : undefined}>{title}</a></li>)}
+        </ul>
+      </details>
+    </nav>
+  );
+}
+
 function Article({ page }: { page: Page }) {
-  const at = useRef<HTMLElement>(null);
   const heading = decodeURIComponent(place.value.hash.slice(1));
   useEffect(() => {
     if (heading) document.getElementById(heading)?.scrollIntoView();
-    else at.current!.parentElement!.scrollTop = 0;
+    else document.querySelector(".body.manual")!.scrollTop = 0;
   }, [heading, page]);
   // The page header shows the title.
-  return <article ref={at} lang={page.language}>{page.body.slice(1).map(draw)}</article>;
+  const content = useMemo(() => page.body.slice(1).map(draw), [page]);
+  return <div class="reading"><Outline page={page} /><article lang={page.language}>{content}</article></div>;
 }
 
 function Contents({ chapters, topic }: { chapters: Chapter[]; topic: string | undefined }) {
@@ -84,12 +115,13 @@ export default function Help({ args: [topic] }: { args: string[] }) {
   return (
     <>
       <Head title={page?.title ?? t("nav.help")} />
-      <div class={`body manual ${page || words ? "reads" : ""}`}>
+      <div class={`body manual ${topic || words ? "reads" : ""}`}>
         <div class="beside">
           <input ref={field} type="search" aria-label={t("help.find")} placeholder={t("help.find")} value={words} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
           {chapters && <Contents chapters={chapters} topic={topic} />}
           <a class="back" href="/help">{t("help.contents")}</a>
         </div>
+        {chapters === undefined && <Skeleton rows={9} />}
         {chapters === null && <Empty title={t("help.late")} />}
         {chapters && (words ? <Found chapters={chapters} words={words} /> : page ? <Article page={page} /> : topic && <Empty title={t("page.missing")} />)}
       </div>

@@ -13,6 +13,7 @@ import { useRead } from "../../live/read";
 import { telling } from "../../live/tell";
 import { toggleTelling } from "../../actions/telling";
 import { Icon } from "../../parts/icon";
+import { Skeleton } from "../../parts/skeleton";
 import { toast } from "../../parts/toast";
 import { Why } from "../../parts/why";
 import { cardsOf, Lab } from "./lab";
@@ -73,6 +74,17 @@ function useStops(ready: boolean): void {
  */
 const patience = 4000;
 
+function Loading() {
+  return (
+    <div class="body home" aria-busy="true">
+      <div class="loading">
+        <Skeleton height={72} />
+        <div class="panels"><Skeleton height={280} /><Skeleton height={280} /></div>
+      </div>
+    </div>
+  );
+}
+
 function Mine({ user }: { user: string }) {
   const own = `user=${encodeURIComponent(user)}`;
   const all = experiments.value;
@@ -106,7 +118,7 @@ function Mine({ user }: { user: string }) {
       waiting: mine.filter((e) => e.status === "pending" || e.status === "held").sort((a, b) => (places.get(a.id) ?? 1e9 + a.id) - (places.get(b.id) ?? 1e9 + b.id)),
     };
   }, [mine, since.upTo, recent.answer, order.value]);
-  if (!ready) return <div class="body home" aria-busy="true" />;
+  if (!ready) return <Loading />;
 
   const key = (g: Group) => g[0].sweep ?? g[0].id;
   const cards = cardsOf(devices.value ?? [], timeline.answer, user);
@@ -160,7 +172,7 @@ export default function Home() {
         <button type="button" class="notify" aria-pressed={telling.value} title={t("home.notify.what")} onClick={() => void toggleTelling()}><Icon name="bell" size={14} /><span>{t("home.notify")}</span></button>
         <a class="phone-only who" href="/settings" aria-label={t("you", { user: user ?? "" })}><Icon name="person" /><span class="clip">{user}</span></a>
       </Head>
-      {user ? <Mine key={user} user={user} /> : <div class="body home" aria-busy="true" />}
+      {user ? <Mine key={user} user={user} /> : <Loading />}
     </>
   );
 }

@@ -4,7 +4,7 @@ import { hours, number, percent } from "../../lib/format";
 import { experiments } from "../../live/live";
 import { upcoming } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
-import { free, model, named, open } from "../../parts/gpus";
+import { kindOf, model, named, personColors } from "../../parts/gpus";
 
 /** One GPU and its users. */
 export interface Card {
@@ -22,17 +22,16 @@ export function cardsOf(devices: readonly Device[], timeline: Timeline | null, m
   const running = new Map(timeline?.gpus?.map((g) => [g.gpu, (g.spans ?? []).filter((s) => s.running)]));
   return devices.flatMap((device) => (device.gpus ?? []).map((gpu): Card => {
     const card = (kind: Card["kind"], users: readonly string[] = [], until: number | null = null) => ({ device, gpu, kind, users: [...new Set(users)], until });
-    if (device.state !== "active") return card("away");
-    if (free(device, gpu)) return card("free");
-    if (gpu.experiment !== null) {
+    const kind = kindOf(device, gpu);
+    if (kind === "busy") {
       const spans = running.get(gpu.uuid) ?? [];
-      const users = gpu.holders?.length ? gpu.holders.map((h) => h.user) : [experiments.value.get(gpu.experiment)?.user ?? spans[0]?.user ?? "?"];
+      const users = gpu.holders?.length ? gpu.holders.map((h) => h.user) : [experiments.value.get(gpu.experiment!)?.user ?? spans[0]?.user ?? "?"];
       const known = spans.some((s) => s.experiment === gpu.experiment) && spans.every((s) => s.to);
       return card(users.includes(me) ? "mine" : "others", users, known ? Math.max(...spans.map((s) => Date.parse(s.to!))) : null);
     }
-    if (!open(device)) return card("away");
-    if (gpu.processes?.length) return card("outside", gpu.processes.map((p) => p.user));
-    return gpu.kept ? card("kept", [keptFor(gpu.kept)]) : card("away");
+    if (kind === "outside") return card(kind, gpu.processes!.map((p) => p.user));
+    if (kind === "kept") return card(kind, [gpu.kept ? keptFor(gpu.kept) : ""]);
+    return card(kind === "free" ? kind : "away");
   }));
 }
 
@@ -52,8 +51,10 @@ export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Sha
   const of = (kind: Card["kind"]) => cards.filter((c) => c.kind === kind);
   const byUser = (list: readonly Card[]) => [...Map.groupBy(list.flatMap((c) => c.users.map((user) => ({ user, c }))), (x) => x.user)]
     .map(([user, held]) => [user, held.map((x) => x.c)] as const).sort(([a], [b]) => Number(b === me) - Number(a === me) || a.localeCompare(b));
+  const color = personColors(of("others").flatMap((c) => c.users).sort(), me);
+  const tint = (kind: Card["kind"], user = "") => (kind === "others" ? { background: color(user) } : {});
   const row = (kind: Card["kind"], who: string, list: readonly Card[], more = "", href = "/") => (
-    <li key={`${kind} ${who} ${list[0]!.gpu.uuid}`}><i data-kind={kind} /><a class="clip" href={href} title={who}>{who}</a><b>{number(list.length)}</b><span class="muted clip" title={more}>{more}</span></li>
+    <li key={`${kind} ${who} ${list[0]!.gpu.uuid}`}><i data-kind={kind} style={tint(kind, who)} /><a class="clip name" href={href} title={who}>{who}</a><b>{number(list.length)}</b><span class="muted clip" title={more}>{more}</span></li>
   );
   const share = shares?.people?.find((p) => p.name === me);
   const filter = (word: string) => `/?find=${encodeURIComponent(word)}`;
@@ -63,7 +64,7 @@ export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Sha
       {cards.length === 0 ? <p class="none">{t("timeline.none")}</p> : (
         <>
           <p class="squares" role="img" aria-label={t("home.free.of", { free: number(of("free").length), all: number(cards.length) })}>
-            {[...Map.groupBy(cards, (c) => c.device.id)].map(([id, list]) => <span key={id}>{list.map((c) => <i key={c.gpu.uuid} data-kind={c.kind} title={[named(c.device, c.gpu), ...c.users].join(" · ")} />)}</span>)}
+            {[...Map.groupBy(cards, (c) => c.device.id)].map(([id, list]) => <span key={id}>{list.map((c) => <i key={c.gpu.uuid} data-kind={c.kind} style={tint(c.kind, c.users[0])} title={[named(c.device, c.gpu), ...c.users].join(" · ")} />)}</span>)}
           </p>
           <ul class="holders">
             {[...Map.groupBy(of("free"), (c) => model(c.gpu.name))].map(([name, list]) => row("free", t("home.free"), list, `${name} · ${list.map((c) => named(c.device, c.gpu)).join(", ")}`, filter(name)))}

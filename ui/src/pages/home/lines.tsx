@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { Comparison, Experiment, Explanation } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { duration, latest, percent, when } from "../../lib/format";
+import { duration, latest, percent } from "../../lib/format";
 import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
@@ -13,6 +13,7 @@ import { Flag, Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar, Spark } from "../../parts/spark";
 import { commonFailure, countsOf, countsText, lastChange, StateBar, SweepBest, sweepCounts } from "../../parts/sweep";
+import { Time } from "../../parts/time";
 
 /** One line of a list: an experiment, or several from one sweep. */
 export type Group = readonly [Experiment, ...Experiment[]];
@@ -25,7 +26,7 @@ function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: s
   return (
     <li class={figure === undefined ? "" : "figured"}>
       <Badge status={sign} bare />
-      <a class="clip title" data-stop href={href}>{name}</a>
+      <a class="clip title name" data-stop href={href}>{name}</a>
       <span class="when">{right}</span>
       <span class="below">{below}</span>
       {figure !== undefined && <span class="figure">{figure}</span>}
@@ -66,7 +67,7 @@ export function Running({ group }: { group: Group }) {
   const stall = group.map(stallOf).find(Boolean);
   if (e.sweep !== null) {
     return <Line sign={stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
-      below={sweep && <><StateBar counts={sweepCounts(sweep)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep), ["running", "paused", "pending", "failed"])}</a></span></>} />;
+      below={sweep && <><StateBar counts={sweepCounts(sweep)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep), ["running", "paused", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
@@ -79,12 +80,12 @@ export function Result({ group }: { group: Group }) {
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const failure = commonFailure(group);
-  const error = failure && <a class="bad error" href={`/runs/${failure.id}#error`} title={failure.message}><span class="clip2"><Ended experiment={failure} /></span></a>;
-  const right = <span class="muted">{when(e.ended_at!)}</span>;
+  const error = failure && <a class="bad error name" href={`/runs/${failure.id}#error`} title={failure.message}><span class="clip2"><Ended experiment={failure} /></span></a>;
+  const right = <span class="muted"><Time at={e.ended_at!} /></span>;
   if (e.sweep !== null) {
     const counts = countsOf(group);
     return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}
-      below={<span class="stacked"><span class="clip"><a href={`/queue?sweep=${e.sweep}`}>{countsText(counts)}</a>{sweep?.best && <> · <SweepBest sweep={sweep} /></>}{sweep && !sweep.ended_at && ` · ${t("home.goeson")}`}</span>{error}</span>} />;
+      below={<span class="stacked"><span class="clip"><a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(counts)}</a>{sweep?.best && <> · <SweepBest sweep={sweep} /></>}{sweep && !sweep.ended_at && ` · ${t("home.goeson")}`}</span>{error}</span>} />;
   }
   const metric = mainMetric(e);
   const took = e.started_at && t("home.took", { time: duration((Date.parse(e.ended_at!) - Date.parse(e.started_at)) / 1000) });

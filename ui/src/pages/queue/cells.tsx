@@ -1,6 +1,6 @@
 import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
-import { age, duration, now, percent } from "../../lib/format";
+import { age, duration, exactly, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
 import { Badge, shownStatus, stallOf } from "../../parts/badge";
 import { Left, Start } from "../../parts/estimate";
@@ -64,7 +64,8 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
 
 /** How long an experiment has been waiting or running, or how long ago it finished. */
 export function Age({ experiment: e }: { experiment: Experiment }) {
-  return <span class="muted" title={e.created_at}>{age(e.ended_at ?? (e.status === "running" ? e.started_at : e.created_at))}</span>;
+  const since = e.ended_at ?? ((e.status === "running" && e.started_at) || e.created_at);
+  return <span class="muted" title={exactly(since)}>{age(since)}</span>;
 }
 
 export function took(e: Experiment): string {

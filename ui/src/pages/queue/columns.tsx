@@ -38,6 +38,9 @@ const state = (r: Row, c: Context) => (r.members ? <SweepState of={c.sweep(r)} /
 const where = (r: Row, c: Context) => (r.members ? <SweepWhere of={c.sweep(r)} listed={r.members} why={c.explain} /> : <Where experiment={r.e} why={() => c.explain(r.e.id)} />);
 const grip = (r: Row, c: Context) => c.inOrder && c.positions.has(r.e.id) && <Grip experiment={r.e} />;
 
+/** The number of GPUs that an experiment has, or else requests. */
+const gpusOf = (e: Experiment): number => (e.node ? e.gpus?.length : e.gpu_count) ?? 0;
+
 function setting(e: Experiment, key: string): string {
   const v = valuesOf(e, key.toLowerCase())[0];
   return typeof v === "number" ? value(v) : v === undefined ? "–" : typeof v === "string" ? v : JSON.stringify(v);
@@ -48,10 +51,13 @@ function setting(e: Experiment, key: string): string {
  * space for the reasons.
  */
 export function columnsOf(c: Context): Column<Row>[] {
-  const below = (e: Experiment) => [c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project].filter(Boolean).join(" · ");
+  const below = (e: Experiment) => [
+    c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project, c.chosen.includes("gpus") && gpusOf(e) > 1 && t("cluster.gpus", { n: gpusOf(e) }),
+  ].filter(Boolean).join(" · ");
   const optional: (Column<Row> | false)[] = [
     !medium.value && { id: "project", name: t("queue.project"), width: "10%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
     !medium.value && { id: "owner", name: t("queue.owner"), width: "76px", sorts: true, cell: ({ e }) => e.user },
+    !medium.value && { id: "gpus", name: t("queue.gpus"), width: "56px", end: true, cell: ({ e }) => gpusOf(e) || <span class="muted">–</span> },
     { id: "priority", name: t("queue.priority"), width: "80px", sorts: true, cell: ({ e }) => t(`queue.priority.${e.priority}`) },
     { id: "duration", name: t("queue.duration"), width: "84px", end: true, cell: (r) => !r.members && took(r.e) },
   ];

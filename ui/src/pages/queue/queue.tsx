@@ -18,6 +18,7 @@ import type { Status } from "../../parts/badge";
 import { Empty } from "../../parts/empty";
 import { MenuButton } from "../../parts/menu";
 import { countsOf } from "../../parts/sweep";
+import { Skeleton } from "../../parts/skeleton";
 import { Table, type Key } from "../../parts/table";
 import { toast } from "../../parts/toast";
 import { Views } from "../../parts/views";
@@ -41,7 +42,7 @@ const tabs: Array<{ states: Status[]; text: Text }> = [
 ];
 
 /** The user's default columns. Columns in the URL take precedence. */
-const usually = kept<string[]>("queue-columns", ["project", "owner"]);
+const usually = kept<string[]>("queue-columns", ["project", "owner", "gpus"]);
 const selected = signal<ReadonlySet<Key>>(new Set());
 
 /**
@@ -156,7 +157,7 @@ export default function Queue() {
             <input type="search" aria-label={t("queue.find")} placeholder={t("queue.find")} value={find} onInput={(e) => setQuery({ find: e.currentTarget.value })} />
             <button type="button" aria-pressed={mine} onClick={onlyMine}>{t("queue.mine")}</button>
             <MenuButton class="wide-only" label={t("columns")} items={() => [
-              ...(["project", "owner", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
+              ...(["project", "owner", "gpus", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
               "-",
               // In a narrow window these two columns have no header to click.
               ...(medium.value ? (["project", "owner"] as const) : []).map((id) => ({ text: t("queue.sort", { name: t(`queue.${id}`) }), on: sort === id, run: () => setQuery({ sort: sort === id ? null : id }) })),
@@ -183,7 +184,7 @@ export default function Queue() {
           ]}
           drag={{ over: (r, at) => drag(r, rows, at), end: release }} lifted={lifted.value}
           phone={{ high: 62, cell: (r) => pocket(r, context) }}
-          empty={open.counts === null || (filter && !whole && !asked.counts) ? <Empty title={t("queue.loading")} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
+          empty={open.counts === null || (filter && !whole && !asked.counts) ? <Skeleton rows={8} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
         <Lifted />
         {picked.length > 0 && lifted.value === undefined && <Picked list={picked} close={() => (selected.value = new Set())} />}
       </div>

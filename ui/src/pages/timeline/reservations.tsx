@@ -83,11 +83,11 @@ function Reserve({ admin, close, read }: { admin: boolean; close: () => void; re
       }}>
         <fieldset>
           <legend>{t("settings.machines")}</legend>
-          <div class="row">{(devices.value ?? []).filter((d) => !d.no_exec).map((d) => <label key={d.id} class="choice"><input type="checkbox" name="node" value={d.name} />{d.name}</label>)}</div>
+          <div class="row machines">{(devices.value ?? []).filter((d) => !d.no_exec).map((d) => <label key={d.id} class="check"><input type="checkbox" name="node" value={d.name} />{d.name}</label>)}</div>
         </fieldset>
         <label>{t("reserve.from")}<input name="from" type="datetime-local" required max="9999-12-31T00:00" defaultValue={local(opened)} /></label>
         <label>{t("reserve.to")}<input name="to" type="datetime-local" required max="9999-12-31T00:00" defaultValue={local(opened + 2 * 3_600_000)} /></label>
-        {admin && <label class="choice"><input type="checkbox" name="maintenance" checked={maintenance} onChange={(e) => maintain(e.currentTarget.checked)} />{t("reserve.nobody")}</label>}
+        {admin && <label class="check"><input type="checkbox" name="maintenance" checked={maintenance} onChange={(e) => maintain(e.currentTarget.checked)} />{t("reserve.nobody")}</label>}
         {admin && !maintenance && <label>{t("secrets.for")}<input name="for" required maxLength={200} autoComplete="off" defaultValue={me.value?.user ?? ""} /></label>}
         <label>{t("reserve.note")}<input name="note" maxLength={160} autoComplete="off" /></label>
         <p class="muted small">{t("reserve.zone", { zone: Intl.DateTimeFormat().resolvedOptions().timeZone })}</p>

@@ -5,6 +5,7 @@ import { t } from "../../i18n/i18n";
 import { useRead } from "../../live/read";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
+import { Skeleton } from "../../parts/skeleton";
 import { Lanes } from "./lanes";
 import { Reservations } from "./reservations";
 
@@ -16,7 +17,7 @@ export default function Timeline() {
       <Head title={t("timeline")} help="scheduling" />
       <div class="body outlook">
         {answer ? <><Lanes of={answer} /><Reservations list={answer.reservations ?? []} read={again} /></>
-          : error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div aria-busy="true" />}
+          : error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : <div class="loading"><Skeleton height={320} /><Skeleton height={96} /></div>}
       </div>
     </>
   );
