@@ -5,10 +5,14 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 // below gives the processes that name the directory in their command line, their environment or as where they work.
@@ -94,4 +98,59 @@ func TestDevInterrupted(t *testing.T) {
 			nothingLeft(t, tmp)
 		})
 	}
+}
+
+// The demo outlives its first sweep and a killed node. Ctrl-C also stops that node's jobs, and the
+// node itself after the user has restarted it.
+func TestDevDemo(t *testing.T) {
+	t.Parallel()
+	tmp := t.TempDir()
+	u, l := newPerson(t, "TMPDIR="+tmp), &lab{t: t}
+	log := filepath.Join(t.TempDir(), "out")
+	start := func(args ...string) *processes.Process {
+		cmd, cancel := u.command(args...)
+		t.Cleanup(cancel)
+		p, err := processes.Start(cmd, log)
+		l.must(err)
+		return p
+	}
+	// printed waits for a line of output and returns the submatch of pattern.
+	printed := func(pattern string) (match string) {
+		t.Helper()
+		l.eventually(50*time.Second, pattern, func() bool {
+			text, err := os.ReadFile(log)
+			found := regexp.MustCompile(pattern).FindSubmatch(text)
+			if found != nil {
+				match = string(found[1])
+			}
+			return err == nil && found != nil
+		})
+		return match
+	}
+	demo := start("dev", "--nodes", "1", "--gpus", "6")
+	data := printed(`CVLAB_DATA_DIR=(\S+)\s`)
+	printed(`([1-6]) running, [1-9]\d* pending`)
+	u.env = append(u.env, "CVLAB_DATA_DIR="+data)
+	queue, errs, _ := u.cvlab("queue", "--json", "--limit", "100")
+	for _, account := range []string{"demo-search", "demo-seeds", "demo-multi-gpu"} {
+		if !strings.Contains(queue, `"`+account+`"`) {
+			t.Errorf("%s has no experiments:\n%s%s", account, queue, errs)
+		}
+	}
+
+	killed, err := datadir.ReadRunning(data)
+	l.must(err)
+	l.must(syscall.Kill(killed.PID, syscall.SIGKILL))
+	restarted := start(strings.Fields(printed(`node1 exited\. Restart it with:\n  \S+ (up .*? --sim-gpus 6) `))...)
+	l.eventually(30*time.Second, "the node to restart", func() bool {
+		running, err := datadir.ReadRunning(data)
+		return err == nil && running.PID != killed.PID
+	})
+	l.must(demo.Process.Signal(syscall.SIGINT))
+	<-demo.Ended
+	if code := demo.ProcessState.ExitCode(); code != 0 {
+		t.Errorf("exit code %d: %s", code, printed(`(?s)(.*)`))
+	}
+	nothingLeft(t, tmp)
+	<-restarted.Ended
 }

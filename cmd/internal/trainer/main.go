@@ -38,7 +38,7 @@ flags of train: --epochs N  --lr X  --batch-size N  --optimizer adam|adamw|sgd  
 `
 
 // Main runs the example's command line, without the word `example`, and returns the exit code: 0 trained to the end, 1 failed
-// with one sentence on stderr, 2 wrong usage, 128+n stopped by signal n after a checkpoint. It takes SIGUSR1, SIGTERM and
+// with the reason on stderr, 2 wrong usage, 128+n stopped by signal n after a checkpoint. It takes SIGUSR1, SIGTERM and
 // SIGINT for itself while it trains; an end of ctx is treated as SIGTERM.
 func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	train := len(args) > 0 && args[0] == "train"
@@ -82,6 +82,9 @@ func report(stderr io.Writer, err error) int {
 	if stop, ok := errors.AsType[*stopError](err); ok {
 		fmt.Fprintf(stderr, "%v\n", stop)
 		return stop.code
+	}
+	if traced, ok := errors.AsType[*tracedError](err); ok {
+		traced.printTraceback(stderr)
 	}
 	class := "RuntimeError"
 	switch {

@@ -166,7 +166,7 @@ func TestExitCodesAndSentences(t *testing.T) {
 	}{
 		{"train --epochs 1", 0, "Epoch 1 Validation Metrics: {'accuracy': 0."},
 		{"train --epochs=1 --batch_size 64 --run-name x --optimizer sgd(lr=0.1)", 0, "sgd with lr 0.1"},
-		{"train --epochs 3 --fail-at-epoch 2", 1, "RuntimeError: epoch 2 failed on purpose (fail_at_epoch: 2)\n"},
+		{"train --epochs 3 --fail-at-epoch 2", 1, ", in (*run).fit\nRuntimeError: epoch 2 failed on purpose (fail_at_epoch: 2)\n"},
 		{"train --optimizer lion", 1, "ValueError: bad config: optimizer: unknown optimizer 'lion'"},
 		{"train --lr fast", 1, "ValueError: bad config: lr: 'fast' is not a number"},
 		{"train --resume " + damaged, 1, "RuntimeError: resume from " + damaged + ": damaged checkpoint: its checksum does not match\n"},

@@ -65,7 +65,7 @@ func (r *run) batches() int {
 func (r *run) fit(ctx context.Context) error {
 	for r.at.Epoch < r.cfg.Epochs {
 		if r.at.Epoch+1 == r.cfg.FailAtEpoch {
-			return fmt.Errorf("epoch %d failed on purpose (fail_at_epoch: %d)", r.cfg.FailAtEpoch, r.cfg.FailAtEpoch)
+			return failure("epoch %d failed on purpose (fail_at_epoch: %d)", r.cfg.FailAtEpoch, r.cfg.FailAtEpoch)
 		}
 		if err := r.epoch(ctx); err != nil {
 			return err
@@ -140,7 +140,7 @@ func (r *run) step() error {
 // finite refuses to go on with a model that has run away: it would never come back, and NaN is no metric.
 func (r *run) finite(loss float64) error {
 	if math.IsNaN(loss) || math.IsInf(loss, 0) {
-		return fmt.Errorf("the loss became %s in epoch %d; use a smaller lr than %s", pyFloat(loss), r.at.Epoch+1, pyFloat(r.cfg.Optimizer.LR))
+		return failure("the loss became %s in epoch %d; use a smaller lr than %s", pyFloat(loss), r.at.Epoch+1, pyFloat(r.cfg.Optimizer.LR))
 	}
 	return nil
 }

@@ -3,12 +3,10 @@
 package daemon
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -37,15 +35,16 @@ func devCommand(ios *term.IO) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local demo cluster with simulated GPUs",
-		Long: `Start several nodes with simulated GPUs on this computer, submit a sweep of the built-in
-example, and show its progress. Only the GPUs are simulated; the training is real. Everything is
+		Long: `Start several nodes with simulated GPUs on this computer, and run a short sweep of the
+built-in example. Demo accounts then keep the cluster busy for several minutes, with sweeps, a
+search and a run that fails. Only the GPUs are simulated; the training is real. Everything is
 removed on exit.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd.Context(), ios, f) },
 	}
 	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes, 1 to 9")
 	c.Flags().IntVar(&f.gpus, "gpus", 2, "simulated GPUs per node, 0 to 8")
-	c.Flags().BoolVar(&f.once, "once", false, "exit when all experiments have finished, with 0 only if all completed")
+	c.Flags().BoolVar(&f.once, "once", false, "run only the short sweep, and exit with 0 if all its experiments completed")
 	c.Flags().BoolVar(&f.keep, "keep", false, "keep the nodes' data directories on exit and print their location")
 	return c
 }
@@ -60,6 +59,9 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	}
 	cluster := &devCluster{dir: dir, gpus: f.gpus}
 	defer func() {
+		if ctx.Err() != nil && !f.once {
+			err = nil // Ctrl-C is how the demo ends; --once must report that it was cut short
+		}
 		// Also when ctx has ended: the nodes and what they run are ours to end.
 		err = errors.Join(err, cluster.stop(context.WithoutCancel(ctx)))
 		if f.keep {
@@ -77,31 +79,31 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	if err != nil {
 		return cluster.explain(err)
 	}
-	fmt.Fprintf(ios.Stdout, "Ready in %s. Connect to the cluster:\n", time.Since(began).Round(100*time.Millisecond))
-	code, err := access.LoginCode(ctx, c)
-	if err != nil {
-		return fmt.Errorf("create a sign-in link: %w", err)
-	}
-	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s   (one-time sign-in link, valid for 15 minutes)\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
-	fmt.Fprintf(ios.Stdout, "  shell   export CVLAB_DATA_DIR=%s\n", cluster.nodes[0].dir)
+	// Submit first: signing in leads to Home only for a user who has experiments.
 	added, err := c.Add(ctx, api.AddRequest{Config: trainer.SweepConfig()})
 	if err != nil {
 		return fmt.Errorf("submit the example sweep: %w", err)
 	}
+	shell, err := cluster.shellSetup()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(ios.Stdout, "Ready in %s. Sign in within 15 minutes; the link works once.\n", time.Since(began).Round(100*time.Millisecond))
+	code, err := access.LoginCode(ctx, c)
+	if err != nil {
+		return fmt.Errorf("create a sign-in link: %w", err)
+	}
+	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
+	fmt.Fprintf(ios.Stdout, "  shell   %s\n\n", shell)
 	final, err := watch(ctx, ios, c, added)
 	if err != nil {
-		if ctx.Err() != nil && !f.once {
-			return nil // Ctrl-C; --once has promised to say whether all completed
-		}
 		return err
 	}
 	if err := printResults(ios, final); err != nil {
 		return err
 	}
 	if !f.once {
-		fmt.Fprintf(ios.Stdout, "\nThe cluster is still running. Submit an experiment, kill a node, or press Ctrl-C to stop\n")
-		cluster.wait(ctx, ios.Stdout)
-		return nil
+		return cluster.live(ctx, ios, c)
 	}
 	for _, e := range final {
 		if e.Status != fsm.Completed {
@@ -113,7 +115,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 
 // watch shows the submitted experiments until all have ended, and gives them as they ended.
 func watch(ctx context.Context, ios *term.IO, c *client.Client, added api.Added) ([]api.Experiment, error) {
-	w := &watcher{ios: ios, redraw: term.IsTerminal(ios.Stdout), said: map[uint64]string{}}
+	w := &watcher{ios: ios, redraw: term.CanRedraw(ios.Stdout), said: map[uint64]string{}}
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
 	q := api.QueueQuery{Sort: "id", Limit: 1000}
@@ -129,6 +131,7 @@ func watch(ctx context.Context, ios *term.IO, c *client.Client, added api.Added)
 			return nil, err
 		}
 		if !slices.ContainsFunc(page.Experiments, func(e api.Experiment) bool { return !e.Status.Ended() }) {
+			w.erase() // the results replace it
 			return page.Experiments, nil
 		}
 		select {
@@ -161,29 +164,24 @@ func (w *watcher) show(list []api.Experiment) error {
 		}
 		return nil
 	}
-	var text bytes.Buffer
-	t := term.NewTable(&text, "ID", "NAME", "STATUS", "NODE", "SINCE")
+	t := term.NewTable(w.ios.Stdout, "ID", "NAME", "STATUS", "NODE", "SINCE")
+	t.OneLine = true // a wrapped line would not be erased
 	for _, e := range list {
 		t.Row(term.ID(e.ID), display.Name(e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	lines := t.Lines()
+	w.erase()
+	w.lines = len(lines)
+	_, err := fmt.Fprintln(w.ios.Stdout, strings.Join(lines, "\n"))
+	return err
+}
+
+// erase removes the table from the terminal.
+func (w *watcher) erase() {
 	if w.lines > 0 {
-		fmt.Fprintf(w.ios.Stdout, "\x1b[%dA\x1b[J", w.lines) // up to where the table began, and clear
+		fmt.Fprintf(w.ios.Stdout, "\x1b[%dA\x1b[J", w.lines)
 	}
 	w.lines = 0
-	wide := term.Width(w.ios.Stdout)
-	for line := range strings.Lines(text.String()) {
-		w.lines++
-		if wide > 0 { // a line that goes on in the next would not be cleared
-			line = term.Truncate(strings.TrimSuffix(line, "\n"), wide) + "\n"
-		}
-		if _, err := io.WriteString(w.ios.Stdout, line); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // printResults prints the final table with the best run marked.
@@ -195,7 +193,6 @@ func printResults(ios *term.IO, list []api.Experiment) error {
 		return -1
 	}
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
-	fmt.Fprintln(ios.Stdout)
 	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "BEST ACCURACY", "")
 	for _, e := range list {
 		took, score, mark := "-", "-", ""

@@ -7,12 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"sync"
+	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
@@ -120,6 +120,11 @@ func (d *devCluster) client(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return d.connect(ctx, token)
+}
+
+// connect returns a client with the given token, once the cluster accepts it.
+func (d *devCluster) connect(ctx context.Context, token string) (*client.Client, error) {
 	o := client.Options{URL: d.nodes[0].running.HTTP, Token: token}
 	for _, n := range d.nodes[1:] {
 		o.Fallback = append(o.Fallback, client.Address{URL: n.running.HTTP})
@@ -145,12 +150,44 @@ func (d *devCluster) stop(ctx context.Context) error {
 		all = append(all, n.Process)
 	}
 	processes.Stop(ctx, all...)
+	var err error
+	for _, n := range d.nodes {
+		err = errors.Join(err, n.stopRestarted(ctx))
+	}
+	// The jobs of a node that the user has killed are still running.
+	return errors.Join(err, processes.EndSupervisors(d.dir))
+}
+
+// stopRestarted stops the node if the user has restarted it, which makes it another process's child.
+func (n *devNode) stopRestarted(ctx context.Context) error {
+	running, err := datadir.ReadRunning(n.dir)
+	if err != nil {
+		return nil // a node removes the file when it stops
+	}
+	p, err := os.FindProcess(running.PID)
+	if err != nil {
+		return fmt.Errorf("find %s: %w", n.name, err)
+	}
+	gone := func() bool {
+		args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", running.PID))
+		return err != nil || !bytes.Contains(args, []byte(n.dir+"\x00"))
+	}
+	if gone() {
+		return nil
+	}
+	if err = p.Signal(syscall.SIGTERM); err == nil && local.Until(ctx, n.name+" to stop", gone) != nil {
+		err = p.Kill()
+	}
+	if err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return fmt.Errorf("stop %s: %w", n.name, err)
+	}
 	return nil
 }
 
 // cancelAll ends the experiments, so that nothing of the demonstration is left running.
 func (d *devCluster) cancelAll(ctx context.Context) {
-	if len(d.nodes) == 0 {
+	// After a node has exited, the cluster may have no quorum, and cannot stop that node's jobs.
+	if len(d.nodes) == 0 || slices.ContainsFunc(d.nodes, func(n *devNode) bool { return n.HasEnded() }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -165,22 +202,6 @@ func (d *devCluster) cancelAll(ctx context.Context) {
 		page, err := c.Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Running}, Limit: 1})
 		return err == nil && len(page.Experiments) == 0
 	})
-}
-
-// wait blocks until ctx ends. Who kills a node to see what the others do hears how to start it again.
-func (d *devCluster) wait(ctx context.Context, to io.Writer) {
-	var nodes sync.WaitGroup
-	for _, n := range d.nodes {
-		nodes.Go(func() {
-			select {
-			case <-ctx.Done():
-			case <-n.Ended:
-				fmt.Fprintf(to, "\n%s exited; the other nodes keep running. Restart it with:\n  %s\n", n.name, n.again)
-			}
-		})
-	}
-	nodes.Wait()
-	<-ctx.Done()
 }
 
 // explain adds the end of the nodes' logs to an error.

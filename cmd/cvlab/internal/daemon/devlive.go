@@ -1,0 +1,86 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// shellSetup returns the command that points a shell at the cluster. It extends PATH if cvlab is
+// not installed, as with "go run".
+func (d *devCluster) shellSetup() (string, error) {
+	line := "export CVLAB_DATA_DIR=" + term.ShellLine([]string{d.nodes[0].dir})
+	if _, err := exec.LookPath("cvlab"); err == nil {
+		return line, nil
+	}
+	self, err := os.Executable()
+	if err == nil {
+		err = os.Symlink(self, filepath.Join(d.dir, "cvlab"))
+	}
+	if err != nil {
+		return "", fmt.Errorf("link the cvlab binary: %w", err)
+	}
+	return line + " PATH=" + term.ShellLine([]string{d.dir}) + `:"$PATH"`, nil
+}
+
+// live runs the demo until ctx is done. It shows the number of experiments in each status, and how
+// to restart a node that the user has killed.
+func (d *devCluster) live(ctx context.Context, ios *term.IO, c *client.Client) error {
+	if err := d.submitDemo(ctx, c); err != nil {
+		return err
+	}
+	fmt.Fprintln(ios.Stdout, "\nYou and three demo accounts now have several minutes of experiments queued.\nOne of yours fails on purpose. Open the link above to follow them.")
+	if last := d.nodes[len(d.nodes)-1]; len(d.nodes) >= 3 {
+		fmt.Fprintf(ios.Stdout, "To crash %s, run: kill -9 %d   (its runs are requeued after 90 s)\n", last.name, last.Process.Process.Pid)
+	}
+	fmt.Fprint(ios.Stdout, "Press Ctrl-C to stop the cluster.\n\n")
+
+	// On a terminal, the status line is rewritten in place, which keeps the link on the screen.
+	erase, end := "", "\n"
+	if term.CanRedraw(ios.Stdout) {
+		erase, end = "\r\x1b[K", " "
+		defer fmt.Fprintln(ios.Stdout)
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	shown, exited := "", map[*devNode]bool{}
+	for {
+		for _, n := range d.nodes {
+			if n.HasEnded() && !exited[n] {
+				exited[n], shown = true, ""
+				fmt.Fprintf(ios.Stdout, "%s%s exited. Restart it with:\n  %s\n", erase, n.name, n.again)
+			}
+		}
+		if status := queueStatus(ctx, c); status != shown && ctx.Err() == nil {
+			shown = status
+			fmt.Fprint(ios.Stdout, erase, status, end)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+// queueStatus summarizes the queue in one line. An error is not fatal, because the user may have
+// killed any of the nodes.
+func queueStatus(ctx context.Context, c *client.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	q, err := c.Queue(ctx, api.QueueQuery{Limit: 1})
+	if err != nil {
+		return "The cluster is not responding"
+	}
+	return fmt.Sprintf("%d running, %d pending, %d completed, %d failed", q.Counts[fsm.Running], q.Counts[fsm.Pending], q.Counts[fsm.Completed], q.Counts[fsm.Failed])
+}
