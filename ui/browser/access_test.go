@@ -82,8 +82,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/queue?state=failed", shows: "CUDA out of memory", within: ".table"},
 			{path: "/execute?template=sweep", shows: "6 experiments", within: ".plan"},
 			{path: "/execute?template=sweep", shows: "gpu-2", within: "dialog", open: func(x *tab) {
-				x.click(".submit label button")
-				x.click(".menu button", "Select GPUs")
+				x.click("#execute-pick")
 			}},
 		})
 	})

@@ -32,7 +32,7 @@ func TestClone(t *testing.T) {
 		Project: "cats", Name: "lr {{lr}}", Priority: "high", GPUs: &two, Retries: &two, Preemptible: true, Where: map[string]string{"zone": "b"},
 	})
 	x := l.openAs("minji", fsm.Member, "/execute")
-	x.click(".cm-content")
+	x.clearConfig()
 	x.write("# half an idea")
 
 	t.Run("one experiment of a sweep comes with all that it had, and the draft before is kept", func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestClone(t *testing.T) {
 		x.read("Previous config saved to Drafts", ".toasts")
 		x.read("python train.py --lr 0.01 --api-key hidden_value", ".plan .command")
 		x.read("1 experiment", ".plan")
-		x.until(`document.querySelector(".submit select").value === "high" && document.querySelector("[name=preemptible]").checked`)
+		x.until(`document.querySelector("[name=priority]").value === "high" && document.querySelector("[name=preemptible]").checked`)
 		x.goTo("/execute") // everything survives a reload
 		x.read("api-key: hidden here", ".origin")
 		x.read("cats · lr 0.01", ".plan")
@@ -62,6 +62,7 @@ func TestClone(t *testing.T) {
 		x.walk("/execute?" + url.Values{"from": {"2"}, "set": {"lr=[0.003, 0.03]", "sed=1"}}.Encode())
 		x.read("2 experiments", ".plan")
 		x.read("Not in the original config: sed", ".origin")
+		x.click(".options summary")
 		x.click("[name=preemptible]")
 		x.add("2 experiments queued")
 		if got := l.asked(6); got.Preemptible || string(got.Params(1)[0].Value) != "0.03" {

@@ -3,6 +3,7 @@ package browser
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
@@ -19,14 +20,28 @@ func (l *lab) count() (n int) {
 	return n
 }
 
+// clearConfig empties the editor, which opens with an example.
+func (x *tab) clearConfig() {
+	x.t.Helper()
+	x.click(".cm-content")
+	x.press("Ctrl+a", "Delete")
+	x.configIs("")
+}
+
+// configIs waits until the draft has exactly this text.
+func (x *tab) configIs(text string) {
+	x.t.Helper()
+	x.until(`JSON.parse(localStorage.getItem("draft"))?.config === ` + quoted(text))
+}
+
 func TestExecute(t *testing.T) {
 	l := furnished(t)
 	x := l.open("/execute")
 	x.see(".cm-content")
 
-	t.Run("what is pasted anywhere lands in the editor", func(t *testing.T) {
+	t.Run("a config that is pasted anywhere replaces the example", func(t *testing.T) {
 		x.paste("project: pasted\n")
-		x.read("project: pasted", ".cm-content")
+		x.configIs("project: pasted\n")
 		x.until(`document.activeElement.matches(".cm-content")`)
 		x.press("Ctrl+a")
 		x.press("Delete")
@@ -61,20 +76,22 @@ func TestExecute(t *testing.T) {
 		x.click(".toast button", "Undo")
 		x.read("Cancelled 6 experiments", ".toasts")
 	})
-	t.Run("Run here chooses exactly that GPU, and no option outlives its submission", func(t *testing.T) {
+	t.Run("Run here chooses exactly that GPU, which applies to one submission only", func(t *testing.T) {
 		x.goTo(clusterPage)
 		x.click(".gpu a.button", "Run here")
 		x.see(".cm-content")
-		device := eval[string](x, `document.querySelector(".submit label button").innerText.trim()`)
+		device := eval[string](x, `document.querySelector("[name=gpus]").value`)
 		if device != "gpu-2:3" {
 			t.Errorf("the free GPU is gpu-2:3, chosen is %q", device)
 		}
-		x.click(".submit input[type=number]:not(.amount)")
+		x.click(".options summary")
+		x.click("[name=retries]")
 		x.write("3")
-		x.click(".submit input[type=text]:not(.amount)")
+		x.click(".options [name=name]")
 		x.write("once")
 		x.click("[name=preemptible]")
-		eval[bool](x, `((s) => { s.value = "urgent"; return s.dispatchEvent(new Event("change", { bubbles: true })) })(document.querySelector(".submit select"))`)
+		x.choose("[name=priority]", "urgent")
+		x.read("priority: urgent", ".cm-content")
 		first := uint64(l.count() + 1)
 		x.add("6 experiments queued")
 		if s := l.asked(first); s.Device.Node != "gpu-2" || s.Priority != fsm.Urgent || s.Retries != 3 || s.Name != "once" || !s.Preemptible {
@@ -82,28 +99,98 @@ func TestExecute(t *testing.T) {
 		}
 		x.goTo(clusterPage)
 		x.walk("/execute?device=gpu-2:3") // chosen, and never submitted
-		x.read("gpu-2:3", ".submit")
+		x.until(`document.querySelector("[name=gpus]").value === "gpu-2:3"`)
 		x.goTo("/execute")
 		x.add("6 experiments queued")
-		if s := l.asked(first + 6); s.Device.Node != "" || s.Priority != fsm.Normal || s.Retries != 0 || s.Name == "once" || s.Preemptible {
-			t.Errorf("options have stuck: %+v", s)
+		if s := l.asked(first + 6); s.Device.Node != "" || s.Name == "once" || s.Priority != fsm.Urgent {
+			t.Errorf("want only the options in the config to stay: %+v", s)
 		}
 	})
-	t.Run("a draft survives a reload, and a past submission is two clicks away", func(t *testing.T) {
+	t.Run("a draft survives a reload, and a past submission is one click away", func(t *testing.T) {
 		x.until(`JSON.parse(localStorage.getItem("draft")).config.includes("optimizer: [adam, sgd]")`)
 		x.goTo("/execute")
 		x.read("optimizer: [adam, sgd]", ".cm-content")
-		x.click("button", "Recent")
-		x.click(".menu button", "vit-small")
+		x.click(".recent a", "vit-small")
 		x.read("vit(depth=12)", ".cm-content")
 	})
+}
+
+func TestExecuteForm(t *testing.T) {
+	l := newLab(t)
+	x := l.open("/execute")
+	ready := func() { x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`) }
+	retype := func(config string) {
+		x.clearConfig()
+		x.paste(config)
+		x.configIs(config)
+	}
+	shows := func(name, value string) {
+		x.until(`((e) => !e.matches(":disabled") && e.value === ` + quoted(value) + `)(document.querySelector(".options [name=` + name + `]"))`)
+	}
+
+	// The example runs as it is.
+	x.read("Starts now", ".submit")
+	ready()
+	x.pictures("execute-form")
+	x.submitUntouched("pages/execute/form.tsx", ".options", "experiments", "batches")
+	x.click(".recent a", "#1")
+	x.read("Clone of #1", ".origin")
+
+	const config = "# mine\ndevice: [0, 1]\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 90m  # enough\n    priority: low\n    environment: vision\n# end\n"
+	retype(config)
+	for name, value := range map[string]string{"gpus": "device: [0, 1]", "time_limit": "90m", "priority": "low", "environment": "vision"} {
+		shows(name, value)
+	}
+	x.read("time limit 1h 30m", ".plan")
+	ready()
+	x.submitUntouched("pages/execute/form.tsx", ".options", "experiments", "batches")
+	x.read("#2 queued", ".toasts")
+	if s := l.asked(2); s.Config != config || s.Device.Count != 2 || s.Priority != fsm.Low || s.Environment != "vision" {
+		t.Errorf("the untouched form submitted %+v", s)
+	}
+
+	x.choose("[name=gpus]", "1")
+	x.choose("[name=priority]", "normal")
+	x.click("[name=time_limit]")
+	x.press("Ctrl+a", "Delete")
+	x.write("2h")
+	x.configIs("# mine\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 2h  # enough\n    environment: vision\n    gpus: 1\n# end\n")
+
+	for _, c := range []struct{ before, gpus, after string }{
+		{"a: 1", "2", "a: 1\ncvlab:\n  gpus: 2"},
+		{"a: 1\ncvlab:\n  gpus: 2\n", "", "a: 1\n"},
+		{"cvlab: {gpus: 2, command: a} # c\n", "", "cvlab: {command: a} # c\n"},
+		{"cvlab:\n  command: |\n    a\n\nb: 1\n", "0", "cvlab:\n  command: |\n    a\n  gpus: 0\n\nb: 1\n"},
+		{"device: gpu-1:0 # fast\n", "2", "device: gpu-1 # fast\ncvlab:\n  gpus: 2\n"},
+		{`{"a": 1}`, "2", `{"a": 1, "cvlab": {"gpus": 2}}`},
+	} {
+		retype(c.before)
+		x.choose("[name=gpus]", c.gpus)
+		x.configIs(c.after)
+	}
+
+	// The form does not guess where a broken config ends.
+	retype("lr: [0.1,\n")
+	x.see(".options fieldset:disabled")
+
+	// A script has no cvlab block: the form shows its #SBATCH values, and overrides them in the request.
+	const script = "#!/bin/bash\n#SBATCH --gres=gpu:1\n#SBATCH --time=3:00:00\ntrain\n"
+	retype(script)
+	x.until(`document.querySelector("[name=time_limit]").placeholder.startsWith("3h")`)
+	shows("gpus", "1")
+	x.choose("[name=gpus]", "2")
+	x.read("2 GPUs", ".plan")
+	x.add("#3 queued")
+	if s := l.asked(3); s.Script != script || s.Device.Count != 2 || s.TimeLimit != fsm.Duration(3*time.Hour) {
+		t.Errorf("the script was submitted as %+v", s)
+	}
 }
 
 func TestKeysAreCompleted(t *testing.T) {
 	l := newLab(t)
 	l.kit.Store(&spec.Inventory{Agents: map[string]spec.Agent{"supervised": {}}, Components: map[string][]string{"model": {"resnet18", "vit"}}})
 	x := l.open("/execute")
-	x.click(".cm-content")
+	x.clearConfig()
 	x.until(`performance.getEntriesByType("resource").some((e) => e.name.endsWith("/api/queue/keys"))`)
 	take := func(typed, offered string) {
 		t.Helper()

@@ -14,8 +14,7 @@ func TestMissingLinesAreOneClickAway(t *testing.T) {
 		Components: map[string][]string{"metric": {"accuracy"}, "model": {"resnet18"}},
 	})
 	x := l.open("/execute")
-	x.see(".cm-content")
-	x.click(".cm-content")
+	x.clearConfig()
 	x.write("# mine\nmodel: resnet50\nepochs: 2\n")
 	x.read("metric: accuracy", "#execute-filled")
 	x.read("resnet50 (torchvision.models)", "#execute-supplied")
@@ -29,8 +28,7 @@ func TestMissingLinesAreOneClickAway(t *testing.T) {
 
 func TestHydraMultirunBecomesASweep(t *testing.T) {
 	x := furnished(t).open("/execute")
-	x.see(".cm-content")
-	x.click(".cm-content")
+	x.clearConfig()
 	x.write("cvlab: {command: 'python train.py -m lr=0.1,0.2,0.3'}\n")
 	x.click("#execute-hydra button", "Run as a sweep")
 	x.read("3 experiments", ".plan")

@@ -52,8 +52,9 @@ func TestRunShowsItsResourcesAndEnds(t *testing.T) {
 func TestExecuteReservesResources(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/execute")
-	x.click(".cm-content")
+	x.clearConfig()
 	x.write("cvlab: {command: echo hi}")
+	x.click(".options summary")
 	x.click("input[name=cpus]")
 	x.write("8")
 	x.click("input[name=memory]")

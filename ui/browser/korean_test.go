@@ -32,7 +32,7 @@ func TestWhatTheClusterSaysIsKorean(t *testing.T) {
 		{path: fmt.Sprintf("/runs/%d", lost), shows: "vit-small", within: ".about"},
 		{path: "/runs/1", shows: own[0], within: ".failure"},
 		{path: "/execute", shows: "행", within: ".places", open: func(x *tab) {
-			x.click(".cm-content")
+			x.clearConfig()
 			x.write("project: x\nlr: [0.1, 0.01\n")
 		}},
 		{path: "/settings/machines", shows: "한 대는 고장 나도", within: ".box"},

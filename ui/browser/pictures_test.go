@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
-// TestPictures takes the pictures of README.md and the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures
+// TestPictures takes the pictures of the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures
 func TestPictures(t *testing.T) {
 	if os.Getenv("CVLAB_PICTURES") == "" {
 		needs.Machine(t)

@@ -183,5 +183,5 @@ func TestHighPriorityCanBeRestricted(t *testing.T) {
 	}
 	x.become("ana", fsm.Member)
 	x.goTo("/execute")
-	x.until(`document.querySelector(".submit option[value=high]").disabled && !document.querySelector(".submit option[value=low]").disabled`)
+	x.until(`document.querySelector(".options option[value=high]").disabled && !document.querySelector(".options option[value=low]").disabled`)
 }

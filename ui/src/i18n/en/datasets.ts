@@ -56,7 +56,5 @@ export const datasets = {
   "caches": "Cache use",
   "caches.what": "A full cache evicts the least recently used copy, but never a pinned one, one in use or the last one.",
   "local": "Local data",
-  "pick": "Select",
-  "pick.some": "{n} selected",
   "pick.manage": "Manage datasets",
 };

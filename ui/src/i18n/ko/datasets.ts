@@ -58,7 +58,5 @@ export const datasets = {
   "caches": "캐시 사용량",
   "caches.what": "캐시가 가득 차면 가장 오래 쓰지 않은 사본부터 지웁니다. 고정했거나 사용 중이거나 마지막 하나인 사본은 지우지 않습니다.",
   "local": "로컬 데이터",
-  "pick": "선택",
-  "pick.some": "{n}개 선택",
   "pick.manage": "데이터셋 관리",
 } satisfies Record<keyof typeof english, string>;

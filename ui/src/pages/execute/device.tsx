@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Spec } from "../../api.gen";
+import { et } from "../../i18n/execute";
 import { said, t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { devices } from "../../live/live";
@@ -10,7 +11,7 @@ import { Bar } from "../../parts/spark";
 
 /** The words of a device, as a config writes them, in words for people. */
 export function words(device: string): string {
-  return ["", "any", "auto"].includes(device) ? t("execute.device.any") : device === "cpu" ? t("execute.device.cpu") : device;
+  return ["", "any", "auto"].includes(device) ? t("execute.device.any") : device === "cpu" ? et("device.cpu") : device;
 }
 
 /** What a plan asks for, in words for people. */
@@ -28,8 +29,8 @@ export function DevicePicker({ device, take, close }: { device: string; take: (d
     choose({ name: machine, indexes: was ? rest : [...rest, index].sort((a, b) => a - b) });
   };
   return (
-    <Dialog title={t("execute.device.title")} close={close}>
-      <p class="muted">{t("execute.device.hint")}</p>
+    <Dialog title={et("device.title")} close={close}>
+      <p class="muted">{et("device.hint")}</p>
       <div class="cards">
         {(devices.value ?? []).filter((d) => d.gpus?.length && !d.no_exec).map((d) => (
           <section key={d.id}>
@@ -52,7 +53,7 @@ export function DevicePicker({ device, take, close }: { device: string; take: (d
         <button type="button" class="main" onClick={() => {
           take(on.indexes.length === 0 ? "any" : `${on.name}:${on.indexes.length === 1 ? on.indexes[0] : `[${on.indexes.join(",")}]`}`);
           close();
-        }}>{t("execute.device.take")}</button>
+        }}>{et("device.take")}</button>
       </div>
     </Dialog>
   );

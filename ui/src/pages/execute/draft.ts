@@ -1,9 +1,9 @@
 import type { AddRequest, CloneRequest, Draft as Stored } from "../../api.gen";
-import type { priorities } from "../../actions/experiments";
-import { t } from "../../i18n/i18n";
+import { et } from "../../i18n/execute";
 import { get } from "../../lib/http";
 import { kept } from "../../lib/keep";
 import { toast } from "../../parts/toast";
+import type { Value } from "./yaml";
 
 /** The experiment that a draft was cloned from, with the inherited data that is not in the text. */
 export interface Origin extends Omit<Stored, "config" | "name"> {
@@ -13,22 +13,19 @@ export interface Origin extends Omit<Stored, "config" | "name"> {
   sets: string[];
 }
 
-/** The submission being edited. An absent or empty option defaults to the config's value. */
+/** The submission being edited. */
 export interface Draft {
   config: string;
-  priority?: (typeof priorities)[number];
-  preemptible?: boolean;
-  resumable?: boolean | null;
+  /** The form's values for a script, which has no cvlab block to hold them. */
+  options?: Record<string, Value>;
   /** Whether a script runs as a Slurm job. By default it does if it has #SBATCH lines. */
   sbatch?: boolean;
-  resume?: "in-place" | "clean";
+  /** Overrides the config's name for one submission. */
   name?: string;
-  retries?: string;
-  cpus?: string;
-  memory?: string;
-  onStall?: "report" | "restart";
-  /** Datasets in addition to those of the config. */
-  datasets?: string[];
+  /** The snapshot to send for the environment at path. */
+  snapshot?: { path: string; tree: string } | undefined;
+  /** Whether the text is still the example that the page opened with, apart from the form's edits. */
+  starter?: boolean;
   from?: Origin;
   /**
    * Whether it has unsaved changes. Drafts from older versions lack this field and count as edited.
@@ -58,17 +55,14 @@ export function replace(next: Draft): void {
   shelved.value = [...(saved ? [old] : []), ...shelved.value.filter((d) => d !== next && !(saved && d.config === old.config))].slice(0, mostShelved);
   draft.value = next;
   endNotice?.();
-  if (saved) endNotice = toast(t("execute.shelved"), { undo: () => replace(old) });
+  if (saved) endNotice = toast(et("shelved"), { undo: () => replace(old) });
 }
 
-/**
- * Clears the options after a submission, since they applied only to it. The text remains, with the
- * code and datasets that it needs.
- */
+/** Marks the draft as submitted, and clears the name, which applied only to that submission. */
 export function submitted(): void {
-  const { config, from, datasets } = draft.value;
+  const { name: _, ...rest } = draft.value;
   endNotice?.(); // its Undo would appear next to the submission's
-  draft.value = { config, edited: false, ...(from && { from }), ...(datasets && { datasets }) };
+  draft.value = { ...rest, edited: false };
 }
 
 /** Loads an experiment, or its entire sweep, as a draft. */
@@ -89,18 +83,26 @@ export function isScript(text: string): boolean {
 /** Whether a draft's script runs as a Slurm job. */
 export const isSlurmJob = (d: Draft): boolean => d.sbatch ?? directive.test(d.config);
 
+/** Converts the form's values for a script to request fields. */
+function fieldsOf(options: Record<string, Value>): AddRequest {
+  const typed = (key: string, v: Value): unknown => {
+    if (["gpus", "cpus", "retries"].includes(key)) return /^\d+$/.test(`${v}`) ? Number(v) : v;
+    return ["preemptible", "resumable"].includes(key) ? v === "true" : v;
+  };
+  return Object.fromEntries(Object.entries(options).filter(([, v]) => v.length).map(([key, v]) => [key, typed(key, v)]));
+}
+
 /**
  * The request whose plan is shown. The device is not part of a draft: it is in the URL, and is lost
  * when the user leaves the page.
  */
 export function request(d: Draft, device: string): AddRequest {
+  const options = fieldsOf(d.options ?? {});
+  if (device) delete options.gpus;
   return {
-    ...(isScript(d.config) ? { script: d.config, sbatch: isSlurmJob(d) } : { config: d.config }),
-    ...(device && { device }), ...(d.priority && { priority: d.priority }), ...(d.from?.code && { code: d.from.code }),
-    ...(d.preemptible && { preemptible: true }), ...(d.preemptible === false && { set: ["cvlab.preemptible=false"] }),
-    ...(d.name?.trim() && { name: d.name.trim() }), ...(d.retries && { retries: Number(d.retries) }), ...(d.resume && { resume: d.resume }),
-    ...(d.cpus && { cpus: Number(d.cpus) }), ...(d.memory?.trim() && { memory: d.memory.trim() }), ...(d.onStall && { on_stall: d.onStall }),
-    ...(!!d.datasets?.length && { datasets: d.datasets }), ...(typeof d.resumable === "boolean" && { resumable: d.resumable }),
+    ...(isScript(d.config) ? { ...options, script: d.config, sbatch: isSlurmJob(d) } : { config: d.config }),
+    ...(device && { device }), ...(d.from?.code && { code: d.from.code }), ...(d.name?.trim() && { name: d.name.trim() }),
+    ...(d.snapshot && { environment_snapshots: [d.snapshot.tree] }),
   };
 }
 
@@ -113,6 +115,6 @@ export function submission(d: Draft, device: string): [path: string, body: Clone
 /** A short description by which the user can recognize a draft. */
 export function summary(d: Draft): string {
   const lines = d.config.split("\n").map((line) => line.trim()).filter(Boolean);
-  const text = [d.from && t("execute.clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
+  const text = [d.from && et("clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
   return text.length > 90 ? `${text.slice(0, 90)}…` : text;
 }

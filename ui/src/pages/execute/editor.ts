@@ -9,6 +9,8 @@ import { tags } from "@lezer/highlight";
 import type { Problem } from "../../api.gen";
 import { complete, type Words } from "./complete";
 
+export { readOptions, topKeys, writeOption } from "./yaml";
+
 // The editor is a file of its own: only who writes an experiment pays for it.
 
 export interface Editor {
@@ -31,7 +33,7 @@ const colours = HighlightStyle.define([
 ]);
 
 const look = EditorView.theme({
-  "&": { height: "100%", fontSize: "13px", backgroundColor: "var(--surface)", color: "var(--text)" },
+  "&": { height: "100%", fontSize: "var(--body)", backgroundColor: "var(--surface)", color: "var(--text)" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "1.55" },
   ".cm-content": { caretColor: "var(--accent)" },
@@ -88,7 +90,12 @@ export function edit(parent: HTMLElement, text: string, label: string, changed: 
   };
   return {
     set: (next) => {
-      if (!view.state.toText(next).eq(view.state.doc)) view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: next } });
+      // Replace only the part that differs, so that the form's edits keep the cursor and the scroll position.
+      const a = view.state.doc.toString(), b = view.state.toText(next).toString();
+      let from = 0, tail = 0;
+      while (from < a.length && a[from] === b[from]) from++;
+      while (from + tail < Math.min(a.length, b.length) && a.at(-1 - tail) === b.at(-1 - tail)) tail++;
+      if (a !== b) view.dispatch({ changes: { from, to: a.length - tail, insert: b.slice(from, b.length - tail) } });
     },
     insert: (more) => {
       view.dispatch(view.state.replaceSelection(more));

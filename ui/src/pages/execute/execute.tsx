@@ -1,11 +1,12 @@
 import "../../base";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Added, Checked, ConfigKeys, Error as Wrong, Experiment, Preview, Problem, Queue } from "../../api.gen";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Added, Checked, ConfigKeys, Error as Wrong, Experiment, Preview, Problem } from "../../api.gen";
 import { begin, Head } from "../../app/frame";
 import { typing, useKeys } from "../../lib/keys";
+import { et } from "../../i18n/execute";
 import { said, t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
-import { get, Refused } from "../../lib/http";
+import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { textOf } from "./file-text";
 import { bulk, change } from "../../actions/change";
@@ -17,11 +18,12 @@ import { Act } from "../../parts/act";
 import { ask } from "../../parts/dialog";
 import { MenuButton } from "../../parts/menu";
 import { toast } from "../../parts/toast";
-import { cloneOf, draft, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
-import { Options } from "./options";
+import { cloneOf, draft, isScript, replace, request, revise, shelved, submission, submitted, summary } from "./draft";
+import { Form, type Options } from "./form";
 import { Kept } from "./origin";
-import { Plan, refusals } from "./plan";
-import { templates } from "./templates";
+import { Plan, refusals, Start } from "./plan";
+import { Recent } from "./recent";
+import { starter, templates } from "./templates";
 import type { Words } from "./complete";
 import type { Editor } from "./editor";
 
@@ -59,20 +61,6 @@ function usePlan(text: string): { plan: Preview | null; wrong: Wrong | null; che
   return { ...got, checked: got.of === text };
 }
 
-/** The newest experiment of each of the user's submissions. */
-function useRecent(): Experiment[] {
-  const [list, set] = useState<Experiment[]>([]);
-  const user = me.value?.user;
-  useEffect(() => {
-    if (!user) return;
-    void get<Queue>(`/api/queue?limit=200&user=${encodeURIComponent(user)}`).then((q) => {
-      const seen = new Set<number>();
-      set((q.experiments ?? []).filter((e) => !seen.has(e.sweep ?? e.id) && seen.add(e.sweep ?? e.id)).slice(0, 12));
-    }, () => {});
-  }, [user]);
-  return list;
-}
-
 /** The editor does no translation, so translate the problems for it. */
 const inWords = (list: readonly Problem[] | null | undefined) => (list ?? []).map((p) => ({ ...p, message: said(p, "message"), hint: said(p, "hint") }));
 
@@ -80,7 +68,7 @@ function wordsOf(known: ConfigKeys | null): Words {
   const kit = Object.fromEntries(Object.entries(known?.kit ?? {}).map(([key, names]) => [key, names ?? []]));
   return {
     keys: [
-      { key: "cvlab", info: t("execute.complete.block") },
+      { key: "cvlab", info: et("complete.block") },
       ...(known?.options ?? []).map((o) => ({ key: o.key, info: [said(o, "meaning"), said(o, "values")].filter(Boolean).join(" · ") })),
       ...Object.keys(kit).map((key) => ({ key, info: "" })),
     ],
@@ -93,7 +81,7 @@ async function clone(id: number, sets: string[], whole: boolean): Promise<void> 
     replace(await cloneOf(id, sets, whole));
   } catch (e) {
     const why = e instanceof Refused ? [said(e.problem, "detail"), said(e.problem, "hint")].filter(Boolean).join(" · ") : t("act.silent");
-    toast(t("execute.clone.failed", { id, why }), { wrong: true });
+    toast(et("clone.failed", { id, why }), { wrong: true });
   }
 }
 
@@ -101,14 +89,14 @@ async function load(file?: File): Promise<void> {
   if (!file) return;
   const { text, guess } = await textOf(file);
   replace({ config: text, edited: false });
-  if (guess) toast(t("execute.decoded", { encoding: guess }));
+  if (guess) toast(et("decoded", { encoding: guess }));
 }
 
 /** Shows a toast for the queued experiments, with a link to them and an undo action. */
 function announce(made: readonly Experiment[]): void {
   const first = made[0]!;
-  toast(made.length > 1 ? t("execute.added", { n: number(made.length) }) : t("execute.added.one", { id: first.id }), {
-    link: { text: t("execute.view"), href: made.length > 1 ? `/projects/${encodeURIComponent(first.project)}?sweep=${first.sweep ?? first.id}` : `/runs/${first.id}` },
+  toast(made.length > 1 ? et("added", { n: number(made.length) }) : et("added.one", { id: first.id }), {
+    link: { text: et("view"), href: made.length > 1 ? `/projects/${encodeURIComponent(first.project)}?sweep=${first.sweep ?? first.id}` : `/runs/${first.id}` },
     undo: async () => {
       const gone = await bulk("cancel", made.map((e) => e.id));
       if (gone) toast(t("queue.cancelled", { n: gone.length }));
@@ -116,10 +104,39 @@ function announce(made: readonly Experiment[]): void {
   });
 }
 
+type Editing = typeof import("./editor");
+
+/** The options of the current draft, or null if they cannot be edited now. */
+function useOptions(editing: Editing | null): Options | null {
+  const { config, options, snapshot } = draft.value;
+  const script = isScript(config);
+  const values = useMemo(() => (script ? options ?? {} : editing?.readOptions(config)), [config, options, editing]);
+  useEffect(() => {
+    if (values && snapshot && values.environment !== snapshot.path) revise({ snapshot: undefined });
+  }, [values, snapshot]);
+  if (!values) return null;
+  return {
+    values,
+    set: (changes) => {
+      const d = draft.value;
+      if (script) revise({ options: { ...d.options, ...changes }, edited: true });
+      else revise({ config: Object.entries(changes).reduce((text, [key, value]) => editing!.writeOption(text, key, value), d.config), edited: !d.starter });
+    },
+  };
+}
+
+/** Whether pasted text is a whole config or script, rather than an addition to the current one. */
+function isWhole(text: string, { topKeys }: Editing): boolean {
+  const keys = topKeys(text);
+  if (!keys.length) return isScript(text) || /^[\w.-]+:.*\n[^]*^[\w.-]+:/m.test(text);
+  return keys.length > 1 || keys[0] === "cvlab" || keys[0] === "project";
+}
+
 export default function Execute() {
   const at = useRef<HTMLDivElement>(null);
   const editor = useRef<Editor | null>(null);
-  const [ready, loaded] = useState(false);
+  const [editing, loaded] = useState<Editing | null>(null);
+  useState(() => draft.peek().config.trim() || (draft.value = { config: starter(), edited: false, starter: true }));
   const [last, queued] = useState<Experiment | null>(null);
   const d = draft.value;
   const query = place.value.searchParams;
@@ -127,21 +144,21 @@ export default function Execute() {
   const cloning = query.has("from");
   const empty = !d.config.trim();
   const { plan, wrong, checked } = usePlan(empty || cloning ? "" : JSON.stringify(request(d, device)));
-  const recent = useRecent();
+  const options = useOptions(editing);
   const known = useRef<ConfigKeys | null>(null);
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
   useList("status=running"); // shows who uses which GPU in the picker
   const submit = () => document.querySelector<HTMLButtonElement>(".submit .main")?.click();
-  const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true });
+  const write = (config: string) => config !== draft.value.config.replace(/\r\n?/g, "\n") && revise({ config, edited: true, starter: false });
 
   useEffect(() => {
     let here = true;
     void import("./editor").then((m) => {
       if (!here) return;
       const writing = at.current!.contains(document.activeElement);
-      editor.current = m.edit(at.current!, draft.value.config, t("execute.config"), write, submit, () => wordsOf(known.current));
+      editor.current = m.edit(at.current!, draft.value.config, et("config"), write, submit, () => wordsOf(known.current));
       if (writing) editor.current.go(Infinity, Infinity);
-      loaded(true);
+      loaded(m);
     }, () => {}); // fall back to the plain field below
     return () => {
       here = false;
@@ -150,21 +167,25 @@ export default function Execute() {
     };
   }, []);
   useLayoutEffect(() => editor.current?.set(draft.value.config), [d.config]);
-  useEffect(() => {
+  useLayoutEffect(() => {
     // Pasting outside an input field inserts the text into the editor, so the user need not focus
-    // it first.
+    // it first. A whole config replaces the example.
     const paste = (e: ClipboardEvent) => {
       const text = e.clipboardData?.getData("text/plain");
-      if (!text || !editor.current || typing(e)) return;
+      if (!text || !editor.current || !editing) return;
+      const inEditor = at.current!.contains(e.target as Node);
+      const replaces = draft.value.starter && (inEditor || !typing(e)) && isWhole(text, editing);
+      if (!replaces && typing(e)) return;
       e.preventDefault();
+      if (replaces) editor.current.set("");
       editor.current.insert(text);
     };
-    document.addEventListener("paste", paste);
-    return () => document.removeEventListener("paste", paste);
-  }, []);
+    document.addEventListener("paste", paste, true);
+    return () => document.removeEventListener("paste", paste, true);
+  }, [editing]);
   const refused = refusals(plan);
   const marks = [inWords(wrong?.errors ?? refused), inWords(plan?.warnings?.filter((w) => !refused.includes(w)))] as const;
-  useEffect(() => editor.current?.mark(...marks), [wrong, plan, ready, marks[0][0]?.message, marks[1][0]?.message]);
+  useEffect(() => editor.current?.mark(...marks), [wrong, plan, editing, marks[0][0]?.message, marks[1][0]?.message]);
 
   useEffect(() => {
     const template = templates.find((x) => x.id === query.get("template"));
@@ -177,12 +198,12 @@ export default function Execute() {
   }, [place.value.search]);
 
   const count = checked && plan ? plan.count : 0;
-  const off = cloning || !checked ? t("execute.checking") : empty ? t("execute.empty") : wrong ? [t("execute.wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
+  const off = cloning || !checked ? et("checking") : empty ? et("empty") : wrong ? [et("wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
   const add = async () => {
     const mistake = plan?.mistake;
-    const text = mistake ? [said(mistake, "message"), said(mistake, "hint")].join("; ") : t("execute.sure.text");
-    const yes = count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add");
-    if ((mistake || count > 50) && !(await ask({ title: count > 1 ? t("execute.sure", { n: number(count) }) : t("execute.sure.one"), text, yes, bad: !!mistake }))) return;
+    const text = mistake ? [said(mistake, "message"), said(mistake, "hint")].join("; ") : et("sure.text");
+    const yes = count > 1 ? et("add.n", { n: number(count) }) : t("execute.add");
+    if ((mistake || count > 50) && !(await ask({ title: count > 1 ? et("sure", { n: number(count) }) : et("sure.one"), text, yes, bad: !!mistake }))) return;
     const made = (await change<Added>("POST", ...submission(draft.value, device)))?.experiments ?? [];
     if (!made.length) return;
     take(made);
@@ -196,39 +217,41 @@ export default function Execute() {
     { keys: "Ctrl+Enter", text: "execute.add", run: submit },
   ]);
 
-  const recentItems = () => recent.map((e) => ({ text: `#${e.sweep ?? e.id} ${e.project} · ${e.name}`, run: () => clone(e.id, [], true) }));
   return (
     <>
       <Head title={t("nav.execute")} help="configs" />
       <div class="body whole">
         <div class="desk">
+          <div class="setup">
+            <Form options={options} blocked={!!editing && !options} pinned={device} spec={plan?.spec} submit={submit} />
+            {me.value && <Recent user={me.value.user} queued={last?.id} />}
+          </div>
           <div class="write">
             <div class="bar-top">
-              <MenuButton label={t("execute.templates")} items={() => [
-                ...templates.map((x) => ({ text: t(x.text), run: () => replace({ config: x.config, edited: false }) })),
-                "-", { text: t("execute.template.blank"), run: () => replace({ config: "" }) },
-              ]}>{t("execute.templates")}</MenuButton>
-              <MenuButton label={t("execute.recent")} items={() => (recent.length ? recentItems() : [{ text: t("execute.recent.none"), off: t("execute.recent.none"), run: () => {} }])}>{t("execute.recent")}</MenuButton>
-              <label class="button">{t("execute.file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,.sh,.sbatch,.slurm,text/plain" onChange={(e) => {
+              <MenuButton label={et("templates")} items={() => [
+                ...templates.map((x) => ({ text: et(x.text), run: () => replace({ config: x.config, edited: false }) })),
+                "-", { text: et("template.blank"), run: () => replace({ config: "" }) },
+              ]}>{et("templates")}</MenuButton>
+              <label class="button">{et("file")}<input class="unseen" type="file" accept=".yaml,.yml,.json,.sh,.sbatch,.slurm,text/plain" onChange={(e) => {
                 void load(e.currentTarget.files?.[0]);
                 e.currentTarget.value = ""; // allows reopening the same file after a change
               }} /></label>
-              {shelved.value.length > 0 && <MenuButton label={t("execute.drafts")} items={() => shelved.value.map((x) => ({ text: summary(x), run: () => replace(x) }))}>{t("execute.drafts")}</MenuButton>}
+              {shelved.value.length > 0 && <MenuButton label={et("drafts")} items={() => shelved.value.map((x) => ({ text: summary(x), run: () => replace(x) }))}>{et("drafts")}</MenuButton>}
               <span class="space" />
-              {last && <a href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{t(last.sweep ? "execute.last.sweep" : "execute.last", { id: last.sweep ?? last.id })}</a>}
+              {last && <a href={last.sweep ? `/queue?sweep=${last.sweep}` : `/runs/${last.id}`}>{et(last.sweep ? "last.sweep" : "last", { id: last.sweep ?? last.id })}</a>}
             </div>
             <div class="text" ref={at}>
-              {!ready && <textarea data-begin aria-label={t("execute.config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
+              {!editing && <textarea data-begin aria-label={et("config")} spellcheck={false} value={d.config} onInput={(e) => write(e.currentTarget.value)} />}
             </div>
           </div>
-          <div class="plan" role="region" aria-label={t("execute.plan")} aria-live="polite" tabIndex={0}>
+          <div class="plan" role="region" aria-label={et("plan")} aria-live="polite" tabIndex={0}>
             {d.from && !cloning && <Kept from={d.from} />}
             <Plan plan={plan} wrong={wrong} config={d.config} loading={cloning} go={(line, column) => editor.current?.go(line, column)} write={write} />
           </div>
         </div>
         <div class="submit foot">
-          <Options device={device} spec={plan?.spec} />
-          <Act class="main" off={off} run={add}>{count > 1 ? t("execute.add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
+          <Start plan={cloning ? null : plan} />
+          <Act class="main" off={off} run={add}>{count > 1 ? et("add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>
       </div>
     </>

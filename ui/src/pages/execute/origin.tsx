@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { t } from "../../i18n/i18n";
+import { et } from "../../i18n/execute";
 import { number } from "../../lib/format";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
@@ -20,35 +20,35 @@ export function Kept({ from }: { from: Origin }) {
   const unknown = (from.unknown ?? []).join(", ");
   const other = new URLSearchParams([["from", `${from.id}`], ...from.sets.map((s) => ["set", s]), ...(from.whole ? [] : [["whole", "1"]])]);
   return (
-    <section class="origin" aria-label={t("execute.clone.of", { id: from.id })}>
+    <section class="origin" aria-label={et("clone.of", { id: from.id })}>
       <div class="row">
-        <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? t("execute.clone.sweep", { id: from.sweep }) : t("execute.clone.of", { id: from.id })}</a></h2>
-        <span class="muted space">{t("execute.clone.text")}</span>
-        {from.sweep !== null && <a href={`/execute?${other}`}>{from.whole ? t("execute.clone.one", { id: from.id }) : t("execute.clone.whole", { n: number(from.count) })}</a>}
+        <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? et("clone.sweep", { id: from.sweep }) : et("clone.of", { id: from.id })}</a></h2>
+        <span class="muted space">{et("clone.text")}</span>
+        {from.sweep !== null && <a href={`/execute?${other}`}>{from.whole ? et("clone.one", { id: from.id }) : et("clone.whole", { n: number(from.count) })}</a>}
       </div>
       <dl>
         {from.sets.length > 0 && (
-          <Line title={t("execute.clone.changed")}>
+          <Line title={et("clone.changed")}>
             {from.sets.map((s) => <code key={s}>{s}</code>)}
-            {unknown && <span class="warn">{t("execute.clone.unknown", { keys: unknown })}</span>}
+            {unknown && <span class="warn">{et("clone.unknown", { keys: unknown })}</span>}
           </Line>
         )}
         {from.code && (
-          <Line title={t("execute.clone.code")}>
-            {from.code_summary ? <span><Said of={from} field="code_summary" /></span> : <span class="bad">{t("execute.clone.code.gone")}</span>}
-            <Drop label={t("execute.clone.code.drop")} run={() => revise({ from: { ...from, code: "" } })} />
+          <Line title={et("clone.code")}>
+            {from.code_summary ? <span><Said of={from} field="code_summary" /></span> : <span class="bad">{et("clone.code.gone")}</span>}
+            <Drop label={et("clone.code.drop")} run={() => revise({ from: { ...from, code: "" } })} />
           </Line>
         )}
         {env.length > 0 && (
-          <Line title={t("execute.clone.env")}>
-            {!from.own ? <span class="warn">{t("execute.clone.env.foreign", { names: env.join(", "), user: from.user })}</span> : env.map((name) => (
-              <span key={name} class="badge"><code>{name}</code><Drop label={t("execute.clone.env.drop", { name })} run={() => revise({ from: { ...from, env: env.filter((x) => x !== name) } })} /></span>
+          <Line title={et("clone.env")}>
+            {!from.own ? <span class="warn">{et("clone.env.foreign", { names: env.join(", "), user: from.user })}</span> : env.map((name) => (
+              <span key={name} class="badge"><code>{name}</code><Drop label={et("clone.env.drop", { name })} run={() => revise({ from: { ...from, env: env.filter((x) => x !== name) } })} /></span>
             ))}
           </Line>
         )}
         {secrets && (
-          <Line title={t("execute.clone.secrets")}>
-            <span class={from.own ? "" : "warn"}>{t(from.own ? "execute.clone.secrets.own" : "execute.clone.secrets.foreign", { keys: secrets, user: from.user })}</span>
+          <Line title={et("clone.secrets")}>
+            <span class={from.own ? "" : "warn"}>{et(from.own ? "clone.secrets.own" : "clone.secrets.foreign", { keys: secrets, user: from.user })}</span>
           </Line>
         )}
       </dl>

@@ -1,5 +1,7 @@
+import type { JSX } from "preact";
 import type { Error as Wrong, Preview, Problem, Proposal } from "../../api.gen";
 import { dt } from "../../i18n/datasets";
+import { et } from "../../i18n/execute";
 import { t } from "../../i18n/i18n";
 import { st } from "../../i18n/slicing";
 import { bytes, duration, number } from "../../lib/format";
@@ -10,6 +12,7 @@ import { Inputs, inputsOf } from "../../parts/inputs";
 import { Said } from "../../parts/said";
 import { SearchPreview } from "../../parts/search";
 import { ReceivedSecrets } from "../../parts/secrets";
+import { Skeleton } from "../../parts/skeleton";
 import { deviceOf } from "./device";
 
 function Places({ list, go }: { list: readonly Problem[]; go: (line: number, column: number) => void }) {
@@ -17,7 +20,7 @@ function Places({ list, go }: { list: readonly Problem[]; go: (line: number, col
     <ul class="places">
       {list.map((p, i) => (
         <li key={i}>
-          {p.line > 0 && <button type="button" onClick={() => go(p.line, p.column)}>{t(p.column > 0 ? "execute.place" : "execute.line", { line: p.line, column: p.column })}{p.key && ` · ${p.key}`}</button>}
+          {p.line > 0 && <button type="button" class="link" onClick={() => go(p.line, p.column)}>{et(p.column > 0 ? "place" : "line", { line: p.line, column: p.column })}{p.key && ` · ${p.key}`}</button>}
           <span><Said of={p} field="message" /></span>
           {p.hint && <span class="muted"><Said of={p} field="hint" /></span>}
         </li>
@@ -59,12 +62,25 @@ function commandAt(config: string): [line: number, column: number] {
   return [at + 1, lines[at]!.replace(/\]?\s*$/, "").length + 1];
 }
 
-/** Options that the "Each needs" line or the page footer already shows. */
+/** Options that the "Each needs" line or the form already shows. */
 const shownElsewhere = ["gpus", "gpu_memory", "nodes", "time_limit", "retries", "priority", "preemptible", "resumable", "search", "script", "datasets"];
 
 function valueText(v: unknown): string {
   if (Array.isArray(v)) return v.map(valueText).join(", ");
   return v !== null && typeof v === "object" ? Object.entries(v).map(([key, x]) => `${key}=${valueText(x)}`).join(", ") : String(v);
+}
+
+/** When the experiments of a plan would start. It is shown beside the submit button. */
+export function Start({ plan: p }: { plan: Preview | null }): JSX.Element {
+  if (!p?.fits || p.mistake || refusals(p).length) return <div class="start" />;
+  const { now, on, expected_start: expected } = p.fits;
+  const places = (on ?? []).map((f) => f.name + (f.gpus?.length ? `:${f.gpus.join(",")}` : "")).join(", ");
+  return (
+    <div class="start" aria-live="polite">
+      {now > 0 && <p class="clip"><b class="good">{et(now < p.count ? "fits" : now > 1 ? "start.all" : "start.now", { n: number(now) })}</b>{places && <span class="muted"> · {et("fits.on", { places })}</span>}</p>}
+      {now < p.count && <p id="execute-start" title={details(expected)}><b class={now ? "" : "warn"}>{st(now ? "start.next" : "start.first", { time: aboutRange(expected) })}</b></p>}
+    </div>
+  );
 }
 
 interface Props {
@@ -81,21 +97,21 @@ interface Props {
  * A preview of the experiments that a config would create, or its problems with their positions.
  */
 export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
-  if (loading) return null;
-  if (!config.trim()) return <><p class="muted">{t("execute.empty")}</p><p class="muted">{t("execute.complete.hint")}</p></>;
+  if (loading) return <Skeleton />;
+  if (!config.trim()) return <><p class="muted">{et("empty")}</p><p class="muted">{et("complete.hint")}</p></>;
   if (wrong) {
     return (
       <section id="execute-wrong">
-        <h2 class="bad badge"><Icon name="warning" />{t("execute.wrong")}</h2>
+        <h2 class="bad badge"><Icon name="warning" />{et("wrong")}</h2>
         {wrong.errors?.length ? <Places list={wrong.errors} go={go} /> : <p><Said of={wrong} field={wrong.detail ? "detail" : "title"} how /> <Said of={wrong} field="hint" /></p>}
       </section>
     );
   }
-  if (!p) return <p class="muted">{t("execute.checking")}</p>;
+  if (!p) return <Skeleton />;
   const shown = (p.experiments ?? []).filter((x) => Object.keys(x.params).length);
   const needs = [
-    deviceOf(p.spec), p.spec.gpu_memory > 0 && t("execute.memory", { memory: bytes(p.spec.gpu_memory) }),
-    p.spec.time_limit_s > 0 && t("execute.limit", { time: duration(p.spec.time_limit_s) }), t("execute.retries.words", { n: p.spec.retries }),
+    deviceOf(p.spec), p.spec.gpu_memory > 0 && et("memory", { memory: bytes(p.spec.gpu_memory) }),
+    p.spec.time_limit_s > 0 && et("limit", { time: duration(p.spec.time_limit_s) }), et("retries.words", { n: p.spec.retries }),
   ].filter(Boolean).join(" · ");
   const refused = refusals(p);
   const reasons = p.mistake && (!refused.length || !remedy(p, config)) ? [p.mistake] : refused;
@@ -108,7 +124,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   const hydra = p.hydra_sweep;
   const fixer = fix && !filled.length && (
     <div id="execute-fill" class="fix">
-      <button type="button" class={reasons.length ? "main" : ""} onClick={() => (write(fix.config), go(1, 1))}>{t(reasons.length ? "execute.fix" : "execute.fill")}</button>
+      <button type="button" class={reasons.length ? "main" : ""} onClick={() => (write(fix.config), go(1, 1))}>{et(reasons.length ? "fix" : "fill")}</button>
       <Settings list={fix.changes ?? []} />
     </div>
   );
@@ -118,54 +134,48 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
     <>
       {reasons.length > 0 && (
         <section class="refused">
-          <h2 class="bad badge"><Icon name="warning" />{t("execute.refused")}</h2>
+          <h2 class="bad badge"><Icon name="warning" />{et("refused")}</h2>
           <Places list={reasons} go={go} />
           {fixer}
         </section>
       )}
       <section>
-        <p class="big" data-count={p.count}>{p.count === 1 ? t("execute.makes.one") : t("execute.makes", { n: number(p.count) })}</p>
+        <p class="big" data-count={p.count}>{p.count === 1 ? et("makes.one") : et("makes", { n: number(p.count) })}</p>
         <p class="muted">{[p.project, p.name].filter(Boolean).join(" · ")}</p>
       </section>
-      {p.fits && !reasons.length && (
-        <section>
-          <p class={p.fits.now ? "good" : "warn"}>{p.fits.now ? t("execute.fits", { n: number(p.fits.now) }) : t("execute.fits.none")}{!!p.fits.on?.length && <span class="muted"> · {t("execute.fits.on", { places: p.fits.on.map((f) => f.name + (f.gpus?.length ? `:${f.gpus.join(",")}` : "")).join(", ") })}</span>}</p>
-          {p.fits.now < p.count && <p id="execute-start" title={details(p.fits.expected_start)}><b>{st(p.fits.now ? "start.next" : "start.first", { time: aboutRange(p.fits.expected_start) })}</b></p>}
-          {p.fits.waiting && <p class="muted"><Said of={p.fits} field="waiting" /></p>}
-        </section>
-      )}
+      {p.fits?.waiting && !reasons.length && <p class="muted"><Said of={p.fits} field="waiting" /></p>}
       {warnings.length > 0 && <section><h2 class="warn">{t("execute.warnings")}</h2><Places list={warnings} go={go} /></section>}
       {hydra && (
         <div id="execute-hydra" class="fix">
-          <button type="button" onClick={() => write(hydra.config)}>{t("execute.hydra")}</button>
+          <button type="button" onClick={() => write(hydra.config)}>{et("hydra")}</button>
           <Settings list={hydra.changes ?? []} />
         </div>
       )}
       {filled.length > 0 && (
         <section id="execute-filled">
-          <h2>{t("execute.filled")}</h2>
+          <h2>{et("filled")}</h2>
           <div class="fix">
-            {fix && <button type="button" onClick={() => (write(fix.config), go(1, 1))}>{t("execute.filled.edit")}</button>}
+            {fix && <button type="button" onClick={() => (write(fix.config), go(1, 1))}>{et("filled.edit")}</button>}
             <Settings list={filled} />
           </div>
         </section>
       )}
-      {supplied.length > 0 && <section id="execute-supplied"><h2>{t("execute.supplied")}</h2><Settings list={supplied} /></section>}
+      {supplied.length > 0 && <section id="execute-supplied"><h2>{et("supplied")}</h2><Settings list={supplied} /></section>}
       {!reasons.length && fixer}
-      <section><h2>{t("execute.needs")}</h2><p>{needs}</p></section>
+      <section><h2>{et("needs")}</h2><p>{needs}</p></section>
       {datasets.length > 0 && <section><h2>{t("nav.datasets")}</h2><Inputs list={datasets} /></section>}
       {environments.length > 0 && <section><h2>{dt("environment")}</h2><Inputs list={environments} /></section>}
       {!!p.spec.chosen_files?.length && <section><h2>{t("chosen.files")}</h2><ChosenFiles list={p.spec.chosen_files} /></section>}
       {!!p.secrets?.length && <section><h2>{t("received")}</h2><ReceivedSecrets list={p.secrets} /></section>}
       {command.length > 0 && (
         <section class="plan-command">
-          <div class="row"><h2>{t(p.count > 1 ? "execute.command.first" : "execute.command")}</h2><button type="button" class="bare" onClick={() => go(...commandAt(config))}>{t("execute.command.edit")}</button></div>
+          <div class="row"><h2>{et(p.count > 1 ? "command.first" : "command")}</h2><button type="button" class="link" onClick={() => go(...commandAt(config))}>{et("command.edit")}</button></div>
           <code class="command">{p.spec.shell && command.length === 3 ? command[2] : shellLine(command)}</code>
         </section>
       )}
       {options.length > 0 && (
         <section>
-          <h2>{t("execute.options")}</h2>
+          <h2>{et("options")}</h2>
           <ul class="params"><li>{options.map(([key, v]) => <span key={key}><i>{key}</i> <code>{valueText(v)}</code></span>)}</li></ul>
         </section>
       )}
@@ -175,7 +185,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
           <ul class="params">
             {shown.map((x) => <li key={x.ordinal}>{Object.entries(x.params).map(([key, v]) => <span key={key}><i>{key}</i> {typeof v === "string" ? v : JSON.stringify(v)}</span>)}</li>)}
           </ul>
-          {p.count > shown.length && !p.search && <p class="muted">{t("execute.more", { n: number(p.count - shown.length) })}</p>}
+          {p.count > shown.length && !p.search && <p class="muted">{et("more", { n: number(p.count - shown.length) })}</p>}
         </section>
       )}
     </>

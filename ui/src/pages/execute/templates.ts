@@ -1,9 +1,21 @@
-import type { Text } from "../../i18n/i18n";
+import { et } from "../../i18n/execute";
+
+/** The config that the page opens with. It runs on every machine, with or without a GPU. */
+export const starter = (): string => `# ${et("starter")}
+project: digits
+run_name: digits_lr{{lr}}
+epochs: 20
+epoch_seconds: 1
+lr: 0.003  # a list, such as [0.001, 0.01], runs a sweep
+optimizer: adam
+cvlab:
+  command: cvlab example --config config.yaml
+`;
 
 /** Configs to begin with. The first runs on every machine, without a GPU and without data. */
-export const templates: Array<{ id: string; text: Text; config: string }> = [
+export const templates: Array<{ id: string; text: Parameters<typeof et>[0]; config: string }> = [
   {
-    id: "sample", text: "execute.template.sample", config: `project: digits
+    id: "sample", text: "template.sample", config: `project: digits
 run_name: digits_{{optimizer}}_lr{{lr}}
 epochs: 8
 epoch_seconds: 0.5
@@ -19,7 +31,7 @@ device: cpu
 `,
   },
   {
-    id: "one", text: "execute.template.one", config: `agent: supervised
+    id: "one", text: "template.one", config: `agent: supervised
 project: cifar10
 run_name: resnet18
 log_dir: ./logs/cifar10
@@ -45,7 +57,7 @@ batch_size: 128
 `,
   },
   {
-    id: "sweep", text: "execute.template.sweep", config: `agent: supervised
+    id: "sweep", text: "template.sweep", config: `agent: supervised
 project: cifar10
 run_name: resnet18_{{optimizer}}_lr{{lr}}
 log_dir: ./logs/cifar10
@@ -72,7 +84,7 @@ lr: [0.1, 0.01, 0.001]
 `,
   },
   {
-    id: "many", text: "execute.template.many", config: `agent: supervised
+    id: "many", text: "template.many", config: `agent: supervised
 project: cifar10
 run_name: resnet18_on_four
 log_dir: ./logs/cifar10
@@ -99,7 +111,7 @@ device: [0, 1, 2, 3]
 `,
   },
   {
-    id: "search", text: "execute.template.search", config: `project: digits
+    id: "search", text: "template.search", config: `project: digits
 run_name: digits_{{optimizer}}_lr{{lr}}
 epochs: 20
 epoch_seconds: 0.5
