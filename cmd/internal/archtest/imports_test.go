@@ -135,7 +135,7 @@ var owners = map[string][]string{
 	"github.com/NVIDIA/go-nvml":        {"node/internal/gpu"},
 	"github.com/evanw/esbuild":         {"ui/build"},
 	"github.com/yuin/goldmark":         {"ui/docs"},
-	"github.com/chromedp":              {},
+	"github.com/chromedp":              {"cmd/animation"},
 	"github.com/klauspost/compress":    {"cluster/archive/internal/store", "cluster/archive/treesync", "fsm"},
 	"lukechampine.com/blake3":          {"cluster/archive/internal/store"},
 	"github.com/wneessen/go-mail":      {"node/internal/notify"},

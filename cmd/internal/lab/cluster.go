@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type Options struct {
 	Dir           string // for data directories and logs; must exist and be empty
 	Nodes         int    // 1, 3 or 5
 	GPUs          int    // simulated GPUs per node
+	Name, Prefix  string // of the cluster and of its nodes; "bench" and "m" by default
 	Args          []string
 	Env           []string     // for every node, KEY=VALUE
 	Network       *Network     // private network for the nodes; nil means loopback
@@ -69,7 +71,7 @@ func (l *Cluster) start(ctx context.Context) {
 		l.Nodes = append(l.Nodes, l.member(i))
 	}
 	first := l.Nodes[0]
-	l.Launch(first, "up", "--cluster-name", "bench")
+	l.Launch(first, "up", "--cluster-name", cmp.Or(l.Options.Name, "bench"))
 	l.Must(l.WaitForLeader(ctx, first))
 	for _, m := range l.Nodes[1:] {
 		l.Join(ctx, m, first)
@@ -91,7 +93,7 @@ func (l *Cluster) Join(ctx context.Context, m, by *Node) {
 }
 
 func (l *Cluster) member(i int) *Node {
-	m := &Node{Name: "m" + strconv.Itoa(i+1)}
+	m := &Node{Name: cmp.Or(l.Options.Prefix, "m") + strconv.Itoa(i+1)}
 	m.Dir = filepath.Join(l.Options.Dir, m.Name)
 	l.Mustf(os.Mkdir(m.Dir, 0o700), "create the directory of %s", m.Name)
 	l.Must(l.Options.Disks.attach(m.Dir))

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"image/png"
+	"os"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/deveronica/cvlab/cmd/internal/lab"
+)
+
+// The picture is small enough to stay legible at the width of a README.
+const (
+	width, height = 1040, 640
+	frameTime     = 250 * time.Millisecond
+)
+
+// camera films one browser tab. An error fails the lab's trial.
+type camera struct {
+	ctx    context.Context
+	lab    *lab.Cluster
+	frames []frame
+}
+
+// newCamera starts Chromium. The returned function stops it.
+func newCamera(ctx context.Context, l *lab.Cluster) (*camera, func()) {
+	ctx, stopBrowser := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.Flag("no-sandbox", os.Getuid() == 0), chromedp.Flag("lang", "en"), chromedp.Env("TZ=UTC"),
+		chromedp.Flag("disable-lcd-text", true), // gray edges need fewer colors
+		chromedp.Flag("force-prefers-reduced-motion", true))...)
+	ctx, stopTab := chromedp.NewContext(ctx)
+	l.Mustf(chromedp.Do(ctx, chromedp.EmulateViewport(width, height)), "start Chromium")
+	return &camera{ctx: ctx, lab: l}, func() { stopTab(); stopBrowser() }
+}
+
+// holds evaluates a JavaScript condition. It is false while a page is being replaced.
+func (c *camera) holds(script string) bool {
+	ok, err := chromedp.Run(c.ctx, chromedp.Evaluate[bool](script))
+	return err == nil && ok
+}
+
+func (c *camera) signIn(link string) {
+	c.lab.Mustf(chromedp.Do(c.ctx, chromedp.Navigate(link)), "sign in")
+	c.lab.Until(c.ctx, time.Minute, "the web UI", func() bool { return c.holds(`!!document.querySelector("header.top h1")`) })
+}
+
+// open follows a link within the web UI, and waits until the page has loaded and shows text.
+func (c *camera) open(path, text string) {
+	c.holds(fmt.Sprintf(`((a) => (a.click(), a.remove(), true))(document.body.appendChild(Object.assign(document.createElement("a"), { href: %q })))`, path))
+	c.lab.Sleep(c.ctx, time.Second)
+	c.lab.Until(c.ctx, time.Minute, path+" to show "+text, func() bool {
+		return c.holds(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q) && !document.querySelector(".skeleton")`, text))
+	})
+}
+
+// showCaption puts a caption at the bottom of the page. It is the only addition to the web UI.
+const showCaption = `{
+	const p = document.getElementById("caption") ?? document.body.appendChild(Object.assign(document.createElement("p"), { id: "caption" }));
+	p.style.cssText = "position: fixed; inset: auto 0 0; z-index: 99; padding: 12px; background: #14181b; color: #fff; font-size: 20px; font-weight: 500; text-align: center";
+	p.textContent = %q;
+	true;
+}`
+
+// shoot adds one frame, which is shown for the given time.
+func (c *camera) shoot(caption string, shown time.Duration) {
+	_, err := chromedp.Run(c.ctx, chromedp.Evaluate[bool](fmt.Sprintf(showCaption, caption)))
+	c.lab.Mustf(err, "show a caption")
+	data, err := chromedp.Run(c.ctx, chromedp.CaptureScreenshot())
+	c.lab.Mustf(err, "take a screenshot")
+	picture, err := png.Decode(bytes.NewReader(data))
+	c.lab.Mustf(err, "decode a screenshot")
+	c.frames = append(c.frames, frame{picture, shown})
+}
+
+// film records for the time took, and plays that in the time shown.
+func (c *camera) film(caption string, shown, took time.Duration) {
+	began, n := time.Now(), shown/frameTime
+	for i := range n {
+		c.lab.Sleep(c.ctx, time.Until(began.Add(took*i/n)))
+		c.shoot(caption, frameTime)
+	}
+}
