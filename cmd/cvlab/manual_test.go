@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -31,7 +32,8 @@ const manual = "../../ui/docs"
 //	```text output         the expected output of the previous block: these lines in order,
 //	                       possibly with others in between; … matches any text
 //	```python file=a.py    write it to that file, for use by later blocks
-//	```sh node=gpu2        "cvlab up" or "cvlab join …": start a node with that name and options
+//	```sh node=gpu2        a command that creates or joins a cluster: start a node with that name
+//	                       and options, as a process instead of a service
 //	```sh run on=gpu2      run it on that machine instead of the first
 //	```yaml settings       a settings file
 //	```yaml other          YAML that cvlab does not read
@@ -255,16 +257,19 @@ func runPage(t *testing.T, page []block) {
 // startNode starts a node with the command in a block of the manual.
 func (l *lab) startNode(name, text string) {
 	l.t.Helper()
-	_, command, _ := strings.Cut(text, "cvlab ")
-	words := strings.Fields(command)
 	args := []string{"--sim-gpus", "2", "--cpu-slots", "4", "--kit-command", "cvlab example"}
-	if words[0] == "up" {
-		m := l.machine(name, append(args, words[1:]...)...)
+	// The options follow the last word of the command, which may be the line that "install" prints.
+	_, options, _ := strings.Cut(text, "| ")
+	words := strings.Fields(cmp.Or(options, text))
+	if i := slices.IndexFunc(words, func(w string) bool { return len(w) > 2 && strings.HasPrefix(w, "--") }); i >= 0 {
+		args = append(args, words[i:]...)
+	}
+	m := l.machine(name, args...)
+	if !strings.Contains(text, "join") {
 		m.start("up")
 		m.waitLed()
 		return
 	}
-	m := l.machine(name, append(args, words[2:]...)...)
 	m.join(l.machines[0], l.joinToken(1, time.Hour))
 	if len(l.machines) == 3 {
 		l.waitVoters(3)
