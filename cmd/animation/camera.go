@@ -45,6 +45,7 @@ func (c *camera) holds(script string) bool {
 
 func (c *camera) signIn(link string) {
 	c.lab.Mustf(chromedp.Do(c.ctx, chromedp.Navigate(link)), "sign in")
+	c.holds(`document.querySelector("button").click(), true`)
 	c.lab.Until(c.ctx, time.Minute, "the web UI", func() bool { return c.holds(`!!document.querySelector("header.top h1")`) })
 }
 

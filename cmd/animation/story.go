@@ -60,8 +60,8 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 
 	cam.open("/", "digits_mlp")
 	cam.film("Three machines share one queue, with no central server", 3*time.Second, 4*time.Second)
-	cam.open(run+"?tab=media", "samples")
-	cam.film("A training on "+victim.Name+" writes images (sped up). Red digits are mistakes", 4*time.Second, 20*time.Second)
+	cam.open(run, "Latest image")
+	cam.film("A training on "+victim.Name+", sped up. Misclassified digits are red", 4*time.Second, 20*time.Second)
 
 	cam.open("/", "digits_mlp")
 	killed := "kill -9: " + victim.Name + " dies with all its jobs"
@@ -79,7 +79,7 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 	}
 	resumed := "The training resumes on " + next.Name + " from its last checkpoint"
 	cam.film(resumed, 2500*time.Millisecond, 3*time.Second)
-	cam.open(run+"?tab=overview", "accuracy")
+	cam.open(run, "Latest image")
 	cam.film(resumed, 4*time.Second, 12*time.Second)
 	cam.shoot(resumed, 1500*time.Millisecond)
 	return cam.frames

@@ -25,14 +25,11 @@ type demoJob struct {
 // slowed down, and an epoch computes for only a few milliseconds.
 func demoJobs() []demoJob {
 	return []demoJob{
-		{"", 1, time.Minute, `# Fails: with this learning rate and weight decay, the weights overflow.
-project: digits-debug
-run_name: sgd_lr{{lr}}
-optimizer: sgd
-lr: 200
-weight_decay: 0.5
-epochs: 10
-epoch_seconds: 1
+		{"", 1, time.Minute, `project: digits-debug
+run_name: failing_run
+fail_at_epoch: 13
+epochs: 20
+epoch_seconds: 0.5
 `},
 		{"", 1, 10 * time.Minute, `project: digits-long
 run_name: mlp_h{{hidden}}
@@ -42,7 +39,7 @@ epochs: 100
 epoch_seconds: 4
 `},
 		{"", 1, 3 * time.Minute, `project: digits-width
-run_name: h{{hidden}}_lr{{lr}}
+run_name: width_{{hidden}}_lr{{lr}}
 hidden: [8, 16, 32, 64]
 lr: [0.0005, 0.002]
 epochs: 25
@@ -51,7 +48,7 @@ cvlab:
   max_parallel: 2
 `},
 		{"demo-search", 1, 2 * time.Minute, `project: digits-search
-run_name: "{{optimizer}}_h{{hidden}}_lr{{lr}}"
+run_name: trial
 optimizer: [adam, sgd]
 epochs: 20
 epoch_seconds: 2
@@ -66,7 +63,7 @@ cvlab:
       hidden: {min: 16, max: 64, log: true}
 `},
 		{"demo-seeds", 1, 3 * time.Minute, `project: digits-seeds
-run_name: "{{optimizer}}_seed{{seed}}"
+run_name: seeds_{{optimizer}}_{{seed}}
 optimizer: [adam, sgd]
 seed: [1, 2, 3]
 epochs: 25
@@ -86,6 +83,7 @@ func (j demoJob) request(gpus int) api.AddRequest {
 	return api.AddRequest{
 		Config: j.config, Set: []string{"cvlab.command=cvlab example --config config.yaml"},
 		GPUs: new(min(j.gpus, gpus)), TimeLimit: api.Duration(j.limit),
+		Priority: "low", // so that what the user submits gets the next free GPU
 		// With the shortest lease, the runs of a killed node resume while the demo lasts. They are
 		// killed rather than frozen, so that none remains if "cvlab dev" itself is killed.
 		Lease: "1m", OnContactLoss: "kill",

@@ -55,7 +55,7 @@ func TestDemoFailureHasATraceback(t *testing.T) {
 	}
 	var out bytes.Buffer
 	code := trainer.Main(t.Context(), []string{"train", "--config", config, "--log-dir", dir, "--epoch-seconds", "0"}, &out, &out)
-	for _, want := range []string{"Epoch 1 Validation", "\nTraceback (most recent call last):\n  File \"trainer/main.go\"", "\nRuntimeError: the loss became"} {
+	for _, want := range []string{"Epoch 1 Validation", "\nTraceback (most recent call last):\n  File \"trainer/main.go\"", "\nRuntimeError: epoch 13 failed"} {
 		if code != 1 || !strings.Contains(out.String(), want) {
 			t.Fatalf("exit code %d, want 1 and %q:\n%s", code, want, &out)
 		}

@@ -94,5 +94,6 @@ export const executePage = {
   "snapshots": "Snapshots",
   "start.now": "Starts now",
   "start.all": "All {n} start now",
-  "starter": "An example that needs no dataset. Edit it, or paste your own config to replace it.",
+  "starter.sweep": "a sweep",
+  "starter": "Edit this example, or paste a config to replace it.",
 };

@@ -96,5 +96,6 @@ export const executePage = {
   "snapshots": "스냅샷",
   "start.now": "바로 시작",
   "start.all": "{n}개 모두 바로 시작",
-  "starter": "데이터셋이 필요 없는 예제입니다. 수정하거나, 내 Config를 붙여 넣어 바꾸세요.",
+  "starter.sweep": "스윕",
+  "starter": "이 예제를 수정하거나, Config를 붙여 넣어 바꾸세요.",
 } satisfies Record<keyof typeof en, string>;

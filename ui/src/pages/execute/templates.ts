@@ -6,7 +6,7 @@ project: digits
 run_name: digits_lr{{lr}}
 epochs: 20
 epoch_seconds: 1
-lr: 0.003  # a list, such as [0.001, 0.01], runs a sweep
+lr: 0.003  # [0.001, 0.01] → ${et("starter.sweep")}
 optimizer: adam
 cvlab:
   command: cvlab example --config config.yaml
