@@ -82,6 +82,9 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 	cam.open(run, "Latest image")
 	cam.film(resumed, 4*time.Second, 12*time.Second)
 	cam.shoot(resumed, 1500*time.Millisecond)
+
+	l.Restart(victim) // it removes the cgroups of the killed jobs
+	l.WaitHealthyBusy(ctx)
 	return cam.frames
 }
 

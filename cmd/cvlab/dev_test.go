@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -103,6 +104,7 @@ func TestDevInterrupted(t *testing.T) {
 // The demo outlives its first sweep and a killed node. Ctrl-C also stops that node's jobs, and the
 // node itself after the user has restarted it.
 func TestDevDemo(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	tmp := t.TempDir()
 	u, l := newPerson(t, "TMPDIR="+tmp), &lab{t: t}

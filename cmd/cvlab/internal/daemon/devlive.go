@@ -49,7 +49,6 @@ func (d *devCluster) live(ctx context.Context, ios *term.IO, c *client.Client) e
 	erase, end := "", "\n"
 	if term.CanRedraw(ios.Stdout) {
 		erase, end = "\r\x1b[K", " "
-		defer fmt.Fprintln(ios.Stdout)
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -67,6 +66,7 @@ func (d *devCluster) live(ctx context.Context, ios *term.IO, c *client.Client) e
 		}
 		select {
 		case <-ctx.Done():
+			fmt.Fprintln(ios.Stdout, erase+"Stopping the cluster…")
 			return nil
 		case <-tick.C:
 		}
