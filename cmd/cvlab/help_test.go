@@ -25,7 +25,7 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		{"network#firewall", 0, "ufw allow"},
 		{"network#nothing", exitUsage, "has no heading #nothing"},
 		{"run", 0, "--gpus"},
-		{"cluster raise", 0, "Raise the state version"},
+		{"cluster raise", 0, "  cvlab cluster raise"},
 		{"token create", 0, "--join"},
 		{"nonsense", exitUsage, "List them with: cvlab help"},
 	} {

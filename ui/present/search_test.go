@@ -154,3 +154,16 @@ func TestNamesHaveTheValuesOfTheirSweep(t *testing.T) {
 		}
 	}
 }
+
+func TestNameSelectsExactNames(t *testing.T) {
+	p := New(searched(t))
+	for name, want := range map[string]int{"first try": 1, "first": 0, "First try": 0, p.Name(p.View.Experiment(4)): 1, "{{model}} lr={{optimizer.lr}}": 0} {
+		q, err := ParseQuery(url.Values{"name": {name}}, "ana", p.View.Time())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if page, err := p.Queue(q); err != nil || len(page.Experiments) != want {
+			t.Errorf("%q: got %d experiments, %v; want %d", name, len(page.Experiments), err, want)
+		}
+	}
+}

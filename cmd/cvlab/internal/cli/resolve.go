@@ -164,7 +164,11 @@ func (m matches) one(ctx context.Context) (uint64, error) {
 	case 1:
 		return m.list[0].ID, nil
 	}
-	return 0, exitcode.Usagef("%d experiments are named %q. Use an ID instead:%s", m.total, m.name, candidates(m.list, m.total))
+	list := candidates(m.list, m.total)
+	if m.total > candidatesShown {
+		list += "\nList them with: cvlab queue --all --text " + term.Plain(term.ShellLine([]string{m.query.Text}))
+	}
+	return 0, exitcode.Usagef("%d experiments are named %q. Use an ID instead:%s", m.total, m.name, list)
 }
 
 // sweep returns the ID of the only sweep with a match.

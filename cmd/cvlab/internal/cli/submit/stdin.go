@@ -43,7 +43,7 @@ func addStdin(ctx context.Context, ios *term.IO, r *api.AddRequest) error {
 		fmt.Fprintf(ios.Stderr, "warning: nothing arrived on standard input within %s, so the command gets no input\n", stdinPatience)
 		return nil
 	case errors.Is(err, errSilent):
-		return exitcode.Usagef("Standard input was silent for %s and is still open. Save the script to a file, and redirect that: < FILE", stdinPatience)
+		return exitcode.Usagef("Standard input is still open, but sent nothing for %s. Save the script to a file, and redirect that: < FILE", stdinPatience)
 	case err != nil:
 		return fmt.Errorf("read standard input: %w", err)
 	}
