@@ -30,7 +30,7 @@ export const shell = {
   "more": "More",
   "notes": "Notes",
   "open": "Open",
-  "people": "Users",
+  "people": "People",
   "power": "Power",
   "release": "Release",
   "role": "Role",

@@ -26,7 +26,8 @@ type Kind = "experiment" | "action" | "page" | "machine" | "project" | "sweep" |
 const link = (kind: Kind, href: string, name: string, more: Partial<Found> = {}): Found => ({ kind, key: kind + href, name, run: () => go(href), ...more });
 
 const sections: Record<string, Text> = {
-  secrets: "secrets", notifications: "notify", machines: "settings.machines", people: "people", limits: "limits", scheduling: "scheduling", tokens: "settings.tokens", about: "settings.about",
+  secrets: "secrets", notifications: "notify", machines: "settings.machines", people: "people", limits: "limits", scheduling: "scheduling", tokens: "settings.tokens",
+  signin: "settings.signin", audit: "settings.audit", about: "settings.about",
 };
 
 /** Pages also match by URL, so their English names work in the Korean UI too. */
@@ -35,7 +36,7 @@ function pagesOf(pages: readonly Page[]): Found[] {
   return [
     ...pages.flatMap((p) => (p.nav ? page(p.nav.href, t(p.nav.text), { keys: `g ${p.nav.key}` }) : [])),
     page("/queue?mine=1", t("find.mine")), page("/queue?state=failed", t("find.failed")), page("/timeline", t("timeline")), page("/usage", t("usage")),
-    ...Object.entries(sections).filter(([id]) => id !== "tokens" || me.value?.role === "admin").map(([id, text]) => page(`/settings/${id}`, `${t("nav.settings")}: ${t(text)}`)),
+    ...Object.entries(sections).filter(([id]) => (id !== "tokens" && id !== "signin") || me.value?.role === "admin").map(([id, text]) => page(`/settings/${id}`, `${t("nav.settings")}: ${t(text)}`)),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
 import { cluster } from "../../live/live";
 import { Command } from "../../parts/copy";
 
@@ -14,17 +14,17 @@ export function About() {
         <dl class="figures">
           {[...versions].map(([version, nodes]) => <div key={version}><dt>{version || "–"}</dt><dd>{nodes.join(", ")}</dd></div>)}
         </dl>
-        {versions.size > 1 && <p class="warn">{t("about.mixed")}</p>}
-        <p class="row"><a href="/licenses.txt" target="_blank">{t("about.licences")}</a></p>
+        {versions.size > 1 && <p class="warn">{sp("about.mixed")}</p>}
+        <p class="row"><a href="/licenses.txt" target="_blank">{sp("about.licences")}</a></p>
       </section>
       <section class="box">
-        <h2>{t("about.health")}</h2>
+        <h2>{sp("about.health")}</h2>
         <ul class="links">
-          <li><a href="/readyz" target="_blank"><code>/readyz</code></a> <span class="muted">{t("about.ready")}</span></li>
-          <li><a href="/api/cluster" target="_blank"><code>/api/cluster</code></a> <span class="muted">{t("about.cluster")}</span></li>
-          <li><a href="/api/openapi.json" target="_blank"><code>/api/openapi.json</code></a> <span class="muted">{t("about.api")}</span></li>
+          <li><a href="/readyz" target="_blank"><code>/readyz</code></a> <span class="muted">{sp("about.ready")}</span></li>
+          <li><a href="/api/cluster" target="_blank"><code>/api/cluster</code></a> <span class="muted">{sp("about.cluster")}</span></li>
+          <li><a href="/api/openapi.json" target="_blank"><code>/api/openapi.json</code></a> <span class="muted">{sp("about.api")}</span></li>
         </ul>
-        <p class="muted small">{t("about.terminal")}</p>
+        <p class="muted small">{sp("about.terminal")}</p>
         <Command text="cvlab cluster" />
       </section>
     </>

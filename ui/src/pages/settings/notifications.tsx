@@ -1,61 +1,60 @@
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { MessageAnswer, Notifications as Answer, Subscription } from "../../api.gen";
-import { t, type Text } from "../../i18n/i18n";
+import { t } from "../../i18n/i18n";
+import { sp, type Label } from "../../i18n/settingspages";
 import { when } from "../../lib/format";
-import { get } from "../../lib/http";
 import { change } from "../../actions/change";
 import { allow, telling } from "../../live/tell";
 import { me } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Dialog, ask } from "../../parts/dialog";
 import { toast, wrong } from "../../parts/toast";
+import { Loading, Records } from "./parts";
 
 const events = ["ended", "failed", "idle", "stalled", "lost"] as const;
-const word = (event: string) => t(`notify.${event}` as Text);
+const word = (event: string) => sp(`notify.${event}` as Label);
 
 /** The destinations of notifications about finished runs, idle GPUs and offline machines. */
 export function Notifications() {
-  const [answer, set] = useState<Answer>();
+  const { answer, error, again: read } = useRead<Answer>("/api/notifications", 0);
   const [adding, open] = useState(false);
-  const read = () => void get<Answer>("/api/notifications").then(set, () => {});
-  useEffect(read, []);
   const list = answer?.subscriptions ?? [];
   const mayWrite = me.value !== null && me.value.role !== "viewer";
   const mine = (s: Subscription) => mayWrite && (s.user === me.value?.user || me.value?.role === "admin");
   const remove = async (s: Subscription) => {
-    if (!(await ask({ title: t("notify.remove"), text: t("notify.gone", { address: s.url }), yes: t("notify.remove"), bad: true }))) return;
+    if (!(await ask({ title: sp("notify.remove"), text: sp("notify.gone", { address: s.url }), yes: sp("notify.remove"), bad: true }))) return;
     if (await change("DELETE", `/api/notifications/${s.id}`)) read();
   };
   const test = async (s: Subscription) => {
-    if (await change<MessageAnswer>("POST", "/api/notifications/test", { id: s.id })) toast(t("notify.sent"));
+    if (await change<MessageAnswer>("POST", "/api/notifications/test", { id: s.id })) toast(sp("notify.sent"));
     read();
   };
   return (
     <>
       <section class="box">
-        <header><h2>{t("notify")}</h2><span class="space" />{mayWrite && <button type="button" class="main" onClick={() => open(true)}>{t("notify.add")}</button>}</header>
-        <p class="muted small">{t("notify.what")}</p>
+        <header><h2>{t("notify")}</h2><span class="space" />{mayWrite && <button type="button" class="main" onClick={() => open(true)}>{sp("notify.add")}</button>}</header>
+        <p class="muted small">{sp("notify.what")}</p>
+        {!answer ? <Loading error={error} /> : list.length === 0 && <p class="muted">{sp("notify.none")}</p>}
         {list.length > 0 && (
-          <div class="scrolls" tabIndex={0} role="region" aria-label={t("notify")}>
-            <table>
-              <thead><tr><th>{t("notify.address")}</th><th>{t("notify.runs")}</th><th>{t("notify.of")}</th><th><span class="unseen">{t("notify.remove")}</span></th></tr></thead>
-              <tbody>
-                {list.map((s) => (
-                  <tr key={s.id}>
-                    <td><code>{s.url}</code>{s.problem && <p class="bad small">{s.problem_at && when(s.problem_at)} {s.problem}</p>}</td>
-                    <td>{s.project ? t("secrets.project", { project: s.project }) : s.user === me.value?.user ? t("secrets.own") : s.user}</td>
-                    <td>{s.on?.length ? s.on.map(word).join(", ") : t("notify.all")}</td>
-                    <td class="end">{mine(s) && <><Act class="bare" run={() => test(s)}>{t("notify.test")}</Act><Act class="bare bad" run={() => remove(s)}>{t("notify.remove")}</Act></>}</td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Records label={t("notify")}>
+            <thead><tr><th>{sp("notify.address")}</th><th>{sp("notify.runs")}</th><th>{sp("notify.of")}</th><th><span class="unseen">{sp("notify.remove")}</span></th></tr></thead>
+            <tbody>
+              {list.map((s) => (
+                <tr key={s.id}>
+                  <td><code>{s.url}</code>{s.problem && <p class="bad small">{s.problem_at && when(s.problem_at)} {s.problem}</p>}</td>
+                  <td data-label={sp("notify.runs")}>{s.project ? sp("secrets.project", { project: s.project }) : s.user === me.value?.user ? sp("secrets.own") : s.user}</td>
+                  <td class="wraps" data-label={sp("notify.of")}>{s.on?.length ? s.on.map(word).join(", ") : sp("notify.all")}</td>
+                  <td class="actions">{mine(s) && <><Act class="bare" run={() => test(s)}>{sp("notify.test")}</Act><Act class="bare bad" run={() => remove(s)}>{sp("notify.remove")}</Act></>}</td>
+                </tr>
+              ))}
+            </tbody>
+          </Records>
         )}
       </section>
       <section class="box">
-        <h2>{t("settings.browser")}</h2>
-        <label class="choice"><span>{t("notify.browser")}<p class="muted small">{t(isSecureContext ? "notify.browser.what" : "notify.browser.insecure")}</p></span>
+        <h2>{sp("settings.browser")}</h2>
+        <label class="choice"><span>{sp("notify.browser")}<p class="muted small">{isSecureContext ? sp("notify.browser.what") : t("notify.browser.insecure")}</p></span>
           <input type="checkbox" disabled={!isSecureContext} checked={telling.value} onChange={(e) => {
             const box = e.currentTarget;
             if (!box.checked) telling.value = false;
@@ -66,7 +65,6 @@ export function Notifications() {
           }} />
         </label>
       </section>
-      {me.value?.role === "admin" && answer && <Delivery answer={answer} read={read} />}
       {adding && <Add close={() => open(false)} read={read} />}
     </>
   );
@@ -74,7 +72,7 @@ export function Notifications() {
 
 function Add({ close, read }: { close: () => void; read: () => void }) {
   return (
-    <Dialog title={t("notify.add")} close={close}>
+    <Dialog title={sp("notify.add")} close={close}>
       <form class="fields" onSubmit={(e) => {
         e.preventDefault();
         const data = new FormData(e.currentTarget);
@@ -87,40 +85,14 @@ function Add({ close, read }: { close: () => void; read: () => void }) {
           read();
         });
       }}>
-        <label>{t("notify.address")}<input name="url" required placeholder="ana@uni.example" autoComplete="off" autoFocus /></label>
-        <label>{t("notify.only")}<input name="project" maxLength={200} autoComplete="off" /></label>
+        <label>{sp("notify.address")}<input name="url" required placeholder="ana@uni.example" autoComplete="off" autoFocus /></label>
+        <label>{sp("notify.only")}<input name="project" maxLength={200} autoComplete="off" /></label>
         <fieldset>
-          <legend>{t("notify.of")}</legend>
+          <legend>{sp("notify.of")}</legend>
           {events.map((x) => <label key={x} class="choice"><span>{word(x)}</span><input type="checkbox" name="on" value={x} defaultChecked /></label>)}
         </fieldset>
-        <div class="ends"><button class="main">{t("notify.add")}</button></div>
+        <div class="ends"><button class="main">{sp("notify.add")}</button></div>
       </form>
     </Dialog>
-  );
-}
-
-/**
- * The delivery settings for all users. Unchanged fields are not sent, since the mail server's
- * password is never shown.
- */
-function Delivery({ answer: { delivery }, read }: { answer: Answer; read: () => void }) {
-  const fields = [
-    { name: "mail_server", text: "notify.server", was: delivery.mail_server, like: "smtp://USER:PASSWORD@mail.uni.example:587" },
-    { name: "mail_from", text: "notify.from", was: delivery.mail_from, like: "cvlab@uni.example" },
-    { name: "address", text: "notify.pages", was: delivery.address, like: location.origin },
-  ] as const;
-  return (
-    <section class="box">
-      <h2>{t("notify.delivery")}</h2>
-      <form class="fields" onSubmit={(e) => {
-        e.preventDefault();
-        const data = new FormData(e.currentTarget);
-        const changed = fields.map((f) => [f.name, String(data.get(f.name)).trim()] as const).filter(([name, value]) => value !== delivery[name]);
-        if (changed.length) void change("PATCH", "/api/notifications/delivery", Object.fromEntries(changed)).then((done) => done && (toast(t("notify.saved")), read()));
-      }}>
-        {fields.map((f) => <label key={f.name}>{t(f.text)}<input name={f.name} defaultValue={f.was} placeholder={f.like} autoComplete="off" /></label>)}
-        <div class="ends"><button class="main">{t("notify.save")}</button></div>
-      </form>
-    </section>
   );
 }

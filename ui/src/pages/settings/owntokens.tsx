@@ -1,6 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { MessageAnswer, NewToken, TokenInfo, TokensAnswer } from "../../api.gen";
-import { said, t } from "../../i18n/i18n";
+import { said } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
 import { when } from "../../lib/format";
 import { get } from "../../lib/http";
 import { change } from "../../actions/change";
@@ -30,13 +31,13 @@ export function OwnTokens() {
   const line = made && `CVLAB_TOKEN=${made.token} ${made.login || `cvlab login ${location.origin}`}`;
   return (
     <section class="box" data-kind="own-tokens">
-      <header><h2>{t("own")}</h2><span class="space" /><Act class="main" run={create}>{t("own.create")}</Act></header>
-      <p class="muted small">{t("own.what")}</p>
+      <header><h2>{sp("own")}</h2><span class="space" /><Act class="main" run={create}>{sp("own.create")}</Act></header>
+      <p class="muted small">{sp("own.what")}</p>
       {line && <p class="command secret" role="status"><code>{line}</code><Copy text={line} /></p>}
       {list.map((a) => (
         <div key={a.id} class="choice">
-          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}<p class="muted small">{when(a.created_at)}{a.expires && ` · ${t("own.until", { time: when(a.expires) })}`}{a.parent && ` · ${t("tokens.parent", { id: a.parent })}`}</p></span>
-          <Act class="bare bad" run={() => revoke(a)}>{t("tokens.revoke")}</Act>
+          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{sp("tokens.this")}</span>}<p class="muted small">{when(a.created_at)}{a.expires && ` · ${sp("own.until", { time: when(a.expires) })}`}{a.parent && ` · ${sp("tokens.parent", { id: a.parent })}`}</p></span>
+          <Act class="bare bad" run={() => revoke(a)}>{sp("tokens.revoke")}</Act>
         </div>
       ))}
     </section>

@@ -1,85 +1,133 @@
-import { useEffect, useState } from "preact/hooks";
-import type { Audit, AuditEntry, MessageAnswer, User, UsersAnswer } from "../../api.gen";
-import { t } from "../../i18n/i18n";
-import { number, when } from "../../lib/format";
-import { get } from "../../lib/http";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { Limit, LimitsAnswer, MessageAnswer, User, UsersAnswer } from "../../api.gen";
+import { said, t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
+import { when } from "../../lib/format";
 import { change } from "../../actions/change";
 import { me } from "../../live/live";
-import { Said } from "../../parts/said";
+import { useRead } from "../../live/read";
 import { Counts } from "../../parts/badge";
-import { Identity, Remove, Removed } from "./useraccess";
+import { ask } from "../../parts/dialog";
+import { MenuButton, type Item } from "../../parts/menu";
+import { Select } from "../../parts/select";
+import { toast } from "../../parts/toast";
+import { Invite } from "./invite";
+import { EditLimits, LimitCells, LimitHeads, type Amount } from "./limitform";
+import { Loading, Records, roleName, roles } from "./parts";
+import { Removal } from "./removal";
+import { Bind, UnixAccount, identityOf, patchUser, userPath } from "./useraccess";
 
-/**
- * The Unix account under which a user's experiments run. An administrator may choose one that
- * differs from the user's name.
- */
-function Account({ of: u }: { of: User }) {
-  const unmapped = u.only_user_id ? t("people.onlyid") : u.name;
-  if (me.value?.role !== "admin") return <>{u.account || unmapped}</>;
-  const save = (e: { currentTarget: HTMLInputElement }) => void change("PATCH", `/api/users/${encodeURIComponent(u.name)}`, { account: e.currentTarget.value.trim() });
-  return <input aria-label={`${t("people.account")}: ${u.name}`} defaultValue={u.account} placeholder={unmapped} maxLength={256} autoComplete="off" spellcheck={false} onChange={save} />;
-}
+/** The dialog that is open. */
+type Task = { kind: "invite"; user?: User } | { kind: "remove" | "account" | "bind"; user: User } | { kind: "limits"; limit: Limit; focus?: Amount };
 
-interface Message { code?: string; args?: Record<string, unknown> }
+/** How often the usage in the table is refreshed, in milliseconds. */
+const pace = 15_000;
 
-/** The experiments that an audit log entry mentions. For a range, only its first and last. */
-function experimentsIn(e: AuditEntry): number[] {
-  const args = (Object((Object(e.codes?.sentence) as Message).args?.experiments) as Message).args ?? {};
-  return [args.experiment, args.experiments, args.first, args.last].flat().filter((id) => typeof id === "number");
-}
-
-/** A machine's late or duplicate report is routine and does not reflect user activity. */
-const routine = (e: AuditEntry) => e.refused && /results_of_ended_attempt|checkpoint_of_ended_attempt|attempt_ended|attempt_already/.test(JSON.stringify(e.codes ?? {}));
-
-function Entry({ of: e }: { of: AuditEntry }) {
-  return (
-    <li class={e.refused ? "muted" : ""}>
-      <time class="muted">{when(e.at)}</time>
-      <b class="clip">{e.by}</b>
-      <span>
-        <Said of={e} field="sentence" />
-        {!!e.experiment && <> · <a href={`/runs/${e.experiment}`}>{t("people.through", { id: e.experiment })}</a></>}
-        {!!e.assistant && <> · {t("people.assistant", { name: e.assistant })}</>}
-        {e.refused && <> <span class="tag">{t("people.refused")}</span></>}
-        {experimentsIn(e).map((id) => <a key={id} class="named" href={`/runs/${id}`} aria-label={t("people.open", { id })}>#{id}</a>)}
-      </span>
-    </li>
-  );
-}
-
-/** The list of users and the audit log. */
-export function People() {
-  const [users, set] = useState<readonly User[]>([]);
-  const [log, read] = useState<Audit | null>(null);
-  const [removal, show] = useState<MessageAnswer | null>(null);
+/** People lists the users with their roles, usage and limits. Administrators manage them in place. */
+export function People(): JSX.Element {
+  const users = useRead<UsersAnswer>("/api/users", pace);
+  const limits = useRead<LimitsAnswer>("/api/limits", pace);
+  const [task, open] = useState<Task | null>(null);
   const admin = me.value?.role === "admin";
-  const load = (): void => {
-    get<UsersAnswer>("/api/users").then((a) => set(a.users ?? []), () => {});
-    get<Audit>("/api/audit?limit=50").then(read, () => {});
+  const changed = (): void => (users.again(), limits.again());
+  const close = (): void => open(null);
+  const defaults = limits.answer?.limits?.find((l) => l.everyone);
+  const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name);
+  const list = (users.answer?.users ?? []).toSorted((a, b) => Number(!!a.removed) - Number(!!b.removed));
+
+  const unbind = async (user: User): Promise<void> => {
+    const text = sp("people.unbind.what", { user: user.name, identity: identityOf(user) });
+    if ((await ask({ title: sp("people.unbind"), text, yes: sp("people.unbind"), bad: true })) && (await patchUser(user, { signs_in_as: "" }))) changed();
   };
-  useEffect(load, []);
-  const more = () => void get<Audit>(`/api/audit?limit=200&cursor=${log!.next}`).then((a) => read({ entries: [...(log!.entries ?? []), ...(a.entries ?? [])], next: a.next }), () => {});
+  const actions = (user: User, limit: Limit | undefined): Item[] => [
+    limit && { text: sp("people.limits"), run: () => open({ kind: "limits", limit }) },
+    user.name !== me.value?.user && { text: sp("invite.again"), run: () => open({ kind: "invite", user }) },
+    "-",
+    { text: sp("people.account.set"), run: () => open({ kind: "account", user }) },
+    identityOf(user) ? { text: sp("people.unbind"), run: () => unbind(user) } : { text: sp("people.bind.menu"), run: () => open({ kind: "bind", user }) },
+    user.blocked && { text: sp("people.unblock"), run: () => patchUser(user, { blocked: false }).then(changed) },
+    "-",
+    !user.removed && { text: sp("people.remove"), bad: true, run: () => open({ kind: "remove", user }) },
+  ];
+
   return (
-    <>
-      <section class="box">
-        <header><h2>{t("people")}</h2><span class="space" /><a href="/usage">{t("usage")}</a></header>
-        <div class="scrolls" tabIndex={0} role="region" aria-label={t("people")}>
-          <table>
-            <thead><tr><th>{t("tokens.who")}</th><th>{t("role")}</th><th>{t("people.account")}</th><th>{t("projects.counts")}</th><th class="end">{t("all")}</th>{admin && <><th>{t("people.identity")}</th><th><span class="unseen">{t("people.remove")}</span></th></>}</tr></thead>
-            <tbody>{users.map((u) => <tr key={u.name}><td><a href={`/queue?owner=${encodeURIComponent(u.name)}`}><b>{u.name}</b></a></td><td>{u.role ? t(`role.${u.role}` as "role.admin") : <span class="muted">{t(u.removed ? "people.removed" : "people.norole")}</span>}</td><td><Account of={u} /></td><td><Counts counts={u.counts} /></td><td class="end">{number(u.experiments)}</td>{admin && <><td><Identity of={u} changed={load} /></td><td class="end"><Remove of={u} removed={show} changed={load} /></td></>}</tr>)}</tbody>
-          </table>
-        </div>
-      </section>
-      {removal && <Removed answer={removal} close={() => show(null)} />}
-      {log && (
-        <section class="box">
-          <h2>{t("people.log")}</h2>
-          <ol class="audit">
-            {(log.entries ?? []).filter((e) => !routine(e)).map((e) => <Entry key={e.index} of={e} />)}
-          </ol>
-          {log.next && <button type="button" onClick={more}>{t("charts.show")}</button>}
-        </section>
+    <section class="box people">
+      <header><h2>{t("people")}</h2><span class="space" />{admin && <button type="button" class="main" onClick={() => open({ kind: "invite" })}>{sp("invite")}</button>}</header>
+      <p class="muted small">{sp("people.what")}</p>
+      {!users.answer || !limits.answer ? <Loading error={users.error ?? limits.error} /> : (
+        <Records label={t("people")}>
+          <thead><tr><th>{t("tokens.who")}</th><th>{t("role")}</th><LimitHeads /><th>{sp("people.runs")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
+          <tbody>
+            {list.map((u) => {
+              const limit = limitOf(u);
+              return (
+                <tr key={u.name} data-user={u.name}>
+                  <td>
+                    <a href={`/queue?owner=${encodeURIComponent(u.name)}`}><b>{u.name}</b></a> {u.name === me.value?.user && <span class="tag">{sp("people.you")}</span>}
+                    <Details of={u} />
+                  </td>
+                  <td class="whole"><Role of={u} editable={admin} changed={changed} /></td>
+                  <LimitCells of={limit} edit={admin && limit ? (focus) => open({ kind: "limits", limit, focus }) : undefined} />
+                  <td class="whole">{u.experiments > 0 && <Counts counts={u.counts} />}</td>
+                  {admin && <td class="actions"><MenuButton label={t("table.actions", { row: u.name })} items={() => actions(u, limit)} /></td>}
+                </tr>
+              );
+            })}
+          </tbody>
+        </Records>
       )}
-    </>
+      {task?.kind === "invite" && <Invite user={task.user} close={close} changed={changed} />}
+      {task?.kind === "limits" && <EditLimits of={task.limit} defaults={defaults} focus={task.focus} close={close} changed={changed} />}
+      {task?.kind === "account" && <UnixAccount user={task.user} close={close} changed={changed} />}
+      {task?.kind === "bind" && <Bind user={task.user} close={close} changed={changed} />}
+      {task?.kind === "remove" && <Removal user={task.user} close={close} changed={changed} />}
+    </section>
   );
+}
+
+/** Describes a user's access. It is empty for the usual case: access that does not expire. */
+function statusOf(u: User): string {
+  const time = u.expires ? when(u.expires) : "";
+  if (!u.status || (u.status === "active" && !time)) return "";
+  return u.status === "invited" && time ? sp("people.status.invited.until", { time }) : sp(`people.status.${u.status}` as "people.status.active", { time });
+}
+
+/** Describes the account that a user's experiments run as, unless it is the obvious one. */
+function accountOf(u: User): string {
+  const as = u.runs_as;
+  if (as?.missing) return sp("people.account.missing", { machine: as.machine, account: as.name });
+  if (u.account) return sp("people.account.as", { account: u.account });
+  return (as ? !as.name : u.only_user_id) && !u.machines?.length && !u.removed ? sp("people.account.uid") : "";
+}
+
+/** Details is the line below a user's name. */
+function Details({ of: u }: { of: User }): JSX.Element | null {
+  const notes = [
+    statusOf(u),
+    u.machines?.length ? sp("people.node", { machines: u.machines.join(", ") }) : "",
+    u.blocked ? sp("people.blocked") : u.signs_in_as || (u.subject && sp("people.sso")),
+    accountOf(u),
+  ].filter(Boolean);
+  const warn = u.status === "expired" || u.runs_as?.missing;
+  return notes.length ? <p class={`small ${warn ? "warn" : "muted"}`} title={u.subject && `${u.subject} · ${u.issuer}`}>{notes.join(" · ")}</p> : null;
+}
+
+/** Role shows a user's role, as a select if an administrator can change it. */
+function Role({ of: u, editable, changed }: { of: User; editable: boolean; changed: () => void }): JSX.Element {
+  const role = u.assigned_role || u.role;
+  if (u.removed || u.status === "no_access") return <span class="muted">–</span>;
+  if (!editable || u.machines?.length) return <span class="fixed-role">{role ? roleName(role) : sp("people.role.rules")}</span>;
+  const choose = async (next: string): Promise<void> => {
+    const own = u.name === me.value?.user;
+    const warning = own ? sp("people.role.own") : next === "admin" ? sp("people.role.admin", { user: u.name }) : "";
+    if (!warning || (await ask({ title: sp("people.role.change"), text: warning, yes: sp("people.role.change"), bad: own }))) {
+      const done = await change<MessageAnswer>("PATCH", userPath(u), { role: next });
+      if (done && own) return location.reload(); // every page depends on the role
+      if (done) toast(said(done, "message"), { lasts: 8 });
+    }
+    changed(); // also resets the select after a refusal
+  };
+  const options = [...(role ? [] : [["", sp("people.role.rules")] as const]), ...roles.map((r) => [r, roleName(r)] as const)];
+  return <Select<string> label={sp("people.role.of", { user: u.name })} value={role} options={options} onChange={(next) => void choose(next)} />;
 }

@@ -1,12 +1,14 @@
-import { useEffect, useState } from "preact/hooks";
+import type { JSX } from "preact";
 import type { IdentityProvider, MessageAnswer } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
-import { get } from "../../lib/http";
+import { sp } from "../../i18n/settingspages";
 import { change } from "../../actions/change";
+import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
-import { Copy } from "../../parts/copy";
+import { Command } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
 import { toast } from "../../parts/toast";
+import { Loading, withFields } from "./parts";
 
 const path = "/api/cluster/identity-provider";
 
@@ -21,40 +23,42 @@ function rules(text: string) {
 /**
  * The settings of the identity provider, through which users sign in with their university account.
  */
-export function Provider() {
-  const [now, set] = useState<IdentityProvider | null>(null);
-  const read = () => void get<IdentityProvider>(path).then(set, () => {});
-  useEffect(read, []);
-  if (!now) return null;
-  const done = (a: MessageAnswer | null | undefined) => {
+export function Provider(): JSX.Element {
+  const { answer: now, error, again } = useRead<IdentityProvider>(path, 0);
+  if (!now) return <section class="box"><Loading error={error} /></section>;
+  const done = (a: MessageAnswer | undefined): void => {
     if (!a) return;
-    toast(said(a, "message"));
-    read();
+    toast(said(a, "message"), { lasts: 8 });
+    again();
   };
-  const remove = async () => {
-    if (await ask({ title: t("provider.remove"), text: t("provider.gone"), yes: t("provider.remove"), bad: true })) done(await change<MessageAnswer>("DELETE", path));
+  const remove = async (): Promise<void> => {
+    if (await ask({ title: sp("provider.remove"), text: sp("provider.gone"), yes: sp("provider.remove"), bad: true })) done(await change<MessageAnswer>("DELETE", path));
   };
+  const save = async ({ admit, trust_email, ...texts }: Record<string, string>): Promise<void> =>
+    done(await change<MessageAnswer>("POST", path, { ...texts, trust_email: !!trust_email, admit: rules(admit!) }));
   return (
     <section class="box" data-kind="provider">
-      <header><h2>{t("provider")}</h2><span class="space" />{now.issuer && <Act class="bare bad" run={remove}>{t("provider.remove")}</Act>}</header>
-      <p class="muted small">{t("provider.what")}</p>
-      <form key={now.issuer} class="fields" onSubmit={(e) => {
-        e.preventDefault();
-        const data = Object.fromEntries(new FormData(e.currentTarget)) as Record<string, string>;
-        const { redirects: _, ...rest } = now;
-        void change<MessageAnswer>("POST", path, {
-          ...rest, issuer: data["issuer"]!.trim(), client_id: data["client"]!.trim(), client_secret: data["secret"], title: data["title"]!.trim(), admit: rules(data["admit"]!),
-        }).then(done);
-      }}>
-        <label>{t("provider.issuer")}<input name="issuer" required defaultValue={now.issuer} placeholder="login.uni.example" autoComplete="off" /></label>
-        <label>{t("provider.client")}<input name="client" required defaultValue={now.client_id} autoComplete="off" /></label>
-        <label>{t("provider.secret")}<input name="secret" type="password" autoComplete="new-password" placeholder={now.issuer ? t("provider.kept") : ""} /></label>
-        <label>{t("provider.title")}<input name="title" defaultValue={now.title} maxLength={100} autoComplete="off" /></label>
-        <label>{t("provider.admit")}<textarea name="admit" required rows={4} spellcheck={false} defaultValue={(now.admit ?? []).map((a) => `${a.who} = ${a.role}`).join("\n")} placeholder={"group:vision = member\n@uni.example = viewer"} /></label>
-        <div class="ends"><button class="main">{t("provider.save")}</button></div>
+      <header><h2>{t("settings.signin")}</h2><span class="space" />{now.issuer && <Act class="bare bad" run={remove}>{sp("provider.remove")}</Act>}</header>
+      <p class="muted small">{sp("provider.what")} <a href="/help/sign-in">{sp("provider.recipes")}</a></p>
+      <p>{sp("provider.register")}</p>
+      <ul class="links">{(now.redirects ?? []).map((address) => <li key={address}><Command text={address} /></li>)}</ul>
+      <form key={JSON.stringify(now)} class="fields" onSubmit={withFields(save)}>
+        <label>{sp("provider.issuer")}<input name="issuer" required defaultValue={now.issuer} placeholder="https://login.uni.example" autoComplete="off" /></label>
+        <label>{sp("provider.client")}<input name="client_id" required defaultValue={now.client_id} autoComplete="off" /></label>
+        <label>{sp("provider.secret")}<input name="client_secret" type="password" autoComplete="new-password" placeholder={now.issuer ? sp("provider.kept") : ""} /></label>
+        <label>{sp("provider.admit")}<textarea name="admit" required rows={4} spellcheck={false} defaultValue={(now.admit ?? []).map((a) => `${a.who} = ${a.role}`).join("\n")} placeholder={"group:vision = member\n@uni.example = viewer"} /></label>
+        <label>{sp("provider.title")}<input name="title" defaultValue={now.title} maxLength={100} autoComplete="off" /></label>
+        <label>{sp("provider.address")}<input name="address" defaultValue={now.address} placeholder="https://lab.uni.example" autoComplete="off" /></label>
+        <details open={!!(now.claim || now.trust_email || now.authorities)}>
+          <summary>{sp("provider.more")}</summary>
+          <div class="fields">
+            <label class="choice">{sp("provider.trust")}<input type="checkbox" name="trust_email" defaultChecked={now.trust_email} /></label>
+            <label>{sp("provider.claim")}<input name="claim" defaultValue={now.claim} placeholder="preferred_username" autoComplete="off" /></label>
+            <label>{sp("provider.authorities")}<textarea name="authorities" rows={3} spellcheck={false} defaultValue={now.authorities ?? ""} /></label>
+          </div>
+        </details>
+        <div class="ends"><button class="main">{t("save")}</button></div>
       </form>
-      <p class="muted small">{t("provider.register")}</p>
-      {(now.redirects ?? []).map((address) => <p key={address}><code>{address}</code> <Copy text={address} /></p>)}
     </section>
   );
 }

@@ -1,6 +1,6 @@
 import { clearRecord, type Verdict } from "../../actions/resumable";
 import type { ResumeRecords as Answer } from "../../api.gen";
-import { t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
 import { when } from "../../lib/format";
 import { st } from "../../i18n/slicing";
 import { me } from "../../live/live";
@@ -10,10 +10,10 @@ import { Act } from "../../parts/act";
 /** The programs that were seen to resume or to start over: the user's, or all for an administrator. */
 export function ResumeRecords() {
   const who = me.value;
-  return who && who.role !== "viewer" ? <Records user={who.role === "admin" ? "" : who.user} /> : null;
+  return who && who.role !== "viewer" ? <RecordList user={who.role === "admin" ? "" : who.user} /> : null;
 }
 
-function Records({ user }: { user: string }) {
+function RecordList({ user }: { user: string }) {
   const { answer, again } = useRead<Answer>(`/api/resumable${user && `?user=${encodeURIComponent(user)}`}`, 30_000);
   if (!answer) return null;
   return (
@@ -23,7 +23,7 @@ function Records({ user }: { user: string }) {
       {!answer.records?.length ? <p class="muted">{st("records.none")}</p> : (
         <div class="scrolls" tabIndex={0} role="region" aria-label={st("records")}>
           <table>
-            <thead><tr>{!user && <th>{t("limits.person")}</th>}<th>{st("records.program")}</th><th>{st("records.verdict")}</th><th class="more">{st("records.seen")}</th><th><span class="unseen">{st("record.clear")}</span></th></tr></thead>
+            <thead><tr>{!user && <th>{sp("limits.person")}</th>}<th>{st("records.program")}</th><th>{st("records.verdict")}</th><th class="more">{st("records.seen")}</th><th><span class="unseen">{st("record.clear")}</span></th></tr></thead>
             <tbody>
               {answer.records.map((r) => (
                 <tr key={r.experiment}>

@@ -5,8 +5,8 @@ import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { me } from "../../live/live";
 import { useRead } from "../../live/read";
-import { Refusal } from "../../parts/said";
 import { toast } from "../../parts/toast";
+import { Loading } from "./parts";
 import { ResumeRecords } from "./records";
 
 const orders = ["fair", "shortest", "submitted"] as const;
@@ -23,7 +23,7 @@ function durationValue(seconds: number): string {
  */
 export function Scheduling() {
   const { answer: x, error, again } = useRead<Answer>("/api/scheduling", 0);
-  if (!x) return error ? <p class="muted"><Refusal error={error} silent={t("charts.silent")} /></p> : <div aria-busy="true" />;
+  if (!x) return <section class="box"><Loading error={error} /></section>;
   const off = !x.available ? t("scheduling.upgrade") : me.value?.role !== "admin" ? t("scheduling.admins") : health.value.closed;
   const save = async (patch: SchedulingPatch) => {
     if (await change<Answer>("PATCH", "/api/scheduling", patch)) toast(t("scheduling.saved"));

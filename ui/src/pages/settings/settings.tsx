@@ -1,13 +1,19 @@
 import "../../base";
 import type { ComponentType } from "preact";
 import { Head } from "../../app/frame";
-import { t, type Text } from "../../i18n/i18n";
+import { t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
+import { go } from "../../lib/router";
 import { cluster, me } from "../../live/live";
+import { Skeleton } from "../../parts/skeleton";
 import { About } from "./about";
+import { AuditLog } from "./audit";
+import { Email } from "./email";
 import { Limits } from "./limits";
 import { People } from "./people";
 import { Machines } from "./machines";
 import { Notifications } from "./notifications";
+import { Provider } from "./provider";
 import { Scheduling } from "./scheduling";
 import { Secrets } from "./secrets";
 import { Tokens } from "./tokens";
@@ -15,7 +21,7 @@ import { You } from "./you";
 
 interface Section {
   id: string;
-  name: Text;
+  name: () => string;
   Part: ComponentType;
   /** The place of the manual that explains it. */
   help: string;
@@ -23,32 +29,45 @@ interface Section {
   admin?: boolean;
 }
 
-const sections: Section[] = [
-  { id: "you", name: "settings.you", Part: You, help: "sharing" },
-  { id: "secrets", name: "secrets", Part: Secrets, help: "sharing#secrets" },
-  { id: "notifications", name: "notify", Part: Notifications, help: "notifications" },
-  { id: "machines", name: "settings.machines", Part: Machines, help: "cluster" },
-  { id: "people", name: "people", Part: People, help: "sharing" },
-  { id: "limits", name: "limits", Part: Limits, help: "sharing#limits" },
-  { id: "scheduling", name: "scheduling", Part: Scheduling, help: "scheduling" },
-  { id: "tokens", name: "settings.tokens", Part: Tokens, help: "sharing#invite-a-colleague", admin: true },
-  { id: "about", name: "settings.about", Part: About, help: "api" },
+const personal: Section[] = [
+  { id: "you", name: () => sp("settings.you"), Part: You, help: "sharing" },
+  { id: "secrets", name: () => t("secrets"), Part: Secrets, help: "sharing#secrets" },
+  { id: "notifications", name: () => t("notify"), Part: Notifications, help: "notifications" },
 ];
 
-/** Settings: of this browser, and of the cluster as far as it has any. */
+const lab: Section[] = [
+  { id: "people", name: () => t("people"), Part: People, help: "sharing#invite-a-colleague" },
+  { id: "limits", name: () => t("limits"), Part: Limits, help: "sharing#limits" },
+  { id: "scheduling", name: () => t("scheduling"), Part: Scheduling, help: "scheduling" },
+  { id: "machines", name: () => t("settings.machines"), Part: Machines, help: "cluster" },
+  { id: "tokens", name: () => t("settings.tokens"), Part: Tokens, help: "sharing#revoke-a-token", admin: true },
+  { id: "signin", name: () => t("settings.signin"), Part: Provider, help: "sign-in", admin: true },
+  { id: "email", name: () => sp("settings.email"), Part: Email, help: "notifications", admin: true },
+  { id: "audit", name: () => t("settings.audit"), Part: AuditLog, help: "sharing#visibility" },
+  { id: "about", name: () => t("settings.about"), Part: About, help: "api" },
+];
+
+/** Settings shows the user's own settings and those of the lab. A phone gets a select instead of the links. */
 export default function Settings({ args: [id = "you"] }: { args: string[] }) {
-  const shown = sections.find((s) => s.id === id) ?? sections[0]!;
-  const may = !shown.admin || me.value?.role === "admin";
+  const shown = [...personal, ...lab].find((s) => s.id === id) ?? personal[0]!;
+  const allowed = (s: Section): boolean => !s.admin || me.value?.role === "admin";
+  const groups = [{ title: sp("settings.personal"), sections: personal }, { title: sp("settings.lab"), sections: lab.filter(allowed) }];
   return (
     <>
-      <Head title={t("nav.settings")} help={shown.help} sum={cluster.value?.name}>
-        {me.value?.role === "admin" && <a class="button" href="/add-machine">{t("add")}</a>}
-      </Head>
-      <div class="body settings">
-        <nav class="tabs" aria-label={t("nav.settings")}>
-          {sections.filter((s) => !s.admin || me.value?.role === "admin").map((s) => <a key={s.id} href={`/settings/${s.id}`} aria-current={s === shown ? "page" : undefined}>{t(s.name)}</a>)}
+      <Head title={t("nav.settings")} help={shown.help} sum={cluster.value?.name} />
+      <div class="body sectioned">
+        <nav aria-label={t("nav.settings")}>
+          {groups.map((g) => (
+            <div key={g.title} class="tabs" role="group" aria-label={g.title}>
+              <span aria-hidden="true">{g.title}</span>
+              {g.sections.map((s) => <a key={s.id} href={`/settings/${s.id}`} aria-current={s === shown ? "page" : undefined}>{s.name()}</a>)}
+            </div>
+          ))}
+          <select aria-label={t("nav.settings")} value={shown.id} onChange={(e) => go(`/settings/${e.currentTarget.value}`)}>
+            {groups.map((g) => <optgroup key={g.title} label={g.title}>{g.sections.map((s) => <option key={s.id} value={s.id}>{s.name()}</option>)}</optgroup>)}
+          </select>
         </nav>
-        {may ? <shown.Part /> : <p class="muted">{t("settings.admins")}</p>}
+        <div class="settings">{allowed(shown) ? <shown.Part /> : me.value ? <p class="muted">{t("settings.admins")}</p> : <Skeleton />}</div>
       </div>
     </>
   );

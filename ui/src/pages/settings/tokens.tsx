@@ -1,29 +1,28 @@
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { MessageAnswer, NewToken, TokenInfo, TokensAnswer } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
 import { when } from "../../lib/format";
-import { get } from "../../lib/http";
 import { change } from "../../actions/change";
 import { cluster, me } from "../../live/live";
+import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
 import { Dialog, ask } from "../../parts/dialog";
+import { Select } from "../../parts/select";
 import { toast } from "../../parts/toast";
-import { Provider } from "./provider";
+import { Loading, Records, RoleField, roleName } from "./parts";
 
 const lives = ["24h", "168h", "2160h", ""] as const;
-const roles = ["viewer", "member", "admin"] as const;
 
 /** Who and what may enter: tokens of people and scripts, browsers that are signed in, and codes for machines. */
 export function Tokens() {
-  const [list, set] = useState<readonly TokenInfo[] | null>(null);
+  const { answer, error, again: read } = useRead<TokensAnswer>("/api/tokens", 0);
   const [making, make] = useState(false);
   const [made, show] = useState<(NewToken & { user: string }) | null>(null);
-  const read = () => void get<TokensAnswer>("/api/tokens").then((a) => set((a.tokens ?? []).toReversed()), () => {});
-  useEffect(read, []);
   const revoke = async (a: TokenInfo) => {
     const own = a.id === me.value?.token;
-    if (!(await ask({ title: t("tokens.revoke"), text: t(own ? "tokens.own" : "tokens.gone", { user: a.user || t("tokens.machine") }), yes: t("tokens.revoke"), bad: true }))) return;
+    if (!a.expired && !(await ask({ title: sp("tokens.revoke"), text: sp(own ? "tokens.own" : "tokens.gone", { user: a.user || sp("tokens.machine") }), yes: sp("tokens.revoke"), bad: true }))) return;
     const done = await change<MessageAnswer>("DELETE", `/api/tokens/${encodeURIComponent(a.id)}`);
     if (!done) return;
     toast(said(done, "message"));
@@ -33,38 +32,36 @@ export function Tokens() {
   return (
     <>
       {kinds.map((kind) => {
-        const rows = (list ?? []).filter((a) => a.kind === kind && !a.expired && (kind !== "join" || a.uses > 0));
+        const rows = (answer?.tokens ?? []).toReversed().filter((a) => a.kind === kind && (!a.expired || kind === "user") && (kind !== "join" || a.uses > 0));
         return (
           <section key={kind} class="box" data-kind={kind}>
-            <header><h2>{t(`tokens.${kind}`)}</h2><span class="space" />
-              {kind === "user" && <button type="button" class="main" onClick={() => make(true)}>{t("tokens.new")}</button>}
+            <header><h2>{sp(`tokens.${kind}`)}</h2><span class="space" />
+              {kind === "user" && <button type="button" class="main" onClick={() => make(true)}>{sp("tokens.new")}</button>}
               {kind === "join" && <a class="button" href="/add-machine">{t("add")}</a>}
             </header>
-            <p class="muted small">{t(`tokens.${kind}.what`)}</p>
+            <p class="muted small">{sp(`tokens.${kind}.what`)}</p>
+            {!answer && <Loading error={error} />}
             {rows.length > 0 && (
-              <div class="scrolls" tabIndex={0} role="region" aria-label={t(`tokens.${kind}`)}>
-                <table>
-                  <thead><tr>{kind !== "join" && <th>{t("tokens.who")}</th>}{kind !== "join" ? <th>{t("role")}</th> : <th>{t("tokens.uses")}</th>}<th>{t("tokens.made")}</th><th>{t("tokens.ends")}</th><th><span class="unseen">{t("tokens.revoke")}</span></th></tr></thead>
-                  <tbody>
-                    {rows.map((a) => (
-                      <tr key={a.id}>
-                        {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{t("tokens.this")}</span>}<p class="muted small"><code>{a.id}</code>{a.parent && ` · ${t("tokens.parent", { id: a.parent })}`}</p></td>}
-                        <td>{kind === "join" ? a.uses : t(`role.${a.role}` as "role.admin")}</td>
-                        <td class="muted">{when(a.created_at)}{a.by && a.by !== a.user && ` · ${cluster.value?.nodes?.find((n) => n.id === a.by)?.name ?? a.by}`}</td>
-                        <td class="muted">{a.expires ? when(a.expires) : t("tokens.never")}</td>
-                        <td class="end"><Act class="bare bad" run={() => revoke(a)}>{t("tokens.revoke")}</Act></td>
-                      </tr>
-                    ))}
-                  </tbody>
-                </table>
-              </div>
+              <Records label={sp(`tokens.${kind}`)}>
+                <thead><tr>{kind !== "join" && <th>{t("tokens.who")}</th>}{kind !== "join" ? <th>{t("role")}</th> : <th>{sp("tokens.uses")}</th>}<th>{sp("tokens.made")}</th><th>{sp("tokens.ends")}</th><th><span class="unseen">{sp("tokens.revoke")}</span></th></tr></thead>
+                <tbody>
+                  {rows.map((a) => (
+                    <tr key={a.id}>
+                      {kind !== "join" && <td><b>{a.user}</b> {a.id === me.value?.token && <span class="tag">{sp("tokens.this")}</span>}<p class="muted small"><code>{a.id}</code>{a.parent && ` · ${sp("tokens.parent", { id: a.parent })}`}</p></td>}
+                      <td data-label={kind === "join" ? sp("tokens.uses") : t("role")}>{kind === "join" ? a.uses : roleName(a.role)}</td>
+                      <td class="muted" data-label={sp("tokens.made")}>{when(a.created_at)}{a.by && a.by !== a.user && ` · ${cluster.value?.nodes?.find((n) => n.id === a.by)?.name ?? a.by}`}</td>
+                      <td class={a.expired ? "warn" : "muted"} data-label={sp("tokens.ends")}>{a.expired ? sp("tokens.expired", { time: a.expires ? when(a.expires) : "" }) : a.expires ? when(a.expires) : sp("tokens.never")}</td>
+                      <td class="actions"><Act class="bare bad" run={() => revoke(a)}>{sp(a.expired ? "tokens.delete" : "tokens.revoke")}</Act></td>
+                    </tr>
+                  ))}
+                </tbody>
+              </Records>
             )}
           </section>
         );
       })}
-      <Provider />
       {making && (
-        <Dialog title={t("tokens.new")} close={() => make(false)}>
+        <Dialog title={sp("tokens.new")} close={() => make(false)}>
           <form class="fields" onSubmit={(e) => {
             e.preventDefault();
             const data = Object.fromEntries(new FormData(e.currentTarget)) as Record<string, string>;
@@ -77,19 +74,19 @@ export function Tokens() {
             });
           }}>
             <label>{t("tokens.who")}<input name="user" required maxLength={64} autoComplete="off" autoFocus /></label>
-            <label>{t("role")}<select name="role" defaultValue="member">{roles.map((r) => <option key={r} value={r}>{t(`role.${r}`)} – {t(`role.${r}.what`)}</option>)}</select></label>
-            <label>{t("tokens.ends")}<select name="ttl" defaultValue="2160h">{lives.map((l) => <option key={l} value={l}>{t(`tokens.life.${l || "ever"}` as "tokens.life.24h")}</option>)}</select></label>
-            <div class="ends"><button class="main">{t("tokens.create")}</button></div>
+            <label>{t("role")}<RoleField value="member" /></label>
+            <label>{sp("tokens.ends")}<Select name="ttl" value="2160h" options={lives.map((l) => [l, sp(`tokens.life.${l || "ever"}`)])} /></label>
+            <div class="ends"><button class="main">{sp("tokens.create")}</button></div>
           </form>
         </Dialog>
       )}
       {made && (
-        <Dialog title={t("tokens.for", { user: made.user })} close={() => show(null)}>
-          <p>{t("tokens.once")}</p>
+        <Dialog title={sp("tokens.for", { user: made.user })} close={() => show(null)}>
+          <p>{sp("tokens.once")}</p>
           <p class="command secret"><code>{made.token}</code><Copy text={made.token} /></p>
-          <p class="muted small">{t("tokens.use")}</p>
+          <p class="muted small">{sp("tokens.use")}</p>
           <p class="command"><code>{made.login}</code><Copy text={made.login ?? ""} /></p>
-          <div class="ends"><button type="button" class="main" onClick={() => show(null)}>{t("tokens.done")}</button></div>
+          <div class="ends"><button type="button" class="main" onClick={() => show(null)}>{sp("tokens.done")}</button></div>
         </Dialog>
       )}
     </>

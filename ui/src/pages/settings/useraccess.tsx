@@ -1,81 +1,62 @@
-import type { JSX, TargetedSubmitEvent } from "preact";
-import { useState } from "preact/hooks";
+import type { JSX } from "preact";
 import type { MessageAnswer, RolePatch, User } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
+import { sp } from "../../i18n/settingspages";
 import { change } from "../../actions/change";
-import { Act } from "../../parts/act";
-import { Copy } from "../../parts/copy";
-import { Dialog, ask } from "../../parts/dialog";
-import { Said } from "../../parts/said";
+import { Dialog } from "../../parts/dialog";
+import { Select } from "../../parts/select";
 import { toast } from "../../parts/toast";
+import { withFields } from "./parts";
 
-interface Props { of: User; changed: () => void }
+/** The props of a dialog that changes one user. */
+export interface UserDialogProps { user: User; close: () => void; changed: () => void }
 
-const pathOf = (u: User): string => `/api/users/${encodeURIComponent(u.name)}`;
+export const userPath = (u: User): string => `/api/users/${encodeURIComponent(u.name)}`;
 
-/**
- * A user's account at the identity provider, with the controls that bind, unbind and unblock it.
- */
-export function Identity({ of: u, changed }: Props): JSX.Element {
-  const [binding, bind] = useState(false);
-  const patch = async (body: RolePatch): Promise<void> => {
-    const done = await change<MessageAnswer>("PATCH", pathOf(u), body);
-    if (!done) return;
-    toast(said(done, "message"));
-    bind(false);
+/** Returns the account at the identity provider that a user is linked to, or "". */
+export const identityOf = (u: User): string => u.subject || u.signs_in_as || "";
+
+/** Changes a user, shows the result, and reports whether it succeeded. */
+export async function patchUser(u: User, patch: RolePatch): Promise<boolean> {
+  const done = await change<MessageAnswer>("PATCH", userPath(u), patch);
+  if (done) toast(said(done, "message"));
+  return !!done;
+}
+
+/** Bind links a user to an account at the identity provider. */
+export function Bind({ user, close, changed }: UserDialogProps): JSX.Element {
+  const save = async (fields: Record<string, string>): Promise<void> => {
+    const value = fields["value"]!.trim();
+    if (!(await patchUser(user, fields["by"] === "subject" ? { subject: value } : { signs_in_as: value }))) return;
+    close();
     changed();
   };
-  const submit = (e: TargetedSubmitEvent<HTMLFormElement>): void => {
-    e.preventDefault();
-    const data = new FormData(e.currentTarget);
-    const value = String(data.get("value")).trim();
-    void patch(data.get("by") === "subject" ? { subject: value } : { signs_in_as: value });
-  };
   return (
-    <>
-      {u.subject ? <><code>{u.subject}</code> <span class="muted small">{u.issuer}</span></> : u.signs_in_as}
-      {u.subject || u.signs_in_as
-        ? <Act class="bare" run={() => patch({ signs_in_as: "" })}>{t("people.unbind")}</Act>
-        : <button type="button" class="bare" onClick={() => bind(true)}>{t("people.bind")}</button>}
-      {u.blocked && <Act class="bare" run={() => patch({ blocked: false })}>{t("people.unblock")}</Act>}
-      {binding && (
-        <Dialog title={t("people.bind.title", { user: u.name })} close={() => bind(false)}>
-          <form class="fields" onSubmit={submit}>
-            <label>{t("people.bind.by")}<select name="by"><option value="address">{t("people.bind.address")}</option><option value="subject">{t("people.bind.subject")}</option></select></label>
-            <label>{t("people.bind.value")}<input name="value" required maxLength={255} autoComplete="off" spellcheck={false} autoFocus /></label>
-            <div class="ends"><button class="main">{t("people.bind")}</button></div>
-          </form>
-        </Dialog>
-      )}
-    </>
+    <Dialog title={sp("people.bind.title", { user: user.name })} close={close}>
+      <form class="fields" onSubmit={withFields(save)}>
+        <label>{sp("people.bind.by")}<Select name="by" value="address" options={[["address", sp("people.bind.address")], ["subject", sp("people.bind.subject")]]} /></label>
+        <label>{sp("people.bind.value")}<input name="value" required maxLength={255} autoComplete="off" spellcheck={false} autoFocus /></label>
+        <div class="ends"><button class="main">{sp("people.bind")}</button></div>
+      </form>
+    </Dialog>
   );
 }
 
-/** The button that removes a user, after a confirmation. */
-export function Remove({ of: u, removed, changed }: Props & { removed: (answer: MessageAnswer) => void }): JSX.Element {
-  const remove = async (): Promise<void> => {
-    if (!(await ask({ title: t("people.remove"), text: t("people.remove.what", { user: u.name }), yes: t("people.remove"), bad: true }))) return;
-    const done = await change<MessageAnswer>("DELETE", pathOf(u));
-    if (!done) return;
-    removed(done);
+/** UnixAccount sets the account that a user's experiments run as. */
+export function UnixAccount({ user, close, changed }: UserDialogProps): JSX.Element {
+  const save = async (fields: Record<string, string>): Promise<void> => {
+    const account = fields["account"]!.trim();
+    if (account !== user.account && !(await patchUser(user, { account }))) return;
+    close();
     changed();
   };
-  return <Act class="bare bad" run={remove}>{t("people.remove")}</Act>;
-}
-
-/** Shows what was stopped by removing a user, and their experiments that are still running. */
-export function Removed({ answer, close }: { answer: MessageAnswer; close: () => void }): JSX.Element {
-  const command = answer.removal?.cancel_command;
   return (
-    <Dialog title={t("people.removed.title")} close={close}>
-      <p><Said of={answer} field="message" /></p>
-      {command && (
-        <>
-          <p>{(answer.removal?.running ?? []).map((id) => <span key={id}><a href={`/runs/${id}`} aria-label={t("people.open", { id })}>#{id}</a> </span>)}</p>
-          <p class="command"><code>{command}</code><Copy text={command} /></p>
-        </>
-      )}
-      <div class="ends"><button type="button" class="main" onClick={close}>{t("tokens.done")}</button></div>
+    <Dialog title={sp("people.account.title", { user: user.name })} close={close}>
+      <form class="fields" onSubmit={withFields(save)}>
+        <label>{sp("people.account")}<input name="account" defaultValue={user.account} placeholder={user.only_user_id ? sp("people.account.uid") : user.name} maxLength={256} autoComplete="off" spellcheck={false} autoFocus /></label>
+        <p class="muted small">{sp("people.account.what")}</p>
+        <div class="ends"><button class="main">{t("save")}</button></div>
+      </form>
     </Dialog>
   );
 }
