@@ -111,6 +111,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/settings", shows: "minji", within: ".box"},
 			{path: "/settings/machines", shows: "gpu-3", within: ".box"},
 			{path: "/settings/people", shows: "sua", within: ".box"},
+			{path: "/settings/limits", shows: "of ∞", within: ".box"},
 			{path: "/datasets", shows: "No datasets yet", within: ".box"},
 			{path: "/usage", shows: "minji", within: ".box"},
 			{path: "/settings/tokens", shows: "Join codes", within: ".box"},

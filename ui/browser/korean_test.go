@@ -42,7 +42,7 @@ func TestWhatTheClusterSaysIsKorean(t *testing.T) {
 			x.write(" ")
 			x.press("Enter")
 		}},
-		{path: "/settings/people", shows: "sua", within: ".audit"},
+		{path: "/settings/audit", shows: "sua", within: ".audit"},
 	} {
 		x.walk(at.path)
 		if at.open != nil {

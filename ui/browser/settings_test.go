@@ -22,7 +22,7 @@ func TestSettings(t *testing.T) {
 	x.read("minji")
 
 	// A token is will not be shown again, and works.
-	x.click(".tabs a", "Access")
+	x.click(".tabs a", "Tokens")
 	x.read("Join codes") // the tab before has a button of the same name
 	x.click("button", "New token")
 	x.see("dialog[open] input")
@@ -48,7 +48,7 @@ func TestSettings(t *testing.T) {
 		t.Error("gpu-2 was not drained")
 	}
 	x.picture("machines")
-	x.click(".tabs a", "Users")
+	x.click(".tabs a", "Audit log")
 	x.read("gpu-2", ".audit") // who did what
 	x.click(".tabs a", "About")
 	x.read("1.0.0", "dt")
@@ -129,9 +129,9 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	x.walk("/settings/machines")
 	x.read("gpu-3", ".members")
 	x.pictures("settings-machines")
-	x.walk("/settings/people")
+	x.walk("/settings/audit")
 	x.read("priority of experiment 13 to high", ".audit")
-	x.pictures("settings-people")
+	x.pictures("settings-audit")
 	if eval[bool](x, `document.querySelector(".audit").innerText.includes("can report results")`) {
 		t.Error("the audit log shows a late report")
 	}

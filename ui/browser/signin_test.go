@@ -6,7 +6,7 @@ import "testing"
 // a CLI token.
 func TestSignInSettings(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib))
-	x := l.open("/settings/tokens")
+	x := l.open("/settings/signin")
 	x.read("/login/callback", "[data-kind=provider] code")
 	x.picture("sign-in-settings")
 
