@@ -114,7 +114,13 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	if len(want) < 8 || strings.Count(curves, "\n") < 200 || config == "" {
 		t.Fatalf("the run has left only the files %q, the curves %q and the config %q", slices.Sorted(maps.Keys(want)), curves, config)
 	}
-	l.copied(victim, oldAttempt.Token.String(), "logs/r.csv", ".cvlab/out.log", `"ended":true`)
+	stamped := victim.must("logs", "--timestamps", word(old))
+	first, _, _ := strings.Cut(strings.TrimLeft(stamped, "\r\n"), " ")
+	// The kernel's file times lag its clock by a tick, and the output has whole seconds.
+	if at, err := time.Parse(time.RFC3339, first); err != nil || at.Before(oldAttempt.AssignedAt.Add(-2*time.Second)) || at.After(time.Now()) {
+		t.Errorf("the output starts with %q, and its attempt was assigned at %v", first, oldAttempt.AssignedAt)
+	}
+	l.copied(victim, oldAttempt.Token.String(), "logs/r.csv", ".cvlab/out.log", ".cvlab/out.times", `"ended":true`)
 	l.copied(victim, l.get(any, interrupted).Attempts[0].Token.String(), "checkpoints/epoch_", ".cvlab/checkpoint-")
 
 	victim.kill()
@@ -125,6 +131,9 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	for _, m := range l.machines[:2] {
 		if got := m.must("logs", "--raw", word(old)); got != want[".cvlab/out.log"] {
 			t.Errorf("%s has %d bytes of output, the machine itself had %d", m.name, len(got), len(want[".cvlab/out.log"]))
+		}
+		if got := m.must("logs", "--timestamps", word(old)); got != stamped {
+			t.Errorf("%s has other timestamps than the machine itself had:\n%.500s\nwant\n%.500s", m.name, got, stamped)
 		}
 		if got := m.must("metrics", "--csv", word(old)); got != curves {
 			t.Errorf("%s has the curves\n%s\nwant\n%s", m.name, got, curves)

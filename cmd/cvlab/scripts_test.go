@@ -30,7 +30,9 @@ assert run.value("loss", "max") == 0.5 and math.isnan(run.value("acc")), run.dat
 assert run.download("best.pt", "weights").read_text() == "weights" and "best.pt" in [f.path for f in run.files()]
 assert run.tag("a", "b").untag("a").note("한글").tags == ["b"] and run.data["notes"] == "한글"
 
-held = lab.submit("true", device="cpu", hold=True, resumable=True)
+odd = "연구/50%2F a?b#c.v1"
+held = lab.submit("true", device="cpu", hold=True, resumable=True, project=odd)
+assert held.project == odd and [r.id for r in lab.runs(project=odd)] == [held.id], held.data
 assert held.resumable and not held.set_resumable(False).resumable and not held.paused, held.data
 assert held.set_resumable(None).data["resumable"]["option"] == "auto" and held.expected_start is None, held.data
 held.data["expected_end"] = {"at": "2026-12-28T14:20:00.123456789Z", "earliest": "2026-12-28T22:50:00+09:00", "latest": None, "basis": "", "overrun": False}

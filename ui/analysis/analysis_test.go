@@ -338,3 +338,14 @@ func BenchmarkAnalyze5000(b *testing.B) {
 		analyze(trials)
 	}
 }
+
+func TestNoSuggestionFromTheFirstFewResults(t *testing.T) {
+	trials := grid(func(p point) float64 { return peak(p["lr"], 0.003) }, rates())
+	if analyze(trials).Next == nil {
+		t.Fatal("a finished sweep gets no suggestion")
+	}
+	trials[3].Outcome, trials[4].Outcome = Open, Open
+	if a := analyze(trials); a.Next != nil || effect(t, a, "lr").Verdict != unknown {
+		t.Errorf("next is %+v with the effects %+v", a.Next, a.Effects)
+	}
+}

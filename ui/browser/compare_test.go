@@ -65,6 +65,14 @@ func TestCompareTwelveRuns(t *testing.T) {
 		t.Errorf("columns %q: what all have alike tells nothing", head)
 	}
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "12"`)
+	x.read("#13 vit_0.001_0 seed=1", ".legend.names li")
+
+	// At first, the y axis separates the best runs. The choice of the full range is in the URL.
+	const low = `Number(document.querySelector(".plot .u-over").dataset.low)`
+	x.until(low + ` > 0.6`)
+	x.pictures("compare")
+	x.click(".chart .unfocus")
+	x.until(low + ` < 0.2 && location.search.includes("y=full")`)
 	x.until(paint + `.every((n) => n > 30)`) // eight colours, each seen
 
 	// A row under the pointer leaves only its own line in full colour, and a line under the pointer marks its row.
@@ -72,9 +80,25 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.until(`document.querySelector("tr.lit").dataset.run === "26"`)
 	x.until(paint + `.every((n, i) => i === 7 ? n > 30 : n === 0)`)
 	x.hover(".plot .u-over", 0.6, 0.14)
-	x.until(`/^Step [\d,]+\n.*#\d+ lr=[\d.]+ wd=/s.test(document.querySelector(".tip")?.innerText)`)
+	x.until(`/^Step [\d,]+\n.*#\d+ vit_[\d.]+_/s.test(document.querySelector(".tip")?.innerText)`)
 	x.until(`document.querySelector(".tip .lit span").innerText.startsWith("#" + document.querySelector("tr.lit").dataset.run + " ")`)
 	x.until(`[...document.querySelectorAll(".plot .u-cursor-x")].length >= 2`)
+
+	// In full screen, the chart fills the window, names all its lines, and colors them by a hyperparameter.
+	x.click(".chart .expand")
+	x.until(`document.querySelector("dialog .u-over").clientWidth > innerWidth - 150 && document.querySelectorAll("dialog .legend.names li").length === 12`)
+	x.choose("dialog [name=color]", "lr")
+	x.read("0.0001 0.0003 0.001", "dialog .coloring .legend")
+	x.until(`new Set([...document.querySelectorAll("dialog .legend.names line")].map((e) => e.style.stroke)).size === 3`)
+	x.pictures("compare-full")
+	x.examine(looks()[0])
+	x.press("Escape")
+	x.until(`!document.querySelector("dialog") && ` + paint + `.every((n, i) => i < 3 ? n > 30 : n === 0)`)
+
+	// Epochs are whole numbers even where there is room for more marks.
+	x.goTo("/compare?id=13,14&x=epoch&zoom=1_4")
+	x.until(`document.querySelector(".plot .canvas").dataset.marks === "1 2 3 4"`)
+	x.choose(".viewbar select", "step")
 
 	// Means of groups say of how many runs they are.
 	x.goTo("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32&group=lr")
@@ -177,7 +201,7 @@ func TestProjects(t *testing.T) {
 	x.click("a", "vit-small")
 	x.read("best val_acc", ".sum")
 	x.until(`document.querySelector(".table table")?.ariaRowCount === "25"`)
-	x.picture("project-all")
+	x.pictures("project-all")
 
 	// A search narrows the list, and everything chosen is in the address.
 	x.click(`.sieve input[type="search"]`)
@@ -197,7 +221,37 @@ func TestProjects(t *testing.T) {
 	x.goTo("/projects/vit-small?group=lr")
 	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length === 3`)
 	x.until(`document.querySelector("tbody tr:not(.gap)").innerText.trim().startsWith("0.0003") && document.querySelector("tbody").innerText.includes("±")`)
-	x.picture("groups")
+	x.pictures("groups")
+}
+
+// A project's name may be any text, and its forms change nothing unless they are edited.
+func TestProjectWithASlash(t *testing.T) {
+	const name = "연구/../50%2F a?b#c.v1"
+	l := newLab(t)
+	l.submit("minji", "project: "+quoted(name)+"\ncvlab: {command: train}\n", spec.Request{})
+	l.submit("minji", "project: team/vision\ncvlab: {command: train}\n", spec.Request{})
+	l.apply("minji", &fsm.SetProject{Name: name, Notes: new("첫 줄\nsecond line"), Tags: &[]string{"paper", "cvpr"}})
+	x := l.open("/projects/team/vision") // as a user would type it
+	x.read("team/vision", "h1")
+	x.read("1 experiment", "footer")
+	x.click(".rail a", "Projects")
+	x.click("td a", "연구")
+	x.read(name, "h1")
+	x.reload()
+	x.read("second line", ".remark")
+
+	edit := func() {
+		x.click(`.sieve button[aria-label="More"]`)
+		x.click(".menu button", "Edit project")
+	}
+	edit()
+	x.submitUntouched("pages/projects/menus.tsx", "dialog form")
+	x.until(`!document.querySelector("dialog")`)
+	edit()
+	x.click("dialog textarea")
+	x.write(" and more")
+	x.click("dialog button.main")
+	x.read("second line and more", ".remark")
 }
 
 // Names are text, whatever is in them.

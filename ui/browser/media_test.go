@@ -115,7 +115,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 			}
 			both(x, 3, 3, 1)
 
-			// In the enlarged view, the arrows switch between experiments.
+			// The enlarged view has the originals of both experiments, and the arrows switch the sample.
 			if mouse {
 				x.click(".side-by-side button.well")
 				x.click("dialog .pager button", "→")
@@ -124,19 +124,37 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 				x.see("dialog[open]")
 				x.press("ArrowRight")
 			}
-			x.loaded("dialog[open] img", "logs/lr0.0003/vis/epoch3/img_01.png")
+			x.loaded("dialog[open] img:not([src*='size='])", "logs/lr0.001/vis/epoch3/img_02.png", "logs/lr0.0003/vis/epoch3/img_02.png")
 			x.press("Escape")
+			x.until(`!location.search.includes("full")`)
 
 			// Another user who opens the URL sees the same view.
 			x.goTo(eval[string](x, "location.pathname + location.search"))
 			x.read(c.epoch, ".side-by-side .stepper")
-			both(x, 3, 3, 1)
+			both(x, 3, 3, 2)
 			if mouse && c.language == "en" {
 				x.accessible()
 				x.pictures("compare-samples")
 			}
 		}
 	}
+
+	// A run's Media tab leads to the same view, at the step that it shows.
+	x.dress(looks()[0])
+	x.goTo(fmt.Sprintf("/runs/%d?tab=media", ids[0]))
+	x.click(".strip button", "2")
+	x.click(".series button", "Compare with")
+	x.click(".menu button", fmt.Sprint("#", ids[1]))
+	x.loaded("dialog[open] img", "logs/lr0.001/vis/epoch2/img_00.png", "logs/lr0.0003/vis/epoch2/img_00.png")
+	x.until(`[...document.querySelectorAll("dialog .well")].every((e) => e.clientWidth > innerWidth * 0.45 && e.clientHeight > innerHeight * 0.7)`)
+	x.pictures("compare-originals")
+	x.examine(looks()[0])
+
+	// At their actual size, images that do not fit scroll together.
+	x.click("dialog button", "Actual size")
+	x.see("dialog .actual")
+	eval[bool](x, `document.querySelectorAll("dialog img").forEach((e) => (e.style.width = "3000px")), document.querySelector("dialog .well").scrollTo(400, 300), true`)
+	x.until(`[...document.querySelectorAll("dialog .well")].every((e) => e.scrollLeft === 400 && e.scrollTop === 300)`)
 }
 
 func TestMediaOfARun(t *testing.T) {

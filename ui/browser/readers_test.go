@@ -27,6 +27,8 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	if v := l.state.View(); v.For("kim").Hides(1) || !v.For("bob").Hides(1) {
 		t.Fatalf("the project is %+v", v.Project("thesis"))
 	}
+	x.click(".top button", "Private")
+	x.submitUntouched("pages/projects/readers.tsx", "dialog form")
 
 	x = l.openAs("bob", fsm.Member, "/queue")
 	x.allow("403")

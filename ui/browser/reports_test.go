@@ -93,6 +93,11 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.click("dialog button.main")
 	x.until("document.querySelector('textarea').value.includes('train_loss\\n```\\n\\n```chart\\nproject: vit-small\\ntop: 3\\nmetrics: train_loss\\n```')")
 
+	// Untouched, the form inserts a block with only the last choice of experiments.
+	x.click(".report-editor button", "Table")
+	x.submitUntouched("pages/reports/insert.tsx", "dialog form")
+	x.until("document.querySelector('textarea').value.includes('metrics: train_loss\\n```\\n\\n```table\\nproject: vit-small\\n```')")
+
 	// The draft survives leaving the page, and the list links back to it.
 	x.goTo("/reports")
 	x.click(".report-drafts a", "vit-small")

@@ -2,12 +2,15 @@ package browser
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	esbuild "github.com/evanw/esbuild/pkg/api"
 
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -274,7 +277,7 @@ func TestRun(t *testing.T) {
 	x.read("1h 10m left", ".about")
 	x.read("Machine went offline after 1h 10m", ".timeline")
 	x.read("resumed from epoch 29 of attempt 1", ".timeline")
-	x.picture("run-overview")
+	x.pictures("run-overview")
 
 	// The log of the first attempt is one click away, and has an address.
 	x.click(".timeline a", "Log")
@@ -284,8 +287,11 @@ func TestRun(t *testing.T) {
 	x.until(`!location.search.includes("attempt")`)
 	x.press("3")
 	x.see(".charts canvas")
+	x.pictures("run-charts")
 	x.press("4")
 	x.read("lr: 0.001", ".config")
+	x.read("→ vit-small lr=0.001", ".config .resolved")
+	x.pictures("run-config")
 	x.click(".config input")
 	x.write("lr=0.0003")
 	x.see("#run-others option")
@@ -296,10 +302,16 @@ func TestRun(t *testing.T) {
 	x.click(".tabs a", "System")
 	x.until(`document.querySelectorAll(".charts canvas").length === 6`)
 	x.read("Total 24 GiB", ".legend")
-	x.picture("run-system")
+	x.pictures("run-system")
 	x.click(".tabs a", "Files")
-	x.read("checkpoints/best.pt")
-	x.picture("run-files")
+	x.read("4 files", `tr:has([data-path="checkpoints/"])`)
+	x.pictures("run-files")
+	x.click(`[data-path="checkpoints/"] button`)
+	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.innerText.trim()).join() === ".cvlab/,out.log,checkpoints/,notes/,<b>x</b>.svg,samples/,confusion.png,config.yaml,metrics.csv"`)
+	x.click(`.bar-top input`)
+	x.write("best")
+	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.dataset.path).join() === "checkpoints/,checkpoints/best.pt"`)
+	x.press("Backspace", "Backspace", "Backspace", "Backspace")
 	x.see(`a[download][href*="/zip"]`)
 	x.click(`button[aria-label="Preview of samples/confusion.png"]`)
 	x.until(`document.querySelector("dialog img").naturalWidth === 1`)
@@ -328,7 +340,19 @@ func TestFailedRun(t *testing.T) {
 	x.read("CUDA out of memory", ".log .chosen")
 	x.press("e")
 	x.read("Traceback", ".log .chosen")
-	_ = token
+	x.until(`[...document.querySelectorAll(".logline.trace")].map((e) => e.classList[2]).join() === "head,frame,code,error"`)
+
+	// An attempt without recorded times shows none.
+	x.click(".log button", "Timestamps")
+	x.read("This attempt has no timestamps", ".log")
+	x.until(`!document.querySelector(".logline time")`)
+	failed := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
+	times := slices.Concat(outlog.TimesHeader(outlog.Gap{}), outlog.Mark{End: int64(len(training(12))) + 1, At: failed.Add(-time.Minute)}.Encode(), outlog.Mark{End: 1 << 20, At: failed}.Encode())
+	l.change(func() { l.files[token] = map[string]written{runs.OutputTimes: {data: string(times)}} })
+	x.reload()
+	x.until(`((e) => e.previousElementSibling.querySelector("time").dateTime + " " + e.querySelector("time").dateTime)(document.querySelector(".trace.head")) === "2026-03-04T05:05:07Z 2026-03-04T05:06:07Z"`)
+	x.pictures("run-traceback")
+	x.click(".log button", "Timestamps")
 
 	// It is sent back by keyboard alone.
 	eval[bool](x, `[...document.querySelectorAll(".acts button")].find((e) => e.innerText === "Retry").focus(), true`)

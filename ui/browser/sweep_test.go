@@ -221,6 +221,9 @@ func TestWorkspaceStandsStillOnAPhone(t *testing.T) {
 		if shift, moved := x.layoutShift(); shift > mostShift {
 			t.Errorf("%s shifts by %.3f: %v", path, shift, moved)
 		}
+		if strings.Contains(path, "sweep") && !eval[bool](x, firstRow+`.getBoundingClientRect().bottom < innerHeight * 0.6`) {
+			t.Error("the first run is not on the first screen")
+		}
 		x.picture("phone" + strings.NewReplacer("/", "-", "?", "-").Replace(path))
 	}
 }

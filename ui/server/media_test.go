@@ -182,3 +182,22 @@ func TestLinesOfAKind(t *testing.T) {
 	}
 	l.want(400, "GET", "/api/queue/1/logs/find?only=all", tokenBob, "")
 }
+
+func TestTrainingLogsAreNotMedia(t *testing.T) {
+	l := labWithMedia(t, map[string]string{
+		"metrics.csv": "step,loss\n1,2\n", "yolo/results.csv": "   epoch;  \"loss\"\r\n1;2\r\n",
+		"eval/class_metrics.csv": "class,ap\ncat,0.5\n", "val/preds.csv": "epoch,label,pred\n1,a,b\n",
+	})
+	var all api.Media
+	within(t, "the listing ends", func() bool {
+		all = decoded[api.Media](t, l.want(200, "GET", "/api/queue/1/media", tokenBob, ""))
+		return !all.Listing
+	})
+	got := map[string]bool{}
+	for _, s := range all.Series {
+		got[s.Newest.Path] = true
+	}
+	if len(got) != 2 || !got["eval/class_metrics.csv"] || !got["val/preds.csv"] {
+		t.Errorf("the media are %v", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -181,5 +182,27 @@ func TestUsageHasDiskSpace(t *testing.T) {
 	l.apply(&fsm.DeleteFiles{Experiments: []uint64{2}})
 	if left := usage("").Total.DiskBytes; left != 100 {
 		t.Errorf("%d bytes after a deletion", left)
+	}
+}
+
+func TestUsageByDay(t *testing.T) {
+	l := newLab(t)
+	l.submit("ana", fsm.Spec{Project: "cats", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}})
+	midnight := (fsm.DayOf(time.Now()) + 2).Begin()
+	token := l.later("machinery", 0, &fsm.Assign{Experiment: 1, Node: nodeA, GPUs: []string{gpuA}}).Token
+	l.later(nodeA, time.Until(midnight)-time.Hour, &fsm.Start{Token: token, Node: nodeA, BootID: "boot1"})
+	l.later(nodeA, time.Until(midnight)+2*time.Hour, &fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCompleted})
+	rows := decoded[api.UsageAnswer](t, l.want(200, "GET", "/api/usage?daily=true&by=user&until=2999-01", tokenViewer, "")).Rows
+	if len(rows) != 2 {
+		t.Fatalf("rows %+v", rows)
+	}
+	for i, r := range rows {
+		day := midnight.AddDate(0, 0, -i).Format(time.DateOnly)
+		if r.Day != day || r.Month != day[:7] || r.User != "ana" || math.Abs(float64(r.GPUSeconds)/3600-float64(2-i)) > 0.1 {
+			t.Errorf("%s: %+v, want %d hours", day, r, 2-i)
+		}
+	}
+	if body := l.want(200, "GET", "/api/usage?until=2999-01", tokenViewer, "").Body.String(); strings.Contains(body, `"day"`) {
+		t.Errorf("monthly rows have a day: %s", body)
 	}
 }
