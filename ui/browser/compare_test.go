@@ -91,6 +91,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.read("0.0001 0.0003 0.001", "dialog .coloring .legend")
 	x.until(`new Set([...document.querySelectorAll("dialog .legend.names line")].map((e) => e.style.stroke)).size === 3`)
 	x.pictures("compare-full")
+	eval[bool](x, axe+"; true")
 	x.examine(looks()[0])
 	x.press("Escape")
 	x.until(`!document.querySelector("dialog") && ` + paint + `.every((n, i) => i < 3 ? n > 30 : n === 0)`)

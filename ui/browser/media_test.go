@@ -148,6 +148,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 	x.loaded("dialog[open] img", "logs/lr0.001/vis/epoch2/img_00.png", "logs/lr0.0003/vis/epoch2/img_00.png")
 	x.until(`[...document.querySelectorAll("dialog .well")].every((e) => e.clientWidth > innerWidth * 0.45 && e.clientHeight > innerHeight * 0.7)`)
 	x.pictures("compare-originals")
+	eval[bool](x, axe+"; true")
 	x.examine(looks()[0])
 
 	// At their actual size, images that do not fit scroll together.

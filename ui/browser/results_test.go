@@ -69,8 +69,8 @@ func (x *tab) download(menu, item string) []string {
 
 func TestTablesShowTheResultRow(t *testing.T) {
 	x := fourEndings(t).open("/projects/paper?curves=no")
-	x.column(".table", "val_acc (max)", "★ 0.82", "0.81", "0.75 (failed)", "(diverged)")
-	x.column(".table", "test_acc (at best)", "0.73", "0.71", "0.43", "")
+	x.column(".table", "val_acc (max)", "★ 0.8200", "0.8100", "0.7500 (failed)", "(diverged)")
+	x.column(".table", "test_acc (at best)", "0.7300", "0.7100", "0.4300", "")
 	x.column(".table", "Best step", "2", "2", "1", "")
 	x.picture("result-row")
 	file := x.download(`.sieve button[aria-label="More"]`, "Export CSV")
@@ -79,15 +79,15 @@ func TestTablesShowTheResultRow(t *testing.T) {
 	}
 
 	x.chooseValues("last")
-	x.column(".table", "test_acc (last)", "0.61", "0.66", "0.43", "0.12")
+	x.column(".table", "test_acc (last)", "0.6100", "0.6600", "0.4300", "0.1200")
 	x.chooseValues("best")
-	x.column(".table", "test_acc (max)", "0.73", "0.79", "0.43", "0.42")
+	x.column(".table", "test_acc (max)", "0.7300", "0.7900", "0.4300", "0.4200")
 	x.read("val_loss (min)", ".table")
 	x.press("v")
-	x.column(".runs", "test_acc (max)", "0.73", "0.79", "0.43", "0.42")
+	x.column(".runs", "test_acc (max)", "0.7300", "0.7900", "0.4300", "0.4200")
 	x.chooseValues("result")
-	x.column(".runs", "test_acc (at best)", "0.73", "0.71", "0.43", "")
-	x.read("0.75 (failed)", ".runs")
+	x.column(".runs", "test_acc (at best)", "0.7300", "0.7100", "0.4300", "")
+	x.read("0.7500 (failed)", ".runs")
 
 	x.goTo("/projects/paper?curves=no&group=width")
 	x.read("1 diverged", ".table")
@@ -95,16 +95,16 @@ func TestTablesShowTheResultRow(t *testing.T) {
 
 	// A saved view names a metric as an earlier release did.
 	x.goTo("/projects/paper?curves=no&columns=" + url.QueryEscape("last:results/test_acc") + "&sort=-last:results/test_acc")
-	x.column(".table", "test_acc (last)", "0.66", "0.61", "0.43", "0.12")
+	x.column(".table", "test_acc (last)", "0.6600", "0.6100", "0.4300", "0.1200")
 	x.chooseValues("result")
-	x.column(".table", "test_acc (at best)", "0.71", "0.73", "0.43", "")
+	x.column(".table", "test_acc (at best)", "0.7100", "0.7300", "0.4300", "")
 
 	// The direction of a chosen metric follows from its name.
 	x.goTo("/projects/paper?curves=no")
 	x.click(".sieve button", "Goal")
 	x.click(".menu button", "val_loss")
 	x.read("Goal: val_loss ↓", ".sieve")
-	x.column(".table", "test_acc (at best)", "0.66", "0.73", "0.43", "")
+	x.column(".table", "test_acc (at best)", "0.6600", "0.7300", "0.4300", "")
 }
 
 func TestRunShowsItsResultRow(t *testing.T) {

@@ -304,7 +304,7 @@ func TestRun(t *testing.T) {
 	x.read("Total 24 GiB", ".legend")
 	x.pictures("run-system")
 	x.click(".tabs a", "Files")
-	x.read("4 files", `tr:has([data-path="checkpoints/"])`)
+	x.read("5 files", `tr:has([data-path="checkpoints/"])`)
 	x.pictures("run-files")
 	x.click(`[data-path="checkpoints/"] button`)
 	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.innerText.trim()).join() === ".cvlab/,out.log,checkpoints/,notes/,<b>x</b>.svg,samples/,confusion.png,config.yaml,metrics.csv"`)
@@ -340,7 +340,7 @@ func TestFailedRun(t *testing.T) {
 	x.read("CUDA out of memory", ".log .chosen")
 	x.press("e")
 	x.read("Traceback", ".log .chosen")
-	x.until(`[...document.querySelectorAll(".logline.trace")].map((e) => e.classList[2]).join() === "head,frame,code,error"`)
+	x.until(`[...document.querySelectorAll(".logline[data-trace]")].map((e) => e.dataset.trace + " " + e.offsetHeight).join() === "head 18,frame 18,code 18,error 18"`)
 
 	// An attempt without recorded times shows none.
 	x.click(".log button", "Timestamps")
@@ -350,7 +350,7 @@ func TestFailedRun(t *testing.T) {
 	times := slices.Concat(outlog.TimesHeader(outlog.Gap{}), outlog.Mark{End: int64(len(training(12))) + 1, At: failed.Add(-time.Minute)}.Encode(), outlog.Mark{End: 1 << 20, At: failed}.Encode())
 	l.change(func() { l.files[token] = map[string]written{runs.OutputTimes: {data: string(times)}} })
 	x.reload()
-	x.until(`((e) => e.previousElementSibling.querySelector("time").dateTime + " " + e.querySelector("time").dateTime)(document.querySelector(".trace.head")) === "2026-03-04T05:05:07Z 2026-03-04T05:06:07Z"`)
+	x.until(`((e) => e.previousElementSibling.querySelector("time").dateTime + " " + e.querySelector("time").dateTime)(document.querySelector("[data-trace=head]")) === "2026-03-04T05:05:07Z 2026-03-04T05:06:07Z"`)
 	x.pictures("run-traceback")
 	x.click(".log button", "Timestamps")
 

@@ -11,7 +11,7 @@ const weightOf = (at: number) => (at === 0 ? 0 : Math.min(maxSmoothing, 1 - (1 -
 const placeOf = (weight: number) => Math.round(100 * (1 - Math.sqrt(1 - weight)));
 
 /** How all charts of a page are drawn. */
-export function ViewBar({ axes, ranked, children }: { axes: readonly Axis[]; ranked: boolean; children?: ComponentChildren }) {
+export function ViewBar({ axes, ranked, coloring, children }: { axes: readonly Axis[]; ranked: boolean; coloring: ComponentChildren; children?: ComponentChildren }) {
   const v = view.value;
   const [at, slide] = useState(placeOf(v.smoothing));
   const said = useRef(v.smoothing); // what comes back from here must not move a slider that somebody still holds
@@ -46,6 +46,7 @@ export function ViewBar({ axes, ranked, children }: { axes: readonly Axis[]; ran
         <input type="range" min="0" max="97" value={at} onInput={(e) => slide(Number(e.currentTarget.value))} aria-valuetext={number(weightOf(at), 3)} />
         <output>{number(weightOf(at), 2)}</output>
       </label>
+      {coloring}
       {v.zoom && <button type="button" onClick={() => setView({ zoom: null })}>{t("charts.all")}</button>}
     </div>
   );

@@ -111,7 +111,7 @@ export function Charts(p: Props) {
   const sections = arrange(wanted, p.goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const ranked = p.runs.length > 1 && keys.some((key) => p.goals?.[key]);
-  const tools = <><ViewBar axes={axes} ranked={ranked} />{p.coloring}</>;
+  const tools = <ViewBar axes={axes} ranked={ranked} coloring={p.coloring} />;
   const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
@@ -119,10 +119,9 @@ export function Charts(p: Props) {
   }
   return (
     <div class="charts">
-      <ViewBar axes={axes} ranked={ranked}>
+      <ViewBar axes={axes} ranked={ranked} coloring={p.coloring}>
         {keys.length > 6 && <input type="search" placeholder={t("charts.search", { n: keys.length })} aria-label={t("charts.search", { n: keys.length })} value={word} onInput={(e) => search(e.currentTarget.value)} />}
       </ViewBar>
-      {p.coloring}
       {(p.grouped || p.runs.length > 1) && <Legend entries={entriesOf(p)} lit={p.lit} most={narrow.value ? 4 : colors} />}
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
       {(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}

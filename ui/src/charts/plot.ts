@@ -91,7 +91,7 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
         space: 30,
         label: style.title.length > letters ? `${style.title.slice(0, letters - 1)}…` : style.title,
         ...(style.logY ? log : {}),
-        values: (_u, marks) => marks.map((m) => (m === null ? "" : style.say === value ? brief(Number(m.toPrecision(10))) : style.say(m))),
+        values: (_u, marks) => marks.map((m) => (m === null ? "" : style.say === value ? brief(Number(m.toPrecision(10)), marks) : style.say(m))),
         size: (_u, names) => 14 + 6.2 * Math.max(2, ...(names ?? []).map((n) => n.length)),
       },
     ],

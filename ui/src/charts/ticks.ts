@@ -14,10 +14,9 @@ export const countable = (min: number, max: number): boolean => Math.floor(max) 
 /** Returns the distances between marks that a range of steps or epochs may have. */
 export const stridesOf = (min: number, max: number): number[] => strides.filter((s) => s >= 1 || !countable(min, max));
 
-/** A round number in as few letters as it needs. */
-export function brief(n: number): string {
-  const size = Math.abs(n);
-  if (size !== 0 && (size < 1e-3 || size >= 1e6)) return n.toExponential().replace("e+", "e");
+/** Formats one of the marks of an axis briefly. If any of them needs an exponent, all get one. */
+export function brief(n: number, marks: readonly (number | null)[] = [n]): string {
+  if (n !== 0 && marks.some((m) => m && (Math.abs(m) < 1e-3 || Math.abs(m) >= 1e6) && Math.abs(m) > 1e-12 * Math.abs(n))) return n.toExponential().replace("e+", "e");
   return value(n);
 }
 

@@ -24,14 +24,10 @@ export function LastLines({ id, attempt, ended }: { id: number; attempt: number;
   }
   useEffect(() => source?.want(missing));
   const last = lines.filter((line) => plain(line).trim()).slice(-shown);
-  const traced = (n: number): string => {
-    const part = tracePart((i) => plain(last[i]!), n);
-    return part && `trace ${part}`;
-  };
   const state = source?.state.value;
   return (
     <div class="log last" role="log" aria-live="off" aria-label={t("run.tail")} tabIndex={0}>
-      {last.map((line, n) => <div class={traced(n)}>{spans(line).map((s) => (s.look ? <span class={s.look}>{s.text}</span> : s.text))}</div>)}
+      {last.map((line, n) => <div data-trace={tracePart((i) => plain(last[i]!), n) || undefined}>{spans(line).map((s) => (s.look ? <span class={s.look}>{s.text}</span> : s.text))}</div>)}
       {count === 0 && source && state !== "opening" && <span class="muted">{t(state === "away" ? "log.away" : "log.quiet")}</span>}
     </div>
   );

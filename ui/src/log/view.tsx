@@ -6,6 +6,7 @@ import { useKeys } from "../lib/keys";
 import { t } from "../i18n/i18n";
 import { age, bytes, exactly, number, percent, when } from "../lib/format";
 import { kept } from "../lib/keep";
+import { narrow } from "../lib/media";
 import { go, place } from "../lib/router";
 import { copy } from "../parts/copy";
 import { Icon } from "../parts/icon";
@@ -82,12 +83,11 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
     if ("missing" in line) for (const i of line.missing) missing.add(i);
     const at = timed && "from" in line ? source.times.at(line.from) : null;
     if (at === undefined && "from" in line) untimed ??= line.from;
-    const stamp = at ? when(at, true) : "";
+    const stamp = at ? when(at, true).slice(narrow.value ? -8 : 0) : ""; // a phone has no room for the date
     stampWidth = Math.max(stampWidth, stamp.length + (stamp.match(/[가-힣]/g)?.length ?? 0));
-    const trace = tracePart(textOf, n);
-    const look = [trace && `trace ${trace}`, chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
+    const look = [chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
     shown.push(
-      <div key={fold ? `fold ${fold.from}` : n} class={`logline ${look}`} data-line={n + 1}>
+      <div key={fold ? `fold ${fold.from}` : n} class={`logline ${look}`} data-line={n + 1} data-trace={tracePart(textOf, n) || undefined}>
         <a href={`#L${n + 1}`} tabIndex={-1} onClick={(e) => {
           if (filtered) show(n);
           if (!e.shiftKey || !chosen) return;

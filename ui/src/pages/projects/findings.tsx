@@ -1,13 +1,13 @@
 import type { Analysis, Effect, NextSweep, Ranking, ResultRow } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
-import { column, number, percent } from "../../lib/format";
+import { number, percent } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
 import { narrow } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
 import { clonePath } from "./results";
 import { Scatter } from "./scatter";
-import { setting, type Trait } from "./values";
+import { formatMeans, setting, type Trait } from "./values";
 
 interface Props {
   analysis: Analysis;
@@ -27,7 +27,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const rank = (key: string) => (key === "command" ? effects.length + 2 : effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
   const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
   const metric = t(ranking.goal === "min" ? "projects.min" : "projects.max", { name: ranking.metric });
-  const format = column(a.groups!.flatMap((g) => [g.mean, ...(g.deviation && g.mean !== null ? [g.mean + g.deviation] : [])]));
+  const format = formatMeans(a.groups!);
   const n = best.outcomes.completed;
   const failed = rows.filter((e) => e.outcome === "left_out" && e.status === "failed").length;
   const counts = { ...a.outcomes, failed, left_out: a.outcomes.left_out - failed };

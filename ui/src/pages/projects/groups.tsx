@@ -2,13 +2,13 @@ import { useMemo, useState } from "preact/hooks";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
-import { column, number } from "../../lib/format";
+import { number } from "../../lib/format";
 import { go } from "../../lib/router";
 import { Table, type Column } from "../../parts/table";
 import type { Group, Grouping } from "./grouping";
 import { clonePath, useSteady } from "./results";
 import { drawnAtFirst, Marked, Split, useColors, type Shared } from "./split";
-import { goalOf, show, spread, widthOf, type Trait } from "./values";
+import { formatMeans, goalOf, show, spread, widthOf, type Trait } from "./values";
 
 /**
  * Grouped runs: the mean, spread and count of each metric on a shared scale, next to the mean
@@ -36,7 +36,7 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
   const of = (g: Group, x: Trait) => spread(g.completed.map(x.of));
   const scales = useMemo(() => metrics.map((x) => {
     const all = p.groups.map((g) => of(g, x)).filter((s) => s.n > 0);
-    return { from: Math.min(...all.map((s) => s.mean - s.deviation)), to: Math.max(...all.map((s) => s.mean + s.deviation)), format: column(all.flatMap((s) => [s.mean, ...(Number.isInteger(s.deviation) ? [] : [s.mean + s.deviation])])) };
+    return { from: Math.min(...all.map((s) => s.mean - s.deviation)), to: Math.max(...all.map((s) => s.mean + s.deviation)), format: formatMeans(all) };
   }), [p.groups, p.shown]);
   const mean = (g: Group, x: Trait) => {
     const s = of(g, x);

@@ -1,7 +1,7 @@
 import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
 import { arrange, driven } from "../../charts/order";
 import { t } from "../../i18n/i18n";
-import { number, value } from "../../lib/format";
+import { column, number, value } from "../../lib/format";
 import type { Values } from "../../parts/values";
 
 /** A config value or a metric value. */
@@ -14,6 +14,8 @@ export interface Trait {
   name: string;
   of: (e: ResultRow) => Cell;
   metric: boolean;
+  /** For a metric: formats a value with the decimals of its whole column. */
+  format?: (value: number) => string;
   /** For a key: setting, seed or label. The step and epoch of the result have the role position. */
   role?: string;
 }
@@ -80,12 +82,11 @@ export function metricTraits(results: ResultTable | null): Trait[] {
   const r = results?.ranking;
   const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => e.result?.[unit] != null))
     .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => e.result?.[unit] ?? null }));
-  return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => ({
-    id: `${how}:${name}`,
-    name: t(`projects.${how}`, { name }),
-    metric: true,
-    of: `${how}:${name}` === goalOf(r) ? (e) => e.value : how === "at" ? (e) => e.result?.values[name] ?? null : (e) => e.metrics?.[name]?.[how] ?? null,
-  })))];
+  return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => {
+    const of = (e: ResultRow): number | null => (`${how}:${name}` === goalOf(r) ? e.value : how === "at" ? e.result?.values[name] : e.metrics?.[name]?.[how]) ?? null;
+    let format: Trait["format"]; // computed only for the columns that are shown
+    return { id: `${how}:${name}`, name: t(`projects.${how}`, { name }), metric: true, of, format: (v) => (format ??= column((results?.runs ?? []).map(of)))(v) };
+  }))];
 }
 
 /** The IDs of a metric's traits for a choice. A metric without a direction has two best values. */
@@ -121,8 +122,8 @@ const isFinal = (x: Trait, e: ResultRow): boolean => x.id.startsWith("at:") && !
 /** Formats a run's value of a trait. */
 export function cellText(x: Trait, e: ResultRow): string {
   const c = x.of(e);
-  if (isFinal(x, e)) return t("result.final", { value: show(c, true) });
-  return unknown(x, e) ? "?" : x.role === "position" && typeof c === "number" ? number(c, 2) : show(c, x.metric);
+  const text = typeof c !== "number" ? show(c, x.metric) : x.role === "position" ? number(c, 2) : x.format?.(c) ?? show(c, x.metric);
+  return isFinal(x, e) ? t("result.final", { value: text }) : unknown(x, e) ? "?" : text;
 }
 
 /** The keys that get a column: up to `most`, preferring those with the largest effect. */
@@ -191,6 +192,11 @@ export function spread(cells: readonly Cell[]): { n: number; mean: number; devia
   const all = cells.filter((c): c is number => typeof c === "number" && Number.isFinite(c));
   const mean = all.reduce((sum, v) => sum + v, 0) / all.length;
   return { n: all.length, mean, deviation: all.length > 1 ? Math.sqrt(all.reduce((sum, v) => sum + (v - mean) ** 2, 0) / (all.length - 1)) : 0 };
+}
+
+/** Returns one format for means and their deviations. It has decimals unless all are whole numbers. */
+export function formatMeans(all: readonly { mean: number | null; deviation: number | null }[]): ReturnType<typeof column> {
+  return column(all.flatMap((s) => (s.mean === null ? [] : [s.mean, s.mean + (s.deviation ?? 0)])));
 }
 
 /** The width in pixels of a column with these strings, so that no number is truncated. */

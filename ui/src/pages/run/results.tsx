@@ -41,7 +41,7 @@ export function MainValues({ run, goal }: { run: Detail; goal: string }) {
   const values = chosenValues(!!row);
   const at = values === "result" ? row : null;
   return (
-    <div class="glance figures">
+    <div class="glance mainvalues">
       {values === "best" ? <BestOfEach run={run} names={names} /> : names.map((name) => <Named key={name} name={name} text={at ? valueIn(at, name) : latest(run.metrics[name]!)} />)}
       {run.result?.diverged && <Flag of={run.result} />}
       <ValuesSelect ranked={!!row} />
