@@ -83,6 +83,11 @@ func (s *Server) knows(host string) bool {
 	if host == "localhost" || net.ParseIP(host) != nil || host != "" && strings.EqualFold(host, s.nodeName) {
 		return true
 	}
+	if p := s.Cluster.State().View().IdentityProvider(); p != nil && host != "" { // the provider redirects to p.Address
+		if u, err := url.Parse(p.Address); err == nil && hostOf(u.Host) == host {
+			return true
+		}
+	}
 	if s.allowedHosts == nil || host == "" {
 		return false
 	}

@@ -1,91 +1,28 @@
 package server
 
 import (
-	"crypto"
-	"crypto/rand"
-	"crypto/rsa"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/json"
-	"fmt"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/signin/providertest"
 )
 
 // university is an identity provider on loopback. It signs in every visitor with the configured
 // claims.
 type university struct {
-	*httptest.Server
+	*providertest.Provider
 	t      testing.TB
-	key    *rsa.PrivateKey
 	claims map[string]any // of the user at the browser
 	info   map[string]any // the response of the user info endpoint
-	asked  map[string]url.Values
 }
 
 func newUniversity(t testing.TB) *university {
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
-	u := &university{t: t, key: key, asked: map[string]url.Values{}}
-	routes := http.NewServeMux()
-	answer := func(w http.ResponseWriter, v any) {
-		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(v); err != nil {
-			t.Error(err)
-		}
-	}
-	routes.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, map[string]any{"issuer": u.URL, "authorization_endpoint": u.URL + "/authorize", "token_endpoint": u.URL + "/token", "userinfo_endpoint": u.URL + "/userinfo", "jwks_uri": u.URL + "/keys", "scopes_supported": []string{"openid", "groups"}})
-	})
-	routes.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { answer(w, u.info) })
-	routes.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
-		b64 := base64.RawURLEncoding.EncodeToString
-		answer(w, map[string]any{"keys": []any{map[string]any{"kty": "RSA", "alg": "RS256", "use": "sig", "kid": "1", "n": b64(key.N.Bytes()), "e": b64(big.NewInt(int64(key.E)).Bytes())}}})
-	})
-	routes.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
-		if err := r.ParseForm(); err != nil {
-			t.Error(err)
-		}
-		began := u.asked[r.Form.Get("code")]
-		proof := sha256.Sum256([]byte(r.Form.Get("code_verifier")))
-		if _, secret, _ := r.BasicAuth(); began == nil || secret != "client-secret" || base64.RawURLEncoding.EncodeToString(proof[:]) != began.Get("code_challenge") {
-			w.WriteHeader(http.StatusBadRequest)
-			answer(w, map[string]any{"error": "invalid_grant"})
-			return
-		}
-		claims := map[string]any{"iss": u.URL, "aud": "cvlab", "exp": time.Now().Add(time.Hour).Unix(), "iat": time.Now().Unix(), "nonce": began.Get("nonce")}
-		for name, value := range u.claims {
-			claims[name] = value
-		}
-		answer(w, map[string]any{"access_token": "x", "token_type": "Bearer", "id_token": u.sign(claims)})
-	})
-	u.Server = httptest.NewServer(routes)
-	t.Cleanup(u.Close)
-	return u
-}
-
-func (u *university) sign(claims map[string]any) string {
-	body, err := json.Marshal(claims)
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	text := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + base64.RawURLEncoding.EncodeToString(body)
-	sum := sha256.Sum256([]byte(text))
-	signature, err := rsa.SignPKCS1v15(rand.Reader, u.key, crypto.SHA256, sum[:])
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
+	return &university{t: t, Provider: providertest.New(t, providertest.Options{ClientID: "cvlab", Scopes: []string{"openid", "profile", "email", "groups"}})}
 }
 
 // visit follows the redirects to the provider and back, as a browser would, and returns the final
@@ -97,17 +34,17 @@ func (u *university) visit(l *lab, change func(back url.Values)) *httptest.Respo
 	if err != nil || w.Code != http.StatusSeeOther || !strings.HasPrefix(there.String(), u.URL+"/authorize") {
 		u.t.Fatalf("to the provider: %d, %q, %v: %s", w.Code, there, err, w.Body)
 	}
-	asked := there.Query()
-	code := fmt.Sprint("code-", len(u.asked))
-	u.asked[code] = asked
-	cookie, _, _ := strings.Cut(w.Header().Get("Set-Cookie"), ";")
-	back := url.Values{"state": {asked.Get("state")}, "code": {code}}
-	if change != nil {
-		change(back)
-	}
-	to, err := url.Parse(asked.Get("redirect_uri"))
+	u.SetAccount(u.claims, u.info)
+	authorized := httptest.NewRecorder()
+	u.Config.Handler.ServeHTTP(authorized, httptest.NewRequest("GET", there.String(), nil))
+	to, err := url.Parse(authorized.Header().Get("Location"))
 	if err != nil || to.Path != "/login/callback" {
 		u.t.Fatalf("the provider is told to send people to %q: %v", to, err)
+	}
+	cookie, _, _ := strings.Cut(w.Header().Get("Set-Cookie"), ";")
+	back := to.Query()
+	if change != nil {
+		change(back)
 	}
 	return l.ask("GET", "/login/callback?"+back.Encode(), "", "", "Cookie: "+cookie)
 }

@@ -30,8 +30,12 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 			l.apply(&fsm.Subscribe{Subscription: fsm.Subscription{ID: user, User: user, Project: "default", URL: "https://chat.example/" + user}})
 		}
 
+		preview := decoded[api.UserRemoval](t, l.ask("GET", "/api/users/kim/removal", tokenAdmin, ""))
 		got := decoded[api.MessageAnswer](t, l.ask("DELETE", "/api/users/kim", tokenAdmin, ""))
-		want := &api.UserRemoval{Shells: []uint64{3}, Held: []uint64{4, 5}, Subscriptions: 1, Reservations: []uint64{1}, Running: []uint64{1, 2}, CancelCommand: "cvlab cancel 1-2"}
+		want := &api.UserRemoval{Shells: []uint64{3}, Held: []uint64{4, 5}, Subscriptions: 1, Reservations: []uint64{1}, Running: []uint64{1, 2}, CancelCommand: "cvlab cancel 1-2", Tokens: 1}
+		if diff := cmp.Diff(want, &preview); diff != "" {
+			t.Errorf("the preview (-want +got):\n%s", diff)
+		}
 		if diff := cmp.Diff(want, got.Removal); diff != "" || !strings.HasSuffix(got.Message, want.CancelCommand) {
 			t.Errorf("%s (-want +got):\n%s", got.Message, diff)
 		}
