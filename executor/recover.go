@@ -67,7 +67,7 @@ func (r *Runner) Recover(ctx context.Context) ([]Found, error) {
 		name := e.Name()
 		dir := r.dir(name)
 		switch {
-		case strings.HasPrefix(name, ".prepare-"): // Prepare was interrupted; nothing can have used it
+		case strings.HasPrefix(name, ".prepare-"), strings.HasPrefix(name, oncePrefix): // Prepare or RunOnce was interrupted
 			if err := os.RemoveAll(dir); err != nil {
 				r.log.Warn("remove unfinished attempt", "dir", dir, "error", err)
 			}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"os"
@@ -16,9 +17,22 @@ func (n *Node) URL() string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// names are what people may call this machine in a URL: its names and its addresses.
+// publicURL returns the URL of the web UI for browsers on other machines. It uses the name in the
+// certificate of --tls-cert, because browsers trust the node only under that name. It returns "" if
+// the node has no such name and listens only on loopback.
+func (n *Node) publicURL() string {
+	host, port, _ := net.SplitHostPort(n.member.Address(n.http.Addr()))
+	name := n.certs.Name(n.hosts.List())
+	if name == "" && net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return "https://" + net.JoinHostPort(cmp.Or(name, host), port)
+}
+
+// names are what people may call this machine in a URL: its names and its addresses. They go into the
+// node's own certificate, which scripts pin, so an upgrade must not change them.
 func (n *Node) names() []string {
-	names := []string{"localhost", "127.0.0.1", "::1", n.o.Name}
+	names := append([]string{"localhost", "127.0.0.1", "::1", n.o.Name}, n.o.AllowedHosts...)
 	if host, err := os.Hostname(); err == nil {
 		names = append(names, host)
 		if short, _, found := strings.Cut(host, "."); found {
@@ -37,6 +51,5 @@ func (n *Node) names() []string {
 	return names
 }
 
-// allowedHosts are the values of the Host header that belong to this machine. Anything else is another site's name that
-// was made to point here, to use the browser's cookie.
-func (n *Node) allowedHosts() []string { return n.names() }
+// knownHost reports whether the name in a Host header belongs to this machine.
+func (n *Node) knownHost(host string) bool { return n.certs.Covers(host) || n.hosts.Has(host) }

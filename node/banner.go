@@ -20,8 +20,10 @@ type Banner struct {
 	GPUs    string // human-readable summary
 	// Accounts describes the accounts under which experiments run on this machine.
 	Accounts message.Message
-	// URL is the node's address for local programs. HTTP is its host:port for remote ones.
-	URL, HTTP string
+	// Unable is why this machine runs no experiments, or zero.
+	Unable message.Message
+	// URL is the node's address for local programs. PublicURL is that for other machines, or "".
+	URL, PublicURL string
 	// Mesh is the host:port that other machines use to join.
 	Mesh string
 	// Invitation is nil if no invitation was requested.
@@ -45,7 +47,7 @@ func (n *Node) Banner(ctx context.Context, machines int) (Banner, error) {
 		return Banner{}, err
 	}
 	w := Banner{
-		Cluster: n.member.Name(), Node: n.o.Name, GPUs: n.cards(), URL: n.URL(), HTTP: n.member.Address(n.http.Addr()),
+		Cluster: n.member.Name(), Node: n.o.Name, GPUs: n.cards(), URL: n.URL(), PublicURL: n.publicURL(), Unable: n.cannotRun(),
 		Mesh: n.member.Address(n.mesh.Addr()), // may not be in the registry yet
 	}
 	w.Accounts = status.AccountsMessage(status.Accounts(n.member.State().View()), os.Geteuid() == 0)

@@ -18,7 +18,10 @@ import (
 // alerts gives all that people should know of this machine's attempts and, while it leads, of the others.
 func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.NodeAlerts {
 	b := health.NewNodeAlerts(k, n.archive.Warnings())
-	b.Alerts, b.Unable = slices.Concat(gpu.Troubles(n.monitor.Reading()), aside, n.certs.Alerts()), n.unable
+	b.Alerts, b.Unable = slices.Concat(gpu.Troubles(n.monitor.Reading()), aside, n.certs.Alerts()), n.cannotRun()
+	if !b.Unable.IsZero() {
+		b.Alerts = append(b.Alerts, b.Unable)
+	}
 	if !n.o.NoExec {
 		b.Alerts = append(b.Alerts, status.AccountsAdvice(n.member.State().View())...)
 	}

@@ -36,11 +36,13 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/doctor"
 	"github.com/deveronica/cvlab/node/internal/attach"
 	"github.com/deveronica/cvlab/node/internal/codestore"
 	"github.com/deveronica/cvlab/node/internal/dispatch"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/node/internal/hostnames"
 	"github.com/deveronica/cvlab/node/internal/httpserver"
 	"github.com/deveronica/cvlab/node/internal/kit"
 	"github.com/deveronica/cvlab/node/internal/leader"
@@ -81,6 +83,7 @@ type Node struct {
 	gate     *runaccess.Gate
 	token    string
 	certs    *tlscert.Store
+	hosts    *hostnames.Names
 
 	member  *cluster.Member
 	monitor *gpu.Monitor
@@ -105,12 +108,15 @@ type Node struct {
 	notifier *notify.Notifier
 	attach   *attach.Proxy
 	travel   *travel.Service
+	doctor   *doctor.Cluster
 
 	kitInventory *kit.Inventory
 	capacity     fsm.Resources // what it offers to runs
 	shortages    *shortage.Log
 
-	unable message.Message // why it runs no experiments; zero if it does
+	// unable is why it cannot control processes, and noAccess why users cannot reach its data
+	// directory. See cannotRun.
+	unable, noAccess message.Message
 
 	memberMu sync.Mutex // the monitor asks for held GPUs before there is a member
 }
@@ -126,6 +132,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 		return nil, optionError{err}
 	}
 	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList(), shortages: &shortage.Log{}}
+	n.hosts = hostnames.New(hostname, append([]string{o.Advertise, o.Name}, o.AllowedHosts...)...)
 	for _, step := range []func(context.Context) error{
 		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.openArchive, n.openHandlers, n.shareData,
 	} {
@@ -247,6 +254,7 @@ func (n *Node) openExecutor(ctx context.Context) error {
 		return err
 	}
 	n.tryProcesses(ctx, n.runner.Supervisor())
+	n.tryAccess()
 	return n.refuseRemoved(n.id)
 }
 
@@ -291,7 +299,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.vault = &vault.Vault{Key: n.sealed, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit, Announce: n.member.Announce, Logger: logger.With("component", "secrets")}
 	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Values)
 	n.notifier = notify.New(notify.Options{
-		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.Open, Allow: n.o.NotifyAllow, Logger: logger.With("component", "notifications"),
+		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.Open, Allow: n.o.NotifyAllow, URL: n.publicURL, Logger: logger.With("component", "notifications"),
 	})
 	n.attach = &attach.Proxy{Self: n.member.ID(), Runner: n.runner, Peers: n.peers, GPUs: n.monitor.Reading, Logger: logger.With("component", "interactive")}
 	n.memory = &health.GPUMemory{State: n.member.State(), Monitor: n.monitor, Owners: n.owners, Kill: n.runner.Revoke, Logger: logger.With("component", "GPU memory")}
@@ -310,17 +318,21 @@ func (n *Node) openHandlers(context.Context) error {
 	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
 	own := localtoken.Access(n.id.ID(), n.token)
 	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}
+	n.doctor = &doctor.Cluster{
+		Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, NoExec: n.o.NoExec, Unable: n.cannotRun, Certificates: n.certs,
+		Logger: logger.With("component", "doctor"),
+	}
 	err := n.openTravel()
 	if err != nil {
 		return err
 	}
 	n.api, err = server.New(server.Options{
 		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
-		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
+		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Imports:   &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
 		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
-		Local: &own, AllowedHosts: n.allowedHosts, NoUI: n.o.NoUI, Pages: ui.Handler(),
+		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(),
 	})
 	if err != nil {
 		return fmt.Errorf("open the API: %w", err)
@@ -334,9 +346,11 @@ func (n *Node) openHandlers(context.Context) error {
 // announce writes DATA/node.json, where the programs of this machine look for their node.
 func (n *Node) announce() error {
 	n.closers.add("node.json", func() error { return datadir.RemoveRunning(n.o.DataDir) })
-	return datadir.WriteRunning(n.o.DataDir, datadir.Running{
-		PID: os.Getpid(), Node: n.member.ID(), Name: n.o.Name, HTTP: n.URL(), Mesh: n.member.Address(n.mesh.Addr()),
-	})
+	running := datadir.Running{PID: os.Getpid(), Node: n.member.ID(), Name: n.o.Name, HTTP: n.URL(), Mesh: n.member.Address(n.mesh.Addr())}
+	if r := n.monitor.Reading(); r.Source == "simulated" {
+		running.SimulatedGPUs = len(r.GPUs)
+	}
+	return datadir.WriteRunning(n.o.DataDir, running)
 }
 
 // Run runs the node until ctx ends or a part of it fails. Experiments that run here go on.
@@ -370,14 +384,12 @@ func (n *Node) Run(ctx context.Context) error {
 		},
 	})
 	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
+	n.doctor.TestJob = func(ctx context.Context) (string, error) { return w.TestJob(ctx, n.runner.RunOnce) }
 	n.machines.Worker = w // before anybody can ask: the servers start below
 	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
-	if !n.unable.IsZero() {
-		aside = append(aside, n.unable)
-	}
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls, n.doctor} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -406,6 +418,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"orders", func(ctx context.Context) error { return stream.Follow(ctx, orders) }},
 			{"inventory", announce.Run},
 			{"kit", n.watchKit},
+			{"data directory access", n.watchAccess},
 			{"credentials", keys.Run},
 			{"health reports", reports.Run},
 			{"metrics", n.charts.Run},
@@ -462,7 +475,7 @@ func (n *Node) Close() error { return n.closers.closeAll() }
 func (n *Node) self() fsm.Node {
 	r := n.monitor.Reading()
 	self := fsm.Node{
-		Name: n.o.Name, HTTP: n.http.Addr().String(), NoExec: n.o.NoExec || !n.unable.IsZero(), NoUI: n.o.NoUI, GPUs: inventory(r),
+		Name: n.o.Name, HTTP: n.http.Addr().String(), NoExec: n.o.NoExec || !n.cannotRun().IsZero(), NoUI: n.o.NoUI, GPUs: inventory(r),
 		CPUSlots: n.o.CPUSlots, Labels: n.o.Labels, BootID: n.boot, Version: n.o.Version, Marks: n.marks, SealKey: n.sealed.PublicKey().Bytes(),
 		Certificates: n.certs.Trust(), Capacity: n.capacity,
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/hostnames"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -65,6 +66,8 @@ type Options struct {
 	// TLSCert and TLSKey are the files of a certificate for the HTTP port and of its key, which are read again when they change; empty for the
 	// node's own certificate.
 	TLSCert, TLSKey string
+	// AllowedHosts are further names under which users reach the HTTP port, such as a proxy's.
+	AllowedHosts []string
 
 	// Disk is how much of the data directory's file system is kept for the node; zero values mean the usual.
 	Disk raftlog.DiskLimits
@@ -178,6 +181,9 @@ func (o Options) withDefaults(hostname string, cores int) (Options, error) {
 	var err error
 	if o.ExcludeGPUs, err = gpu.ParseExclusions(o.ExcludeGPUs); err != nil {
 		return o, fmt.Errorf("--exclude-gpu: %w", err)
+	}
+	if o.AllowedHosts, err = hostnames.Parse(o.AllowedHosts); err != nil {
+		return o, fmt.Errorf("--allow-host: %w", err)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -40,8 +40,10 @@ type diskOptions struct {
 	ordinary bool
 	// noMounts denies root nodes the capability to mount, as a container does.
 	noMounts bool
-	env      []string
-	args     []string
+	// closed puts the data directories below one that only root can enter.
+	closed bool
+	env    []string
+	args   []string
 	// argsOf holds further arguments by machine name.
 	argsOf map[string][]string
 }
@@ -78,9 +80,12 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 	}
 	t.Cleanup(l.end)
 	// The shell stays as PID 1 to reap orphans.
-	const enter = `real=$1 disk=$2 data=$3 hidden=$4 local=$5; shift 5
+	enter := `real=$1 disk=$2 data=$3 hidden=$4 local=$5; shift 5
 		mount -t tmpfs -o mode=755 disk "$disk" && mkdir -p "$data" && mount --bind "$real" "$data" &&
 		mount --bind "$real.local" "$local" && mount -t tmpfs hidden "$hidden" && cd / && "$@"; exit`
+	if o.closed {
+		enter = strings.Replace(enter, "mode=755", "mode=700", 1)
+	}
 	for i := 1; i <= 3; i++ {
 		name := "m" + strconv.Itoa(i)
 		data := filepath.Join(disk, name, "cvlab")

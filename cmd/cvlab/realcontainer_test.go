@@ -83,7 +83,7 @@ func (c *containerLab) asAna(command string) string {
 
 // serveImage starts a registry whose only image, lab/box, has BusyBox but neither bash nor glibc.
 func serveImage(t *testing.T) string {
-	const build = `mkdir -p bin srv/own etc tmp; cp "$0" bin/busybox; echo own >srv/own/data; chmod 755 .
+	const build = `mkdir -p bin srv/own etc tmp; mkdir -m 700 root; cp "$0" bin/busybox; echo own >srv/own/data; chmod 755 .
 for name in $("$0" --list); do [ -e bin/$name ] || ln -s busybox bin/$name; done; tar -c .`
 	cmd := exec.Command("sh", "-ec", build, needs.Program(t, "busybox", "busybox-static"))
 	cmd.Dir = t.TempDir()
@@ -286,6 +286,14 @@ func TestRealDocker(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
+	c := newDockerLab(t)
+	c.up(nil)
+	c.checkRuntime("docker ps --all --quiet")
+	c.expectFault(c.run(c.ana, "true", "--gpus", "1"), "nvidia-ctk runtime configure")
+}
+
+// newDockerLab returns a lab with a Docker daemon of its own.
+func newDockerLab(t *testing.T) *containerLab {
 	c := newContainerLab(t, needs.Program(t, "docker", "docker.io"))
 	c.shell(`echo '{"deprecated-key-path": "/run/docker-key.json"}' >daemon.json`)
 	daemon, err := processes.Start(exec.Command(needs.Program(t, "dockerd", "docker.io"), "--config-file", filepath.Join(c.lab.dir, "daemon.json"),
@@ -297,18 +305,47 @@ func TestRealDocker(t *testing.T) {
 		<-daemon.Ended
 	})
 	c.lab.eventually(time.Minute, "Docker to start", func() bool { return c.asAna("docker ps >/dev/null 2>&1 || echo down") == "" })
-	c.up(nil)
-	c.checkRuntime("docker ps --all --quiet")
-	c.expectFault(c.run(c.ana, "true", "--gpus", "1"), "nvidia-ctk runtime configure")
+	return c
 }
 
 func TestRealApptainer(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
-	program := needs.Program(t, "apptainer", "apptainer")
-	c := newContainerLab(t, program)
-	c.shell(`echo "export TMPDIR=/var/tmp PATH=\$PATH:${2%/*}" >>"$1/.profile"`, c.ana.home, program)
+	c := newApptainerLab(t)
 	c.up(nil)
 	c.checkRuntime("find /var/tmp -maxdepth 1 -name 'cvlab-*' -o -name 'rootfs-*'")
 }
+
+func newApptainerLab(t *testing.T) *containerLab {
+	program := needs.Program(t, "apptainer", "apptainer")
+	c := newContainerLab(t, program)
+	c.shell(`echo "export TMPDIR=/var/tmp PATH=\$PATH:${2%/*}" >>"$1/.profile"`, c.ana.home, program)
+	return c
+}
+
+// checkBelowRoot checks a runtime on a node whose data is below /root, which is closed on the host and
+// in the image.
+func checkBelowRoot(t *testing.T, newLab func(*testing.T) *containerLab) {
+	if !isolated(t) {
+		return
+	}
+	c := newLab(t)
+	needs.Disk(t, "/root", "mode=700")
+	c.shell("mkdir -m 700 /root/.local; echo secret >/root/notes")
+	c.dir = "/root/.local/cvlab"
+	c.up(nil)
+	c.must("cluster", "accounts", "--allow-setuid")
+	c.asAna("mkdir ~/pets; echo cat >~/pets/1.png")
+	c.ana.must("dataset", "add", "pets", filepath.Join(c.ana.home, "pets"))
+	id := c.run(c.ana, `set -e; cd "$CVLAB_RUN_DIR"; cat data/pets/1.png; cat /root/notes 2>/dev/null || echo hidden
+echo 1 >"$CVLAB_RUN_DIR/last.ckpt"; cvlab ckpt done last.ckpt`, "--dataset", "pets")
+	c.expectEnd(id, fsm.Completed)
+	if out := c.output(id); !strings.Contains(out, "cat\nhidden\n") {
+		t.Errorf("output:\n%s", out)
+	}
+}
+
+func TestRealPodmanBelowRoot(t *testing.T)    { checkBelowRoot(t, newPodmanLab) }
+func TestRealDockerBelowRoot(t *testing.T)    { checkBelowRoot(t, newDockerLab) }
+func TestRealApptainerBelowRoot(t *testing.T) { checkBelowRoot(t, newApptainerLab) }

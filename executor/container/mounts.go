@@ -223,7 +223,7 @@ func (m *mounter) result() []Mount {
 		differs := (mount.Source != mount.Target || mount.ReadOnly) && slices.Contains(m.required, mount)
 		switch {
 		case strings.Contains(mount.Source+mount.Target, ":"), mount.Target == "/":
-		case parent.Target == "", differs && parent.Target != mount.Target:
+		case parent.Target == "", (differs || parent.Cover) && parent.Target != mount.Target:
 			kept = append(kept, mount)
 		}
 	}

@@ -70,6 +70,8 @@ type Mount struct {
 	Source   string `json:"source"`
 	Target   string `json:"target"`
 	ReadOnly bool   `json:"read_only,omitempty"`
+	// Cover means that Source holds only the mount points of the mounts below Target.
+	Cover bool `json:"cover,omitempty"`
 }
 
 // SearchPath holds the directories to put around those of the image.

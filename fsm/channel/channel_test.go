@@ -11,6 +11,7 @@ import (
 
 func TestParse(t *testing.T) {
 	const hook = "abcdefghijklmnopqrstuvwxyz"
+	const flow = "/workflows/1f/triggers/manual/paths/invoke?sig=s3cret"
 	for _, c := range []struct {
 		text  string
 		want  channel.Channel
@@ -25,6 +26,11 @@ func TestParse(t *testing.T) {
 		{"slack://T0/B0/s3cret", channel.Channel{Kind: channel.Slack, URL: "https://hooks.slack.com/services/T0/B0/s3cret"}, "slack: hooks.slack.com"},
 		{"slack://xoxb:1-2-s3cret@C01", channel.Channel{Kind: channel.Slack, URL: "https://slack.com/api/chat.postMessage", Token: "xoxb-1-2-s3cret", To: []string{"C01"}}, "slack: slack.com"},
 		{"https://discord.com/api/webhooks/12/s3cret", channel.Channel{Kind: channel.Discord, URL: "https://discord.com/api/webhooks/12/s3cret"}, "discord: discord.com"},
+		{"https://canary.discord.com/api/v10/webhooks/12/s3cret", channel.Channel{Kind: channel.Discord, URL: "https://canary.discord.com/api/v10/webhooks/12/s3cret"}, "discord: canary.discord.com"},
+		{"https://example.org/discord.com/api/webhooks/1", channel.Channel{Kind: channel.Webhook, URL: "https://example.org/discord.com/api/webhooks/1"}, "webhook: example.org"},
+		{"https://a.b.logic.azure.com:443" + flow, channel.Channel{Kind: channel.Teams, URL: "https://a.b.logic.azure.com:443" + flow}, "teams: a.b.logic.azure.com:443"},
+		{"https://a.environment.api.powerplatform.com/powerautomate/automations/direct" + flow, channel.Channel{Kind: channel.Teams, URL: "https://a.environment.api.powerplatform.com/powerautomate/automations/direct" + flow}, "teams: a.environment.api.powerplatform.com"},
+		{"smtp://mail.lab/?fromAddress=me@lab.example&toAddresses=ana+gpu@lab.example%2Cbo@lab.example&Encryption=ImplicitTLS", channel.Channel{Kind: channel.Mail, URL: "smtps://mail.lab", From: "me@lab.example", To: []string{"ana+gpu@lab.example", "bo@lab.example"}}, "e-mail: …@lab.example"},
 		{"discord://s3cret@12", channel.Channel{Kind: channel.Discord, URL: "https://discord.com/api/webhooks/12/s3cret"}, "discord: discord.com"},
 		{"telegram://12:s3cret@telegram?chats=@lab,-34", channel.Channel{Kind: channel.Telegram, URL: "https://api.telegram.org/bot12:s3cret/sendMessage", To: []string{"@lab", "-34"}}, "telegram: api.telegram.org"},
 		{"https://chat.lab/hooks/" + hook, channel.Channel{Kind: channel.Mattermost, URL: "https://chat.lab/hooks/" + hook}, "mattermost: chat.lab"},

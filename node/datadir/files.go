@@ -23,6 +23,8 @@ type Running struct {
 	Name string `json:"name"`
 	HTTP string `json:"http"` // URL, on loopback
 	Mesh string `json:"mesh"` // host:port that others join
+	// SimulatedGPUs is the number of GPUs that the node simulates.
+	SimulatedGPUs int `json:"simulated_gpus,omitempty"`
 }
 
 // ReadRunning reads DATA/node.json; it is left behind when a node was killed.

@@ -18,22 +18,31 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Finding is what one check of a machine has found.
-type Finding struct {
-	Check  string `json:"check"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail"`
-	// Fix is a command or a sentence that mends it; empty when nothing is wrong.
-	Fix string `json:"fix,omitempty"`
-}
+// Finding is the result of one check.
+type Finding = api.Finding
 
 // Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes that obey. It leaves nothing behind.
 // supervisor is the program with its first arguments that stands over experiments.
 // excluded is the setting exclude_gpus.
 func Examine(ctx context.Context, dataDir string, supervisor, excluded []string) []Finding {
-	return []Finding{examineRoom(dataDir), examineSync(dataDir), examineGPUs(ctx, excluded), examineProcesses(ctx, supervisor), examineResources(dataDir)}
+	node, err := datadir.ReadRunning(dataDir)
+	if err != nil || !isRunning(node.PID) {
+		node = datadir.Running{}
+	}
+	gpus := Finding{Check: "GPUs", OK: true, Detail: fmt.Sprintf("%d simulated; the node uses no real GPU", node.SimulatedGPUs)}
+	if node.SimulatedGPUs == 0 {
+		gpus = examineGPUs(ctx, excluded)
+	}
+	found := []Finding{examineRoom(dataDir), examineSync(dataDir), gpus, examineProcesses(ctx, supervisor), examineResources(node.PID)}
+	if node.PID == 0 { // a running node tests this with a job
+		if err := CheckAccess(dataDir); err != nil {
+			found = append(found, Finding{Check: "data directory", Detail: err.Error()})
+		}
+	}
+	return found
 }
 
 // littleRoom is below what a node works with for long: its reserve, its log, and output of a few runs.

@@ -5,14 +5,13 @@ import (
 	"strconv"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
-	"github.com/deveronica/cvlab/node/datadir"
 )
 
-// examineResources reports how CPU and memory are divided by the node that runs on dataDir, or else
+// examineResources reports how CPU and memory are divided by the node with a PID or, for 0,
 // by a node that this process would start. A service often has other rights than a shell.
-func examineResources(dataDir string) Finding {
-	if r, err := datadir.ReadRunning(dataDir); err == nil && r.PID > 0 && isRunning(r.PID) {
-		return judgeResources(cgroup.Detect(r.PID))
+func examineResources(pid int) Finding {
+	if pid > 0 {
+		return judgeResources(cgroup.Detect(pid))
 	}
 	f := judgeResources(cgroup.Detect(os.Getpid()))
 	f.Detail += " (for a node started from this shell)"

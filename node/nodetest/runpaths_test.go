@@ -87,6 +87,7 @@ const routesWithoutRunBytes = `
 	PATCH /api/readers  GET /api/queue/stats  POST /api/queue/experiment/{uid}/cancel  POST /api/import  GET /api/cluster
 	GET /api/cluster/replica  POST /api/cluster/raise  PATCH /api/cluster/accounts  GET /api/cluster/identity-provider
 	POST /api/cluster/identity-provider  DELETE /api/cluster/identity-provider  GET /api/cluster/certificates  GET /api/cluster/reach
+	POST /api/cluster/check
 	POST /api/cluster/join  POST /api/cluster/leave  POST /api/cluster/program  GET /api/devices/{node}/program
 	POST /api/devices/{node}/program  GET /api/tokens  POST /api/tokens  DELETE /api/tokens/{token}  GET /api/secrets
 	POST /api/secrets  DELETE /api/secrets/{name}  POST /api/notifications  POST /api/notifications/test

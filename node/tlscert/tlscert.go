@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -107,19 +108,84 @@ func stateOf(file string) string {
 	return fmt.Sprint(info.Size(), info.ModTime().UnixNano(), " ")
 }
 
-// Alerts returns the certificate problems that need an administrator's attention.
-func (c *Store) Alerts() []message.Message {
+// Covers reports whether the administrator's certificate is valid for a host name.
+func (c *Store) Covers(host string) bool {
+	given := c.current()
+	return given != nil && given.Leaf.VerifyHostname(host) == nil
+}
+
+// Name returns the name under which browsers trust this machine, or "" if there is none. own lists
+// the machine's other names, which select among those of a certificate that several machines share.
+func (c *Store) Name(own []string) string {
+	given := c.current()
+	if given == nil {
+		return ""
+	}
+	for _, name := range own {
+		if strings.Contains(name, ".") && net.ParseIP(name) == nil && given.Leaf.VerifyHostname(name) == nil {
+			return name
+		}
+	}
+	names := slices.DeleteFunc(slices.Clone(given.Leaf.DNSNames), func(name string) bool { return strings.Contains(name, "*") || name == "localhost" })
+	for _, name := range names {
+		if short, _, _ := strings.Cut(name, "."); slices.Contains(own, strings.ToLower(short)) {
+			return name
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}
+
+// Status describes the administrator's certificate.
+type Status struct {
+	File string // empty if none is configured
+	// Names and Expires describe the certificate that is served. They are zero if there is none.
+	Names   []string
+	Expires time.Time
+	// Problem is why the current files are not used, or zero.
+	Problem message.Message
+}
+
+// Status returns the status of the administrator's certificate.
+func (c *Store) Status() Status {
 	given := c.current()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case !c.problem.IsZero():
-		return []message.Message{c.problem}
-	case given != nil && time.Until(given.Leaf.NotAfter) < renewedBefore:
-		return []message.Message{message.New("cluster.certificate_ends", "file", c.CertFile, "time", given.Leaf.NotAfter.UTC().Format(time.DateOnly))}
+	s := Status{File: c.CertFile, Problem: c.problem}
+	if given != nil {
+		s.Names, s.Expires = slices.Clone(given.Leaf.DNSNames), given.Leaf.NotAfter
+		for _, ip := range given.Leaf.IPAddresses {
+			s.Names = append(s.Names, ip.String())
+		}
+	}
+	return s
+}
+
+// Alert returns the problem that needs an administrator's attention, or the zero message.
+func (s Status) Alert(now time.Time) message.Message {
+	switch day := s.Expires.UTC().Format(time.DateOnly); {
+	case !s.Problem.IsZero() || s.Expires.IsZero():
+		return s.Problem
+	case now.After(s.Expires):
+		return message.New("doctor.certificate_expired", "file", s.File, "time", day)
+	case s.Expires.Sub(now) < renewedBefore:
+		return message.New("cluster.certificate_ends", "file", s.File, "time", day)
+	}
+	return message.Message{}
+}
+
+// Alerts returns the certificate problems that need an administrator's attention.
+func (c *Store) Alerts() []message.Message {
+	if alert := c.Status().Alert(time.Now()); !alert.IsZero() {
+		return []message.Message{alert}
 	}
 	return nil
 }
+
+// IsAlert reports whether a node's alert is one of those that Alerts returns.
+func IsAlert(m message.Message) bool { return strings.Contains(m.Code(), ".certificate_") }
 
 // Trust returns the PEM certificates that a client must trust to verify this node under any of its
 // names: the node's own certificate and the CA of the administrator's certificate.

@@ -163,3 +163,18 @@ func TestCertificateIsReadAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestNames(t *testing.T) {
+	own := []string{"gpu2", "gpu2.lab.example"}
+	for names, want := range map[string]string{
+		"lab.uni.example":                         "lab.uni.example",
+		"gpu1.cs.uni.example gpu2.cs.uni.example": "gpu2.cs.uni.example",
+		"lab.example *.lab.example":               "gpu2.lab.example",
+		"*.uni.example":                           "",
+	} {
+		c := &Store{given: &tls.Certificate{Leaf: &x509.Certificate{DNSNames: strings.Fields(names)}}}
+		if got := c.Name(own); got != want || want != "" && !c.Covers(want) || c.Covers("other.example") {
+			t.Errorf("a certificate for %s: the name is %q, want %q", names, got, want)
+		}
+	}
+}

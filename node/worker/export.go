@@ -48,3 +48,9 @@ func Announce(runDir, checkpoints, path string) error {
 
 // Outgrown returns the reason for killing an attempt that exceeds its share of a GPU's memory.
 func Outgrown(used, share uint64) message.Message { return outcome.Outgrown(used, share) }
+
+// TestJob prepares a small job like an attempt, passes it to run, and removes its files. It returns
+// the name of the job's account.
+func (w *Worker) TestJob(ctx context.Context, run prepare.RunFunc) (string, error) {
+	return w.preparer.TestJob(ctx, run)
+}

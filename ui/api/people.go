@@ -18,7 +18,7 @@ type (
 // User is a person, as the tokens and experiments name them.
 type User struct {
 	Name        string             `json:"name"`
-	Role        fsm.Role           `json:"role"` // the greatest of their tokens and sessions; empty without one
+	Role        fsm.Role           `json:"role" openapi:"maybe-empty"` // the greatest of their tokens and sessions; empty without one
 	Experiments int                `json:"experiments"`
 	Counts      map[fsm.Status]int `json:"counts"`
 	// GPUSeconds, IdleGPUSeconds and WaitedSeconds are as in UsageSum, over all time.
@@ -98,7 +98,7 @@ type TokenInfo struct {
 	ID        string         `json:"id"`
 	Kind      fsm.AccessKind `json:"kind"`
 	User      string         `json:"user"`
-	Role      fsm.Role       `json:"role"`
+	Role      fsm.Role       `json:"role" openapi:"maybe-empty"`
 	Uses      int            `json:"uses"` // machines a join token may still admit
 	By        string         `json:"by"`
 	CreatedAt time.Time      `json:"created_at"`

@@ -49,6 +49,7 @@ func newServer(o Options) *mcp.Server {
 		text += writing
 	}
 	s := mcp.NewServer(&mcp.Implementation{Name: "cvlab", Title: "cvlab, the lab's experiment queue", Version: o.Version}, &mcp.ServerOptions{Instructions: text, Capabilities: &mcp.ServerCapabilities{}, SchemaCache: o.schemas})
+	s.AddReceivingMiddleware(portableSchemas)
 	t := tools{o.Client}
 	read(s, "lab", "List machines, their GPUs and running experiments, and count experiments by status", t.lab)
 	read(s, "find_experiments", "Search and sort experiments, for example to find the best of a sweep or today's failures", t.find)

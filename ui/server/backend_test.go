@@ -105,9 +105,9 @@ func (l *lab) options() Options {
 	return Options{
 		Code:    codeOf{l},
 		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{l}, Version: "test", NodeName: "gpu1", NodeID: nodeA,
-		Logger:       slog.New(slog.NewJSONHandler(lockedWriter{l}, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		AllowedHosts: func() []string { return []string{"example.com", "gpu1.lab"} },
-		Pages:        http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") }),
+		Logger:    slog.New(slog.NewJSONHandler(lockedWriter{l}, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		KnownHost: func(host string) bool { return host == "example.com" || host == "gpu1.lab" },
+		Pages:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") }),
 	}
 }
 

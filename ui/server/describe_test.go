@@ -33,8 +33,20 @@ func TestDescriptionIsComplete(t *testing.T) {
 			t.Errorf("%s %s: role %q, want %q", row.method, row.path, role, row.role)
 		}
 	}
-	for _, methods := range doc.Paths {
+	ids := map[any]string{}
+	for path, methods := range doc.Paths {
 		n += len(methods)
+		for _, op := range methods {
+			if other, taken := ids[op["operationId"]]; taken {
+				t.Errorf("%s and %s have the operationId %v", path, other, op["operationId"])
+			}
+			ids[op["operationId"]] = path
+		}
+	}
+	for _, name := range []string{"TokenInfo", "User"} { // a join token has no role, nor has a user without a token
+		if schema, err := json.Marshal(doc.Components.Schemas[name]); err != nil || !strings.Contains(string(schema), `"admin",""]`) {
+			t.Errorf("the role of %s cannot be empty: %s, %v", name, schema, err)
+		}
 	}
 	if n != len((&Server{}).routes()) {
 		t.Errorf("%d operations are described, the table has %d", n, len((&Server{}).routes()))

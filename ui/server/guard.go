@@ -88,15 +88,7 @@ func (s *Server) knows(host string) bool {
 			return true
 		}
 	}
-	if s.allowedHosts == nil || host == "" {
-		return false
-	}
-	for _, name := range s.allowedHosts() {
-		if strings.EqualFold(strings.TrimSuffix(name, "."), host) {
-			return true
-		}
-	}
-	return false
+	return s.isOwnHost != nil && host != "" && s.isOwnHost(host)
 }
 
 // straight refuses paths of the API that go up and down again. The router would answer with the way to the shorter one, and a

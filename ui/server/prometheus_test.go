@@ -13,7 +13,9 @@ import (
 func TestPrometheus(t *testing.T) {
 	l := story(t)
 	l.devices = []api.Device{{ID: nodeA, State: "active", CPU: api.CPU{Utilization: 50}, GPUs: []api.GPU{
-		{UUID: "GPU-x", Index: 3, Name: "A \"fast\"\ncard\\", Utilization: 25, MemoryUsed: 7},
+		{UUID: "GPU-x", Index: 3, Name: "A \"fast\"\ncard\\", State: "idle", Utilization: 25, MemoryUsed: 7},
+		{UUID: "MIG-y", Index: 4, State: "idle", UtilizationUnknown: true, MemoryUsed: 9},
+		{UUID: "GPU-z", Index: 5, State: "lost"},
 	}}}
 	w := l.ask("GET", "/metrics", tokenViewer, "")
 	text := w.Body.String()
@@ -29,11 +31,20 @@ func TestPrometheus(t *testing.T) {
 	for _, want := range []string{
 		`cvlab_machine_cpu_ratio{machine="gpu1"} 0.5`,
 		`cvlab_gpu_utilization_ratio{machine="gpu1",gpu="3",uuid="GPU-x",model="A \"fast\"\ncard\\"} 0.25`,
+		`cvlab_gpu_memory_used_bytes{machine="gpu1",gpu="4",uuid="MIG-y",model=""} 9`,
+		`cvlab_gpu_healthy{machine="gpu1",gpu="4",uuid="MIG-y",model=""} 1`,
+		`cvlab_gpu_healthy{machine="gpu1",gpu="5",uuid="GPU-z",model=""} 0`,
+		`cvlab_gpu_state{machine="gpu1",gpu="5",uuid="GPU-z",model="",state="lost"} 1`,
 		`cvlab_experiments{status="failed"} `,
 		`cvlab_cluster_healthy `,
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is not in\n%s", want, text)
+		}
+	}
+	for _, unknown := range []string{`utilization_ratio{machine="gpu1",gpu="4"`, `utilization_ratio{machine="gpu1",gpu="5"`, `celsius{machine="gpu1",gpu="5"`} {
+		if strings.Contains(text, unknown) {
+			t.Errorf("%s has a value although it is unknown", unknown)
 		}
 	}
 	l.devices[0].State = "lost"

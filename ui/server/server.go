@@ -78,9 +78,11 @@ type Options struct {
 	// Local is the token of local programs, or nil. It is valid on this node before a commit has
 	// granted it, so that they can query a node that has no leader yet.
 	Local *fsm.Access
-	// AllowedHosts returns the names accepted in a Host header, without port. localhost, IP
-	// addresses and NodeName are always allowed. It may be nil.
-	AllowedHosts func() []string
+	// KnownHost reports whether a name is accepted in a Host header. localhost, IP addresses and
+	// NodeName are always accepted. It may be nil.
+	KnownHost func(host string) bool
+	// Check runs a test job on every machine. It is nil if unsupported.
+	Check func(ctx context.Context) api.Check
 	// NoUI disables the web UI, leaving only the API and the sign-in page.
 	NoUI bool
 	// Pages serves everything that is not under /api/. Nil is equivalent to NoUI.
@@ -91,10 +93,10 @@ type Options struct {
 // request's context is done.
 type Server struct {
 	*handler.Base
-	nodeName     string
-	allowedHosts func() []string
-	pages        http.Handler // nil without a web UI
-	router       *mux.Router
+	nodeName  string
+	isOwnHost func(host string) bool
+	pages     http.Handler // nil without a web UI
+	router    *mux.Router
 
 	// The handlers of the route table, by resource.
 	attach        *attach.Handlers
@@ -138,7 +140,7 @@ func New(o Options) (*Server, error) {
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
 	s := &Server{
-		Base: base, nodeName: o.NodeName, allowedHosts: o.AllowedHosts, bodyTime: handler.Timeout * 8 / 10,
+		Base: base, nodeName: o.NodeName, isOwnHost: o.KnownHost, bodyTime: handler.Timeout * 8 / 10,
 	}
 	if !o.NoUI {
 		s.pages = o.Pages
@@ -166,7 +168,7 @@ func (s *Server) wire(o Options) {
 
 	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}
 	s.bootstrap = bootstrap.New(base, o.NodeID, o.Bootstrap)
-	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, NodeName: o.NodeName}
+	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, Doctor: o.Check, NodeName: o.NodeName}
 	s.datasets = &datasets.Handlers{Base: base, Trees: o.Trees, NodeID: o.NodeID}
 	s.events = events.New(base, status, o.NodeName, o.Version)
 	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}

@@ -63,6 +63,9 @@ func (b NodeAlerts) show(d *api.Device, v fsm.View, heard time.Duration, everHea
 		warnings = append(warnings, message.Plain(w))
 	}
 	d.Warnings = d.Codes.SayAll("warnings", warnings)
+	if !b.Unable.IsZero() {
+		d.Faults = d.Codes.SayAll("faults", []message.Message{b.Unable})
+	}
 	for _, s := range b.Strays {
 		stray := api.Stray{Token: s.Token, Experiment: s.Experiment}
 		stray.Reason = stray.Codes.Say("reason", message.Decode(s.Reason))

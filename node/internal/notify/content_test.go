@@ -85,8 +85,8 @@ func TestMessages(t *testing.T) {
 	var b strings.Builder
 	for n := range v.Notifications() {
 		for _, language := range []message.Language{message.English, message.Korean} {
-			c := writer{view: v, language: language, address: Address(v, "n1")}.compose(n)
-			for _, address := range []string{"https://example.org/hook", "slack://T/B/X", "discord://x@1", "telegram://1:x@telegram?chats=7", "mattermost://chat.lab/x/town"} {
+			c := writer{view: v, language: language, address: New(Options{Self: "n1"}).address(v)}.compose(n)
+			for _, address := range []string{"https://example.org/hook", "slack://T/B/X", "discord://x@1", "telegram://1:x@telegram?chats=7", "mattermost://chat.lab/x/town", "https://a.logic.azure.com/workflows/1/triggers/manual"} {
 				to, err := channel.Parse(address)
 				if err != nil {
 					t.Fatal(err)
@@ -204,7 +204,7 @@ Paused 1 time; all attempts together ran for 3h0m`}
 
 // A name cannot inject a header into an email.
 func TestLetterKeepsItsHeaders(t *testing.T) {
-	m, err := letter("cvlab@lab.example", []string{"ana@lab.example"}, Content{ID: "c1-1-7", Title: "x\r\nBcc: eve@evil.example", Text: "why", URL: "https://lab/runs/1"})
+	m, err := letter("cvlab@lab.example", "ana@lab.example", Content{ID: "c1-1-7", Title: "x\r\nBcc: eve@evil.example", Text: "why", URL: "https://lab/runs/1"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -17,7 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// tryFor is the timeout of one delivery attempt.
+// tryFor is the timeout of one request, or of one session with a mail server.
 const tryFor = 20 * time.Second
 
 // courier delivers notifications. All its connections go through one dialer.
@@ -43,41 +44,57 @@ func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, err
 	}}
 }
 
-// send delivers a notification. Its error omits the secrets in the address.
+// send delivers a notification to all receivers of a channel. Its error omits the secrets in the
+// address.
 func (c *courier) send(ctx context.Context, address string, v fsm.View, content Content) error {
-	ctx, cancel := context.WithTimeout(ctx, tryFor)
-	defer cancel()
-	to, err := channel.Parse(address)
-	if err != nil {
-		return err
-	}
-	if to.Kind == channel.Mail {
-		return c.mail(ctx, to, v, content)
-	}
-	for _, p := range posts(to, content) {
-		if err := c.post(ctx, p, to.Kind); err != nil {
-			return err
-		}
-	}
-	return nil
+	return failure(c.sendEach(ctx, address, v, content, func(string) bool { return false }))
 }
 
-func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
+// sendEach delivers a notification to each receiver that is not skipped, regardless of how the others
+// fare.
+func (c *courier) sendEach(ctx context.Context, address string, v fsm.View, content Content, skip func(receiver string) bool) []outcome {
+	to, err := channel.Parse(address)
+	if err != nil {
+		return []outcome{{err: err, permanent: true}}
+	}
+	if to.Kind == channel.Mail {
+		to.To = slices.DeleteFunc(to.To, skip)
+		return c.mail(ctx, to, v, content)
+	}
+	var all []outcome
+	for _, p := range posts(to, content) {
+		if !skip(p.receiver) {
+			all = append(all, c.post(ctx, p, to.Kind))
+		}
+	}
+	return all
+}
+
+func (c *courier) post(ctx context.Context, p post, kind channel.Kind) outcome {
+	ctx, cancel := context.WithTimeout(ctx, tryFor)
+	defer cancel()
 	r, err := p.request(ctx)
 	if err != nil {
-		return err
+		return outcome{receiver: p.receiver, err: err}
 	}
 	resp, err := c.client.Do(r)
 	if err != nil {
 		if u := new(url.Error); errors.As(err, &u) {
-			return u.Err // the wrapping error contains the address
+			err = u.Err // the wrapping error contains the address
 		}
-		return err
+		return outcome{receiver: p.receiver, err: err}
 	}
 	defer resp.Body.Close()
+	o := outcomeOf(resp, kind)
+	o.receiver = p.receiver
+	return o
+}
+
+// outcomeOf interprets a service's response.
+func outcomeOf(resp *http.Response, kind channel.Kind) outcome {
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	if err != nil {
-		return fmt.Errorf("read the response: %w", err)
+		return outcome{err: fmt.Errorf("read the response: %w", err)}
 	}
 	if resp.StatusCode/100 != 2 {
 		said := ""
@@ -85,7 +102,10 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 		if kind == channel.Slack || kind == channel.Discord || kind == channel.Telegram {
 			said = ": " + message.Clip(string(answer), 200)
 		}
-		return fmt.Errorf("the server responded with %s%s", resp.Status, said)
+		return outcome{
+			err:       fmt.Errorf("the server responded with %s%s", resp.Status, said),
+			permanent: isPermanent(kind, resp.StatusCode), retryAfter: parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()),
+		}
 	}
 	// Slack responds to apps with 200 even if nothing was posted.
 	app := struct {
@@ -93,7 +113,8 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) error {
 		Error string
 	}{}
 	if kind == channel.Slack && json.Unmarshal(answer, &app) == nil && app.OK != nil && !*app.OK {
-		return fmt.Errorf("error from Slack: %s", message.Clip(app.Error, 200))
+		gone := slices.Contains([]string{"channel_not_found", "is_archived", "invalid_auth", "account_inactive", "token_revoked"}, app.Error)
+		return outcome{err: fmt.Errorf("error from Slack: %s", message.Clip(app.Error, 200)), permanent: gone}
 	}
-	return nil
+	return outcome{}
 }

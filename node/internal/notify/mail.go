@@ -18,35 +18,70 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, content Content) error {
-	server, from := cmp.Or(to.URL, v.Delivery().MailServer), cmp.Or(to.From, v.Delivery().MailFrom)
-	if server == "" || from == "" {
-		return message.Err("notify.no_mail_server")
+// mail sends a separate email to each recipient, because a mail server's rejection of one recipient
+// would cancel a common one.
+func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, content Content) []outcome {
+	ctx, cancel := context.WithTimeout(ctx, tryFor)
+	defer cancel()
+	from := cmp.Or(to.From, v.Delivery().MailFrom)
+	client, err := c.dialMail(ctx, to.URL, from, v)
+	if err == nil {
+		defer func() { _ = client.Close() }() // the server has confirmed each email
 	}
-	m, err := letter(from, to.To, content)
-	if err != nil {
-		return err
+	all := make([]outcome, len(to.To))
+	for i, recipient := range to.To {
+		if all[i].err = err; err == nil {
+			all[i] = sendLetter(client, from, recipient, content)
+		}
+		all[i].receiver = recipient
+	}
+	return all
+}
+
+// dialMail connects to a user's mail server or, if own is empty, to the cluster's.
+func (c *courier) dialMail(ctx context.Context, own, from string, v fsm.View) (*mail.Client, error) {
+	server := cmp.Or(own, v.Delivery().MailServer)
+	if server == "" || from == "" {
+		return nil, message.Err("notify.no_mail_server")
 	}
 	u, err := url.Parse(server)
 	if err != nil {
-		return message.Err("notify.mail_server_invalid")
+		return nil, message.Err("notify.mail_server_invalid")
 	}
 	// Never for a user-specified server.
-	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && to.URL == "" {
+	if sealed := v.Secret(fsm.MailPassword()); sealed != nil && own == "" {
 		password, err := c.open(sealed)
 		if err != nil {
-			return message.Err("notify.mail_password_not_here")
+			return nil, message.Err("notify.mail_password_not_here")
 		}
 		u.User = url.UserPassword(u.User.Username(), password)
 	}
+	if u.Port() == "465" { // such a server never sends a greeting without TLS
+		u.Scheme = "smtps"
+	}
 	client, err := mail.NewClient(u.Hostname(), c.mailOptions(ctx, u)...)
 	if err != nil {
-		return fmt.Errorf("mail server: %w", err)
+		return nil, fmt.Errorf("mail server: %w", err)
 	}
-	if err := client.DialAndSendWithContext(ctx, m); err != nil {
-		return fmt.Errorf("mail server %s: %w", u.Host, err)
+	if err := client.DialWithContext(ctx); err != nil {
+		return nil, fmt.Errorf("mail server %s: %w", u.Host, cmp.Or(context.Cause(ctx), err))
 	}
-	return nil
+	return client, nil
+}
+
+func sendLetter(client *mail.Client, from, to string, content Content) outcome {
+	m, err := letter(from, to, content)
+	if err != nil {
+		return outcome{err: err, permanent: true}
+	}
+	if err := client.Send(m); err != nil {
+		rejected, ok := errors.AsType[*mail.SendError](err)
+		return outcome{
+			err:       fmt.Errorf("mail server %s: %w", client.ServerAddr(), err),
+			permanent: ok && rejected.Reason == mail.ErrSMTPRcptTo && rejected.ErrorCode() >= 500,
+		}
+	}
+	return outcome{}
 }
 
 // mailOptions returns the client options for a mail server. The connection is closed when ctx is
@@ -83,9 +118,9 @@ func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 }
 
 // letter formats a notification as an email.
-func letter(from string, to []string, content Content) (*mail.Msg, error) {
+func letter(from, to string, content Content) (*mail.Msg, error) {
 	m := mail.NewMsg(mail.WithNoDefaultUserAgent())
-	if err := errors.Join(m.From(from), m.To(to...)); err != nil {
+	if err := errors.Join(m.From(from), m.To(to)); err != nil {
 		return nil, fmt.Errorf("write e-mail: %w", err)
 	}
 	m.Subject(strings.Join(strings.Fields(content.Title), " "))

@@ -58,7 +58,15 @@ func (s mailSession) Mail(from string, _ *smtp.MailOptions) error {
 	return s.note(fmt.Sprint("tls=", encrypted), from)
 }
 
-func (s mailSession) Rcpt(to string, _ *smtp.RcptOptions) error { return s.note(to) }
+func (s mailSession) Rcpt(to string, _ *smtp.RcptOptions) error {
+	switch name, _, _ := strings.Cut(to, "@"); name {
+	case "unknown":
+		return &smtp.SMTPError{Code: 550, Message: "no such user"}
+	case "full":
+		return &smtp.SMTPError{Code: 452, Message: "mailbox full"}
+	}
+	return s.note(to)
+}
 
 func (s mailSession) Data(r io.Reader) error {
 	m, err := mail.ReadMessage(r)
@@ -108,6 +116,8 @@ func TestMail(t *testing.T) {
 		{"password of an older version", "starttls", "smtp://me:s3cret%2F@example.com", "", ana, "me:s3cret/ tls=true" + letter, ""},
 		{"smtps", "tls", "smtps://me@example.com", "s3cret", ana, "me:s3cret tls=true" + letter, ""},
 		{"a person's own server", "starttls", "smtp://me@example.com", "s3cret", "smtp://me:own@example.com/?from=cvlab@lab.example&to=" + ana, "me:own tls=true" + letter, ""},
+		{"port 465", "tls", "smtp://me@example.com:465", "s3cret", ana, "me:s3cret tls=true" + letter, ""},
+		{"shoutrrr's names", "tls", "smtp://example.com", "", "smtp://example.com:2465/?fromAddress=cvlab@lab.example&encryption=ImplicitTLS&toAddresses=" + ana, "tls=true" + letter, ""},
 		{"wrong password", "starttls", "smtp://me@example.com", "s3cret-wrong", ana, "me:s3cret-wrong", "535"},
 		{"no STARTTLS", "plain", "smtp://me@example.com", "s3cret", ana, "", "STARTTLS"},
 		{"smtps without TLS", "plain", "smtps://example.com", "", ana, "", "TLS"},
@@ -134,5 +144,24 @@ func TestMail(t *testing.T) {
 				t.Errorf("the server was told %q, want %q", got, c.told)
 			}
 		})
+	}
+}
+
+func TestARejectedRecipientAffectsNoOther(t *testing.T) {
+	courier := newCourier(nil, nil)
+	box := serveMail(t, courier, "plain")
+	const address = "smtp://example.com/?from=cvlab@lab.example&to=unknown@lab.example,full@lab.example,done@lab.example,ana@lab.example"
+	var got []string
+	for _, o := range courier.sendEach(t.Context(), address, fsm.New().View(), Content{ID: "n1", Title: "title"}, func(to string) bool { return to == "done@lab.example" }) {
+		got = append(got, fmt.Sprint(o.receiver, " failed=", o.err != nil, " permanent=", o.permanent))
+	}
+	const want = "unknown@lab.example failed=true permanent=true, full@lab.example failed=true permanent=false, ana@lab.example failed=false permanent=false"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("outcomes: %q", got)
+	}
+	box.mu.Lock()
+	defer box.mu.Unlock()
+	if told := strings.Join(box.told, " "); strings.Count(told, "title") != 1 || !strings.Contains(told, "ana@lab.example <n1@cvlab.invalid>") {
+		t.Errorf("the server received %q", told)
 	}
 }

@@ -5,9 +5,11 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"time"
 
@@ -34,7 +36,9 @@ type Options struct {
 	// Open returns the value of a secret, or an error if this machine has no copy.
 	Open func(*fsm.Secret) (string, error)
 	// Self is this machine's ID.
-	Self   string
+	Self string
+	// URL returns the URL of this machine's web UI, or "". It may be nil.
+	URL    func() string
 	Logger *slog.Logger
 	// Allow reports whether connections to an address are allowed. The default allows all addresses
 	// except the machine's own and those of cloud metadata services. Only tests override it, to
@@ -82,20 +86,25 @@ func (n *Notifier) deliver(ctx context.Context) error {
 	sending.SetLimit(atOnce)
 	defer sending.Wait() //nolint:errcheck // what fails is tried again
 	busy, done := map[string]bool{}, make(chan string, atOnce)
+	known := map[string]*progress{} // by channel; an entry belongs to its send while the channel is busy
 	for {
 		changed := n.o.Cluster.State().Changed()
 		view, now, wait := n.o.Cluster.State().View(), time.Now(), lookAgain
+		maps.DeleteFunc(known, func(channel string, p *progress) bool {
+			return !busy[channel] && view.Notification(p.number) == nil && now.After(p.notBefore)
+		})
 		for _, x := range due(view, busy) {
-			if left := x.DueAt().Sub(now); left > 0 {
+			p := cmp.Or(known[x.Channel()], new(progress))
+			if left := max(x.DueAt().Sub(now), p.notBefore.Sub(now)); left > 0 {
 				wait = min(wait, left)
 				continue
 			}
 			if len(busy) == atOnce {
 				break // checked again when a send finishes
 			}
-			busy[x.Channel()] = true
+			busy[x.Channel()], known[x.Channel()] = true, p
 			sending.Go(func() error {
-				n.try(ctx, x)
+				n.try(ctx, x, p)
 				done <- x.Channel()
 				return nil
 			})
@@ -121,7 +130,7 @@ func due(v fsm.View, busy map[string]bool) []*fsm.Notification {
 	var next []*fsm.Notification
 	seen := map[string]bool{}
 	for x := range v.Notifications() {
-		if !busy[x.Channel()] && !seen[x.Channel()] {
+		if !busy[x.Channel()] && !seen[x.Channel()] && !isAbandoned(v, x) {
 			seen[x.Channel()] = true
 			next = append(next, x)
 		}
@@ -131,7 +140,13 @@ func due(v fsm.View, busy map[string]bool) []*fsm.Notification {
 
 // try sends a notification once and commits the result. If this machine loses leadership in
 // between, the next leader resends it with the same ID.
-func (n *Notifier) try(ctx context.Context, x *fsm.Notification) {
+func (n *Notifier) try(ctx context.Context, x *fsm.Notification, p *progress) {
+	before := n.o.Cluster.State().View()
+	for old := range before.Notifications() {
+		if old.Channel() == x.Channel() && isAbandoned(before, old) && !n.commit(ctx, &fsm.EndNotification{Number: old.Number}) {
+			return
+		}
+	}
 	if x.BegunAt.IsZero() {
 		if !n.commit(ctx, &fsm.BeginNotification{Number: x.Number}) {
 			return
@@ -142,19 +157,18 @@ func (n *Notifier) try(ctx context.Context, x *fsm.Notification) {
 	if x == nil {
 		return // its subscription was removed
 	}
-	err := n.send(ctx, view, x)
+	outcomes := n.send(ctx, view, x, p.skips(x))
 	if ctx.Err() != nil {
 		return
 	}
-	problem := ""
+	retry, err := p.record(x, outcomes, time.Now())
 	if err != nil {
-		problem = message.Clip(err.Error(), 500)
-		n.o.Logger.WarnContext(ctx, "could not deliver a notification", "id", x.ID(), "user", x.User, "try", x.Tries+1, "error", err)
+		n.o.Logger.WarnContext(ctx, "could not deliver a notification", "id", x.ID(), "user", x.User, "try", x.Tries+1, "retry", retry, "error", err)
 	}
-	n.commit(ctx, &fsm.EndNotification{Number: x.Number, Problem: problem})
+	n.commit(ctx, &fsm.EndNotification{Number: x.Number, Problem: problemOf(x, retry, err)})
 }
 
-func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification) error {
+func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification, skip func(receiver string) bool) []outcome {
 	if len(x.Happened) == 0 {
 		return nil // a sweep's end replaced all its events
 	}
@@ -168,14 +182,19 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification) er
 			language = message.Language(s.Language)
 		}
 	}
-	w := writer{view: v, language: language, address: Address(v, n.o.Self)}
-	return n.courier.send(ctx, address, v, w.compose(x))
+	w := writer{view: v, language: language, address: n.address(v)}
+	return n.courier.sendEach(ctx, address, v, w.compose(x), skip)
 }
+
+// testFor is the timeout of a test notification. Clients wait 15 seconds for its result.
+const testFor = 12 * time.Second
 
 // Test sends a test notification to verify delivery.
 func (n *Notifier) Test(ctx context.Context, address, user string, language message.Language) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, testFor, message.Err("notify.no_response", "limit", testFor))
+	defer cancel()
 	v := n.o.Cluster.State().View()
-	w := writer{view: v, language: language, address: Address(v, n.o.Self)}
+	w := writer{view: v, language: language, address: n.address(v)}
 	_, name, _ := v.Cluster()
 	c := Content{ID: "test-" + time.Now().UTC().Format("20060102T150405.000000000"), Cluster: name, URL: w.address}
 	c.Title, c.Text = w.say("notify.title_test", "cluster", name), w.say("notify.test", "user", user)
@@ -183,13 +202,16 @@ func (n *Notifier) Test(ctx context.Context, address, user string, language mess
 	return n.courier.send(ctx, address, v, c)
 }
 
-// Address returns the URL of the cluster's web UI: the one that an administrator has set, or else
-// this machine's HTTP address.
-func Address(v fsm.View, self string) string {
+// address returns the URL of the cluster's web UI: the one that an administrator has set, or else
+// this machine's.
+func (n *Notifier) address(v fsm.View) string {
 	if set := v.Delivery().Address; set != "" {
 		return set
 	}
-	if node := v.Node(self); node != nil && node.HTTP != "" {
+	if n.o.URL != nil && n.o.URL() != "" {
+		return n.o.URL()
+	}
+	if node := v.Node(n.o.Self); node != nil && node.HTTP != "" {
 		return "https://" + node.HTTP
 	}
 	return ""

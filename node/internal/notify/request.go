@@ -10,13 +10,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/fsm/channel"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // post is an HTTP request that delivers a notification.
 type post struct {
-	url    string
-	body   any
-	header map[string]string
+	receiver string // one of several chats, or ""
+	url      string
+	body     any
+	header   map[string]string
 }
 
 // Maximum message lengths of the chat services, in characters.
@@ -25,6 +27,7 @@ const (
 	maxTelegram   = 4096
 	maxSlack      = 4000 // Slack truncates longer messages
 	maxMattermost = 16383
+	maxTeams      = 4000 // a card is limited to 28 kB
 )
 
 // posts returns the requests to send to a channel. Names and output lines are user-controlled, so
@@ -50,10 +53,12 @@ func posts(to channel.Channel, c Content) []post {
 			body["channel"] = to.To[0]
 		}
 		return []post{{url: to.URL, body: body}}
+	case channel.Teams:
+		return []post{{url: to.URL, body: teamsMessage(c), header: map[string]string{"Webhook-Id": c.ID}}}
 	case channel.Telegram:
 		var all []post
 		for _, chat := range to.To {
-			all = append(all, post{url: to.URL, body: map[string]any{
+			all = append(all, post{receiver: chat, url: to.URL, body: map[string]any{
 				"chat_id": chat, "text": chatText(c, noMention, maxTelegram), "link_preview_options": map[string]any{"is_disabled": true},
 			}})
 		}
@@ -61,6 +66,31 @@ func posts(to channel.Channel, c Content) []post {
 	}
 	return []post{{url: to.URL, body: c, header: map[string]string{"Webhook-Id": c.ID}}}
 }
+
+// teamsMessage returns a message with an Adaptive Card, whose text runs are not parsed as Markdown.
+// It also has the fields of a plain webhook, because any Power Automate flow has such a URL.
+func teamsMessage(c Content) any {
+	type object = map[string]any
+	line := func(text, weight string) object {
+		return object{"type": "RichTextBlock", "spacing": "None", "inlines": []object{{"type": "TextRun", "text": text, "weight": weight}}}
+	}
+	body := []object{line(message.Clip(c.Title, maxTeams/4), "Bolder")}
+	for text := range strings.FieldsFuncSeq(message.Clip(c.Text, maxTeams), func(r rune) bool { return r == '\n' }) {
+		body = append(body, line(text, "Default"))
+	}
+	card := object{"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2", "body": body[:min(len(body), maxTeamsLines)]}
+	if c.URL != "" {
+		card["actions"] = []object{{"type": "Action.OpenUrl", "title": "cvlab", "url": c.URL}}
+	}
+	return struct {
+		Content
+		Type        string   `json:"type"`
+		Attachments []object `json:"attachments"`
+	}{c, "message", []object{{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}}}
+}
+
+// maxTeamsLines keeps the markup of a card with many short lines within its size limit.
+const maxTeamsLines = 100
 
 // chatText combines the title, text and URL into one message that fits the chat's length limit.
 func chatText(c Content, escape func(string) string, most int) string {

@@ -1,7 +1,10 @@
 package status
 
 import (
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -35,4 +38,45 @@ func AccountsAdvice(v fsm.View) []message.Message {
 		return nil
 	}
 	return []message.Message{message.New("cluster.accounts_advice")}
+}
+
+// mixedAccounts returns the machines on which all experiments share the node's account while those
+// on other machines run as their users, by that account. accountOf returns a node's account, or ""
+// if it is unknown.
+func mixedAccounts(v fsm.View, accountOf func(node string) string) map[string][]*fsm.Node {
+	shared := map[string][]*fsm.Node{}
+	for n := range v.Nodes() {
+		if account := accountOf(n.ID); account != "" && !n.NoExec {
+			shared[account] = append(shared[account], n)
+		}
+	}
+	if v.Accounts().Rule != fsm.AccountOfPerson || shared["root"] == nil {
+		return nil
+	}
+	delete(shared, "root")
+	return shared
+}
+
+// mixedAdvice describes machines that mixedAccounts has returned, and how to convert them.
+func mixedAdvice(account string, nodes ...*fsm.Node) message.Message {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	slices.Sort(names)
+	return message.New("doctor.accounts_advice", "problem", message.New("doctor.accounts_mixed", "node", strings.Join(names, ", "), "account", account))
+}
+
+// tellMixedAccounts adds a warning to the devices that mixedAccounts returns.
+func tellMixedAccounts(v fsm.View, devices []api.Device) {
+	byID := map[string]*api.Device{}
+	for i := range devices {
+		byID[devices[i].ID] = &devices[i]
+	}
+	for account, nodes := range mixedAccounts(v, func(id string) string { return byID[id].Account }) {
+		for _, n := range nodes {
+			d := byID[n.ID]
+			d.Warnings = append(d.Warnings, d.Codes.Say(fmt.Sprintf("warnings.%d", len(d.Warnings)), mixedAdvice(account, n)))
+		}
+	}
 }

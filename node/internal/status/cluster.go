@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/health"
+	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -25,6 +27,8 @@ import (
 type Cluster struct {
 	*cluster.Member
 	NodeName string // this node's own
+	// URL returns api.ClusterStatus.URL.
+	URL func() string
 }
 
 // Reach implements api.Cluster.
@@ -55,7 +59,7 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 	_, _, epoch := v.Cluster()
 	s := api.ClusterStatus{
 		ID: c.ClusterID(), Name: c.Name(), Epoch: epoch, Term: stats.Term, Index: v.Index(),
-		Answered: api.NodeRef{ID: c.ID(), Name: c.NodeName}, Nodes: []api.ClusterNode{},
+		Answered: api.NodeRef{ID: c.ID(), Name: c.NodeName}, Nodes: []api.ClusterNode{}, URL: c.URL(),
 	}
 	if s.StateVersion = v.Version(); s.StateVersion < fsm.Newest {
 		s.NextStateVersion = fsm.Newest
@@ -66,7 +70,7 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 		said[h.Node], _ = health.Decode(h.Payload) // one that cannot be read says nothing
 	}
 	var voters, alive, ids []string
-	var replicas []message.Message
+	var replicas, warnings []message.Message
 	clocks := c.WrongClocks()
 	for _, m := range c.Members() {
 		n := v.Node(m.ID)
@@ -79,6 +83,9 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 		}
 		if !report.Replica.Alert.IsZero() {
 			replicas = append(replicas, report.Replica.Alert)
+		}
+		if i := slices.IndexFunc(report.Alerts, tlscert.IsAlert); i >= 0 {
+			warnings = append(warnings, message.New("doctor.on_node", "node", n.Name, "problem", report.Alerts[i]))
 		}
 		s.Nodes = append(s.Nodes, clusterNode(m, n, report))
 		s.Nodes[len(s.Nodes)-1].ClockAhead = clocks[n.ID].Ahead.Round(time.Second).Seconds()
@@ -100,7 +107,11 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 	s.Note = s.Codes.Say("note", c.note(v, voters, alive, s.Nodes))
 	s.Problems = s.Codes.SayAll("problems", slices.Concat(c.Problems(), replicas, closedTo(s.Nodes), wrongClocks(s.Nodes, clocks)))
 	s.Accounts = Accounts(v)
-	s.Advice = s.Codes.SayAll("advice", append(advice(v, ids, voters, alive), AccountsAdvice(v)...))
+	mixed := mixedAccounts(v, func(id string) string { return said[id].Account })
+	for _, account := range slices.Sorted(maps.Keys(mixed)) {
+		warnings = append(warnings, mixedAdvice(account, mixed[account]...))
+	}
+	s.Advice = s.Codes.SayAll("advice", slices.Concat(advice(v, ids, voters, alive), AccountsAdvice(v), warnings))
 	return s
 }
 

@@ -167,6 +167,7 @@ func (m *Machines) localDevices() []api.Device {
 	}
 	present.MarkKept(devices, m.keptGPUs(v))
 	tellFaults(v, m.Member.Now(), devices)
+	tellMixedAccounts(v, devices)
 	return devices
 }
 

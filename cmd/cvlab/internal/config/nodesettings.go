@@ -19,7 +19,7 @@ import (
 type NodeFlags struct {
 	Name, HTTP, Mesh, Gossip, Advertise, ClusterName, Accounts string
 	KitDir, KitCommand                                         string
-	Labels, Environments, ExcludeGPUs                          []string
+	Labels, Environments, ExcludeGPUs, AllowedHosts            []string
 	CPUSlots, SimGPUs                                          int
 	SimFile                                                    string
 	ServerOnly, ClientOnly, PlainHTTP, Verbose                 bool
@@ -64,6 +64,7 @@ func (f *NodeFlags) settings() []Setting {
 		{to: &f.PlainHTTP, Key: "plain_http", Flag: "plain-http", join: true},
 		{to: &f.TLSCert, Key: "tls_cert", Flag: "tls-cert", path: true, join: true},
 		{to: &f.TLSKey, Key: "tls_key", Flag: "tls-key", path: true, join: true},
+		{to: &f.AllowedHosts, Key: "allowed_hosts", Flag: "allow-host", join: true},
 		{to: &f.Labels, Key: "labels", Flag: "label", join: true},
 		{to: &f.CPUSlots, Key: "cpu_slots", Flag: "cpu-slots", join: true},
 		{to: &f.RunMemory, Key: "run_memory", Flag: "run-memory", join: true},

@@ -36,12 +36,15 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, w.Accounts)
+	if !w.Unable.IsZero() {
+		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.String()))
+	}
 	switch w.Invitation {
 	case nil:
 		b.WriteString("sign in  cvlab open\nadd a machine: cvlab token create --join\n\n")
 	default:
 		if pages {
-			access.WriteSignIn(&b, w.URL, w.HTTP, w.Login)
+			access.WriteSignIn(&b, w.URL, w.PublicURL, w.Login)
 		}
 		if w.JoinToken != "" {
 			fmt.Fprintf(&b, "add machines by running this on each (up to %d, valid for an hour):\n         CVLAB_JOIN_TOKEN=%s cvlab join %s\n", JoinUses, w.JoinToken, access.JoinAddress(w.Mesh))

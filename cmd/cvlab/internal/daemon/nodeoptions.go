@@ -56,7 +56,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 		DataDir: dir, DataMount: os.Getenv(systemd.DataMountVariable), Name: f.Name, HTTP: f.HTTP, Mesh: f.Mesh, Gossip: f.Gossip, Advertise: f.Advertise,
 		ClusterName: f.ClusterName, Accounts: fsm.AccountRule(f.Accounts), Join: peer, Labels: labels, Environments: environments,
 		CPUSlots: max(f.CPUSlots, 0), SimulatedGPUs: f.SimGPUs, SimulatedFile: f.SimFile, ExcludeGPUs: f.ExcludeGPUs,
-		NoExec: f.ServerOnly, NoUI: f.ClientOnly, PlainHTTP: f.PlainHTTP, TLSCert: f.TLSCert, TLSKey: f.TLSKey, Version: cli.Version(),
+		NoExec: f.ServerOnly, NoUI: f.ClientOnly, PlainHTTP: f.PlainHTTP, TLSCert: f.TLSCert, TLSKey: f.TLSKey, AllowedHosts: f.AllowedHosts, Version: cli.Version(),
 		Logger: slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 	// A service starts even with a bad certificate, because it must recover from a power loss

@@ -5,6 +5,8 @@ package local
 import (
 	"context"
 	"os"
+
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Supported reports whether nodes can run on this operating system.
@@ -18,12 +20,7 @@ type Running struct {
 }
 
 // Finding is the result of one check of "cvlab doctor".
-type Finding struct {
-	Check  string `json:"check"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail"`
-	Fix    string `json:"fix,omitempty"`
-}
+type Finding = api.Finding
 
 // ReadRunning returns os.ErrNotExist.
 func ReadRunning(string) (Running, error) { return Running{}, os.ErrNotExist }

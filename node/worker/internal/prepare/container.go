@@ -3,7 +3,9 @@ package prepare
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -69,6 +71,40 @@ func (p *Preparer) addMounts(plan *container.Plan, job *executor.Job, homes ...s
 			plan.Mounts = append(plan.Mounts, container.Mount{Source: dir, Target: dir})
 		}
 	}
+}
+
+// openContainer lets a job with a passage reach its mounts in the container. There, a closed
+// directory is the image's, such as /root, or comes with the host's /home. It is replaced with a
+// directory of the user's that holds nothing but mount points.
+func (p *Preparer) openContainer(job *executor.Job) error {
+	if job.Container == nil || job.Account == nil || job.Account.Passage == nil {
+		return nil
+	}
+	plan, passage := job.Container, job.Account.Passage
+	points := filepath.Join(p.dirs.ownDir(job.Account.UID), "mount-points")
+	dirs := slices.Clone(passage.Closed)
+	for _, m := range plan.Mounts {
+		targets := []string{m.Target}
+		if real, err := filepath.EvalSymlinks(m.Source); err == nil && m.Source == m.Target {
+			targets = append(targets, real) // it is mounted under both names
+		}
+		for _, target := range targets {
+			if passage.Hides(target) && isDir(m.Source) {
+				dirs = append(dirs, target)
+			}
+		}
+	}
+	for _, closed := range passage.Closed {
+		plan.Mounts = append(plan.Mounts, container.Mount{Source: filepath.Join(points, closed), Target: closed, Cover: true})
+	}
+	return asPerson(job.Account, func() error {
+		for _, dir := range dirs {
+			if err := os.MkdirAll(filepath.Join(points, dir), 0o755); err != nil {
+				return fmt.Errorf("create the container's mount points: %w", err)
+			}
+		}
+		return nil
+	})
 }
 
 // splitEnvironment records in plan which of a job's variables reach the container, and returns the

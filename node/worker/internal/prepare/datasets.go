@@ -123,7 +123,9 @@ func (v *provision) open(in fsm.Input) (*dataset, error) {
 		return err
 	}
 	err := asPerson(v.job.Account, locate)
-	if d.reachable = err == nil; errors.Is(err, fs.ErrPermission) && v.job.Account != nil {
+	// A passage makes the other entries of a private directory look missing.
+	closed := v.job.Account != nil && (errors.Is(err, fs.ErrPermission) || err != nil && v.job.Account.Passage.Hides(d.lease.Dir))
+	if d.reachable = err == nil; closed {
 		if err = locate(); err == nil && (d.lease.Original && d.root != d.lease.Dir || !spec.Within(d.source, d.root) || !v.mayRead(d.source)) {
 			err = fs.ErrPermission
 		}

@@ -110,7 +110,7 @@ func (p *Preparer) mayRunKit(person *account.Person, s *fsm.Spec) error {
 		return nil
 	}
 	err := asPerson(&person.Account, func() error { _, err := os.ReadDir(p.cfg.Kit.Dir); return err })
-	if errors.Is(err, os.ErrPermission) {
+	if errors.Is(err, os.ErrPermission) || err != nil && person.Passage.Hides(p.cfg.Kit.Dir) {
 		return notHere{message.Err("job.kit_closed", "dir", p.cfg.Kit.Dir, "account", person.Name)}
 	}
 	return nil

@@ -17,6 +17,9 @@ import (
 // nscdSocket is where glibc asks before it reads /etc/passwd. It accepts a negative response.
 const nscdSocket = "/var/run/nscd/socket"
 
+// etcSuffix is appended to a user's own directory to name the directory of their copies.
+const etcSuffix = ".etc"
+
 // nameUser gives a user without a Unix account a name inside the run, which ssh and getpwuid
 // require. The job sees copies of /etc/passwd and /etc/group with one more line. It also runs if
 // this machine cannot mount them.
@@ -31,7 +34,7 @@ func (p *Preparer) nameUser(ctx context.Context, o Request, job *executor.Job) {
 		{"/etc/group", fmt.Sprintf("%s:x:%d:\n", name, user.GID)},
 	} {
 		// Only root can reach the copy; the job reads it through the mount.
-		source := filepath.Join(p.dirs.ownDir(user.UID)+".etc", filepath.Base(db.file))
+		source := filepath.Join(p.dirs.ownDir(user.UID)+etcSuffix, filepath.Base(db.file))
 		target, err := filepath.EvalSymlinks(db.file)
 		if err == nil {
 			err = os.MkdirAll(filepath.Dir(source), 0o700)

@@ -114,12 +114,17 @@ func (a *accounts) withoutAccount(ctx context.Context, name string, id uint32) (
 	if other != "" {
 		return nil, notHere{message.Err("job.user_id_taken", "id", id, "user", name, "account", other)}
 	}
+	return a.generated(name, id), nil
+}
+
+// generated returns the account of a user without a Unix account.
+func (a *accounts) generated(name string, id uint32) *account.Person {
 	home := a.dirs.generatedHome(id)
 	p := &account.Person{Account: account.Account{UID: id, GID: id, Groups: gpuGroups(), Umask: 0o022}, Name: name, Home: home, Shell: "/bin/sh"}
 	if _, err := os.Stat("/bin/bash"); err == nil {
 		p.Shell = "/bin/bash"
 	}
-	return p, nil
+	return p
 }
 
 // gpuGroups returns the groups that grant access to GPU devices that are not world-accessible.

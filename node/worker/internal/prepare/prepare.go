@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -118,6 +119,7 @@ type Preparer struct {
 	held     heldTrees
 	moved    *codeStore // relocated environment snapshots
 	grids    sync.Pool  // of *spec.Grid
+	testing  sync.Mutex // held by TestJob
 }
 
 // New returns a Preparer. If checkpoints is nil, no attempt resumes.
@@ -146,6 +148,16 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 	archive.Progress(ctx, 0)
 	if o.person, err = p.accounts.personOf(ctx, o); err != nil {
 		return res, err
+	}
+	return p.prepare(ctx, o)
+}
+
+// prepare is Prepare for a request whose account is known.
+func (p *Preparer) prepare(ctx context.Context, o Request) (res Result, err error) {
+	if o.person != nil {
+		if o.person.Passage, err = o.person.FindPassage(filepath.Dir(p.cfg.RunsDir)); err != nil {
+			return res, notHere{err}
+		}
 	}
 	if len(o.Spec.Inputs)+len(o.Spec.LocalData) > 0 {
 		o.HoldLease() // the directories may be on a slow file server
@@ -186,7 +198,7 @@ func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err erro
 		}
 	}
 	p.finishMounts(ctx, o, &res.Job, res.datasetMounts)
-	return res, nil
+	return res, p.openContainer(&res.Job)
 }
 
 func (p *Preparer) transferOwnership(_ context.Context, o Request, res *Result) error {

@@ -30,6 +30,7 @@ type Handlers struct {
 		JoinOther(ctx context.Context, peer, token string) error
 		Leave(ctx context.Context, by string) error
 	}
+	Doctor   func(ctx context.Context) api.Check // nil if unsupported
 	NodeName string
 }
 

@@ -86,6 +86,9 @@ type describer struct{ schemas object }
 
 // operationID names a route for generators of clients: GET /api/queue/{id}/logs becomes getQueueIdLogs. It follows from the route, so it stays.
 func operationID(row Route) string {
+	if row.Path == "/metrics" {
+		return "getPrometheusMetrics" // getMetrics is /api/metrics
+	}
 	id := strings.ToLower(row.Method)
 	for word := range strings.FieldsFuncSeq(strings.TrimPrefix(PlainPath(row.Path), "/api"), func(r rune) bool { return strings.ContainsRune("/{}._-", r) }) {
 		id += strings.ToUpper(word[:1]) + word[1:]
@@ -268,7 +271,11 @@ func (d describer) component(t reflect.Type) object {
 		if f.Anonymous || tag == "-" || !f.IsExported() {
 			continue
 		}
-		properties[tag] = d.schema(f.Type)
+		schema := d.schema(f.Type)
+		if roles, ok := schema["enum"].([]fsm.Role); ok && f.Tag.Get("openapi") == "maybe-empty" {
+			schema["enum"] = append(roles, "")
+		}
+		properties[tag] = schema
 		if !strings.Contains(options, "omit") {
 			required = append(required, tag)
 		}

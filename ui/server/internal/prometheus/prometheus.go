@@ -133,24 +133,47 @@ func (x *exposition) cards(devices []api.Device) {
 	for _, f := range []struct {
 		name, help string
 		value      func(api.GPU) float64
-		always     bool
+		known      func(api.Device, api.GPU) bool // nil if it always is
 	}{
-		{"cvlab_gpu_held", "Whether a GPU is allocated to an experiment", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, true},
-		{"cvlab_gpu_kept", "Whether an unallocated GPU is reserved for a pending experiment or by a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, true},
-		{"cvlab_gpu_utilization_ratio", "GPU utilization, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, false},
-		{"cvlab_gpu_memory_used_bytes", "Used GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, false},
-		{"cvlab_gpu_memory_bytes", "Total GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, true},
-		{"cvlab_gpu_temperature_celsius", "GPU temperature in degrees Celsius", func(g api.GPU) float64 { return g.Temperature }, false},
-		{"cvlab_gpu_power_watts", "GPU power draw in watts", func(g api.GPU) float64 { return g.Power }, false},
+		{"cvlab_gpu_held", "Whether a GPU is allocated to an experiment", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment != nil] }, nil},
+		{"cvlab_gpu_kept", "Whether an unallocated GPU is reserved for a pending experiment or by a reservation", func(g api.GPU) float64 { return map[bool]float64{true: 1}[g.Experiment == nil && g.Kept != nil] }, nil},
+		{"cvlab_gpu_healthy", "Whether a GPU of an online machine works; 0 if it is suspect, bad or lost", func(g api.GPU) float64 { return map[bool]float64{true: 1}[!isFaulty(g)] }, online},
+		{"cvlab_gpu_utilization_ratio", "GPU utilization, from 0 to 1", func(g api.GPU) float64 { return g.Utilization / 100 }, hasUtilization},
+		{"cvlab_gpu_memory_used_bytes", "Used GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryUsed) }, measured},
+		{"cvlab_gpu_memory_bytes", "Total GPU memory in bytes", func(g api.GPU) float64 { return float64(g.MemoryTotal) }, nil},
+		{"cvlab_gpu_temperature_celsius", "GPU temperature in degrees Celsius", func(g api.GPU) float64 { return g.Temperature }, measured},
+		{"cvlab_gpu_power_watts", "GPU power draw in watts", func(g api.GPU) float64 { return g.Power }, measured},
 	} {
 		x.family(f.name, f.help)
 		for _, d := range devices {
-			if !f.always && !measures(d) {
-				continue
-			}
 			for _, g := range d.GPUs {
-				x.value(f.value(g), "machine", d.Name, "gpu", strconv.Itoa(g.Index), "uuid", g.UUID, "model", g.Name)
+				if f.known == nil || f.known(d, g) {
+					x.value(f.value(g), gpuLabels(d, g)...)
+				}
+			}
+		}
+	}
+	x.family("cvlab_gpu_state", "State of a GPU of an online machine, such as idle, busy, foreign, suspect, bad or lost; 1 for the current state")
+	for _, d := range devices {
+		for _, g := range d.GPUs {
+			if online(d, g) {
+				x.value(1, append(gpuLabels(d, g), "state", g.State)...)
 			}
 		}
 	}
 }
+
+func gpuLabels(d api.Device, g api.GPU) []string {
+	return []string{"machine", d.Name, "gpu", strconv.Itoa(g.Index), "uuid", g.UUID, "model", g.Name}
+}
+
+func isFaulty(g api.GPU) bool { return g.State == "suspect" || g.State == "bad" || g.State == "lost" }
+
+func online(d api.Device, _ api.GPU) bool { return measures(d) }
+
+// measured reports whether a GPU's readings are current. A missing series is better than a false 0.
+func measured(d api.Device, g api.GPU) bool {
+	return measures(d) && g.State != "suspect" && g.State != "lost"
+}
+
+func hasUtilization(d api.Device, g api.GPU) bool { return measured(d, g) && !g.UtilizationUnknown }

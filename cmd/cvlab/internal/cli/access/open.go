@@ -87,10 +87,10 @@ func signInLink(ctx context.Context, c *client.Client, page string) (text, link 
 	if err != nil {
 		return "", "", err
 	}
-	remote := ""
-	for _, n := range status.Nodes {
-		if n.ID == status.Answered.ID {
-			remote = n.HTTP
+	remote := status.URL
+	for _, n := range status.Nodes { // older nodes send no URL
+		if host, _, err := net.SplitHostPort(n.HTTP); remote == "" && n.ID == status.Answered.ID && err == nil && !net.ParseIP(host).IsLoopback() {
+			remote = "https://" + n.HTTP
 		}
 	}
 	server, login := strings.TrimSuffix(c.URL(), "/"), "/login?code="+code
@@ -103,11 +103,11 @@ func signInLink(ctx context.Context, c *client.Client, page string) (text, link 
 }
 
 // WriteSignIn writes the sign-in URL for a local browser and for other machines, since a GPU server
-// rarely has a browser.
-func WriteSignIn(b *strings.Builder, url, http, login string) {
+// rarely has a browser. remote is the node's URL for those, or "".
+func WriteSignIn(b *strings.Builder, url, remote, login string) {
 	fmt.Fprintf(b, "open     %s%s\n", url, login)
-	if host, _, err := net.SplitHostPort(http); err == nil && !net.ParseIP(host).IsLoopback() {
-		fmt.Fprintf(b, "         https://%s%s   (from other machines)\n", http, login)
+	if remote != "" && remote != url {
+		fmt.Fprintf(b, "         %s%s   (from other machines)\n", remote, login)
 	}
 	b.WriteString("         (one-time sign-in link, valid for 15 minutes)\n")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"os/exec"
 	"slices"
@@ -21,6 +22,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -30,11 +33,11 @@ func doctorCommand(env *cli.Env) *cobra.Command {
 		Use:   "doctor [PEER]",
 		Short: "Diagnose problems with this machine and the cluster network",
 		Long: `Check that this machine can run a node: disk, GPUs, process control and free ports. If a cluster
-is reachable, also test the TCP and UDP ports between all machines, and compare their clocks and
-names.
+is reachable, also test the ports between all machines, run a test job on each, and check their
+clocks, certificates and accounts. The test job needs no GPU and does not enter the queue.
 
 With PEER (host or host:port), check before joining that this member is reachable.
-Exits with 1 if a check fails.`,
+Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped check (-).`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := config.Load()
@@ -71,10 +74,7 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 		}
 	} else {
 		for _, f := range found {
-			fmt.Fprintf(ios.Stdout, "%s %-15s %s\n", map[bool]string{true: "✓", false: "✗"}[f.OK], f.Check, indented(f.Detail))
-			if f.Fix != "" {
-				fmt.Fprintf(ios.Stdout, "  %-15s %s\n", "", indented(f.Fix))
-			}
+			printFinding(ios.Stdout, f)
 		}
 	}
 	if bad > 0 {
@@ -83,9 +83,24 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 	return nil
 }
 
-// indented aligns the further lines of a text with the column of details.
-func indented(text string) string {
-	return strings.ReplaceAll(term.PlainLines(text), "\n", "\n"+strings.Repeat(" ", 18))
+func printFinding(w io.Writer, f local.Finding) {
+	mark := term.Paint(w, term.Green, "✓")
+	switch {
+	case !f.OK:
+		mark = term.Paint(w, term.Red, "✗")
+	case f.Warning:
+		mark = term.Paint(w, term.Yellow, "!")
+	case f.Skipped:
+		mark = "-"
+	}
+	if f.Machine != "" {
+		f.Detail = f.Machine + ": " + f.Detail
+	}
+	prefix := fmt.Sprintf("%s %-15s ", mark, term.Plain(f.Check))
+	for line := range strings.SplitSeq(strings.TrimSpace(f.Detail+"\n"+f.Fix), "\n") {
+		term.PrintText(w, prefix, line)
+		prefix = strings.Repeat(" ", 18)
+	}
 }
 
 // freePorts looks whether a node could take its ports.
@@ -164,9 +179,10 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 		asked.Detail, asked.Fix = err.Error(), strings.TrimSpace(cli.Advice(err))
 		return []local.Finding{asked}
 	}
-	found := []local.Finding{judgeCluster(s)}
+	checked := checkMachines(ctx, c)
+	found := []local.Finding{judgeCluster(s, checked)}
 	if devices, err := c.Devices(ctx); err == nil { // else the members below say what is wrong
-		found = append(found, faulty(devices)...)
+		found = append(found, faulty(devices, checked)...)
 	}
 	// Where the cluster itself knows whose clock is wrong, it may be that of the machine which asks.
 	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
@@ -174,21 +190,48 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
 		found = append(found, examineMember(ctx, o, n, !named)...)
 	}
-	return found
+	return append(found, checked...)
 }
 
-// faulty says what keeps work from the machines.
-func faulty(devices []api.Device) []local.Finding {
+// checkMachines has the cluster run a test job on each machine.
+func checkMachines(ctx context.Context, c *client.Client) []local.Finding {
+	result, err := c.Check(ctx)
+	if err == nil {
+		return result.Findings
+	}
+	f := local.Finding{Check: "test job", Detail: err.Error(), Fix: strings.TrimSpace(cli.Advice(err))}
+	if rejected, ok := errors.AsType[*api.Error](err); ok {
+		switch rejected.Status {
+		case http.StatusNotFound, http.StatusMethodNotAllowed:
+			f.OK, f.Skipped = true, true
+			f.Detail, f.Fix = "not checked, because the node's cvlab is too old", message.New("doctor.upgrade").String()
+		case http.StatusForbidden:
+			f.OK, f.Skipped, f.Detail = true, true, "not checked: "+rejected.Detail
+		}
+	}
+	return []local.Finding{f}
+}
+
+// reported reports whether one of the findings already describes a problem.
+func reported(found []local.Finding, problem string) bool {
+	return slices.ContainsFunc(found, func(f local.Finding) bool { return (!f.OK || f.Warning) && strings.Contains(problem, f.Detail) })
+}
+
+// faulty returns what keeps work from the machines, unless it is among the checked findings.
+func faulty(devices []api.Device, checked []local.Finding) []local.Finding {
 	var found []local.Finding
 	for _, d := range devices {
 		for _, why := range d.Faults {
-			found = append(found, local.Finding{Check: d.Name, Detail: why})
+			if !reported(checked, why) {
+				found = append(found, local.Finding{Check: d.Name, Detail: why})
+			}
 		}
 	}
 	return found
 }
 
-func judgeCluster(s api.ClusterStatus) local.Finding {
+func judgeCluster(s api.ClusterStatus, checked []local.Finding) local.Finding {
+	s.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return reported(checked, advice) })
 	f := local.Finding{Check: "cluster", OK: s.Health == api.Healthy && len(s.Problems) == 0, Detail: fmt.Sprintf("%s, %s, %s", s.Name, term.Count(len(s.Nodes), "machine"), s.Health)}
 	if !f.OK {
 		f.Detail = strings.Join(append([]string{cmp.Or(s.Trouble, f.Detail)}, s.Problems...), "; ")
@@ -215,6 +258,11 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 	var r api.Reach
 	began := time.Now()
 	if err == nil {
+		r, err = c.Reach(ctx)
+	}
+	// The token of a machine that has just joined is valid on the others about a second later.
+	for try := 0; try < 3 && isUnauthorized(err) && backoff.Sleep(ctx, time.Second) == nil; try++ {
+		began = time.Now()
 		r, err = c.Reach(ctx)
 	}
 	if refusal, ok := errors.AsType[*api.Error](err); ok {
@@ -251,6 +299,11 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 		return []local.Finding{f}
 	}
 	return found
+}
+
+func isUnauthorized(err error) bool {
+	rejected, ok := errors.AsType[*api.Error](err)
+	return ok && rejected.Status == http.StatusUnauthorized
 }
 
 func unreached(from string, to api.ReachTo) []local.Finding {

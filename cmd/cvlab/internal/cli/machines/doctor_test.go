@@ -25,11 +25,11 @@ func TestClosedWaysAreNamed(t *testing.T) {
 
 func TestTwinNamesAreNamed(t *testing.T) {
 	s := api.ClusterStatus{Name: "lab", Health: api.Healthy, Nodes: []api.ClusterNode{{Name: "a"}, {Name: "b"}}}
-	if f := judgeCluster(s); !f.OK {
+	if f := judgeCluster(s, nil); !f.OK {
 		t.Errorf("a healthy cluster: %+v", f)
 	}
 	s.Nodes = append(s.Nodes, api.ClusterNode{Name: "a"})
-	if f := judgeCluster(s); f.OK || !strings.Contains(f.Fix, "--name") {
+	if f := judgeCluster(s, nil); f.OK || !strings.Contains(f.Fix, "--name") {
 		t.Errorf("two machines of one name: %+v", f)
 	}
 }

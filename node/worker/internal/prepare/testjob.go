@@ -1,0 +1,79 @@
+package prepare
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+)
+
+// testScript does what nearly every run does: it writes a checkpoint by its absolute path, and
+// executes a file of its own, which fails on a file system that is mounted noexec.
+const testScript = `set -e
+cd "$CVLAB_RUN_DIR"
+echo saved >"$CVLAB_CKPT_DIR/test"
+printf '#!/bin/sh\n' >test-program
+chmod u+x test-program
+./test-program`
+
+// testLimit is the time limit of the test job.
+const testLimit = 30 * time.Second
+
+// RunFunc runs a job to its end, as executor.Runner.RunOnce does.
+type RunFunc func(context.Context, executor.Job) (executor.Exit, []byte, error)
+
+// TestJob prepares a small job in the same way as an attempt, runs it, and removes its files. Where
+// experiments run under their users' accounts, it runs as nobody, like a user without an account.
+// It returns the name of the job's account. The job has experiment number 0, which the state never
+// assigns.
+func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err error) {
+	p.testing.Lock()
+	defer p.testing.Unlock()
+	o := Request{
+		Attempt:   fsm.Attempt{Number: 1},
+		Spec:      fsm.Spec{Command: []string{"sh", "-c", testScript}},
+		Meet:      func(context.Context) (*Rendezvous, error) { return nil, nil },
+		HoldLease: func() {},
+	}
+	if user = p.cfg.NodeUser; os.Geteuid() == 0 && p.replica.View().Accounts().Rule == fsm.AccountOfPerson {
+		o.person = p.accounts.generated("nobody", account.Nobody)
+		user = o.person.Name
+	}
+	if err := p.dirs.removeTestJob(); err != nil { // the node may have been killed during a test
+		return user, err
+	}
+	defer func() { err = cmp.Or(err, p.dirs.removeTestJob()) }()
+	res, err := p.prepare(ctx, o)
+	if err == nil {
+		err = p.Occupy(o.Attempt.Experiment, o.Attempt.Number)
+	}
+	if err != nil {
+		return user, err
+	}
+	res.Job.TimeLimit, res.Job.Grace = testLimit, time.Second
+	exit, output, err := run(ctx, res.Job)
+	switch {
+	case err != nil:
+		return user, err
+	case exit.Reason != supervisor.ReasonExited:
+		return user, &message.Error{Message: outcome.Classify(exit, output, false).Message}
+	case exit.Code != 0:
+		return user, message.Err("doctor.job_exit", "code", exit.Code, "output", outcome.LastLine(output))
+	}
+	return user, nil
+}
+
+// removeTestJob removes the directories of the test job and of its account.
+func (l *Layout) removeTestJob() error {
+	own := l.ownDir(account.Nobody)
+	return errors.Join(os.RemoveAll(filepath.Dir(l.RunDir(0, 1))), os.RemoveAll(own), os.RemoveAll(own+etcSuffix))
+}
