@@ -24,6 +24,7 @@ func expectText(t *testing.T, what, text string, want ...string) {
 // A root node whose data is in an administrator's private home runs other users' jobs, which see
 // nothing else of that home.
 func TestDataBelowAClosedDirectory(t *testing.T) {
+	needs.Slow(t)
 	if !isolated(t) {
 		return
 	}
@@ -94,6 +95,7 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 }
 
 func TestAClosedDirectoryWithoutMountNamespaces(t *testing.T) {
+	needs.Slow(t)
 	needs.Root(t)
 	t.Parallel()
 	l := &lab{t: t, dir: t.TempDir()}

@@ -70,6 +70,7 @@ func startNginx(l *lab, program, dir string) string {
 
 // The test has its own network and /etc/hosts, so it uses the manual's names and ports.
 func TestHostNamesAndReverseProxy(t *testing.T) {
+	needs.Slow(t)
 	program := needs.Program(t, "nginx", "nginx")
 	if !isolated(t) {
 		return
