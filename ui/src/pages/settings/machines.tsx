@@ -10,6 +10,7 @@ import { MenuButton, type Item } from "../../parts/menu";
 import { Said } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
 import { toast } from "../../parts/toast";
+import { Checks } from "./checks";
 
 /** The machines of the cluster and what an administrator does with them. */
 export function Machines() {
@@ -61,6 +62,7 @@ export function Machines() {
         {c.advice?.map((x, i) => <p key={x} class="warn"><Said of={c} field={`advice.${i}`} how /></p>)}
         {c.problems?.map((x, i) => <p key={x} class="warn"><Said of={c} field={`problems.${i}`} how /></p>)}
       </section>
+      {me.value?.role !== "viewer" && <Checks />}
     </>
   );
 }

@@ -1,0 +1,17 @@
+export const check = {
+  "title": "Checks",
+  "what": "Runs a test job on each machine, without a GPU or a place in the queue, and checks certificates and accounts.",
+  "run": "Run checks",
+  "running": "Checking…",
+  "result": "Result",
+  "check": "Check",
+  "details": "Details",
+  "passed": "Passed",
+  "warning": "Warning",
+  "failed": "Failed",
+  "skipped": "Skipped",
+  "test job": "Test job",
+  "certificate": "Certificate",
+  "binary": "Binary",
+  "accounts": "Accounts",
+};

@@ -1,0 +1,19 @@
+import type { check as english } from "../en/check";
+
+export const check = {
+  "title": "검사",
+  "what": "GPU나 대기열을 쓰지 않고 각 머신에서 테스트 작업을 실행하고, 인증서와 계정을 검사합니다.",
+  "run": "검사 실행",
+  "running": "검사 중…",
+  "result": "결과",
+  "check": "항목",
+  "details": "내용",
+  "passed": "통과",
+  "warning": "경고",
+  "failed": "실패",
+  "skipped": "건너뜀",
+  "test job": "테스트 작업",
+  "certificate": "인증서",
+  "binary": "바이너리",
+  "accounts": "계정",
+} satisfies Record<keyof typeof english, string>;
