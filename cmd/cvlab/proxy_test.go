@@ -55,6 +55,8 @@ func startNginx(l *lab, program, dir string) string {
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += kind + "_temp_path tmp;\n"
 	}
+	// The machine's default site is another one, so clients must ask for the name.
+	config += "server { listen 443 ssl default_server; ssl_protocols TLSv1.2 TLSv1.3; ssl_reject_handshake on; }\n"
 	config += strings.ReplaceAll(string(recipe[1]), "/etc/ssl/cvlab", dir) + "}\n"
 	l.must(os.WriteFile(dir+"/nginx.conf", []byte(config), 0o600))
 	nginx, err := processes.Start(exec.Command(program, "-p", dir, "-c", "nginx.conf", "-e", "stderr"), dir+"/error.log")
@@ -137,6 +139,7 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 	ana := newPerson(t, "SSL_CERT_FILE="+trusted)
 	login := *ana
 	login.env = append([]string{"CVLAB_TOKEN=" + l.tokenOf("ana")}, ana.env...)
+	login.must("login", certified) // without asking to confirm a fingerprint
 	login.must("login", proxy)
 	project, large := t.TempDir(), make([]byte, 2<<20)
 	_, err = rand.Read(large)

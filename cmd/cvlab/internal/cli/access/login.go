@@ -90,6 +90,14 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 		return config.Login{}, err
 	}
 	secure := config.Login{ServerURL: "https://" + address, Fingerprint: strings.ToLower(f.fingerprint)}
+	// A proxy, or a node with --tls-cert, shows its trusted certificate only when asked by name.
+	if host, _, _ := net.SplitHostPort(address); f.fingerprint == "" && net.ParseIP(host) == nil {
+		if _, trusted, err := peek(ctx, address, host); errors.As(err, new(*net.OpError)) {
+			return config.Login{}, api.Unreachable(address, err)
+		} else if trusted {
+			return secure, nil
+		}
+	}
 	shown, trusted, err := peek(ctx, address, secure.Fingerprint)
 	switch {
 	case errors.As(err, new(*net.OpError)):
@@ -109,12 +117,12 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 }
 
 // peek gives the ID that belongs to the key of the server, and whether this machine's authorities vouch for it.
-// It asks for the certificate of a node when its ID is known: another one may have been given to the machine's name.
-func peek(ctx context.Context, address, fingerprint string) (id string, trusted bool, err error) {
+// It asks for the certificate of name, which is the node's ID if that is known: another one may have been given to the machine's name.
+func peek(ctx context.Context, address, name string) (id string, trusted bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	// Nothing is sent over this connection, so whoever answers may prove who it is afterwards.
-	d := tls.Dialer{Config: &tls.Config{ServerName: fingerprint, InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}}
+	d := tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}}
 	conn, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return "", false, err
