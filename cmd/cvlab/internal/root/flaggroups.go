@@ -15,7 +15,7 @@ var submissionFlags = []help.FlagGroup{
 var nodeFlags = []help.FlagGroup{
 	{Title: "Service", Flags: "account user move-to now print"},
 	{Title: "Cluster", Flags: "join token token-file as-new yes name cluster-name label accounts server-only no-exec client-only no-ui"},
-	{Title: "Network", Flags: "http mesh gossip advertise host-name tls-cert tls-key plain-http"},
+	{Title: "Network", Flags: "http mesh gossip advertise allow-host tls-cert tls-key plain-http"},
 	{Title: "Experiment", Flags: "exclude-gpu cpu-slots run-memory environment kit-dir kit-command stall-after"},
 	{Title: "Storage", Flags: "archive-size mirror-copies mirror-rate cache-size transfer-rate any-filesystem"},
 	{Title: "Debugging", Flags: "verbose sim-gpus sim-file"},
