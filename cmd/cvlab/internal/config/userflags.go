@@ -3,16 +3,21 @@ package config
 import (
 	"fmt"
 	"reflect"
+
+	"go.yaml.in/yaml/v3"
 )
 
-// UserFlags returns, as flags, the node settings in which a user's settings file differs from the
-// system's. A node that changes its account no longer reads that file.
-func UserFlags(file string) ([]string, error) {
+// UserFlags returns, as flags, the node settings in which the text of a user's settings file differs
+// from the system's. A node that changes its account no longer reads that file.
+func UserFlags(text []byte) ([]string, error) {
 	system, err := load(systemFile)
 	if err != nil {
 		return nil, err
 	}
-	user, err := load(systemFile, file)
+	user, err := load(systemFile)
+	if err == nil {
+		err = yaml.Unmarshal(text, &user)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 )
@@ -46,17 +47,39 @@ func invoker() (account, bool) {
 
 func (a account) runtimeDir() string { return filepath.Join("/run/user", strconv.Itoa(a.UID)) }
 
-// run runs a command as the account, with additional variables. Root changes a home directory only
-// this way, because it may be on NFS, and because its owner can put symlinks in it.
-func (a account) run(ctx context.Context, env []string, command ...string) error {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+// command prepares a command that runs as the account. Root changes a home directory only this way,
+// because it may be on NFS, and because its owner can put symlinks in it.
+func (a account) command(ctx context.Context, words ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Dir = "/"
-	cmd.Env = append([]string{"HOME=" + a.home, "PATH=" + os.Getenv("PATH"), "XDG_RUNTIME_DIR=" + a.runtimeDir()}, env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(a.UID), Gid: uint32(a.GID)}}
+	cmd.Env = []string{"HOME=" + a.home, "PATH=" + os.Getenv("PATH"), "XDG_RUNTIME_DIR=" + a.runtimeDir()}
+	if os.Geteuid() == 0 { // --print does not need root
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(a.UID), Gid: uint32(a.GID)}}
+	}
+	return cmd
+}
+
+// run runs a command as the account, with additional variables.
+func (a account) run(ctx context.Context, env []string, words ...string) error {
+	cmd := a.command(ctx, words...)
+	cmd.Env = append(cmd.Env, env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("run %s as %s: %w %s", strings.Join(command, " "), a.name, err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("run %s as %s: %w %s", strings.Join(words, " "), a.name, err, strings.TrimSpace(string(out)))
 	}
 	return nil
+}
+
+// nodeFlags returns the node settings in the account's cvlab.yaml as flags.
+func (a account) nodeFlags(ctx context.Context) (words []string, err error) {
+	file := filepath.Join(a.home, ".config", "cvlab", "cvlab.yaml")
+	text, err := a.command(ctx, "sh", "-c", `[ ! -e "$0" ] || cat "$0"`, file).Output()
+	if err == nil {
+		words, err = config.UserFlags(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the settings in %s: %w\nFix or remove that file", file, err)
+	}
+	return words, nil
 }
 
 // userUnit returns the account's user service for a node on this machine.

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,6 +39,18 @@ func foreignPart(path string) string {
 			return ""
 		}
 	}
+}
+
+// sameContent reports whether installed is a copy of binary that only root can change.
+func sameContent(binary, installed string) bool {
+	a, aerr := os.ReadFile(binary)
+	b, berr := os.ReadFile(installed)
+	return aerr == nil && berr == nil && bytes.Equal(a, b) && foreignPart(installed) == "" && isRegular(installed)
+}
+
+func isRegular(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // copyBinary replaces the file to with a copy of from. undo restores the previous file.

@@ -178,7 +178,7 @@ func (i *installation) removeUserUnit(ctx context.Context) error {
 	return i.owner.removeUnit(ctx, *i.userUnit)
 }
 
-// awaitLeader returns a client for the node on dir once that node knows a leader and is a member.
+// awaitLeader returns a client for the node on dir once that node has caught up with a leader.
 func awaitLeader(ctx context.Context, dir string, timeout time.Duration) (c *client.Client, status api.ClusterStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -187,17 +187,26 @@ func awaitLeader(ctx context.Context, dir string, timeout time.Duration) (c *cli
 		if c, err = local.Client(dir); err != nil {
 			return false
 		}
-		now, err := c.Cluster(ctx)
-		if err != nil {
-			return false
+		now, current, err := currentStatus(ctx, c)
+		if err == nil {
+			status = now
 		}
-		if status = now; status.Leader == nil {
-			return false
-		}
-		_, err = ownDevice(ctx, c, status)
-		return err == nil
+		return current
 	})
 	return c, status, err
+}
+
+// currentStatus returns the cluster's status, and whether the node has a leader and has caught up
+// with it. Until then, the status may lack machines and settings.
+func currentStatus(ctx context.Context, c *client.Client) (status api.ClusterStatus, current bool, err error) {
+	if status, err = c.Cluster(ctx); err != nil || status.Leader == nil {
+		return status, false, err
+	}
+	if _, err := ownDevice(ctx, c, status); err != nil { // this request waits for the replica
+		return status, false, nil
+	}
+	status, err = c.Cluster(ctx)
+	return status, err == nil && status.Leader != nil, err
 }
 
 func ownDevice(ctx context.Context, c *client.Client, status api.ClusterStatus) (api.Device, error) {

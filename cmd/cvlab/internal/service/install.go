@@ -11,7 +11,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -136,7 +135,7 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 			return err
 		}
 	}
-	i, err := planInstall(env, f)
+	i, err := planInstall(ctx, env, f)
 	if err != nil {
 		return err
 	}
@@ -225,7 +224,7 @@ func printPlan(ios *term.IO, i *installation, f *installFlags) error {
 }
 
 // planInstall finds out which node is meant, and with which options and rights it is to run.
-func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
+func planInstall(ctx context.Context, env *cli.Env, f *installFlags) (*installation, error) {
 	s, err := config.Load()
 	if err != nil {
 		return nil, err
@@ -243,7 +242,7 @@ func planInstall(env *cli.Env, f *installFlags) (*installation, error) {
 			return nil, err
 		}
 	}
-	if err := i.chooseOptions(f, s); err != nil || f.print {
+	if err := i.chooseOptions(ctx, f, s); err != nil || f.print {
 		return i, err
 	}
 	if err := i.checkDisk(); err != nil {
@@ -288,7 +287,7 @@ func (i *installation) completeUnit() (err error) {
 }
 
 // chooseOptions completes the options given now by those of before.
-func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
+func (i *installation) chooseOptions(ctx context.Context, f *installFlags, s config.Settings) error {
 	cwd, err := os.Getwd()
 	if err != nil {
 		return fmt.Errorf("get the working directory: %w", err)
@@ -305,7 +304,7 @@ func (i *installation) chooseOptions(f *installFlags, s config.Settings) error {
 	}
 	var fromFile []string
 	if i.move != nil && i.owner.UID != i.runsAs.UID && i.owner.home != "" {
-		if fromFile, err = config.UserFlags(filepath.Join(i.owner.home, ".config", "cvlab", "cvlab.yaml")); err != nil {
+		if fromFile, err = i.owner.nodeFlags(ctx); err != nil {
 			return err
 		}
 	}
@@ -388,7 +387,7 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo fu
 // writeFiles writes the unit, and the binary if it needs a copy. undo restores the previous files.
 func (i *installation) writeFiles(ios *term.IO) (undo func() error, err error) {
 	undoBinary := func() error { return nil }
-	if i.binary != i.self {
+	if i.binary != i.self && !sameContent("/proc/self/exe", i.binary) {
 		if undoBinary, err = copyBinary("/proc/self/exe", i.binary); err != nil {
 			return nil, err
 		}
@@ -428,11 +427,9 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 	defer cancel()
 	var members int
 	err = local.Until(ctx, "the node to load its cluster", func() bool {
-		s, err := c.Cluster(ctx)
-		if err == nil {
-			members = len(s.Nodes)
-		}
-		return members > 1 || members == 1 && s.Leader != nil
+		s, current, _ := currentStatus(ctx, c) // an error is retried
+		members = len(s.Nodes)
+		return members > 1 || current
 	})
 	if err != nil || members > 1 {
 		return kept, err

@@ -22,6 +22,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/procinfo"
+	"github.com/deveronica/cvlab/node/upgrade"
 )
 
 // nodeHere returns the data directory to use and the node running on it. A second node on the
@@ -48,9 +49,9 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 			return theirs, nil, nil
 		}
 		return dir, nil, nil
-	case other.Dir != "" && !named:
+	case other.Dir != "" && (!named || sameFile(other.Dir, dir)):
 		return other.Dir, other, nil
-	case f.print:
+	case f.print, other.Dir == "" && other.Unit == upgrade.Unit && other.UserUnit == f.user: // the service is starting
 		return dir, nil, nil
 	case other.Dir != "":
 		return "", nil, fmt.Errorf("port %d is in use by the node of user %s on %s (PID %d)\nTo keep that node, omit --data. To add a second node, choose other ports with --http, --mesh and --gossip",

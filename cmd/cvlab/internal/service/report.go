@@ -110,9 +110,11 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 		sudo = "sudo "
 	}
 	if signIn {
-		if own, err := signInAdmin(ctx, c, i.binary, admin); err != nil {
+		switch own, err := signInAdmin(ctx, c, i.binary, admin); {
+		case errors.Is(err, errHasLogin) && did != founded: // probably to this cluster
+		case err != nil:
 			_, _ = fmt.Fprintf(ios.Stderr, "warning: %s was not signed in: %v\n         Run cvlab commands with sudo\n", admin.name, err)
-		} else {
+		default:
 			b.WriteString("Signed in " + admin.name + " as an administrator, so cvlab commands need no sudo\n")
 			link, sudo = own, ""
 		}
@@ -148,10 +150,12 @@ func loopback(address string) bool {
 	return net.ParseIP(host).IsLoopback()
 }
 
+var errHasLogin = errors.New("another login is saved")
+
 // signInAdmin makes an account an administrator, saves its login, and returns its sign-in link.
 func signInAdmin(ctx context.Context, c *client.Client, binary string, a account) (link string, err error) {
 	if file := filepath.Join(a.home, ".config", "cvlab", "config.yaml"); a.run(ctx, nil, "test", "-e", file) == nil {
-		return "", fmt.Errorf("%s already has a login", file)
+		return "", fmt.Errorf("%w in %s", errHasLogin, file)
 	}
 	t, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessUser, User: a.name, Role: fsm.Admin})
 	if err != nil {
