@@ -41,16 +41,14 @@ func foreignPart(path string) string {
 	}
 }
 
-// sameContent reports whether installed is a copy of binary that only root can change.
-func sameContent(binary, installed string) bool {
+// isRootsCopy reports whether installed is a copy of binary that belongs to root.
+func isRootsCopy(binary, installed string) bool {
+	if info, err := os.Lstat(installed); err != nil || !info.Mode().IsRegular() || foreignPart(installed) == installed {
+		return false
+	}
 	a, aerr := os.ReadFile(binary)
 	b, berr := os.ReadFile(installed)
-	return aerr == nil && berr == nil && bytes.Equal(a, b) && foreignPart(installed) == "" && isRegular(installed)
-}
-
-func isRegular(path string) bool {
-	info, err := os.Lstat(path)
-	return err == nil && info.Mode().IsRegular()
+	return aerr == nil && berr == nil && bytes.Equal(a, b)
 }
 
 // copyBinary replaces the file to with a copy of from. undo restores the previous file.

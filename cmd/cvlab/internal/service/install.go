@@ -103,8 +103,8 @@ func UninstallCommand(ios *term.IO) *cobra.Command {
 type installation struct {
 	systemd.Unit
 	dir string
-	// self is the running binary, and binary the one that the service runs.
-	self, binary string
+	// binary is what the service runs. copyOf is the running binary if it must be copied there.
+	binary, copyOf string
 	// flags are the options of the node.
 	flags *pflag.FlagSet
 	// runsAs is the account of the system service, and owner that of the existing data.
@@ -195,8 +195,8 @@ func printPlan(ios *term.IO, i *installation, f *installFlags) error {
 		step("give the data to", i.Account+", and resume the node once it has started")
 		i.dir = m.To
 	}
-	if i.binary != i.self {
-		step("cp", i.self, i.binary)
+	if i.copyOf != "" {
+		step("install", i.copyOf, i.binary)
 	}
 	if err := i.completeUnit(); err != nil {
 		return err
@@ -266,15 +266,14 @@ func planInstall(ctx context.Context, env *cli.Env, f *installFlags) (*installat
 
 // chooseBinary selects the binary of the service. Root must not run one that others can replace.
 func (i *installation) chooseBinary(f *installFlags) (err error) {
-	if i.self, err = os.Executable(); err != nil {
+	if i.binary, err = os.Executable(); err != nil {
 		return fmt.Errorf("find the cvlab binary: %w", err)
 	}
-	i.binary = i.self
 	switch {
-	case !f.user && i.runsAs.UID == 0 && (temporary(i.self) || foreignPart(i.self) != ""):
-		i.binary = systemBinary
-	case temporary(i.self) && !f.print:
-		return exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o %s ./cmd/cvlab", i.self, systemBinary)
+	case !f.user && i.runsAs.UID == 0 && (temporary(i.binary) || foreignPart(i.binary) != ""):
+		i.copyOf, i.binary = i.binary, systemBinary
+	case temporary(i.binary) && !f.print:
+		return exitcode.Usagef("Cannot install a temporary binary (%s). Build it first: go build -o %s ./cmd/cvlab", i.binary, systemBinary)
 	}
 	return nil
 }
@@ -387,7 +386,7 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo fu
 // writeFiles writes the unit, and the binary if it needs a copy. undo restores the previous files.
 func (i *installation) writeFiles(ios *term.IO) (undo func() error, err error) {
 	undoBinary := func() error { return nil }
-	if i.binary != i.self && !sameContent("/proc/self/exe", i.binary) {
+	if i.copyOf != "" && !isRootsCopy("/proc/self/exe", i.binary) {
 		if undoBinary, err = copyBinary("/proc/self/exe", i.binary); err != nil {
 			return nil, err
 		}
