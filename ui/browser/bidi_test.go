@@ -120,6 +120,7 @@ func startFirefox(ctx context.Context, t testing.TB) (string, error) {
 // read, click and write.
 func (l *lab) openFirefox() *tab {
 	l.t.Helper()
+	needs.Slow(l.t)
 	x := &tab{t: l.t, lab: l, ctx: l.t.Context()}
 	// Creating a profile takes several seconds of CPU time, while the other tests run.
 	ctx, cancel := context.WithTimeout(x.ctx, 9*patience)

@@ -56,5 +56,12 @@ func TestMainFlowsInFirefox(t *testing.T) {
 
 	x.click(".rail a", "Settings")
 	x.click("a[href='/settings/people']")
-	x.read("minji", ".body")
+	x.read("you", "[data-user=minji] .tag")
+	x.click("button", "Invite")
+	x.click("dialog input")
+	x.write("sua")
+	x.click("dialog button.main")
+	x.read("will not be shown again", "dialog")
+	x.click("dialog button", "Done")
+	x.read("Invited", "[data-user=sua]")
 }

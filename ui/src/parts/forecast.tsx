@@ -27,7 +27,7 @@ export function Headline({ of: x }: { of: Explanation }) {
       <p class={`headline ${x.summary && !x.paused ? "summary" : ""}`}>
         {x.paused ? <Said of={x.paused} field="reason" /> : <Said of={x} field={x.summary ? "summary" : "sentence"} />}
         {x.line > 0 && ` · ${inLine(positionOf({ id: x.id, position: x.line }))}`}
-        {(x.estimate || x.status === "pending") && ` · ${startText(x.estimate, !!x.paused, aboutRange)}`}
+        {(x.estimate || x.status === "pending") && <> · <span data-start>{startText(x.estimate, !!x.paused, aboutRange)}</span></>}
       </p>
       {x.requeued && <p class="warn"><Said of={x} field="requeued" /></p>}
       {x.starts_by && Date.parse(x.starts_by) > now.value && <p class="good">{t("forecast.promise", { time: deadline(x.starts_by) })}</p>}

@@ -1,4 +1,4 @@
-import type { Experiment, Explanation } from "../api.gen";
+import type { Experiment, Explanation, GPUReason } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { useRead } from "../live/read";
 import { Basis, Headline, keptFor, Points, TransferLine } from "./forecast";
@@ -17,15 +17,27 @@ function Holder({ id }: { id: number }) {
   return e ? <> · <a href={`/runs/${id}`}>{e.name}</a> · {e.user}</> : null;
 }
 
+/** Joins adjacent GPUs of a machine that are in the same state. */
+function alike(gpus: readonly GPUReason[]): { g: GPUReason; last: number }[] {
+  const state = (g: GPUReason) => JSON.stringify([g.name, g.sentence, g.experiment, g.kept]);
+  const groups: { g: GPUReason; last: number }[] = [];
+  for (const g of gpus) {
+    const open = groups.at(-1);
+    if (open && open.last + 1 === g.index && state(open.g) === state(g)) open.last = g.index;
+    else groups.push({ g, last: g.index });
+  }
+  return groups;
+}
+
 /** The state of each GPU, or of each machine for a CPU run. */
 function Places({ of: x }: { of: Explanation }) {
   return (
     <section>
       <h2>{t(x.gpus?.length ? "queue.why.gpus" : "queue.why.nodes")}</h2>
       <ul class="reasons">
-        {x.gpus?.length ? x.gpus.map((g) => (
+        {x.gpus?.length ? alike(x.gpus).map(({ g, last }) => (
           <li key={g.gpu}>
-            <b title={model(g.model)}>{g.name}:{g.index}</b>
+            <b title={model(g.model)}>{g.name}:{g.index}{last > g.index && `–${last}`}</b>
             <span>{g.kept ? <span class="warn">{keptFor(g.kept)}</span> : <Said of={g} field="sentence" />}{!g.kept && g.experiment !== null && <Holder id={g.experiment} />}</span>
           </li>
         )) : x.nodes?.map((n) => <li key={n.node}><b>{n.name}</b><span><Said of={n} field="sentence" /></span></li>)}
@@ -47,12 +59,12 @@ export function Why({ experiment: e, close }: { experiment: Experiment; close: (
       {x && (
         <div class="why-head">
           <Headline of={x} />
-          {waits && <p class="muted"><Basis of={x} /> <a href="/timeline">{t("timeline")}</a></p>}
+          {waits && <p class="muted"><Basis of={x} />{(x.estimate?.basis || x.no_estimate) && " · "}<a href="/timeline">{t("timeline")}</a></p>}
         </div>
       )}
       {x?.transfer && <TransferLine of={x.transfer} />}
       {x && <Points of={x} field="waited" />}
-      {waits && x.start && <section><h2>{t("queue.why.start")}</h2><p class="sentence"><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
+      {waits && x.start && <section><h2>{t("queue.why.start")}</h2><p><Said of={x} field="start" /></p><Points of={x} field="hints" /></section>}
       {waits && !!(x.gpus?.length || x.nodes?.length) && <Places of={x} />}
       {x && (x.summary || x.paused || !!x.blocking?.length) && (
         <details open={!x.summary}>
