@@ -113,8 +113,8 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.goTo("/reports/1")
 	drawn(8)
 	x.see(".report-samples img")
-	if shift, _ := x.layoutShift(); shift > mostShift {
-		t.Errorf("the layout shifts by %.3f on a phone", shift)
+	if shift, moved := x.layoutShift(); shift > mostShift {
+		t.Errorf("the layout shifts by %.3f on a phone: %v", shift, moved)
 	}
 
 	// The page updates when the experiments change.

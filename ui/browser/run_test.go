@@ -307,7 +307,7 @@ func TestRun(t *testing.T) {
 	x.read("5 files", `tr:has([data-path="checkpoints/"])`)
 	x.pictures("run-files")
 	x.click(`[data-path="checkpoints/"] button`)
-	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.innerText.trim()).join() === ".cvlab/,out.log,checkpoints/,notes/,<b>x</b>.svg,samples/,confusion.png,config.yaml,metrics.csv"`)
+	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.innerText.trim()).join() === ".cvlab/,out.log,checkpoints/,notes/<b>x</,b>.svg,samples/,confusion.png,config.yaml,metrics.csv"`)
 	x.click(`.bar-top input`)
 	x.write("best")
 	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.dataset.path).join() === "checkpoints/,checkpoints/best.pt"`)

@@ -8,7 +8,7 @@ import { t } from "../i18n/i18n";
 export function Skeleton({ rows = 3, height }: { rows?: number; height?: number }): JSX.Element {
   return (
     <div class="skeleton" role="img" aria-busy="true" aria-label={t("loading")}>
-      {height ? <i style={{ height }} /> : Array.from({ length: rows }, (_, i) => <i key={i} />)}
+      {height ? <i style={{ height: `${height}px` }} /> : Array.from({ length: rows }, (_, i) => <i key={i} />)}
     </div>
   );
 }
