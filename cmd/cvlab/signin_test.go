@@ -68,7 +68,9 @@ func TestSignInRecipes(t *testing.T) {
 		}
 		r.expect(account("AAAAAAAAAAAAAAAAAAAAAIkz", "Cy", "groups", []string{"OTHER_ID", "GROUP_ID"}), "cy as member")
 		r.expect(account("BBBBBBBBBBBBBBBBBBBBBIkz", "head", "roles", []string{"cvlab.admin"}), "head as admin")
-		r.expect(account("CCCCCCCCCCCCCCCCCCCCCIkz", "busy", "_claim_names", claims{"groups": "src1"}), "omitted your groups")
+		busy := account("CCCCCCCCCCCCCCCCCCCCCIkz", "busy", "_claim_names", claims{"groups": "src1"})
+		busy["_claim_sources"] = claims{"src1": claims{"endpoint": r.provider.URL + "/getMemberObjects"}}
+		r.expect(busy, "omitted your groups")
 
 		// The name bo is taken, and the subject looks like a flag.
 		bo := account("-DDDDDDDDDDDDDDDDDDDDIkz", "bo", "groups", []string{"GROUP_ID"})

@@ -109,7 +109,7 @@ func TestAnInvitationLinkSignsIn(t *testing.T) {
 	// A member sees the same people, but no controls.
 	x.goTo("/settings/people")
 	x.read("you", "[data-user=sua] .tag")
-	if n := eval[int](x, `document.querySelectorAll(".people :is(button, select)").length`); n > 0 {
+	if n := eval[int](x, `document.querySelectorAll("[data-kind=people] :is(button, select)").length`); n > 0 {
 		t.Errorf("a member sees %d controls", n)
 	}
 }

@@ -123,6 +123,17 @@ func TestARoleOutlastsSingleSignOn(t *testing.T) {
 	l.expect("PATCH", "/api/users/gone", `{"role": "viewer"}`, http.StatusNotFound, "cvlab user invite gone --again --role viewer")
 }
 
+func TestNoRuleIsAddedWhileOlderNodesMayMisreadIt(t *testing.T) {
+	l := labAtVersion(t, fsm.VersionOfIdentity-1)
+	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
+	l.patchUser("kim", `{"signs_in_as": "kim@uni.example"}`, http.StatusOK)
+	u.admits(l, verified("1", "kim", "kim@uni.example"), "kim", fsm.Member)
+	l.expect("PATCH", "/api/users/kim", `{"role": "admin"}`, http.StatusOK, "decide their role again")
+	if got := l.state.View().IdentityProvider().Admit; len(got) != 1 {
+		t.Errorf("the rules are %v", got)
+	}
+}
+
 func TestExpiredTokensStayVisible(t *testing.T) {
 	l := newLab(t)
 	token := l.mint(rootHeader, "/api/tokens", `{"kind": "user", "user": "kim", "role": "viewer", "ttl": "90s"}`)

@@ -25,13 +25,23 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 			return err
 		}
 	}
-	// The rule comes first, so that a sign-in between the two entries gets the new role either way.
-	note, err := s.pinRole(w, r, view, name, role)
-	if err != nil {
-		return err
+	said := []message.Message{message.New("api.role_changed", "user", name, "role", message.Word(role))}
+	rule, pinned := fsm.Admission{Who: name, Role: role}, false
+	switch person := view.Person(name); {
+	case view.IdentityProvider() == nil || !hasIdentity(person) || person.Blocked:
+	case isUserRule(rule) && view.Version() >= fsm.VersionOfIdentity:
+		// The rule comes first, so that a sign-in between the two entries gets the new role.
+		if err := s.prependRule(w, r, *view.IdentityProvider(), rule); err != nil {
+			return err
+		}
+		said, pinned = append(said, message.New("api.role_rule_added", "rule", name+"="+string(role))), true
+	default:
+		// The name would be read as an address or a group. Or there may be older nodes, which match
+		// it against the name at the provider, which anyone may be able to choose.
+		said = append(said, message.New("api.role_until_sign_in"))
 	}
 	switch result, err := s.Commit(w, r, &fsm.SetRole{User: name, Role: role}); {
-	case result.Code == fsm.NotFound && !note.IsZero() && isUserRule(fsm.Admission{Who: name}):
+	case result.Code == fsm.NotFound && pinned:
 		// The user is signed out, so there is only the rule.
 	case result.Code == fsm.NotFound && view.Knows(name):
 		return api.NewError(http.StatusNotFound, message.New("api.role_without_access", "user", name, "command", "cvlab user invite "+shellWord(name)+" --again --role "+string(role)))
@@ -39,10 +49,6 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 		return api.NewError(http.StatusNotFound, message.New("state.user_not_found", "user", name))
 	case err != nil:
 		return err
-	}
-	said := []message.Message{message.New("api.role_changed", "user", name, "role", message.Word(role))}
-	if !note.IsZero() {
-		said = append(said, note)
 	}
 	return handler.Done(w, message.All(said))
 }
@@ -74,22 +80,12 @@ func (s *Users) keepAnAdmin(r *http.Request, v fsm.View, name string) error {
 	return api.NewError(http.StatusConflict, message.New("api.last_admin"))
 }
 
-// pinRole gives a user of the identity provider an admission rule of their own, ahead of all
-// others, because the rules decide the role at every sign-in. It returns a note for the response,
-// which is zero for other users.
-func (s *Users) pinRole(w http.ResponseWriter, r *http.Request, v fsm.View, name string, role fsm.Role) (message.Message, error) {
-	provider, person := v.IdentityProvider(), v.Person(name)
-	if provider == nil || !hasIdentity(person) || person.Blocked {
-		return message.Message{}, nil
-	}
-	rule := fsm.Admission{Who: name, Role: role}
-	if !isUserRule(rule) { // the name would be read as an address or a group
-		return message.New("api.role_until_sign_in"), nil
-	}
-	next := *provider
-	others := slices.DeleteFunc(slices.Clone(next.Admit), func(a fsm.Admission) bool { return strings.EqualFold(a.Who, name) })
-	next.Admit = append([]fsm.Admission{rule}, others...)
+// prependRule puts a user's own admission rule ahead of all others, replacing an earlier one. The
+// rules decide the role at every sign-in through the identity provider.
+func (s *Users) prependRule(w http.ResponseWriter, r *http.Request, p fsm.IdentityProvider, rule fsm.Admission) error {
+	others := slices.DeleteFunc(slices.Clone(p.Admit), func(a fsm.Admission) bool { return strings.EqualFold(a.Who, rule.Who) })
+	p.Admit = append([]fsm.Admission{rule}, others...)
 	// Omit the request's idempotency key, which belongs to SetRole.
-	_, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetIdentityProvider{Provider: &next}})
-	return message.New("api.role_rule_added", "rule", name+"="+string(role)), err
+	_, err := s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: &fsm.SetIdentityProvider{Provider: &p}})
+	return err
 }

@@ -86,6 +86,7 @@ export const settingsPages = {
   "notify.none": "No destinations yet.",
   "own": "Personal access tokens",
   "own.what": "A token gives the CLI and your scripts the same permissions that you have here. Create one, then run the command shown to sign in from your computer.",
+  "own.gone": "Every computer and browser that signed in with this token is signed out. If it is your only way to sign in, you will need a new invitation.",
   "own.create": "New token",
   "own.until": "expires {time}",
   "provider.what": "Let users sign in with their university or company account through OpenID Connect. Tokens continue to work.",

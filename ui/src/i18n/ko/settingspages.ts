@@ -88,6 +88,7 @@ export const settingsPages = {
   "notify.none": "아직 알림 주소가 없습니다.",
   "own": "개인 액세스 토큰",
   "own.what": "토큰이 있으면 내 컴퓨터의 cvlab과 스크립트를 내 권한으로 쓸 수 있습니다. 표시되는 명령을 실행하면 그 컴퓨터에서 로그인됩니다.",
+  "own.gone": "이 토큰으로 로그인한 모든 컴퓨터와 브라우저가 로그아웃됩니다. 다른 로그인 방법이 없다면 새 초대를 받아야 합니다.",
   "own.create": "새 토큰",
   "own.until": "{time}까지",
   "provider.what": "OpenID Connect로 대학이나 회사 계정을 써서 로그인합니다. 토큰도 계속 쓸 수 있습니다.",

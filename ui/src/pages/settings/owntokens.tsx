@@ -8,6 +8,7 @@ import { change } from "../../actions/change";
 import { me } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
+import { ask } from "../../parts/dialog";
 import { toast } from "../../parts/toast";
 
 const path = "/api/me/tokens";
@@ -24,6 +25,7 @@ export function OwnTokens() {
     read();
   };
   const revoke = async (a: TokenInfo): Promise<void> => {
+    if (!(await ask({ title: sp("tokens.revoke"), text: sp("own.gone"), yes: sp("tokens.revoke"), bad: true }))) return;
     const done = await change<MessageAnswer>("DELETE", `${path}/${encodeURIComponent(a.id)}`);
     if (done) toast(said(done, "message"));
     read();
@@ -36,7 +38,7 @@ export function OwnTokens() {
       {line && <p class="command secret" role="status"><code>{line}</code><Copy text={line} /></p>}
       {list.map((a) => (
         <div key={a.id} class="choice">
-          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{sp("tokens.this")}</span>}<p class="muted small">{when(a.created_at)}{a.expires && ` · ${sp("own.until", { time: when(a.expires) })}`}{a.parent && ` · ${sp("tokens.parent", { id: a.parent })}`}</p></span>
+          <span><code>{a.id}</code> {a.id === me.value?.token && <span class="tag">{sp("tokens.this")}</span>}<p class="muted small">{sp("tokens.made")} {when(a.created_at)}{a.expires && ` · ${sp("own.until", { time: when(a.expires) })}`}{a.parent && ` · ${sp("tokens.parent", { id: a.parent })}`}</p></span>
           <Act class="bare bad" run={() => revoke(a)}>{sp("tokens.revoke")}</Act>
         </div>
       ))}

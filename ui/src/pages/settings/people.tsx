@@ -33,7 +33,7 @@ export function People(): JSX.Element {
   const changed = (): void => (users.again(), limits.again());
   const close = (): void => open(null);
   const defaults = limits.answer?.limits?.find((l) => l.everyone);
-  const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name);
+  const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name) ?? (defaults && !u.removed ? unused(defaults, u.name) : undefined);
   const list = (users.answer?.users ?? []).toSorted((a, b) => Number(!!a.removed) - Number(!!b.removed));
 
   const unbind = async (user: User): Promise<void> => {
@@ -52,7 +52,7 @@ export function People(): JSX.Element {
   ];
 
   return (
-    <section class="box people">
+    <section class="box" data-kind="people">
       <header><h2>{t("people")}</h2><span class="space" />{admin && <button type="button" class="main" onClick={() => open({ kind: "invite" })}>{sp("invite")}</button>}</header>
       <p class="muted small">{sp("people.what")}</p>
       {!users.answer || !limits.answer ? <Loading error={users.error ?? limits.error} /> : (
@@ -86,6 +86,12 @@ export function People(): JSX.Element {
   );
 }
 
+/** Returns the limits of a user who has no usage and no limits of their own. */
+function unused(defaults: Limit, user: string): Limit {
+  const none = (name: Amount) => ({ ...defaults[name], used: 0 });
+  return { ...defaults, everyone: false, user, set: [], gpus: none("gpus"), waiting: none("waiting"), disk: none("disk") };
+}
+
 /** Describes a user's access. It is empty for the usual case: access that does not expire. */
 function statusOf(u: User): string {
   const time = u.expires ? when(u.expires) : "";
@@ -114,9 +120,9 @@ function Details({ of: u }: { of: User }): JSX.Element | null {
 }
 
 /** Role shows a user's role, as a select if an administrator can change it. */
-function Role({ of: u, editable, changed }: { of: User; editable: boolean; changed: () => void }): JSX.Element {
+function Role({ of: u, editable, changed }: { of: User; editable: boolean; changed: () => void }): JSX.Element | null {
   const role = u.assigned_role || u.role;
-  if (u.removed || u.status === "no_access") return <span class="muted">–</span>;
+  if (u.removed || u.status === "no_access") return null;
   if (!editable || u.machines?.length) return <span class="fixed-role">{role ? roleName(role) : sp("people.role.rules")}</span>;
   const choose = async (next: string): Promise<void> => {
     const own = u.name === me.value?.user;
