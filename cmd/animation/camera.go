@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"image/png"
 	"os"
@@ -15,7 +16,7 @@ import (
 
 // The picture is small enough to stay legible at the width of a README.
 const (
-	width, height = 1040, 640
+	width, height = 1080, 600
 	frameTime     = 250 * time.Millisecond
 )
 
@@ -43,10 +44,22 @@ func (c *camera) holds(script string) bool {
 	return err == nil && ok
 }
 
+// adjustStyle sets the font, leaves room to scroll, and hides each machine's CPU, memory and disk,
+// which describe the computer that records the animation.
+const adjustStyle = `{
+	const sheet = new CSSStyleSheet();
+	sheet.replaceSync(":root { font-family: Inter, system-ui } .body { padding-bottom: 100vh; scrollbar-width: none } .machine .facts { visibility: hidden }");
+	document.adoptedStyleSheets.push(sheet);
+	true;
+}`
+
 func (c *camera) signIn(link string) {
 	c.lab.Mustf(chromedp.Do(c.ctx, chromedp.Navigate(link)), "sign in")
 	c.holds(`document.querySelector("button").click(), true`)
 	c.lab.Until(c.ctx, time.Minute, "the web UI", func() bool { return c.holds(`!!document.querySelector("header.top h1")`) })
+	if !c.holds(adjustStyle) {
+		c.lab.Fail(errors.New("adjust the page's style"))
+	}
 }
 
 // open follows a link within the web UI, and waits until the page has loaded and shows text.
@@ -58,7 +71,13 @@ func (c *camera) open(path, text string) {
 	})
 }
 
-// showCaption puts a caption at the bottom of the page. It is the only addition to the web UI.
+// openMachines shows the Cluster page, scrolled to its machines.
+func (c *camera) openMachines() {
+	c.open("/", "digits_mlp")
+	c.holds(`document.querySelector(".body").scrollTop += document.querySelector(".machine").getBoundingClientRect().top - 96, true`)
+}
+
+// showCaption puts a caption at the bottom of the page.
 const showCaption = `{
 	const p = document.getElementById("caption") ?? document.body.appendChild(Object.assign(document.createElement("p"), { id: "caption" }));
 	p.style.cssText = "position: fixed; inset: auto 0 0; z-index: 99; padding: 12px; background: #14181b; color: #fff; font-size: 20px; font-weight: 500; text-align: center";

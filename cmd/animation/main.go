@@ -4,7 +4,7 @@
 //
 //	go run ./cmd/animation .github/demo.gif
 //
-// Install the Inter font first; the web UI prefers it.
+// The animation uses the Inter font if it is installed.
 package main
 
 import (

@@ -17,9 +17,9 @@ import (
 // training is the run that the animation follows. It learns slowly, so that its images change.
 const training = `project: digits
 run_name: digits_mlp
-lr: 0.0002
-epochs: 60
-epoch_seconds: 1.2
+lr: 0.00015
+epochs: 80
+epoch_seconds: 1.5
 `
 
 // submit queues a config of the built-in example for a user, and returns its first experiment.
@@ -38,10 +38,15 @@ func submit(ctx context.Context, l *lab.Cluster, user, config string) uint64 {
 func story(ctx context.Context, l *lab.Cluster) []frame {
 	cam, stop := newCamera(ctx, l)
 	defer stop()
-	id := submit(ctx, l, "demo", training)
-	submit(ctx, l, "demo-sweep", "project: digits-width\nrun_name: mlp_h{{hidden}}\nhidden: [16, 64]\nlr: 0.0002\nepochs: 150\nepoch_seconds: 2\n")
-	submit(ctx, l, "demo-sgd", "project: digits-sgd\nrun_name: sgd_baseline\noptimizer: sgd\nlr: 0.002\nepochs: 200\nepoch_seconds: 2\n")
 	web := l.Nodes[0]
+	admin := l.Client(web)
+	code, err := admin.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: "demo", Role: fsm.Member})
+	l.Mustf(err, "create a sign-in link")
+	cam.signIn("http://" + web.HTTP + "/login?code=" + code.Token)
+
+	// The training must not start on the node that serves the web UI.
+	l.Must(admin.Drain(ctx, web.Name))
+	id := submit(ctx, l, "demo", training)
 	runsOn := func() *lab.Node {
 		d, err := l.Detail(ctx, web, id)
 		i := slices.IndexFunc(l.Nodes, func(n *lab.Node) bool { return n.Name == d.Node })
@@ -52,18 +57,17 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 	}
 	l.Until(ctx, time.Minute, "the training to start", func() bool { return runsOn() != nil })
 	victim := runsOn()
-	web = l.Except(victim)[0]
-	code, err := l.Client(web).CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: "demo", Role: fsm.Member})
-	l.Mustf(err, "create a sign-in link")
-	cam.signIn("http://" + web.HTTP + "/login?code=" + code.Token)
+	l.Must(admin.Resume(ctx, web.Name))
+	submit(ctx, l, "demo2", "project: digits-width\nrun_name: mlp_h{{hidden}}\nhidden: [16, 64]\nlr: 0.0002\nepochs: 150\nepoch_seconds: 2\n")
+	submit(ctx, l, "demo3", "project: digits-sgd\nrun_name: sgd_baseline\noptimizer: sgd\nlr: 0.002\nepochs: 200\nepoch_seconds: 2\n")
 	run := fmt.Sprintf("/runs/%d", id)
 
-	cam.open("/", "digits_mlp")
+	cam.openMachines()
 	cam.film("Three machines share one queue, with no central server", 3*time.Second, 4*time.Second)
 	cam.open(run, "Latest image")
 	cam.film("A training on "+victim.Name+", sped up. Misclassified digits are red", 4*time.Second, 20*time.Second)
 
-	cam.open("/", "digits_mlp")
+	cam.openMachines()
 	killed := "kill -9: " + victim.Name + " dies with all its jobs"
 	cam.film(killed, time.Second, time.Second)
 	kill(l, victim)

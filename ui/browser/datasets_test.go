@@ -136,9 +136,9 @@ func TestDatasetsPage(t *testing.T) {
 
 	x.walk("/execute?template=sweep&device=gpu-2")
 	x.read("6 experiments", ".plan")
-	x.click("#execute-datasets button")
+	x.click("#execute-datasets button:enabled")
 	x.click(".menu button", "pets")
-	x.read("datasets: [minji/pets]", ".cm-content")
+	x.read("datasets: [pets]", ".cm-content")
 	x.read("minji/pets · Version 1 → data/pets", ".plan")
 	x.click(".options button", "Snapshots")
 	x.click(".menu button", "envs/vision")

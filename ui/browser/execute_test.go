@@ -165,6 +165,7 @@ func TestExecuteForm(t *testing.T) {
 		{`{"a": 1}`, "2", `{"a": 1, "cvlab": {"gpus": 2}}`},
 	} {
 		retype(c.before)
+		x.settle() // the form shows the new config
 		x.choose("[name=gpus]", c.gpus)
 		x.configIs(c.after)
 	}
@@ -179,8 +180,8 @@ func TestExecuteForm(t *testing.T) {
 	x.until(`document.querySelector("[name=time_limit]").placeholder.startsWith("3h")`)
 	shows("gpus", "1")
 	x.choose("[name=gpus]", "2")
-	x.read("2 GPUs", ".plan")
-	x.add("#3 queued")
+	x.press("Ctrl+Enter") // it waits for the plan
+	x.read("#3 queued", ".toasts")
 	if s := l.asked(3); s.Script != script || s.Device.Count != 2 || s.TimeLimit != fsm.Duration(3*time.Hour) {
 		t.Errorf("the script was submitted as %+v", s)
 	}

@@ -11,6 +11,7 @@ import { place, setQuery } from "../../lib/router";
 import { textOf } from "./file-text";
 import { bulk, change } from "../../actions/change";
 import { priorities } from "../../actions/experiments";
+import { health } from "../../live/health";
 import { useList } from "../../live/lists";
 import { me, take } from "../../live/live";
 import { useRead } from "../../live/read";
@@ -143,7 +144,10 @@ export default function Execute() {
   const device = query.get("device") ?? "";
   const cloning = query.has("from");
   const empty = !d.config.trim();
-  const { plan, wrong, checked } = usePlan(empty || cloning ? "" : JSON.stringify(request(d, device)));
+  const body = empty || cloning ? "" : JSON.stringify(request(d, device));
+  const { plan, wrong, checked } = usePlan(body);
+  /** The request that the user submitted while it was being validated. */
+  const early = useRef("");
   const options = useOptions(editing);
   const known = useRef<ConfigKeys | null>(null);
   known.current = useRead<ConfigKeys>("/api/queue/keys", 0).answer;
@@ -212,6 +216,17 @@ export default function Execute() {
     queued(made[0]!);
     announce(made);
   };
+  const submitLater = (e: MouseEvent): void => {
+    if (checked || !body || health.value.closed || !(e.target as Element).closest(".main")) return;
+    e.stopPropagation();
+    early.current = body;
+  };
+  useLayoutEffect(() => {
+    if (early.current !== body) early.current = ""; // a later edit withdraws it
+    if (!early.current || !checked) return;
+    early.current = "";
+    submit();
+  }, [body, checked]);
   useKeys([
     { keys: "/", text: "execute.keys.write", run: begin },
     { keys: "Ctrl+Enter", text: "execute.add", run: submit },
@@ -249,7 +264,7 @@ export default function Execute() {
             <Plan plan={plan} wrong={wrong} config={d.config} loading={cloning} go={(line, column) => editor.current?.go(line, column)} write={write} />
           </div>
         </div>
-        <div class="submit foot">
+        <div class="submit foot" onClickCapture={submitLater}>
           <Start plan={cloning ? null : plan} />
           <Act class="main" off={off} run={add}>{count > 1 ? et("add.n", { n: number(count) }) : t("execute.add")} <kbd>Ctrl ↵</kbd></Act>
         </div>

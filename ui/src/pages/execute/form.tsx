@@ -1,6 +1,6 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useState } from "preact/hooks";
-import type { DatasetsAnswer, Spec } from "../../api.gen";
+import type { Dataset, DatasetsAnswer, Spec } from "../../api.gen";
 import { priorities, reserved } from "../../actions/experiments";
 import { choices } from "../../actions/resumable";
 import { dt } from "../../i18n/datasets";
@@ -84,25 +84,25 @@ function GPUs({ options, pinned, implied }: { options: Options; pinned: string; 
   );
 }
 
-/** Whether an entry of the datasets option, [OWNER/]NAME[@VERSION][:SUBDIR][=PATH], selects ref. */
-function selects(entry: string, ref: string, all: readonly string[]): boolean {
-  const name = entry.split(/[@:=]/)[0]!;
-  const own = `${me.value?.user}/${name}`;
-  return name === ref || (all.includes(own) ? own === ref : ref.endsWith(`/${name}`));
+/** The dataset that an entry of the datasets option selects: [OWNER/]NAME[@VERSION][:SUBDIR][=PATH]. */
+function datasetOf(entry: string, all: readonly Dataset[]): Dataset | undefined {
+  const name = entry.split(/[@:=]/)[0];
+  return all.find((d) => name === d.ref || name === `${d.owner}/${d.name}`) ?? all.find((d) => name === d.name);
 }
 
-function Datasets({ options, available }: { options: Options; available: DatasetsAnswer | null }): JSX.Element {
-  const refs = (available?.datasets ?? []).map((d) => d.ref);
+function Datasets({ options, available, loading }: { options: Options; available: DatasetsAnswer | null; loading: boolean }): JSX.Element {
+  const all = available?.datasets ?? [];
   const chosen = listOf(options.values.datasets);
   const toggle = (entry: string): void => options.set({ datasets: chosen.includes(entry) ? chosen.filter((x) => x !== entry) : [...chosen, entry] });
-  const others = refs.filter((ref) => !chosen.some((entry) => selects(entry, ref, refs)));
+  const summary = <span class="clip">{chosen.join(", ") || et("none")}</span>;
+  const others = all.filter((d) => !chosen.some((entry) => datasetOf(entry, all) === d)).map((d) => d.ref);
   return (
     <div class="option" id="execute-datasets">
       <label><span>{t("nav.datasets")}</span>
-        <MenuButton label={t("nav.datasets")} items={() => [
+        {loading ? <button type="button" disabled>{summary}</button> : <MenuButton label={t("nav.datasets")} items={() => [
           ...[...chosen, ...others].map((entry) => ({ text: entry, on: chosen.includes(entry), run: () => toggle(entry) })),
           "-", { text: dt("pick.manage"), run: () => go("/datasets") },
-        ]}><span class="clip">{chosen.join(", ") || et("none")}</span></MenuButton>
+        ]}>{summary}</MenuButton>}
       </label>
     </div>
   );
@@ -128,7 +128,7 @@ function Environment({ options, available }: { options: Options; available: Data
  * supplies the values that the text only implies, such as those of #SBATCH lines.
  */
 export function Form({ options: editable, blocked, pinned, spec, submit }: { options: Options | null; blocked: boolean; pinned: string; spec: Spec | undefined; submit: () => void }): JSX.Element {
-  const available = useRead<DatasetsAnswer>("/api/datasets", 0).answer;
+  const { answer: available, error } = useRead<DatasetsAnswer>("/api/datasets", 0);
   const options = editable ?? { values: {}, set: () => {} };
   const d = draft.value;
   const planned = spec?.options ?? {};
@@ -152,7 +152,7 @@ export function Form({ options: editable, blocked, pinned, spec, submit }: { opt
             {priorities.map((p) => <option key={p} value={p} disabled={!!reserved(p)}>{t(`queue.priority.${p}`)}</option>)}
           </select>
         </Field>
-        <Datasets options={options} available={available} />
+        <Datasets options={options} available={available} loading={!available && !error} />
         <Environment options={options} available={available} />
         {isScript(d.config) && (
           <label class="switch" title={et("sbatch.what")}>
