@@ -27,6 +27,12 @@ type Shipped struct {
 // ShipCode uploads a snapshot, using open to read its files. It sends only the content that the
 // server lacks, and resumes an interrupted upload, on another server if necessary.
 func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api.CodeFile) (*os.File, error)) (Shipped, error) {
+	return c.ShipCodeWithProgress(ctx, s, open, func(_, _ int64) {})
+}
+
+// ShipCodeWithProgress is like ShipCode, and reports the bytes of content sent so far and in total.
+// It calls report from another goroutine, but never concurrently or after it has returned.
+func (c *Client) ShipCodeWithProgress(ctx context.Context, s api.CodeSnapshot, open func(api.CodeFile) (*os.File, error), report func(sent, total int64)) (Shipped, error) {
 	var done Shipped
 	question, err := json.Marshal(s)
 	if err != nil {
@@ -52,9 +58,11 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 			if least < 0 || left < least {
 				least, vain = left, 0
 			}
-			var n int64
-			n, err = c.sendCode(ctx, got.Missing, bySum, open)
-			done.Bytes += n
+			total := done.Bytes + left - int64(len(got.Missing))
+			err = c.sendCode(ctx, got.Missing, bySum, open, func(n int) {
+				done.Bytes += int64(n)
+				report(done.Bytes, total)
+			})
 		}
 		no, refused := errors.AsType[*api.Error](err)
 		if vain++; err != nil && (refused && no.Status < 500 && no.Status != http.StatusBadRequest || vain > 8 || errors.Is(err, errOwnFile)) {
@@ -74,14 +82,21 @@ func (c *Client) ShipCode(ctx context.Context, s api.CodeSnapshot, open func(api
 
 var errOwnFile = errors.New("read the code")
 
-// sendCode sends the missing content and returns the number of content bytes sent.
-func (c *Client) sendCode(ctx context.Context, missing []api.CodeGap, files map[string]api.CodeFile, open func(api.CodeFile) (*os.File, error)) (int64, error) {
+// counter is a writer that passes on the length of each write.
+type counter func(n int)
+
+func (count counter) Write(b []byte) (int, error) {
+	count(len(b))
+	return len(b), nil
+}
+
+// sendCode sends the missing content and counts its bytes.
+func (c *Client) sendCode(ctx context.Context, missing []api.CodeGap, files map[string]api.CodeFile, open func(api.CodeFile) (*os.File, error), count counter) error {
 	in, out := io.Pipe()
-	count, packed := int64(0), make(chan error, 1)
+	packed := make(chan error, 1)
 	var packing sync.WaitGroup
 	packing.Go(func() {
-		var err error
-		count, err = packCode(out, missing, files, open)
+		err := packCode(out, missing, files, open, count)
 		out.CloseWithError(err)
 		packed <- err
 	})
@@ -89,48 +104,46 @@ func (c *Client) sendCode(ctx context.Context, missing []api.CodeGap, files map[
 	in.CloseWithError(io.ErrClosedPipe)
 	packing.Wait()
 	if own := <-packed; errors.Is(own, errOwnFile) {
-		return count, own
+		return own
 	}
-	return count, err
+	return err
 }
 
-func packCode(to io.Writer, missing []api.CodeGap, files map[string]api.CodeFile, open func(api.CodeFile) (*os.File, error)) (int64, error) {
+func packCode(to io.Writer, missing []api.CodeGap, files map[string]api.CodeFile, open func(api.CodeFile) (*os.File, error), count counter) error {
 	w := tar.NewWriter(to)
-	sent := int64(0)
 	for _, g := range missing {
 		f, known := files[g.SHA256]
 		if !known || g.Have < 0 || g.Have > f.Size {
-			return sent, fmt.Errorf("the server requested %q, which is not in the snapshot", message.Clip(g.SHA256, 64))
+			return fmt.Errorf("the server requested %q, which is not in the snapshot", message.Clip(g.SHA256, 64))
 		}
-		n, err := packFile(w, f, g.Have, open)
-		if sent += n; err != nil {
-			return sent, err
+		if err := packFile(w, f, g.Have, open, count); err != nil {
+			return err
 		}
 	}
-	return sent, w.Close()
+	return w.Close()
 }
 
-func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile) (*os.File, error)) (int64, error) {
+func packFile(w *tar.Writer, f api.CodeFile, from int64, open func(api.CodeFile) (*os.File, error), count counter) error {
 	content, err := open(f)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", errOwnFile, err)
+		return fmt.Errorf("%w: %w", errOwnFile, err)
 	}
 	defer content.Close()
 	name := f.SHA256
 	if from > 0 {
 		name += fmt.Sprintf("@%d", from)
 		if _, err := content.Seek(from, io.SeekStart); err != nil {
-			return 0, fmt.Errorf("%w: %w", errOwnFile, err)
+			return fmt.Errorf("%w: %w", errOwnFile, err)
 		}
 	}
 	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: f.Size - from, Mode: 0o600}); err != nil {
-		return 0, err
+		return err
 	}
-	n, err := io.CopyN(w, content, f.Size-from)
+	_, err = io.CopyN(io.MultiWriter(w, count), content, f.Size-from)
 	if errors.Is(err, io.EOF) {
-		return n, fmt.Errorf("%w: %s was truncated during the upload", errOwnFile, f.Path)
+		return fmt.Errorf("%w: %s was truncated during the upload", errOwnFile, f.Path)
 	}
-	return n, err
+	return err
 }
 
 // send makes a single request with a large body to one server, and allows a long time for the

@@ -3,6 +3,7 @@ package term
 import (
 	"bytes"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
 )
@@ -15,8 +16,8 @@ type Buffer struct {
 	Color bool
 }
 
-// NewBuffer returns a Buffer with the current width and colors of the terminal w.
-func NewBuffer(w any) *Buffer { return &Buffer{Width: Width(w), Color: HasColor(w)} }
+// Lines returns the collected lines.
+func (b *Buffer) Lines() []string { return strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n") }
 
 // IsTerminal reports whether w is a terminal or a Buffer.
 func IsTerminal(w any) bool {

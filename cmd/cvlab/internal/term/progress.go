@@ -109,7 +109,7 @@ func (p *Progress) draw(tasks []Task) {
 	width := p.width()
 	for _, row := range rows {
 		if width > 0 {
-			row = Truncate(row, width-1) // a wrapped row would not be erased
+			row = Ellipsize(row, width-1) // a wrapped row would not be erased
 		}
 		out.WriteString(row + "\n")
 	}

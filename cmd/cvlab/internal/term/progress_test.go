@@ -46,7 +46,7 @@ func TestProgressPlainLines(t *testing.T) {
 func TestProgressOnTerminal(t *testing.T) {
 	p, after := fakeProgress(true, 24)
 	got := after(time.Second, Task{Label: "서버", Done: 5, Total: 10}, Task{Label: "a", Note: "waiting"})
-	if want := "서버  █████░░░░░ 50%, 5\na     waiting\n"; got != want {
+	if want := "서버  █████░░░░░ 50%…\na     waiting\n"; got != want {
 		t.Errorf("first frame = %q, want %q", got, want)
 	}
 	var many []Task

@@ -44,11 +44,11 @@ var stateStyles = []struct {
 	style Style
 	words string
 }{
-	{Green, "completed|active|idle|online"},
+	{Green, "completed|active|alive|idle|online"},
 	{Cyan, "running|busy|copying"},
 	{Yellow, "pending|paused|held|cancelling|stalled|frozen|draining|stale|unreachable|offline|" +
 		"kept|reserved|foreign|suspect|disk low"},
-	{Red, "failed|diverged|lost|bad|disk full|not applying changes"},
+	{Red, "failed|diverged|lost|dead|bad|disk full|not applying changes"},
 	{Faint, "cancelled|stopped early"},
 }
 
@@ -81,5 +81,7 @@ func paintStates(s string) string {
 	})
 }
 
-// Unstyle removes styles and other escape sequences from s.
-func Unstyle(s string) string { return text.StripEscape(s) }
+var stylePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;:]*[mK]`) })
+
+// Unstyle removes colors and line erasures from s. Other escape sequences remain.
+func Unstyle(s string) string { return stylePattern().ReplaceAllString(s, "") }

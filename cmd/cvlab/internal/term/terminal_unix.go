@@ -57,7 +57,7 @@ func RawKeys(in *os.File) (restore func(), err error) {
 
 // ReadKeys waits for key presses. It returns "" on timeout or if a signal arrives.
 func ReadKeys(in *os.File, wait time.Duration) (string, error) {
-	key, n := make([]byte, 16), 0
+	key, n := make([]byte, 4096), 0 // a shorter read could split an escape sequence
 	ready, err := readable(in, max(0, wait)+time.Millisecond)
 	if ready {
 		n, err = in.Read(key)

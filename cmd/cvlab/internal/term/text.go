@@ -47,7 +47,8 @@ var numberPattern = sync.OnceValue(func() *regexp.Regexp {
 // a number only if it would otherwise be empty.
 func cutOutsideNumber(s string, width int) string {
 	head := Truncate(s, width)
-	for _, span := range numberPattern().FindAllStringIndex(s, -1) {
+	const longestNumber = 32 // bounds the search in a long line
+	for _, span := range numberPattern().FindAllStringIndex(s[:min(len(s), len(head)+longestNumber)], -1) {
 		if span[0] > 0 && span[0] < len(head) && len(head) < span[1] {
 			return s[:span[0]]
 		}

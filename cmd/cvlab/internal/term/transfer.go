@@ -28,20 +28,30 @@ func NewTransfer(w io.Writer, label string, total int64) *Transfer {
 
 // Write counts len(b) bytes as transferred. It never fails.
 func (t *Transfer) Write(b []byte) (int, error) {
-	t.add(int64(len(b)), 0)
+	t.change(func() { t.task.Done += int64(len(b)) })
 	return len(b), nil
 }
 
 // Skip counts n bytes that need no transfer, such as a file that is already up to date.
-func (t *Transfer) Skip(n int64) { t.add(n, n) }
+func (t *Transfer) Skip(n int64) {
+	t.change(func() { t.task.Done, t.skipped = t.task.Done+n, t.skipped+n })
+}
 
-func (t *Transfer) add(done, skipped int64) {
+// Expect adds n bytes to the total.
+func (t *Transfer) Expect(n int64) { t.change(func() { t.task.Total += n }) }
+
+// Set replaces the number of transferred bytes and the total.
+func (t *Transfer) Set(done, total int64) {
+	t.change(func() { t.task.Done, t.task.Total = done, total })
+}
+
+func (t *Transfer) change(apply func()) {
 	if !t.bar.terminal {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.task.Done, t.skipped = t.task.Done+done, t.skipped+skipped
+	apply()
 	if moved, elapsed := t.task.Done-t.skipped, t.bar.now().Sub(t.started); moved > 0 && elapsed > 0 {
 		rate := float64(moved) / elapsed.Seconds()
 		t.task.Note = Size(uint64(rate)) + "/s"

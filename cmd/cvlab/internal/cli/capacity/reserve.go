@@ -84,6 +84,7 @@ func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 		return ios.Done(found, "No reservations. Create one with: cvlab reserve NODE --from 14:00 --to 18:00")
 	}
 	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
+	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
 	for _, r := range found.Reservations {
 		t.Row(term.ID(r.ID), strings.Join(r.Nodes, ", "), cmp.Or(r.For, "maintenance"), api.ClockText(r.From, now), api.ClockText(r.To, now), r.By,
 			cmp.Or(display.IDs(r.Preempts), "-"), cmp.Or(display.IDs(r.Overlaps), "-"), r.Note)

@@ -33,6 +33,7 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 		return ios.Done(x, "No machine has a GPU. List machines with: cvlab devices")
 	}
 	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
+	t.Optional("LATER").Truncated("LATER")
 	for _, g := range x.GPUs {
 		var running []string
 		for _, s := range g.Spans {

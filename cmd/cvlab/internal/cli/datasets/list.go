@@ -91,7 +91,8 @@ func showCommand(env *cli.Env) *cobra.Command {
 }
 
 func printDataset(ios *term.IO, d api.Dataset) error {
-	t := term.NewTable(ios.Stdout, "Name", d.Ref)
+	t := term.NewTable(ios.Stdout)
+	t.Row("Name", d.Ref)
 	t.Row("Owner", d.Owner)
 	t.Row("Source", d.Node+":"+d.Path)
 	t.Row("Sharing", sharing(d))

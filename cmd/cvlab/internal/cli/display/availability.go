@@ -2,7 +2,6 @@ package display
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -31,6 +30,6 @@ func AvailabilityText(free api.Availability, now time.Time) string {
 // PrintAvailability prints AvailabilityText as a line, unless it is empty.
 func PrintAvailability(ios *term.IO, free api.Availability, now time.Time) {
 	if text := AvailabilityText(free, now); text != "" {
-		fmt.Fprintln(ios.Stdout, text)
+		term.PrintText(ios.Stdout, "", text)
 	}
 }

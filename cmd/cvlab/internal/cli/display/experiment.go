@@ -32,7 +32,7 @@ func PrintCounts(ios *term.IO, counts map[fsm.Status]int, paused int) {
 			}
 		}
 	}
-	fmt.Fprintln(ios.Stdout, strings.Join(words, ", "))
+	fmt.Fprintln(ios.Stdout, term.PaintStates(ios.Stdout, strings.Join(words, ", ")))
 }
 
 // Pending formats the number of pending experiments, and how many of them are paused.
@@ -150,4 +150,12 @@ func Where(e api.Experiment) string {
 		return at
 	}
 	return fmt.Sprintf("%s (%d GPUs)", at, len(e.GPUs))
+}
+
+// PrintField prints a key of up to eight characters and its value as a line, unless the value is
+// empty.
+func PrintField(ios *term.IO, key, value string) {
+	if value != "" {
+		term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("%-8s ", key)), value)
+	}
 }

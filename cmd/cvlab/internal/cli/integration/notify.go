@@ -76,6 +76,7 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 				return env.PrintJSON(list)
 			}
 			t := term.NewTable(env.Stdout, "ID", "USER", "RUNS", "EVENTS", "ADDRESS", "ERROR")
+			t.Optional("USER", "EVENTS")
 			for _, s := range list.Subscriptions {
 				runs, events := "own", "all"
 				if s.Project != "" {

@@ -29,10 +29,10 @@ secrets.`,
 		Args: cli.ExactArgs(1, "file name, or - for standard output"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if args[0] == "-" {
-				_, err := copyBackup(ctx, c, env.Stdout)
+				_, err := copyBackup(ctx, env.IO, c, env.Stdout)
 				return err
 			}
-			v, err := saveBackup(ctx, c, args[0])
+			v, err := saveBackup(ctx, env.IO, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ secrets.`,
 }
 
 // saveBackup lets the file appear when it is whole.
-func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View, err error) {
+func saveBackup(ctx context.Context, ios *term.IO, c *client.Client, file string) (_ fsm.View, err error) {
 	part, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // only its owner may read it
 	if err != nil {
 		if path, ok := errors.AsType[*fs.PathError](err); ok {
@@ -61,7 +61,7 @@ func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View,
 		return fsm.View{}, fmt.Errorf("write to %s: %w", filepath.Dir(file), err)
 	}
 	defer os.Remove(part.Name())
-	v, err := copyBackup(ctx, c, part)
+	v, err := copyBackup(ctx, ios, c, part)
 	if err = errors.Join(err, part.Sync(), part.Close()); err != nil {
 		return v, err
 	}
@@ -69,14 +69,16 @@ func saveBackup(ctx context.Context, c *client.Client, file string) (_ fsm.View,
 }
 
 // copyBackup writes a backup and reads it as restore would.
-func copyBackup(ctx context.Context, c *client.Client, to io.Writer) (fsm.View, error) {
+func copyBackup(ctx context.Context, ios *term.IO, c *client.Client, to io.Writer) (fsm.View, error) {
 	from, err := c.Backup(ctx)
 	if err != nil {
 		return fsm.View{}, err
 	}
 	defer from.Close()
+	bar := term.NewTransfer(ios.Stderr, "Downloading the backup", 0)
+	defer bar.Clear()
 	state := fsm.New()
-	if err := state.Restore(io.TeeReader(from, to)); err != nil {
+	if err := state.Restore(io.TeeReader(from, io.MultiWriter(to, bar))); err != nil {
 		return fsm.View{}, fmt.Errorf("the backup is incomplete: %w", err)
 	}
 	return state.View(), nil

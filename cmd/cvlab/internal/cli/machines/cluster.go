@@ -40,7 +40,55 @@ type devicesReport struct {
 }
 
 func printDevices(ios *term.IO, found devicesReport) error {
-	list := found.Devices
+	tables := []*term.Table{deviceTable(ios, found.Devices)}
+	if term.IsTerminal(ios.Stdout) {
+		tables = []*term.Table{machineTable(ios, found.Devices)}
+		if slices.ContainsFunc(found.Devices, func(d api.Device) bool { return len(d.GPUs) > 0 }) {
+			tables = append(tables, display.GPUTable(ios, found.Devices, nil, time.Now()))
+		}
+	}
+	for i, t := range tables {
+		if i > 0 {
+			fmt.Fprintln(ios.Stdout)
+		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
+	}
+	display.PrintAvailability(ios, found.Availability, time.Now())
+	printAlerts(ios, found.Devices)
+	ios.Hint("View the queue: cvlab queue")
+	return nil
+}
+
+// machineTable lists the machines for a terminal, which shows their GPUs in a second table.
+func machineTable(ios *term.IO, list []api.Device) *term.Table {
+	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "CPU", "MEMORY", "GPUS", "KIT", "RUNS")
+	t.Optional("KIT", "GPUS", "LAST SEEN")
+	for _, d := range list {
+		state, seen := d.State, "-"
+		cpu, memory := fmt.Sprintf("%.0f%%", d.CPU.Utilization), display.Used(d.Memory.Used, d.Memory.Total)
+		if d.Offline() {
+			state = "offline"
+		}
+		if d.Draining {
+			state += ", draining"
+		}
+		switch {
+		case !display.Silent(d):
+			state += diskWords(d.DiskState)
+		case d.LastHeard == nil:
+			cpu, memory, seen = "-", "-", "unknown"
+		default:
+			cpu, memory, seen = "-", "-", term.Duration(time.Duration(*d.LastHeard*float64(time.Second)))+" ago"
+		}
+		t.Row(d.Name, state, seen, cpu, memory, fmt.Sprint(len(d.GPUs)), kitMark(d.KitCode), cmp.Or(display.IDs(d.Running), "-"))
+	}
+	return t
+}
+
+// deviceTable lists the machines and their GPUs for a pipe or file.
+func deviceTable(ios *term.IO, list []api.Device) *term.Table {
 	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "KIT", "CPU", "MEMORY", "GPU", "MODEL", "STATE", "UTIL", "GPU MEMORY", "RUNS")
 	for _, d := range list {
 		state := d.State
@@ -74,13 +122,7 @@ func printDevices(ios *term.IO, found devicesReport) error {
 			t.Row(append(row, fmt.Sprint(g.Index), g.Name, g.State, fmt.Sprintf("%.0f%%", g.Utilization), memory, holders(g))...)
 		}
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	display.PrintAvailability(ios, found.Availability, time.Now())
-	printAlerts(ios, list)
-	ios.Hint("View the queue: cvlab queue")
-	return nil
+	return t
 }
 
 // holders names the experiments that hold a GPU, and for whom it is kept.
@@ -135,7 +177,7 @@ func printAlerts(ios *term.IO, list []api.Device) {
 		fmt.Fprintln(ios.Stdout)
 	}
 	for _, line := range lines {
-		fmt.Fprintln(ios.Stdout, term.Plain(line))
+		term.PrintText(ios.Stdout, "", line)
 	}
 }
 
@@ -153,31 +195,53 @@ func clusterCommand(env *cli.Env) *cobra.Command {
 		Use:   "cluster",
 		Short: "Show the cluster's leader, voters and fault tolerance",
 		Args:  cli.NoArgs,
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ClusterStatus, error) {
-			return c.Cluster(ctx)
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found clusterReport, err error) {
+			found.ClusterStatus, err = c.Cluster(ctx)
+			if err == nil && found.Leader != nil && !env.JSON && term.IsTerminal(env.Stdout) {
+				found.devices, _ = c.Devices(ctx) // only for warnings
+			}
+			return found, err
 		}, printCluster),
 	}
 	c.AddCommand(raiseCommand(env), access.AccountsCommand(env), access.SignInCommand(env))
 	return c
 }
 
-func printCluster(ios *term.IO, s api.ClusterStatus) error {
+// clusterReport is an api.ClusterStatus with the machines' health reports.
+type clusterReport struct {
+	api.ClusterStatus
+	devices []api.Device
+}
+
+// certificateWarnings returns the machines' warnings about expiring or unusable certificates.
+func certificateWarnings(devices []api.Device) (list []string) {
+	for _, d := range devices {
+		for i, text := range d.Warnings {
+			if strings.HasPrefix(d.Codes.Of(fmt.Sprint("warnings.", i), text).Code(), "cluster.certificate_") {
+				list = append(list, d.Name+": "+text)
+			}
+		}
+	}
+	return list
+}
+
+func printCluster(ios *term.IO, found clusterReport) error {
+	s, out := found.ClusterStatus, ios.Stdout
 	leader := "none (changes are rejected until a quorum of voters is reachable)"
 	if s.Leader != nil {
 		leader = s.Leader.Name
 	}
-	fmt.Fprintf(ios.Stdout, "cluster  %s (%s)\nleader   %s, term %d\n", term.Plain(s.Name), s.ID, term.Plain(leader), s.Term)
-	if trouble := cmp.Or(s.Trouble, s.NoRoom); trouble != "" {
-		fmt.Fprintf(ios.Stdout, "trouble  %s\n", term.Plain(trouble))
-	}
+	display.PrintField(ios, "cluster", fmt.Sprintf("%s (%s)", s.Name, s.ID))
+	display.PrintField(ios, "leader", fmt.Sprintf("%s, term %d", leader, s.Term))
+	display.PrintField(ios, "trouble", cmp.Or(s.Trouble, s.NoRoom))
 	if s.AsOf != nil {
-		fmt.Fprintf(ios.Stdout, "as of    %s; %s is waiting for %s\n", s.AsOf.Local().Format(time.DateTime), term.Plain(s.Answered.Name), term.Plain(s.WaitsFor))
+		display.PrintField(ios, "as of", fmt.Sprintf("%s; %s is waiting for %s", s.AsOf.Local().Format(time.DateTime), s.Answered.Name, s.WaitsFor))
 	}
-	if s.Accounts.Sentence != "" { // an older node says none
-		fmt.Fprintf(ios.Stdout, "accounts %s\n", term.Plain(s.Accounts.Sentence))
-	}
-	fmt.Fprintln(ios.Stdout, replicasLine(s)+stateLine(s))
-	t := term.NewTable(ios.Stdout, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS")
+	display.PrintField(ios, "accounts", s.Accounts.Sentence)
+	display.PrintField(ios, "replicas", replicasText(s))
+	display.PrintField(ios, "upgrade", upgradeText(s))
+	fmt.Fprintln(out)
+	t := term.NewTable(out, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
 	for _, n := range s.Nodes {
 		state := n.State + diskWords(n.Disk)
 		if len(n.Closed) > 0 {
@@ -186,20 +250,29 @@ func printCluster(ios *term.IO, s api.ClusterStatus) error {
 		if n.Stuck {
 			state += ", not applying changes"
 		}
-		t.Row(n.Name, n.ID, n.Role, state, fmt.Sprint(n.GPUs), n.Version, n.Mesh)
+		gpus := fmt.Sprint(n.GPUs)
+		if n.State == "dead" && term.IsTerminal(out) {
+			if state = "offline"; n.GPUs > 0 {
+				gpus += " offline"
+			}
+		}
+		t.Row(n.Name, n.ID, n.Role, state, gpus, n.Version, n.Mesh)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if s.Note != "" {
-		fmt.Fprintf(ios.Stdout, "\n%s\n", term.Plain(s.Note))
+	paragraphs := func(label string, texts ...string) {
+		for _, text := range texts {
+			if text != "" {
+				fmt.Fprintln(out)
+				term.PrintText(out, label, text)
+			}
+		}
 	}
-	for _, advice := range s.Advice {
-		fmt.Fprintf(ios.Stdout, "\n%s\n", term.Plain(advice))
-	}
-	for _, problem := range s.Problems {
-		fmt.Fprintf(ios.Stdout, "\nPROBLEM: %s\n", term.Plain(problem))
-	}
+	paragraphs("", s.Note)
+	paragraphs("", s.Advice...)
+	paragraphs(term.Paint(out, term.Red, "PROBLEM: "), s.Problems...)
+	paragraphs(term.Paint(out, term.Yellow, "WARNING: "), certificateWarnings(found.devices)...)
 	ios.Hint("Add a machine: cvlab token create --join")
 	return nil
 }
@@ -252,9 +325,9 @@ cannot take part in the cluster afterward, so make sure that you will not need t
 	}
 }
 
-// replicasLine reports how many replicas match the majority, and the oldest of their comparisons.
+// replicasText reports how many replicas match the majority, and the oldest of their comparisons.
 // It is empty for a single node, and for nodes that do not report comparisons.
-func replicasLine(s api.ClusterStatus) string {
+func replicasText(s api.ClusterStatus) string {
 	if len(s.Nodes) < 2 || s.Nodes[0].Replica == "" {
 		return ""
 	}
@@ -265,16 +338,16 @@ func replicasLine(s api.ClusterStatus) string {
 		}
 	}
 	if len(matched) == 0 {
-		return "replicas none verified against the majority yet\n"
+		return "none verified against the majority yet"
 	}
 	oldest := slices.MinFunc(matched, time.Time.Compare).Local().Format(time.DateTime)
-	return fmt.Sprintf("replicas %d of %d matched the majority at %s or later\n", len(matched), len(s.Nodes), oldest)
+	return fmt.Sprintf("%d of %d matched the majority at %s or later", len(matched), len(s.Nodes), oldest)
 }
 
-// stateLine says that an upgrade is not finished yet, "" when it is.
-func stateLine(s api.ClusterStatus) string {
+// upgradeText says that an upgrade is not finished yet, "" when it is.
+func upgradeText(s api.ClusterStatus) string {
 	if s.NextStateVersion == 0 {
 		return ""
 	}
-	return fmt.Sprintf("upgrade  state version %d takes effect after all machines support it and have been healthy for ten minutes; to raise it now: cvlab cluster raise\n", s.NextStateVersion)
+	return fmt.Sprintf("state version %d takes effect after all machines support it and have been healthy for ten minutes; to raise it now: cvlab cluster raise", s.NextStateVersion)
 }

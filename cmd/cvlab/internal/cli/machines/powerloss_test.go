@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -25,7 +26,7 @@ func TestPowerLossAfterABackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := saveBackup(t.Context(), c, filepath.Join(disk.Dir, "lab.backup")); err != nil {
+	if _, err := saveBackup(t.Context(), &term.IO{}, c, filepath.Join(disk.Dir, "lab.backup")); err != nil {
 		t.Fatal(err)
 	}
 	disk.WantDurable("lab.backup")

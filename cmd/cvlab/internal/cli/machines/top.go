@@ -1,23 +1,17 @@
 package machines
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
-	xterm "golang.org/x/term"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/queue"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
@@ -29,279 +23,295 @@ func topCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "top",
 		Short: "Monitor GPUs, the queue and experiment output",
-		Long: `Show the machines and their GPUs, the queue, and the output of one experiment, refreshed every
-second. Select an experiment with the arrow keys or j and k. Press q to quit.`,
+		Long: `Show each GPU with its user, the queue, and the output of the selected experiment, refreshed
+every second.
+
+  ↑ ↓ or k j   select an experiment, or scroll; also Page Up and Page Down
+  → ←          unfold or fold a sweep
+  l            show the experiment's log
+  w            explain why it is waiting
+  c            cancel it, or a folded sweep, after confirmation
+  g            show all GPUs
+  q or Esc     go back, or quit`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			in, isFile := env.Stdin.(*os.File)
-			out, shows := env.Stdout.(*os.File)
-			if !isFile || !shows || !term.IsTerminal(in) || !term.IsTerminal(out) {
-				return exitcode.Usagef("top requires a terminal. In scripts, use cvlab devices and cvlab queue")
+			if !term.IsTerminal(env.Stdin) || !term.CanRedraw(env.Stdout) {
+				return exitcode.Usagef("top requires a terminal. In scripts, use cvlab node list and cvlab queue --watch")
 			}
-			c, err := env.ConnectAll(cmd.Context())
+			c, outdated, err := env.ConnectLive(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return top(cmd.Context(), env.IO, c, in, out)
+			return env.Live(cmd.Context(), &board{client: c, outdated: outdated, unfolded: map[uint64]bool{}})
 		},
 	}
 }
 
-// topEvery is how often top looks; the health reports it shows come as often.
-const topEvery = time.Second
+// Limits on the requests of top.
+const (
+	topExperiments = 500
+	previewLines   = 100
+	logLines       = 1000
+	logBytes       = 4 << 20
+)
 
-// top draws until somebody ends it. It has the terminal for itself and gives it back as it was.
-func top(ctx context.Context, ios *term.IO, c *client.Client, in, out *os.File) error {
-	restore, err := term.RawKeys(in)
-	if err != nil {
-		return fmt.Errorf("set up the terminal: %w", err)
-	}
-	fmt.Fprint(ios.Stdout, "\x1b[?1049h\x1b[?25l") // the other screen, without a cursor
-	defer func() {
-		fmt.Fprint(ios.Stdout, "\x1b[?25h\x1b[?1049l")
-		restore()
-	}()
-	var b board
-	for {
-		if err := b.look(ctx, c); err != nil && ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		for due := time.Now().Add(topEvery); time.Now().Before(due); {
-			width, height, err := xterm.GetSize(int(out.Fd()))
-			if err != nil || width == 0 || height == 0 {
-				width, height = 80, 24 // a serial line does not know
-			}
-			if _, err := io.WriteString(ios.Stdout, "\x1b[H"+b.draw(width, height)); err != nil {
-				return err
-			}
-			typed, err := term.ReadKeys(in, time.Until(due))
-			switch {
-			case ctx.Err() != nil:
-				return context.Cause(ctx)
-			case err != nil:
-				return err
-			}
-			before, ends := b.chosen, b.typed(typed)
-			switch {
-			case ends:
-				return nil
-			case b.chosen != before:
-				due = time.Now() // its output is not here yet
-			}
-		}
-	}
-}
+// pane is what fills the screen.
+type pane int
 
-// typed does what the keys say; several may come at once. It is true when one of them ends it.
-func (b *board) typed(keys string) (ends bool) {
-	for keys != "" {
-		key := keys[:1]
-		if strings.HasPrefix(keys, "\x1b[") && len(keys) > 2 {
-			key = keys[:3]
-		}
-		keys = keys[len(key):]
-		switch key {
-		case "q", "\x03", "\x1b":
-			return true
-		case "j", "\x1b[B":
-			b.choose(1)
-		case "k", "\x1b[A":
-			b.choose(-1)
-		}
-	}
-	return false
-}
+const (
+	overviewPane pane = iota
+	logPane
+	whyPane
+	gpuPane
+)
 
-// board is what top knows.
+// board is the state of top. It implements term.View.
 type board struct {
+	client   *client.Client
+	outdated func() error
+
+	snapshot
+	// detail is the latest log or explanation.
+	detail detail
+
+	pane pane
+	// selected is an experiment of the selected row, or 0 if the queue is empty.
+	selected uint64
+	unfolded map[uint64]bool // by sweep
+	// scroll is the distance in lines from a pane's start, or from a log's end.
+	scroll int
+	// confirming is the row that the user is asked about cancelling. It is a copy, so that a refresh
+	// cannot change what the response applies to.
+	confirming *display.Row
+	notice     string
+	page       int // lines that Page Down moves
+}
+
+// snapshot is the state of the cluster.
+type snapshot struct {
 	status  api.ClusterStatus
 	devices []api.Device
 	free    api.Availability
 	queue   api.Queue
-	chosen  uint64 // experiment whose output is shown; 0 for none
-	output  []byte
-	err     error // why it could not be told anew
+	sweeps  []api.Sweep
 }
 
-// Most of what a screen shows; how much of it fits is decided when it is drawn.
-const topRows, topOutput = 100, 100
-
-// look asks for everything anew. What could not be told stays as it was.
-func (b *board) look(ctx context.Context, c *client.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*topEvery)
-	defer cancel()
-	status, err := c.Cluster(ctx)
-	if err == nil {
-		b.status = status
-		b.devices, err = c.Devices(ctx)
-	}
-	if err == nil {
-		b.queue, err = c.Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}, Sort: "queue", Limit: topRows})
-	}
-	if err == nil {
-		b.free = display.Availability(ctx, c)
-		b.choose(0)
-		b.output = nil
-		if b.chosen != 0 {
-			b.output = tail(ctx, c, b.chosen)
-		}
-	}
-	b.err = err
-	return err
+// subject identifies a detail.
+type subject struct {
+	id  uint64
+	why bool
 }
 
-// tail gives the end of an experiment's output; there is none before it starts.
-func tail(ctx context.Context, c *client.Client, id uint64) []byte {
-	body, err := c.Logs(ctx, id, client.LogOptions{Tail: topOutput})
-	if err != nil {
-		return nil
-	}
-	defer body.Close()
-	text, err := io.ReadAll(io.LimitReader(body, 1<<20))
-	if err != nil {
-		return nil
-	}
-	return text
+type detail struct {
+	subject
+	log     string
+	explain func(*term.IO) error
+	err     error
 }
 
-// choose moves the choice by some rows. What has left the list gives way to the first row.
-func (b *board) choose(by int) {
-	rows := b.queue.Experiments
+// subject returns the detail that the screen needs. The overview explains a waiting experiment, and
+// shows the output of a running one.
+func (b *board) subject() subject {
+	if b.pane == logPane || b.pane == whyPane {
+		return subject{b.selected, b.pane == whyPane}
+	}
+	rows := b.rows()
 	if len(rows) == 0 {
-		b.chosen = 0
-		return
+		return subject{}
 	}
-	at := slices.IndexFunc(rows, func(e api.Experiment) bool { return e.ID == b.chosen })
-	b.chosen = rows[min(max(at, 0)+max(by, -max(at, 0)), len(rows)-1)].ID
+	e := rows[b.position(rows)].Lead()
+	return subject{e.ID, e.Status != fsm.Running}
 }
 
-// draw fills a screen: a line on the cluster, the GPUs, the queue, and the end of the chosen experiment's output in what is
-// left. Each line ends by clearing the rest of its row.
-func (b *board) draw(width, height int) string {
-	third := max(1, (height-4)/3)
-	lines := []string{b.headline(), display.AvailabilityText(b.free, time.Now())}
-	lines = append(lines, fit(b.cards(), third, "GPUs")...)
-	lines = append(lines, "")
-	lines = append(lines, b.rows(third)...)
-	lines = append(lines, "")
-	lines = append(lines, b.lastLines(height-len(lines))...)
-	var out strings.Builder
-	for i := range height {
-		line := ""
-		if i < len(lines) {
-			line = lines[i]
-		}
-		marked := strings.HasPrefix(line, "> ")
-		if marked {
-			out.WriteString("\x1b[7m")
-		}
-		out.WriteString(term.Truncate(line, width))
-		if marked {
-			out.WriteString("\x1b[0m")
-		}
-		out.WriteString("\x1b[K")
-		if i < height-1 {
-			out.WriteString("\r\n")
-		}
+// Refresh implements term.View.
+func (b *board) Refresh() term.Fetch {
+	c, wanted, lines := b.client, b.subject(), previewLines
+	if b.pane == logPane {
+		lines = logLines
 	}
-	return out.String()
-}
-
-func (b *board) headline() string {
-	if b.err != nil {
-		return term.Plain("Refresh failed: " + strings.ReplaceAll(b.err.Error(), "\n", "; "))
-	}
-	leader := "no leader"
-	if b.status.Leader != nil {
-		leader = "leader " + b.status.Leader.Name
-	}
-	words := []string{b.status.Name, term.Count(len(b.status.Nodes), "machine"), leader,
-		fmt.Sprintf("%d running, %s", b.queue.Counts[fsm.Running], display.Pending(b.queue.Counts[fsm.Pending], b.queue.Paused))}
-	if trouble := cmp.Or(b.status.Trouble, b.status.NoRoom); trouble != "" {
-		words = append(words, trouble)
-	}
-	return term.Plain(strings.Join(words, " · "))
-}
-
-// cards has a line for each GPU, and one for each machine without any.
-func (b *board) cards() []string {
-	var text bytes.Buffer
-	t := term.NewTable(&text, "  NODE", "GPU", "MODEL", "", "UTIL", "MEMORY", "TEMP", "RUNS")
-	for _, d := range b.devices {
-		node := "  " + d.Name
-		if d.State != "active" {
-			node += " (" + d.State + ")"
+	return func(ctx context.Context) (func(), error) {
+		s, err := fetchSnapshot(ctx, c)
+		if err != nil {
+			return nil, err
 		}
+		d := detail{subject: wanted}
 		switch {
-		case len(d.GPUs) > 0:
-		case d.Offline():
-			t.Row(node, "-", "CPU", "", "-", "-", "", display.IDs(d.Running))
+		case wanted.id == 0:
+		case wanted.why:
+			d.explain, d.err = queue.Explain(ctx, c, wanted.id)
 		default:
-			t.Row(node, "-", "CPU", term.Bar(d.CPU.Utilization), fmt.Sprintf("%.0f%%", d.CPU.Utilization), term.Size(d.Memory.Used)+" of "+term.Size(d.Memory.Total), "", display.IDs(d.Running))
+			d.log, d.err = tail(ctx, c, wanted.id, lines)
 		}
-		for _, g := range d.GPUs {
-			if d.Offline() {
-				t.Row(node, fmt.Sprint(g.Index), g.Name, "", "-", "-", "-", cmp.Or(holders(g), "offline"))
-				continue
-			}
-			runs := cmp.Or(holders(g), g.State)
-			t.Row(node, fmt.Sprint(g.Index), g.Name, term.Bar(g.Utilization), fmt.Sprintf("%.0f%%", g.Utilization), term.Size(g.MemoryUsed)+" of "+term.Size(g.MemoryTotal),
-				fmt.Sprintf("%.0f°C", g.Temperature), runs)
+		return func() { b.update(s, d) }, b.outdated()
+	}
+}
+
+func fetchSnapshot(ctx context.Context, c *client.Client) (s snapshot, err error) {
+	if s.status, err = c.Cluster(ctx); err != nil {
+		return s, err
+	}
+	if s.devices, err = c.Devices(ctx); err != nil {
+		return s, err
+	}
+	unfinished := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
+	if s.queue, err = c.Queue(ctx, api.QueueQuery{Status: unfinished, Sort: "queue", Limit: topExperiments}); err != nil {
+		return s, err
+	}
+	s.sweeps, s.free = display.Sweeps(ctx, c, s.queue.Experiments), display.Availability(ctx, c)
+	return s, nil
+}
+
+// tail returns the last lines of an experiment's output.
+func tail(ctx context.Context, c *client.Client, id uint64, lines int) (string, error) {
+	body, err := c.Logs(ctx, id, client.LogOptions{Tail: lines})
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = body.Close() }() // only read
+	text, err := io.ReadAll(io.LimitReader(body, logBytes))
+	return string(text), err
+}
+
+// update stores new data. If the selected experiment has left the queue, the row that takes its
+// place is selected. A log or explanation stays with its experiment.
+func (b *board) update(s snapshot, d detail) {
+	before := b.position(b.rows())
+	b.snapshot = s
+	if reading := b.pane == logPane && b.scroll > 0 && d.subject == b.detail.subject; !reading {
+		b.detail = d // new lines would move a log that is scrolled back
+	}
+	listed := slices.ContainsFunc(s.queue.Experiments, func(e api.Experiment) bool { return e.ID == b.selected })
+	if !listed && b.pane != logPane && b.pane != whyPane {
+		b.selectRow(before)
+	}
+}
+
+// rows returns the rows of the queue.
+func (b *board) rows() (rows []display.Row) {
+	for _, r := range display.Fold(b.queue.Experiments, b.sweeps) {
+		if r.Folded() && b.unfolded[*r.Members[0].Sweep] {
+			rows = append(rows, display.Unfold(r.Members)...)
+		} else {
+			rows = append(rows, r)
 		}
 	}
-	return flushed(t, &text)
+	return rows
 }
 
-// rows is the part of the queue around the chosen experiment, with a header.
-func (b *board) rows(room int) []string {
-	if len(b.queue.Experiments) == 0 {
-		return []string{"  The queue is empty. Submit an experiment: cvlab run config.yaml"}
+// position returns the index of the selected row, or 0 if there is none.
+func (b *board) position(rows []display.Row) int {
+	return max(0, slices.IndexFunc(rows, func(r display.Row) bool { return slices.Contains(r.IDs(), b.selected) }))
+}
+
+// selectRow selects the row with the given index, or the nearest one.
+func (b *board) selectRow(index int) {
+	b.selected = 0
+	if rows := b.rows(); len(rows) > 0 {
+		b.selected = rows[min(max(index, 0), len(rows)-1)].Lead().ID
 	}
-	var text bytes.Buffer
-	now := time.Now()
-	t := term.NewTable(&text, "  ID", "NAME", "STATUS", "USER", "NODE", "SINCE", "EXPECTED", "NOTE")
-	for _, e := range b.queue.Experiments {
-		mark := "  "
-		if e.ID == b.chosen {
-			mark = "> "
+}
+
+// Key implements term.View.
+func (b *board) Key(ctx context.Context, key string) term.Reaction {
+	b.notice = ""
+	if row := b.confirming; row != nil {
+		if b.confirming = nil; key == "y" || key == "Y" {
+			b.notice = b.cancel(ctx, row.IDs())
 		}
-		t.Row(mark+term.ID(e.ID), display.Name(e), display.Status(e), e.User, display.Where(e), display.Since(e, now), cmp.Or(e.ExpectedText(now), "-"), display.Note(e))
+		return term.Refresh
 	}
-	lines := flushed(t, &text)
-	at := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "> ") })
-	shown := min(max(1, room-1), len(lines)-1)
-	begin := min(max(1, at-shown/2), len(lines)-shown)
-	return append(lines[:1:1], lines[begin:begin+shown]...)
+	switch key {
+	case "q", term.KeyEscape:
+		if b.pane == overviewPane {
+			return term.Quit
+		}
+		b.pane = overviewPane
+	case "j", term.KeyDown:
+		return b.move(1)
+	case "k", term.KeyUp:
+		return b.move(-1)
+	case term.KeyPageDown:
+		return b.move(b.page)
+	case term.KeyPageUp:
+		return b.move(-b.page)
+	case "g":
+		b.pane, b.scroll = gpuPane, 0
+	default:
+		return b.act(key)
+	}
+	return term.Refresh
 }
 
-// colours are what of a run's output has no place among other lines.
-var colours = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;:]*m`) })
-
-// lastLines is the end of the output, as a terminal would show it after carriage returns.
-func (b *board) lastLines(room int) []string {
-	if b.chosen == 0 || room < 2 {
-		return nil
+func (b *board) move(by int) term.Reaction {
+	switch b.pane {
+	case overviewPane:
+		b.selectRow(b.position(b.rows()) + by)
+		return term.Refresh
+	case logPane:
+		by = -by
 	}
-	lines := []string{fmt.Sprintf("Output of experiment %d (↑ ↓ select, q quit)", b.chosen)}
-	all := strings.Split(strings.TrimRight(string(b.output), "\r\n"), "\n")
-	for _, line := range all[max(0, len(all)-room+1):] {
-		line = strings.TrimRight(line, "\r")
-		line = line[strings.LastIndexByte(line, '\r')+1:]
-		lines = append(lines, "  "+term.Plain(colours().ReplaceAllString(strings.ReplaceAll(line, "\t", "    "), "")))
-	}
-	return lines
+	b.scroll = max(b.scroll+by, 0) // Draw enforces the upper limit
+	return term.Redraw
 }
 
-func flushed(t *term.Table, text *bytes.Buffer) []string {
-	_ = t.Flush() // a buffer takes everything
-	return strings.Split(strings.TrimRight(text.String(), "\n"), "\n")
+// act handles the keys that apply to the selection.
+func (b *board) act(key string) term.Reaction {
+	row, listed := b.target()
+	sweep := uint64(0)
+	if listed && b.pane == overviewPane && row.Members[0].Sweep != nil {
+		sweep = *row.Members[0].Sweep
+	}
+	switch {
+	case b.selected == 0 || b.pane == gpuPane:
+		return term.Redraw
+	case sweep != 0 && (key == term.KeyRight || key == term.KeyEnter && row.Folded()):
+		b.unfolded[sweep] = true
+	case sweep != 0 && key == term.KeyLeft:
+		delete(b.unfolded, sweep)
+	case key == "l" || key == term.KeyEnter:
+		if b.pane, b.scroll = logPane, 0; listed {
+			b.selected = row.Lead().ID
+		}
+	case key == "w":
+		// A sweep that is partly running is explained by its first waiting experiment.
+		if b.pane, b.scroll = whyPane, 0; listed {
+			waiting := slices.IndexFunc(row.Members, func(e api.Experiment) bool { return e.Status != fsm.Running })
+			b.selected = row.Members[max(waiting, 0)].ID
+		}
+	case key == "c" && listed:
+		b.confirming = &row
+	case key == "c":
+		b.notice = fmt.Sprintf("Experiment %d has already finished", b.selected)
+	default:
+		return term.Redraw
+	}
+	return term.Refresh
 }
 
-// fit leaves out the last lines when there are too many, and says so.
-func fit(lines []string, room int, what string) []string {
-	if len(lines) <= room {
-		return lines
+// target returns the selected row of the overview, or the one experiment that another pane shows.
+// It reports false if that experiment is no longer in the queue.
+func (b *board) target() (display.Row, bool) {
+	rows := b.rows()
+	if b.pane != overviewPane {
+		rows = display.Unfold(b.queue.Experiments)
 	}
-	room = max(room, 2)
-	return append(lines[:room-1:room-1], fmt.Sprintf("  … and %d more %s: cvlab devices", len(lines)-room+1, what))
+	i := slices.IndexFunc(rows, func(r display.Row) bool { return slices.Contains(r.IDs(), b.selected) })
+	if i < 0 {
+		return display.Row{}, false
+	}
+	return rows[i], true
+}
+
+// cancel cancels experiments and returns the outcome for the status line.
+func (b *board) cancel(ctx context.Context, ids []uint64) string {
+	ctx, stop := context.WithTimeout(ctx, term.RefreshTimeout)
+	defer stop()
+	changed, err := b.client.Bulk(ctx, api.BulkRequest{Action: "cancel", IDs: ids})
+	switch {
+	case err != nil:
+		return "Cannot cancel: " + strings.ReplaceAll(err.Error(), "\n", "; ")
+	case changed.Message != "":
+		return changed.Message
+	}
+	return "Cancelled " + display.Ranges(changed.Experiments)
 }

@@ -176,7 +176,7 @@ func readOverview(ctx context.Context, c *client.Client, user, since string) (ov
 func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	waiting := bySweep(x.Waiting)
+	waiting := display.BySweep(x.Waiting)
 	next, curves := make([]api.Explanation, min(len(waiting), forecastLines)), make([][]api.Number, len(x.Running))
 	var g errgroup.Group
 	g.SetLimit(requestsAtOnce)
@@ -218,19 +218,6 @@ func isNews(e api.Experiment) bool {
 
 // lineOf returns a key that all experiments of a sweep share.
 func lineOf(e api.Experiment) uint64 { return *cmp.Or(e.Sweep, &e.ID) }
-
-// bySweep groups the experiments of each sweep at the position of its first experiment.
-func bySweep(list []api.Experiment) (lines [][]api.Experiment) {
-	at := map[uint64]int{}
-	for _, e := range list {
-		i, seen := at[lineOf(e)]
-		if !seen {
-			i, at[lineOf(e)], lines = len(lines), len(lines), append(lines, nil)
-		}
-		lines[i] = append(lines[i], e)
-	}
-	return lines
-}
 
 // pastLook records one use of cvlab mine: when it ran, and the end time of the newest experiment
 // that it showed. UpTo uses the cluster's clock.

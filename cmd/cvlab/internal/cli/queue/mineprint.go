@@ -14,23 +14,24 @@ import (
 )
 
 func printOverview(ios *term.IO, x overview, now time.Time) error {
-	waiting := bySweep(x.Waiting)
+	waiting := display.BySweep(x.Waiting)
 	for _, part := range []struct {
 		title   string
 		lines   [][]api.Experiment
 		columns []string
 		cells   func([]api.Experiment, time.Time) []string
 	}{
-		{"Finished since " + api.ClockText(x.Since.Local(), now), bySweep(x.Ended), []string{"STATUS", "FINISHED", "RESULT"}, x.endedCells},
-		{"Running", bySweep(x.Running), []string{"PROGRESS", "REMAINING", "RESULT SO FAR"}, x.runningCells},
+		{"Finished since " + api.ClockText(x.Since.Local(), now), display.BySweep(x.Ended), []string{"STATUS", "FINISHED", "RESULT"}, x.endedCells},
+		{"Running", display.BySweep(x.Running), []string{"PROGRESS", "REMAINING", "RESULT SO FAR"}, x.runningCells},
 		{"Up next", waiting[:min(len(waiting), forecastLines)], []string{"STATUS", "EXPECTED START"}, x.waitingCells},
 	} {
 		if len(part.lines) == 0 {
 			fmt.Fprintf(ios.Stdout, "%s: none\n\n", part.title)
 			continue
 		}
-		fmt.Fprintf(ios.Stdout, "%s:\n", part.title)
+		fmt.Fprintln(ios.Stdout, term.Paint(ios.Stdout, term.Bold, part.title+":"))
 		t := term.NewTable(ios.Stdout, append([]string{"ID", "NAME"}, part.columns...)...)
+		t.Truncated("NAME")
 		for _, line := range part.lines {
 			names := []string{term.ID(line[0].ID), line[0].Name}
 			if s := x.sweep(line[0]); s != nil {

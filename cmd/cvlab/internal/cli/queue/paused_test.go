@@ -23,7 +23,7 @@ func TestPausedRunIsPrinted(t *testing.T) {
 		"7 vit paused normal ana - 2d02h ago continues at ~"+clock+" "+pause.Reason, "start unknown Requeued: gpu2 went offline; all 4 GPUs busy")
 
 	d := api.Detail{Experiment: e, Resumable: api.Resumable{Value: true, Reason: "its owner declared it"}}
-	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, d) },
+	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d}) },
 		"status paused why "+pause.Reason, "continues about "+clock+", 2nd in line", "resumable yes: its owner declared it")
 
 	why := api.Explanation{ID: 7, Status: fsm.Pending, Sentence: e.Reason, Line: 2, Paused: pause, Estimate: start}

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -18,7 +17,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 type queueFlags struct {
@@ -33,6 +31,9 @@ type queueFlags struct {
 	since   string
 	until   string
 	cursor  string
+	mine    bool
+	watch   bool
+	unfold  bool
 }
 
 // DefaultLimit is how many experiments are shown when nobody says otherwise: about a screen.
@@ -57,6 +58,9 @@ finished experiments are included too. Dates are in this machine's time zone.
 	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held; or paused alone")
 	c.Flags().StringVar(&f.project, "project", "", "filter by project")
 	c.Flags().StringVar(&f.user, "user", "", "filter by user")
+	c.Flags().BoolVar(&f.mine, "mine", false, "list only your own experiments")
+	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep the list up to date; in a pipe, print it again after each change")
+	c.Flags().BoolVar(&f.unfold, "unfold", false, "on a terminal, list each experiment of a sweep instead of one row per sweep")
 	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of experiments to list, up to 1000")
 	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "filter by sweep, given by name or by the ID of its first experiment")
 	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
@@ -76,8 +80,11 @@ func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.limit < 1 || f.limit > 1000 {
-		return exitcode.Usagef("Invalid --limit: expected 1 to 1000")
+	if f.limit < 1 || f.limit > maxLimit {
+		return exitcode.Usagef("Invalid --limit: expected 1 to %d", maxLimit)
+	}
+	if f.mine && f.user != "" {
+		return exitcode.Usagef("--mine and --user cannot be combined; use one of them")
 	}
 	q := api.QueueQuery{Status: selected, Project: f.project, User: f.user, Sweep: f.sweep, Text: f.text, Since: f.since, Until: f.until, Limit: f.limit, Cursor: f.cursor, Sort: "-id"}
 	if f.text != "" || f.since != "" || f.until != "" {
@@ -86,13 +93,34 @@ func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
 		q.Status, q.Sort = []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}, "queue"
 	}
 	q.Sort = cmp.Or(f.sort, q.Sort)
-	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Queue, error) {
-		page, err := c.Queue(ctx, q)
-		if err == nil && (q.Since != "" && page.Since == nil || q.Until != "" && page.Until == nil) {
-			err = fmt.Errorf("%s runs an older cvlab that does not support --since and --until\nUpgrade it, or choose another machine with --server", c.URL())
+	// A search or a sort order is about single experiments.
+	single := f.unfold || f.sweep != 0 || f.text != "" || f.sort != "" || f.cursor != ""
+	l, w := lister{query: q, fold: !single && !env.JSON && term.IsTerminal(env.Stdout)}, &watcher{}
+	ctx := cmd.Context()
+	if f.watch {
+		l.client, w.outdated, err = env.ConnectLive(ctx)
+	} else {
+		l.client, err = env.Connect()
+	}
+	if err != nil {
+		return err
+	}
+	if f.mine {
+		me, err := l.client.Me(ctx)
+		if err != nil {
+			return err
 		}
-		return page, err
-	}, func(ios *term.IO, page api.Queue) error { return printQueue(ios, page, q.Sort) })(cmd, nil)
+		l.query.User = me.User
+	}
+	if f.watch {
+		w.list = l.fetch
+		return w.run(ctx, env.IO)
+	}
+	x, err := l.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	return x.print(env.IO)
 }
 
 // figure gives the value by which a list is sorted, with the name of its column; no name where another column has it already.
@@ -146,11 +174,11 @@ func printSpan(ios *term.IO, page api.Queue) {
 	}
 }
 
+// printQueue prints the list for a pipe or file, with every experiment and column in full.
 func printQueue(ios *term.IO, page api.Queue, sort string) error {
 	printSpan(ios, page)
 	display.PrintCounts(ios, page.Counts, page.Paused)
 	if len(page.Experiments) == 0 {
-		ios.Hint("Submit an experiment: cvlab run config.yaml")
 		return nil
 	}
 	fmt.Fprintln(ios.Stdout)
@@ -194,19 +222,6 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 	if page.Next != "" {
 		fmt.Fprintf(ios.Stdout, "Showing the first %d. Use --limit to show more\n", len(page.Experiments))
 	}
-	for _, hint := range []struct {
-		status fsm.Status
-		next   string
-	}{
-		{fsm.Pending, "See why it is pending: cvlab why %d"}, {fsm.Running, "Follow its output: cvlab logs -f %d"},
-		{fsm.Held, "Release it: cvlab release %d"}, {fsm.Failed, "See why it failed: cvlab why %d"},
-	} {
-		if i := slices.IndexFunc(page.Experiments, func(e api.Experiment) bool { return e.Status == hint.status }); i >= 0 {
-			ios.Hint(hint.next, page.Experiments[i].ID)
-			return nil
-		}
-	}
-	ios.Hint("Details: cvlab show %d", page.Experiments[0].ID)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,17 +19,45 @@ import (
 )
 
 func showCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "show", "Show an experiment and its attempts", func(ctx context.Context, c *client.Client, id uint64) (api.Detail, error) { return c.Get(ctx, id) }, printDetail)
+	ask := func(ctx context.Context, c *client.Client, id uint64) (d shown, err error) {
+		d.Detail, err = c.Get(ctx, id)
+		if err == nil && len(d.Attempts) > 0 && !env.JSON && term.IsTerminal(env.Stdout) {
+			d.devices, _ = c.Devices(ctx) // without them, GPUs are shown by UUID
+		}
+		return d, err
+	}
+	return cli.ExperimentCommand(env, "show", "Show an experiment and its attempts", ask, printDetail)
 }
 
-func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
+// shown is an experiment with the machines, which map its GPUs to their indexes.
+type shown struct {
+	api.Detail
+	devices []api.Device
+}
+
+func printDetail(ios *term.IO, _ uint64, d shown) error {
+	out := ios.Stdout
 	line := func(key, value string) {
-		if value != "" {
-			fmt.Fprintf(ios.Stdout, "%-10s %s\n", key, term.Plain(value))
+		prefix := term.Paint(out, term.Bold, fmt.Sprintf("%-10s ", key))
+		switch {
+		case value == "":
+		case key == "status":
+			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
+		case key == "command" || key == "directory": // unfolded, so that they can be copied
+			fmt.Fprintln(out, prefix+term.Plain(value))
+		default:
+			term.PrintText(out, prefix, value)
 		}
 	}
+	status := display.Status(d.Experiment)
+	if term.IsTerminal(out) {
+		status = display.Condition(d.Experiment)
+	}
+	if term.IsTerminal(out) && display.Unreachable(d.Experiment) {
+		d.ExpectedEnd = nil
+	}
 	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
-	line("status", display.Status(d.Experiment))
+	line("status", status)
 	line("why", display.Note(d.Experiment))
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
@@ -95,19 +124,8 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 	if err := printResultRow(ios, d.Experiment); err != nil {
 		return err
 	}
-	if len(d.Attempts) > 0 {
-		fmt.Fprintln(ios.Stdout)
-		t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT")
-		for _, a := range d.Attempts {
-			t.Row(fmt.Sprint(a.Number), cmp.Or(among(a.Parts), a.Node), gpus(a.GPUs), clock(a.StartedAt), took(a, time.Now()), origin(a)+a.Sentence+placement(a))
-			for _, x := range a.Parts {
-				t.Row("  rank "+fmt.Sprint(x.Rank), x.Node, gpus(x.GPUs), clock(x.StartedAt),
-					took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, time.Now()), x.Sentence)
-			}
-		}
-		if err := t.Flush(); err != nil {
-			return err
-		}
+	if err := printAttempts(ios, d); err != nil {
+		return err
 	}
 	switch d.Status {
 	case fsm.Pending:
@@ -129,6 +147,66 @@ func printDetail(ios *term.IO, _ uint64, d api.Detail) error {
 		}
 	}
 	return nil
+}
+
+// printAttempts prints the attempts and the ranks of each. A terminal shows every error only once,
+// and describes GPUs and checkpoints in the user's terms.
+func printAttempts(ios *term.IO, d shown) error {
+	if len(d.Attempts) == 0 {
+		return nil
+	}
+	fmt.Fprintln(ios.Stdout)
+	terminal, said, now := term.IsTerminal(ios.Stdout), display.Note(d.Experiment), time.Now()
+	once := func(sentence string) string {
+		outcome, cause, found := strings.Cut(sentence, ": ")
+		if terminal && found && strings.Contains(said, cause) {
+			return outcome
+		}
+		said += "\n" + sentence
+		return sentence
+	}
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
+	for _, a := range d.Attempts {
+		from := ""
+		if r := a.Resumed; r != nil && terminal {
+			from = checkpointText(*r, d.Checkpoints, now)
+		} else if r != nil {
+			from = fmt.Sprintf("checkpoint %d of attempt %d", r.Seq, r.Attempt)
+		}
+		t.Row(fmt.Sprint(a.Number), cmp.Or(among(a.Parts), a.Node), d.gpus(a.GPUs), clock(a.StartedAt), took(a, now), origin(a, from)+once(a.Sentence)+placement(a))
+		for _, x := range a.Parts {
+			t.Row("  rank "+fmt.Sprint(x.Rank), x.Node, d.gpus(x.GPUs), clock(x.StartedAt),
+				took(api.Attempt{StartedAt: x.StartedAt, EndedAt: x.EndedAt}, now), once(x.Sentence))
+		}
+	}
+	return t.Flush()
+}
+
+// checkpointText identifies a checkpoint by its path and time, because its sequence number is easily
+// mistaken for an epoch.
+func checkpointText(ref api.CheckpointRef, known []api.Checkpoint, now time.Time) string {
+	for _, k := range known {
+		if k.Token == ref.Token && k.Seq == ref.Seq {
+			return fmt.Sprintf("%s of attempt %d, saved %s", k.Path, k.Attempt, api.ClockText(k.At, now))
+		}
+	}
+	return fmt.Sprintf("a checkpoint of attempt %d", ref.Attempt)
+}
+
+// gpus lists GPUs by their indexes, or by their UUIDs if any index is unknown.
+func (d shown) gpus(uuids []string) string {
+	var indexes []string
+	for _, machine := range d.devices {
+		for _, g := range machine.GPUs {
+			if slices.Contains(uuids, g.UUID) {
+				indexes = append(indexes, fmt.Sprint(g.Index))
+			}
+		}
+	}
+	if len(uuids) == 0 || len(indexes) != len(uuids) {
+		return gpus(uuids)
+	}
+	return strings.Join(indexes, ",")
 }
 
 // printExpected prints when an unfinished experiment starts, continues or ends.
@@ -196,7 +274,7 @@ func gpus(uuids []string) string {
 }
 
 // origin says from where an attempt went on; of the first there is nothing to say.
-func origin(a api.Attempt) string {
+func origin(a api.Attempt, checkpoint string) string {
 	files := a.Origin
 	if a.Restored != nil {
 		files += ", as of " + clock(&a.Restored.At)
@@ -208,7 +286,7 @@ func origin(a api.Attempt) string {
 	case a.Verdict == api.StartedOver:
 		return files + strings.TrimSuffix("started over instead of resuming: "+a.Evidence, ": ") + "; "
 	case a.Resumed != nil:
-		return fmt.Sprintf("%sresumed from checkpoint %d of attempt %d; ", files, a.Resumed.Seq, a.Resumed.Attempt)
+		return files + "resumed from " + checkpoint + "; "
 	case files != "":
 		return files
 	case a.Anew != "":

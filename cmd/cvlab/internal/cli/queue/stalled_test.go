@@ -32,7 +32,7 @@ func wantPrinted(t *testing.T, print func(*term.IO) error, want ...string) {
 func TestAStalledRunIsPrinted(t *testing.T) {
 	stall := &api.Stall{Sentence: "no progress for 1h20m"}
 	e := api.Experiment{ID: 7, Name: "vit", Status: fsm.Running, Progress: &api.Progress{Stall: stall}}
-	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, api.Detail{Experiment: e}) }, "status stalled why no progress for 1h20m")
+	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: api.Detail{Experiment: e}}) }, "status stalled why no progress for 1h20m")
 
 	x := overview{Running: []api.Experiment{e}}
 	wantPrinted(t, func(ios *term.IO) error { return printOverview(ios, x, time.Now()) }, "7 vit stalled unknown no progress for 1h20m (cvlab why 7)")
@@ -50,7 +50,9 @@ func TestAStalledRunIsPrinted(t *testing.T) {
 func TestResourcesArePrinted(t *testing.T) {
 	live := &api.Resources{CPUs: new(3.25), Memory: new(uint64(5 << 30)), MeanCPUs: 3, PeakCPUs: 7.5, CPUShare: 8, PeakMemory: 6 << 30, PeakShm: 1 << 30, MemoryShare: 30 << 30, ReadBytes: 1536, WrittenBytes: 7}
 	show := func(a api.Attempt) func(*term.IO) error {
-		return func(ios *term.IO) error { return printDetail(ios, 1, api.Detail{Attempts: []api.Attempt{a}}) }
+		return func(ios *term.IO) error {
+			return printDetail(ios, 1, shown{Detail: api.Detail{Attempts: []api.Attempt{a}}})
+		}
 	}
 	wantPrinted(t, show(api.Attempt{Resources: live}), "cpu 3.2 cores now, mean 3, peak 7.5; share 8",
 		"memory 5.0 GiB now, peak 6.0 GiB (shared memory 1.0 GiB); share 30.0 GiB", "I/O 1.5 KiB read, 7 B written")

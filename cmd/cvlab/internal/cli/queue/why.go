@@ -40,30 +40,38 @@ func askWhy(ctx context.Context, c *client.Client, id uint64) (x explanation, er
 	return x, nil
 }
 
+// Explain requests the explanation of an experiment, and returns a function that prints it as cvlab
+// why does.
+func Explain(ctx context.Context, c *client.Client, id uint64) (func(*term.IO) error, error) {
+	why, err := askWhy(ctx, c, id)
+	return func(ios *term.IO) error { return printWhy(ios, id, why) }, err
+}
+
 func printWhy(ios *term.IO, id uint64, why explanation) error {
 	now, x := time.Now(), why.Explanation
-	fmt.Fprintln(ios.Stdout, term.Plain(x.Headline(now)))
-	for _, text := range x.Details() {
-		fmt.Fprintln(ios.Stdout, term.Plain(text))
+	say := func(format string, args ...any) { term.PrintText(ios.Stdout, "", fmt.Sprintf(format, args...)) }
+	for _, text := range append([]string{x.Headline(now)}, x.Details()...) {
+		say("%s", text)
 	}
 	if x.Stall != nil {
-		fmt.Fprintf(ios.Stdout, "%s\nRemaining time: unknown\n", term.Plain(x.Stall.Sentence))
+		say("%s", x.Stall.Sentence)
+		say("Remaining time: unknown")
 	}
 	if x.Slow != nil {
-		fmt.Fprintln(ios.Stdout, term.Plain(x.Slow.Sentence))
+		say("%s", x.Slow.Sentence)
 	}
 	printPlaces(ios, x, now)
 	if x.Start != "" {
-		fmt.Fprintf(ios.Stdout, "To start it: %s\n", term.Plain(x.Start))
+		say("To start it: %s", x.Start)
 	}
 	if x.Left != nil {
-		fmt.Fprintf(ios.Stdout, "Expected to finish %s, based on %s\n", x.Left.Text(now), term.Plain(x.Left.Basis))
+		say("Expected to finish %s, based on %s", x.Left.Text(now), x.Left.Basis)
 	}
 	for _, text := range slices.Concat(x.Hints, x.Waited) {
-		fmt.Fprintln(ios.Stdout, term.Plain(text))
+		say("%s", text)
 	}
 	if x.StartsBy != nil {
-		fmt.Fprintf(ios.Stdout, "Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns\n", api.DeadlineText(*x.StartsBy, now))
+		say("Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns", api.DeadlineText(*x.StartsBy, now))
 	}
 	printStacks(ios, why, now)
 	switch {
@@ -74,11 +82,11 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		if x.Paused != nil {
 			verb = "Continues"
 		}
-		fmt.Fprintf(ios.Stdout, "%s in %s, based on %s\n", verb, x.Estimate.LeftText(now), term.Plain(x.Estimate.Basis))
+		say("%s in %s, based on %s", verb, x.Estimate.LeftText(now), x.Estimate.Basis)
 	case x.Status == fsm.Pending:
-		fmt.Fprintln(ios.Stdout, strings.TrimSuffix("No start estimate: "+term.Plain(x.NoEstimate), ": "))
+		say("%s", strings.TrimSuffix("No start estimate: "+x.NoEstimate, ": "))
 	case x.NoEstimate != "":
-		fmt.Fprintf(ios.Stdout, "Remaining time unknown: %s\n", term.Plain(x.NoEstimate))
+		say("Remaining time unknown: %s", x.NoEstimate)
 	case x.Status == fsm.Failed:
 		ios.Hint("View its output: cvlab logs %d", id)
 		ios.Hint("Debug it in a shell: cvlab shell --like %d", id)
@@ -102,7 +110,7 @@ func printStacks(ios *term.IO, x explanation, now time.Time) {
 // printPlaces prints whether each machine and each of its GPUs can run the experiment.
 func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 	for _, n := range x.Nodes {
-		fmt.Fprintf(ios.Stdout, "  %-12s %s\n", term.Plain(n.Name), term.Plain(n.Sentence))
+		term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("  %-12s ", n.Name)), n.Sentence)
 		for _, g := range x.GPUs {
 			if g.Node != n.Node || g.Code == "node" {
 				continue
@@ -110,7 +118,7 @@ func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 			if g.Kept != nil {
 				g.Sentence = g.Kept.Text(now)
 			}
-			fmt.Fprintf(ios.Stdout, "    GPU %-6d %s\n", g.Index, term.Plain(g.Sentence))
+			term.PrintText(ios.Stdout, fmt.Sprintf("    GPU %-6d ", g.Index), g.Sentence)
 		}
 	}
 }

@@ -49,6 +49,7 @@ func ckptListCommand(env *cli.Env) *cobra.Command {
 			return nil
 		}
 		t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "NODE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
+		t.Optional("DIGEST", "FILES", "NODE")
 		for _, k := range found.Checkpoints {
 			t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
 				k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])

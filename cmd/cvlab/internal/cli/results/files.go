@@ -66,6 +66,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		return nil
 	}
 	t := term.NewTable(ios.Stdout, "PATH", "KIND", "SIZE", "MODIFIED")
+	t.Optional("KIND")
 	for _, f := range all.Files {
 		kind := f.Kind
 		if kind == "other" {

@@ -73,12 +73,18 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		return fmt.Errorf("open the directory: %w", err)
 	}
 	defer root.Close()
-	g := &getter{client: c, query: q, into: root}
+	g := &getter{client: c, query: q, into: root, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
+	defer g.bar.Clear()
 	source, linked := wanted, "" // if wanted leads through a link to a directory, a second pass lists that
 	for {
 		page, err := c.Files(ctx, q)
 		if err != nil {
 			return err
+		}
+		for _, f := range page.Files {
+			if _, ok := placed(f.Path, source, wanted); ok {
+				g.bar.Expect(f.Size)
+			}
 		}
 		for _, f := range page.Files {
 			name, ok := placed(f.Path, source, wanted)
@@ -111,6 +117,7 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
 		}
 	}
+	g.bar.Clear()
 	if g.got+g.had == 0 {
 		if wanted == "" {
 			return fmt.Errorf("experiment %d has no files yet", q.ID)
@@ -151,6 +158,7 @@ type getter struct {
 	client    *client.Client
 	query     client.FilesQuery
 	into      *os.Root
+	bar       *term.Transfer
 	got, had  int
 	bytes     int64 // fetched
 	passed    int
@@ -172,6 +180,7 @@ func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 	}
 	if same, err := g.sameAs(ctx, f, name); same || err != nil {
 		g.had++
+		g.bar.Skip(f.Size)
 		return err
 	}
 	if err := g.into.MkdirAll(path.Dir(name), 0o755); err != nil {
@@ -184,6 +193,9 @@ func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 		return err
 	}
 	defer out.Close()
+	if info, err := out.Stat(); err == nil {
+		g.bar.Skip(info.Size()) // from an interrupted download
+	}
 	if err := g.fill(ctx, f.Path, out); err != nil {
 		return err
 	}
@@ -269,7 +281,7 @@ func (g *getter) more(ctx context.Context, file string, out *os.File, have int64
 		return 0, err
 	}
 	defer body.Close()
-	n, err := io.Copy(writing{out}, body)
+	n, err := io.Copy(io.MultiWriter(writing{out}, g.bar), body)
 	g.bytes += n
 	return size, err
 }

@@ -77,6 +77,7 @@ func listSeries(ios *term.IO, all api.Media) error {
 		return err
 	}
 	t := term.NewTable(ios.Stdout, "DIR", "KIND", "STEPS", "SAMPLES", "FILES", "LATEST")
+	t.Optional("LATEST")
 	for _, s := range all.Series {
 		steps := "-"
 		if n := len(s.Steps); n > 0 {

@@ -89,6 +89,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 		return metricsCSV(ios, m)
 	}
 	t := term.NewTable(ios.Stdout, "METRIC", "LAST", "AT STEP", "MIN", "MAX", "VALUES", "BEST", "AT STEP", "SPLIT", "")
+	t.Optional("SPLIT", "VALUES", "", "MAX", "MIN")
 	for _, s := range m.Series {
 		value, step := bestValue(s)
 		t.Row(s.Key, last(s), display.Number(s.LastStep), display.Number(s.Least), display.Number(s.Most), strconv.FormatUint(s.Count-s.Gaps, 10),

@@ -73,6 +73,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	list := found.Projects
 	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
+	t.Optional("USERS", "COMPLETED", "DISK", "LATEST", "FAILED", "PENDING").Truncated("USERS")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
 			fmt.Sprint(x.Counts[fsm.Completed]), fmt.Sprint(x.Counts[fsm.Failed]), best(x), term.Size(x.DiskBytes), strings.Join(x.Users, ", "), term.Ago(x.LastAt, time.Now()))
@@ -123,7 +124,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		{"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
 	} {
 		if line.text != "" && line.text != "-" {
-			fmt.Fprintf(env.Stdout, "%-8s %s\n", line.name, term.Plain(line.text))
+			display.PrintField(env.IO, line.name, line.text)
 		}
 	}
 	q := api.QueueQuery{Project: name, Limit: 10}
@@ -137,6 +138,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	fmt.Fprintln(env.Stdout)
 	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(by.Metric)), "PARAMS")
+	t.Optional("PARAMS").Truncated("NAME")
 	for _, e := range page.Experiments {
 		value := "-"
 		if v, known := e.Metrics[fsm.MatchMetric(by.Metric, slices.Collect(maps.Keys(e.Metrics)))]; known {

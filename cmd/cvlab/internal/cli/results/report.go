@@ -78,6 +78,7 @@ func reportListCommand(env *cli.Env) *cobra.Command {
 				return ios.Done(found, "No reports. Create one under Reports in the web UI, or with: cvlab report save FILE.md")
 			}
 			t := term.NewTable(ios.Stdout, "ID", "AUTHOR", "PROJECT", "REVISION", "EDITED", "BY", "TITLE")
+			t.Optional("BY", "REVISION", "PROJECT")
 			for _, r := range found.Reports {
 				t.Row(term.ID(r.ID), r.Author, cmp.Or(r.Project, "-"), term.ID(r.Revision), term.Ago(r.EditedAt, time.Now()), r.EditedBy, r.Title)
 			}

@@ -104,7 +104,7 @@ func printSearch(ios *term.IO, id uint64, answer api.SearchAnswer) error {
 }
 
 func searchLine(ios *term.IO, key, value string) {
-	fmt.Fprintf(ios.Stdout, "%-10s %s\n", key, term.Plain(value))
+	term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("%-10s ", key)), value)
 }
 
 // PrintSearchPlan describes a search. It is also used for previews.

@@ -75,6 +75,7 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 		return nil
 	}
 	t := term.NewTable(ios.Stdout, "SWEEP", "NAME", "PROJECT", "USER", "FINISHED", "RUNNING", "FAILED", "BEST", "REMAINING", "SUBMITTED")
+	t.Optional("SUBMITTED", "PROJECT", "RUNNING", "FAILED", "USER", "REMAINING").Truncated("NAME", "PROJECT")
 	for _, s := range found.Sweeps {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
 		t.Row(term.ID(s.ID), s.Name, s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
@@ -110,9 +111,9 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	switch {
 	case s.EndedAt != nil:
 	case s.ExpectedEnd.Known():
-		fmt.Fprintf(ios.Stdout, "left     %s, ends %s\n", leftOfSweep(s), s.ExpectedEnd.Text(time.Now()))
+		display.PrintField(ios, "left", leftOfSweep(s)+", ends "+s.ExpectedEnd.Text(time.Now()))
 	default:
-		fmt.Fprintf(ios.Stdout, "left     %s\n", leftOfSweep(s))
+		display.PrintField(ios, "left", leftOfSweep(s))
 	}
 	if a == nil || s.Ranking == nil {
 		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME", term.Plain(term.ShellLine([]string{s.Project})))
@@ -122,13 +123,14 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	if s.Ranking.Guessed {
 		goal += " (guessed from its name; change it with cvlab projects)"
 	}
-	fmt.Fprintf(ios.Stdout, "goal     %s\nbest     %s\n", term.Plain(goal), term.Plain(bestOfSweep(s)))
+	display.PrintField(ios, "goal", goal)
+	display.PrintField(ios, "best", bestOfSweep(s))
 	if len(r.Best) > 0 {
 		if row := r.Best[0].Result; display.ResultValues(row) != "" {
-			fmt.Fprintf(ios.Stdout, "         at its best step (%s): %s\n", cmp.Or(row.Where(), "unknown"), term.Plain(display.ResultValues(row)))
+			display.PrintField(ios, "", fmt.Sprintf("at its best step (%s): %s", cmp.Or(row.Where(), "unknown"), display.ResultValues(row)))
 		}
 	}
-	fmt.Fprintf(ios.Stdout, "counted  %s\n", outcomesText(a.Outcomes))
+	display.PrintField(ios, "counted", outcomesText(a.Outcomes))
 	if err := printGroups(ios, a); err != nil {
 		return err
 	}
@@ -176,7 +178,11 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 		title = "MEAN OVER " + strings.ToUpper(strings.Join(a.Seeds, ", "))
 	}
 	fmt.Fprintln(ios.Stdout)
-	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", "BEST", "SETTINGS")
+	best := "BEST"
+	if term.IsTerminal(ios.Stdout) {
+		best = "BEST RUN" // an ID, which could be mistaken for a value
+	}
+	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", best, "SETTINGS")
 	for _, g := range a.Groups[:min(len(a.Groups), shownOfSweep)] {
 		t.Row(spreadText(g.Spread), fmt.Sprint(g.Outcomes.Completed), fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
 	}
@@ -196,6 +202,7 @@ func printEffects(ios *term.IO, a *api.Analysis) error {
 	verdicts := map[string]string{"matters": "matters", "little": "minor effect", "unclear": "unclear", "unknown": "too few results"}
 	fmt.Fprintln(ios.Stdout)
 	t := term.NewTable(ios.Stdout, "SETTING", "IMPORTANCE", "90% INTERVAL", "VERDICT", "VALUES")
+	t.Optional("90% INTERVAL")
 	for _, e := range a.Effects {
 		share, interval := fmt.Sprintf("%.0f%%", 100*e.Share), fmt.Sprintf("%.0f-%.0f%%", 100*e.Low, 100*e.High)
 		if e.Verdict == "unknown" {

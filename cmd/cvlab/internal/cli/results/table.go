@@ -149,7 +149,7 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 		header = append(header, c.Title)
 	}
 	out, marked := term.NewTable(w, header...), false
-	out.Width = 0 // a wrapped number would be misread
+	out.Keys = max(len(t.By), 1)
 	for _, row := range t.Rows {
 		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count))
 		for _, cell := range row.Cells {

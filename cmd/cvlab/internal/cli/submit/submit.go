@@ -132,7 +132,9 @@ func shipDir(ctx context.Context, ios *term.IO, c *client.Client, u upload) (str
 		return "", nil, err
 	}
 	defer s.Close()
-	sent, err := c.ShipCode(ctx, s.CodeSnapshot, s.Open)
+	bar := term.NewTransfer(ios.Stderr, "Uploading code", 0)
+	sent, err := c.ShipCodeWithProgress(ctx, s.CodeSnapshot, s.Open, bar.Set)
+	bar.Clear()
 	if err != nil {
 		return "", nil, fmt.Errorf("upload the code: %w", err)
 	}

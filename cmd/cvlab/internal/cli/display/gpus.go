@@ -1,0 +1,100 @@
+package display
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Silent reports whether a machine has stopped reporting, so that its figures are not current.
+func Silent(d api.Device) bool { return d.Offline() || d.State == "stale" }
+
+// Used formats the used part of a size, such as "16.8/24.0 GiB".
+func Used(used, total uint64) string {
+	part, whole := term.Size(used), term.Size(total)
+	if _, unit, _ := strings.Cut(whole, " "); strings.HasSuffix(part, " "+unit) || used == 0 {
+		part, _, _ = strings.Cut(part, " ")
+	}
+	return part + "/" + whole
+}
+
+// GPUTable returns a table of all GPUs and their users for the terminal behind ios. Runs that are
+// among experiments are shown with their names.
+func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, now time.Time) *term.Table {
+	t := term.NewTable(ios.Stdout, "NODE", "GPU", "MODEL", "STATE", "UTIL", "LOAD", "MEMORY", "TEMP", "USER", "RUN")
+	t.Optional("TEMP", "LOAD", "MODEL").Truncated("MODEL", "USER", "RUN")
+	for _, d := range devices {
+		for _, g := range d.GPUs {
+			state, util, bar, memory, temperature := g.State, "-", "", "-", "-"
+			switch {
+			case d.Offline():
+				state = "offline"
+			case Silent(d):
+				state = "stale"
+			case !slices.Contains([]string{"lost", "suspect", "unknown"}, g.State):
+				util, bar = fmt.Sprintf("%3.0f%%", g.Utilization), term.Bar(g.Utilization)
+				memory = Used(g.MemoryUsed, g.MemoryTotal)
+				if g.SharedMemory {
+					memory += ", shared"
+				}
+				if g.Temperature > 0 {
+					temperature = fmt.Sprintf("%.0f°C", g.Temperature)
+				}
+			}
+			switch {
+			case state == "kept":
+				state = "reserved"
+			case state == "idle" && d.Draining:
+				state = "draining"
+			}
+			if Silent(d) {
+				g.Processes = nil
+			}
+			users, runs := gpuUsers(g, experiments, now)
+			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, state, util, bar, memory, temperature, users, runs)
+		}
+	}
+	return t
+}
+
+// gpuUsers returns who uses a GPU, and with which runs. A reservation follows the runs.
+func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, runs string) {
+	var who, what []string
+	if len(g.Holders) == 0 && g.Experiment != nil { // from an older node
+		g.Holders = []api.Holder{{Experiment: *g.Experiment}}
+	}
+	for _, h := range g.Holders {
+		run := term.ID(h.Experiment)
+		if i := slices.IndexFunc(experiments, func(e api.Experiment) bool { return e.ID == h.Experiment }); i >= 0 && len(g.Holders) == 1 {
+			run += " " + Name(experiments[i])
+		}
+		if h.Share > 0 {
+			run += " (" + term.Size(h.Share) + ")"
+		}
+		who, what = append(who, h.User), append(what, run)
+	}
+	for _, p := range g.Processes {
+		if p.Experiment == 0 {
+			who, what = append(who, cmp.Or(p.User, "unknown")), append(what, "outside the queue")
+		}
+	}
+	if g.Kept != nil {
+		what = append(what, g.Kept.Text(now))
+	}
+	return distinct(who), distinct(what)
+}
+
+func distinct(list []string) string {
+	var kept []string
+	for _, s := range list {
+		if s != "" && !slices.Contains(kept, s) {
+			kept = append(kept, s)
+		}
+	}
+	return cmp.Or(strings.Join(kept, ", "), "-")
+}

@@ -1,0 +1,265 @@
+package display
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// Row is one row of the queue on a terminal: an experiment, or the listed experiments of a sweep.
+type Row struct {
+	// Members are in the order of the list.
+	Members []api.Experiment
+	// Sweep describes the whole sweep of a folded row. It is nil if the server did not report it.
+	Sweep *api.Sweep
+}
+
+// BySweep groups the experiments of each sweep at the position of its first experiment.
+func BySweep(list []api.Experiment) (groups [][]api.Experiment) {
+	at := map[uint64]int{}
+	for _, e := range list {
+		key := *cmp.Or(e.Sweep, &e.ID)
+		i, seen := at[key]
+		if !seen {
+			i, at[key], groups = len(groups), len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], e)
+	}
+	return groups
+}
+
+// Fold returns one row for each sweep and for each other experiment.
+func Fold(list []api.Experiment, sweeps []api.Sweep) (rows []Row) {
+	for _, members := range BySweep(list) {
+		row := Row{Members: members}
+		if i := slices.IndexFunc(sweeps, func(s api.Sweep) bool { return row.Folded() && s.ID == *members[0].Sweep }); i >= 0 {
+			row.Sweep = &sweeps[i]
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// Unfold returns one row for each experiment.
+func Unfold(list []api.Experiment) (rows []Row) {
+	for i := range list {
+		rows = append(rows, Row{Members: list[i : i+1]})
+	}
+	return rows
+}
+
+// Sweeps fetches the sweeps that Fold needs for a list. They only supplement the rows, so the result
+// is empty if the request fails.
+func Sweeps(ctx context.Context, c *client.Client, list []api.Experiment) []api.Sweep {
+	if len(BySweep(list)) == len(list) {
+		return nil
+	}
+	finished := slices.ContainsFunc(list, func(e api.Experiment) bool { return e.Sweep != nil && e.Status.Ended() })
+	found, err := c.Sweeps(ctx, "", "", !finished)
+	if err != nil {
+		return nil
+	}
+	return found.Sweeps
+}
+
+// Folded reports whether the row stands for several experiments.
+func (r Row) Folded() bool { return len(r.Members) > 1 }
+
+// IDs returns the IDs of the row's experiments in ascending order.
+func (r Row) IDs() (ids []uint64) {
+	for _, e := range r.Members {
+		ids = append(ids, e.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Lead returns the experiment that represents the row: one with a problem, or else the first of the
+// most active status.
+func (r Row) Lead() api.Experiment {
+	rank := func(e api.Experiment) int {
+		if e.Stalled() || Unreachable(e) || e.FrozenSince != nil {
+			return -1
+		}
+		return slices.Index([]fsm.Status{fsm.Running, fsm.Pending, fsm.Held, fsm.Failed, fsm.Completed, fsm.Cancelled}, e.Status)
+	}
+	return slices.MinFunc(r.Members, func(a, b api.Experiment) int { return rank(a) - rank(b) })
+}
+
+// Name returns the name of the row's experiment or sweep.
+func (r Row) Name() string {
+	switch {
+	case r.Sweep != nil:
+		return r.Sweep.Name
+	case r.Folded():
+		return r.Members[0].Name
+	}
+	return Name(r.Members[0])
+}
+
+// QueueTable returns a table of rows for the terminal behind ios. If title is not empty, the table
+// has a further column with that title and the value of each row's lead.
+func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value func(api.Experiment) string) *term.Table {
+	withValue := func(cells []string, cell func() string) []string {
+		if title == "" {
+			return cells
+		}
+		return slices.Insert(cells, 2, cell())
+	}
+	header := []string{"ID", "NAME", "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "EXPECTED", "DISK", "NOTE"}
+	t := term.NewTable(ios.Stdout, withValue(header, func() string { return title })...)
+	t.Optional("DISK", "PRIORITY", "SINCE", "NODE", "NOTE", "USER", "EXPECTED").Truncated("NAME", "NODE", "NOTE")
+	for _, r := range rows {
+		t.Row(withValue(r.cells(now), func() string { return value(r.Lead()) })...)
+		if r.Folded() {
+			t.Paint(term.Bold, "ID", "NAME")
+		}
+	}
+	return t
+}
+
+func (r Row) cells(now time.Time) []string {
+	e := r.Lead()
+	id, where, left, note := term.ID(e.ID), Where(e), Expected(e, now), ShortNote(e)
+	if r.Folded() {
+		ids := r.IDs()
+		id, where, note = fmt.Sprintf("%d-%d", ids[0], ids[len(ids)-1]), r.nodes(), r.summary()
+		if e.Status == fsm.Running {
+			left = r.left(now)
+		}
+	}
+	priority := "-" // so that the column appears only if it distinguishes rows
+	if e.Priority != fsm.Normal {
+		priority = e.Priority.String()
+	}
+	return []string{id, r.Name(), Condition(e), priority, e.User, where, Since(e, now), left, r.disk(), note}
+}
+
+// left returns the remaining time of a running sweep.
+func (r Row) left(now time.Time) string {
+	if r.Sweep == nil || !r.Sweep.ExpectedEnd.Known() || Unreachable(r.Lead()) {
+		return "-"
+	}
+	return r.Sweep.ExpectedEnd.LeftText(now) + " left"
+}
+
+// nodes lists the machines of the experiments that have the lead's status.
+func (r Row) nodes() string {
+	var names []string
+	status := r.Lead().Status
+	for _, e := range r.Members {
+		if e.Status == status {
+			names = append(names, e.Nodes...)
+		}
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > 2 {
+		return term.Count(len(names), "machine")
+	}
+	return cmp.Or(strings.Join(names, ", "), "-")
+}
+
+func (r Row) disk() string {
+	var size uint64
+	for _, e := range r.Members {
+		if e.FilesDeleted == nil {
+			size += e.DiskBytes
+		}
+	}
+	switch {
+	case size > 0:
+		return term.Size(size)
+	case r.Members[0].FilesDeleted != nil:
+		return "deleted"
+	}
+	return "-"
+}
+
+// summary counts a folded row's experiments by condition, beginning with that of the lead, and adds
+// the lead's reason unless it is making progress.
+func (r Row) summary() string {
+	lead, counts := r.Lead(), map[string]int{}
+	order := []string{Condition(lead)}
+	for _, e := range r.Members {
+		condition := Condition(e)
+		if counts[condition]++; !slices.Contains(order, condition) {
+			order = append(order, condition)
+		}
+	}
+	for i, condition := range order {
+		order[i] = fmt.Sprintf("%d %s", counts[condition], condition)
+	}
+	text := strings.Join(order, ", ")
+	if r.Sweep != nil && r.Sweep.Total > len(r.Members) {
+		text += fmt.Sprintf(" of %d", r.Sweep.Total)
+	}
+	if note := ShortNote(lead); note != "" && Condition(lead) != string(fsm.Running) {
+		text += "; " + note
+	}
+	return text
+}
+
+// Unreachable reports whether an experiment was last known to run on a machine that has since
+// stopped reporting.
+func Unreachable(e api.Experiment) bool {
+	code := e.Codes.Of("reason", e.Reason).Code()
+	return e.Status == fsm.Running && slices.Contains([]string{"api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed"}, code)
+}
+
+// Condition is like Status, but does not call an experiment running while it is frozen or its
+// machine is unreachable.
+func Condition(e api.Experiment) string {
+	switch {
+	case e.Cancelling:
+	case Unreachable(e):
+		return "unreachable"
+	case e.FrozenSince != nil:
+		return "frozen"
+	case e.StoppedEarly:
+		return "stopped early"
+	}
+	return Status(e)
+}
+
+// Expected returns an experiment's remaining time or the time until it starts, or "-" if unknown.
+func Expected(e api.Experiment, now time.Time) string {
+	switch {
+	case Unreachable(e) || e.FrozenSince != nil:
+	case e.Status == fsm.Running && e.ExpectedEnd != nil:
+		return e.ExpectedText(now)
+	case e.Status == fsm.Pending && e.ExpectedStart.Known() && e.Paused != nil:
+		return "continues in " + e.ExpectedStart.LeftText(now)
+	case e.Status == fsm.Pending && e.ExpectedStart.Known():
+		return "starts in " + e.ExpectedStart.LeftText(now)
+	}
+	return "-"
+}
+
+var aside = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(` \([^()]*\)`) })
+
+// ShortNote is Note without the details that cvlab why and cvlab show add.
+func ShortNote(e api.Experiment) string {
+	switch {
+	case e.Status == fsm.Failed && e.Message != "":
+		line, _, _ := strings.Cut(e.Message, "\n")
+		return line
+	case e.Reason == "":
+		return Note(e)
+	}
+	note := Note(e)
+	for aside().MatchString(note) { // parentheses may nest
+		note = aside().ReplaceAllString(note, "")
+	}
+	note, _, _ = strings.Cut(note, ". ")
+	return note
+}

@@ -1,0 +1,111 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// maxLimit is the largest number of experiments that one list requests.
+const maxLimit = 1000
+
+// lister requests one list of experiments.
+type lister struct {
+	client *client.Client
+	query  api.QueueQuery
+	// fold gives each sweep one row. The query's limit then counts rows.
+	fold bool
+}
+
+// listing is a page of experiments with its rows for a terminal.
+type listing struct {
+	page api.Queue
+	sort string
+	rows []display.Row
+	more bool // than the rows show
+}
+
+func (l lister) fetch(ctx context.Context) (listing, error) {
+	q := l.query
+	page, err := l.client.Queue(ctx, q)
+	if err == nil && l.fold && page.Next != "" && len(display.BySweep(page.Experiments)) < len(page.Experiments) {
+		q.Limit = maxLimit // otherwise a large sweep would hide everything after it
+		page, err = l.client.Queue(ctx, q)
+	}
+	if err != nil {
+		return listing{}, err
+	}
+	if q.Since != "" && page.Since == nil || q.Until != "" && page.Until == nil {
+		return listing{}, fmt.Errorf("%s runs an older cvlab that does not support --since and --until\nUpgrade it, or choose another machine with --server", l.client.URL())
+	}
+	rows := display.Unfold(page.Experiments)
+	if l.fold {
+		rows = display.Fold(page.Experiments, display.Sweeps(ctx, l.client, page.Experiments))
+	}
+	shown := rows[:min(len(rows), l.query.Limit)]
+	return listing{page: page, sort: q.Sort, rows: shown, more: page.Next != "" || len(shown) < len(rows)}, nil
+}
+
+// print prints the list in the format of the output: JSON, a terminal, or a pipe.
+func (x listing) print(ios *term.IO) error {
+	switch {
+	case ios.JSON:
+		return ios.PrintJSON(x.page)
+	case !term.IsTerminal(ios.Stdout):
+		return printQueue(ios, x.page, x.sort)
+	}
+	if err := x.printRows(ios); err != nil {
+		return err
+	}
+	x.printHint(ios)
+	return nil
+}
+
+func (x listing) printRows(ios *term.IO) error {
+	printSpan(ios, x.page)
+	display.PrintCounts(ios, x.page.Counts, x.page.Paused)
+	if len(x.rows) == 0 {
+		return nil
+	}
+	fmt.Fprintln(ios.Stdout)
+	title, value := figure(x.sort)
+	if err := display.QueueTable(ios, x.rows, time.Now(), title, value).Flush(); err != nil {
+		return err
+	}
+	if x.more {
+		fmt.Fprintf(ios.Stdout, "Showing the first %d rows. Use --limit to show more\n", len(x.rows))
+	}
+	return nil
+}
+
+// printHint names the likely next command.
+func (x listing) printHint(ios *term.IO) {
+	if len(x.rows) == 0 {
+		ios.Hint("Submit an experiment: cvlab run config.yaml")
+		return
+	}
+	hint := fmt.Sprintf("Details: cvlab show %d", x.page.Experiments[0].ID)
+	for _, h := range []struct {
+		status fsm.Status
+		next   string
+	}{
+		{fsm.Pending, "See why it is pending: cvlab why %d"}, {fsm.Running, "Follow its output: cvlab logs -f %d"},
+		{fsm.Held, "Release it: cvlab release %d"}, {fsm.Failed, "See why it failed: cvlab why %d"},
+	} {
+		if i := slices.IndexFunc(x.page.Experiments, func(e api.Experiment) bool { return e.Status == h.status }); i >= 0 {
+			hint = fmt.Sprintf(h.next, x.page.Experiments[i].ID)
+			break
+		}
+	}
+	if slices.ContainsFunc(x.rows, display.Row.Folded) {
+		hint += "\nA range of IDs is a sweep. To list its experiments, add --unfold"
+	}
+	ios.Hint("%s", hint)
+}
