@@ -32,7 +32,7 @@ var flagGroups = map[string][]help.FlagGroup{
 	},
 	"queue": {
 		{Title: "Filter", Flags: "all mine status project user sweep text since until"},
-		{Title: "Output", Flags: "watch expand sort limit cursor"},
+		{Title: "Output", Flags: "watch unfold sort limit cursor"},
 	},
 	"table": {
 		{Title: "Selection", Flags: "project sweep runs search include"},
