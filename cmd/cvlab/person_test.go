@@ -58,7 +58,14 @@ func (u *person) cvlab(args ...string) (stdout, stderr string, code int) {
 // onTerminal runs a command whose output is a terminal, and gives all that the terminal got.
 func (u *person) onTerminal(args ...string) string {
 	u.t.Helper()
+	return u.onTerminalOf(0, args...)
+}
+
+// onTerminalOf is like onTerminal, for a terminal of the given width.
+func (u *person) onTerminalOf(width int, args ...string) string {
+	u.t.Helper()
 	master, slave := pty(u.t)
+	resize(u.t, master, width, 24)
 	cmd, cancel := u.command(args...)
 	defer cancel()
 	cmd.Stdout, cmd.Stderr = slave, slave
@@ -91,4 +98,11 @@ func pty(t *testing.T) (master, slave *os.File) {
 		t.Fatal(err)
 	}
 	return master, slave
+}
+
+func resize(t *testing.T, terminal *os.File, width, height int) {
+	t.Helper()
+	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(width), Row: uint16(height)}); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -7,6 +7,10 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // screen collects what a terminal gets.
@@ -27,31 +31,71 @@ func (s *screen) shows(word string) bool {
 	return strings.Contains(s.text.String(), word)
 }
 
-// Somebody watches, chooses with the keys, and gets the terminal back as it was.
+// rows returns the height of the latest frame.
+func (s *screen) rows() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	frames := strings.Split(s.text.String(), "\x1b[H")
+	if len(frames) < 3 {
+		return 0
+	}
+	return strings.Count(frames[len(frames)-2], "\n") + 1 // the last one may be incomplete
+}
+
+// forget drops what the terminal got so far.
+func (s *screen) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text.Reset()
+}
+
+// A user reads a log and an explanation, cancels a run, resizes the window, and gets the terminal
+// back as it was.
 func storyTop(t *testing.T, l *lab, m *machine) {
 	running := m.added(t, "--name", "watched", "--device", "cpu", "--", "sh", "-c", "echo I train; sleep 600")
-	u := newPerson(t, "CVLAB_DATA_DIR="+m.dir)
-	if _, errs, code := u.cvlab("top"); code != exitUsage || !strings.Contains(errs, "cvlab devices") {
+	l.ended(m, running, fsm.Running)
+	u := newPerson(t, "CVLAB_DATA_DIR="+m.dir, "TERM=xterm")
+	if _, errs, code := u.cvlab("top"); code != exitUsage || !strings.Contains(errs, "cvlab queue --watch") {
 		t.Errorf("without a terminal: exit code %d, %s", code, errs)
 	}
 	master, slave := pty(t)
+	resize(t, master, 120, 40)
+	modes := func() unix.Termios {
+		got, err := unix.IoctlGetTermios(int(master.Fd()), unix.TCGETS)
+		l.must(err)
+		return *got
+	}
+	before := modes()
 	cmd, cancel := u.command("top")
 	defer cancel()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
 	l.must(cmd.Start())
-	slave.Close()
+	l.must(slave.Close())
 	seen := &screen{}
 	var reading sync.WaitGroup
-	reading.Go(func() { _, _ = io.Copy(seen, master) })
-	for _, want := range []string{"watched", "I train", "m1", "Simulated"} {
-		l.eventually(20*time.Second, want+" on the screen", func() bool { return seen.shows(want) })
+	reading.Go(func() { _, _ = io.Copy(seen, master) }) // ends with EIO when top has exited
+	press := func(keys string, wants ...string) {
+		seen.forget()
+		_, err := master.WriteString(keys)
+		l.must(err)
+		for _, want := range wants {
+			l.eventually(20*time.Second, want+" on the screen", func() bool { return seen.shows(want) })
+		}
 	}
-	_, err := master.WriteString("jkq")
-	l.must(err)
+	press("", "> "+running+" ", "I train", "m1", "Simulated")
+	press("w", "Status of experiment "+running, "on m1")
+	press("l", "Log of experiment "+running, "I train")
+	press("qc", "Cancel experiment "+running+" (watched)")
+	press("n", "q quit")
+	m.expect(t, 0, say("show %s", running), "status     running")
+	resize(t, master, 40, 12)
+	l.eventually(20*time.Second, "a screen of 12 rows", func() bool { return seen.rows() == 12 })
+	press("cy", "Cancelled "+running)
+	l.ended(m, running, fsm.Cancelled)
+	press("q")
 	l.must(cmd.Wait())
 	reading.Wait()
-	if !seen.shows("\x1b[?1049l") {
-		t.Error("the terminal was not given back")
+	if after := modes(); !seen.shows("\x1b[?25h\x1b[?1049l") || after != before {
+		t.Errorf("the terminal was not restored: its modes were %+v and are %+v", before, after)
 	}
-	m.expect(t, 0, say("cancel %s", running))
 }

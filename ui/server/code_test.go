@@ -42,9 +42,13 @@ func TestCodeIsShippedOnceAndGoesOn(t *testing.T) {
 	c := l.client(l.serve(), tokenAna)
 	breaks := atomic.Int32{}
 	c.Servers[0].Http = &http.Client{Transport: breaking{c.Servers[0].Http.Transport, &breaks}}
-	sent, err := c.ShipCode(t.Context(), s, open)
+	var reported, total int64
+	sent, err := c.ShipCodeWithProgress(t.Context(), s, open, func(n, of int64) { reported, total = n, of })
 	if err != nil || sent.Digest != "code1" {
 		t.Fatalf("%+v, %v", sent, err)
+	}
+	if reported != sent.Bytes || total != sent.Bytes {
+		t.Errorf("the last report was %d of %d bytes, want all %d", reported, total, sent.Bytes)
 	}
 	if breaks.Load() == 0 || string(l.uploads[s.Files[3].SHA256]) != large {
 		t.Errorf("after %d breaks the large file has %d bytes", breaks.Load(), len(l.uploads[s.Files[3].SHA256]))

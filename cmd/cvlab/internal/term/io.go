@@ -49,10 +49,20 @@ func (ios *IO) DoneLines(v any, text string) error {
 	return err
 }
 
-// Hint suggests the most common follow-up command.
+// Hint suggests the most common follow-up command on a terminal. If a line is too wide, its command
+// moves to a line of its own, and is not folded so that it can be copied.
 func (ios *IO) Hint(format string, args ...any) {
-	if IsTerminal(ios.Stdout) {
-		fmt.Fprintf(ios.Stdout, "\n"+format+"\n", args...)
+	if !IsTerminal(ios.Stdout) {
+		return
+	}
+	fmt.Fprintln(ios.Stdout)
+	for line := range strings.SplitSeq(PlainLines(fmt.Sprintf(format, args...)), "\n") {
+		text, command, found := strings.Cut(line, ": cvlab ")
+		if width := Width(ios.Stdout); found && width > 0 && Columns(line) > width {
+			PrintText(ios.Stdout, "", text+":")
+			line = "  cvlab " + command
+		}
+		fmt.Fprintln(ios.Stdout, line)
 	}
 }
 

@@ -69,6 +69,8 @@ func (t *Table) measure() (columns []column) {
 		c.width, c.preferred, c.least = c.full, c.full, c.full
 		c.truncated = slices.Contains(t.truncated, c.name)
 		switch {
+		case c.truncated && i == len(columns)-1: // the last column holds sentences
+			c.preferred, c.least = min(c.full, wrappedWidth), min(c.full, minWidth)
 		case c.truncated:
 			c.preferred, c.least = min(c.full, truncatedWidth), min(c.full, minWidth)
 		case c.full > rigidWidth:
@@ -79,7 +81,8 @@ func (t *Table) measure() (columns []column) {
 	return columns
 }
 
-// dropOptional keeps the most important optional columns that fit beside the required ones.
+// dropOptional keeps the most important optional columns that fit beside the required ones. A
+// narrow column is kept in preference to none.
 func (t *Table) dropOptional(columns []column) []column {
 	room := t.Width + gap
 	for _, c := range columns {
@@ -92,7 +95,7 @@ func (t *Table) dropOptional(columns []column) []column {
 			if c.name != name {
 				return false
 			}
-			if c.preferred+gap > room {
+			if c.least+gap > room {
 				return true
 			}
 			room -= c.preferred + gap

@@ -1,6 +1,7 @@
 package term
 
 import (
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -61,5 +62,30 @@ func TestProgressOnTerminal(t *testing.T) {
 	p.Clear()
 	if got, want := after(0), "\r\x1b[17A\x1b[J"; got != want {
 		t.Errorf("Clear printed %q, want %q", got, want)
+	}
+}
+
+func TestTransfer(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	screen, pipe := &Buffer{Width: 80}, &strings.Builder{}
+	for _, w := range []io.Writer{screen, pipe} {
+		bar := NewTransfer(w, "Downloading", 1024)
+		bar.bar.now, bar.bar.next = func() time.Time { return bar.started }, bar.started.Add(progressDelay)
+		bar.Expect(3072)
+		bar.Skip(1024)
+		bar.bar.now = func() time.Time { return bar.started.Add(2 * time.Second) }
+		if _, err := bar.Write(make([]byte, 1024)); err != nil {
+			t.Fatal(err)
+		}
+		bar.Clear()
+		bar.bar.now = func() time.Time { return bar.started.Add(time.Minute) }
+		bar.Set(4096, 4096)
+	}
+	want := "Downloading  █████░░░░░ 50%, 2.0 KiB of 4.0 KiB, 4s left, 512 B/s\n\r\x1b[1A\x1b[J"
+	if got := screen.String(); got != want {
+		t.Errorf("the terminal got %q, want %q", got, want)
+	}
+	if pipe.Len() > 0 {
+		t.Errorf("a pipe got %q, want nothing", pipe)
 	}
 }

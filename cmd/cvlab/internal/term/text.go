@@ -58,9 +58,12 @@ func cutOutsideNumber(s string, width int) string {
 
 // Fold breaks text at spaces into lines of at most width columns. A longer word stays whole, and a
 // size stays on one line with its unit.
-func Fold(text string, width int) []string {
+func Fold(text string, width int) []string { return join(words(text), width) }
+
+// join fills lines of at most width columns with words.
+func join(words []string, width int) []string {
 	lines := []string{""}
-	for _, word := range words(text) {
+	for _, word := range words {
 		last := &lines[len(lines)-1]
 		switch {
 		case *last == "":
@@ -88,21 +91,22 @@ func words(text string) (list []string) {
 
 // Wrap is like Fold, but also breaks the words that are wider than a line. The text must be
 // unstyled.
-func Wrap(text string, width int) (lines []string) {
+func Wrap(text string, width int) []string {
 	if Columns(text) <= width {
 		return []string{text}
 	}
-	for _, line := range Fold(text, width) {
-		for Columns(line) > width {
-			head := cutOutsideNumber(line, width)
+	var pieces []string
+	for _, word := range words(text) {
+		for Columns(word) > width {
+			head := cutOutsideNumber(word, width)
 			if head == "" { // a wide character in a single column
 				break
 			}
-			lines, line = append(lines, head), line[len(head):]
+			pieces, word = append(pieces, head), word[len(head):]
 		}
-		lines = append(lines, line)
+		pieces = append(pieces, word)
 	}
-	return lines
+	return join(pieces, width)
 }
 
 // PrintText prints prefix and a line of text, in which control characters are replaced. On a

@@ -17,6 +17,7 @@ type Transfer struct {
 	task    Task
 	started time.Time
 	skipped int64
+	cleared bool
 }
 
 // NewTransfer returns a Transfer of total bytes that draws on w, usually standard error. A total of
@@ -46,11 +47,11 @@ func (t *Transfer) Set(done, total int64) {
 }
 
 func (t *Transfer) change(apply func()) {
-	if !t.bar.terminal {
-		return
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.cleared || !t.bar.terminal {
+		return
+	}
 	apply()
 	if moved, elapsed := t.task.Done-t.skipped, t.bar.now().Sub(t.started); moved > 0 && elapsed > 0 {
 		rate := float64(moved) / elapsed.Seconds()
@@ -60,5 +61,10 @@ func (t *Transfer) change(apply func()) {
 	t.bar.Update(t.task)
 }
 
-// Clear erases the bar from the terminal. Further bytes draw it again.
-func (t *Transfer) Clear() { t.bar.Clear() }
+// Clear erases the bar for good. An HTTP client may still read a request's body afterward.
+func (t *Transfer) Clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.cleared = true
+	t.bar.Clear()
+}

@@ -41,7 +41,9 @@ func printShares(ios *term.IO, x api.Shares) error {
 	if x.Order != string(fsm.OrderFair) {
 		effect = "Fair share is off; see cvlab scheduling."
 	}
-	_, err := fmt.Fprintf(ios.Stdout, "\nGPU hours decay with a half-life of %.0f days. %s\n%s", x.HalfLife/86400, effect, ratesText(x.Rates))
+	fmt.Fprintln(ios.Stdout)
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("GPU hours decay with a half-life of %.0f days. %s", x.HalfLife/86400, effect))
+	_, err := fmt.Fprint(ios.Stdout, ratesText(x.Rates))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -24,7 +25,13 @@ func timelineCommand(env *cli.Env) *cobra.Command {
 estimates. Nothing is planned after a run whose end time is unknown.
 Learn more: cvlab help scheduling`,
 		Args: cli.NoArgs,
-		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Timeline, error) { return c.Timeline(ctx) }, printTimeline),
+		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Timeline, error) {
+			x, err := c.Timeline(ctx)
+			if err == nil {
+				display.MarkOffline(ctx, env.IO, c, x.GPUs)
+			}
+			return x, err
+		}, printTimeline),
 	}
 }
 
@@ -40,6 +47,9 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 			if s.Running {
 				running = append(running, runningText(s, now))
 			}
+		}
+		if g.State == "offline" && len(running) > 0 {
+			running = slices.Insert(running, 0, g.State)
 		}
 		next, later := "-", ""
 		if all := upcoming(g, x.Reservations, now); len(all) > 0 {

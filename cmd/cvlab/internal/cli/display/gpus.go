@@ -2,6 +2,7 @@ package display
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // Silent reports whether a machine has stopped reporting, so that its figures are not current.
@@ -83,8 +85,12 @@ func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, ru
 			who, what = append(who, cmp.Or(p.User, "unknown")), append(what, "outside the queue")
 		}
 	}
-	if g.Kept != nil {
-		what = append(what, g.Kept.Text(now))
+	switch k := g.Kept; {
+	case k == nil:
+	case k.Reservation == 0 && len(what) > 0:
+		what = append(what, "next "+term.ID(k.Experiment))
+	default:
+		what = append(what, k.Text(now))
 	}
 	return distinct(who), distinct(what)
 }
@@ -97,4 +103,21 @@ func distinct(list []string) string {
 		}
 	}
 	return cmp.Or(strings.Join(kept, ", "), "-")
+}
+
+// MarkOffline sets the state of the GPUs of silent machines to offline, and removes the end times
+// of their runs. It changes nothing unless the output is text for a terminal.
+func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api.GPUTimeline) {
+	if ios.JSON || !term.IsTerminal(ios.Stdout) {
+		return
+	}
+	devices, _ := c.Devices(ctx) // without them, the server's timeline stands
+	for i, g := range gpus {
+		if slices.ContainsFunc(devices, func(d api.Device) bool { return d.ID == g.Node && Silent(d) }) {
+			gpus[i].State = "offline"
+			for j := range g.Spans {
+				g.Spans[j].To, g.Spans[j].Overrun = nil, false
+			}
+		}
+	}
 }

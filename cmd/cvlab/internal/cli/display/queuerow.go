@@ -110,17 +110,28 @@ func (r Row) Name() string {
 // QueueTable returns a table of rows for the terminal behind ios. If title is not empty, the table
 // has a further column with that title and the value of each row's lead.
 func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value func(api.Experiment) string) *term.Table {
-	withValue := func(cells []string, cell func() string) []string {
-		if title == "" {
-			return cells
-		}
-		return slices.Insert(cells, 2, cell())
-	}
-	header := []string{"ID", "NAME", "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "EXPECTED", "DISK", "NOTE"}
-	t := term.NewTable(ios.Stdout, withValue(header, func() string { return title })...)
-	t.Optional("DISK", "PRIORITY", "SINCE", "NODE", "NOTE", "USER", "EXPECTED").Truncated("NAME", "NODE", "NOTE")
+	header := []string{"ID", "NAME", "PARAMS", title, "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "EXPECTED", "DISK", "NOTE"}
+	t := term.NewTable(ios.Stdout, header...).Truncated("NAME", "NODE", "NOTE")
+	var leads []api.Experiment
 	for _, r := range rows {
-		t.Row(withValue(r.cells(now), func() string { return value(r.Lead()) })...)
+		leads = append(leads, r.Lead())
+	}
+	// Experiments of one sweep differ only in their parameters, which then need a column.
+	unfolded := len(BySweep(leads)) < len(leads)
+	if slices.ContainsFunc(leads, func(e api.Experiment) bool { return e.User != leads[0].User }) {
+		t.Optional("DISK", "PRIORITY", "SINCE", "NODE", "NOTE", "USER", "EXPECTED", "PARAMS", "")
+	} else {
+		t.Optional("DISK", "PRIORITY", "USER", "SINCE", "NODE", "NOTE", "EXPECTED", "PARAMS", "")
+	}
+	for i, r := range rows {
+		cells, params, figure := r.cells(now), "", ""
+		if unfolded && !r.Folded() {
+			cells[1], params = leads[i].Name, Params(leads[i].Params)
+		}
+		if title != "" {
+			figure = value(leads[i])
+		}
+		t.Row(slices.Insert(cells, 2, params, figure)...)
 		if r.Folded() {
 			t.Paint(term.Bold, "ID", "NAME")
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -37,5 +38,34 @@ gpu2: 2 attempt directories were put aside: a, b; they lie in /q
 	printAlerts(ios, []api.Device{{Name: "gpu1"}})
 	if out.Len() != 0 {
 		t.Errorf("nothing to say, and it says %q", out.String())
+	}
+}
+
+func TestClusterShowsOfflineGPUsAndExpiringCertificates(t *testing.T) {
+	d := api.Device{Name: "gpu1"}
+	d.Warnings = d.Codes.SayAll("warnings", []message.Message{
+		message.Plain("unrelated"), message.New("cluster.certificate_ends", "file", "gpu1.crt", "time", "2026-12-31"),
+	})
+	found := clusterReport{api.ClusterStatus{Nodes: []api.ClusterNode{{Name: "gpu2", State: "dead", GPUs: 4}}}, []api.Device{d}}
+	screen := &term.Buffer{Width: 120}
+	if err := printCluster(&term.IO{Stdout: screen}, found); err != nil {
+		t.Fatal(err)
+	}
+	got := screen.String()
+	if !strings.Contains(got, "4 offline") || !strings.Contains(got, "WARNING: gpu1: "+d.Warnings[1]) || strings.Contains(got, "unrelated") {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestSilentMachineShowsNoFigures(t *testing.T) {
+	for _, state := range []string{"stale", "lost"} {
+		d := api.Device{Name: "gpu2", State: state, LastHeard: new(12.0), CPU: api.CPU{Utilization: 55}, GPUs: []api.GPU{{State: "idle", Utilization: 96}}}
+		screen := &term.Buffer{Width: 80}
+		if err := printDevices(&term.IO{Stdout: screen}, devicesReport{DevicesAnswer: api.DevicesAnswer{Devices: []api.Device{d}}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := screen.String(); strings.Contains(got, "%") || strings.Contains(got, "idle") || !strings.Contains(got, "12s ago") {
+			t.Errorf("a %s machine:\n%s", state, got)
+		}
 	}
 }

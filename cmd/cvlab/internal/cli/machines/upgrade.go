@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -62,7 +63,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	program, err := sendProgram(ctx, c, path, !dryRun)
+	program, err := sendProgram(ctx, env.IO, c, path, !dryRun)
 	if err != nil {
 		return err
 	}
@@ -133,16 +134,19 @@ func warnOfPackages(ios *term.IO, plan []upgradeOf) {
 }
 
 // sendProgram uploads the binary to the connected node, which tests it.
-func sendProgram(ctx context.Context, c *client.Client, path string, keep bool) (api.Program, error) {
+func sendProgram(ctx context.Context, ios *term.IO, c *client.Client, path string, keep bool) (api.Program, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return api.Program{}, exitcode.Usagef("%w", err)
 	}
 	defer file.Close()
-	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
 		return api.Program{}, exitcode.Usagef("%s is not a regular file", path)
 	}
-	program, err := c.SendProgram(ctx, file, keep)
+	bar := term.NewTransfer(ios.Stderr, "Uploading "+filepath.Base(path), info.Size())
+	program, err := c.SendProgram(ctx, io.TeeReader(file, bar), keep)
+	bar.Clear()
 	if no, refused := errors.AsType[*api.Error](err); refused && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
 		return program, fmt.Errorf("the node at %s is too old for cvlab upgrade\nReplace the binary and restart the node manually, one machine at a time", c.URL())
 	}

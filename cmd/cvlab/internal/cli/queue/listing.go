@@ -80,7 +80,7 @@ func (x listing) printRows(ios *term.IO) error {
 		return err
 	}
 	if x.more {
-		fmt.Fprintf(ios.Stdout, "Showing the first %d rows. Use --limit to show more\n", len(x.rows))
+		fmt.Fprintf(ios.Stdout, "Showing the first %s. Use --limit to show more\n", term.Count(len(x.rows), "row"))
 	}
 	return nil
 }

@@ -92,6 +92,7 @@ func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) err
 	if ios.JSON {
 		return ios.PrintJSON(x)
 	}
+	display.MarkOffline(ctx, ios, c, x.GPUs)
 	if since == "" {
 		x.Since = visit.Since.At
 	}

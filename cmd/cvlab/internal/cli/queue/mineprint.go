@@ -37,7 +37,14 @@ func printOverview(ios *term.IO, x overview, now time.Time) error {
 			if s := x.sweep(line[0]); s != nil {
 				names = []string{"sweep " + term.ID(s.ID), s.Name}
 			}
-			t.Row(append(names, part.cells(line, now)...)...)
+			cells := part.cells(line, now)
+			if term.IsTerminal(ios.Stdout) && slices.ContainsFunc(line, display.Unreachable) {
+				cells[1] = "unknown" // the remaining time
+				if len(line) == 1 {
+					cells[0] = display.Condition(line[0])
+				}
+			}
+			t.Row(append(names, cells...)...)
 		}
 		if err := t.Flush(); err != nil {
 			return err
@@ -146,6 +153,7 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 		name, who := fmt.Sprintf("%s:%d", g.Name, g.Index), "("+g.State+")"
 		running := slices.DeleteFunc(slices.Clone(g.Spans), func(s api.Span) bool { return !s.Running })
 		switch {
+		case g.State == "offline": // its runs may have ended
 		case len(running) > 0:
 			for _, s := range running {
 				h := held[s.User]
@@ -166,7 +174,7 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 		}
 		held[who] = holding{gpus: append(held[who].gpus, name)}
 	}
-	fmt.Fprintln(ios.Stdout, term.Plain(strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": ")))
+	term.PrintText(ios.Stdout, "", strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": "))
 	display.PrintAvailability(ios, x.Availability, now)
 	if len(held) > 0 {
 		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES")

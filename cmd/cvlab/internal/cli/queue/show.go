@@ -158,6 +158,9 @@ func printAttempts(ios *term.IO, d shown) error {
 	fmt.Fprintln(ios.Stdout)
 	terminal, said, now := term.IsTerminal(ios.Stdout), display.Note(d.Experiment), time.Now()
 	once := func(sentence string) string {
+		if outcome, found := strings.CutSuffix(sentence, "; "+d.Reason); terminal && found {
+			return outcome
+		}
 		outcome, cause, found := strings.Cut(sentence, ": ")
 		if terminal && found && strings.Contains(said, cause) {
 			return outcome

@@ -106,7 +106,7 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
-	fmt.Fprintf(ios.Stdout, "Sweep %d, %s: %s by %s in %s\n", s.ID, term.Plain(s.Name), term.Count(s.Total, "experiment"), term.Plain(s.User), term.Plain(s.Project))
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, s.Name, term.Count(s.Total, "experiment"), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	switch {
 	case s.EndedAt != nil:
@@ -253,5 +253,7 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 	for _, set := range next.Set {
 		command = append(command, "--set", set)
 	}
-	fmt.Fprintf(ios.Stdout, "\nnext: %s (%s)\n  %s\n", term.Plain(text), term.Count(next.Count, "experiment"), term.Plain(term.ShellLine(command)))
+	fmt.Fprintln(ios.Stdout)
+	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, term.Count(next.Count, "experiment")))
+	fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine(command)))
 }

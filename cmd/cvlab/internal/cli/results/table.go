@@ -138,7 +138,7 @@ func writeTable(ios *term.IO, t api.MeanTable, q api.TableQuery, output string) 
 	}
 	// Notes must reach the user even if the table goes to a file unread.
 	if err == nil && (output != "" || !term.IsTerminal(ios.Stdout) || strings.EqualFold(q.Format, api.FormatCSV)) {
-		err = printSentences(ios.Stderr, t, language, "notes", t.Notes)
+		printSentences(ios.Stderr, t, language, "notes", t.Notes)
 	}
 	return err
 }
@@ -170,17 +170,13 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	if _, err := io.WriteString(w, legend); err != nil {
 		return err
 	}
-	if err := printSentences(w, t, l, "caption", t.Caption); err != nil {
-		return err
-	}
-	return printSentences(w, t, l, "notes", t.Notes)
+	printSentences(w, t, l, "caption", t.Caption)
+	printSentences(w, t, l, "notes", t.Notes)
+	return nil
 }
 
-func printSentences(w io.Writer, t api.MeanTable, l message.Language, field string, texts []string) error {
+func printSentences(w io.Writer, t api.MeanTable, l message.Language, field string, texts []string) {
 	for i, text := range texts {
-		if _, err := fmt.Fprintln(w, term.Plain(t.Codes.In(l, field+"."+strconv.Itoa(i), text))); err != nil {
-			return err
-		}
+		term.PrintText(w, "", t.Codes.In(l, field+"."+strconv.Itoa(i), text))
 	}
-	return nil
 }

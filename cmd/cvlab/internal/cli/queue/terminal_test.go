@@ -1,0 +1,83 @@
+package queue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+func TestShowOnTerminalAndInPipe(t *testing.T) {
+	const cause = "KeyError: lr"
+	token := fsm.Token{Index: 4}
+	d := shown{devices: []api.Device{{GPUs: []api.GPU{{UUID: "GPU-a"}, {UUID: "GPU-b", Index: 3}}}}}
+	d.Experiment = api.Experiment{Status: fsm.Failed, Message: cause}
+	d.Checkpoints = []api.Checkpoint{{Attempt: 1, Seq: 66, Token: token, Path: "checkpoints/last.pt"}}
+	d.Attempts = []api.Attempt{
+		{Number: 1, GPUs: []string{"GPU-b"}, Sentence: "failed on m1: " + cause},
+		{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
+	}
+	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d.Detail}) },
+		"GPU-a GPU-b - - resumed from checkpoint 66 of attempt 1; failed on m1: "+cause)
+	screen := &term.Buffer{Width: 200}
+	if err := printDetail(&term.IO{Stdout: screen}, 7, d); err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Join(strings.Fields(screen.String()), " ")
+	if strings.Count(got, cause) != 1 || !strings.Contains(got, "2 0,3 - resumed from checkpoints/last.pt of attempt 1") {
+		t.Errorf("want the error once, GPU indexes and the checkpoint's path:\n%s", screen)
+	}
+}
+
+// watchResponses runs a piped watch that gets one response for each tick, and is then rejected.
+func watchResponses(t *testing.T, asJSON bool) (stdout, stderr string) {
+	t.Helper()
+	page := func(status fsm.Status, reason string) listing {
+		return listing{page: api.Queue{Experiments: []api.Experiment{{ID: 7, Name: "vit", Status: status, Reason: reason}}}}
+	}
+	down, revoked := errors.New("connection refused"), &api.Error{Status: http.StatusUnauthorized}
+	responses := []struct {
+		listing
+		err error
+	}{
+		{page(fsm.Pending, "seen 5s ago"), nil}, {page(fsm.Pending, "seen 6s ago"), nil},
+		{err: down}, {err: down}, {page(fsm.Running, ""), nil}, {err: revoked},
+	}
+	ticks := make(chan time.Time)
+	close(ticks)
+	w := &watcher{outdated: func() error { return nil }, list: func(context.Context) (listing, error) {
+		next := responses[0]
+		responses = responses[1:]
+		return next.listing, next.err
+	}}
+	var out, errs strings.Builder
+	if err := w.log(t.Context(), &term.IO{Stdout: &out, Stderr: &errs, JSON: asJSON}, ticks); !errors.Is(err, revoked) {
+		t.Errorf("the watch ended with %v, want the rejection", err)
+	}
+	return out.String(), errs.String()
+}
+
+func TestWatchInPipePrintsChanges(t *testing.T) {
+	out, errs := watchResponses(t, false)
+	if strings.Count(out, "7   vit") != 2 || !strings.Contains(out, "vit   running") || strings.Contains(out, "6s ago") {
+		t.Errorf("want the first list and the one change:\n%s", out)
+	}
+	if strings.Count(errs, "connection refused") != 1 {
+		t.Errorf("want one warning for the outage, got %q", errs)
+	}
+	out, _ = watchResponses(t, true)
+	documents := json.NewDecoder(strings.NewReader(out))
+	for _, want := range []fsm.Status{fsm.Pending, fsm.Running} {
+		var page struct{ Experiments []struct{ Status fsm.Status } }
+		if err := documents.Decode(&page); err != nil || page.Experiments[0].Status != want {
+			t.Fatalf("want a JSON document with a %s run, got %v in\n%s", want, err, out)
+		}
+	}
+}
