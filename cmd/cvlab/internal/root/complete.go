@@ -20,11 +20,11 @@ import (
 // completeTime is how long somebody who has pressed Tab waits for a server.
 const completeTime = 2 * time.Second
 
-// completing adds the completion of experiments, machines and datasets to the commands of parent.
-func completing(env *cli.Env, parent *cobra.Command) {
+// completing adds the completion of experiments, machines and datasets to top-level commands.
+func completing(env *cli.Env, commands []*cobra.Command) {
 	unfinished := []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}
 	anyExperiment := completeExperiments(env, nil)
-	for _, c := range parent.Commands() {
+	for _, c := range commands {
 		for flag, complete := range map[string]cobra.CompletionFunc{
 			"dataset": datasets.CompleteNames(env), "like": anyExperiment, "sweep": anyExperiment, "runs": anyExperiment,
 			"after": anyExperiment, "after-any": anyExperiment, "after-failure": anyExperiment,

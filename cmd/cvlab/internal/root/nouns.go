@@ -72,15 +72,15 @@ Wherever a command takes an ID, it also takes a name that exactly one experiment
 }
 
 // addNouns adds the nouns to root. A cobra command has one parent, so each noun gets its own
-// instances of the top-level commands, from build. Both instances therefore have the same code,
-// flags and completion.
-func addNouns(root *cobra.Command, build func() *cobra.Command) {
-	spare := build()
+// instances of the top-level commands, with the same code, flags and completion. build returns a new
+// instance of the named command, along with others that may be used later.
+func addNouns(root *cobra.Command, build func(name string) []*cobra.Command) {
+	spare := &cobra.Command{}
 	take := func(path string) *cobra.Command {
-		c := find(spare, path)
-		if c == nil { // already under another noun
-			c = find(build(), path)
+		if name, _, _ := strings.Cut(path, " "); find(spare, name) == nil {
+			spare.AddCommand(build(name)...)
 		}
+		c := find(spare, path)
 		c.Parent().RemoveCommand(c)
 		return c
 	}

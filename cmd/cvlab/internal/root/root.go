@@ -2,7 +2,6 @@
 package root
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,8 +66,14 @@ func New(env *cli.Env) *cobra.Command {
 			f.StringVar(&env.Data, s.Flag, "", s.Help())
 		}
 	}
-	addCommands(env, root)
-	addNouns(root, func() *cobra.Command { return addCommands(env, &cobra.Command{}) })
+	sourceOf := map[string]source{}
+	for _, s := range sources {
+		for _, c := range s.build(env) {
+			root.AddCommand(c)
+			sourceOf[c.Name()] = s
+		}
+	}
+	addNouns(root, func(name string) []*cobra.Command { return sourceOf[name].build(env) })
 	root.SetHelpCommand(helpCommand(env.IO, root))
 	root.InitDefaultCompletionCmd()
 	completion := find(root, "completion")
@@ -87,21 +92,28 @@ func New(env *cli.Env) *cobra.Command {
 	return root
 }
 
-// addCommands adds new instances of the top-level commands to parent, and returns it.
-func addCommands(env *cli.Env, parent *cobra.Command) *cobra.Command {
-	ckpt := results.CkptCommand(env)
-	ckpt.AddCommand(ckptDoneCommand())
-	parent.AddCommand(slices.Concat(
-		submit.Commands(env), queue.Commands(env), results.Commands(env), capacity.Commands(env),
-		access.Commands(env), machines.Commands(env), nodeCommands(env), integration.Commands(env), packagingCommands(),
-		[]*cobra.Command{ckpt, datasets.Command(env), exampleCommand(), versionCommand(env.IO)},
-	)...)
-	for _, c := range parent.Commands() {
+// A source creates new instances of some top-level commands.
+type source func(env *cli.Env) []*cobra.Command
+
+var sources = []source{
+	submit.Commands, queue.Commands, results.Commands, capacity.Commands, access.Commands, machines.Commands,
+	nodeCommands, integration.Commands,
+	func(env *cli.Env) []*cobra.Command {
+		ckpt := results.CkptCommand(env)
+		ckpt.AddCommand(ckptDoneCommand())
+		return append(packagingCommands(), ckpt, datasets.Command(env), exampleCommand(), versionCommand(env.IO))
+	},
+}
+
+// build returns the commands of s with their suggestions, flag groups and completion.
+func (s source) build(env *cli.Env) []*cobra.Command {
+	commands := s(env)
+	for _, c := range commands {
 		c.SuggestFor = otherTools[c.Name()]
 		help.GroupFlags(c, flagGroups[c.Name()])
 	}
-	completing(env, parent)
-	return parent
+	completing(env, commands)
+	return commands
 }
 
 // otherTools holds the words that other tools use for a command.
