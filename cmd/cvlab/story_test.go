@@ -252,7 +252,7 @@ func storyTerminal(t *testing.T, m *machine) {
 		{"projects", "cvlab queue --all --project"},
 		{"queue --status failed", "cvlab why"},
 		{"queue --status completed", "cvlab show"},
-		{"drain m1", "cvlab resume m1"},
+		{"drain m1", "cvlab node resume m1"},
 		{"resume m1", "m1"},
 	} {
 		if text := u.onTerminal(strings.Fields(c.args)...); !strings.Contains(text, c.next) {
@@ -308,7 +308,7 @@ func storyJSON(t *testing.T, m *machine) {
 }
 
 func storyDrain(t *testing.T, l *lab, m *machine) {
-	m.expect(t, 0, say("drain m1"), "cvlab resume m1")
+	m.expect(t, 0, say("drain m1"), "cvlab node resume m1")
 	m.expect(t, 0, say("devices"), "draining")
 	id := m.added(t, say("--gpus 1 -- true")...)
 	l.eventually(10*time.Second, "the reason", func() bool { return strings.Contains(m.must("why", id), "drain") })

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Backup returns the complete cluster state, for cvlab restore. The caller must close it.
+// Backup returns the complete cluster state, for cvlab admin restore. The caller must close it.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return c.document(ctx, "/api/cluster/backup")
 }

@@ -41,7 +41,7 @@ the cluster. The node then resets its data directory and exits. The files of run
 
 If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
 resume NODE".`,
-		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab remove NODE"),
+		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab node remove NODE"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, now) },
 	}
 	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments and move them elsewhere instead of waiting for them")
@@ -69,14 +69,14 @@ func leave(ctx context.Context, env *cli.Env, now bool) error {
 		return fmt.Errorf("%s is the only machine in its cluster, so leaving would discard the queue and all experiments\n"+
 			"To discard them anyway, stop the node and delete %s", name, l.dir)
 	}
-	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab leave --now"
+	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab node leave --now"
 	if now {
 		drain, hint = l.c.DrainNow, " to stop"
 	}
 	if err := drain(ctx, l.here.Node); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "Draining %s. Undo with: cvlab resume %s\n", name, name)
+	fmt.Fprintf(env.Stderr, "Draining %s. Undo with: cvlab node resume %s\n", name, name)
 	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "Waiting for experiments " + display.Ranges(d.Running) + hint })
 	if err != nil {
 		return err
@@ -101,12 +101,12 @@ func ownNode(env *cli.Env) (leaver, error) {
 		return leaver{}, err
 	}
 	if env.Server != "" {
-		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab remove NODE")
+		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab node remove NODE")
 	}
 	l := leaver{}
 	l.dir, _ = env.DataDir(s)
 	if l.here, err = datadir.ReadRunning(l.dir); err != nil || !datadir.Locked(l.dir) {
-		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab remove NODE", l.dir)}
+		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab node remove NODE", l.dir)}
 	}
 	l.c, err = local.Client(l.dir)
 	return l, err

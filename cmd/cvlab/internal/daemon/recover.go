@@ -59,7 +59,7 @@ prints the command to run.`,
 			case len(r.Against) > 0:
 				return &exitcode.Error{Code: exitcode.Failed}
 			case r.Kept == "" && !o.Carry:
-				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab recover --yes")
+				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab admin recover --yes")
 			default:
 				env.Hint("Start the node: cvlab up")
 			}
@@ -193,11 +193,11 @@ func restoreCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore a cluster from a backup after all machines are lost",
-		Long: `Create a cluster from a file written by "cvlab backup", with this machine as its only member.
+		Long: `Create a cluster from a file written by "cvlab admin backup", with this machine as its only member.
 The data directory must not contain a cluster. Other machines join again as new members.
 
 Experiments that were running at the time of the backup wait until their machine is back, or
-until you confirm that it is powered off: cvlab remove NODE --it-is-off`,
+until you confirm that it is powered off: cvlab node remove NODE --it-is-off`,
 		Args: cli.ExactArgs(1, "backup file, or - for standard input"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			s, err := config.Load()
@@ -237,7 +237,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	}
 	text := fmt.Sprintf("Restored cluster %s as of %s", r.Name, r.Time.Local().Format(time.DateTime))
 	if len(others) > 0 {
-		text += "\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
+		text += "\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab node remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
 	}
 	for _, s := range r.LostSecrets() {
 		text += "\n" + setAgain(s).String()

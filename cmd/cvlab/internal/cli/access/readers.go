@@ -27,10 +27,10 @@ and to administrators; users can always read their own runs.
 
 You can make a project private as long as no other user has runs or secrets in it. After that,
 you and administrators manage its readers.`,
-		Example: `  cvlab readers                    # list the private projects you can read
-  cvlab readers thesis --private   # also works before the first run
-  cvlab readers thesis --add bob,minji
-  cvlab readers thesis --public    # make it visible to all users again`,
+		Example: `  cvlab project readers                    # list the private projects you can read
+  cvlab project readers thesis --private   # also works before the first run
+  cvlab project readers thesis --add bob,minji
+  cvlab project readers thesis --public    # make it visible to all users again`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			named := len(patch.Add)+len(patch.Remove) > 0

@@ -18,7 +18,7 @@ import (
 )
 
 func tokenCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Manage user tokens and join tokens", Args: cli.NoArgs,
+	c := &cobra.Command{Use: "token COMMAND", Short: "Manage user tokens and join tokens", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(tokenCreateCommand(env), tokenListCommand(env), tokenRevokeCommand(env))
 	return c

@@ -21,7 +21,7 @@ import (
 const expiryLayout = "2006-01-02 15:04"
 
 func userCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "user", Short: "Invite users, change their roles and remove them", Args: cli.NoArgs,
+	c := &cobra.Command{Use: "user COMMAND", Short: "Invite users, change their roles and remove them", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(userListCommand(env), userInviteCommand(env), userRoleCommand(env), userRemoveCommand(env), userAccountCommand(env),
 		userSignInCommand(env), userBindCommand(env), userUnbindCommand(env), userUnblockCommand(env))

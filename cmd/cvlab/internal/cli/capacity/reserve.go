@@ -32,8 +32,8 @@ Times are in your time zone. Examples:
   ` + timeExamples + `
 A time of day means its next occurrence. A duration counts from now, except in --to when --from
 is a date or a time of day: then it counts from --from. Learn more: cvlab help scheduling`,
-		Example: `  cvlab reserve gpu1 --from 14:00 --to 18:00 --for ana
-  cvlab reserve gpu1 gpu2 --from "tomorrow 9:00" --to +2h --maintenance --note "new driver"`,
+		Example: `  cvlab gpu reserve gpu1 --from 14:00 --to 18:00 --for ana
+  cvlab gpu reserve gpu1 gpu2 --from "tomorrow 9:00" --to +2h --maintenance --note "new driver"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && from+to+q.For+q.Note == "" && !q.Maintenance {
 				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReservationsAnswer, error) {
@@ -42,7 +42,7 @@ is a date or a time of day: then it counts from --from. Learn more: cvlab help s
 			}
 			switch {
 			case len(args) == 0 || to == "":
-				return exitcode.Usagef("Missing machine or end time. Example: cvlab reserve gpu1 --to 18:00")
+				return exitcode.Usagef("Missing machine or end time. Example: cvlab gpu reserve gpu1 --to 18:00")
 			case q.Maintenance && q.For != "":
 				return exitcode.Usagef("--for and --maintenance cannot be combined")
 			}
@@ -75,13 +75,13 @@ func reservedText(r api.Reservation, now time.Time) string {
 func printReserved(ios *term.IO, r api.Reserved) error {
 	fmt.Fprintf(ios.Stdout, "reservation %d: %s %s\n", r.ID, term.Plain(strings.Join(r.Nodes, ", ")), term.Plain(reservedText(r.Reservation, time.Now())))
 	display.PrintWarnings(ios, r.Warnings)
-	ios.Hint("Cancel it: cvlab unreserve %d", r.ID)
+	ios.Hint("Cancel it: cvlab gpu unreserve %d", r.ID)
 	return nil
 }
 
 func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
-		return ios.Done(found, "No reservations. Create one with: cvlab reserve NODE --from 14:00 --to 18:00")
+		return ios.Done(found, "No reservations. Create one with: cvlab gpu reserve NODE --from 14:00 --to 18:00")
 	}
 	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
 	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
@@ -96,11 +96,11 @@ func unreserveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unreserve ID",
 		Short: "Cancel an active or upcoming reservation",
-		Args:  cli.ExactArgs(1, "reservation ID\nList reservations with: cvlab reserve"),
+		Args:  cli.ExactArgs(1, "reservation ID\nList reservations with: cvlab gpu reserve"),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			id, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
-				return api.MessageAnswer{}, exitcode.Usagef("Invalid reservation ID %q. List reservations with: cvlab reserve", args[0])
+				return api.MessageAnswer{}, exitcode.Usagef("Invalid reservation ID %q. List reservations with: cvlab gpu reserve", args[0])
 			}
 			return c.Unreserve(ctx, id)
 		}, cli.PrintMessage),

@@ -24,7 +24,7 @@ func schedulingCommand(env *cli.Env) *cobra.Command {
 		Short: "Show or change the queue order, GPU packing and time-slicing",
 		Long: `Show the scheduling settings. Administrators can change them with the flags.
 Learn more: cvlab help scheduling`,
-		Example: `  cvlab scheduling --time-slicing on --min-slice 1h`,
+		Example: `  cvlab admin scheduling --time-slicing on --min-slice 1h`,
 		Args:    cli.NoArgs,
 	}
 	c.RunE = cli.Request(env, func(ctx context.Context, server *client.Client, _ []string) (s api.Scheduling, err error) {

@@ -39,7 +39,7 @@ func printShares(ios *term.IO, x api.Shares) error {
 	}
 	effect := "Within a priority, users with less usage go first."
 	if x.Order != string(fsm.OrderFair) {
-		effect = "Fair share is off; see cvlab scheduling."
+		effect = "Fair share is off; see cvlab admin scheduling."
 	}
 	fmt.Fprintln(ios.Stdout)
 	term.PrintText(ios.Stdout, "", fmt.Sprintf("GPU hours decay with a half-life of %.0f days. %s", x.HalfLife/86400, effect))

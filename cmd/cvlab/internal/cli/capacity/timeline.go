@@ -37,7 +37,7 @@ Learn more: cvlab help scheduling`,
 
 func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
-		return ios.Done(x, "No machine has a GPU. List machines with: cvlab devices")
+		return ios.Done(x, "No machine has a GPU. List machines with: cvlab node list")
 	}
 	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
 	t.Optional("LATER").Truncated("LATER")

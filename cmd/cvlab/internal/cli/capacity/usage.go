@@ -30,10 +30,10 @@ func usageCommand(env *cli.Env) *cobra.Command {
 running attempts count up to now. Months start at midnight UTC. DISK is the current size of the
 files of attempts that started in that month, and of the code, environment snapshots and dataset
 copies added then. FAILED counts attempts, so a run that was retried can count more than once.`,
-		Example: `  cvlab usage                         # this month, by user
-  cvlab usage --month 2026-11 --by project
-  cvlab usage --since 30d --daily     # one row per day and user
-  cvlab usage --since 2026-01 --csv   # one row per user, project and month`,
+		Example: `  cvlab gpu usage                         # this month, by user
+  cvlab gpu usage --month 2026-11 --by project
+  cvlab gpu usage --since 30d --daily     # one row per day and user
+  cvlab gpu usage --since 2026-01 --csv   # one row per user, project and month`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := url.Values{}
@@ -92,7 +92,7 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string, daily bool) err
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	ios.Hint("Export as CSV: cvlab usage --csv")
+	ios.Hint("Export as CSV: cvlab gpu usage --csv")
 	return nil
 }
 

@@ -13,7 +13,7 @@ const datasetArg = "dataset name\nList datasets with: cvlab dataset list"
 // Command returns "cvlab dataset" with its subcommands.
 func Command(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "dataset",
+		Use:     "dataset COMMAND",
 		Aliases: []string{"data", "datasets"},
 		Short:   "Register datasets, so that runs can use them on any machine",
 		Long: `A dataset is a directory that cvlab copies to the machines whose runs need it. The directory stays

@@ -19,7 +19,7 @@ func shareCommand(env *cli.Env) *cobra.Command {
 		Use:   "share NAME",
 		Short: "Share a dataset with a project or the lab, or make it private",
 		Long: `Let other users list and read a dataset. All users can read a project unless it is private (see
-cvlab readers), so only sharing with a private project limits the dataset to a group.`,
+cvlab project readers), so only sharing with a private project limits the dataset to a group.`,
 		Example: `  cvlab dataset share pets --project vision   # the readers of this project
   cvlab dataset share pets --lab              # all users
   cvlab dataset share pets --private          # only you`,

@@ -33,7 +33,7 @@ func locate(dir, node string, localNode func() (string, error)) (machine, absolu
 		return "", "", exitcode.Usagef("%q is relative to this computer. Use the absolute path that it has on %s", dir, node)
 	case err != nil:
 		return "", "", exitcode.Usagef("This computer is not a machine of the cluster, so cvlab cannot read %s here\n"+
-			"Copy the directory to one of the machines (cvlab devices lists them), and pass its absolute path there with --node MACHINE", dir)
+			"Copy the directory to one of the machines (cvlab node list lists them), and pass its absolute path there with --node MACHINE", dir)
 	}
 	if absolute, err = localPath(dir); err != nil {
 		return "", "", err

@@ -17,7 +17,7 @@ import (
 
 func notifyCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "notify",
+		Use:   "notify COMMAND",
 		Short: "Configure notifications about runs, idle GPUs and machines",
 		Example: `  cvlab notify add https://hooks.slack.com/services/T…/B…/…
   cvlab notify add ana@uni.example --on failed

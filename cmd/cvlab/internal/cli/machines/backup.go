@@ -45,7 +45,7 @@ secrets.`,
 				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, "experiment"), name); err != nil {
 				return err
 			}
-			env.Hint("If all machines are lost, restore it on a new one: cvlab restore %s", term.Plain(filepath.Base(args[0])))
+			env.Hint("If all machines are lost, restore it on a new one: cvlab admin restore %s", term.Plain(filepath.Base(args[0])))
 			return nil
 		}),
 	}

@@ -167,7 +167,7 @@ func printAlerts(ios *term.IO, list []api.Device) {
 			lines = append(lines, fmt.Sprintf("Experiment %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the node reconnects", f.Experiment, d.Name, at, lease))
 		}
 		for _, s := range d.Strays {
-			lines = append(lines, fmt.Sprintf("Frozen %s on %s: %s. Kill it with: cvlab kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
+			lines = append(lines, fmt.Sprintf("Frozen %s on %s: %s. Kill it with: cvlab node kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
 		}
 		for _, w := range d.Warnings {
 			lines = append(lines, d.Name+": "+w)

@@ -28,7 +28,7 @@ func TestAlertsAreLines(t *testing.T) {
 	want := `
 Experiment 3 on gpu2 has been frozen since 19:02:00: no contact with the cluster for 5m00s. It resumes when the node reconnects
 gpu2 is unreachable; if experiment 4 is still there, it has been frozen since 19:02:00
-Frozen orphan attempt 1-7 of experiment 5 on gpu2: experiment 5 runs\ufffd[2Jelsewhere. Kill it with: cvlab kill-orphan gpu2 1-7
+Frozen orphan attempt 1-7 of experiment 5 on gpu2: experiment 5 runs\ufffd[2Jelsewhere. Kill it with: cvlab node kill-orphan gpu2 1-7
 gpu2: 2 attempt directories were put aside: a, b; they lie in /q
 `
 	if want = strings.ReplaceAll(want, `\ufffd`, "\ufffd"); out.String() != want {

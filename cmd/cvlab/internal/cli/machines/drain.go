@@ -56,7 +56,7 @@ continues.`,
 				still = "Still running: " + display.Ranges(d.Running) + " (use --now to checkpoint and stop)"
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": true, "running": d.Running},
-				"Draining %s. %s. Undo with: cvlab resume %s", d.Name, still, args[0])
+				"Draining %s. %s. Undo with: cvlab node resume %s", d.Name, still, args[0])
 		}),
 	}
 	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments, move them elsewhere, and wait until they have stopped")
@@ -83,7 +83,7 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop the experiments on %s anyway?", term.Plain(d.Name))); err != nil || sure {
 		return err
 	}
-	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the experiments to finish instead: cvlab drain %s --wait", node)}
+	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the experiments to finish instead: cvlab node drain %s --wait", node)}
 }
 
 // fateOf describes how an experiment without a published checkpoint would restart, and reports whether
@@ -134,7 +134,7 @@ func device(ctx context.Context, c *client.Client, word string) (api.Device, err
 		}
 	}
 	if len(found) != 1 {
-		return api.Device{}, fmt.Errorf("node %q no longer exists\nList nodes with: cvlab devices", word)
+		return api.Device{}, fmt.Errorf("node %q no longer exists\nList nodes with: cvlab node list", word)
 	}
 	return found[0], nil
 }
@@ -181,7 +181,7 @@ func awaited(d api.Device, now bool) string {
 	case now:
 		return fmt.Sprintf("Waiting for %s on %s to checkpoint and stop (at most one minute plus the grace period)", display.Ranges(d.Running), d.Name)
 	}
-	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
+	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab node drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
 }
 
 func orphan(s api.Stray) string {
@@ -195,9 +195,9 @@ func killOrphanCommand(env *cli.Env) *cobra.Command {
 		Short:   "Kill an orphan attempt that the cluster has no record of",
 		Long: `After a cluster is recovered or restored from a backup, a machine may still run an attempt that
 the cluster has no record of. The cluster does not adopt it, because its experiment may be
-running elsewhere. The attempt stays frozen and is listed by "cvlab devices" until you kill it
+running elsewhere. The attempt stays frozen and is listed by "cvlab node list" until you kill it
 with this command.`,
-		Args: cli.ExactArgs(2, "node or attempt token\nList orphan attempts with: cvlab devices"),
+		Args: cli.ExactArgs(2, "node or attempt token\nList orphan attempts with: cvlab node list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.KillOrphan(ctx, args[0], args[1]); err != nil {
 				return err

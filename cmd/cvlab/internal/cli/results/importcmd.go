@@ -23,9 +23,9 @@ other run. For W&B, DIR may also be a single run's directory, or have wandb/ dir
 
 DIR is a path on the server, which is this machine by default. Its files are not modified.
 Importing the same directory again adds only new runs.`,
-		Example: `  cvlab import ~/cvlab-kit/logs --dry-run
-  cvlab import ~/cvlab-kit/logs
-  cvlab import ~/vision/wandb --project vision`,
+		Example: `  cvlab project import ~/cvlab-kit/logs --dry-run
+  cvlab project import ~/cvlab-kit/logs
+  cvlab project import ~/vision/wandb --project vision`,
 		Args: cli.ExactArgs(1, "cvlab-kit logs or wandb directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -79,7 +79,7 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 	}
 	fmt.Fprintln(ios.Stdout)
 	if count[api.ImportNew] > 0 {
-		ios.Hint("View them: cvlab projects")
+		ios.Hint("View them: cvlab project list")
 	}
 	return nil
 }

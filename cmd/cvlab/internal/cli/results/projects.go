@@ -26,10 +26,9 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "projects [NAME]",
 		Short: "List projects, or show or configure one",
-		Example: `  cvlab projects digits                                # one project, best experiments first
-  cvlab projects digits --metric val_loss              # set its ranking metric for all users
-  cvlab projects digits --keep 90d   # delete files 90 days after a run, except the best run's
-  cvlab projects --keep 1y           # default for projects without their own retention period`,
+		Example: `  cvlab project set digits --metric val_loss   # set its ranking metric for all users
+  cvlab project set digits --keep 90d          # delete files 90 days after a run, except the best run's
+  cvlab project set --keep 1y                  # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -81,7 +80,7 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	if err := t.Flush(); err != nil || len(list) == 0 {
 		return err
 	}
-	ios.Hint("Details: cvlab projects %s\nExperiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
+	ios.Hint("Details: cvlab project show %s\nExperiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
 	return nil
 }
 
@@ -153,11 +152,11 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return err
 	}
 	if by.Guessed {
-		env.Hint("The ranking metric %s is a guess. Set it: cvlab projects %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
+		env.Hint("The ranking metric %s is a guess. Set it: cvlab project set %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
 		return nil
 	}
 	if x.Metric == "" && len(x.Metrics) > 0 {
-		env.Hint("Set the ranking metric: cvlab projects %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
+		env.Hint("Set the ranking metric: cvlab project set %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
 		return nil
 	}
 	env.Hint("List all experiments: cvlab queue --all --project %s", term.Plain(name))

@@ -13,7 +13,7 @@ import (
 
 func savedViewCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "view", Short: "Manage the web UI's shared saved views", Args: cli.NoArgs,
+		Use: "view COMMAND", Short: "Manage the web UI's shared saved views", Args: cli.NoArgs,
 		Example: `  cvlab view save Failed '/queue?state=failed'`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

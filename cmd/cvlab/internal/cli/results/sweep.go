@@ -116,12 +116,12 @@ func printSweep(ios *term.IO, r sweepReport) error {
 		display.PrintField(ios, "left", leftOfSweep(s))
 	}
 	if a == nil || s.Ranking == nil {
-		ios.Hint("No ranking metric yet. Set one: cvlab projects %s --metric NAME", term.Plain(term.ShellLine([]string{s.Project})))
+		ios.Hint("No ranking metric yet. Set one: cvlab project set %s --metric NAME", term.Plain(term.ShellLine([]string{s.Project})))
 		return nil
 	}
 	goal := map[string]string{"min": "lowest", "max": "highest"}[s.Ranking.Goal] + " " + s.Ranking.Metric
 	if s.Ranking.Guessed {
-		goal += " (guessed from its name; change it with cvlab projects)"
+		goal += " (guessed from its name; change it with cvlab project set)"
 	}
 	display.PrintField(ios, "goal", goal)
 	display.PrintField(ios, "best", bestOfSweep(s))
