@@ -40,7 +40,7 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 		&fsm.SetDelivery{MailServer: new("smtp://mail.uni.example:587"), MailFrom: new("cvlab@uni.example"), Address: new("https://lab.uni.example")},
 		&fsm.SetScheduling{Order: fsm.OrderShortest, MinSlice: new(fsm.Duration(90 * time.Minute))},
 	} {
-		l.apply("minji", c)
+		l.apply("dean", c)
 	}
 
 	x := l.open("/settings/limits")
@@ -81,7 +81,9 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 
 	x.walk("/settings/signin")
 	x.submitUntouched("pages/settings/provider.tsx", "[name=issuer]")
-	x.read("can now sign in", ".toasts")
+	if by := l.state.View().IdentityProvider().By; by != "minji" {
+		t.Errorf("the provider was last saved by %s", by)
+	}
 	x.walk("/settings/email")
 	x.submitUntouched("pages/settings/email.tsx", "[name=mail_server]")
 	x.walk("/settings/scheduling")
@@ -105,6 +107,7 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 
 	// Signing out is a form that the browser submits itself. It deletes only the session.
 	x.walk("/settings/you")
+	x.allow("401") // the event stream may reconnect before the page is gone
 	before := l.records(nil)
 	x.click("button", "Sign out")
 	x.steps(chromedp.WaitVisible(".signin"))

@@ -4,8 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // submitUntouched submits the form that selector matches as it is, waits for its requests, and
@@ -112,5 +117,52 @@ func deleteField(record map[string]any, path string) {
 		delete(record, name)
 	} else if inner, ok := record[name].(map[string]any); ok {
 		deleteField(inner, rest)
+	}
+}
+
+// TestEveryFormIsSubmitted checks that a test calls submitUntouched for each form in ui/src. It
+// reads only source files, and needs no browser.
+func TestEveryFormIsSubmitted(t *testing.T) {
+	tests, err := filepath.Glob("*_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	call := regexp.MustCompile(`submitUntouched\("(([^"#]+)[^"]*)"`)
+	seen, tested := map[string]bool{}, map[string]int{}
+	for _, name := range tests {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range call.FindAllStringSubmatch(string(text), -1) {
+			if !seen[m[1]] {
+				seen[m[1]] = true
+				tested[m[2]]++
+			}
+		}
+	}
+	form, selectDefault := regexp.MustCompile(`<form\s`), regexp.MustCompile(`<select\s[^>]*defaultValue`)
+	src := os.DirFS("../src")
+	err = fs.WalkDir(src, ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".tsx") {
+			return err
+		}
+		text, err := fs.ReadFile(src, path)
+		// Signing out leaves the page, so TestSettingsFormsChangeNothingElse checks it separately.
+		forms := len(form.FindAll(text, -1)) - bytes.Count(text, []byte(`action="/logout"`))
+		if forms > tested[path] {
+			t.Errorf("%s has %d forms, but tests call submitUntouched for %d", path, forms, tested[path])
+		}
+		if selectDefault.Match(text) {
+			t.Errorf("%s: defaultValue has no effect on a select; use parts/select", path)
+		}
+		delete(tested, path)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path := range tested {
+		t.Errorf("a test submits a form of %s, which does not exist", path)
 	}
 }

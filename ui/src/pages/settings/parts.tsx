@@ -23,7 +23,7 @@ export function Loading({ error }: { error: unknown }): JSX.Element {
  * data-label attribute, and the cell with the class "actions" moves to the top right.
  */
 export function Records({ label, children }: { label: string; children: ComponentChildren }): JSX.Element {
-  return <div class="scrolls" tabIndex={0} role="region" aria-label={label}><table class="stacked">{children}</table></div>;
+  return <div class="scrolls" tabIndex={0} role="region" aria-label={label}><table class="listing">{children}</table></div>;
 }
 
 /** Returns a submit handler that passes a form's text fields to save. */

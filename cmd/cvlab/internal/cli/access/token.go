@@ -130,8 +130,10 @@ func tokenListCommand(env *cli.Env) *cobra.Command {
 				if x.Expires != nil {
 					expires = x.Expires.Local().Format(time.DateTime)
 				}
-				if x.Expired {
-					expires = "expired " + strings.TrimSuffix(expires, "never") // or its parent was revoked
+				if x.Expired && x.Expires != nil && x.Expires.Before(time.Now()) {
+					expires = "expired " + x.Expires.Local().Format(time.DateOnly)
+				} else if x.Expired { // for example, because its parent was revoked
+					expires = "expired"
 				}
 				if x.Kind == fsm.AccessJoin {
 					uses = fmt.Sprint(x.Uses)

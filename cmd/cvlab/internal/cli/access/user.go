@@ -91,7 +91,7 @@ func runsAs(u api.User) (account, id string) {
 	case as.Missing:
 		return as.Name + " (missing)", id
 	}
-	return cmp.Or(as.Name, "(none)"), id
+	return cmp.Or(as.Name, "(dedicated UID)"), id
 }
 
 // accessOf describes a user's status, and when it ends or ended.
