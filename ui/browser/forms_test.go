@@ -35,7 +35,9 @@ func TestReservationFormDefaults(t *testing.T) {
 	l := newLab(t, machine("gpu-1", "RTX 4090", 1, 24*gib), machine("gpu-2", "RTX 4090", 1, 24*gib))
 	x := l.open("/timeline")
 	x.click("#reservations button", "Reserve")
+	x.see("dialog form:invalid") // no machine is chosen yet
 	x.click("dialog input[value=gpu-2]")
+	x.see("dialog form:valid")
 	x.pictures("reserve")
 	x.submitUntouched("pages/timeline/reservations.tsx", "dialog form", "reservations")
 	v := l.state.View()

@@ -34,6 +34,7 @@ func TestPictures(t *testing.T) {
 		x.picture("home")
 		x.goTo("/queue")
 		x.read("about ", ".why .start")
+		x.read("vit seeds", ".sweepname")
 		x.picture("queue")
 	})
 	t.Run("a run", func(t *testing.T) {

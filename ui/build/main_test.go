@@ -51,7 +51,7 @@ func TestPagesNameNoOtherHost(t *testing.T) {
 			continue
 		}
 		for _, found := range host.FindAll(data, -1) {
-			if s := string(found); s != "http://www.w3.org" && s != "https://example.org" { // names of XML namespaces and an example in a hint, never fetched
+			if s := string(found); s != "http://www.w3.org" && s != "https://example.org" && !strings.HasSuffix(s, ".example") { // names of XML namespaces and examples in hints, never fetched
 				t.Errorf("%s names %s", name, s)
 			}
 		}

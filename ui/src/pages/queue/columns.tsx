@@ -55,9 +55,9 @@ export function columnsOf(c: Context): Column<Row>[] {
     c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project, c.chosen.includes("gpus") && gpusOf(e) > 1 && t("cluster.gpus", { n: gpusOf(e) }),
   ].filter(Boolean).join(" · ");
   const optional: (Column<Row> | false)[] = [
-    !medium.value && { id: "project", name: t("queue.project"), width: "10%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
+    !medium.value && { id: "project", name: t("queue.project"), width: "9%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
     !medium.value && { id: "owner", name: t("queue.owner"), width: "76px", sorts: true, cell: ({ e }) => e.user },
-    !medium.value && { id: "gpus", name: t("queue.gpus"), width: "56px", end: true, cell: ({ e }) => gpusOf(e) || <span class="muted">–</span> },
+    !medium.value && { id: "gpus", name: t("queue.gpus"), width: "48px", end: true, cell: ({ e }) => gpusOf(e) || <span class="muted">–</span> },
     { id: "priority", name: t("queue.priority"), width: "80px", sorts: true, cell: ({ e }) => t(`queue.priority.${e.priority}`) },
     { id: "duration", name: t("queue.duration"), width: "84px", end: true, cell: (r) => !r.members && took(r.e) },
   ];
@@ -67,14 +67,14 @@ export function columnsOf(c: Context): Column<Row>[] {
   };
   return [
     ...(c.waiting ? [position] : []),
-    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "20%", sorts: true, cell: (r) => (
+    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "19%", sorts: true, cell: (r) => (
       <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{medium.value && !r.nested && <span class="muted clip">{below(r.e)}</span>}</span>
     ) },
     ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),
     { id: "state", name: t("state"), width: "188px", cell: (r) => state(r, c) },
     { id: "where", name: t("queue.where"), cell: (r) => where(r, c) },
     ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: c.swept.has(n) ? n : t("projects.last", { name: n }), width: c.swept.has(n) ? "96px" : "140px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
-    { id: "age", name: t("age"), width: "76px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },
+    { id: "age", name: t("age"), width: "72px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },
   ];
 }
 

@@ -59,12 +59,13 @@ const local = (at: number) => new Date(at - new Date(at).getTimezoneOffset() * 6
 
 function Reserve({ admin, close, read }: { admin: boolean; close: () => void; read: () => void }) {
   const [maintenance, maintain] = useState(false);
+  const [nodes, choose] = useState<readonly string[]>([]);
   const [busy, wait] = useState(false);
   const [opened] = useState(Date.now());
   const submit = async (data: FormData) => {
     const text = (name: string) => String(data.get(name) ?? "").trim();
     const request: ReserveRequest = {
-      nodes: data.getAll("node").map(String), from: new Date(text("from")).toISOString(), to: new Date(text("to")).toISOString(), for: text("for"), maintenance, note: text("note"),
+      nodes: [...nodes], from: new Date(text("from")).toISOString(), to: new Date(text("to")).toISOString(), for: text("for"), maintenance, note: text("note"),
     };
     wait(true);
     const made = await change<Reserved>("POST", "/api/reservations", request);
@@ -83,7 +84,15 @@ function Reserve({ admin, close, read }: { admin: boolean; close: () => void; re
       }}>
         <fieldset>
           <legend>{t("settings.machines")}</legend>
-          <div class="row machines">{(devices.value ?? []).filter((d) => !d.no_exec).map((d) => <label key={d.id} class="check"><input type="checkbox" name="node" value={d.name} />{d.name}</label>)}</div>
+          <div class="row machines">
+            {(devices.value ?? []).filter((d) => !d.no_exec).map(({ id, name }) => (
+              <label key={id} class="check">
+                <input type="checkbox" name="node" value={name} required={!nodes.length} checked={nodes.includes(name)}
+                  onChange={(e) => choose(e.currentTarget.checked ? [...nodes, name] : nodes.filter((n) => n !== name))} />
+                {name}
+              </label>
+            ))}
+          </div>
         </fieldset>
         <label>{t("reserve.from")}<input name="from" type="datetime-local" required max="9999-12-31T00:00" defaultValue={local(opened)} /></label>
         <label>{t("reserve.to")}<input name="to" type="datetime-local" required max="9999-12-31T00:00" defaultValue={local(opened + 2 * 3_600_000)} /></label>
