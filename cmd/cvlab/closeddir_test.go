@@ -63,7 +63,8 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 			return strings.Contains(out, "ready") || l.get(s.machine, id).Status == fsm.Failed
 		})
 		expectText(t, "the output", user.must("logs", word(id)), user.name+"\ncat\nhidden\n")
-		user.must("exec", word(id), "--", "sh", "-c", `touch "$CVLAB_RUN_DIR/go"`)
+		expectText(t, "a session", user.must("exec", word(id), "--", "sh", "-c", `ls "$CVLAB_RUN_DIR/code"`), "train.sh")
+		l.must(os.WriteFile(filepath.Join(s.dir, "runs", word(id), "1", "go"), nil, 0o644))
 		l.waitStatus(s.machine, id, fsm.Completed)
 		expectText(t, "the checkpoints", user.must("ckpt", "ls", word(id)), "last.ckpt")
 	}

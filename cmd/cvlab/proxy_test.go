@@ -27,7 +27,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
-// writeCertificate writes a self-signed certificate that expires in three days to dir, and returns it.
+// writeCertificate stores and returns a self-signed certificate that expires in three days.
 func writeCertificate(l *lab, dir, name string) []byte {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	l.must(err)
@@ -145,8 +145,8 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 	_, err = rand.Read(large)
 	l.must(err)
 	l.must(os.WriteFile(project+"/table.py", fmt.Appendf(nil, "%x", large), 0o644))
-	l.must(os.WriteFile(project+"/train.sh", []byte("wc -c <table.py; until [ -e go ]; do sleep 0.1; done; echo last line"), 0o644))
-	follow, cancel := ana.command("run", "--follow", "--", "sh", "train.sh")
+	l.must(os.WriteFile(project+"/train.sh", []byte("wc -c <table.py; until [ -e $1 ]; do sleep 0.1; done; echo last line"), 0o644))
+	follow, cancel := ana.command("run", "--follow", "--", "sh", "train.sh", l.dir+"/go")
 	defer cancel()
 	var errs strings.Builder
 	follow.Dir, follow.Stderr = project, &errs
@@ -157,7 +157,8 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 		streamed = lines.Text() == fmt.Sprint(2*len(large))
 	}
 	if streamed {
-		ana.must("exec", "1", "--", "touch", "go")
+		expectText(t, "a WebSocket", ana.must("exec", "1", "--", "ls"), "table.py")
+		l.must(os.WriteFile(l.dir+"/go", nil, 0o644))
 	}
 	rest, err := io.ReadAll(output)
 	if err := errors.Join(err, follow.Wait()); err != nil || !streamed {

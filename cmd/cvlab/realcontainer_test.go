@@ -324,8 +324,8 @@ func newApptainerLab(t *testing.T) *containerLab {
 	return c
 }
 
-// checkBelowRoot checks a runtime on a node whose data is below /root, which is closed on the host and
-// in the image.
+// checkBelowRoot checks a runtime on a node whose data is below /root, which is closed on the host
+// and in the image.
 func checkBelowRoot(t *testing.T, newLab func(*testing.T) *containerLab) {
 	if !isolated(t) {
 		return

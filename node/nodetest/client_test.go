@@ -459,7 +459,7 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 	replica, err := x.Replica(ctx)
 	c.check("Replica", replica, err, replica.Digest != "")
 	checked, err := x.Check(ctx)
-	c.check("Check", checked, err, checked.OK && checked.Findings[1].Check == "test job" && strings.HasPrefix(checked.Findings[1].Detail, "ran as "))
+	c.check("Check", checked, err, checked.OK && checked.Findings[0].Check == "test job" && strings.HasPrefix(checked.Findings[0].Detail, "ran as "))
 	reach, err := x.Reach(ctx)
 	c.check("Reach", reach, err, strings.Contains(fmt.Sprint(reach), other.Name()))
 	text, err := readAll(x.Backup(ctx))

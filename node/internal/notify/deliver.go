@@ -84,7 +84,7 @@ func (c *courier) post(ctx context.Context, p post, kind channel.Kind) outcome {
 		}
 		return outcome{receiver: p.receiver, err: err}
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // only read
 	o := outcomeOf(resp, kind)
 	o.receiver = p.receiver
 	return o

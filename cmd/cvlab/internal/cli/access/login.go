@@ -117,7 +117,8 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 }
 
 // peek gives the ID that belongs to the key of the server, and whether this machine's authorities vouch for it.
-// It asks for the certificate of name, which is the node's ID if that is known: another one may have been given to the machine's name.
+// It asks for the certificate of name. Given a node's ID, the node shows its own certificate rather
+// than that of --tls-cert.
 func peek(ctx context.Context, address, name string) (id string, trusted bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
