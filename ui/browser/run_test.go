@@ -311,7 +311,7 @@ func TestRun(t *testing.T) {
 	x.click(`.bar-top input`)
 	x.write("best")
 	x.until(`[...document.querySelectorAll(".branch")].map((e) => e.dataset.path).join() === "checkpoints/,checkpoints/best.pt"`)
-	x.press("Backspace", "Backspace", "Backspace", "Backspace")
+	x.press("Home", "Delete", "Delete", "Delete", "Delete")
 	x.see(`a[download][href*="/zip"]`)
 	x.click(`button[aria-label="Preview of samples/confusion.png"]`)
 	x.until(`document.querySelector("dialog img").naturalWidth === 1`)

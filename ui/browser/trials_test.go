@@ -59,7 +59,7 @@ func TestASearchOnItsPages(t *testing.T) {
 	x.read("2 of 6 trials finished · 0 stopped early", ".search-status")
 
 	x.click("button", "Add trials")
-	x.submitUntouched("pages/projects/extend.tsx", "dialog form", "experiments", "batches.count", "batches.extensions", "batches.spec.search.trials")
+	x.submitUntouched("pages/projects/extend.tsx", "dialog form", "experiments", "batches.count", "batches.extensions", "batches.spec.search.trials", "batches.spec.search.added")
 	x.read("2 of 12 trials finished", ".search-status")
 
 	x.goTo("/execute?from=4")

@@ -63,8 +63,6 @@ func TestProjectNamesInEveryRoute(t *testing.T) {
 		}
 	}
 
-	// macOS decomposes Hangul.
-	l.want(200, "GET", "/api/projects/"+url.PathEscape("\u110b\u1167\u11ab구실/비전 팀"), tokenAna, "")
 	if body := l.want(404, "GET", "/api/projects/team/vision", tokenAna, "").Body.String(); !strings.Contains(body, "/api/projects/team%2Fvision") {
 		t.Errorf("an unescaped slash gets no hint: %s", body)
 	}

@@ -111,9 +111,6 @@ func decodeVars(row route, r *http.Request) bool {
 		if err != nil || strings.Contains(value, "/") && name != "path" && !namesProject(row.path) {
 			return false
 		}
-		if namesProject(row.path) {
-			value = *handler.NFC(&value)
-		}
 		vars[name] = value
 	}
 	return true

@@ -1,11 +1,13 @@
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Comparison, ReportBlock, ReportPicturesAnswer, ReportRun } from "../../api.gen";
+import type { Comparison, ReportBlock, ReportPicturesAnswer, ReportRun, ResultTable } from "../../api.gen";
 import type { Line } from "../../charts/data";
+import type { Direction } from "../../charts/focus";
 import { LineChart } from "../../charts/line";
 import { Sign } from "../../charts/readout";
 import type { View } from "../../charts/settings";
 import { t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { useRead } from "../../live/read";
 import { Badge } from "../../parts/badge";
 import { Means } from "../../parts/means";
@@ -71,19 +73,23 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
   const lit = useMemo(() => signal<Line["id"] | null>(null), []);
   const [zoom, setZoom] = useState<View["zoom"]>(null);
   useEffect(() => setZoom(null), [b.x, b.log_x]);
-  const view: View = { axis: b.x === "time" ? "relative" : b.x === "epoch" ? "epoch" : "step", logX: !!b.log_x, logY: !!b.log_y, smoothing: b.smoothing ?? 0, calm: false, zoom };
+  const [focus, setFocus] = useState(true);
+  const results = useRead<ResultTable>(`/api/results?id=${idsOf(runs)}`, 0).answer;
+  const direction = (metric: string) => (results?.ranking?.metric === metric ? results.ranking.goal : results?.goals?.[metric]) as Direction | undefined;
+  const view: View = { axis: b.x === "time" ? "relative" : b.x === "epoch" ? "epoch" : "step", logX: !!b.log_x, logY: !!b.log_y, smoothing: b.smoothing ?? 0, calm: false, focus, zoom };
   const lines = useMemo(() => metrics.map((metric) => runs.flatMap((r): Line[] => {
     const series = answer?.runs?.find((m) => m.experiment === r.id)?.series ?? [];
     const points = series.find((s) => s.key === metric);
     const start = r.started_at ? Date.parse(r.started_at) / 1000 : undefined;
-    return points?.steps ? [{ id: r.id, name: r.name, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
+    return points?.steps ? [{ id: r.id, name: `#${r.id} ${r.name}`, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
   })), [answer, keys, JSON.stringify(runs)]);
   const away = answer?.runs?.find((m) => m.error);
   return (
     <>
       <div class="report-charts">
         {metrics.map((metric, i) => (answer || error
-          ? <LineChart key={metric} title={metric} lines={lines[i]!} view={view} onZoom={setZoom} lit={lit} high={220} />
+          ? <LineChart key={metric} title={metric} lines={lines[i]!} view={view} onZoom={setZoom} lit={lit} high={220} direction={direction(metric)} onUnfocus={() => setFocus(false)}
+              extra={!focus && direction(metric) && <button type="button" class="link small" title={rt("chart.focus.why")} onClick={() => setFocus(true)}>{rt("chart.focus")}</button>} />
           : <Skeleton key={metric} height={260} />))}
       </div>
       <ul class="report-legend">
