@@ -143,7 +143,7 @@ func (w manualWriter) list(list docs.Node, indent string) {
 }
 
 func (w manualWriter) table(n docs.Node) error {
-	t := term.Table{To: w.to, Width: w.width}
+	t := term.Table{To: w.to, Width: w.width, Keys: 1}
 	for _, part := range n.Inside {
 		for _, row := range part.Inside {
 			var cells []string

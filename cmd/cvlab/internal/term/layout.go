@@ -114,7 +114,8 @@ func (t *Table) split(columns []column) (parts [][]column) {
 		return width - gap
 	}
 	keys := columns[:min(t.Keys, len(columns))]
-	for len(keys) > 0 && needs(keys) > t.Width/2 && needs(columns) > t.Width {
+	widest := slices.MaxFunc(columns, func(a, b column) int { return a.least - b.least }).least
+	for len(keys) > 0 && needs(columns) > t.Width && needs(keys)+gap+widest > t.Width {
 		keys = keys[:len(keys)-1] // too wide to repeat
 	}
 	part := slices.Clone(keys)
@@ -134,7 +135,7 @@ func distribute(columns []column, width int) {
 		columns[i].width = c.least
 		room -= c.least + gap
 	}
-	if last := &columns[len(columns)-1]; room < 0 { // a terminal narrower than two columns
+	if last := &columns[len(columns)-1]; room < 0 { // the terminal is narrower than this column
 		last.width = max(last.width+room, 1)
 	}
 	for _, limit := range []func(column) int{

@@ -2,6 +2,7 @@ package term
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -51,8 +52,10 @@ const (
 const (
 	// RefreshEvery is the interval of a live view's requests. Health reports arrive as often.
 	RefreshEvery = time.Second
-	// RefreshTimeout limits one refresh, after which the view is marked as not current.
-	RefreshTimeout = 5 * time.Second
+	// RefreshTimeout limits one refresh. A node without a leader takes seconds for each request.
+	RefreshTimeout = 30 * time.Second
+	// currentFor is how long a view may wait for a refresh before it is marked as not current.
+	currentFor = 5 * time.Second
 	// pollEvery is how soon a view reacts to new data and to a resized window.
 	pollEvery = 50 * time.Millisecond
 
@@ -134,6 +137,9 @@ func (l *live) run(ctx context.Context) error {
 			l.store(f)
 			busy = false
 		default:
+			if busy && l.problem == "" && time.Since(l.updated) > currentFor {
+				l.store(fetched{err: errors.New("waiting for the server")})
+			}
 		}
 		if !busy && !time.Now().Before(due) {
 			fetch := l.view.Refresh()

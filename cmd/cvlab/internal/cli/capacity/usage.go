@@ -83,6 +83,7 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string, daily bool) err
 		return nil
 	}
 	t := term.NewTable(ios.Stdout, strings.ToUpper(periodName(daily)), map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
+	t.Optional("AVG WAIT", "DISK", "IDLE")
 	for _, r := range answer.Rows {
 		t.Row(append([]string{cmp.Or(r.Day, r.Month), cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)...)
 	}

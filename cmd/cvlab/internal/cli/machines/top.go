@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -53,6 +54,7 @@ const (
 	previewLines   = 100
 	logLines       = 1000
 	logBytes       = 4 << 20
+	cancelTimeout  = 10 * time.Second // keys have no effect meanwhile
 )
 
 // pane is what fills the screen.
@@ -304,7 +306,7 @@ func (b *board) target() (display.Row, bool) {
 
 // cancel cancels experiments and returns the outcome for the status line.
 func (b *board) cancel(ctx context.Context, ids []uint64) string {
-	ctx, stop := context.WithTimeout(ctx, term.RefreshTimeout)
+	ctx, stop := context.WithTimeout(ctx, cancelTimeout)
 	defer stop()
 	changed, err := b.client.Bulk(ctx, api.BulkRequest{Action: "cancel", IDs: ids})
 	switch {
