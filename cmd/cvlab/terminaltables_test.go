@@ -44,6 +44,12 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 	if got := term.Unstyle(u.onTerminalOf(120, "queue", "--mine")); !strings.Contains(got, "\n"+held+"-") || !strings.Contains(got, "3 held") {
 		t.Errorf("the sweep is not folded into one row:\n%s", got)
 	}
+	for command, extra := range map[string]string{"limit": " of ∞", "user list": "ACCESS"} {
+		piped, _, _ := u.cvlab(strings.Fields(command)...)
+		if got := u.onTerminalOf(120, strings.Fields(command)...); !strings.Contains(got, extra) || strings.Contains(piped, extra) {
+			t.Errorf("only the terminal should get %q from %s, but it got:\n%s\nand the pipe:\n%s", extra, command, got, piped)
+		}
+	}
 	for _, setting := range []string{"NO_COLOR=1", "TERM=dumb"} {
 		plain := newPerson(t, "CVLAB_DATA_DIR="+m.dir, "TERM=xterm", "NO_COLOR=", setting)
 		if got := plain.onTerminalOf(80, "queue"); strings.Contains(got, "\x1b") || !strings.Contains(got, "STATUS") {

@@ -44,7 +44,11 @@ For administrators, ACCOUNT and USER ID show what each user's experiments run as
 }
 
 func printUsers(ios *term.IO, answer api.UsersAnswer) error {
-	t := term.NewTable(ios.Stdout, "NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "IDENTITY", "ACCESS").Optional("IDENTITY", "EXPERIMENTS", "USER ID")
+	header := []string{"NAME", "ROLE", "EXPERIMENTS", "ACCOUNT", "USER ID", "IDENTITY"}
+	if term.IsTerminal(ios.Stdout) { // scripts expect the identity last
+		header = append(header, "ACCESS")
+	}
+	t := term.NewTable(ios.Stdout, header...).Optional("IDENTITY", "EXPERIMENTS", "USER ID")
 	machine := ""
 	for _, u := range answer.Users {
 		role, identity := string(cmp.Or(u.Role, u.AssignedRole)), u.SignsInAs
@@ -58,7 +62,7 @@ func printUsers(ios *term.IO, answer api.UsersAnswer) error {
 			machine = u.RunsAs.Machine
 		}
 		account, id := runsAs(u)
-		t.Row(u.Name, role, fmt.Sprint(u.Experiments), account, id, identity, accessOf(u))
+		t.Row([]string{u.Name, role, fmt.Sprint(u.Experiments), account, id, identity, accessOf(u)}[:len(header)]...)
 		if u.Status == api.UserExpired {
 			t.Paint(term.Yellow, "ACCESS")
 		}

@@ -38,6 +38,12 @@ func printLimits(ios *term.IO, limits []api.Limit) error {
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
 	bytes := func(n int64) string { return term.Size(uint64(n)) }
 	allowed := map[bool]string{true: "yes", false: "no"}
+	limited := func(l api.LimitOf, amount func(int64) string) string {
+		if l.Limit == nil && l.Used != nil && term.IsTerminal(ios.Stdout) { // scripts expect the bare usage
+			return amount(*l.Used) + " of ∞"
+		}
+		return formatLimit(l, amount)
+	}
 	for _, l := range limits {
 		whose, urgent, high := cmp.Or(l.User, "everyone"), allowed[l.Urgent], allowed[l.High]
 		if l.Project != "" {
@@ -71,13 +77,13 @@ func printDiskParts(ios *term.IO, limits []api.Limit) error {
 	return t.Flush()
 }
 
-// limited formats a limit and its usage.
-func limited(l api.LimitOf, amount func(int64) string) string {
+// formatLimit formats a limit and its usage.
+func formatLimit(l api.LimitOf, amount func(int64) string) string {
 	switch {
 	case l.Limit == nil && l.Used == nil:
 		return "unlimited"
 	case l.Limit == nil:
-		return amount(*l.Used) + " of ∞"
+		return amount(*l.Used)
 	case l.Used == nil:
 		return amount(*l.Limit)
 	}
