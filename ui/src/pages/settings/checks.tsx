@@ -40,7 +40,7 @@ export function Checks(): JSX.Element {
                 <tr key={i}>
                   <td class={colors[resultOf(f)]}>{ct(resultOf(f))}</td>
                   <td>{f.check in en ? ct(f.check as keyof typeof en) : f.check}</td>
-                  <td style={{ whiteSpace: "normal", overflowWrap: "anywhere", width: "100%" }}>
+                  <td class="finding">
                     {f.machine && <b>{f.machine}: </b>}<Said of={f} field="detail" how />
                     {f.fix && <div class="muted"><Said of={f} field="fix" /></div>}
                   </td>
