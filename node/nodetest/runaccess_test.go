@@ -45,6 +45,7 @@ env | grep -E '^(STORED_KEY|MY_KEY|PLAIN)=' > env.txt
 echo "A=${M}dotenv" > conf/.env; echo public > conf/notes.txt
 printf -- '-----BEGIN PRIVATE KEY-----\n%s\n' "${M}pem" | tee conf/server.key > deploy.pem
 printf 'step,loss,%s\n1,0.5,1\n2,0.25,2\n' "$STORED_KEY" > metrics.csv
+printf 'label,pred\na,%s\n' "$STORED_KEY" > preds.csv
 echo "<p>$STORED_KEY</p>" > page.html; echo "<svg><text>$MY_KEY</text></svg>" | tee plot.svg > "$STORED_KEY.svg"
 printf 'PK\0\1weights ordinary-word MRK''\377' > checkpoints/clean.pt
 printf 'PK\0\1 %s \377' "$STORED_KEY" > checkpoints/tmp; mv checkpoints/tmp "checkpoints/args.pt"

@@ -104,7 +104,7 @@ export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly 
   const legend = keys.length > 1 && keys.map((key, i) => <span key={key}>{i > 0 && " "}<Sign color={p.runs[0]!.color + i} /> {key} <output><span class="muted small">{t("last")} </span>{last(key)}</output></span>);
   return (
     <div ref={box} class="metric">
-      {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip">{name}</h2></header><div class="plotroom"><Skeleton height={120} /></div></figure> : (
+      {whole === null ? <figure class="chart waits" aria-label={name} aria-busy="true"><header><h2 class="clip" title={name}>{name}</h2></header><div class="plotroom"><Skeleton height={120} /></div></figure> : (
         <LineChart title={name} heading={legend} lines={shown} view={v} onZoom={(z) => setView({ zoom: z })} {...(p.lit && !legend ? { lit: p.lit } : {})}
           tools={tools} direction={p.runs.length > 1 ? (p.goals?.[name] as Direction | undefined) : undefined} onUnfocus={() => setView({ focus: false })}
           extra={star && <span title={t("charts.pinned")} aria-label={t("charts.pinned")} role="img">★</span>}
