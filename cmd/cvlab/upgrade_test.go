@@ -173,7 +173,7 @@ func TestUpgrade(t *testing.T) {
 	}{
 		{"text", "not a cvlab binary that runs on this machine", []byte("not a program\n")},
 		{"nothing", "not a cvlab binary that runs on this machine", nil},
-		{"truncated", "not a cvlab binary that runs on this machine", good[:1<<20]},
+		{"truncated", "the binary is incomplete", good[:1<<20]},
 		{"foreign", "the binary is for linux/", foreign},
 		{"another-program", "not a cvlab binary that runs on this machine", []byte("#!/bin/sh\necho 1.0\n")},
 		{"too-new", "state versions 98 to 99", fmt.Appendf(nil, script, 98, 99)},
