@@ -45,10 +45,10 @@ func (c *camera) holds(script string) bool {
 }
 
 // adjustStyle sets the font, leaves room to scroll, and hides each machine's CPU, memory and disk,
-// which describe the computer that records the animation.
+// which describe the computer that records the animation. It also hides the hints for new clusters.
 const adjustStyle = `{
 	const sheet = new CSSStyleSheet();
-	sheet.replaceSync(":root { font-family: Inter, system-ui } .body { padding-bottom: 100vh; scrollbar-width: none } .machine .facts { visibility: hidden }");
+	sheet.replaceSync(":root { font-family: Inter, system-ui } .body { padding-bottom: 100vh; scrollbar-width: none } .machine .facts, .firsts { visibility: hidden }");
 	document.adoptedStyleSheets.push(sheet);
 	true;
 }`
@@ -74,7 +74,7 @@ func (c *camera) open(path, text string) {
 // openMachines shows the Cluster page, scrolled to its machines.
 func (c *camera) openMachines() {
 	c.open("/", "digits_mlp")
-	c.holds(`document.querySelector(".body").scrollTop += document.querySelector(".machine").getBoundingClientRect().top - 96, true`)
+	c.holds(`document.querySelector(".body").scrollTop += document.querySelector(".machine").getBoundingClientRect().top - 88, true`)
 }
 
 // showCaption puts a caption at the bottom of the page.
