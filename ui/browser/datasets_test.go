@@ -134,12 +134,8 @@ func TestDatasetsPage(t *testing.T) {
 	x.accessible()
 	x.pictures("datasets")
 
-	x.walk("/execute?template=sweep&device=gpu-2")
-	x.read("6 experiments", ".plan")
-	x.click("#execute-datasets button:enabled")
-	x.click(".menu button", "pets")
-	x.read("datasets: [pets]", ".cm-content")
-	x.read("minji/pets · Version 1 → data/pets", ".plan")
+	x.walk("/execute")
+	x.see(".options fieldset:enabled")
 	x.click(".options button", "Snapshots")
 	x.click(".menu button", "envs/vision")
 	x.read("environment: /home/minji/envs/vision", ".cm-content")
@@ -147,6 +143,13 @@ func TestDatasetsPage(t *testing.T) {
 	x.click("[name=environment]")
 	x.press("Ctrl+a", "Delete") // the snapshot goes with its path
 	x.until(`!document.querySelector(".plan [data-input=environment]")`)
+
+	x.walk("/execute?template=sweep&device=gpu-2")
+	x.read("6 experiments", ".plan")
+	x.click("#execute-datasets button:enabled")
+	x.click(".menu button", "pets")
+	x.read("datasets: [pets]", ".cm-content")
+	x.read("minji/pets · Version 1 → data/pets", ".plan")
 	x.until(`document.querySelector(".submit .main").ariaDisabled === "false"`)
 	x.click(".submit .main")
 	x.see(".toast a")
