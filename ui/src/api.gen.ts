@@ -213,6 +213,11 @@ export interface Changed {
   warnings?: Array<Problem> | null;
 }
 
+export interface Check {
+  findings: Array<Finding> | null;
+  ok: boolean;
+}
+
 export interface Checked {
   count: number;
   experiments: Array<PreviewItem> | null;
@@ -357,6 +362,7 @@ export interface ClusterStatus {
   term: number;
   tolerates: number;
   trouble: string;
+  url?: string;
   versions: Array<string> | null;
   voters: number;
   waits_for: string;
@@ -539,6 +545,7 @@ export interface Detail {
   files_expire_at: string | null;
   files_kept_for: string;
   frozen_since: string | null;
+  gpu_count?: number;
   gpu_seconds: number | null;
   gpus: Array<string> | null;
   hidden: boolean;
@@ -584,6 +591,7 @@ export interface Detail {
 }
 
 export interface Device {
+  account?: string;
   astray?: Array<Astray> | null;
   codes?: Codes;
   cpu: CPU;
@@ -770,6 +778,7 @@ export interface Experiment {
   files_expire_at: string | null;
   files_kept_for: string;
   frozen_since: string | null;
+  gpu_count?: number;
   gpu_seconds: number | null;
   gpus: Array<string> | null;
   hidden: boolean;
@@ -856,6 +865,17 @@ export interface FilesDeleted {
   sentence: string;
 }
 
+export interface Finding {
+  check: string;
+  codes?: Codes;
+  detail: string;
+  fix?: string;
+  machine?: string;
+  ok: boolean;
+  skipped?: boolean;
+  warning?: boolean;
+}
+
 export interface FitOn {
   count: number;
   gpus: Array<number> | null;
@@ -899,6 +919,7 @@ export interface GPU {
   state: string;
   temperature: number;
   utilization: number;
+  utilization_unknown?: boolean;
   uuid: string;
 }
 
@@ -940,6 +961,7 @@ export interface GPUTimeline {
   model: string;
   name: string;
   node: string;
+  past?: Array<Span> | null;
   spans: Array<Span> | null;
   state: string;
 }
@@ -1027,6 +1049,21 @@ export interface Inside {
   experiment: number;
   node: string;
   rank: number;
+}
+
+export interface Invitation {
+  expires: string;
+  id: string;
+  role: "viewer" | "member" | "admin";
+  url: string;
+  user: string;
+}
+
+export interface InviteRequest {
+  again?: boolean;
+  role?: "viewer" | "member" | "admin";
+  ttl?: number | string;
+  user: string;
 }
 
 export interface JoinRequest {
@@ -1159,6 +1196,18 @@ export interface LogLines {
   lines: Array<number> | null;
   next: number;
   size: number;
+}
+
+export interface LogTime {
+  at: string | null;
+  end: number;
+}
+
+export interface LogTimes {
+  attempt: number;
+  ended: boolean;
+  recorded: boolean;
+  times: Array<LogTime> | null;
 }
 
 export interface MachineCache {
@@ -1302,6 +1351,7 @@ export interface Moved {
 export interface NewToken {
   expires: string | null;
   id: string;
+  install?: string;
   login?: string;
   token: string;
 }
@@ -2347,7 +2397,7 @@ export interface TokenInfo {
   id: string;
   kind: string;
   parent?: string;
-  role: "viewer" | "member" | "admin";
+  role: "viewer" | "member" | "admin" | "";
   user: string;
   uses: number;
 }
@@ -2392,6 +2442,14 @@ export interface TreeHolder {
 export interface Unchanged {
   id: number;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held" | null;
+}
+
+export interface UnixAccount {
+  machine: string;
+  missing?: boolean;
+  name: string;
+  shared?: boolean;
+  uid: number;
 }
 
 export interface Unsaved {
@@ -2515,6 +2573,7 @@ export interface UsageAnswer {
 }
 
 export interface UsageRow {
+  day?: string;
   disk_bytes: number;
   ended: Record<string, number>;
   gpu_seconds: number | null;
@@ -2542,30 +2601,40 @@ export interface UsageSum {
 export interface User {
   account: string;
   allow_setuid: boolean;
+  assigned_role?: "viewer" | "member" | "admin";
   blocked?: boolean;
   counts: Record<string, number>;
   disk_bytes: number;
   experiments: number;
+  expires?: string | null;
   gpu_seconds: number | null;
   idle_gpu_seconds: number | null | null;
   issuer?: string;
+  machines?: Array<string> | null;
   name: string;
   only_user_id?: boolean;
   removed?: boolean;
-  role: "viewer" | "member" | "admin";
+  role: "viewer" | "member" | "admin" | "";
+  runs_as?: UnixAccount | null;
   signs_in_as?: string;
+  status?: string;
   subject?: string;
   user_id: number;
   waited_seconds: number | null;
 }
 
 export interface UserRemoval {
+  blocked: boolean;
   cancel_command: string;
   held: Array<number> | null;
+  machines?: Array<string> | null;
   reservations: Array<number> | null;
   running: Array<number> | null;
+  secrets: number;
+  sessions: number;
   shells: Array<number> | null;
   subscriptions: number;
+  tokens: number;
 }
 
 export interface UsersAnswer {
