@@ -8,4 +8,4 @@
 # data_dir: /var/lib/cvlab
 # labels: {zone: b}                 # what configs may ask for: "where: {zone: b}"
 # kit: {dir: /opt/cvlab-kit}        # checkout of cvlab-kit that runs configs here
-# environments: {default: /opt/envs/torch}
+# environments: {default: /opt/conda/envs/torch}

@@ -61,7 +61,7 @@ prints the command to run.`,
 			case r.Kept == "" && !o.Carry:
 				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab admin recover --yes")
 			default:
-				env.Hint("Start the node: cvlab up")
+				env.Hint("Start the node: sudo cvlab install, or cvlab up without a service")
 			}
 			return nil
 		},
@@ -154,7 +154,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
-				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. Start it with: cvlab up")
+				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. Start it with: sudo cvlab install, or cvlab up without a service")
 			}
 			kept, err := startAnew(cmd.Context(), env.IO, dir, yes, false)
 			if err != nil {
@@ -245,7 +245,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	if err := ios.DoneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others, "lost_secrets": r.LostSecrets()}, text); err != nil {
 		return err
 	}
-	ios.Hint("Start the node: cvlab up")
+	ios.Hint("Start the node: sudo cvlab install, or cvlab up without a service")
 	return nil
 }
 
