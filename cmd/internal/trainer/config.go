@@ -27,7 +27,7 @@ type Config struct {
 	Seed      uint64
 	Optimizer OptimizerOptions
 
-	EpochSeconds float64 // an epoch takes at least so long, so that a demonstration can be watched
+	EpochSeconds float64 // minimum duration of an epoch, so that a demo can be watched
 	Resume       string  // checkpoint, or directory of checkpoints, to go on from
 	FailAtEpoch  int     // fail on purpose when this epoch begins; 0 is never
 

@@ -2,7 +2,7 @@
 project: digits
 run_name: digits_{{optimizer}}_h{{hidden}}_lr{{lr}}
 epochs: 20
-epoch_seconds: 0.5   # an epoch takes at least so long, so that there is something to watch
+epoch_seconds: 0.5   # minimum duration of an epoch, so that there is something to watch
 seed: 7
 optimizer: [adam, sgd]
 cvlab:

@@ -5,7 +5,7 @@ project: digits
 run_name: digits_{{optimizer}}_lr{{lr}}
 log_dir: ./logs/digits
 epochs: 8
-epoch_seconds: 0.5   # an epoch takes at least so long, so that there is something to watch
+epoch_seconds: 0.5   # minimum duration of an epoch, so that there is something to watch
 batch_size: 32
 lr: [0.001, 0.003, 0.01]
 optimizer: [adam, sgd]

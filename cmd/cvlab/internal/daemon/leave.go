@@ -40,7 +40,7 @@ func leaveCommand(env *cli.Env) *cobra.Command {
 the cluster. The node then resets its data directory and exits. The files of runs are kept.
 
 If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
-resume NODE".`,
+node resume NODE".`,
 		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab node remove NODE"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, now) },
 	}
