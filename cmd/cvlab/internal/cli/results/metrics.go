@@ -103,7 +103,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 			fmt.Fprintf(ios.Stdout, "%s diverged: no numeric values since step %s\n", term.Plain(s.Key), display.Number(*s.Diverged))
 		}
 	}
-	ios.Hint(fmt.Sprintf("Export the series: cvlab metrics %d --csv", id))
+	ios.Hint("Export the series: cvlab metrics %d --csv", id)
 	return nil
 }
 
