@@ -173,9 +173,13 @@ func TestReleasedAPIStays(t *testing.T) {
 		}
 		was := decodeJSON[map[string]any](t, r.read(t, "openapi.json"))
 		now := decodeJSON[map[string]any](t, document)
+		// Two operations shared this ID, which OpenAPI forbids. /api/metrics keeps it.
+		const renamed = "paths /metrics get operationId is getPrometheusMetrics, was getMetrics"
 		for _, part := range []string{"paths", "components"} {
 			for _, loss := range lostFromAPI(part, was[part], now[part]) {
-				t.Error(loss)
+				if loss != renamed {
+					t.Error(loss)
+				}
 			}
 		}
 	})
