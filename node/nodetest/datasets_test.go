@@ -266,9 +266,9 @@ func TestDatasetsArePrivateUntilShared(t *testing.T) {
 		t.Errorf("bob lists %+v, %v", list.Datasets, err)
 	}
 	_, err := bob.Dataset(ctx, "ana/pets")
-	bob.wantRefusal(err, http.StatusNotFound, "no dataset")
+	bob.wantRefusal(err, http.StatusNotFound, "does not exist or is not shared")
 	_, err = bob.SyncDataset(ctx, "ana/pets", api.DatasetCopies{})
-	bob.wantRefusal(err, http.StatusNotFound, "no dataset")
+	bob.wantRefusal(err, http.StatusNotFound, "does not exist or is not shared")
 	_, err = bob.Scan(ctx, scan.ID)
 	bob.wantRefusal(err, http.StatusNotFound, "no such scan")
 
@@ -343,7 +343,7 @@ func TestAScanReportsProgressAndCanBeCancelled(t *testing.T) {
 	_, err = c.AwaitScan(t.Context(), scan, nil)
 	c.wantRefusal(err, 422, "cancelled")
 	_, err = c.Dataset(t.Context(), "pets")
-	c.wantRefusal(err, http.StatusNotFound, "no dataset")
+	c.wantRefusal(err, http.StatusNotFound, "does not exist or is not shared")
 }
 
 func TestADatasetIsReadWithItsOwnersAccount(t *testing.T) {
