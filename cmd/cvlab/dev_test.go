@@ -109,8 +109,11 @@ func TestDevDemo(t *testing.T) {
 	tmp := t.TempDir()
 	u, l := newPerson(t, "TMPDIR="+tmp), &lab{t: t}
 	log := filepath.Join(t.TempDir(), "out")
+	released := filepath.Join(t.TempDir(), "cvlab-linux-amd64")
+	l.must(os.Link(testProgram.path, released))
 	start := func(args ...string) *processes.Process {
 		cmd, cancel := u.command(args...)
+		cmd.Path = released
 		t.Cleanup(cancel)
 		p, err := processes.Start(cmd, log)
 		l.must(err)
@@ -139,6 +142,10 @@ func TestDevDemo(t *testing.T) {
 			t.Errorf("%s has no experiments:\n%s%s", account, queue, errs)
 		}
 	}
+	l.eventually(50*time.Second, "the long run to train", func() bool {
+		out, _, _ := u.cvlab("logs", "mlp_h64")
+		return strings.Contains(strings.ToLower(out), "epoch")
+	})
 
 	killed, err := datadir.ReadRunning(data)
 	l.must(err)

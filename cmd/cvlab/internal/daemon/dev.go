@@ -84,17 +84,13 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	if err != nil {
 		return fmt.Errorf("submit the example sweep: %w", err)
 	}
-	shell, err := cluster.shellSetup()
-	if err != nil {
-		return err
-	}
 	fmt.Fprintf(ios.Stdout, "Ready in %s. Sign in within 15 minutes; the link works once.\n", time.Since(began).Round(100*time.Millisecond))
 	code, err := access.LoginCode(ctx, c)
 	if err != nil {
 		return fmt.Errorf("create a sign-in link: %w", err)
 	}
 	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
-	fmt.Fprintf(ios.Stdout, "  shell   %s\n\n", shell)
+	fmt.Fprintf(ios.Stdout, "  shell   %s\n\n", cluster.shellSetup())
 	final, err := watch(ctx, ios, c, added)
 	if err != nil {
 		return err

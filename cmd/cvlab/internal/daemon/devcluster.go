@@ -47,6 +47,14 @@ const startTime = 60 * time.Second
 func (d *devCluster) start(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
+	// Experiments call the binary as "cvlab", but a release has another file name.
+	self, err := os.Executable()
+	if err == nil {
+		err = os.Symlink(self, filepath.Join(d.dir, "cvlab"))
+	}
+	if err != nil {
+		return fmt.Errorf("link the cvlab binary: %w", err)
+	}
 	first, err := d.launch(ctx, 1, "", "")
 	if err != nil || n == 1 {
 		return err
@@ -96,7 +104,7 @@ func (d *devCluster) launch(ctx context.Context, number int, peer, token string)
 	n.again = term.ShellLine(append([]string{self, "up"}, options...))
 	args = append(append(args, options...), "--end-with-parent")
 	cmd := exec.Command(self, args...)
-	cmd.Env = append(os.Environ(), "CVLAB_JOIN_TOKEN="+token)
+	cmd.Env = append(os.Environ(), "CVLAB_JOIN_TOKEN="+token, "PATH="+d.dir+":"+os.Getenv("PATH"))
 	if n.Process, err = processes.Start(cmd, n.logPath()); err != nil {
 		return nil, fmt.Errorf("%s: %w", n.name, err)
 	}

@@ -5,9 +5,7 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -18,19 +16,12 @@ import (
 
 // shellSetup returns the command that points a shell at the cluster. It extends PATH if cvlab is
 // not installed, as with "go run".
-func (d *devCluster) shellSetup() (string, error) {
+func (d *devCluster) shellSetup() string {
 	line := "export CVLAB_DATA_DIR=" + term.ShellLine([]string{d.nodes[0].dir})
 	if _, err := exec.LookPath("cvlab"); err == nil {
-		return line, nil
+		return line
 	}
-	self, err := os.Executable()
-	if err == nil {
-		err = os.Symlink(self, filepath.Join(d.dir, "cvlab"))
-	}
-	if err != nil {
-		return "", fmt.Errorf("link the cvlab binary: %w", err)
-	}
-	return line + " PATH=" + term.ShellLine([]string{d.dir}) + `:"$PATH"`, nil
+	return line + " PATH=" + term.ShellLine([]string{d.dir}) + `:"$PATH"`
 }
 
 // live runs the demo until ctx is done. It shows the number of experiments in each status, and how
