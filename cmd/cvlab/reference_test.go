@@ -71,9 +71,9 @@ func optionsPage(l message.Language) string {
 	var b strings.Builder
 	head := []string{"Option", "Config key", "Flag", "Description", "Values"}
 	if l == message.Korean {
-		head = []string{"옵션", "설정 파일", "플래그", "하는 일", "값"}
-		b.WriteString("# 제출 옵션\n\n`cvlab run`과 `cvlab rerun`의 플래그, 설정 파일의 키, REST의 `POST /api/queue/add`와 `POST /api/queue/ID/rerun` 본문 필드입니다. REST 필드의 이름은 옵션 이름과 같습니다.\n" +
-			"플래그와 REST 필드가 설정 파일보다 우선합니다. 설정 파일에는 `cvlab: {priority: high, retries: 2}`처럼 씁니다.\n\n")
+		head = []string{"옵션", "Config", "플래그", "하는 일", "값"}
+		b.WriteString("# 제출 옵션\n\n`cvlab run`과 `cvlab rerun`의 플래그, Config의 키, REST의 `POST /api/queue/add`와 `POST /api/queue/ID/rerun` 본문 필드입니다. REST 필드의 이름은 옵션 이름과 같습니다.\n" +
+			"플래그와 REST 필드가 Config보다 우선합니다. Config에는 `cvlab: {priority: high, retries: 2}`처럼 씁니다.\n\n")
 	} else {
 		b.WriteString("# Submission options\n\nEach option is a flag of `cvlab run` and `cvlab rerun`, a config key, and a field in the request body of `POST /api/queue/add` and `POST /api/queue/ID/rerun`. The field has the same name as the option.\n" +
 			"Flags and REST fields override the config. In a config, options go in the `cvlab` block: `cvlab: {priority: high, retries: 2}`.\n\n")

@@ -114,7 +114,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/settings/limits", shows: "of ∞", within: ".box"},
 			{path: "/datasets", shows: "No datasets yet", within: ".box"},
 			{path: "/usage", shows: "minji", within: ".box"},
-			{path: "/settings/tokens", shows: "Join codes", within: ".box"},
+			{path: "/settings/tokens", shows: "Join tokens", within: ".box"},
 			{path: "/settings/tokens", shows: "Role", within: "dialog", open: clicks("button", "New token")},
 			{path: "/settings/tokens", shows: "will not be shown again", within: "dialog", open: func(x *tab) {
 				x.click("button", "New token")

@@ -23,7 +23,7 @@ func TestSettings(t *testing.T) {
 
 	// A token is will not be shown again, and works.
 	x.click(".tabs a", "Tokens")
-	x.read("Join codes") // the tab before has a button of the same name
+	x.read("Join tokens") // the tab before has a button of the same name
 	x.click("button", "New token")
 	x.see("dialog[open] input")
 	x.write("sua")

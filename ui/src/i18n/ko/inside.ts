@@ -51,5 +51,5 @@ export const inside = {
   "like": "셸에서 디버깅",
   "like.what": "같은 코드, 환경, 데이터셋으로 대화형 실험을 새로 제출합니다. 내 실험이면 파일 사본도 들어 있습니다.",
   "like.of": "원본 실험",
-  "viewer": "뷰어는 실험을 제출할 수 없습니다",
+  "viewer": "열람자는 실험을 제출할 수 없습니다",
 } satisfies Record<keyof typeof english, string>;

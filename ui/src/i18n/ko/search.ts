@@ -7,7 +7,7 @@ export const search = {
   "trials.seed": "시드 {seed}",
   "trials.best": "현재 최고: #{id}, {metric} {value}",
   "trials.extend": "후보 추가",
-  "trials.extend.about": "새 후보는 같은 설정과 코드를 쓰고, 이전 결과를 활용하며, 같은 조합을 반복하지 않습니다.",
+  "trials.extend.about": "새 후보는 같은 Config와 코드를 쓰고, 이전 결과를 활용하며, 같은 조합을 반복하지 않습니다.",
   "trials.extend.count": "추가할 후보 수",
   "trials.extend.submit": "대기열에 추가",
   "trials.extend.done": "탐색 {id}에 후보 {n}개를 추가했습니다",

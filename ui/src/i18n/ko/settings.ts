@@ -24,7 +24,7 @@ export const settings = {
   "add": "머신 추가",
   "add.sum": "클러스터에 {n}대",
   "add.run": "새 머신에서 이 명령을 실행하세요",
-  "add.program": "이 명령은 {name}에서 cvlab을 내려받아 서비스로 설치하고 클러스터에 합류합니다. systemd, curl, sudo가 필요합니다.",
+  "add.program": "이 명령은 {name}에서 cvlab을 내려받아 서비스로 설치하고 클러스터에 참여합니다. systemd, curl, sudo가 필요합니다.",
   "add.other": "다른 프로세서용 파일과 패키지",
   "add.make": "명령 만들기",
   "add.valid": "한 번만 쓸 수 있고 {time} 남았습니다.",
