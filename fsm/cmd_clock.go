@@ -175,7 +175,7 @@ func (t *tx) redateMemories(r redating, old tables) {
 	for _, x := range old.refusals.all() {
 		line := *x
 		if r.move(&line.At); r.took() {
-			t.refusals.set(t.edit, line.Index, &line)
+			setRow(t.edit, &t.refusals, line.Index, &line)
 		}
 	}
 	for _, x := range old.keys.all() {

@@ -108,8 +108,8 @@ func newTables() *tables {
 		audit:  newSorted[auditKey, *Audited](auditKey.compare), keys: newSorted[string, *key](text), keysBySeq: newSorted[uint64, *key](number),
 		usage:   newSorted[UsageKey, *usageRow](UsageKey.compare),
 		changes: newSorted[uint64, *change](number), refusals: newSorted[uint64, *Audited](number),
-		queue: newSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),
-		open: newSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text),
+		queue: newInlineSorted[place, queueEntry](place.compare), origins: newSorted[string, uint64](text),
+		open: newInlineSorted[openKey, OpenPart](openKey.compare), secrets: newSorted[string, *Access](text),
 		shares: newSorted[Subject, *shareRow](Subject.compare), histories: newSorted[family, *history](family.compare), reservations: newSorted[uint64, *Reservation](number),
 		reports: newSorted[uint64, *Report](number), savedViews: newSorted[uint64, *SavedView](number),
 		trees: newSorted[string, *Tree](text), datasets: newSorted[DatasetName, *Dataset](DatasetName.compare),
@@ -214,65 +214,65 @@ func (f *tables) put(e *edit, record any) {
 	case *meta:
 		f.meta = *r
 	case *Node:
-		f.nodes.set(e, r.ID, r)
+		setRow(e, &f.nodes, r.ID, r)
 	case *Access:
 		f.drop(e, f.access.get(r.ID))
-		f.access.set(e, r.ID, r)
-		f.secrets.set(e, string(r.Secret), r)
+		setRow(e, &f.access, r.ID, r)
+		setRow(e, &f.secrets, string(r.Secret), r)
 	case *Batch:
-		f.batches.set(e, r.ID, r)
+		setRow(e, &f.batches, r.ID, r)
 	case *Experiment:
 		f.putExperiment(e, r)
 	case *Attempt:
 		f.putAttempt(e, r)
 	case *hold:
-		f.holds.set(e, r.GPU, r)
+		setRow(e, &f.holds, r.GPU, r)
 	case *Checkpoint:
-		f.checkpoints.set(e, keyOf(r), r)
+		setRow(e, &f.checkpoints, keyOf(r), r)
 	case *Project:
-		f.projects.set(e, r.Name, r)
+		setRow(e, &f.projects, r.Name, r)
 	case *Person:
-		f.people.set(e, r.Name, r)
+		setRow(e, &f.people, r.Name, r)
 	case *Secret:
-		f.sealed.set(e, r.SecretName, r)
+		setRow(e, &f.sealed, r.SecretName, r)
 	case *Audited:
-		f.audit.set(e, auditKey{r.Index, r.Position}, r)
+		setRow(e, &f.audit, auditKey{r.Index, r.Position}, r)
 	case *key:
-		f.keys.set(e, r.ID, r)
-		f.keysBySeq.set(e, r.Seq, r)
+		setRow(e, &f.keys, r.ID, r)
+		setRow(e, &f.keysBySeq, r.Seq, r)
 	case *Limit:
-		f.limits.set(e, r.Subject, r)
+		setRow(e, &f.limits, r.Subject, r)
 	case *usageRow:
-		f.usage.set(e, r.UsageKey, r)
+		setRow(e, &f.usage, r.UsageKey, r)
 	case *shareRow:
-		f.shares.set(e, r.Subject, r)
+		setRow(e, &f.shares, r.Subject, r)
 	case *history:
-		f.histories.set(e, r.family, r)
+		setRow(e, &f.histories, r.family, r)
 	case *Reservation:
-		f.reservations.set(e, r.ID, r)
+		setRow(e, &f.reservations, r.ID, r)
 	case *Report:
-		f.reports.set(e, r.ID, r)
+		setRow(e, &f.reports, r.ID, r)
 	case *SavedView:
-		f.savedViews.set(e, r.ID, r)
+		setRow(e, &f.savedViews, r.ID, r)
 	case *Tree:
 		f.putTree(e, r)
 	case *Dataset:
 		f.putDataset(e, r)
 	case *deletedCode:
-		f.deletedCode.set(e, r.Digest, r)
+		setRow(e, &f.deletedCode, r.Digest, r)
 	case *ResumeRecord:
-		f.programs.set(e, r.ProgramName, r)
+		setRow(e, &f.programs, r.ProgramName, r)
 	case *Subscription:
-		f.subscriptions.set(e, r.ID, r)
+		setRow(e, &f.subscriptions, r.ID, r)
 	case *Notification:
-		f.notifications.set(e, r.Number, r)
+		setRow(e, &f.notifications, r.Number, r)
 		if r.BegunAt.IsZero() {
-			f.collecting.set(e, r.Channel(), r)
+			setRow(e, &f.collecting, r.Channel(), r)
 		} else {
 			f.noLongerCollecting(e, r)
 		}
 	case *change:
-		f.changes.set(e, r.Index, r)
+		setRow(e, &f.changes, r.Index, r)
 	default:
 		panic(fmt.Sprintf("fsm: a record of type %T has no table", record))
 	}
@@ -280,7 +280,7 @@ func (f *tables) put(e *edit, record any) {
 
 func (f *tables) noLongerCollecting(e *edit, r *Notification) {
 	if now := f.collecting.get(r.Channel()); now != nil && now.Number == r.Number {
-		f.collecting.remove(e, r.Channel())
+		deleteRow(e, &f.collecting, r.Channel())
 	}
 }
 
@@ -289,7 +289,7 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	f.countUses(e, old, r)
 	if old != nil && !old.Status.Ended() {
 		if placeOf(old) != placeOf(r) {
-			f.queue.remove(e, placeOf(old))
+			deleteRow(e, &f.queue, placeOf(old))
 		}
 		if old.Status == Pending {
 			f.pending--
@@ -298,22 +298,22 @@ func (f *tables) putExperiment(e *edit, r *Experiment) {
 	if r.Status == Pending {
 		f.pending++
 	}
-	f.experiments.set(e, r.ID, r)
+	setRow(e, &f.experiments, r.ID, r)
 	if !r.Status.Ended() {
-		f.queue.set(e, placeOf(r), f.queueEntry(r))
+		setRow(e, &f.queue, placeOf(r), f.queueEntry(r))
 	}
 	if r.Origin != "" {
-		f.origins.set(e, r.Origin, r.ID)
+		setRow(e, &f.origins, r.Origin, r.ID)
 	}
 }
 
 func (f *tables) putAttempt(e *edit, r *Attempt) {
 	for k := range openKeys(f.attempts.get(r.Token)) {
-		f.open.remove(e, k)
+		deleteRow(e, &f.open, k)
 	}
-	f.attempts.set(e, r.Token, r)
+	setRow(e, &f.attempts, r.Token, r)
 	for k := range openKeys(r) {
-		f.open.set(e, k, f.openPart(r, k.node))
+		setRow(e, &f.open, k, f.openPart(r, k.node))
 	}
 }
 
@@ -336,45 +336,45 @@ func (f *tables) drop(e *edit, record any) {
 	switch r := record.(type) {
 	case *Access:
 		if r != nil {
-			f.access.remove(e, r.ID)
-			f.secrets.remove(e, string(r.Secret))
+			deleteRow(e, &f.access, r.ID)
+			deleteRow(e, &f.secrets, string(r.Secret))
 		}
 	case *hold:
-		f.holds.remove(e, r.GPU)
+		deleteRow(e, &f.holds, r.GPU)
 	case *Checkpoint:
-		f.checkpoints.remove(e, keyOf(r))
+		deleteRow(e, &f.checkpoints, keyOf(r))
 	case *Secret:
-		f.sealed.remove(e, r.SecretName)
+		deleteRow(e, &f.sealed, r.SecretName)
 	case *Audited:
-		f.audit.remove(e, auditKey{r.Index, r.Position})
+		deleteRow(e, &f.audit, auditKey{r.Index, r.Position})
 	case *key:
-		f.keys.remove(e, r.ID)
-		f.keysBySeq.remove(e, r.Seq)
+		deleteRow(e, &f.keys, r.ID)
+		deleteRow(e, &f.keysBySeq, r.Seq)
 	case *Limit:
-		f.limits.remove(e, r.Subject)
+		deleteRow(e, &f.limits, r.Subject)
 	case *usageRow:
-		f.usage.remove(e, r.UsageKey)
+		deleteRow(e, &f.usage, r.UsageKey)
 	case *Reservation:
-		f.reservations.remove(e, r.ID)
+		deleteRow(e, &f.reservations, r.ID)
 	case *Report:
-		f.reports.remove(e, r.ID)
+		deleteRow(e, &f.reports, r.ID)
 	case *SavedView:
-		f.savedViews.remove(e, r.ID)
+		deleteRow(e, &f.savedViews, r.ID)
 	case *Tree:
 		f.dropTree(e, r.ID)
 	case *Dataset:
 		f.dropDataset(e, r.DatasetName)
 	case *deletedCode:
-		f.deletedCode.remove(e, r.Digest)
+		deleteRow(e, &f.deletedCode, r.Digest)
 	case *ResumeRecord:
-		f.programs.remove(e, r.ProgramName)
+		deleteRow(e, &f.programs, r.ProgramName)
 	case *Subscription:
-		f.subscriptions.remove(e, r.ID)
+		deleteRow(e, &f.subscriptions, r.ID)
 	case *Notification:
-		f.notifications.remove(e, r.Number)
+		deleteRow(e, &f.notifications, r.Number)
 		f.noLongerCollecting(e, r)
 	case *change:
-		f.changes.remove(e, r.Index)
+		deleteRow(e, &f.changes, r.Index)
 	default:
 		panic(fmt.Sprintf("fsm: a record of type %T is never dropped", record))
 	}

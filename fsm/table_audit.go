@@ -240,9 +240,9 @@ func (t *tx) noteRefusal(e Entry, r Result) {
 		same = 0 // the oldest
 	}
 	if same >= 0 {
-		t.refusals.remove(t.edit, lines[same].Index)
+		deleteRow(t.edit, &t.refusals, lines[same].Index)
 	}
-	t.refusals.set(t.edit, line.Index, line)
+	setRow(t.edit, &t.refusals, line.Index, line)
 }
 
 // Audit walks who did what before a log index (0: all), newest first.

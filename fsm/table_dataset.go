@@ -93,18 +93,18 @@ func (a versionKey) compare(b versionKey) int {
 
 func (f *tables) putDataset(e *edit, r *Dataset) {
 	f.dropDataset(e, r.DatasetName)
-	f.datasets.set(e, r.DatasetName, r)
+	setRow(e, &f.datasets, r.DatasetName, r)
 	for _, version := range r.Versions {
-		f.versions.set(e, versionKey{version.Tree, r.DatasetName}, r)
+		setRow(e, &f.versions, versionKey{version.Tree, r.DatasetName}, r)
 	}
 }
 
 func (f *tables) dropDataset(e *edit, name DatasetName) {
 	if old := f.datasets.get(name); old != nil {
 		for _, version := range old.Versions {
-			f.versions.remove(e, versionKey{version.Tree, name})
+			deleteRow(e, &f.versions, versionKey{version.Tree, name})
 		}
-		f.datasets.remove(e, name)
+		deleteRow(e, &f.datasets, name)
 	}
 }
 

@@ -6,31 +6,29 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// sorted is a map in the order of its keys. A copy of it costs nothing, and neither ever sees what is changed in the other, as long as
-// each is changed with edits of its own.
+// sorted is a map in the order of its keys. Copying it is free, and copies are independent as long
+// as each is changed with its own edits. A map must not be changed while it is being iterated.
 //
-// Who walks a map must not change it meanwhile: collect first.
-type sorted[K, V any] struct {
-	tree tree[entry[K, V]]
-	edit *edit // whose the tree is; others copy what they change
+// Its operations are fields and functions, not methods. The compiler generates the methods of every
+// generic type that View leads to again in each package that imports fsm, which would double the
+// time of a build.
+type sorted[K, V any] struct{ *sortedTree[K, V] }
+
+// sortedTree is one version of a sorted map.
+type sortedTree[K, V any] struct {
+	// get returns the value of a key, and first that of the least key, or else the zero value.
+	get   func(K) V
+	first func() V
+	// all ascends from the least key. from ascends and down descends from a key, inclusive.
+	all        func() iter.Seq2[K, V]
+	from, down func(K) iter.Seq2[K, V]
+
+	// Only owner may call store and delete. Other edits change a clone.
+	owner  *edit
+	store  func(K, V)
+	delete func(K)
+	clone  func(owner *edit) *sortedTree[K, V]
 }
-
-// tree hides the B-tree's type. If View led to it, the compiler would make all of its methods for all tables again in each package that
-// imports fsm, which more than doubles the time of a build.
-type tree[T any] interface {
-	Get(T) (T, bool)
-	Set(T) (T, bool)
-	Delete(T) (T, bool)
-	Min() (T, bool)
-	Scan(func(T) bool)
-	Ascend(T, func(T) bool)
-	Descend(T, func(T) bool)
-	Clone() tree[T]
-}
-
-type bTree[T any] struct{ *btree.BTreeG[T] }
-
-func (t bTree[T]) Clone() tree[T] { return bTree[T]{t.Copy()} }
 
 type entry[K, V any] struct {
 	key   K
@@ -40,62 +38,85 @@ type entry[K, V any] struct {
 // edit is one round of changes. Once a copy of the map is handed out, changes need a new one.
 type edit struct{ _ byte } // not empty: each has an address of its own
 
-func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
-	less := func(a, b entry[K, V]) bool { return order(a.key, b.key) < 0 }
-	return sorted[K, V]{tree: bTree[entry[K, V]]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: pageDegree})}}
-}
-
 // pageDegree is half of how many entries a page of the tree has room for.
 const pageDegree = 16
 
-// get gives the value of a key, the zero value if there is none.
-func (m sorted[K, V]) get(k K) V {
-	found, _ := m.tree.Get(entry[K, V]{key: k})
-	return found.value
+// newSorted returns a map that stores its values as interfaces. All maps with the same key type
+// then share one instantiation of the B-tree, each of which takes a second to compile.
+func newSorted[K, V any](order func(a, b K) int) sorted[K, V] {
+	l := &layout[K, V, any]{
+		pack:   func(v V) any { return v },
+		unpack: func(s any) V { v, _ := s.(V); return v }, // s is nil for a missing key
+		visit: func(yield func(K, V) bool) func(entry[K, any]) bool {
+			return func(e entry[K, any]) bool { return yield(e.key, e.value.(V)) }
+		},
+	}
+	return l.newMap(order)
 }
 
-// set puts a value in, or in the place of the one that has this key.
-func (m *sorted[K, V]) set(e *edit, k K, v V) {
-	m.own(e)
-	m.tree.Set(entry[K, V]{k, v})
+// newInlineSorted returns a map that stores its values in its pages, for the indexes that every
+// scheduler pass scans.
+func newInlineSorted[K, V any](order func(a, b K) int) sorted[K, V] {
+	same := func(v V) V { return v }
+	l := &layout[K, V, V]{
+		pack:   same,
+		unpack: same,
+		visit: func(yield func(K, V) bool) func(entry[K, V]) bool {
+			return func(e entry[K, V]) bool { return yield(e.key, e.value) }
+		},
+	}
+	return l.newMap(order)
 }
 
-// remove takes out the entry of a key, if there is one.
-func (m *sorted[K, V]) remove(e *edit, k K) {
-	m.own(e)
-	m.tree.Delete(entry[K, V]{key: k})
+// layout converts between a map's values and the type S that its B-tree stores.
+type layout[K, V, S any] struct {
+	pack   func(V) S
+	unpack func(S) V
+	visit  func(yield func(K, V) bool) func(entry[K, S]) bool
 }
 
-// own makes the tree the edit's. Readers of the old one go on with it.
-func (m *sorted[K, V]) own(e *edit) {
-	if m.edit != e {
-		m.tree, m.edit = m.tree.Clone(), e
+func (l *layout[K, V, S]) newMap(order func(a, b K) int) sorted[K, V] {
+	less := func(a, b entry[K, S]) bool { return order(a.key, b.key) < 0 }
+	tree := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: pageDegree})
+	return sorted[K, V]{l.bind(tree, nil)}
+}
+
+func (l *layout[K, V, S]) bind(tree *btree.BTreeG[entry[K, S]], owner *edit) *sortedTree[K, V] {
+	return &sortedTree[K, V]{
+		get: func(k K) V {
+			found, _ := tree.Get(entry[K, S]{key: k})
+			return l.unpack(found.value)
+		},
+		first: func() V {
+			found, _ := tree.Min()
+			return l.unpack(found.value)
+		},
+		all: func() iter.Seq2[K, V] {
+			return func(yield func(K, V) bool) { tree.Scan(l.visit(yield)) }
+		},
+		from: func(k K) iter.Seq2[K, V] {
+			return func(yield func(K, V) bool) { tree.Ascend(entry[K, S]{key: k}, l.visit(yield)) }
+		},
+		down: func(k K) iter.Seq2[K, V] {
+			return func(yield func(K, V) bool) { tree.Descend(entry[K, S]{key: k}, l.visit(yield)) }
+		},
+		owner:  owner,
+		store:  func(k K, v V) { tree.Set(entry[K, S]{k, l.pack(v)}) },
+		delete: func(k K) { tree.Delete(entry[K, S]{key: k}) },
+		clone:  func(owner *edit) *sortedTree[K, V] { return l.bind(tree.Copy(), owner) },
 	}
 }
 
-// all walks everything, least key first.
-func (m sorted[K, V]) all() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		m.tree.Scan(func(e entry[K, V]) bool { return yield(e.key, e.value) })
-	}
-}
+// setRow adds or replaces the value of a key.
+func setRow[K, V any](e *edit, m *sorted[K, V], k K, v V) { writable(e, m).store(k, v) }
 
-// from walks upwards from the first key that is not less than k.
-func (m sorted[K, V]) from(k K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		m.tree.Ascend(entry[K, V]{key: k}, func(e entry[K, V]) bool { return yield(e.key, e.value) })
-	}
-}
+// deleteRow removes a key, if it is present.
+func deleteRow[K, V any](e *edit, m *sorted[K, V], k K) { writable(e, m).delete(k) }
 
-// down walks downwards from the last key that is not greater than k.
-func (m sorted[K, V]) down(k K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		m.tree.Descend(entry[K, V]{key: k}, func(e entry[K, V]) bool { return yield(e.key, e.value) })
+// writable returns a version of m that belongs to e. Readers of the previous one are unaffected.
+func writable[K, V any](e *edit, m *sorted[K, V]) *sortedTree[K, V] {
+	if m.owner != e {
+		m.sortedTree = m.clone(e)
 	}
-}
-
-// first gives the value of the least key, the zero value if there is none.
-func (m sorted[K, V]) first() V {
-	found, _ := m.tree.Min()
-	return found.value
+	return m.sortedTree
 }

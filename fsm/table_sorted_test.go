@@ -16,7 +16,11 @@ func TestSortedIsAMap(t *testing.T) {
 			m    sorted[int, *int]
 			want map[int]*int
 		}
-		m, want, e := newSorted[int, *int](cmp.Compare[int]), map[int]*int{}, new(edit)
+		create := newSorted[int, *int]
+		if rapid.Bool().Draw(t, "inline") {
+			create = newInlineSorted[int, *int]
+		}
+		m, want, e := create(cmp.Compare[int]), map[int]*int{}, new(edit)
 		var kept []moment
 		space := rapid.SampledFrom([]int{10, 300, 20_000}).Draw(t, "space")
 		next := 0
@@ -28,15 +32,15 @@ func TestSortedIsAMap(t *testing.T) {
 				k := ((from+i*step)%space + space) % space
 				switch what {
 				case "set":
-					m.set(e, k, &k)
+					setRow(e, &m, k, &k)
 					want[k] = &k
 				case "append":
 					next++
 					k = space + next
-					m.set(e, k, &k)
+					setRow(e, &m, k, &k)
 					want[k] = &k
 				case "remove":
-					m.remove(e, k)
+					deleteRow(e, &m, k)
 					delete(want, k)
 				}
 			}
@@ -46,13 +50,12 @@ func TestSortedIsAMap(t *testing.T) {
 			}
 		}
 		for _, k := range append(kept, moment{m, want}) {
-			k.m.check(t, k.want, rapid.IntRange(-1, space+next+1).Draw(t, "key"))
+			checkSorted(t, k.m, k.want, rapid.IntRange(-1, space+next+1).Draw(t, "key"))
 		}
 	})
 }
 
-func (m sorted[K, V]) check(t *rapid.T, want map[int]*int, at int) {
-	s := any(m).(sorted[int, *int])
+func checkSorted(t *rapid.T, s sorted[int, *int], want map[int]*int, at int) {
 	keys := slices.Sorted(maps.Keys(want))
 	if got := keysOf(s.all()); !slices.Equal(got, keys) {
 		t.Fatalf("keys %v, want %v", got, keys)
@@ -61,6 +64,9 @@ func (m sorted[K, V]) check(t *rapid.T, want map[int]*int, at int) {
 		if s.get(k) != want[k] {
 			t.Fatalf("%d has another value", k)
 		}
+	}
+	if len(keys) == 0 && s.first() != nil || len(keys) > 0 && s.first() != want[keys[0]] {
+		t.Fatal("first did not return the value of the least key")
 	}
 	i, found := slices.BinarySearch(keys, at)
 	if got := keysOf(s.from(at)); !slices.Equal(got, keys[i:]) {

@@ -207,9 +207,9 @@ func countUse[K any](e *edit, index *sorted[K, treeUse], key K, was, is treeUse)
 	u.active += is.active - was.active
 	u.kept += is.kept - was.kept
 	if u == (treeUse{}) {
-		index.remove(e, key)
+		deleteRow(e, index, key)
 	} else {
-		index.set(e, key, u)
+		setRow(e, index, key, u)
 	}
 }
 
@@ -222,17 +222,17 @@ func (a holding) compare(b holding) int {
 
 func (f *tables) putTree(e *edit, r *Tree) {
 	f.dropTree(e, r.ID)
-	f.trees.set(e, r.ID, r)
+	setRow(e, &f.trees, r.ID, r)
 	for _, h := range r.Holders {
-		f.holdings.set(e, holding{h.Node, r.ID}, r)
+		setRow(e, &f.holdings, holding{h.Node, r.ID}, r)
 	}
 }
 
 func (f *tables) dropTree(e *edit, id string) {
 	if old := f.trees.get(id); old != nil {
 		for _, h := range old.Holders {
-			f.holdings.remove(e, holding{h.Node, id})
+			deleteRow(e, &f.holdings, holding{h.Node, id})
 		}
-		f.trees.remove(e, id)
+		deleteRow(e, &f.trees, id)
 	}
 }
