@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/internal/voters"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -157,6 +158,7 @@ func TestRemovedOneByOneAndAddedBack(t *testing.T) {
 // F57. The leader dies in the midst of a change of the membership, and comes back. Whatever had come of the change, it can
 // be repeated, and the cluster comes to rest at an odd number of voters and decides.
 func TestTheLeaderDiesDuringAChange(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	t.Run("join", func(t *testing.T) {
 		all := lab(t, 3)
@@ -229,6 +231,7 @@ func TestTheLeaderDiesDuringAChange(t *testing.T) {
 // A wiped machine joins again, on its address and under its name. Its old self, which runs nothing, is forgotten by itself,
 // and its name goes to the new one.
 func TestTheOldSelfIsForgotten(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for _, runs := range []bool{false, true} {
 		t.Run(fmt.Sprintf("it may run something: %v", runs), func(t *testing.T) {

@@ -178,6 +178,7 @@ func TestAFollowerThatCannotWriteItsTermEndsInOrder(t *testing.T) {
 }
 
 func TestALeaderThatCommitsNothingSaysSoAndNamesWho(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning) })
 	var releases []func()

@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 func TestASuccessorWithAShorterLogLetsTheOtherVoterStand(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) {
 		calm(tuning)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -15,6 +16,7 @@ func waitFresh(t *testing.T, m *machine, want Freshness) {
 // When only a minority restarts after a power cut, no leader reports the commit index. The last
 // known state is preserved, and the cluster later continues from it.
 func TestTheLastKnownStateOutlivesAPowerCut(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	all := lab(t, 3)
 	waitVoters(t, all[0], 3)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -285,6 +286,7 @@ func TestWithoutAMajorityNothingIsClaimed(t *testing.T) {
 }
 
 func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	all := tunedLab(t, 4, func(tuning *Tuning) { tuning.VoterAway = time.Second })
 	for _, m := range all {

@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -158,6 +159,7 @@ func TestAFollowerCatchesUpWhenItsFirstResponseAfterASnapshotIsLost(t *testing.T
 
 // Regression test for hashicorp/raft#697.
 func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for _, beyond := range []int{-3, 0, 300} {
 		t.Run(fmt.Sprintf("the stale log ends at snapshot%+d", beyond), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -98,6 +99,7 @@ func takeSnapshot(t *testing.T, m *machine) {
 }
 
 func TestADifferingReplicaIsRepaired(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for _, role := range []string{"follower", "leader", "non-voter"} {
 		t.Run(role, func(t *testing.T) {
@@ -244,6 +246,7 @@ func TestARaiseIsAMark(t *testing.T) {
 // The leader's periodic marks find no difference under load, across restarts and leader changes, or
 // on a node that starts from the leader's snapshot. They do find a real difference.
 func TestReplicasAreComparedContinuously(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	often := marksEvery(400 * time.Millisecond)
 	leader, all := votingLab(t, often)

@@ -11,11 +11,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
 // The cases are the ways in which users' scripts exit before their work is done.
 func TestARunEndsWhenItsWorkEnds(t *testing.T) {
+	needs.Slow(t)
 	const work = `sleep 1.5; echo trained > "$0"`
 	for _, c := range []struct {
 		name   string

@@ -16,6 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -37,6 +38,9 @@ func TestRecordedLogs(t *testing.T) {
 	}
 	for version := 1; version <= fsm.Newest; version++ {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
+			if released := version == 1 || version == 11; !released && version != fsm.Newest {
+				needs.Slow(t)
+			}
 			t.Parallel()
 			replay(t, recordedIn(version))
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -105,6 +106,7 @@ func TestCutSnapshot(t *testing.T) {
 }
 
 func TestFlippedByte(t *testing.T) {
+	needs.Slow(t)
 	data := snapshot(t, livedInLab(t).state)
 	s := foundedLab(t).state
 	for i := range data {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // keptFiles gives the names of all files of an archive, below its directory.
@@ -181,6 +182,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 
 // A keeper that has lost everything gets the files of a run again that goes on, also those that do not change any more.
 func TestRunThatGoesOnIsCopiedAgain(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]
@@ -199,6 +201,7 @@ func TestRunThatGoesOnIsCopiedAgain(t *testing.T) {
 
 // Somebody frees some disk in the way that is known to everybody, while the machines run.
 func TestRemovedArchiveIsMadeAgain(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, nil)
 	m, keeper := l.machines["a"], l.machines["b"]

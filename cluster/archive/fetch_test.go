@@ -105,6 +105,7 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 // The disk corrupts a byte of a checkpoint without changing its timestamps. The checkpoint is
 // copied as is, but never accepted as the published content.
 func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]

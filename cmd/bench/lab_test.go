@@ -26,6 +26,7 @@ func testBench(t *testing.T) *bench {
 
 // TestNothingIsLeftRunning interrupts a measurement while a long job runs, as Ctrl-C does.
 func TestNothingIsLeftRunning(t *testing.T) {
+	needs.Slow(t)
 	b := testBench(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	file := filepath.Join(b.Dir, "mark")

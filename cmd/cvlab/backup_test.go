@@ -49,6 +49,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 // Secrets are in no backup and no log. They outlive a recovery; after a restore elsewhere they are named, and work once they are set again.
 func TestSecretsAfterRecoverAndRestore(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--sim-gpus", "1")
 	set := func(m *machine) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -58,6 +59,7 @@ func (l petsLab) first(out string) uint64 {
 }
 
 func TestDatasetsFollowRuns(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for name, o := range map[string]diskOptions{
 		"root": {}, "ordinary": {ordinary: true}, "without mounts": {noMounts: true},

@@ -136,6 +136,7 @@ func (l environmentLab) keepsPrivate(m *machine) {
 }
 
 func TestAVenvTravels(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	needsVenv(t)
 	person := map[string][]string{"m1": {"--accounts", "person"}}

@@ -46,6 +46,7 @@ const manual = "../../ui/docs"
 // In all other blocks and in the text, commands and their flags must exist, and cvlab must accept
 // the configs.
 func TestManual(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	files, err := filepath.Glob(manual + "/en/*.md")
 	if err != nil || len(files) == 0 {

@@ -63,6 +63,7 @@ func (m *machine) runCases(t *testing.T, cases []terminalCase, env ...string) {
 }
 
 func TestTheShippedCodeIsTheCodeThatRuns(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	python := needs.Python(t, "venv")
 	newLab(t, 1, "--cpu-slots", "8").machines[0].runCases(t, []terminalCase{{

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // each returns an encoder that replaces every rune.
@@ -191,7 +193,7 @@ func checkForms(t *testing.T, seed uint64, all []encoder) {
 
 func TestEncodedFormsAreMasked(t *testing.T) {
 	all := encoders()
-	for seed := range uint64(1500) {
+	for seed := range uint64(needs.Rounds(1500)) {
 		checkForms(t, seed, all)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
@@ -80,6 +81,7 @@ func newLab(t testing.TB, machines ...fsm.Node) *lab {
 // and runs beside those of others.
 func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	t.Helper()
+	needs.Slow(t) // before the lab is filled
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()
 	}

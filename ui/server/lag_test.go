@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -130,6 +131,7 @@ func TestChangeOnALaggingReplica(t *testing.T) {
 
 // A lagging node of release e41a3922 acknowledges a submission with an empty list.
 func TestClientRejectsAnEmptyAcknowledgement(t *testing.T) {
+	needs.Slow(t)
 	var key string
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key = r.Header.Get(api.HeaderKey)

@@ -96,8 +96,8 @@ func TestImportsFollowTheDiagram(t *testing.T) {
 	for _, s := range all {
 		for _, p := range s.imports() {
 			to, ours := strings.CutPrefix(p, module)
-			// Tests may use all of their own tree, and the browser tests start whole nodes.
-			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || s.pkg == "ui/browser")
+			// Tests may use their own tree and package needs, and the browser tests start whole nodes.
+			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || to == "executor/lib/needs" || s.pkg == "ui/browser")
 			if ours && !exempt && !d.allows(s.pkg, to) {
 				t.Errorf("%s imports %s, which is not below it in %s", s.name, to, guide)
 			}

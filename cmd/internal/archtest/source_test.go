@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -39,10 +40,9 @@ func (s source) imports() []string {
 // within reports whether the path p is dir or is below it.
 func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// parseAll parses every Go file of the module, regardless of build constraints.
-func parseAll(t *testing.T) (*token.FileSet, []source) {
-	t.Helper()
-	fset := token.NewFileSet()
+var fileSet = token.NewFileSet()
+
+var parseOnce = sync.OnceValues(func() ([]source, error) {
 	var all []source
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || p == root {
@@ -55,7 +55,7 @@ func parseAll(t *testing.T) (*token.FileSet, []source) {
 		if !strings.HasSuffix(p, ".go") {
 			return nil
 		}
-		f, err := parser.ParseFile(fset, p, nil, parser.ParseComments)
+		f, err := parser.ParseFile(fileSet, p, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
@@ -63,11 +63,19 @@ func parseAll(t *testing.T) (*token.FileSet, []source) {
 		all = append(all, source{path.Dir(name), name, strings.HasSuffix(p, "_test.go"), f})
 		return nil
 	})
+	return all, err
+})
+
+// parseAll returns every Go file of the module, regardless of build constraints. Tests share the
+// result, and must not modify it.
+func parseAll(t *testing.T) (*token.FileSet, []source) {
+	t.Helper()
+	all, err := parseOnce()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(all) < 50 {
 		t.Fatalf("found only %d Go files below %s", len(all), root)
 	}
-	return fset, all
+	return fileSet, all
 }

@@ -5,8 +5,10 @@ package needs
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -41,6 +43,20 @@ func Slow(t testing.TB) {
 	if !All() && !selects("test.run") && !selects("test.bench") {
 		t.Skip("this test is slow; select it with -run, or set CVLAB_TEST=all")
 	}
+}
+
+// QuickProperties makes the package's property tests try 20 fixed cases, as .ci/quick does, unless
+// All is true or rapid's own variables or flags say otherwise. Call it from TestMain.
+func QuickProperties() error {
+	for name, value := range map[string]string{"checks": "20", "seed": "1"} {
+		if All() || os.Getenv("RAPID_"+strings.ToUpper(name)) != "" {
+			continue
+		}
+		if err := flag.Set("rapid."+name, value); err != nil {
+			return fmt.Errorf("configure property tests: %w", err)
+		}
+	}
+	return nil
 }
 
 // Root marks a test that needs root, because it acts as several accounts, mounts disks or creates

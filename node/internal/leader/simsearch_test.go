@@ -56,6 +56,7 @@ func TestNoTwoAttemptsExecute(t *testing.T) {
 
 // Every rule is needed.
 func TestEachRuleIsNeeded(t *testing.T) {
+	needs.Slow(t)
 	for _, c := range []struct {
 		name string
 		off  rules

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -125,6 +126,7 @@ func tree(t *testing.T, dir string) map[string]string {
 
 // Connections break all the time: what has come is kept, and the files are the same to the last byte.
 func TestGetGoesOnAfterBrokenConnections(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	big := noise(1 << 20)
 	s := &shakyServer{files: map[string][]byte{"checkpoints/last.pt": big, "empty": nil, "a/b/c d%?.txt": []byte("x")}, most: 20 << 10}

@@ -1,0 +1,15 @@
+package sched_test
+
+import (
+	"log"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+)
+
+func TestMain(m *testing.M) {
+	if err := needs.QuickProperties(); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
