@@ -44,11 +44,17 @@ type Error struct {
 // Error gives detail, places and hint as lines for people.
 func (e *Error) Error() string {
 	var b strings.Builder
+	problems := e.Problems
+	// The detail and hint of an error with a single problem repeat it, so only its place is added.
+	if len(problems) == 1 && strings.HasSuffix(e.Detail, problems[0].Message) && e.Hint == problems[0].Hint {
+		b.WriteString(Problem{Line: problems[0].Line, Column: problems[0].Column}.String())
+		problems = nil
+	}
 	b.WriteString(e.Detail)
 	if e.Detail == "" {
 		b.WriteString(strings.ToLower(e.Title))
 	}
-	for _, p := range e.Problems {
+	for _, p := range problems {
 		if p.Message == e.Detail && p.Line == 0 {
 			continue
 		}
