@@ -100,6 +100,8 @@ type runTime struct {
 	// trouble is set if something is wrong with the run, which users need to know more than the
 	// time at which its limit would end it.
 	trouble bool
+	// offline is set if one of its machines is silent, so that not even its time limit is certain.
+	offline bool
 }
 
 // offlineAfter is how long a machine may be silent before the ends of its runs are unknown.
@@ -154,7 +156,7 @@ func (es *estimator) inspect(r *run, t *runTime) {
 		case !part.Open():
 		case !heard || h.Heard > max(offlineAfter, es.present.limits.MaxHeard):
 			t.basis = message.New("plan.unknown_offline", "experiment", r.experiment, "node", es.present.nameOf(part.Node))
-			t.trouble, t.Overrun = true, false
+			t.trouble, t.offline, t.Overrun = true, true, false
 			return
 		case measured.Silent || slices.Contains(h.Stalled, r.attempt.Token):
 			t.basis = message.New("plan.unknown_stalled", "experiment", r.experiment)

@@ -99,7 +99,9 @@ func (t *timeline) spans(es *estimator, end func(*run) Estimate) map[string][]Sp
 		for _, r := range runs {
 			span := Span{Experiment: r.experiment, User: r.batch.User, Running: r.attempt != nil, From: es.now.Add(r.start), End: end(r)}
 			if r.leaves < never {
-				span.To, span.Basis = es.now.Add(r.leaves), es.runTime(r, fsm.Forecast{}).Basis
+				if left := es.runTime(r, fsm.Forecast{}); !left.offline {
+					span.To, span.Basis = es.now.Add(r.leaves), left.Basis
+				}
 			}
 			if r.stopping && r.leaves < r.finishes {
 				span.Basis = r.basis

@@ -129,6 +129,19 @@ func TestNoTimeLeftWhenItIsUnknown(t *testing.T) {
 	}
 }
 
+func TestTimeLimitIsNoEndOnAnOfflineMachine(t *testing.T) {
+	l := plannedLab(t)
+	l.want(201, "POST", "/api/queue/add", tokenAna, `{"gpus": 1, "command": ["true"], "time_limit": "1h"}`)
+	l.startOnGPU(1)
+	if s := read[api.Timeline](l, tokenViewer, "/api/timeline").GPUs[0].Spans[0]; s.To == nil {
+		t.Errorf("online: %+v, want the time limit as its end", s)
+	}
+	l.devices = []api.Device{{ID: nodeA, State: "lost"}}
+	if s := read[api.Timeline](l, tokenViewer, "/api/timeline").GPUs[0].Spans[0]; s.To != nil {
+		t.Errorf("offline: %+v, want no end", s)
+	}
+}
+
 func TestTheClockAloneCausesNoEvent(t *testing.T) {
 	now := time.Date(2026, 12, 25, 13, 45, 10, 0, time.UTC)
 	end := &api.Estimate{At: now.Add(90 * time.Second), Earliest: &now}
