@@ -400,3 +400,12 @@ func TestMerge(t *testing.T) {
 		}
 	})
 }
+
+func TestExportedEpochsAreWholeNumbers(t *testing.T) {
+	svg := drawChart(&api.ReportBlock{X: "epoch"}, "loss", "epoch", []curve{{points: []point{{1, 100}, {3, 900}}}})
+	for label, want := range map[string]bool{"1": true, "2": true, "2.5": false, "3": true} {
+		if got := strings.Contains(svg, ">"+label+"</text>"); got != want {
+			t.Errorf("tick at %s: %t, want %t", label, got, want)
+		}
+	}
+}

@@ -227,7 +227,11 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 			unit *= 60
 		}
 	}
+	countable := b.X != "time" && !x.log && math.Floor(x.high) > math.Ceil(x.low)
 	for _, v := range x.ticks(unit) {
+		if countable && math.Abs(v-math.Round(v)) > 1e-6 { // no epoch 2.5
+			continue
+		}
 		at, _ := x.place(v)
 		fmt.Fprintf(&out, `<path class="grid" d="M%.1f %gV%g"/><text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, plotTop, plotBottom, at, plotBottom+16, label(v))
 	}
