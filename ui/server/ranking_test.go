@@ -100,3 +100,17 @@ func TestDirectionFollowsFromTheName(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectionAloneAppliesToTheGuessedMetric(t *testing.T) {
+	l := rankedLab(t, 0.3)
+	guess := read[api.Project](l, tokenAna, "/api/projects/cats").Ranking
+	if !guess.Guessed || guess.Goal != "max" {
+		t.Fatalf("ranking %+v, want a guess with the goal max", guess)
+	}
+	p := decoded[api.Project](t, l.want(200, "PATCH", "/api/projects/cats", tokenAna, `{"goal": "min"}`))
+	if want := (api.Ranking{Metric: guess.Metric, Goal: "min"}); *p.Ranking != want {
+		t.Errorf("ranking %+v, want %+v", p.Ranking, want)
+	}
+	l.want(201, "POST", "/api/queue/add", tokenAna, `{"project": "dogs", "command": ["true"]}`)
+	l.want(422, "PATCH", "/api/projects/dogs", tokenAna, `{"goal": "min"}`)
+}

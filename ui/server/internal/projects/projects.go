@@ -49,7 +49,8 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name := mux.Vars(r)["name"]
-	if len(projects(s.View(r), name, s.Cluster.Now())) == 0 {
+	found := projects(s.View(r), name, s.Cluster.Now())
+	if len(found) == 0 {
 		return handler.NoProject(name)
 	}
 	if p == (api.ProjectPatch{}) {
@@ -57,6 +58,9 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	}
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes}
 	inferGoal(c, s.saidOf(r, name))
+	if err := inferMetric(c, found[0].Ranking); err != nil {
+		return err
+	}
 	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags}
 	if said != (api.Patch{}) {
 		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
@@ -96,6 +100,19 @@ func inferGoal(c *fsm.SetProject, current *fsm.Project) {
 	if goal := fsm.GuessGoal(*cmp.Or(c.Metric, &current.Metric)); goal != "" {
 		c.Goal = &goal
 	}
+}
+
+// inferMetric applies a change of the direction alone to the guessed metric, because the state
+// stores a direction only together with a metric.
+func inferMetric(c *fsm.SetProject, current *api.Ranking) error {
+	switch {
+	case c.Metric != nil || c.Goal == nil || *c.Goal == "":
+	case current == nil:
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.project_no_metric", "project", c.Name))
+	case current.Guessed:
+		c.Metric = &current.Metric
+	}
+	return nil
 }
 
 // activeDays is the number of days that Project.Activity covers.

@@ -41,6 +41,8 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				return showProject(env, cmd, args[0], patchOf(metric, goal, keep))
 			case metric != "":
 				return cli.UsageError(cmd, "Missing project name for --metric")
+			case goal != "":
+				return cli.UsageError(cmd, "Missing project name for --goal")
 			}
 			if keep != "" {
 				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.KeepAnswer, error) {
