@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -274,6 +275,7 @@ func TestAWipedMachineJoinsAgainAsSomebodyElse(t *testing.T) {
 }
 
 func TestARemovedNodeStops(t *testing.T) {
+	needs.Slow(t)
 	all := lab(t, 2)
 	eventually(t, "the second is a server", func() bool { return len(all[0].member.raft.Servers()) == 2 })
 	gone := all[1]

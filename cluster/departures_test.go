@@ -130,6 +130,7 @@ func TestOneLeavesWhileAnotherIsAway(t *testing.T) {
 
 // F60.
 func TestRemovedOneByOneAndAddedBack(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	all := lab(t, 5)
 	settled(t, all[0], 5)

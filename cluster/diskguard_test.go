@@ -229,6 +229,7 @@ func TestALeaderThatCommitsNothingSaysSoAndNamesWho(t *testing.T) {
 }
 
 func TestNoExperimentsAreTakenWhileAMajorityHasNoRoom(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, func(*Tuning) {})
 	first := submit(t, leader, "a repeat gets its answer")

@@ -5,9 +5,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 func TestAFollowerOnAHungDiskTakesOnlyHeartbeatsOfItsTerm(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, func(tuning *Tuning) { calm(tuning); tuning.RPC = time.Second })
 	from, to := leader.probe(), followers[0].probe()

@@ -146,6 +146,7 @@ func TestAConfirmedReadSeesEveryEarlierAnswer(t *testing.T) {
 }
 
 func TestAKilledLeaderIsReplacedByProof(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	all := tunedLab(t, 3, noElectionTimer)
 	for _, m := range all {

@@ -105,6 +105,7 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 }
 
 func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	leader, followers := votingLab(t, steady)
 	to := followers[0]

@@ -20,6 +20,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/executor/terminal"
 )
@@ -235,6 +236,7 @@ func TestTerminalTakesPastes(t *testing.T) {
 
 // An idle terminal warns its users and then exits. A running computation keeps it alive.
 func TestIdleTerminalEnds(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	b.shell("1-1", 3*time.Second, "sh", "-i")

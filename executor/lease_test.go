@@ -136,6 +136,7 @@ func (b *bench) state(token string) State {
 }
 
 func TestRenewedJobIsNeverFrozen(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	c := newClock(b, time.Second, "freeze")
@@ -190,6 +191,7 @@ func TestDeadDaemonsJobIsFrozen(t *testing.T) {
 
 // What is frozen is not let go to end in order.
 func TestStopOfFrozenJob(t *testing.T) {
+	needs.Slow(t)
 	ofBoth(t, func(t *testing.T, b *bench) {
 		c := newClock(b, 2*time.Second, "")
 		until(t, "the job to stand still", c.stands)
@@ -204,6 +206,7 @@ func TestStopOfFrozenJob(t *testing.T) {
 }
 
 func TestPolicies(t *testing.T) {
+	needs.Slow(t)
 	t.Run("kill", func(t *testing.T) {
 		t.Parallel()
 		b := newBench(t)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
@@ -135,6 +136,7 @@ func TestKilledSupervisorIsReportedAndLeavesNothing(t *testing.T) {
 }
 
 func TestRevokeGetsPastAHungSupervisor(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	b := newBench(t)
 	b.start(b.job("1-1", "sleep", "1000"))

@@ -217,6 +217,7 @@ func TestLeftoversOfAFinishedJob(t *testing.T) {
 
 // A tenth of the limit before its end the job is told to write a checkpoint; then it is stopped as always.
 func TestTimeLimit(t *testing.T) {
+	needs.Slow(t)
 	const limit, grace = 2 * time.Second, 300 * time.Millisecond
 	for _, c := range []struct {
 		name    string

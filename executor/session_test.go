@@ -209,6 +209,7 @@ func TestSessionDisconnect(t *testing.T) {
 
 // Processes that a session leaves behind hide from the supervisor as well as they can.
 func TestSessionsEndWithTheRun(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		script, reason string

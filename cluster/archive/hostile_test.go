@@ -150,6 +150,7 @@ func TestTooManyFiles(t *testing.T) {
 
 // An archive that is full gives up checkpoints that a newer one has replaced, and only while another machine has them.
 func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, func(o *Options) {
 		if o.Self == "b" {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // writeLater writes what comes after all that is there now, also by a clock that has coarse steps.
@@ -21,6 +23,7 @@ func (m *machine) writeLater(t *testing.T, name, text string) {
 
 // A job removes its checkpoints faster than they are copied. Others keep the newest that they have whole until a newer one has come.
 func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -72,6 +73,7 @@ func waitForData(t *testing.T, port int) {
 // A node binds its port long before it starts gossip. A member that contacts it meanwhile claims
 // that it has left, and the node must refute that.
 func TestANodeThatIsLookedForWhileItStartsIsSeenAlive(t *testing.T) {
+	needs.Slow(t)
 	stays := bind(t, "127.0.0.1:0")
 	open(t, stays, "stays")
 	t.Cleanup(func() { _ = stays.Close() })

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // wornLog creates a closed log with some history: entries that span several pages, and deleted
@@ -50,6 +51,7 @@ func contents(path string) (string, error) {
 }
 
 func TestNoBitOfALogFlipsUnnoticed(t *testing.T) {
+	needs.Slow(t)
 	path := wornLog(t)
 	whole, err := contents(path)
 	if err != nil {

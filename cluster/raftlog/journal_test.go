@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // failer is the common subset of *testing.T and *rapid.T.
@@ -85,6 +87,7 @@ func killed(t failer, dir, to string) string {
 }
 
 func TestTheLogIsTheSameAfterAKillAtAnyStep(t *testing.T) {
+	needs.Slow(t)
 	base := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		home, err := os.MkdirTemp(base, "")

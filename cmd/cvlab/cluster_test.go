@@ -173,6 +173,7 @@ func (l *lab) attemptDir(m *machine, experiment uint64) string {
 
 // Who has no good token does not get in, and hears in one sentence why.
 func TestJoinRefused(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1)
 	founder := l.machines[0]
@@ -287,6 +288,7 @@ func TestTheOldSelfStaysWhileItMayRunSomething(t *testing.T) {
 // A node that was started alone, as a service does, is told to join while it runs. If that fails it goes on as before, and
 // a cluster that somebody would miss is not left.
 func TestRunningNodeIsToldToJoin(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1)
 	founder := l.machines[0]

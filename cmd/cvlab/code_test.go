@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // A working tree that was shipped through one machine runs on another, as it was when it was shipped, also after the first has died. What it
 // left is fetched from whoever has it.
 func TestShippedCodeRunsAnywhere(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1")
 	leads, others := l.leader()

@@ -213,6 +213,7 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 }
 
 func TestAScriptActivatesACondaEnvironment(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := environmentLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: true, args: []string{"--cpu-slots", "1"}})}
 	l.enter = `export CONDA_EXE=$HOME/conda/bin/conda CONDA_PREFIX=$HOME/conda; cd project; `

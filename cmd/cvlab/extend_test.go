@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 // trainsFourEpochs logs epochs from 1 and names checkpoints from 0. The accuracy peaks in the second
@@ -22,6 +24,7 @@ test $1 != 4
 `
 
 func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	m := newLab(t, 1).machines[0]
 	says := func(out string, parts ...string) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
@@ -31,6 +32,7 @@ func (m *machine) exited() int {
 // The machine that holds the queue of two leaves while it runs something: it waits for that, the other one takes the queue
 // over, and the machine can found a cluster of its own.
 func TestLeave(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 2, "--cpu-slots", "1")
 	goes, stays := l.machines[0], l.machines[1]
@@ -101,6 +103,7 @@ func TestLeave(t *testing.T) {
 // F59. A machine is removed while it runs something: its node ends that, and itself; started again it says why, and the
 // others do not notice.
 func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 3, "--cpu-slots", "1")
 	_, others := l.leader()

@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/server"
@@ -112,6 +113,7 @@ func (r release) open(m *machine) {
 
 // State version 11 acknowledged entries that were in raft/journal and not yet in raft.db.
 func TestReleasedJournalIsRecovered(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	dir, err := filepath.Abs(filepath.Join(releasedFixtures, "11"))
 	if err != nil {

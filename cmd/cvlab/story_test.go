@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -58,6 +59,7 @@ func say(format string, args ...any) []string { return strings.Fields(fmt.Sprint
 
 // One machine with two GPUs, through the command line alone, as somebody new to it would go about it.
 func TestStory(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newLab(t, 1, "--sim-gpus", "2", "--cpu-slots", "4", "--kit-command", "cvlab example")
 	m := l.machines[0]

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
@@ -49,6 +50,7 @@ func storedBytes(m *nodetest.Node) (sum int64) {
 }
 
 func TestShippedCodeCountsAndIsDeleted(t *testing.T) {
+	needs.Slow(t)
 	const size = 8 << 20
 	lab, ctx := nodetest.Start(t, 2), t.Context()
 	m := lab.Nodes[0]

@@ -139,6 +139,7 @@ func TestASharedDiskIsNotCopied(t *testing.T) {
 }
 
 func TestTheCacheEvictsTheLeastRecentlyUsedCopy(t *testing.T) {
+	needs.Slow(t)
 	const size = 4 << 20
 	for name, full := range map[string]struct {
 		limit  func(*testing.T, *node.Options)
@@ -197,6 +198,7 @@ func TestTheCacheEvictsTheLeastRecentlyUsedCopy(t *testing.T) {
 }
 
 func TestAChangedOriginalIsWithdrawn(t *testing.T) {
+	needs.Slow(t)
 	_, c := withStorageNode(t, func(*node.Options) {})
 	dir := c.fill("cat", 3000)
 	c.add("pets", dir)

@@ -21,6 +21,7 @@ import (
 // neither exposes nor modifies their targets, and reports the true exit code. Only a job that runs
 // under the node's account can reach its records at all.
 func TestJobsThatReplaceTheirOwnFiles(t *testing.T) {
+	needs.Slow(t)
 	t.Run("with the person's account", func(t *testing.T) {
 		needs.Root(t)
 		replaceOwnFiles(t, peoplesLab(t), false)

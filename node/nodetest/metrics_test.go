@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
@@ -15,6 +16,7 @@ import (
 
 // A run's curve and its progress are seen from every machine while it runs, and afterwards.
 func TestCurvesFromAnyMachine(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 2)
 	signs := t.TempDir()
 	end := filepath.Join(signs, "end")

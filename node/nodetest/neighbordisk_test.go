@@ -59,6 +59,7 @@ func wantEnd(t *testing.T, a *fsm.Attempt, class fsm.Class, words string) {
 }
 
 func TestRunThatFillsTheDiskIsStopped(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ script, kept, unit string }{
 		"with large files": {
@@ -114,6 +115,7 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 }
 
 func TestEndlessOutputIsTruncated(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l, _ := newSmallDiskLab(t, 4000)
 	innocent := l.startSaver()

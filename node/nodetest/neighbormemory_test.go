@@ -83,6 +83,7 @@ func (l memoryLab) wantFirstEnd(id uint64, class fsm.Class, phrases ...string) *
 
 // The innocent run has the largest process, and it is the one that grows last.
 func TestRunFurthestOverItsMemoryShareIsStopped(t *testing.T) {
+	needs.Slow(t)
 	withAndWithoutCgroups(t, func(t *testing.T, polling bool) {
 		l := newMemoryLab(t, polling, "")
 		innocent := l.start("ana", l.python(`wait("grow"); model = take(150); wait("end")`), api.AddRequest{})
@@ -113,6 +114,7 @@ wait("end")`), api.AddRequest{})
 }
 
 func TestMemoryIsALimitButPageCacheIsFree(t *testing.T) {
+	needs.Slow(t)
 	withAndWithoutCgroups(t, func(t *testing.T, polling bool) {
 		l := newMemoryLab(t, polling, "")
 		limited := api.AddRequest{}

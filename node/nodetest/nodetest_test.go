@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestExperimentSurvivesItsLeader(t *testing.T) {
+	needs.Slow(t)
 	lab := nodetest.Start(t, 3)
 	first, last := lab.Nodes[0], lab.Nodes[2]
 

@@ -65,6 +65,7 @@ func origins(d api.Detail) string {
 }
 
 func TestResumeInPlace(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	// With a second machine, these failures can make one look faulty, which refunds a retry.
 	lab := newSharedLab(t, 24)
@@ -152,6 +153,7 @@ func TestRetrySelectsHowToResume(t *testing.T) {
 // The first attempt logs steps 1 to 4 with the best value at step 2, and the second trains steps 4
 // and 5.
 func TestCurvesOfInheritedFiles(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	lab, _ := twoMachines(t)
 	const head, first, rest = `step,acc\n`, `1,0.1\n2,0.9\n3,0.3\n`, `4,0.4\n5,0.5\n`

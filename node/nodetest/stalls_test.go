@@ -267,6 +267,7 @@ func mountSlowFile(t *testing.T, delay time.Duration) string {
 }
 
 func TestBlockedReadIsReported(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	file := mountSlowFile(t, time.Hour)
 	l := newStallLab(t, 1)
@@ -302,6 +303,7 @@ func TestThrottledRunIsSlowerThanItsTwins(t *testing.T) {
 }
 
 func TestStalledRunRestartsFromItsCheckpoint(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	l := newStallLab(t, 1)
 	id := l.submit(`[ -z "$CVLAB_RESUME_FROM" ] || exec cat "$CVLAB_RESUME_FROM"

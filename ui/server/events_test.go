@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -179,6 +180,7 @@ func TestEventsRefuseAForeignID(t *testing.T) {
 
 // A stream outlives the server's write deadline, and ends when its token is revoked.
 func TestEventsOutliveDeadlinesButNotTokens(t *testing.T) {
+	needs.Slow(t)
 	l := newLab(t)
 	url := l.serve()
 	resp := openStream(t, url+"/api/events", tokenAna, "")

@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -110,6 +111,7 @@ func dialSession(t *testing.T, l *lab, token string) net.Conn {
 }
 
 func TestSessionsEndWithTheRightOrTheRun(t *testing.T) {
+	needs.Slow(t)
 	for name, end := range map[string]func(*lab, fsm.Token){
 		"user removed":     func(l *lab, _ fsm.Token) { l.apply(&fsm.SetRole{User: "ana"}) },
 		"user made viewer": func(l *lab, _ fsm.Token) { l.apply(&fsm.SetRole{User: "ana", Role: fsm.Viewer}) },

@@ -211,6 +211,7 @@ func TestFetchResumesAfterARestart(t *testing.T) {
 }
 
 func TestChangedOriginalIsReportedOnBothSides(t *testing.T) {
+	needs.Slow(t)
 	for name, change := range map[string]func(path string) error{
 		"rewritten": func(path string) error { return os.WriteFile(path, noise(-5, 100), 0o644) },
 		"truncated": func(path string) error { return os.Truncate(path, 10) },

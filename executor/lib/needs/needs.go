@@ -35,7 +35,7 @@ func Machine(t testing.TB) {
 	}
 }
 
-// Slow marks a test that takes more than about five seconds, which keeps "go test ./..." short. It
+// Slow marks a test that takes more than about three seconds, which keeps "go test ./..." short. It
 // runs with CVLAB_TEST=all, and whenever -run or -bench selects it.
 func Slow(t testing.TB) {
 	t.Helper()

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
 func play(t *testing.T, trace Trace, lab Lab, o Options) Outcome {
@@ -75,6 +77,7 @@ func TestPausesConserveWork(t *testing.T) {
 
 // Two small traces vary much more than the thirty used in the manual, so the bound is loose.
 func TestTimeSlicingShortensWaitsWithoutLimits(t *testing.T) {
+	needs.Slow(t)
 	lab, w := Lab{2, 8}, Workload{Jobs: 400, Load: 0.9, Longest: 48 * time.Hour}
 	shares := Shares{Resumable: 0.8, Progress: 0.7}
 	traces := []Trace{shares.Apply(w.Generate(lab, 1), 1), shares.Apply(w.Sample(lab, 2), 2)}

@@ -11,6 +11,7 @@ import (
 
 // A component that the kit lacks comes from PyTorch, with the config's arguments. The kit's own wins.
 func TestMissingComponentsAreSupplied(t *testing.T) {
+	needs.Slow(t)
 	t.Parallel()
 	python := needs.Python(t, "torch, torchvision, yaml")
 	kit := t.TempDir()
