@@ -276,3 +276,19 @@ func TestHostileNames(t *testing.T) {
 		t.Error("a name was run")
 	}
 }
+
+func TestFittedChartShowsAnEarlyBest(t *testing.T) {
+	l := newLab(t)
+	ids := l.submit("minji", "seed: [1, 2]\ncvlab: {command: python train.py}\n", spec.Request{})
+	l.plan()
+	overfitting := []float64{9, 2, 0.2, 0.5, 0.8, 1, 1.1, 1.2, 1.2, 1.3}
+	for i, id := range ids {
+		token := l.state.View().Experiment(id).Token
+		l.measure(token, len(overfitting), time.Now().Add(-time.Hour), []string{"val_loss"},
+			func(_, step int) float64 { return overfitting[step-1] + 0.1*float64(i) })
+		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+	}
+	x := l.open(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
+	x.see(".chart .unfocus")
+	x.until(`Number(document.querySelector(".plot .u-over[data-lines='2']").dataset.low) < 0.2`)
+}
