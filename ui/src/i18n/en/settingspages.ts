@@ -186,7 +186,7 @@ export const settingsPages = {
   "machines.tolerates": "Failures tolerated",
   "machines.name": "Machine",
   "machines.labels": "Labels",
-  "machines.labels.how": "Set labels when you start the node:",
+  "machines.labels.how": "Set labels on the machine itself:",
   "machines.certificates": "Download certificates for Python, curl and Prometheus",
   "machines.version": "Version",
   "machines.address": "HTTP address",

@@ -188,7 +188,7 @@ export const settingsPages = {
   "machines.tolerates": "허용 장애 대수",
   "machines.name": "머신",
   "machines.labels": "라벨",
-  "machines.labels.how": "라벨은 노드를 시작할 때 붙입니다:",
+  "machines.labels.how": "라벨은 해당 머신에서 붙입니다:",
   "machines.certificates": "Python, curl, Prometheus용 인증서 파일",
   "machines.version": "버전",
   "machines.address": "웹 주소",

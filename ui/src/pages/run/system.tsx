@@ -39,7 +39,7 @@ export function systemCharts(history: History, start: string | null, machine?: D
   const gpus = history.gpus ?? [];
   const cards = (of: "utilization" | "memory_used" | "temperature" | "power", unit = 1) => gpus.map((g, i) => line(`GPU ${g.index}`, i, g[of], unit));
   const total = (size: number | undefined) => (size ? [line(t("run.sys.total"), limitColor, times.map(() => size), gib)] : []);
-  const share = (v: number) => `${number(v)} %`;
+  const share = (v: number) => `${number(v)}%`;
   const memory = (v: number) => `${number(v, v < 10 ? 2 : 1)} GiB`;
   const largest = Math.max(0, ...gpus.map((g) => machine?.gpus?.find((x) => x.index === g.index)?.memory_total ?? 0));
   return [

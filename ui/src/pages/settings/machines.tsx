@@ -48,7 +48,7 @@ export function Machines() {
             </tbody>
           </table>
         </div>
-        <p class="muted small">{sp("machines.labels.how")} <code>cvlab up --label zone=b</code><Copy text="cvlab up --label zone=b" /></p>
+        <p class="muted small">{sp("machines.labels.how")} <code>sudo cvlab install --label zone=b</code><Copy text="sudo cvlab install --label zone=b" /></p>
         <p class="muted small"><a href="/api/cluster/certificates" download="cvlab.pem">{sp("machines.certificates")}</a></p>
       </section>
       <section class="box">
