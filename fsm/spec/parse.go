@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,7 +70,14 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 			return nil, err
 		}
 	}
-	return m.makeComplete()
+	made, err := m.makeComplete()
+	if bad, ok := errors.AsType[*Error](err); ok && r.Script == "" {
+		// The config was generated from the settings, so its lines mean nothing to the user.
+		for i := range bad.Problems {
+			bad.Problems[i].Line, bad.Problems[i].Column = 0, 0
+		}
+	}
+	return made, err
 }
 
 // makeComplete makes the spec, then makes it again if the config must be extended: with the lists of

@@ -226,3 +226,11 @@ func FuzzSearch(f *testing.F) {
 		}
 	})
 }
+
+func TestProblemOfACommandHasNoLine(t *testing.T) {
+	_, err := spec.Make(spec.Request{Command: []string{"train"}, Search: []string{"trials=3"}}, nil)
+	bad, ok := errors.AsType[*spec.Error](err)
+	if !ok || len(bad.Problems) != 1 || bad.Problems[0].Line != 0 || bad.Problems[0].Key != "cvlab.search" {
+		t.Errorf("got %v, want one problem with a key and no line", err)
+	}
+}
