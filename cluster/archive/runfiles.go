@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -48,7 +49,7 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 		}
 	}
 	for _, name := range all {
-		err = errors.Join(err, removeAll(name))
+		err = errors.Join(err, rmtree.Remove(name))
 	}
 	workdir.Prune(dir)
 	_ = os.Remove(filepath.Dir(dir)) // fails while other attempts remain
@@ -56,22 +57,6 @@ func (rf *runFiles) Delete(run runs.Ref) error {
 		return fmt.Errorf("delete the files of experiment %d: %w", run.Experiment, err)
 	}
 	return nil
-}
-
-// removeAll removes a tree that may contain directories without write permission, as Go's module
-// cache does. Root needs no permission.
-func removeAll(dir string) error {
-	err := os.RemoveAll(dir)
-	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() == 0 {
-		return err
-	}
-	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, _ error) error {
-		if d != nil && d.IsDir() {
-			_ = os.Chmod(name, 0o700) // the retry below reports any error
-		}
-		return nil
-	})
-	return os.RemoveAll(dir)
 }
 
 // Size implements Archive.Size.

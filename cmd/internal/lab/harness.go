@@ -16,6 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/rmtree"
 )
 
 // Harness is one invocation of a command: its common flags, the cvlab binary under test, and the
@@ -85,7 +87,7 @@ func (h *Harness) cleanUp() error {
 		_, _ = fmt.Fprintln(h.Stderr, "kept:", h.Dir)
 		return nil
 	}
-	if err := os.RemoveAll(h.Dir); err != nil {
+	if err := rmtree.Remove(h.Dir); err != nil {
 		return fmt.Errorf("clean up: %w", err)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/cmd/internal/trainer"
+	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -68,7 +69,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 			fmt.Fprintf(ios.Stdout, "kept: %s\n", dir)
 			return
 		}
-		err = errors.Join(err, os.RemoveAll(dir))
+		err = errors.Join(err, rmtree.Remove(dir))
 	}()
 	fmt.Fprintf(ios.Stdout, "Starting %d nodes with %d simulated GPUs each…\n", f.nodes, f.gpus)
 	began := time.Now()
