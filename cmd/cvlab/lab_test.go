@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
@@ -213,6 +214,9 @@ func (l *lab) end() {
 	// A job that still runs could write into a directory that is being removed.
 	if err := processes.EndSupervisors(l.dir); err != nil {
 		l.t.Error(err)
+	}
+	if os.Geteuid() != 0 { // TempDir cannot remove the read-only copies of datasets and environments
+		l.must(rmtree.Remove(l.dir))
 	}
 }
 

@@ -136,7 +136,7 @@ func TestAssistantOverHTTP(t *testing.T) {
 	viewer.refuses("submit", map[string]any{"command": []string{"true"}, "confirmation": confirmed[1]}, "viewer")
 
 	member := m.assistant(m.token("ana", "member"), "?write=1")
-	member.refuses("cancel_experiments", map[string]any{"ids": []uint64{id}}, "belongs to root")
+	member.refuses("cancel_experiments", map[string]any{"ids": []uint64{id}}, "but the current user is ana")
 	reader := m.assistant(m.token("ben", "member"), "")
 	if tools, err := reader.ListTools(t.Context(), nil); err != nil || len(tools.Tools) != 11 {
 		t.Errorf("without write=1 there are %d tools: %v", len(tools.Tools), err)

@@ -136,6 +136,7 @@ func TestReleasedJournalIsRecovered(t *testing.T) {
 }
 
 func TestReleasedBackupsRestore(t *testing.T) {
+	needs.Root(t) // the recorded responses are root's, and whoever restores becomes the local user
 	forEachRelease(t, func(t *testing.T, r release) {
 		l := &lab{t: t, dir: t.TempDir()}
 		t.Cleanup(l.end)

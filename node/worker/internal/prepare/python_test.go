@@ -232,7 +232,7 @@ except ImportError as error:
 				defer os.Remove(at)
 			}
 			for _, python := range []string{"/usr/bin/python3", filepath.Join(venv, "bin/python")} {
-				plain := exec.CommandContext(t.Context(), python, "-B", "-c", show)
+				plain := exec.CommandContext(t.Context(), python, "-u", "-B", "-c", show) // runs are unbuffered
 				plain.Dir, plain.Env = own, append(os.Environ(), "PYTHONPATH="+env["PYTHONPATH"])
 				want, wantErr := plain.CombinedOutput()
 				got, gotErr := pythonOfARun(t, w, python, own, show, env)
