@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [properties, fuzz, faults, fsync, frameworks, containers, cgroups, travel]
+        step: [user, properties, fuzz, faults, fsync, frameworks, containers, cgroups, travel]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
