@@ -44,6 +44,8 @@ type Charts struct {
 	// Overdue reports whether an attempt has been silent for too long to predict its end. It may be
 	// nil.
 	Overdue func(fsm.Token) bool
+	// Running returns the tokens of the attempts that have a supervisor on this machine.
+	Running func() []string
 
 	earlier earlierCurves
 
@@ -124,7 +126,7 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		if o == nil {
 			continue
 		}
-		if now := time.Now(); systemDue(a, o.noted, now) {
+		if now := time.Now(); c.systemDue(a, o.noted, now) {
 			o.noted = now
 			if err := noteSystem(c.RunsDir, a, c.Reading(a), now); err != nil {
 				c.Logger.DebugContext(ctx, "could not record system metrics of a run", "token", a.Token.String(), "error", err)

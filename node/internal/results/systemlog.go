@@ -70,7 +70,7 @@ func noteSystem(runs string, a *fsm.Attempt, r gpu.Reading, now time.Time) error
 
 // systemDue says whether a run's figures are to be noted again.
 // A run gets none in its first second: they would show what ran before it, and would hold up the end of a short job.
-func systemDue(a *fsm.Attempt, last, now time.Time) bool {
+func (c *Charts) systemDue(a *fsm.Attempt, last, now time.Time) bool {
 	if ran := now.Sub(a.StartedAt); ran >= 0 && ran < chartsEvery { // below 0, this machine's clock is behind
 		return false
 	}
@@ -78,5 +78,6 @@ func systemDue(a *fsm.Attempt, last, now time.Time) bool {
 	if now.Sub(a.StartedAt) > time.Hour {
 		every = systemSeldom
 	}
-	return now.Sub(last) >= every-chartsEvery/2
+	// While a node replays its log or catches up, the state shows attempts that ended long ago.
+	return now.Sub(last) >= every-chartsEvery/2 && slices.Contains(c.Running(), a.Token.String())
 }

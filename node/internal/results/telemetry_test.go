@@ -102,3 +102,14 @@ func TestSystemFiguresOfARun(t *testing.T) {
 		t.Error("a link was followed")
 	}
 }
+
+func TestOnlyARunningAttemptGetsSystemFigures(t *testing.T) {
+	running, ended := fsm.Token{RecoveryEpoch: 1, Index: 9}, fsm.Token{RecoveryEpoch: 1, Index: 5}
+	c := &Charts{Running: func() []string { return []string{running.String()} }}
+	for token, want := range map[fsm.Token]bool{running: true, ended: false} {
+		a := &fsm.Attempt{Token: token, State: fsm.AttemptStarted, StartedAt: time.Unix(1000, 0)}
+		if got := c.systemDue(a, time.Time{}, time.Unix(2000, 0)); got != want {
+			t.Errorf("attempt %s: due is %t, want %t", token, got, want)
+		}
+	}
+}
