@@ -90,6 +90,10 @@ func TestARequestNeverKills(t *testing.T) {
 	}{
 		{"behind a launcher that forwards it", []string{os.Args[0], "play", "forward", "sh", "-c", "echo ready; while :; do sleep 0.05; done"}, 0},
 		{"behind a shell script that forwards it", []string{"bash", "-c", `python3 -c 'print("ready", flush=True); import time; time.sleep(1000)' & p=$!; trap 'kill -USR1 $p' USR1; while :; do wait $p; done`}, 0},
+		{"behind a shell script that has used more CPU time", []string{"bash", "-c", `
+for ((i = 0; i < 200000; i++)); do :; done
+trap 'kill -USR1 $!' USR1
+python3 -c 'print("ready", flush=True); import time; time.sleep(1000)' & wait`}, 0},
 		{"behind a launcher in Python", []string{"python3", "-c", `
 import signal, subprocess, sys
 p = subprocess.Popen(["sh", "-c", "echo ready; while :; do sleep 0.05; done"])

@@ -15,6 +15,7 @@ type process struct {
 	caught  sigset // signals that it has a handler for
 	immune  sigset // signals that are caught, ignored or blocked
 	gpu     bool   // it computes on a GPU
+	large   bool   // it has allocated more memory than a shell utility does
 	waiting bool   // it is waiting for a child to exit
 	worker  bool   // a Python multiprocessing worker of its parent
 }
@@ -37,6 +38,7 @@ func inspect(root int, processes []stat) tree {
 	for _, s := range processes {
 		p := process{stat: s, gpu: onGPU(s.PID), waiting: waitsForChild(s.PID), worker: slices.Contains(wordsOf(s.PID, "cmdline"), "--multiprocessing-fork")}
 		p.caught, p.immune = handlers(s.PID)
+		p.large = dataKiB(s.PID) > utilityKiB
 		all = append(all, p)
 	}
 	return newTree(root, all)
@@ -155,6 +157,10 @@ func (p *process) startsElsewhere() bool {
 // second is one second of CPU time, in clock ticks.
 const second = 100
 
+// utilityKiB separates the data size of sleep, tee or tail (about 200 KiB) from that of a Python
+// interpreter that has imported nothing (over 3 MiB).
+const utilityKiB = 2048
+
 // answersFor reports whether a process with a SIGUSR1 handler is the training itself, rather than a
 // launcher of the processes that would die of the signal.
 func (p *process) answersFor(atRisk []*process) bool {
@@ -165,8 +171,11 @@ func (p *process) answersFor(atRisk []*process) bool {
 	case gpu, p.caught.has(unix.SIGUSR1) && p.caught.has(unix.SIGUSR2):
 		// Only launchers handle every signal.
 		return false
-	case p.isShell(): // a deliberate trap, not forwarded; "sleep" is no training
-		return busiest <= p.ticks
+	case p.isShell():
+		// A trap is safe only above utilities such as sleep. CPU time alone does not distinguish
+		// them from a training that has just started or is waiting for its data.
+		mayTrain := func(q *process) bool { return q.large && !q.isShell() }
+		return busiest <= p.ticks && !slices.ContainsFunc(atRisk, mayTrain)
 	}
 	return !p.waiting && p.ticks > 4*busiest+second
 }
@@ -200,9 +209,7 @@ func handlers(pid int) (caught, immune sigset) {
 		return 0, 0
 	}
 	set := func(name string) sigset {
-		_, rest, _ := strings.Cut(string(data), "\n"+name+":")
-		word, _, _ := strings.Cut(rest, "\n")
-		mask, _ := strconv.ParseUint(strings.TrimSpace(word), 16, 64)
+		mask, _ := strconv.ParseUint(statusField(data, name), 16, 64)
 		return sigset(mask)
 	}
 	caught, blocked := set("SigCgt"), set("SigBlk")
@@ -210,6 +217,24 @@ func handlers(pid int) (caught, immune sigset) {
 		blocked = 0 // a shell briefly blocks all to start a command
 	}
 	return caught, caught | set("SigIgn") | blocked
+}
+
+// dataKiB returns the size of a process's private writable memory, or 0 if it has exited. Unlike
+// the resident size, it is exact and does not depend on swapping.
+func dataKiB(pid int) int {
+	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
+	if err != nil {
+		return 0
+	}
+	size, _ := strconv.Atoi(strings.TrimSuffix(statusField(data, "VmData"), " kB"))
+	return size
+}
+
+// statusField returns the value of a field of /proc/PID/status.
+func statusField(status []byte, name string) string {
+	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
 }
 
 // onGPU reports whether a process has a compute device open: NVIDIA's unified memory or AMD's

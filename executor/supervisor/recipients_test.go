@@ -41,6 +41,8 @@ func household(t *testing.T, text string) (tree, map[int]string) {
 			switch w {
 			case "gpu":
 				p.gpu = true
+			case "large":
+				p.large = true
 			case "waits":
 				p.waiting = true
 			case "forked":
@@ -79,6 +81,10 @@ func TestWhoIsAskedForACheckpoint(t *testing.T) {
 		{"and what it runs is asked", "bash - HUP,INT,QUIT,USR1,USR2,TERM,XCPU 0 waits\npython bash USR1 100", "python"},
 		{"a shell with a trap for it", "sh - USR1 1 waits\nsleep sh - 0", "sh"},
 		{"a shell that hands it on to a program without a handler", "bash - USR1 0 waits\npython bash INT 100", ""},
+		{"a shell whose program has just started", "bash - USR1 0 waits\npython bash INT 0 large", ""},
+		{"a polling shell whose program is waiting", "bash - USR1 9 waits\nsleep bash - 0\npython bash INT 3 large", ""},
+		{"a shell whose program has a handler", "bash - USR1 1 waits\nsleep bash - 0\npython bash USR1 100 large", "bash"},
+		{"a large subshell", "bash1 - USR1 1 waits large\nbash2 bash1 - 0 forked large\nsleep bash2 - 0", "bash1"},
 		{"uv run", "uv - INT,TERM,USR1,USR2,HUP,QUIT,ALRM,WINCH 2\npython uv INT 100", ""},
 		{"uv run, long before it works", "uv - INT,TERM,USR1,USR2,HUP,QUIT,ALRM,WINCH 9\npython uv INT 0", ""},
 		{"uv run of a script with a handler", "uv - INT,TERM,USR1,USR2,HUP 2\npython uv USR1 100", "uv"},
