@@ -2,15 +2,15 @@ import type { inside as english } from "../en/inside";
 
 export const inside = {
   "resources": "자원 사용량",
-  "resources.what": "이 실험의 프로세스만 집계합니다. 머신에 여유가 있으면 할당분보다 많이 쓸 수 있습니다.",
+  "resources.what": "이 실험의 프로세스만 집계합니다. 머신에 여유가 있으면 몫보다 많이 쓸 수 있습니다.",
   "more": "자세히",
   "now": "현재",
   "peak": "최대",
-  "share": "할당분",
+  "share": "몫",
   "cores": "CPU 코어",
   "shm": "그중 공유 메모리",
   "totals": "CPU 시간 {time}(평균 {mean}코어) · 읽기 {read} · 쓰기 {written}",
-  "over": "메모리가 할당분을 넘은 적이 있습니다. 머신의 메모리가 부족해지면 가장 많이 넘은 실험이 중지됩니다.",
+  "over": "메모리가 몫을 넘은 적이 있습니다. 머신의 메모리가 부족해지면 가장 많이 넘은 실험이 중지됩니다.",
   "cpus": "코어",
   "cpus.what": "머신마다 예약할 코어 수입니다. 비워 두면 GPU 수에 비례하는 몫을 받습니다.",
   "memory.what": "머신마다 예약할 호스트 메모리입니다(예: 32G). 실험의 메모리 한도이기도 합니다.",
