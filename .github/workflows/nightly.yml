@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [user, properties, fuzz, faults, fsync, frameworks, containers, cgroups, travel]
+        step: [user, properties, fuzz, faults, fsync, frameworks, containers, cgroups, lab, travel]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
@@ -38,6 +38,9 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Keep the lab's overlay mounts off the container's own overlay
+        if: matrix.step == 'lab'
+        run: echo "TMPDIR=$RUNNER_TEMP" >>"$GITHUB_ENV"
       - run: .ci/nightly "$STEP"
         env:
           STEP: ${{ matrix.step }}
