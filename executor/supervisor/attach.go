@@ -82,13 +82,16 @@ func SignalSupervisor(l Life, sig unix.Signal) error {
 func Sweep(ctx context.Context, dir string, rec Record) error {
 	mark := markVar + "=" + Mark(rec.Nonce)
 	g := openGroup(dir, rec)
+	// An exiting process loses its environment before it releases its memory and GPUs.
+	killed := map[Proc]bool{}
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		found := len(g.Processes())
 		killGroup(g)
 		for _, s := range allProcs() {
-			if !hasEnv(s.PID, mark) {
+			if !killed[s.Proc] && !hasEnv(s.PID, mark) {
 				continue
 			}
+			killed[s.Proc] = true
 			found++
 			_ = signalProc(s.Proc, unix.SIGKILL) // gone already, or found again in the next look
 		}

@@ -199,3 +199,28 @@ func until(t *testing.T, ok func() bool) {
 		}
 	}
 }
+
+// An exiting process loses its mark before it has released its memory, which takes a large one
+// longer than the pause between two scans.
+func TestSweepWaitsForExitingProcesses(t *testing.T) {
+	const nonce = "the nonce of a large attempt"
+	c := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "bs=256M")
+	c.Env = []string{markVar + "=" + Mark(nonce)}
+	out, err := c.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Wait() })
+	if _, err := out.Read(make([]byte, 1)); err != nil { // dd writes once its buffer is full
+		t.Fatal(err)
+	}
+	if err := Sweep(t.Context(), t.TempDir(), Record{Token: "1-1", Nonce: nonce}); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := readStat(c.Process.Pid); err != nil || s.state != 'Z' {
+		t.Errorf("after Sweep, the process is %+v (%v), want a zombie", s, err)
+	}
+}
