@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -64,7 +64,7 @@ type machine struct {
 }
 
 func newMachine(t *testing.T, name string) *machine {
-	m := &machine{t: t, name: name, dir: t.TempDir(), tuning: quick(), addr: "127.0.0.1:0", gossip: "127.0.0.1:0"}
+	m := &machine{t: t, name: name, dir: t.TempDir(), tuning: quick(), addr: freeAddr(t), gossip: freeAddr(t)}
 	t.Cleanup(func() { m.stop(); m.watch.Wait() })
 	return m
 }
@@ -273,14 +273,14 @@ func submit(t *testing.T, m *machine, key string) uint64 {
 	return r.Experiments[0]
 }
 
+// freeAddr returns an address that no connection can take while its machine is stopped.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := processes.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return ln.Addr().String()
+	return addr
 }
 
 // probe returns the raft internals of a machine's member.
