@@ -82,7 +82,8 @@ func SignalSupervisor(l Life, sig unix.Signal) error {
 func Sweep(ctx context.Context, dir string, rec Record) error {
 	mark := markVar + "=" + Mark(rec.Nonce)
 	g := openGroup(dir, rec)
-	// An exiting process loses its environment before it releases its memory and GPUs.
+	// killed tracks processes until they have exited, because the kernel drops their environment,
+	// and with it the mark, before it releases their memory and devices.
 	killed := map[Proc]bool{}
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		found := len(g.Processes())

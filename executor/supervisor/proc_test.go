@@ -200,8 +200,8 @@ func until(t *testing.T, ok func() bool) {
 	}
 }
 
-// An exiting process loses its mark before it has released its memory, which takes a large one
-// longer than the pause between two scans.
+// An exiting process loses its mark before it has released its memory. Releasing dd's large buffer
+// takes longer than the pause between two scans.
 func TestSweepWaitsForExitingProcesses(t *testing.T) {
 	const nonce = "the nonce of a large attempt"
 	c := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "bs=256M")
