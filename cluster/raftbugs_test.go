@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +48,24 @@ func waitSameState(t *testing.T, a, b *machine) {
 	})
 }
 
+func transfer(t *testing.T, from, to *machine) error {
+	return from.member.newBalancer().carryOut(t.Context(), voters.Change{Do: voters.HandOff, ID: to.member.id})
+}
+
+// makeLeader transfers leadership to m from whichever of the others has it. Any voter can win after
+// a transfer that timed out.
+func makeLeader(t *testing.T, m *machine, others ...*machine) {
+	t.Helper()
+	eventually(t, m.name+" leads", func() bool {
+		for _, other := range others {
+			if other.member.IsLeader() {
+				_ = transfer(t, other, m) // retried
+			}
+		}
+		return m.member.IsLeader()
+	})
+}
+
 // Regression test for hashicorp/raft#695.
 func TestADeposedLeaderWritesNothingInItsSuccessorsTerm(t *testing.T) {
 	t.Parallel()
@@ -75,14 +93,11 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 		tuning.RPC, tuning.SlowDisk, tuning.DeadDisk = time.Minute, time.Hour, time.Hour
 	})
 	stuck, c := followers[0], followers[1]
-	transfer := func(from, to *machine) error {
-		return from.member.newBalancer().carryOut(t.Context(), voters.Change{Do: voters.HandOff, ID: to.member.id})
-	}
 	release := stuck.disk.Hang()
 	defer release()
 	submit(t, a, "the stuck voter lacks this")
 	for range 2 {
-		if transfer(a, stuck) == nil {
+		if transfer(t, a, stuck) == nil {
 			t.Fatal("a transfer to the stuck voter succeeded")
 		}
 	}
@@ -97,32 +112,51 @@ func TestRepeatedTransfersToAStuckVoterDoNotBlockALaterTerm(t *testing.T) {
 	})
 	release()
 	submit(t, a, "in between")
-	eventually(t, "the first leads again", func() bool {
-		_ = transfer(c, a) // retried
-		return a.member.IsLeader()
-	})
+	makeLeader(t, a, followers...)
 	submit(t, a, "in its next term")
 }
 
+// A write during the second transfer would cost the voter the election, and leave the cluster
+// without a leader until a timeout.
 func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
-	leader, followers := votingLab(t, steady)
-	to := followers[0]
-	transfer := func(ctx context.Context) error {
-		return leader.member.newBalancer().carryOut(ctx, voters.Change{Do: voters.HandOff, ID: to.member.id})
-	}
+	leader, followers := votingLab(t, func(tuning *Tuning) {
+		calm(tuning)
+		tuning.Lease, tuning.RPC, tuning.SlowDisk = tuning.Heartbeat, time.Minute, time.Hour
+	})
+	to, term := followers[0], leader.member.raft.CurrentTerm()
 	release := to.disk.Hang()
 	defer release()
 	submit(t, leader, "the voter lacks this")
-	if transfer(t.Context()) == nil {
+	if transfer(t, leader, to) == nil {
 		t.Fatal("a transfer to the stuck voter succeeded")
 	}
 	release()
-	eventually(t, "the voter leads", func() bool {
-		_ = transfer(t.Context()) // retried
-		return to.member.IsLeader()
+	defer keepSubmitting(t, leader)()
+	eventually(t, "the transfer succeeds", func() bool { return transfer(t, leader, to) == nil })
+	next, _ := leaderOf(t, append(followers, leader))
+	if got := next.member.raft.CurrentTerm(); next != to || got != term+1 {
+		t.Errorf("%s leads in term %d, want %s in term %d", next.name, got, to.name, term+1)
+	}
+}
+
+// keepSubmitting submits experiments on m until stop is called. Every submission must succeed.
+func keepSubmitting(t *testing.T, m *machine) (stop func()) {
+	var stopped atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; !stopped.Load(); i++ {
+			if r, err := m.member.Propose(t.Context(), submission(fmt.Sprint("load ", i))); err != nil || r.Refused() {
+				t.Errorf("submission %d: %+v, %v", i, r, err)
+				return
+			}
+		}
 	})
+	return func() {
+		stopped.Store(true)
+		writer.Wait()
+	}
 }
 
 // afterFirstWrite calls do after the first write of entries.
@@ -169,10 +203,7 @@ func TestASnapshotReplacesEntriesThatWereNeverCommitted(t *testing.T) {
 			away, leader := followers[0], followers[1]
 			noError(t, away.stop())
 			staleTerm := first.member.raft.CurrentTerm()
-			eventually(t, "the next term has begun", func() bool {
-				_ = first.member.newBalancer().carryOut(t.Context(), voters.Change{Do: voters.HandOff, ID: leader.member.id})
-				return leader.member.IsLeader()
-			})
+			makeLeader(t, leader, first)
 			for i := range 10 {
 				submit(t, leader, fmt.Sprint("committed ", i))
 			}

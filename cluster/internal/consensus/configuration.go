@@ -73,20 +73,28 @@ func (c *Node) VoteReleased(id string) (bool, error) {
 
 // AddVoter adds a voter or promotes a non-voter, and waits for the commit.
 func (c *Node) AddVoter(ctx context.Context, id, hostport string) error {
-	return c.await(ctx, c.raft.AddVoter(raft.ServerID(id), address(id, hostport), 0, enqueueLimit))
+	return c.commit(ctx, func() raft.Future {
+		return c.raft.AddVoter(raft.ServerID(id), address(id, hostport), 0, enqueueLimit)
+	})
 }
 
 // AddNonvoter adds a server that replicates the log without a vote, and waits for the commit.
 func (c *Node) AddNonvoter(ctx context.Context, id, hostport string) error {
-	return c.await(ctx, c.raft.AddNonvoter(raft.ServerID(id), address(id, hostport), 0, enqueueLimit))
+	return c.commit(ctx, func() raft.Future {
+		return c.raft.AddNonvoter(raft.ServerID(id), address(id, hostport), 0, enqueueLimit)
+	})
 }
 
 // DemoteVoter makes a voter a non-voter, and waits for the commit.
 func (c *Node) DemoteVoter(ctx context.Context, id string) error {
-	return c.await(ctx, c.raft.DemoteVoter(raft.ServerID(id), 0, enqueueLimit))
+	return c.commit(ctx, func() raft.Future {
+		return c.raft.DemoteVoter(raft.ServerID(id), 0, enqueueLimit)
+	})
 }
 
 // RemoveServer removes a server from the configuration, and waits for the commit.
 func (c *Node) RemoveServer(ctx context.Context, id string) error {
-	return c.await(ctx, c.raft.RemoveServer(raft.ServerID(id), 0, enqueueLimit))
+	return c.commit(ctx, func() raft.Future {
+		return c.raft.RemoveServer(raft.ServerID(id), 0, enqueueLimit)
+	})
 }

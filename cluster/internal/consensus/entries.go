@@ -19,7 +19,10 @@ const enqueueLimit = 2 * time.Second
 // Append submits an entry to the leader's log. The returned function waits until the entry is
 // committed and applied here. After an error the entry may still take effect; see NotAppended.
 func (c *Node) Append(ctx context.Context, data []byte) (wait func(context.Context) (Applied, error)) {
-	f := c.raft.Apply(data, untilDeadline(ctx, enqueueLimit))
+	var f raft.ApplyFuture
+	if err := c.transfers.unlessPaused(func() { f = c.raft.Apply(data, untilDeadline(ctx, enqueueLimit)) }); err != nil {
+		return func(context.Context) (Applied, error) { return Applied{}, err }
+	}
 	return func(ctx context.Context) (Applied, error) {
 		if err := c.await(ctx, f); err != nil {
 			return Applied{}, err
@@ -51,7 +54,18 @@ func NotAppended(err error) bool {
 }
 
 // Barrier commits an entry that changes nothing, and waits until all earlier ones are applied.
-func (c *Node) Barrier(ctx context.Context) error { return c.await(ctx, c.raft.Barrier(enqueueLimit)) }
+func (c *Node) Barrier(ctx context.Context) error {
+	return c.commit(ctx, func() raft.Future { return c.raft.Barrier(enqueueLimit) })
+}
+
+// commit enqueues one of raft's own entries and waits for the result.
+func (c *Node) commit(ctx context.Context, enqueue func() raft.Future) error {
+	var f raft.Future
+	if err := c.transfers.unlessPaused(func() { f = enqueue() }); err != nil {
+		return err
+	}
+	return c.await(ctx, f)
+}
 
 // Leads reports whether raft is in the leader state. Unlike Leadership.IsLeader, it ignores a
 // successor that was named while the disk hangs.

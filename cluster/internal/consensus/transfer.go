@@ -13,6 +13,9 @@ import (
 // handOverLimit bounds how long a stopping leader waits for its successor.
 const handOverLimit = 2 * time.Second
 
+// transferPoll is the interval at which retryTransfer checks its progress.
+const transferPoll = 2 * time.Millisecond
+
 // transferLimit allows one of raft's leadership transfers per voter and term.
 //
 // A transfer that times out can leave a request in the queue of the voter's replication goroutine.
@@ -21,6 +24,7 @@ const handOverLimit = 2 * time.Second
 type transferLimit struct {
 	mu    sync.Mutex        // held during a transfer
 	tried map[string]uint64 // the term of the last transfer to each voter
+	pause sync.RWMutex      // held by retryTransfer, and for reading while a write is enqueued
 }
 
 // HandOver transfers leadership to the most up-to-date voter, if this server leads and there is
@@ -53,23 +57,72 @@ func (c *Node) TransferTo(ctx context.Context, id string) error {
 		return fmt.Errorf("transfer leadership: node %s is not a server", id)
 	}
 	if c.transfers.tried[id] == c.CurrentTerm() {
-		return c.retryTransfer(servers[i])
+		return c.retryTransfer(ctx, servers[i])
 	}
 	err := c.await(ctx, c.raft.LeadershipTransferToServer(servers[i].ID, servers[i].Address))
 	c.transfers.tried[id] = c.CurrentTerm() // read last: the transfer may be in a later term
 	return err
 }
 
-// retryTransfer requests that a voter start an election, if it has the complete log. Unlike raft's
-// transfer it does not pause writes, so a stuck voter blocks nothing.
-func (c *Node) retryTransfer(to raft.Server) error {
-	if c.raft.State() != raft.Leader {
+// retryTransfer performs the steps of raft's transfer without its queue, within one election
+// timeout. Writes pause only once the voter has caught up, so a stuck voter does not block them.
+func (c *Node) retryTransfer(ctx context.Context, to raft.Server) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timing.Heartbeat)
+	defer cancel()
+	if err := c.awaitCatchUp(ctx, to.ID); err != nil {
+		return err
+	}
+	// A voter that lacks even one entry ends this term but loses the election.
+	c.transfers.pause.Lock()
+	defer c.transfers.pause.Unlock()
+	if err := c.await(ctx, c.raft.Barrier(untilDeadline(ctx, enqueueLimit))); err != nil {
+		return fmt.Errorf("transfer leadership: flush queued writes: %w", err)
+	}
+	if err := c.awaitCatchUp(ctx, to.ID); err != nil {
+		return err
+	}
+	if err := c.trans.askToStand(c.id, to); err != nil {
+		return err
+	}
+	if err := poll(ctx, func() bool { return !c.Leads() }); err != nil {
+		return fmt.Errorf("transfer leadership: node %s has not started an election: %w", to.ID, err)
+	}
+	return nil
+}
+
+// awaitCatchUp waits until a follower has all entries that are in the leader's log now.
+func (c *Node) awaitCatchUp(ctx context.Context, id raft.ServerID) error {
+	last := c.LastIndex()
+	if err := poll(ctx, func() bool { return !c.Leads() || c.follower(string(id)).Match >= last }); err != nil {
+		return fmt.Errorf("transfer leadership: node %s has not caught up: %w", id, err)
+	}
+	if !c.Leads() {
 		return raft.ErrNotLeader
 	}
-	if c.follower(string(to.ID)).Match < c.LastIndex() {
-		return fmt.Errorf("transfer leadership: node %s has not caught up", to.ID)
+	return nil
+}
+
+// poll waits until done returns true or ctx ends.
+func poll(ctx context.Context, done func() bool) error {
+	for !done() {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(transferPoll):
+		}
 	}
-	return c.trans.askToStand(c.id, to)
+	return nil
+}
+
+// unlessPaused calls enqueue, which passes a write to raft. During retryTransfer it rejects the
+// write instead, as raft does during its own transfer. All writes must go through it.
+func (t *transferLimit) unlessPaused(enqueue func()) error {
+	if !t.pause.TryRLock() {
+		return raft.ErrLeadershipTransferInProgress
+	}
+	defer t.pause.RUnlock()
+	enqueue()
+	return nil
 }
 
 // AskToStand asks the voter at hostport to start an election. It bypasses raft's main loop, so it
