@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -102,7 +103,7 @@ func TestOutputArrivesByteForByte(t *testing.T) {
 
 func TestEnvironmentAndInput(t *testing.T) {
 	b := newBench(t)
-	j := b.job("1-1", "sh", "-c", `cat; pwd; umask; ulimit -c; env; ls -l /proc/$$/fd | wc -l`)
+	j := b.job("1-1", "sh", "-c", `cat; pwd; umask; ulimit -c; env; echo descriptors:; ls /proc/self/fd`)
 	t.Setenv("SECRET_OF_THE_DAEMON", "1")
 	b.start(j)
 	b.wait("1-1")
@@ -117,9 +118,10 @@ func TestEnvironmentAndInput(t *testing.T) {
 			t.Errorf("the job's environment has %q:\n%s", bad, log)
 		}
 	}
-	lines := strings.Fields(log)
-	if n := lines[len(lines)-1]; n > "6" { // a head line, 0, 1, 2, and a shell's own one or two
-		t.Errorf("the job has %s descriptors, some of them ours", n)
+	want, err := exec.Command("ls", "/proc/self/fd").Output() // the test may have inherited some
+	check(t, err)
+	if _, got, _ := strings.Cut(log, "descriptors:\n"); got != string(want) {
+		t.Errorf("the job has descriptors %q, want %q", got, want)
 	}
 }
 
