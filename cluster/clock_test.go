@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,16 +96,7 @@ func TestNoMachineMovesTheClustersTime(t *testing.T) {
 		x.start(again)
 	}
 	m[2].start(ahead(again))
-	eventually(t, "the wrong one leads", func() bool {
-		leader, _ := leaderOf(t, m)
-		if leader == m[2] {
-			return true
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_ = leader.member.raft.TransferTo(ctx, m[2].member.id) // retried
-		return false
-	})
+	makeLeader(t, m[2], m[:2]...)
 	check(m[2], "it leads")
 	check(m[0], "another follows it")
 	heard := func(word string) {

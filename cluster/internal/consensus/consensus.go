@@ -34,7 +34,7 @@ type Node struct {
 	trans     *transport
 	wire      *wire
 	at        func(step string)
-	transfers transferLimit
+	transfers transferGuard
 	// terms tells of every gain and loss of leadership, in order. Raft blocks when nobody reads it.
 	terms chan bool
 	// leaders tells that the known leader may have changed.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // handOverLimit bounds how long a stopping leader waits for its successor.
@@ -16,12 +18,13 @@ const handOverLimit = 2 * time.Second
 // transferPoll is the interval at which retryTransfer checks its progress.
 const transferPoll = 2 * time.Millisecond
 
-// transferLimit allows one of raft's leadership transfers per voter and term.
+// transferGuard allows one of raft's leadership transfers per voter and term, and pauses writes
+// during later attempts, which use retryTransfer.
 //
 // A transfer that times out can leave a request in the queue of the voter's replication goroutine.
 // A second one then blocks on that queue, and if the term ends meanwhile, raft rejects every write
 // in all later terms of this server (hashicorp/raft#696).
-type transferLimit struct {
+type transferGuard struct {
 	mu    sync.Mutex        // held during a transfer
 	tried map[string]uint64 // the term of the last transfer to each voter
 	pause sync.RWMutex      // held by retryTransfer, and for reading while a write is enqueued
@@ -64,15 +67,16 @@ func (c *Node) TransferTo(ctx context.Context, id string) error {
 	return err
 }
 
-// retryTransfer performs the steps of raft's transfer without its queue, within one election
-// timeout. Writes pause only once the voter has caught up, so a stuck voter does not block them.
+// retryTransfer performs the steps of raft's transfer without the queue that can block. Writes
+// pause only once the voter has caught up. If it gets stuck after that, they resume after about one
+// election timeout.
 func (c *Node) retryTransfer(ctx context.Context, to raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timing.Heartbeat)
 	defer cancel()
 	if err := c.awaitCatchUp(ctx, to.ID); err != nil {
 		return err
 	}
-	// A voter that lacks even one entry ends this term but loses the election.
+	// Pause writes: if the voter lacked even one entry, it would depose this leader and then lose.
 	c.transfers.pause.Lock()
 	defer c.transfers.pause.Unlock()
 	if err := c.await(ctx, c.raft.Barrier(untilDeadline(ctx, enqueueLimit))); err != nil {
@@ -105,10 +109,8 @@ func (c *Node) awaitCatchUp(ctx context.Context, id raft.ServerID) error {
 // poll waits until done returns true or ctx ends.
 func poll(ctx context.Context, done func() bool) error {
 	for !done() {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(transferPoll):
+		if err := backoff.Sleep(ctx, transferPoll); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -116,7 +118,7 @@ func poll(ctx context.Context, done func() bool) error {
 
 // unlessPaused calls enqueue, which passes a write to raft. During retryTransfer it rejects the
 // write instead, as raft does during its own transfer. All writes must go through it.
-func (t *transferLimit) unlessPaused(enqueue func()) error {
+func (t *transferGuard) unlessPaused(enqueue func()) error {
 	if !t.pause.TryRLock() {
 		return raft.ErrLeadershipTransferInProgress
 	}
