@@ -25,7 +25,7 @@ func (n *Node) openArchive(context.Context) error {
 		Records: func(token string) string { return filepath.Dir(n.runner.LogPath(token)) },
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
 		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runfiles.Needed(n.member.State().View(), run.Token) },
-		Superseded: func(run runs.Ref) bool { return runfiles.Superseded(n.member.State().View(), run.Token) },
+		Superseded: func(run runs.Ref) (runs.Ref, bool) { return runfiles.Superseded(n.member.State().View(), run) },
 		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: func() map[archive.Digest]bool { return neededCode(n.member.State().View(), n.member.Now()) },
 	})
 	if err != nil {

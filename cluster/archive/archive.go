@@ -51,9 +51,9 @@ type Options struct {
 	// Resumable reports whether an unfinished experiment may resume from a run, whose copies are then
 	// not evicted. It may be nil.
 	Resumable func(runs.Ref) bool
-	// Superseded reports whether later attempts have replaced the checkpoints of a run, whose last
-	// copy may then be evicted. It may be nil.
-	Superseded func(runs.Ref) bool
+	// Superseded reports whether later attempts have passed a paused run, and returns the next one.
+	// The last copies of the checkpoints that it has received may then be evicted. It may be nil.
+	Superseded func(runs.Ref) (next runs.Ref, ok bool)
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
 }

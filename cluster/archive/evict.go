@@ -38,7 +38,7 @@ type evictor struct {
 	reader  *reader
 	logger  *slog.Logger
 
-	superseded func(runs.Ref) bool // Options.Superseded
+	superseded func(runs.Ref) (runs.Ref, bool) // Options.Superseded
 }
 
 // limits gives how much the archive may take and takes now, and how much of the disk is free and must stay free, in bytes.
@@ -194,10 +194,9 @@ func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
 		}
 		key := keyOf(v.run)
 		if asked[key] == nil {
-			asked[key] = ev.reader.others(ctx, v.run, ev.topo.places(v.run))
+			asked[key] = ev.dispensable(ctx, v.run)
 		}
-		shed := sheddable(v.entry.Path, v.entry.Content.Size) && ev.superseded != nil && ev.superseded(v.run)
-		if !shed && !asked[key](v.entry) || !ev.catalog.take(v.run) {
+		if !asked[key](v.entry) || !ev.catalog.take(v.run) {
 			continue
 		}
 		n, err := ev.catalog.drop(v.run, func(e store.Entry) bool { return e.Path == v.entry.Path && e.Content == v.entry.Content })
@@ -217,6 +216,21 @@ func (ev *evictor) evict(ctx context.Context, enough int64) (int64, error) {
 		ev.logger.Info("evicted copies that are unneeded or stored on other machines", "bytes", freed)
 	}
 	return freed, err
+}
+
+// dispensable returns a function that reports whether another machine has a file of a run, or a
+// later attempt has superseded it.
+func (ev *evictor) dispensable(ctx context.Context, run runs.Ref) func(store.Entry) bool {
+	var handedOn received
+	if ev.superseded != nil {
+		if next, ok := ev.superseded(run); ok {
+			handedOn, _ = ev.reader.receivedBy(ctx, next) // without the list, last copies stay
+		}
+	}
+	elsewhere := ev.reader.others(ctx, run, ev.topo.places(run))
+	return func(e store.Entry) bool {
+		return elsewhere(e) || handedOn.supersedes(e.Path, e.Content.Size, e.Modified)
+	}
 }
 
 // others asks some machines which files of a run they have, up to this one. Of those in the run's order only the ones before it count, so that no two

@@ -1,11 +1,7 @@
 package archive
 
 import (
-	"context"
-	"errors"
-	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/saves"
@@ -72,34 +68,4 @@ func (c *checkpointWatch) report(point *record, noRoom bool) *Saved {
 		}
 	}
 	return new(c.saved)
-}
-
-// sheddable reports whether a file of a superseded run is worth removing.
-func sheddable(name string, size int64) bool {
-	return size >= largeFile && saves.IsCheckpoint(name) && !saves.IsStream(name)
-}
-
-// Shed removes the large checkpoints of an ended run of this machine, and returns their number.
-// The caller ensures that later attempts have superseded them.
-func (a *Archive) Shed(ctx context.Context, run runs.Ref) (removed int, err error) {
-	t, err := a.files.findOwn(ctx, run)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	dir, err := OpenRunDir(a.files.runsDir, run)
-	if err != nil {
-		return 0, err
-	}
-	defer dir.Close()
-	for _, f := range t.files {
-		if sheddable(f.path, f.id.size) && !strings.HasPrefix(f.path, runs.Records+"/") {
-			err = errors.Join(err, dir.Remove(f.path))
-			removed++
-		}
-	}
-	published := Publisher{Records: a.files.records(run.Token.String())}
-	return removed, errors.Join(err, published.DropEnded(true, ""))
 }

@@ -1,6 +1,11 @@
 package runs
 
-import "time"
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+)
 
 // InheritedFile is the file in a run's directory that lists Inherited entries, as JSON. The job can
 // change it, so readers must not trust it.
@@ -10,7 +15,7 @@ const InheritedFile = ".cvlab-inherited"
 const MaxInherited = 64 << 20
 
 // Inherited describes a file as an attempt received it from an earlier one, or with its code. Only
-// metrics files and shared files are listed.
+// metrics files, shared files and large checkpoints are listed.
 type Inherited struct {
 	Path     string    `json:"path"`
 	Size     int64     `json:"size"`
@@ -33,4 +38,17 @@ type Prefix struct {
 // Unchanged reports whether the file still has the size and modification time that it came with.
 func (i Inherited) Unchanged(size int64, modified time.Time) bool {
 	return i.Size == size && i.Modified.Equal(modified)
+}
+
+// ReadInherited parses the content of an InheritedFile, and returns its entries by path.
+func ReadInherited(r io.Reader) (map[string]Inherited, error) {
+	var list []Inherited
+	if err := json.NewDecoder(io.LimitReader(r, MaxInherited)).Decode(&list); err != nil {
+		return nil, fmt.Errorf("read %s: %w", InheritedFile, err)
+	}
+	files := make(map[string]Inherited, len(list))
+	for _, f := range list {
+		files[f.Path] = f
+	}
+	return files, nil
 }

@@ -146,3 +146,35 @@ func TestPauseSurvivesATornSave(t *testing.T) {
 	}
 	t.Logf("the paused attempt left %q", l.file(client.FilesQuery{ID: long, Attempt: 1}, "checkpoint.json"))
 }
+
+// No attempt inherits __pycache__, which stands for all reasons why a file is not handed on.
+func TestPauseKeepsWhatWasNotHandedOn(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := newSharedLab(t, 24).sliced()
+	long := l.start("ana", `if [ -e last.pt ]; then
+			for i in 7 8 9 10; do echo "epoch $i/50"; done
+			await end; exit
+		fi
+		for i in 1 2 3 4 5 6; do echo "epoch $i/50"; done
+		head -c 2M /dev/zero > init.pt
+		mkdir __pycache__; cp init.pt __pycache__/model.pt
+		await save
+		while [ -d "$GATES" ]; do echo 6 > last.pt; sleep 1.5; done`, resumable)
+	short := l.askForPause(long)
+	l.open(long, "save")
+	l.WaitStatus(short, fsm.Completed)
+	if got := l.verdict(long); got != fsm.VerdictResumed {
+		t.Fatalf("the verdict is %q", got)
+	}
+	l.complete(long, fsm.ClassPaused)
+	until(t, "the removal of the inherited checkpoint", func(context.Context) bool {
+		paused := l.attempts(long)[0]
+		return paused.DiskFinal && paused.DiskBytes < 3<<20
+	})
+	for attempt, name := range map[int]string{1: "__pycache__/model.pt", 2: "init.pt"} {
+		if got := l.file(client.FilesQuery{ID: long, Attempt: attempt}, name); len(got) != 2<<20 {
+			t.Errorf("%s of attempt %d has %d bytes", name, attempt, len(got))
+		}
+	}
+}

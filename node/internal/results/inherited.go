@@ -2,8 +2,6 @@ package results
 
 import (
 	"context"
-	"encoding/json"
-	"io"
 	"sync"
 	"time"
 
@@ -35,14 +33,7 @@ func (f runFiles) Inherited(ctx context.Context) map[string]runs.Inherited {
 		return nil
 	}
 	defer file.Close()
-	var list []runs.Inherited
-	if json.NewDecoder(io.LimitReader(file, runs.MaxInherited)).Decode(&list) != nil {
-		return nil
-	}
-	l.files = make(map[string]runs.Inherited, len(list))
-	for _, x := range list {
-		l.files[x.Path] = x
-	}
+	l.files, _ = runs.ReadInherited(file) // a damaged list counts as missing
 	return l.files
 }
 

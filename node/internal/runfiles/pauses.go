@@ -65,31 +65,40 @@ func Needed(v fsm.View, token fsm.Token) bool {
 	return !pausedAgain || later[0].Verdict == fsm.VerdictStartedOver
 }
 
-// Superseded reports whether the checkpoints of an attempt exist only because it was paused: later
-// attempts have inherited and passed them, and none can fall back on them.
-func Superseded(v fsm.View, token fsm.Token) bool {
-	a := v.Attempt(token)
+// Superseded reports whether later attempts have passed a paused run, so that none can fall back on
+// it. It returns the same rank of the next attempt, which may not have received all of its files.
+func Superseded(v fsm.View, run runs.Ref) (next runs.Ref, ok bool) {
+	a := v.Attempt(run.Token)
 	if a == nil || a.Class != fsm.ClassPaused || holdsPublished(v, a) {
-		return false
+		return runs.Ref{}, false
 	}
 	later, e := successors(v, a), v.Experiment(a.Experiment)
 	if e == nil || !passed(a, later) {
-		return false
+		return runs.Ref{}, false
 	}
 	if slices.ContainsFunc(later, func(next *fsm.Attempt) bool { return next.Restored == nil || !intact(next.Restored) }) {
-		return false // the newest attempt may lack files that only this one has
+		return runs.Ref{}, false // the newest attempt may lack files that only this one has
 	}
-	return e.Status == fsm.Completed || len(later) >= 2
+	rank := a.Rank(run.Node)
+	if rank < 0 || rank >= len(later[0].Parts()) {
+		return runs.Ref{}, false
+	}
+	return runs.OfRank(later[0], rank), e.Status == fsm.Completed || len(later) >= 2
 }
 
 // shed removes the superseded checkpoints of an attempt of this machine, and reports whether there
 // were any. Otherwise every pause would leave another copy of all the checkpoints of a run.
 func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 	rank := a.Rank(d.Member.ID())
-	if rank < 0 || d.lean[a.Token] || !Superseded(v, a.Token) {
+	if rank < 0 || d.lean[a.Token] {
 		return false
 	}
-	removed, err := d.Archive.Shed(ctx, runs.OfRank(a, rank))
+	run := runs.OfRank(a, rank)
+	next, superseded := Superseded(v, run)
+	if !superseded {
+		return false
+	}
+	removed, err := d.Archive.Shed(ctx, run, next)
 	if d.lean[a.Token] = true; err != nil && ctx.Err() == nil {
 		d.Logger.WarnContext(ctx, "could not remove all superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
 	}

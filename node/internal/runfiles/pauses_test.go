@@ -1,11 +1,9 @@
 package runfiles
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -64,7 +62,12 @@ func TestRetentionOfPauses(t *testing.T) {
 	} {
 		f, got := fixture.NewReplica(t), ""
 		for _, token := range playAttempts(f, story) {
-			switch needed, superseded := Needed(f.View(), token), Superseded(f.View(), token); {
+			run := runs.Of(f.View().Attempt(token))
+			next, superseded := Superseded(f.View(), run)
+			if superseded && next.Attempt != run.Attempt+1 {
+				t.Errorf("%s: attempt %d is superseded by attempt %d", story, run.Attempt, next.Attempt)
+			}
+			switch needed := Needed(f.View(), token); {
 			case needed && superseded:
 				got += "!"
 			case needed:
@@ -79,26 +82,4 @@ func TestRetentionOfPauses(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", story, got, want)
 		}
 	}
-}
-
-func TestShedRemovesOnlyLargeCheckpoints(t *testing.T) {
-	dir, large := t.TempDir(), strings.Repeat("x", 1<<20)
-	at := filepath.Join(dir, "runs", "7", "2")
-	fixture.WriteFiles(t, at, map[string]string{"out/last.pt": large, "small.pt": "x", "log.csv": large, "video.mp4": large})
-	fixture.WriteFiles(t, filepath.Join(dir, "records"), map[string]string{"out.log": large})
-	a, err := archive.New(archive.Options{
-		Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: "a", Logger: fixture.Quiet(),
-		Records: func(string) string { return filepath.Join(dir, "records") },
-	})
-	fixture.Must(t, err)
-	removed, err := a.Shed(t.Context(), runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 9}, Experiment: 7, Attempt: 2, Node: "a"})
-	if err != nil || removed != 1 || fixture.HasFile(at, "out", "last.pt") {
-		t.Errorf("removed %d files, %v; want out/last.pt", removed, err)
-	}
-	for _, name := range []string{"small.pt", "log.csv", "video.mp4", "../../../records/out.log"} {
-		if !fixture.HasFile(at, name) {
-			t.Errorf("%s is gone", name)
-		}
-	}
-	fixture.Must(t, a.Close())
 }

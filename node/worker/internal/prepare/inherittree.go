@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -126,7 +127,7 @@ func install(gathered, run string, shared map[string]bool) (newest time.Time, er
 	var list []runs.Inherited
 	left := int64(maxParsedBytes)
 	err = walkFiles(gathered, func(name string, info fs.FileInfo) error {
-		if existing, err := os.Lstat(filepath.Join(run, name)); err == nil && keepPrepared(name, existing, info) {
+		if displaced(run, name, info) {
 			return nil
 		}
 		if info.Mode().IsRegular() && info.ModTime().After(newest) {
@@ -143,7 +144,7 @@ func install(gathered, run string, shared map[string]bool) (newest time.Time, er
 				return err
 			}
 		}
-		if measures || f.Shared {
+		if measures || f.Shared || archive.Sheddable(name, f.Size) {
 			list = append(list, f)
 		}
 		return nil
@@ -157,6 +158,17 @@ func install(gathered, run string, shared map[string]bool) (newest time.Time, er
 		}
 	}
 	return newest, moveInto(gathered, run, keepPrepared)
+}
+
+// displaced reports whether a gathered file gives way to an entry that was prepared in the run
+// directory, under its own name or that of its top directory.
+func displaced(run, name string, info fs.FileInfo) bool {
+	top, _, _ := strings.Cut(name, "/")
+	if existing, err := os.Lstat(filepath.Join(run, top)); err == nil && !existing.IsDir() {
+		name = top
+	}
+	existing, err := os.Lstat(filepath.Join(run, name))
+	return err == nil && keepPrepared(name, existing, info)
 }
 
 func fingerprint(name string, of *runs.Inherited, parse bool) error {
