@@ -110,7 +110,9 @@ func (a *Account) Confine() error {
 	if a == nil {
 		return nil
 	}
-	_, _ = unix.KeyctlJoinSessionKeyring("") // some kernels have no keyring support
+	if err := joinNewKeyring(); err != nil {
+		return err
+	}
 	if err := DropCapabilities(); err != nil {
 		return err
 	}
@@ -126,6 +128,19 @@ func (a *Account) Confine() error {
 		return fmt.Errorf("forbid new privileges: %w", err)
 	}
 	return nil
+}
+
+// joinNewKeyring replaces the calling thread's session keyring with an empty, anonymous one.
+func joinNewKeyring() error {
+	// The name must be NULL, which unix.KeyctlJoinSessionKeyring cannot pass.
+	_, err := unix.KeyctlInt(unix.KEYCTL_JOIN_SESSION_KEYRING, 0, 0, 0, 0)
+	if err == nil {
+		return nil
+	}
+	if _, denied := unix.KeyctlGetKeyringID(unix.KEY_SPEC_SESSION_KEYRING, false); denied != nil {
+		return nil // the kernel or the container offers no keyrings, so none is shared
+	}
+	return fmt.Errorf("create a session keyring: %w; check the quotas in /proc/sys/kernel/keys", err)
 }
 
 // DropCapabilities clears the capabilities that the calling thread would pass on to a program.
