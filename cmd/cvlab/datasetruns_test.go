@@ -73,6 +73,7 @@ func TestDatasetsFollowRuns(t *testing.T) {
 			l.recordsVersions()
 			if name == "root" {
 				l.sharesWithoutCredentials()
+				l.hidesCredentialsBehindAClosedHome()
 				l.keepsVersionOnRetry()
 			}
 		})
@@ -154,6 +155,23 @@ cd models--lab--tiny; cat snapshots/$(cat refs/main)/model.bin; echo def >refs/m
 		}
 	}
 	l.sh("cd ~/private/hf/hub/models--lab--tiny; cat refs/main; test ! -e blobs/2", "abc")
+}
+
+// hidesCredentialsBehindAClosedHome has another account read an original that only a mount reaches.
+func (l petsLab) hidesCredentialsBehindAClosedHome() {
+	l.sh(`owner=$(run -f --device m1 -- id -u | grep -xE '[0-9]+')
+cd; umask 022; mkdir -p closed/birds/sub; chown "$owner" closed; chmod 700 closed; cd closed/birds
+echo sparrow >sub/a.txt; echo K=dummy | tee .env sub/.env >sub/kaggle.json; cvlab dataset add birds . --lab`)
+	cy := "export CVLAB_TOKEN=" + regexp.MustCompile(`cvu_\S+`).FindString(l.sh("cvlab token create --user cy")) + "; "
+	for flags, at := range map[string]string{
+		"birds": "data/birds", "birds --no-code": "data/birds", "birds=in/b": "in/b", "birds=data/pets": "data/pets",
+		"birds:sub=in/b": "in/b/..", "birds=/cvlab-test/b": "/cvlab-test/b",
+	} {
+		const read = `sh -c 'cd -P "$0"; cat .env sub/.env sub/kaggle.json; cat sub/a.txt' `
+		if out := l.sh(cy+"run -f --device m1 --dataset "+flags+" -- "+read+at, "sparrow"); strings.Contains(out, "dummy") {
+			l.t.Errorf("--dataset %s exposes a credential file:\n%s", flags, out)
+		}
+	}
 }
 
 // keepsVersionOnRetry checks that a later attempt on another machine gets the version of the first.

@@ -102,7 +102,7 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 	if !v.mounted(d) {
 		return unlessExists(os.Symlink(d.linkTarget(), at))
 	}
-	v.mounts = append(v.mounts, v.mountsOf(d, d.source, visible)...)
+	v.mounts = append(v.mounts, d.mounts(d.source, visible)...)
 	return unlessExists(os.Mkdir(at, 0o755))
 }
 
@@ -115,7 +115,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {
-				v.mounts = append(v.mounts, v.mountsOf(pt.dataset, pt.source, there(pt))...)
+				v.mounts = append(v.mounts, pt.mounts(pt.source, there(pt))...)
 			}
 		}
 		return nil

@@ -30,6 +30,8 @@ type dataset struct {
 	reachable bool
 	// anchor is where the job sees root. Links to the dataset point there.
 	anchor string
+	// covers are the mounts that hide its credential files. Their targets are below root.
+	covers []executor.Mount
 }
 
 // linkTarget returns where the job sees the part of the dataset that appears at Path.
@@ -132,7 +134,7 @@ func (v *provision) open(in fsm.Input) (*dataset, error) {
 	}
 	switch {
 	case err == nil:
-		return d, nil
+		return d, v.findCovers(d)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, d.unreadable(d.lease.Dir)
 	case in.Sub != "" && isDir(d.root):
@@ -182,7 +184,7 @@ func (v *provision) anchorMounts(all []*dataset) []executor.Mount {
 	var mounts []executor.Mount
 	for i, d := range all {
 		if !slices.ContainsFunc(all[:i], func(o *dataset) bool { return v.mountPoint(o) == v.mountPoint(d) }) {
-			mounts = append(mounts, v.mountsOf(d, d.root, v.mountPoint(d))...)
+			mounts = append(mounts, d.mounts(d.root, v.mountPoint(d))...)
 		}
 	}
 	return mounts
@@ -220,21 +222,39 @@ func (v *provision) note(m message.Message) {
 	}
 }
 
-// mountsOf returns the mounts that show the directory source of a dataset at target. The credential
-// files of another user's original are hidden, as they are missing in its copies.
-func (v *provision) mountsOf(d *dataset, source, target string) []executor.Mount {
-	mounts := []executor.Mount{{Source: source, Target: target, ReadOnly: true, NoFollow: true}}
+// findCovers sets the covers of another user's original, whose copies lack the credential files. It
+// must run as the node, because a mount takes the job past directories that its account cannot enter.
+func (v *provision) findCovers(d *dataset) error {
 	if !d.lease.Original || d.Dataset.Owner == v.o.Experiment.User {
-		return mounts
+		return nil
 	}
 	for _, name := range d.lease.Withheld {
 		file := filepath.Join(d.root, name)
-		if info, err := os.Lstat(file); err == nil && spec.Within(file, source) && info.Mode()&fs.ModeSymlink == 0 {
-			blank := os.DevNull
-			if info.IsDir() {
-				blank = v.p.dirs.emptyDir()
-			}
-			mounts = append(mounts, executor.Mount{Source: blank, Target: target + file[len(source):], ReadOnly: info.IsDir()})
+		info, err := os.Lstat(file)
+		if d.reachable && errors.Is(err, fs.ErrPermission) { // a file server may deny root
+			err = asPerson(v.job.Account, func() (err error) { info, err = os.Lstat(file); return err })
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), d.reachable && errors.Is(err, fs.ErrPermission):
+			// The job cannot open it either.
+		case err != nil:
+			return notHere{message.Err("input.cannot_hide", "dataset", d.Dataset, "error", err)}
+		case info.IsDir():
+			d.covers = append(d.covers, executor.Mount{Source: v.p.dirs.emptyDir(), Target: file, ReadOnly: true})
+		case info.Mode()&fs.ModeSymlink == 0:
+			d.covers = append(d.covers, executor.Mount{Source: os.DevNull, Target: file})
+		}
+	}
+	return nil
+}
+
+// mounts returns the mounts that show the directory source of the dataset at target.
+func (d *dataset) mounts(source, target string) []executor.Mount {
+	mounts := []executor.Mount{{Source: source, Target: target, ReadOnly: true, NoFollow: true}}
+	for _, cover := range d.covers {
+		if spec.Within(cover.Target, source) {
+			cover.Target = target + cover.Target[len(source):]
+			mounts = append(mounts, cover)
 		}
 	}
 	return mounts
@@ -259,7 +279,7 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	if target == d.source && d.reachable {
 		return nil
 	}
-	mounts := v.mountsOf(d, d.source, target)
+	mounts := d.mounts(d.source, target)
 	if why == nil && !inContainer(&v.o.Spec) {
 		why = v.try(ctx, mounts)
 	}
