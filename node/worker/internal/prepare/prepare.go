@@ -93,9 +93,10 @@ type Result struct {
 	Restored *fsm.Restored
 	Clean    message.Message
 
-	estate   estate
-	recalled recalled
-	unusable bool // no published checkpoint could be fetched
+	estate     estate
+	recalled   recalled
+	resumeCopy resumeCopy
+	unusable   bool // no published checkpoint could be fetched
 
 	datasetMounts []executor.Mount
 	notes         []message.Message // for the beginning of the job's output

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -53,7 +52,7 @@ func (r *resumer) resume(ctx context.Context, o Request, res *Result) error {
 	err := o.whileWanted(ctx, r.replica, func(ctx context.Context) error {
 		at, from, err := r.fetchNewest(ctx, o, job.Dir, res)
 		if at != "" {
-			res.Resumed = from
+			res.Resumed, res.resumeCopy = from, describeCopy(at)
 			job.Env = append(job.Env, "CVLAB_RESUME_FROM="+at)
 		}
 		return err
@@ -161,11 +160,12 @@ type origin struct {
 	fsm.Resumed
 	Restored *fsm.Restored   `json:"restored,omitempty"`
 	Clean    message.Message `json:"clean,omitzero"`
+	Copy     resumeCopy      `json:"copy,omitzero"`
 }
 
 // noteOrigin records what an attempt starts with, for a daemon that finds it already prepared.
 func (l *Layout) noteOrigin(_ context.Context, o Request, res *Result) error {
-	note := origin{Restored: res.Restored, Clean: res.Clean}
+	note := origin{Restored: res.Restored, Clean: res.Clean, Copy: res.resumeCopy}
 	if res.Resumed != nil {
 		note.Resumed = *res.Resumed
 	}
@@ -186,27 +186,6 @@ func (l *Layout) readOrigin(experiment uint64, attempt int) Result {
 		res.Resumed = &note.Resumed
 	}
 	return res
-}
-
-// dropCopy removes what an ended attempt began from: it is as large as a checkpoint, and the original is elsewhere. It stays if the job
-// has published something out of it.
-func (r *resumer) dropCopy(ctx context.Context, token fsm.Token) {
-	v := r.replica.View()
-	a := v.Attempt(token)
-	if a == nil || a.Resumed == nil {
-		return
-	}
-	if p := a.On(r.replica.ID()); p == nil || p.Open() {
-		return
-	}
-	for _, k := range v.Checkpoints(a.Experiment) {
-		if k.Token == token && (k.Path == ResumeDir || strings.HasPrefix(k.Path, ResumeDir+"/")) {
-			return
-		}
-	}
-	if err := os.RemoveAll(filepath.Join(r.dirs.RunDir(a.Experiment, a.Number), ResumeDir)); err != nil {
-		r.logger.InfoContext(ctx, "failed to remove the checkpoint copy that the attempt resumed from", "token", token.String(), "error", err)
-	}
 }
 
 func remove(path string) error {
