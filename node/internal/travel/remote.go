@@ -79,6 +79,10 @@ func (s *Service) evictOp() operation[string, struct{}] {
 	return operation[string, struct{}]{"/trees/evict", s.evictOnRequest}
 }
 
+func (s *Service) verifyOp() operation[string, verification] {
+	return operation[string, verification]{"/trees/verify", s.verifyOnRequest}
+}
+
 func (s *Service) statusOp() operation[struct{}, server.CacheStatus] {
 	return operation[struct{}, server.CacheStatus]{"/trees/status", s.status}
 }
@@ -88,6 +92,7 @@ func (s *Service) Mount(mux *http.ServeMux) {
 	s.startOp().mount(mux)
 	s.queryOp().mount(mux)
 	s.evictOp().mount(mux)
+	s.verifyOp().mount(mux)
 	s.statusOp().mount(mux)
 }
 
@@ -112,6 +117,11 @@ func (s *Service) Evict(ctx context.Context, node, tree string) error {
 func (s *Service) evictOnRequest(ctx context.Context, tree string) (struct{}, error) {
 	id, err := trees.ParseID(tree)
 	if err == nil {
+		// The state refuses once it knows that the original is lost. One that is offline or slow to
+		// check does not overrule the user.
+		limited, cancel := context.WithTimeout(ctx, verifyWait)
+		defer cancel()
+		_ = s.confirmOriginal(limited, id)
 		err = s.drop(ctx, id)
 	}
 	if errors.Is(err, errRefused) {

@@ -259,7 +259,7 @@ func (s *Service) evictOne(ctx context.Context, victims []trees.ID, tried map[tr
 			s.o.Logger.InfoContext(ctx, "evicted a copy to make room", "tree", id)
 			return true
 		}
-		if !errors.Is(err, errRefused) && !errors.Is(err, trees.ErrInUse) {
+		if !errors.Is(err, errRefused) && !errors.Is(err, errUnverified) && !errors.Is(err, trees.ErrInUse) {
 			s.o.Logger.InfoContext(ctx, "could not evict a copy", "tree", id, "error", err)
 			return false
 		}
@@ -281,6 +281,9 @@ func (s *Service) claim(id trees.ID) bool {
 
 // evict deletes a copy once the state has agreed.
 func (s *Service) evict(ctx context.Context, id trees.ID) error {
+	if err := s.confirmOriginal(ctx, id); err != nil {
+		return err
+	}
 	if err := s.drop(ctx, id); err != nil {
 		return err
 	}
