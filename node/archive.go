@@ -26,7 +26,7 @@ func (n *Node) openArchive(context.Context) error {
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
 		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runfiles.Needed(n.member.State().View(), run.Token) },
 		Superseded: func(run runs.Ref) (runs.Ref, bool) { return runfiles.Superseded(n.member.State().View(), run) },
-		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: func() map[archive.Digest]bool { return neededCode(n.member.State().View(), n.member.Now()) },
+		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: n.neededCode,
 	})
 	if err != nil {
 		return err
@@ -54,14 +54,21 @@ func (n *Node) jobState(token string) archive.Job {
 	return archive.JobFailed
 }
 
-// keepCode is how long the code of a run that has ended is kept, however little room there is.
+// keepCode is how long after its end the code of an experiment without files is protected.
 const keepCode = 30 * 24 * time.Hour
 
-// neededCode gives the shipped code of all that waits, runs, or has ended lately.
+// neededCode implements archive.Options.Code.
+func (n *Node) neededCode() (needed map[archive.Digest]bool, complete bool) {
+	freshness, _ := n.member.Freshness()
+	return neededCode(n.member.State().View(), n.member.Now()), freshness == cluster.Fresh
+}
+
+// neededCode returns the shipped code of the experiments that are unfinished, recent, or still have
+// their files. A run directory keeps only the code files that its job has changed.
 func neededCode(v fsm.View, now time.Time) map[archive.Digest]bool {
 	needed := map[archive.Digest]bool{}
 	for e := range v.Experiments() {
-		if e.Status.Ended() && now.Sub(e.EndedAt) > keepCode {
+		if e.Status.Ended() && !e.HasFiles() && now.Sub(e.EndedAt) > keepCode {
 			continue
 		}
 		if s := v.Spec(e); s.Code != "" && v.CodeDeletedAt(s.Code) == 0 {

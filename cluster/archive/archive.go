@@ -43,8 +43,9 @@ type Options struct {
 	Rate int64
 	// Size is how much the copies of others' files may take here, in bytes; 0 means a fifth of the disk.
 	Size int64
-	// Code gives the trees that something that waits or runs needs, or that ran lately; nil means all. Others may be given up for room.
-	Code func() map[Digest]bool
+	// Code returns the trees that experiments need. The others may be evicted, unless the list is
+	// incomplete because the replica lags. If Code is nil, all are needed.
+	Code func() (needed map[Digest]bool, complete bool)
 	// Job returns the state of an attempt's processes on this machine. If nil, there are no restore
 	// points.
 	Job func(token string) Job

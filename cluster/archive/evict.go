@@ -29,8 +29,8 @@ const (
 // evictor removes copies, to stay within the size limit or because their run was deleted.
 type evictor struct {
 	dir     string
-	budget  int64                  // Options.Size
-	code    func() map[Digest]bool // Options.Code
+	budget  int64                          // Options.Size
+	code    func() (map[Digest]bool, bool) // Options.Code
 	store   *store.Store
 	topo    *topology
 	catalog *catalog
@@ -320,13 +320,17 @@ func (ev *evictor) dropPoints() (dropped int, err error) {
 // youngTree is for how long a tree stays that nothing needs yet: it was just shipped, and is submitted next.
 const youngTree = 24 * time.Hour
 
-// dropTrees gives up all trees that nothing needs, and says how many. The runs that had them keep their own copy of the code.
+// dropTrees gives up all trees that nothing needs, and says how many.
 func (ev *evictor) dropTrees() (int, error) {
 	if ev.code == nil {
 		return 0, nil
 	}
 	trees, err := ev.trees.list()
-	needed, dropped := ev.code(), 0
+	needed, complete := ev.code()
+	if !complete {
+		return 0, err
+	}
+	dropped := 0
 	for _, d := range trees {
 		info, err := os.Stat(ev.trees.treePath(d))
 		if err != nil || needed[d] || time.Since(info.ModTime()) < youngTree {

@@ -64,7 +64,10 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 func TestUnneededCodeIsGivenUp(t *testing.T) {
 	var needed atomic.Pointer[map[Digest]bool]
 	needed.Store(&map[Digest]bool{})
-	l := newLab(t, 2, func(o *Options) { o.Code = func() map[Digest]bool { return *needed.Load() } })
+	var caughtUp atomic.Bool
+	l := newLab(t, 2, func(o *Options) {
+		o.Code = func() (map[Digest]bool, bool) { return *needed.Load(), caughtUp.Load() }
+	})
 	m := l.machines["a"]
 	save := func(text string, age time.Duration) Digest {
 		d, err := m.Save(t.Context(), files(map[string]string{"train.py": text}))
@@ -78,7 +81,11 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 		return d
 	}
 	used, old, fresh := save("used", 100*youngTree), save("old", 100*youngTree), save("fresh", 0)
+	if n, err := m.evictor.dropTrees(); n != 0 || err != nil {
+		t.Fatalf("a machine whose replica lags evicted %d trees, %v", n, err)
+	}
 	needed.Store(&map[Digest]bool{used: true})
+	caughtUp.Store(true)
 	if _, err := m.evictor.evict(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ var ErrTooLarge = errors.New("it is too large")
 // treeStore stores code trees and exchanges them with other machines.
 type treeStore struct {
 	dir       string
-	code      func() map[Digest]bool // Options.Code
+	code      func() (map[Digest]bool, bool) // Options.Code
 	store     *store.Store
 	topo      *topology
 	transport *transport

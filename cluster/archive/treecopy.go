@@ -39,7 +39,7 @@ func (ts *treeStore) repairTrees(ctx context.Context, node string, present []str
 	q := question{Ask: askHas}
 	needed := func(Digest) bool { return true }
 	if ts.code != nil {
-		code := ts.code()
+		code, _ := ts.code()
 		needed = func(d Digest) bool { return code[d] } // peers may have evicted the rest
 	}
 	for _, d := range trees {
