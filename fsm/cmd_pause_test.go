@@ -16,7 +16,7 @@ type slicingScenario struct {
 	play func(*testing.T) *lab
 }
 
-// slicingScenarios returns the scenarios of version 17. Each checks its rules and returns its lab,
+// slicingScenarios returns the scenarios of time-slicing. Each checks its rules and returns its lab,
 // so that its log can be recorded.
 func slicingScenarios() []slicingScenario {
 	return []slicingScenario{
@@ -24,6 +24,7 @@ func slicingScenarios() []slicingScenario {
 		{"growth", pausesAreBounded}, {"checkpoints", pauseCheckpointsAreKept}, {"terms", termsAreFixed},
 		{"borrowing", borrowedGPUsReturn}, {"learning", programsAreLearned}, {"records", recordsAreBounded},
 		{"charges", chargesFollowTerms}, {"high", highCanBeRestricted}, {"privacy", pausesKeepPrivacy},
+		{"raise", raiseDropsEvidenceByName},
 	}
 }
 

@@ -16,7 +16,7 @@ type Resumability string
 // Values of Resumability. Only the first three allow a pause.
 const (
 	ResumableDeclared Resumability = "declared" // its owner says so
-	ResumableObserved Resumability = "observed" // its program has been seen to resume
+	ResumableObserved Resumability = "observed" // it or its sweep has been seen to resume
 	ResumableRetained Resumability = "retained" // its owner opted out after it got its GPUs
 
 	ResumableUnknown     Resumability = "unknown" // neither declared nor observed
@@ -103,7 +103,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 		return ResumableStartedOver
 	case option == ResumableYes:
 		return ResumableDeclared
-	case option == ResumableAuto && seen == VerdictResumed:
+	case option == ResumableAuto && seen == VerdictResumed && v.batchResumed(e):
 		return ResumableObserved
 	case e.StaysResumable:
 		return ResumableRetained
@@ -236,6 +236,7 @@ func (c *ReportResume) apply(t *tx) Result {
 		e.Discount = 0
 	}
 	t.recordVerdict(e, c.Verdict)
+	t.setBatchResumed(e, c.Verdict == VerdictResumed)
 	t.putExperiment(e)
 	t.releasePassed(e)
 	t.reviewPauses()
@@ -311,6 +312,7 @@ func (c *ForgetResume) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.resume_record_not_found", "experiment", e.ID))
 	}
 	t.drop(record)
+	t.setBatchResumed(e, false)
 	t.putExperiment(e)
 	t.reviewPauses()
 	r := ok()

@@ -27,10 +27,13 @@ func (l *lab) observe(id uint64, v fsm.Verdict) {
 
 func programsAreLearned(t *testing.T) *lab {
 	l := slicingLab(t)
-	id, yes := l.submitWith(undeclared), l.submitWith(declared)
+	id, yes := l.submitFor("ana", 2, 0, undeclared), l.submitWith(declared)
 	l.wantResumable(t, id, fsm.ResumableUnknown)
 	l.observe(l.submitWith(undeclared), fsm.VerdictResumed)
+	l.wantResumable(t, id, fsm.ResumableUnknown) // the script's name is no evidence
+	l.observe(id+1, fsm.VerdictResumed)
 	l.wantResumable(t, id, fsm.ResumableObserved)
+	l.wantResumable(t, l.submitWith(undeclared), fsm.ResumableUnknown)
 	l.wantResumable(t, l.submitFor("bob", 1, 0, undeclared), fsm.ResumableUnknown)
 	l.wantResumable(t, l.submitWith(func(s *fsm.Spec) { s.Command = []string{"python", "eval.py"} }), fsm.ResumableUnknown)
 	l.wantResumable(t, l.submitWith(func(s *fsm.Spec) { undeclared(s); s.Resumable = new(false) }), fsm.ResumableOptedOut)
@@ -62,12 +65,35 @@ func programsAreLearned(t *testing.T) *lab {
 	l.ok(&fsm.ForgetResume{Experiment: id})
 	l.verdict(restarted, fsm.VerdictStartedOver) // a late duplicate
 	l.wantResumable(t, id, fsm.ResumableUnknown)
+	l.observe(l.submitWith(undeclared), fsm.VerdictResumed)
+	l.wantResumable(t, id, fsm.ResumableUnknown)
 
 	// Nobody is notified about a program that was never going to be paused.
 	l.sent()
 	last := l.submitWith(undeclared)
 	l.observe(last, fsm.VerdictStartedOver)
 	l.wantOutbox(t, fmt.Sprintf("1-3 s: ended %d\n", last))
+	return l
+}
+
+func raiseDropsEvidenceByName(t *testing.T) *lab {
+	l := foundedAs(t, fsm.VersionOfSlicing)
+	l.by("bob", &fsm.Submit{Spec: sweep(1)})
+	mixed, sibling, namesake := l.submitFor("ana", 3, 0, undeclared), l.submitFor("ana", 2, 0, undeclared), l.submitWith(undeclared)
+	l.observe(mixed+1, fsm.VerdictStartedOver)
+	l.ok(&fsm.ForgetResume{Experiment: mixed})
+	l.observe(mixed+2, fsm.VerdictResumed)
+	l.observe(sibling+1, fsm.VerdictResumed)
+	justified, unjustified := l.run(sibling, "a", "a-0"), l.run(namesake, "a", "a-1")
+	l.ok(&fsm.RequestPause{Token: justified, Experiment: waiter})
+	l.ok(&fsm.RequestPause{Token: unjustified, Experiment: waiter})
+
+	l.ok(&fsm.Raise{Version: fsm.VersionOfSlicing + 1})
+	l.wantResumable(t, sibling, fsm.ResumableObserved)
+	l.wantResumable(t, namesake, fsm.ResumableUnknown)
+	l.wantResumable(t, mixed, fsm.ResumableUnknown)
+	v := l.state.View()
+	wantEqual(t, "requests", []bool{v.Attempt(justified).Pause != nil, v.Attempt(unjustified).Pause != nil}, []bool{true, false})
 	return l
 }
 

@@ -38,7 +38,7 @@ func TestRecordedLogs(t *testing.T) {
 	}
 	for version := 1; version <= fsm.Newest; version++ {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			if released := version == 1 || version == 11; !released && version != fsm.Newest {
+			if released := version == 1 || version == 11 || version == 17; !released && version != fsm.Newest {
 				needs.Slow(t)
 			}
 			t.Parallel()

@@ -88,6 +88,8 @@ type Batch struct {
 	Program string `json:"-"`
 	// ResumeProgram is Spec.ResumeProgram. No snapshot has it.
 	ResumeProgram string `json:"-"`
+	// Resumed is set if the latest verdict on an attempt of its experiments is VerdictResumed.
+	Resumed bool `json:"resumed,omitempty"`
 	// FailureToldAt is when people were last told that some of a sweep fail.
 	FailureToldAt time.Time `json:"failure_told_at,omitzero"`
 }

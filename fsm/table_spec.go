@@ -56,7 +56,7 @@ type Spec struct {
 	// Resume is ResumeInPlace, ResumeClean, or "" for the default.
 	Resume string `json:"resume,omitempty" since:"13"`
 	// Resumable specifies whether it may be paused after a checkpoint. If it is nil, that depends on
-	// whether its program has been seen to resume.
+	// whether it or its sweep has been seen to resume.
 	Resumable *bool `json:"resumable,omitempty" since:"17"`
 	// OnStall is StallRestart, or "" to only report a stall.
 	OnStall string `json:"on_stall,omitempty" since:"16"`

@@ -63,9 +63,10 @@ import (
 //	17 resumable experiments are paused for others, and the state records which programs resume;
 //	   fair share charges them less, and the priority high more; high can be restricted;
 //	   an attempt keeps the preemptibility with which it was assigned
+//	18 an undeclared experiment is resumable only after it or its sweep has resumed
 const (
 	Oldest = 1
-	Newest = 17 + testVersions
+	Newest = 18 + testVersions
 )
 
 const (
@@ -158,6 +159,8 @@ func (c *Raise) apply(t *tx) Result {
 			t.beginRanking()
 		case VersionOfSlicing:
 			t.beginSlicing()
+		case versionOfBatchVerdicts:
+			t.beginBatchVerdicts()
 		}
 		t.meta.Version = next
 	}

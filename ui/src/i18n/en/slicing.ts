@@ -1,6 +1,6 @@
 export const slicing = {
   "resumable": "Resumable",
-  "resumable.what": "Time-slicing may pause a resumable run after a checkpoint to let a shorter one start. Automatic means once its program has been seen to resume",
+  "resumable.what": "Time-slicing may pause a resumable run after a checkpoint to let a shorter one start. Automatic means once this experiment or its sweep has been seen to resume",
   "resumable.auto": "Automatic",
   "resumable.yes": "Yes",
   "resumable.no": "No",

@@ -2,7 +2,7 @@ import type { slicing as en } from "../en/slicing";
 
 export const slicing = {
   "resumable": "재개 가능",
-  "resumable.what": "재개 가능한 실험은 더 짧은 실험을 위해 체크포인트 직후 일시 정지될 수 있습니다. 자동은 프로그램이 재개하는 것이 확인된 뒤부터 적용됩니다",
+  "resumable.what": "재개 가능한 실험은 더 짧은 실험을 위해 체크포인트 직후 일시 정지될 수 있습니다. 자동은 이 실험이나 같은 스윕의 실험이 재개하는 것이 확인된 뒤부터 적용됩니다",
   "resumable.auto": "자동",
   "resumable.yes": "예",
   "resumable.no": "아니요",

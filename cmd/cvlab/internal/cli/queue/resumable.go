@@ -22,8 +22,8 @@ func resumableCommand(env *cli.Env) *cobra.Command {
 		Short: "Show or change which experiments time-slicing may pause",
 		Long: `Show or change whether experiments are resumable. Time-slicing may pause a resumable run right
 after a checkpoint to let a shorter one start. With auto, a run is resumable once cvlab has seen
-the same program of the same user continue from a checkpoint. Without arguments, list these
-observations. Learn more: cvlab help time-slicing
+it or another run of its sweep continue from a checkpoint. Without arguments, list what was seen
+of each program. Learn more: cvlab help time-slicing
 
   cvlab resumable                 # programs that resumed or started over
   cvlab resumable 17              # whether experiment 17 is resumable, and why

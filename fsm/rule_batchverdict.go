@@ -1,0 +1,43 @@
+package fsm
+
+import "slices"
+
+// A ResumeRecord covers all scripts of one name, such as train.py. That is reason enough not to
+// pause a run, but a pause needs evidence from the same code and command: from the run's own batch.
+
+// versionOfBatchVerdicts is the state version from which a batch records whether it resumes.
+const versionOfBatchVerdicts = 18
+
+// batchResumed reports whether e's batch confirms that its program resumes. Earlier versions require
+// no confirmation.
+func (v View) batchResumed(e *Experiment) bool {
+	if v.Version() < versionOfBatchVerdicts {
+		return true
+	}
+	b := v.batches.get(e.Batch) // the indexes may hold an older copy
+	return b != nil && b.Resumed
+}
+
+func (t *tx) setBatchResumed(e *Experiment, resumed bool) {
+	b := *t.batches.get(e.Batch)
+	if t.meta.version() >= versionOfBatchVerdicts && b.Resumed != resumed {
+		b.Resumed = resumed
+		t.put(&b)
+	}
+}
+
+// beginBatchVerdicts marks the batches whose attempts have resumed and never started over, and drops
+// the pause requests that rested on a script's name.
+func (t *tx) beginBatchVerdicts() {
+	t.meta.Version = versionOfBatchVerdicts // the calls below must apply the new rule
+	v, startedOver := t.view(), map[uint64]bool{}
+	for _, e := range slices.Collect(v.Experiments()) {
+		for a := range v.Attempts(e.ID) {
+			if a.Verdict != "" {
+				startedOver[e.Batch] = startedOver[e.Batch] || a.Verdict == VerdictStartedOver
+				t.setBatchResumed(e, !startedOver[e.Batch])
+			}
+		}
+	}
+	t.reviewPauses()
+}
