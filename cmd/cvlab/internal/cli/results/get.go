@@ -63,6 +63,19 @@ files that are up to date are skipped.`,
 	return c
 }
 
+// listingHint says where to look for a missing file. One that a later attempt did not inherit is
+// only in the attempt that wrote it.
+func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) string {
+	hint := fmt.Sprintf("List its files with: cvlab files %d", q.ID)
+	if q.Attempt > 0 {
+		return fmt.Sprintf("%s --attempt %d", hint, q.Attempt)
+	}
+	if d, err := c.Get(ctx, q.ID); err == nil && len(d.Attempts) > 1 {
+		hint += fmt.Sprintf("\nAn earlier attempt may have it: cvlab files %d --attempt %d", q.ID, d.Attempts[len(d.Attempts)-2].Number)
+	}
+	return hint
+}
+
 // get fetches the file or directory wanted ("" is all) into a directory, which nothing leaves.
 func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, wanted, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -128,7 +141,7 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 				return get(ctx, ios, c, q, other, dir)
 			}
 		}
-		return fmt.Errorf("experiment %d has no file or directory %s\nList its files with: cvlab files %d", q.ID, term.Plain(wanted), q.ID)
+		return fmt.Errorf("experiment %d has no file or directory %s\n%s", q.ID, term.Plain(wanted), listingHint(ctx, c, q))
 	}
 	if g.passed > 0 && wanted == "" {
 		fmt.Fprintf(ios.Stderr, "Skipped %d pipes, devices or links that leave the run\n", g.passed)
