@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ var (
 	// ownVariable matches the variables that cvlab, a login shell or the generator sets.
 	ownVariable = regexp.MustCompile(`^((CVLAB|PET|EXAMPLE)_\w+|CUDA_(VISIBLE_DEVICES|DEVICE_ORDER)|` +
 		`MASTER_(ADDR|PORT)|PYTHON(PATH|UNBUFFERED)|GIT_OPTIONAL_LOCKS|UV_PROJECT_ENVIRONMENT|` +
+		`(MKL|NUMEXPR|OMP|OPENBLAS)_NUM_THREADS|CONDA_(DEFAULT_ENV|PREFIX|SHLVL)|WANDB_RUN_GROUP|` +
 		`HOME|LANG|LOGNAME|PATH|PWD|SHELL|SHLVL|USER|_)$`)
 	// An environment is stored as a JSON list of NAME=VALUE, or as an object.
 	envField = regexp.MustCompile(`"env":\s*[\[{]((?:\s*` + jsonString + `\s*[:,]?)*)`)
@@ -53,6 +55,11 @@ var (
 type fixtureScan struct {
 	found    []string
 	unpacked map[string]int // by format
+	seen     map[[sha256.Size]byte]bool
+}
+
+func newFixtureScan() *fixtureScan {
+	return &fixtureScan{unpacked: map[string]int{}, seen: map[[sha256.Size]byte]bool{}}
 }
 
 func (s *fixtureScan) report(name, format string, args ...any) {
@@ -60,6 +67,12 @@ func (s *fixtureScan) report(name, format string, args ...any) {
 }
 
 func (s *fixtureScan) file(name string, data []byte) {
+	// Many attempts have the same checkpoints, which are slow to search.
+	sum := sha256.Sum256(data)
+	if s.seen[sum] {
+		return
+	}
+	s.seen[sum] = true
 	switch {
 	case bytes.HasPrefix(data, []byte(gzipMagic)):
 		r, err := gzip.NewReader(bytes.NewReader(data))
@@ -155,7 +168,7 @@ func (s *fixtureScan) text(name string, data []byte) {
 
 func TestFixturesDescribeNoRealMachine(t *testing.T) {
 	t.Parallel()
-	scan := fixtureScan{unpacked: map[string]int{}}
+	scan := newFixtureScan()
 	fixtures := os.DirFS(releasedFixtures)
 	if err := fs.WalkDir(fixtures, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -218,7 +231,7 @@ func TestFixturesOfARealMachineAreRejected(t *testing.T) {
 		`{"boot_id":"4f1c"}`:                                                    "foreign ID 4f1c",
 	} {
 		for place, wrap := range places {
-			scan := fixtureScan{unpacked: map[string]int{}}
+			scan := newFixtureScan()
 			scan.file(place, wrap([]byte(content)))
 			got := strings.Join(scan.found, "\n")
 			if !strings.Contains(got, want) || want == "" && got != "" {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -18,7 +19,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/needs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/server"
 )
@@ -26,7 +26,7 @@ import (
 // releasedFixtures has one directory per release, written by testdata/genreleased.py:
 //
 //	data.tar.*     the data directory of a stopped node
-//	killed.tar.*   optional: the same after kill -9, with entries that only raft/journal has
+//	killed.tar.*   optional: the same after kill -9, with work that the next start must recover
 //	state.backup   its backup
 //	holds.json     the API's responses before the node was stopped
 //	openapi.json   the routes and fields
@@ -57,6 +57,16 @@ func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 			test(t, release(filepath.Join(root, e.Name())))
 		})
 	}
+}
+
+// releaseOf returns the fixture of a state version.
+func releaseOf(t *testing.T, version string) release {
+	t.Helper()
+	dir, err := filepath.Abs(filepath.Join(releasedFixtures, version))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return release(dir)
 }
 
 func (r release) path(name string) string { return filepath.Join(string(r), name) }
@@ -103,8 +113,7 @@ func (r release) open(m *machine) {
 	m.must("reset-identity", "--keep")
 	m.restart()
 	r.compare(m, true)
-	m.must("cluster", "raise")
-	m.lab.waitVersion(fsm.Newest)
+	m.raiseVersion()
 	r.compare(m, true)
 	m.terminate()
 	m.restart()
@@ -115,11 +124,7 @@ func (r release) open(m *machine) {
 func TestReleasedJournalIsRecovered(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
-	dir, err := filepath.Abs(filepath.Join(releasedFixtures, "11"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := release(dir)
+	r := releaseOf(t, "11")
 	m := r.unpack(t, "killed")
 	const name = "only-in-the-journal-2"
 	for path, want := range map[string]bool{
@@ -239,6 +244,19 @@ type holds struct {
 	Metrics     map[string]any    `json:"metrics"` // of experiment 1
 	Files       map[string]any    `json:"files"`   // of experiment 1
 	More        map[string]any    `json:"more"`    // other responses, by path
+	Datasets    map[string]any    `json:"datasets"`
+	Contents    map[string]string `json:"contents"` // files in hex, by URL path
+	Attempts    []attemptFiles    `json:"attempts"`
+}
+
+func (r release) holds(t *testing.T) (h holds) {
+	t.Helper()
+	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
+	strict.DisallowUnknownFields() // unknown fields would go unchecked
+	if err := strict.Decode(&h); err != nil {
+		t.Fatal(err)
+	}
+	return h
 }
 
 // compare checks that m returns everything that the release returned. A backup contains no run
@@ -246,13 +264,15 @@ type holds struct {
 func (r release) compare(m *machine, files bool) {
 	t := m.lab.t
 	t.Helper()
-	var want holds
-	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
-	strict.DisallowUnknownFields() // unknown fields would go unchecked
-	m.lab.must(strict.Decode(&want))
-
+	want := r.holds(t)
+	if !files { // a restored cluster runs on another machine
+		deleteFields(want.Users, "runs_as", "machines")
+	}
 	for _, e := range want.Experiments {
 		id := fmt.Sprint(e["id"])
+		if e["paused"] != nil {
+			delete(e, "waited_seconds") // still growing
+		}
 		m.holds("experiment "+id, e, m.ask("/api/queue/"+id))
 	}
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
@@ -265,15 +285,44 @@ func (r release) compare(m *machine, files bool) {
 		}
 		m.holds(path, response, m.ask(path))
 	}
+	if want.Datasets != nil {
+		// These depend on who asks, on this disk and on the originals, which a data directory does
+		// not contain. TestReleasedRunsContinue checks that the content is usable.
+		deleteFields(want.Datasets, "ref", "machines", "holders", "problem")
+		m.holds("datasets", want.Datasets, m.ask("/api/datasets"))
+	}
 	r.compareRecords(m)
 	if !files {
 		return
 	}
 	m.holds("files", want.Files, m.ask("/api/queue/1/files"))
 	m.holds("metrics", want.Metrics, m.ask("/api/queue/1/metrics"))
+	for path, content := range want.Contents {
+		m.holds(path, content, hex.EncodeToString(m.fetch(path)))
+	}
+	for _, attempt := range want.Attempts {
+		m.wantFiles(attempt)
+	}
 	for id, text := range want.Log {
 		if got := m.must("logs", id); !strings.Contains(got, strings.TrimSpace(text)) {
 			t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
+		}
+	}
+}
+
+// deleteFields removes the named fields from a JSON value, at any depth.
+func deleteFields(v any, names ...string) {
+	switch v := v.(type) {
+	case map[string]any:
+		for _, name := range names {
+			delete(v, name)
+		}
+		for _, field := range v {
+			deleteFields(field, names...)
+		}
+	case []any:
+		for _, item := range v {
+			deleteFields(item, names...)
 		}
 	}
 }
@@ -376,6 +425,11 @@ func (m *machine) holds(at string, want, got any) {
 
 func (m *machine) ask(path string) any {
 	m.lab.t.Helper()
+	return decodeJSON[any](m.lab.t, m.fetch(path))
+}
+
+func (m *machine) fetch(path string) []byte {
+	m.lab.t.Helper()
 	token, err := datadir.ReadToken(m.dir)
 	m.lab.must(err)
 	r, err := http.NewRequestWithContext(m.lab.t.Context(), http.MethodGet, "http://"+m.http+path, nil)
@@ -386,9 +440,8 @@ func (m *machine) ask(path string) any {
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
 	m.lab.must(err)
-	var v any
-	if err := json.Unmarshal(body, &v); err != nil || answer.StatusCode != http.StatusOK {
+	if answer.StatusCode != http.StatusOK {
 		m.lab.t.Fatalf("%s answered %s: %s", path, answer.Status, body)
 	}
-	return v
+	return body
 }

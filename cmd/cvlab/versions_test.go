@@ -21,6 +21,9 @@ import (
 const (
 	firstRelease  = "c9d313b"  // state version 1
 	secondRelease = "e41a3922" // state version 11
+	thirdRelease  = "636ba69a" // state version 17
+
+	lastRelease = thirdRelease
 )
 
 // releasedBuild lets concurrent tests share one build.
@@ -101,6 +104,18 @@ func (l *lab) waitVersion(version int) {
 			return err == nil && s.StateVersion == version
 		})
 	}
+}
+
+// raiseVersion raises the state to the newest version, unless it has that version already.
+func (m *machine) raiseVersion() {
+	l := m.lab
+	l.t.Helper()
+	s, err := m.client().Cluster(l.t.Context())
+	l.must(err)
+	if s.StateVersion < fsm.Newest {
+		m.must("cluster", "raise")
+	}
+	l.waitVersion(fsm.Newest)
 }
 
 // All nodes of a first-release cluster are upgraded to the current binary simultaneously. No data

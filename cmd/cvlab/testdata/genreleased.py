@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """Generates the fixtures in testdata/released by running the released programs.
 
 Usage, as root in a full clone:
@@ -24,19 +24,31 @@ import tarfile
 import tempfile
 import threading
 import time
-import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-# The commit of each release, by its state version.
-RELEASES = {1: "c9d313b", 11: "e41a3922"}
+import releasedruns
+from releasednode import (
+    DATA,
+    ENV,
+    HOST,
+    PROGRAM,
+    WORK,
+    api,
+    cvlab,
+    run,
+    start_node,
+    submit,
+    wait_for,
+    write,
+)
 
-# fixtures_test.go checks the two IDs and the names of the variables.
+# The commit of each release, by its state version.
+RELEASES = {1: "c9d313b", 11: "e41a3922", 17: "636ba69a"}
+
+# fixtures_test.go checks the two IDs.
 MACHINE_ID = "0123456789abcdef0123456789abcdef"
 BOOT_ID = "00000000-0000-4000-8000-000000000001"
-ENV = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8"}
-HOST = "lab-0"
 FILES = {
     "/etc/machine-id": MACHINE_ID,
     "/etc/hostname": HOST,
@@ -52,9 +64,6 @@ PROC_FILES = {
     "/proc/cpuinfo": "processor\t: 0\nmodel name\t: Example CPU\n",
     "/proc/meminfo": "MemTotal: 67108864 kB\nMemFree: 60000000 kB\nMemAvailable: 60000000 kB",
 }
-PROGRAM = "/usr/local/bin/cvlab"
-DATA = Path("/var/lib/cvlab")
-WORK = Path("/var/work")
 PROVIDER_PORT = 9000
 
 SWEEP = """project: sweep
@@ -71,15 +80,6 @@ cvlab:
   command: printf 'step,acc\\n1,{lr}\\n' > $CVLAB_RUN_DIR/m.csv
   search: {trials: 2, metric: acc, ranges: {lr: {min: 0.001, max: 0.1, log: true}}}
 """
-
-
-def run(*argv: str | Path, **options: Any) -> str:
-    return subprocess.run(argv, check=True, text=True, stdout=subprocess.PIPE, **options).stdout
-
-
-def write(path: str | Path, text: str) -> None:
-    Path(path).parent.mkdir(parents=True, exist_ok=True)
-    Path(path).write_text(text + "\n")
 
 
 def write_json(path: Path, value: Any) -> None:
@@ -102,7 +102,7 @@ def assume_identity(program: Path, out: Path) -> Path:
     run("ip", "link", "set", "lo", "up")
     run("hostname", HOST)
     run("mount", "--bind", out, "/mnt")
-    for path in ("/var", "/tmp", "/run", "/home", "/root", "/usr/local", "/sys", "/etc"):
+    for path in ("/var", "/tmp", "/run", "/home", "/root", "/srv", "/usr/local", "/sys", "/etc"):
         run("mount", "-n", "-t", "tmpfs", "-o", "size=100g,mode=755", "none", path)
     os.chmod("/tmp", 0o1777)
     for path, text in FILES.items():
@@ -116,49 +116,6 @@ def assume_identity(program: Path, out: Path) -> Path:
     os.chmod(PROGRAM, 0o755)
     os.chdir(WORK)
     return Path("/mnt")
-
-
-def cvlab(*args: str, stdin: str = "") -> str:
-    return run(PROGRAM, *args, env=ENV | {"CVLAB_DATA_DIR": str(DATA)}, input=stdin)
-
-
-def api(path: str, body: Any = None, method: str | None = None, token: str = "") -> Any:
-    token = token or (DATA / "token").read_text().strip()
-    request = urllib.request.Request(
-        "http://127.0.0.1:8000" + path,
-        data=None if body is None else json.dumps(body).encode(),
-        headers={"Authorization": "Bearer " + token, "Content-Type": "application/json"},
-        method=method,
-    )
-    with urllib.request.urlopen(request, timeout=60) as response:
-        return json.load(response)
-
-
-def wait_for(what: str, condition: Callable[[], Any]) -> None:
-    deadline, error = time.monotonic() + 180, None
-    while time.monotonic() < deadline:
-        try:
-            if condition():
-                return
-        except OSError as e:  # the node is starting
-            error = e
-        time.sleep(0.05)
-    raise TimeoutError(f"waiting for {what}") from error
-
-
-def start_node() -> subprocess.Popen[bytes]:
-    argv = [PROGRAM, "up", "--data", str(DATA), "--cluster-name", "lab", "--any-filesystem"]
-    argv += ["--sim-gpus", "2", "--cpu-slots", "2", "--advertise", "127.0.0.1"]
-    node = subprocess.Popen(argv, env=ENV, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-    wait_for("the node", lambda: [d["state"] for d in api("/api/devices")["devices"]] == ["active"])
-    return node
-
-
-def submit(script: str = "", token: str = "", **request: Any) -> int:
-    """Submits a shell script or a config, and returns the ID of the last experiment."""
-    if script:
-        request["command"] = ["sh", "-c", script]
-    return api("/api/queue/add", request, token=token)["experiments"][-1]["id"]
 
 
 def wait_until_idle() -> None:
@@ -206,7 +163,9 @@ class Provider(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         paths = {"issuer": "", "authorization_endpoint": "/auth", "token_endpoint": "/token"}
-        document = {key: self.issuer + path for key, path in (paths | {"jwks_uri": "/keys"}).items()}
+        document = {
+            key: self.issuer + path for key, path in (paths | {"jwks_uri": "/keys"}).items()
+        }
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
@@ -263,7 +222,7 @@ def responses(routes: list[str]) -> dict[str, Any]:
         "experiments": experiments,
         "projects": api("/api/projects"),
         "users": api("/api/users"),
-        "log": {e["id"]: cvlab("logs", str(e["id"])) for e in experiments if e["started_at"]},
+        "log": {e["id"]: cvlab("logs", str(e["id"])) for e in experiments if e["attempts"]},
         "metrics": api("/api/queue/1/metrics"),
         "files": api("/api/queue/1/files"),
         "more": {route: api(route) for route in routes},
@@ -272,16 +231,19 @@ def responses(routes: list[str]) -> dict[str, Any]:
 
 def commands(path: tuple[str, ...] = ()) -> dict[str, list[str]]:
     """Returns the long flags of a command and of all commands below it, according to --help."""
-    usage = cvlab(*path, "--help").rpartition("Usage:\n")[2]
+    text = cvlab(*path, "--help")
+    usage = text.rpartition("Usage:\n")[2]
     above, *flags = re.split(r"\n(?:\w[\w ]* f|F)lags:\n", usage, maxsplit=1)
     pattern = r"^ {2,6}(?:-\w, )?--([\w-]+)"
-    found = {" ".join(path): sorted({"help", *re.findall(pattern, "".join(flags), re.M)})}
-    names = re.findall(r"^  ([a-z][\w-]*) ", above, re.M)
+    found = {" ".join(path): sorted({"help", *re.findall(pattern, "".join(flags), re.MULTILINE)})}
+    names = re.findall(r"^  ([a-z][\w-]*) ", above, re.MULTILINE)
     if not path:  # the root's help lists only some commands
-        found[""] = sorted(re.findall(r"^--([\w-]+)\t", cvlab("__complete", "--"), re.M))
-        names = re.findall(r"^([a-z][\w-]*)\t", cvlab("__complete", ""), re.M)
+        found[""] = sorted(re.findall(r"^--([\w-]+)\t", cvlab("__complete", "--"), re.MULTILINE))
+        names = re.findall(r"^([a-z][\w-]*)\t", cvlab("__complete", ""), re.MULTILINE)
     for name in names:
-        if name not in ("cvlab", "example", "help"):  # the last two parse their own arguments
+        if name in ("cvlab", "example", "help"):  # the last two parse their own arguments
+            continue
+        if cvlab(*path, name, "--help") != text:  # otherwise the word is not a command
             found |= commands((*path, name))
     return found
 
@@ -290,9 +252,11 @@ def pack(archive: Path) -> None:
     def keep(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
         return None if member.name == "data/reserve" else member  # 128 MiB of padding
 
-    with gzip.GzipFile(archive, "wb", mtime=0) as file:
-        with tarfile.open(fileobj=file, mode="w", format=tarfile.PAX_FORMAT) as tar:
-            tar.add(DATA, "data", filter=keep)
+    with (
+        gzip.GzipFile(archive, "wb", mtime=0) as file,
+        tarfile.open(fileobj=file, mode="w", format=tarfile.PAX_FORMAT) as tar,
+    ):
+        tar.add(DATA, "data", filter=keep)
 
 
 def generate(version: int, out: Path) -> None:
@@ -301,6 +265,7 @@ def generate(version: int, out: Path) -> None:
     routes: list[str] = []
     if version >= 11:
         routes = history_of_version_11()
+    if version == 11:  # the only release with a journal
         last = [submit("true", name=f"only-in-the-journal-{i}", hold=True) for i in range(3)][-1]
         node.kill()
         node.wait()
@@ -309,9 +274,19 @@ def generate(version: int, out: Path) -> None:
         pack(out / "killed.tar.gz")
         node = start_node()
         api(f"/api/queue/{last}")
+    if version >= 17:
+        routes += releasedruns.history_of_version_17()
     # Copying files to the archive and measuring them continue for a while after a run has ended.
     time.sleep(15)
-    write_json(out / "holds.json", responses(routes))
+    holds = responses(routes)
+    if version >= 17:
+        holds["datasets"] = api("/api/datasets")
+        holds["attempts"] = [
+            releasedruns.attempt_files(e["id"], a["number"])
+            for e in holds["experiments"]
+            for a in e["attempts"]
+        ]
+    write_json(out / "holds.json", holds)
     cvlab("backup", str(WORK / "state.backup"))
     (out / "state.backup").write_bytes((WORK / "state.backup").read_bytes())
     (out / "openapi.json").write_text(cvlab("openapi"))
@@ -319,10 +294,15 @@ def generate(version: int, out: Path) -> None:
     node.send_signal(signal.SIGTERM)
     node.wait()
     pack(out / "data.tar.gz")
+    if version >= 17:
+        releasedruns.cut_power(start_node())
+        pack(out / "killed.tar.gz")
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawTextHelpFormatter
+    )
     parser.add_argument("version", type=int, choices=RELEASES)
     parser.add_argument("--program", type=Path, help="a build of the release")
     args = parser.parse_args()
@@ -335,8 +315,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         program = args.program or build(RELEASES[args.version], Path(scratch))
         unshare = ["unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--mount-proc"]
-        unshare += ["--kill-child", "/usr/bin/python3", str(script), str(args.version)]
-        sys.exit(subprocess.run([*unshare, "--program", program.resolve()], env=ENV).returncode)
+        unshare += ["--kill-child", "/usr/bin/python3", "-B", str(script), str(args.version)]
+        unshare += ["--program", str(program.resolve())]
+        sys.exit(subprocess.run(unshare, env=ENV, check=False).returncode)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// These tests continue the runs that testdata/releasedruns.py made. They use only the commands and
+// the API, so that they hold for any storage format.
+
+// attemptFiles describes files that an attempt left.
+type attemptFiles struct {
+	Experiment uint64            `json:"experiment"`
+	Attempt    int               `json:"attempt"`
+	Files      map[string]string `json:"files"` // SHA-256 or "link to PATH", by path
+}
+
+func sha256Hex(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+
+// wantFiles checks that m serves exactly these files for an attempt.
+func (m *machine) wantFiles(want attemptFiles) {
+	t := m.lab.t
+	t.Helper()
+	at := fmt.Sprintf("attempt %d of experiment %d on %s", want.Attempt, want.Experiment, m.name)
+	c, q := m.client(), client.FilesQuery{ID: want.Experiment, Attempt: want.Attempt}
+	list, err := c.Files(t.Context(), q)
+	if err != nil {
+		t.Fatalf("%s: %v", at, err)
+	}
+	got := map[string]string{}
+	for _, f := range list.Files {
+		if f.Link != "" {
+			got[f.Path] = "link to " + f.Link
+			continue
+		}
+		r, _, err := c.OpenFile(t.Context(), q, f.Path, 0)
+		if err != nil {
+			t.Fatalf("%s: %s: %v", at, f.Path, err)
+		}
+		content, err := io.ReadAll(r)
+		r.Close()
+		m.lab.must(err)
+		got[f.Path] = sha256Hex(string(content))
+	}
+	if diff := cmp.Diff(want.Files, got); diff != "" {
+		t.Errorf("the files of %s differ (-want +got):\n%s", at, diff)
+	}
+}
+
+// startInPlace starts a node on the release's NAME.tar.*, in namespaces where the data directory
+// and the original dataset have their recorded paths. The environment's directory is missing.
+func (r release) startInPlace(t *testing.T, name string) *machine {
+	t.Helper()
+	needs.Root(t)
+	const enter = `set -e; cd "$0"
+		mount -t tmpfs none /var/lib; mkdir /var/lib/cvlab; mount -c --bind . /var/lib/cvlab
+		mount -t tmpfs none /srv; mkdir -p /srv/original/train
+		echo original sample > /srv/original/train/1.txt
+		cd /; "$@"`
+	m := r.unpack(t, name)
+	m.wrapper = []string{needs.Program(t, "unshare", "util-linux"),
+		"--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, m.dir}
+	m.args = append(m.args, "--data", "/var/lib/cvlab", "--cpu-slots", "8")
+	m.must("reset-identity", "--keep")
+	m.restart()
+	return m
+}
+
+// wantCompleted waits for an experiment, and checks the number and output of its last attempt.
+func (m *machine) wantCompleted(name string, attempt int, output string) {
+	t := m.lab.t
+	t.Helper()
+	_, _, code := m.cvlabWithin(2*time.Minute, "wait", name)
+	got, _, _ := m.cvlab("logs", name, "--attempt", fmt.Sprint(attempt))
+	if code != 0 || !strings.HasSuffix(got, output) {
+		t.Errorf("attempt %d printed %q, want %q:\n%s", attempt, got, output, m.must("show", name))
+	}
+}
+
+func TestReleasedRunsContinue(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	// During a rolling upgrade, the current binary runs at the release's state version.
+	for _, version := range slices.Compact([]int{17, fsm.Newest}) {
+		t.Run(fmt.Sprint(version), func(t *testing.T) {
+			t.Parallel()
+			r := releaseOf(t, "17")
+			m := r.startInPlace(t, "data")
+			if version == fsm.Newest {
+				m.raiseVersion()
+			}
+			m.continueReleasedRuns()
+			for _, attempt := range r.holds(t).Attempts {
+				m.wantFiles(attempt)
+			}
+		})
+	}
+}
+
+func (m *machine) continueReleasedRuns() {
+	t := m.lab.t
+	if e := decodeJSON[api.Detail](t, []byte(m.must("show", "paused", "--json"))); e.Paused == nil {
+		t.Errorf("the paused run is %s, and not paused", e.Status)
+	}
+	m.must("resume", m.name)
+	m.wantCompleted("paused", 2, "loaded epoch 2\n")
+
+	// The machine of the runs named copy-* is gone.
+	for _, prefix := range []string{"", "copy-"} {
+		m.must("retry", prefix+"retried", prefix+"torn", prefix+"published")
+		m.wantCompleted(prefix+"retried", 4, "loaded epoch 3\n"+
+			"blank empty last.pt link.pt tool 첫 결과, executable, link to last.pt\nprevious epoch 3\n")
+		// The job was killed while it overwrote epoch 1, which only the restore point has.
+		m.wantCompleted(prefix+"torn", 2, "loaded epoch 1\n")
+		m.wantCompleted(prefix+"published", 2, "loaded published epoch 2\n")
+	}
+	m.must("retry", "copy-lost")
+	m.wantCompleted("copy-lost", 2, "loaded epoch 1\n")
+
+	const inputs = "package of the snapshot\ncopied sample\noriginal sample\n"
+	m.must("release", "inputs-held")
+	m.wantCompleted("inputs-held", 1, inputs)
+	m.must("rerun", "inputs-used", "--name", "inputs-again")
+	m.wantCompleted("inputs-again", 1, inputs)
+}
+
+// The release died together with a job that was overwriting epoch 1, so it never examined the final
+// directory.
+func TestReleasedRestorePointSurvivesAPowerCut(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	m := releaseOf(t, "17").startInPlace(t, "killed")
+	m.wantCompleted("power-cut", 2, "loaded epoch 1\n")
+}
