@@ -10,25 +10,34 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// A cluster of the last release is upgraded node by node while users submit through every node and
-// jobs run on every node.
-func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
+func TestRollingUpgradeFromTheSecondRelease(t *testing.T) { upgradeNodeByNode(t, secondRelease, 11) }
+
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) { upgradeNodeByNode(t, lastRelease, 17) }
+
+// upgradeNodeByNode upgrades a cluster of a release while users submit through every node and jobs
+// run on every node. Whenever a node is down, the others must have the files of its latest run.
+func upgradeNodeByNode(t *testing.T, commit string, version int) {
 	t.Parallel()
-	released := []string{programVariable + releasedProgram(t, secondRelease)}
-	l := newLabWith(t, released, 3, "--sim-gpus", "1", "--cpu-slots", "1")
-	l.waitVersion(11)
+	released := []string{programVariable + releasedProgram(t, commit)}
+	l := newLabWith(t, released, 3, "--sim-gpus", "2", "--cpu-slots", "1", "--mirror-copies", "2")
+	l.waitVersion(version)
 	var long []uint64
 	for _, m := range l.machines {
-		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0)})
+		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0), Device: m.name})
 		l.eventually(time.Minute, "a job to start", func() bool { return len(l.witnessed(id)) == 1 })
 		long = append(long, id)
 	}
 	load := l.startLoad()
+	var copied []attemptFiles
 	restart := func(m *machine, stop func(), env []string) {
 		t.Helper()
+		run := m.runAndCopy()
+		copied = append(copied, run)
 		stop()
+		l.wantFiles(run)
 		l.env = env
 		m.start("up")
 		m.waitLed()
@@ -41,20 +50,25 @@ func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
 	leader, followers := l.leader()
 	upgraded, last := followers[0], followers[1]
 	restart(upgraded, upgraded.terminate, nil)
+	// Only nodes that run the release have the copies of this node's run.
+	restart(upgraded, upgraded.terminate, nil)
 	restart(leader, leader.terminate, nil)
 	// A node that runs the release follows an upgraded leader.
 	for now, _ := l.leader(); now == last; now, _ = l.leader() {
 		restart(last, last.terminate, released)
 	}
-	l.waitVersion(11)
-	// A killed node leaves entries in the release's journal.
+	l.waitVersion(version)
+	// Only upgraded nodes have the copies of this node's run. At state version 11, a killed node
+	// also leaves entries in its journal.
 	restart(last, last.kill, nil)
 
-	last.must("cluster", "raise")
-	l.waitVersion(fsm.Newest)
+	last.raiseVersion()
 	load.waitForProgress()
 	load.stop()
 
+	for _, run := range copied {
+		l.wantFiles(run)
+	}
 	for _, id := range long {
 		if got := l.get(last, id); got.Status != fsm.Running || got.Attempt != 1 {
 			t.Errorf("experiment %d is %s in attempt %d after the upgrade", id, got.Status, got.Attempt)
@@ -80,10 +94,44 @@ func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
 	for _, n := range queue.Counts {
 		total += n
 	}
-	if want := len(long) + len(load.acknowledged); total != want {
+	if want := len(long) + len(copied) + len(load.acknowledged); total != want {
 		t.Errorf("%d experiments exist, %d were acknowledged", total, want)
 	}
 	t.Logf("%d submissions, of which %d ran", len(load.acknowledged), len(load.jobs))
+}
+
+// runAndCopy completes a run on m, and waits until all other machines report a copy.
+func (m *machine) runAndCopy() attemptFiles {
+	l := m.lab
+	l.t.Helper()
+	const script = `mkdir out; head -c 600000 /dev/urandom > out/weights; seq 1000 > out/train.log
+		sha256sum out/*`
+	id := l.submit(m, api.AddRequest{Command: []string{"sh", "-c", script}, Device: m.name})
+	l.waitStatus(m, id, fsm.Completed)
+	output := m.must("logs", "--raw", word(id))
+	run := attemptFiles{id, 1, map[string]string{".cvlab/out.log": sha256Hex(output)}}
+	for line := range strings.Lines(output) {
+		sum, path, _ := strings.Cut(strings.TrimSpace(line), "  ")
+		run.Files[path] = sum
+	}
+	if len(run.Files) != 3 {
+		l.t.Fatalf("experiment %d printed %q, want two digests", id, output)
+	}
+	l.eventually(time.Minute, "copies of the run on "+m.name, func() bool {
+		files, err := m.client().Files(l.t.Context(), client.FilesQuery{ID: id})
+		return err == nil && files.Copies == len(l.machines)-1
+	})
+	return run
+}
+
+// wantFiles checks an attempt through every machine that is up.
+func (l *lab) wantFiles(want attemptFiles) {
+	l.t.Helper()
+	for _, m := range l.machines {
+		if m.cmd != nil {
+			m.wantFiles(want)
+		}
+	}
 }
 
 // submissionLoad submits through every machine of a lab. Each submitter has one short job in the
