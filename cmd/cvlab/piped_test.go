@@ -107,7 +107,8 @@ func maskVarying(output string) string {
 }
 
 // stepPrelude defines the filters with which a step masks what depends on the machine or the build.
-// A short run may end before its first measurement, so "unmeasured" drops those lines of "show".
+// A short run may end before its first measurement, so "unmeasured" drops the measurements. They
+// also count toward the size of a run.
 const stepPrelude = `set -o pipefail; mkdir -p ~/work; cd ~/work
 mask() { sed -E "s#$2#<$1>#g"; }
 sizes() { mask size '[0-9.]+ ([KMGT]i)?B\b'; }
@@ -115,7 +116,7 @@ build() {
 	version=$(cvlab version | cut -d' ' -f2)
 	sed "s#$version#<version>#g" | mask platform 'linux/\w+' | mask go 'go1[^,]*'
 }
-unmeasured() { grep -vE '^(cpu|memory|I/O) '; }
+unmeasured() { sed -E '/^(cpu|memory|I.O|system.jsonl) /d; s/, [0-9.]+ idle$//'; }
 `
 
 // piped returns the masked output of a step, followed by its exit code unless that is 0.

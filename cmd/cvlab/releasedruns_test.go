@@ -41,6 +41,9 @@ func (m *machine) wantFiles(want attemptFiles) {
 	}
 	got := map[string]string{}
 	for _, f := range list.Files {
+		if f.Path == "system.jsonl" && want.Files[f.Path] == "" {
+			continue // the node adds it to a run that lasts a second
+		}
 		if f.Link != "" {
 			got[f.Path] = "link to " + f.Link
 			continue

@@ -34,7 +34,8 @@ func upgradeNodeByNode(t *testing.T, commit string, version int) {
 	var copied []attemptFiles
 	restart := func(m *machine, stop func(), env []string) {
 		t.Helper()
-		run := m.runAndCopy()
+		var run attemptFiles
+		load.paused(func() { run = m.runAndCopy() })
 		copied = append(copied, run)
 		stop()
 		l.wantFiles(run)
