@@ -44,10 +44,6 @@ func (m *machine) wantFiles(want attemptFiles) {
 		if f.Path == "system.jsonl" && want.Files[f.Path] == "" {
 			continue // the node adds it to a run that lasts a second
 		}
-		if f.Link != "" {
-			got[f.Path] = "link to " + f.Link
-			continue
-		}
 		r, _, err := c.OpenFile(t.Context(), q, f.Path, 0)
 		if err != nil {
 			t.Fatalf("%s: %s: %v", at, f.Path, err)
@@ -56,6 +52,9 @@ func (m *machine) wantFiles(want attemptFiles) {
 		r.Close()
 		m.lab.must(err)
 		got[f.Path] = sha256Hex(string(content))
+		if f.Link != "" && got[f.Path] == want.Files[f.Link] {
+			got[f.Path] = "link to " + f.Link
+		}
 	}
 	if diff := cmp.Diff(want.Files, got); diff != "" {
 		t.Errorf("the files of %s differ (-want +got):\n%s", at, diff)

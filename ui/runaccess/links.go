@@ -3,7 +3,6 @@ package runaccess
 import (
 	"context"
 	"errors"
-	"io/fs"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -25,7 +24,8 @@ func (f Files) Resolve(ctx context.Context, run runs.Ref, name string) (string, 
 // Readers of derived data find every file under its own name.
 func (f Files) openLinked(ctx context.Context, run runs.Ref, name string) (*runs.Reader, string, error) {
 	file, err := f.gate.store.Open(ctx, run, name)
-	if f.kind == sharedReader || !errors.Is(err, runs.ErrNotRegular) && !errors.Is(err, fs.ErrNotExist) {
+	// Any error may mean a link: if only copies remain, it says that the run's machine is unreachable.
+	if err == nil || f.kind == sharedReader || ctx.Err() != nil {
 		return file, name, err
 	}
 	switch target, rerr := f.Resolve(ctx, run, name); {
