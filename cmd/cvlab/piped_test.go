@@ -110,6 +110,7 @@ func maskVarying(output string) string {
 // A short run may end before its first measurement, so "unmeasured" drops the measurements. They
 // also count toward the size of a run.
 const stepPrelude = `set -o pipefail; mkdir -p ~/work; cd ~/work
+unset $(compgen -e | grep -vxE 'CVLAB_.*|HOME|PATH|PWD|TZ|LC_ALL|PROVIDER') # a submission would record some
 mask() { sed -E "s#$2#<$1>#g"; }
 sizes() { mask size '[0-9.]+ ([KMGT]i)?B\b'; }
 build() {
@@ -144,13 +145,16 @@ func TestPipedOutputStays(t *testing.T) {
 			t.Parallel()
 			provider := httptest.NewServer(http.HandlerFunc(serveDiscovery))
 			t.Cleanup(provider.Close)
-			env := []string{"TZ=UTC", "LC_ALL=C.UTF-8", "VIRTUAL_ENV=", "CONDA_PREFIX=",
-				"PROVIDER=" + provider.URL}
+			env := []string{"TZ=UTC", "LC_ALL=C.UTF-8", "PROVIDER=" + provider.URL}
 			if *recordPiped != "" {
 				env = append(env, programVariable+releasedProgram(t, *recordPiped))
 			}
 			l := newLabWith(t, env, 1, "--cluster-name", "lab", "--sim-gpus", "2", "--cpu-slots", "4")
-			if m := l.machines[0]; *recordPiped != "" {
+			m := l.machines[0]
+			l.eventually(time.Minute, "the state to list root as an administrator", func() bool {
+				return strings.Contains(m.must("token", "list"), "node-")
+			})
+			if *recordPiped != "" {
 				l.must(os.WriteFile(path, m.recordTranscript(steps), 0o644))
 			} else {
 				m.replayTranscript(steps)
