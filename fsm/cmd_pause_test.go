@@ -16,8 +16,8 @@ type slicingScenario struct {
 	play func(*testing.T) *lab
 }
 
-// slicingScenarios returns the scenarios of time-slicing. Each checks its rules and returns its lab,
-// so that its log can be recorded.
+// slicingScenarios returns the scenarios of time-slicing. Each checks its rules and returns its
+// lab, so that its log can be recorded.
 func slicingScenarios() []slicingScenario {
 	return []slicingScenario{
 		{"requeue", pauseRequeues}, {"races", pauseRaces}, {"gang", gangPauses}, {"time limit", pausesShareTheLimit},

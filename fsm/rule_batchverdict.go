@@ -8,8 +8,8 @@ import "slices"
 // versionOfBatchVerdicts is the state version from which a batch records whether it resumes.
 const versionOfBatchVerdicts = 18
 
-// batchResumed reports whether e's batch confirms that its program resumes. Earlier versions require
-// no confirmation.
+// batchResumed reports whether e's batch confirms that its program resumes. Earlier versions
+// require no confirmation.
 func (v View) batchResumed(e *Experiment) bool {
 	if v.Version() < versionOfBatchVerdicts {
 		return true
@@ -26,8 +26,8 @@ func (t *tx) setBatchResumed(e *Experiment, resumed bool) {
 	}
 }
 
-// beginBatchVerdicts marks the batches whose attempts have resumed and never started over, and drops
-// the pause requests that rested on a script's name.
+// beginBatchVerdicts marks the batches whose attempts have resumed and never started over, and
+// drops the pause requests that rested on a script's name.
 func (t *tx) beginBatchVerdicts() {
 	t.meta.Version = versionOfBatchVerdicts // the calls below must apply the new rule
 	v, startedOver := t.view(), map[uint64]bool{}

@@ -24,7 +24,8 @@ func (f Files) Resolve(ctx context.Context, run runs.Ref, name string) (string, 
 // Readers of derived data find every file under its own name.
 func (f Files) openLinked(ctx context.Context, run runs.Ref, name string) (*runs.Reader, string, error) {
 	file, err := f.gate.store.Open(ctx, run, name)
-	// Any error may mean a link: if only copies remain, it says that the run's machine is unreachable.
+	// Any error may mean a link: if only copies remain, it says that the run's machine is
+	// unreachable.
 	if err == nil || f.kind == sharedReader || ctx.Err() != nil {
 		return file, name, err
 	}

@@ -51,8 +51,8 @@ func originalsReliedOn(t *fsm.Tree, self string, online map[string]bool) (nodes 
 	return nodes
 }
 
-// confirmOriginal returns an error if evicting this machine's copy of a tree would rely on originals
-// of which none passes a check.
+// confirmOriginal returns an error if evicting this machine's copy of a tree would rely on
+// originals of which none passes a check.
 func (s *Service) confirmOriginal(ctx context.Context, id trees.ID) error {
 	online := s.Online()
 	reliedOn := func() ([]string, error) {

@@ -223,7 +223,8 @@ func (v *provision) note(m message.Message) {
 }
 
 // findCovers sets the covers of another user's original, whose copies lack the credential files. It
-// must run as the node, because a mount takes the job past directories that its account cannot enter.
+// must run as the node, because a mount takes the job past directories that its account cannot
+// enter.
 func (v *provision) findCovers(d *dataset) error {
 	if !d.lease.Original || d.Dataset.Owner == v.o.Experiment.User {
 		return nil
