@@ -30,6 +30,15 @@ type Restored struct {
 	// Reverted and LeftOut list the files of unfinished saves that have their previous version, and
 	// those that had none.
 	Reverted, LeftOut []string
+	// HeldBack lists the files whose final version was not restored, and Evidence says why.
+	HeldBack []string
+	Evidence runs.Evidence
+	// Missing lists the files of the state whose content no reachable machine has.
+	Missing []string
+	// Deleted lists the inputs that the job had deleted.
+	Deleted []string
+	// Intact is set if the attempt's own directory is on this machine and has exactly this state.
+	Intact bool
 }
 
 // Restore writes the newest consistent state of an ended attempt's directory into the directory

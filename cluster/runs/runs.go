@@ -5,6 +5,7 @@
 package runs
 
 import (
+	"errors"
 	"io"
 	"time"
 
@@ -54,6 +55,8 @@ type File struct {
 	Modified time.Time `json:"modified"`
 	// Final reports whether the run has finished and the file is complete.
 	Final bool `json:"final"`
+	// Input marks a file that cvlab supplied and the job has not changed, so it is not a result.
+	Input bool `json:"input,omitempty"`
 }
 
 // Link is a symbolic link inside a run, with the size and time of its target.
@@ -69,6 +72,10 @@ type Page struct {
 	Files []File
 	// Links has the symbolic links of this part that point to a file or directory of the run.
 	Links []Link `json:",omitempty"`
+	// Missing has the files of this part whose content no reachable machine has. Lost is set if
+	// every machine has responded, so that waiting will not bring them back.
+	Missing []File `json:",omitempty"`
+	Lost    bool   `json:",omitempty"`
 	// Omitted counts the entries that are not shown: links that leave the run, pipes, devices, names
 	// that are not valid text, and paths that are too deep.
 	Omitted int
@@ -122,6 +129,8 @@ var (
 	// ErrNotRegular is wrapped by errors for a path at which a run has put something other than a
 	// regular file.
 	ErrNotRegular = message.Err("api.not_regular_file")
+	// ErrLost is wrapped by errors for a file or a whole run that no machine has any more.
+	ErrLost = errors.New("no machine has a copy")
 	// ErrChanged is wrapped by errors for a file that was modified or replaced while it was read.
 	ErrChanged = message.Err("api.file_changed")
 )
