@@ -1,0 +1,166 @@
+package runs
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// InputsFile is the file in a run's directory that holds its Inputs, as compressed JSON. It is
+// written before the launch, and replaced when the inputs are removed. The job can change it, so
+// readers must not trust it.
+const InputsFile = ".cvlab-inputs"
+
+// maxInputs is the maximum number of bytes of JSON that are read from a manifest.
+const maxInputs = 64 << 20
+
+// Inputs is the manifest of the files that an attempt started with. A nil *Inputs stands for an
+// attempt of a release that wrote no manifest, and marked supplied files with fsm.CodeTime.
+type Inputs struct {
+	Files map[string]Input `json:"files,omitempty"` // by path
+	// Git is the partial repository that came with the code. Git rewrites it even for queries, so
+	// all of it counts as supplied.
+	Git string `json:"git,omitempty"`
+	// Gone lists the supplied files that earlier attempts deleted. Once Cleaned is set, it includes
+	// those that this attempt deleted, and the absence of any other file means nothing.
+	Gone    []string `json:"gone,omitempty"`
+	Cleaned bool     `json:"cleaned,omitempty"`
+}
+
+// Origin says where an input came from.
+type Origin string
+
+// The origins of inputs.
+const (
+	FromSubmission Origin = "submission" // shipped code, or files of another experiment
+	FromCheckpoint Origin = "checkpoint" // the copy at CVLAB_RESUME_FROM
+	FromAttempt    Origin = "attempt"    // the previous attempt
+	FromRankZero   Origin = "rank0"      // rank 0 of the previous attempt, on another rank
+)
+
+// Input describes a file or symbolic link as an attempt received it.
+type Input struct {
+	Origin   Origin    `json:"origin"`
+	Link     bool      `json:"link,omitempty"`
+	Size     int64     `json:"size"`
+	Modified time.Time `json:"modified"`
+	// Inode and Changed, the change time in nanoseconds, are set for supplied files. Unlike the
+	// modification time, a job cannot preserve them.
+	Inode   uint64 `json:"inode,omitempty"`
+	Changed int64  `json:"changed,omitempty"`
+	// Head and Tail are checksums of the first and the last bytes of a metrics file.
+	Head uint32 `json:"head,omitempty"`
+	Tail uint32 `json:"tail,omitempty"`
+	// Series summarizes the values of a small metrics file, by name.
+	Series map[string]Prefix `json:"series,omitempty"`
+}
+
+// NewInput describes a file in its current version.
+func NewInput(origin Origin, info fs.FileInfo) Input {
+	f := Input{Origin: origin, Link: info.Mode()&fs.ModeSymlink != 0, Size: info.Size(), Modified: info.ModTime().UTC()}
+	if f.Supplied() {
+		f.Inode, f.Changed = identity(info)
+	}
+	return f
+}
+
+// Supplied reports whether the file is a copy of something that is stored outside the run's files.
+func (f Input) Supplied() bool { return f.Origin == FromSubmission || f.Origin == FromCheckpoint }
+
+// Unchanged reports whether the file still has the size and modification time that it came with.
+func (f Input) Unchanged(size int64, modified time.Time) bool {
+	return f.Size == size && f.Modified.Equal(modified)
+}
+
+// ReadInputs parses the content of an InputsFile.
+func ReadInputs(r io.Reader) (*Inputs, error) {
+	var in Inputs
+	text, err := gzip.NewReader(r)
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(text, maxInputs)).Decode(&in)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", InputsFile, err)
+	}
+	return &in, nil
+}
+
+// Write writes the content of an InputsFile.
+func (in *Inputs) Write(w io.Writer) error {
+	text := gzip.NewWriter(w)
+	return errors.Join(json.NewEncoder(text).Encode(in), text.Close())
+}
+
+// Supplied reports whether a file is shipped code, a file of another experiment or part of the
+// checkpoint copy, and the job has not changed it. A nil manifest uses only info.ModTime.
+func (in *Inputs) Supplied(path string, info fs.FileInfo) bool {
+	if in == nil {
+		return info.ModTime().Equal(fsm.CodeTime())
+	}
+	if in.Git != "" && strings.HasPrefix(path, in.Git+"/") {
+		return true
+	}
+	f := in.Files[path]
+	if !f.Supplied() || !f.Unchanged(info.Size(), info.ModTime()) {
+		return false
+	}
+	inode, changed := identity(info)
+	return f.Inode == inode && f.Changed == changed
+}
+
+// Inherited reports whether the attempt received this version of a file from the previous attempt.
+func (in *Inputs) Inherited(path string, size int64, modified time.Time) bool {
+	return in != nil && in.Files[path].Origin == FromAttempt && in.Files[path].Unchanged(size, modified)
+}
+
+// Deleted returns the sorted paths of the submission's regular files that this attempt or an earlier
+// one has deleted. If exists answers from a listing, read the manifest after making that listing:
+// otherwise the removal of the inputs at the attempt's end may be taken for the job's.
+func (in *Inputs) Deleted(exists func(path string) bool) []string {
+	if in == nil {
+		return nil
+	}
+	paths := slices.Clone(in.Gone)
+	if in.Cleaned {
+		return paths
+	}
+	for name, f := range in.Files {
+		if f.Origin == FromSubmission && !f.Link {
+			paths = append(paths, name)
+		}
+	}
+	paths = slices.DeleteFunc(paths, exists)
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// Bookkeeping reports whether a path in a run is one of cvlab's own files. They are never part of a
+// save, and no attempt inherits them.
+func Bookkeeping(name string) bool {
+	switch name {
+	case "resume.json", "gang.json", "system.jsonl":
+		return true
+	}
+	return strings.HasPrefix(name, Records) || strings.HasPrefix(name, "code/"+Records+"/") ||
+		strings.HasPrefix(path.Base(name), ".done-")
+}
+
+// identity returns the inode and the change time of a file on Linux, and zeros elsewhere.
+func identity(info fs.FileInfo) (inode uint64, changed int64) {
+	stat := reflect.Indirect(reflect.ValueOf(info.Sys()))
+	if stat.Kind() != reflect.Struct || !stat.FieldByName("Ctim").IsValid() {
+		return 0, 0
+	}
+	at := stat.FieldByName("Ctim")
+	return stat.FieldByName("Ino").Uint(), at.Field(0).Int()*1e9 + at.Field(1).Int()
+}
