@@ -1,0 +1,163 @@
+package saves
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// grade is how likely a program resumes from a file, judging by its name.
+type grade int
+
+const (
+	unrelated grade = iota
+	note            // text, such as state.json
+	weights         // such as model_5.pt
+	fullState       // such as last.pt, optimizer.pt or checkpoint-500/model.safetensors
+)
+
+// mentions reports whether a word of name starts with one of the prefixes.
+func mentions(name string, prefixes ...string) bool {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(name), func(r rune) bool { return !unicode.IsLetter(r) }) {
+		if slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(word, p) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// gradeOf is stricter than IsCheckpoint: stopping a run after it has written predictions or its
+// best weights would lose work.
+func gradeOf(name string) grade {
+	if IsMedia(name) || IsStream(name) {
+		return unrelated
+	}
+	dir, base := path.Split(name)
+	parent := path.Base(dir)
+	if base[0] == '.' || hasExt(base, ".tmp", ".part", ".py", ".yaml", ".yml", ".csv") ||
+		mentions(base, "best", "final", "pretrained") {
+		return unrelated
+	}
+	explicit := mentions(base, "checkpoint", "ckpt") && !IsText(base)
+	if !explicit && mentions(base, "pred", "feat", "embed", "logit", "sample", "cache", "config", "args", "metric", "result") {
+		return unrelated
+	}
+	resumes := mentions(base, "last", "latest", "checkpoint", "ckpt", "resume", "snapshot", "state", "optim") || saveDir(name) != ""
+	stored := mentions(parent, "checkpoint", "ckpt")
+	switch {
+	case IsText(base) && (resumes || stored):
+		return note
+	case IsText(base):
+		return unrelated
+	case resumes:
+		return fullState
+	case mentions(parent, "best", "final", "pretrained", "pred", "feat", "embed"), isCached(dir):
+		return unrelated
+	case stored, mentions(base, "model", "weights"), hasExt(base, ".pt", ".pth", ".safetensors", ".keras", ".msgpack", ".distcp", ".pdparams"):
+		return weights
+	}
+	return unrelated
+}
+
+// isCached reports whether a directory holds downloads or prepared data.
+func isCached(dir string) bool {
+	return slices.ContainsFunc(strings.Split(strings.ToLower(dir), "/"), func(part string) bool {
+		return part == "data" || part == "datasets" || part == "hub" || strings.Contains(part, "cache")
+	})
+}
+
+// MayResume reports whether a file is named like something that a program resumes from.
+func MayResume(name string) bool { return gradeOf(name) != unrelated }
+
+const (
+	// firstSave is how long the first save of a series may take to get another file.
+	firstSave = 5 * time.Second
+	// setGap is the longest pause between two files of one save, besides the time to write them.
+	setGap = 2 * time.Second
+	// pairGap is the same for two files that an earlier save wrote in that order.
+	pairGap = 10 * time.Second
+)
+
+// writingTime estimates how long a slow disk takes to write a file.
+func writingTime(f runs.File) time.Duration { return time.Duration(f.Size/(50<<20)) * time.Second }
+
+// Checkpoints recognizes the checkpoints that a running job completes. The zero value is ready to
+// use.
+type Checkpoints struct {
+	series  map[string]runs.File // the newest finished file of each pattern
+	newest  runs.File            // of the latest checkpoint
+	settles time.Time            // when that checkpoint counts as complete; zero once it does
+}
+
+// Pending reports whether a checkpoint may still get more files.
+func (c *Checkpoints) Pending() bool { return !c.settles.IsZero() }
+
+// Observe takes the files of a directory in which no save is in progress. It returns the newest
+// file of a checkpoint once, when that is complete.
+//
+// Only the highest grade among the files counts, because a program that writes both weights and a
+// full state resumes from the latter.
+func (c *Checkpoints) Observe(files []runs.File, now time.Time) (runs.File, bool) {
+	series, grades, top := map[string]runs.File{}, map[string]grade{}, unrelated
+	for _, f := range files {
+		g := gradeOf(f.Path)
+		if g == unrelated {
+			continue
+		}
+		if p := pattern(f.Path); f.Size > 0 && !f.Modified.Before(series[p].Modified) {
+			series[p], grades[p], top = f, g, max(top, g)
+		}
+	}
+	var newest runs.File
+	var settles time.Time
+	for p, f := range series {
+		if f.Modified.Equal(c.series[p].Modified) {
+			continue
+		}
+		if due := earliest(f.Modified, now).Add(c.patience(p, series)); due.After(settles) {
+			settles = due
+		}
+		if grades[p] == top && f.Modified.After(newest.Modified) {
+			newest = f
+		}
+	}
+	c.series = series
+	switch {
+	case newest.Path != "":
+		c.newest, c.settles = newest, settles
+	case c.Pending() && !settles.IsZero(): // another file of the same save
+		c.settles = settles
+	}
+	if !c.Pending() || now.Before(c.settles) {
+		return runs.File{}, false
+	}
+	c.settles = time.Time{}
+	return c.newest, true
+}
+
+func earliest(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// patience returns how long after the new file of a series the rest of its save may still come.
+func (c *Checkpoints) patience(p string, series map[string]runs.File) (wait time.Duration) {
+	was, known := c.series[p]
+	if !known {
+		return firstSave // the first save does not show how many files it has
+	}
+	for q, partner := range c.series {
+		gap, lag := partner.Modified.Sub(was.Modified), series[p].Modified.Sub(series[q].Modified)
+		// A partner that is closer to the new file than to the old one started this save.
+		if gap > 0 && gap <= pairGap+writingTime(partner) && lag > gap+gap/4 {
+			wait = max(wait, 2*gap+setGap)
+		}
+	}
+	return wait
+}

@@ -1,0 +1,183 @@
+package saves
+
+import (
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Format is what the structure of a file reveals about whether it was written to its end.
+type Format int
+
+// The results of Check.
+const (
+	Unknown Format = iota
+	Whole
+	Torn
+)
+
+// maxParsed is the size in bytes of the largest header or JSON file that Check reads.
+const maxParsed = 32 << 20
+
+// Check examines the structure of a file without reading its tensors. It returns Torn only if the
+// file certainly ends early, and Unknown for an empty file or after a read error.
+func Check(name string, from io.ReaderAt, size int64) Format {
+	r := &checkedReader{from: from}
+	format := check(name, io.NewSectionReader(r, 0, size))
+	if r.failed {
+		return Unknown
+	}
+	return format
+}
+
+// checkedReader remembers read errors, so that they are not mistaken for damage.
+type checkedReader struct {
+	from   io.ReaderAt
+	failed bool
+}
+
+func (r *checkedReader) ReadAt(p []byte, at int64) (int, error) {
+	n, err := r.from.ReadAt(p, at)
+	r.failed = r.failed || n < len(p)
+	return n, err
+}
+
+func check(name string, f *io.SectionReader) Format {
+	head := bytesAt(f, 0, 16)
+	switch {
+	case len(head) == 0:
+		return Unknown
+	case hasExt(name, ".safetensors") && len(head) > 8 && head[8] == '{':
+		return checkSafetensors(f, binary.LittleEndian.Uint64(head))
+	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
+		return checkZip(f)
+	case bytes.HasPrefix(head, []byte("\x93NUMPY\x01\x00")) && len(head) >= 10:
+		return checkNumpy(f, int64(binary.LittleEndian.Uint16(head[8:])))
+	case bytes.HasPrefix(head, []byte("\x89PNG")):
+		return wholeIf(bytes.Contains(bytesAt(f, max(0, f.Size()-4096), 4096), []byte("IEND")))
+	case len(head) > 1 && head[0] == opProto && head[1] >= 2 && head[1] <= 5 && IsCheckpoint(name):
+		return checkPickle(f)
+	case hasExt(name, ".json") && (head[0] == '{' || head[0] == '[') && f.Size() <= maxParsed:
+		return checkJSON(f)
+	}
+	return Unknown
+}
+
+func wholeIf(whole bool) Format {
+	if whole {
+		return Whole
+	}
+	return Torn
+}
+
+// bytesAt returns up to n bytes. The caller of check notices read errors.
+func bytesAt(f *io.SectionReader, at, n int64) []byte {
+	p := make([]byte, max(0, min(n, f.Size()-at)))
+	read, _ := f.ReadAt(p, at)
+	return p[:read]
+}
+
+// checkZip also verifies that an archive of torch.save has all its tensors: after an exception, such
+// as one from a signal handler, PyTorch ends the archive properly without them. Other writers do the
+// same, and their archives cannot be verified.
+func checkZip(f *io.SectionReader) Format {
+	z, err := zip.NewReader(f, f.Size())
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
+		const longestEnd = 22 + 1<<16
+		if bytes.Contains(bytesAt(f, max(0, f.Size()-longestEnd), longestEnd), []byte("PK\x05\x06")) && !errors.Is(err, zip.ErrFormat) {
+			return Unknown
+		}
+		return Torn
+	}
+	var index *zip.File
+	has := map[string]bool{}
+	for _, member := range z.File {
+		has[member.Name] = true
+		if path.Base(member.Name) == "data.pkl" && strings.Count(member.Name, "/") == 1 {
+			index = member
+		}
+	}
+	if index == nil || index.Method != zip.Store {
+		return Unknown
+	}
+	at, err := index.DataOffset()
+	if err != nil {
+		return Unknown
+	}
+	format := Whole
+	walkPickle(io.NewSectionReader(f, at, int64(index.CompressedSize64)), func(key string) {
+		if !has[path.Dir(index.Name)+"/data/"+key] {
+			format = Torn
+		}
+	})
+	return format
+}
+
+func checkSafetensors(f *io.SectionReader, header uint64) Format {
+	if header > maxParsed {
+		return Unknown
+	}
+	start := 8 + int64(header)
+	if f.Size() < start {
+		return Torn
+	}
+	var tensors map[string]struct {
+		Offsets [2]int64 `json:"data_offsets"`
+	}
+	if json.Unmarshal(bytesAt(f, 8, int64(header)), &tensors) != nil {
+		return Unknown
+	}
+	end := int64(0)
+	for _, t := range tensors {
+		end = max(end, t.Offsets[1])
+	}
+	return wholeIf(f.Size()-start >= end)
+}
+
+var numpyHeader = regexp.MustCompile(`'descr': '[<>|=][biufc](\d+)'.*'shape': \(([\d, ]*)\)`)
+
+func checkNumpy(f *io.SectionReader, header int64) Format {
+	if f.Size() < 10+header {
+		return Torn
+	}
+	m := numpyHeader.FindStringSubmatch(string(bytesAt(f, 10, header)))
+	if m == nil {
+		return Unknown
+	}
+	size := 1.0
+	for _, factor := range strings.Fields(m[1] + " " + strings.ReplaceAll(m[2], ",", " ")) {
+		n, _ := strconv.ParseFloat(factor, 64) // only digits
+		size *= n
+	}
+	return wholeIf(float64(f.Size()-10-header) >= size)
+}
+
+// checkJSON only balances brackets, because Python writes NaN, and some logs have a value per line.
+func checkJSON(f *io.SectionReader) Format {
+	depth, quoted, escaped := 0, false, false
+	for in := bufio.NewReader(f); ; {
+		c, err := in.ReadByte()
+		switch {
+		case err != nil:
+			return wholeIf(depth <= 0)
+		case escaped:
+			escaped = false
+		case quoted:
+			escaped, quoted = c == '\\', c != '"'
+		case c == '"':
+			quoted = true
+		case c == '{' || c == '[':
+			depth++
+		case c == '}' || c == ']':
+			depth--
+		}
+	}
+}
