@@ -190,6 +190,15 @@ func (x *Expiries) project(name string) *projectExpiry {
 	return p
 }
 
+// BestRun returns the best run with files of a project that has a goal, or 0.
+func (v View) BestRun(project string) uint64 {
+	p := projectExpiry{surpassed: map[uint64]time.Time{}}
+	if said := v.Project(project); said != nil && said.Metric != "" {
+		p.findBest(v.whole(), said)
+	}
+	return p.best
+}
+
 // findBest visits the runs in the order in which they ended, since each was the best only until a
 // better one ended.
 func (p *projectExpiry) findBest(v View, said *Project) {

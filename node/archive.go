@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
@@ -20,13 +21,16 @@ import (
 
 func (n *Node) openArchive(context.Context) error {
 	var err error
+	var best runfiles.BestRuns
 	n.archive, err = archive.New(archive.Options{
 		Dir: filepath.Join(n.o.DataDir, "archive"), RunsDir: filepath.Join(n.o.DataDir, "runs"), Self: n.member.ID(),
 		Records: func(token string) string { return filepath.Dir(n.runner.LogPath(token)) },
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
 		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runfiles.Needed(n.member.State().View(), run.Token) },
-		Superseded: func(run runs.Ref) (runs.Ref, bool) { return runfiles.Superseded(n.member.State().View(), run) },
-		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: n.neededCode,
+		Retired:    func(run runs.Ref) bool { return runfiles.Retired(n.member.State().View(), run.Token) },
+		Important:  func(id uint64) bool { return best.Important(n.member.State().View(), id) },
+		Classifier: saves.Classifier{}, Observe: n.saves.Observe,
+		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: n.neededCode,
 	})
 	if err != nil {
 		return err
@@ -41,9 +45,15 @@ func (n *Node) jobState(token string) archive.Job {
 	exit, err := supervisor.ReadExit(filepath.Dir(n.runner.LogPath(token)))
 	switch {
 	case err != nil && running:
-		return archive.JobRunning
+		return archive.Job{State: archive.JobRunning}
 	case err != nil || exit.Code < 0:
-		return archive.JobLost
+		return archive.Job{State: archive.JobLost}
+	}
+	return archive.Job{State: endOf(exit), Started: exit.StartedAt, Ended: exit.EndedAt}
+}
+
+func endOf(exit supervisor.Exit) archive.JobState {
+	switch {
 	case worker.StoppedForPause(exit): // whatever its SIGTERM handler exited with
 		return archive.JobKilled
 	case exit.Code == 0:

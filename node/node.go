@@ -29,6 +29,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
@@ -91,6 +92,7 @@ type Node struct {
 	runner  *executor.Runner
 	found   []executor.Found
 	archive *archive.Archive
+	saves   saves.Watch
 	peers   *peer.Client
 	api     *server.Server
 	front   *httpserver.Server
@@ -368,7 +370,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Logger: n.o.Logger.With("component", "resources"),
 	})
 	w := worker.New(worker.Options{
-		Checkpoints: n.archive, Saved: n.archive.Saved, Progress: n.charts.Here,
+		Checkpoints: n.archive, Saved: n.saves.Saved, Progress: n.charts.Here,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),

@@ -1,23 +1,39 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"iter"
 	"log/slog"
 	"net"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/code"
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
+	"github.com/deveronica/cvlab/cluster/archive/internal/read"
+	"github.com/deveronica/cvlab/cluster/archive/internal/replicate"
+	"github.com/deveronica/cvlab/cluster/archive/internal/restore"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
+	"github.com/deveronica/cvlab/cluster/archive/internal/server"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/survey"
+	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -46,36 +62,36 @@ type Options struct {
 	// Code returns the trees that experiments need. The others may be evicted, unless the list is
 	// incomplete because the replica lags. If Code is nil, all are needed.
 	Code func() (needed map[Digest]bool, complete bool)
-	// Job returns the state of an attempt's processes on this machine. If nil, there are no restore
-	// points.
+	// Classifier is what storage knows about the files of training programs. It is required.
+	Classifier runs.Classifier
+	// Job describes an attempt's processes on this machine. If it is nil, they run until the attempt
+	// is over, and succeed.
 	Job func(token string) Job
-	// Resumable reports whether an unfinished experiment may resume from a run, whose copies are then
-	// not evicted. It may be nil.
-	Resumable func(runs.Ref) bool
-	// Superseded reports whether later attempts have passed a paused run, and returns the next one.
-	// The last copies of the checkpoints that it has received may then be evicted. It may be nil.
-	Superseded func(runs.Ref) (next runs.Ref, ok bool)
+	// Observe receives what each look at a running job's directory has found. It may be nil.
+	Observe func(runs.Ref, runs.Activity)
+	// Resumable reports whether an unfinished experiment may resume from a run, and Retired whether a
+	// later attempt has started and none will. Important reports whether an experiment loses its
+	// redundancy last. Each may be nil.
+	Resumable, Retired func(runs.Ref) bool
+	Important          func(experiment uint64) bool
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
 }
 
 // Archive is the archive of one machine. All methods are safe for concurrent use.
 type Archive struct {
-	o      Options
-	store  *store.Store
 	asides []string
-	bulk   activity
+	bulk   peer.Activity
 
-	// Each component uses only those listed above it.
-	files      *runFiles
-	topo       *topology
-	catalog    *catalog
-	trees      *treeStore
-	reader     *reader
-	server     *server
-	replicator *replicator
-	repairer   *repairer
-	evictor    *evictor
+	store    *store.Store
+	topo     *peer.Topology
+	catalog  *catalog.Catalog
+	space    *catalog.Space
+	trees    *code.Trees
+	reader   *read.Reader
+	restorer *restore.Restorer
+	service  *replicate.Service
+	server   *server.Server
 }
 
 // New opens the archive of a machine, which is made if it is not there. One that is too damaged to be opened is put aside, and a new one
@@ -83,14 +99,14 @@ type Archive struct {
 func New(o Options) (*Archive, error) {
 	a, err := open(o)
 	if err != nil {
-		if err := putAside(o, err); err != nil {
+		if err := catalog.PutAside(o.Dir, o.Logger, err); err != nil {
 			return nil, err
 		}
 		if a, err = open(o); err != nil {
 			return nil, err
 		}
 	}
-	if a.asides, err = findAsides(o.Dir); err != nil {
+	if a.asides, err = catalog.FindAsides(o.Dir); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}
 	return a, nil
@@ -99,7 +115,7 @@ func New(o Options) (*Archive, error) {
 // Warnings says in sentences what people should know of this machine's archive: what was put aside and lay there when it was opened, and
 // whether it is full.
 func (a *Archive) Warnings() []string {
-	if !a.catalog.full.Load() {
+	if a.space.Room()[plan.Essential] > 0 {
 		return a.asides
 	}
 	return append(slices.Clone(a.asides), "the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space")
@@ -110,41 +126,55 @@ func open(o Options) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Patience == 0 {
-		o.Patience = 30 * time.Minute
-	}
-	a := assemble(o, s)
-	err = a.catalog.makeDirs()
-	if err == nil {
-		var list []runs.Ref
-		list, err = a.catalog.allRuns()
-		a.catalog.recalled = sync.OnceFunc(func() { a.catalog.recall(list) })
-	}
+	a := &Archive{store: s}
+	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier}
+	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Logger: o.Logger})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())
+	}
+	patience, queue := cmp.Or(o.Patience, 30*time.Minute), replicate.NewQueue()
+	a.topo = peer.NewTopology(o.Self, o.Cluster, o.Copies, patience, &a.bulk)
+	out := &transfer.Transport{Pool: a.topo.Pool, Limit: &wire.Limiter{Rate: o.Rate}, Store: s}
+	a.trees = &code.Trees{Dir: filepath.Join(o.Dir, "trees"), Needed: o.Code, Store: s, Topo: a.topo, Transport: out, Logger: o.Logger}
+	a.space = &catalog.Space{Catalog: a.catalog, Budget: o.Size, Trees: a.trees.Keep}
+	surveyor := &survey.Surveyor{Topo: a.topo, Catalog: a.catalog, Space: a.space}
+	archiver := capture.New(capture.Config{
+		Catalog: a.catalog, Space: a.space, Job: o.job, Observe: o.Observe, Logger: o.Logger,
+		Taken: func(run runs.Ref) {
+			if a.topo.Members() > 1 {
+				queue.Add(catalog.Only(run), 0)
+			}
+		},
+	})
+	a.reader = &read.Reader{Topo: a.topo, Local: &read.Local{Files: files, Topo: a.topo, Catalog: a.catalog}}
+	a.restorer = &restore.Restorer{Surveyor: surveyor, Archiver: archiver, Reader: a.reader, Transport: out}
+	a.service = &replicate.Service{
+		Reconciler: &replicate.Reconciler{Surveyor: surveyor, Archiver: archiver, Transport: out, Logger: o.Logger},
+		Queue:      queue, Trees: a.trees, Patience: patience,
+	}
+	a.server = &server.Server{
+		Surveyor: surveyor, Who: o.Who, Bulk: &a.bulk, Store: s, Trees: a.trees,
+		Local: a.reader.Local, Restorer: a.restorer, Changed: queue.Add, Logger: o.Logger,
 	}
 	return a, nil
 }
 
-// assemble connects the components of an archive. It does not access the disk.
-func assemble(o Options, s *store.Store) *Archive {
-	a := &Archive{o: o, store: s, topo: &topology{self: o.Self, copies: o.Copies, cluster: o.Cluster, resumable: o.Resumable}}
-	if o.Cluster != nil {
-		a.topo.presence = &presence{self: o.Self, peers: o.Cluster.Peers, patience: o.Patience}
-		a.topo.peers = &peers{dial: o.Cluster.Dial, bulk: &a.bulk, idle: map[string][]*link{}, down: map[string]time.Time{}}
+func (o Options) status(run runs.Ref) plan.Status {
+	return plan.Status{
+		Needed:    o.Resumable != nil && o.Resumable(run),
+		Retired:   o.Retired != nil && o.Retired(run),
+		Important: o.Important != nil && o.Important(run.Experiment),
 	}
-	a.files = &runFiles{runsDir: o.RunsDir, records: o.Records, self: o.Self, logger: o.Logger}
-	a.catalog = &catalog{dir: o.Dir, self: o.Self, store: s, logger: o.Logger, revs: revTable{}, taken: map[string]bool{}, tailed: map[string]bool{}}
-	out := &transport{peers: a.topo.peers, limit: &wire.Limiter{Rate: o.Rate}, store: s}
-	local := &localReader{store: s, files: a.files, topo: a.topo, catalog: a.catalog}
-	judge := &verdicts{state: o.Job, files: a.files, topo: a.topo, catalog: a.catalog, logger: o.Logger, seen: map[string]*surveyor{}}
-	a.trees = &treeStore{dir: o.Dir, code: o.Code, store: s, topo: a.topo, transport: out, logger: o.Logger}
-	a.reader = &reader{store: s, topo: a.topo, catalog: a.catalog, local: local, verdicts: judge}
-	a.server = &server{who: o.Who, bulk: &a.bulk, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, local: local, verdicts: judge, logger: o.Logger}
-	a.replicator = &replicator{patience: o.Patience, files: a.files, topo: a.topo, catalog: a.catalog, transport: out, verdicts: judge, logger: o.Logger, own: map[string]*ownRun{}}
-	a.repairer = &repairer{patience: o.Patience, store: s, topo: a.topo, catalog: a.catalog, transport: out, trees: a.trees, reader: a.reader, replicator: a.replicator, logger: o.Logger}
-	a.evictor = &evictor{dir: o.Dir, budget: o.Size, code: o.Code, superseded: o.Superseded, store: s, topo: a.topo, catalog: a.catalog, trees: a.trees, reader: a.reader, logger: o.Logger}
-	return a
+}
+
+func (o Options) job(run runs.Ref) Job {
+	switch {
+	case o.Job != nil:
+		return o.Job(run.Token.String())
+	case o.Cluster == nil || o.Cluster.Over(run):
+		return Job{State: JobSucceeded}
+	}
+	return Job{State: JobRunning}
 }
 
 // Close makes everything durable and frees what New has opened.
@@ -152,32 +182,24 @@ func (a *Archive) Close() error { return a.store.Close() }
 
 // Run answers other machines on l, copies what this one makes, and repairs copies, until ctx ends.
 func (a *Archive) Run(ctx context.Context, l net.Listener) error {
-	if a.o.Cluster == nil {
+	if a.topo.Cluster == nil {
 		<-ctx.Done()
 		return nil
 	}
-	defer a.topo.peers.close()
+	defer a.topo.Pool.Close()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return a.server.serve(ctx, l) })
-	g.Go(func() error { return a.replicator.mirror(ctx) })
-	g.Go(func() error { return a.replicator.feed(ctx) })
-	g.Go(func() error { return a.replicator.watch(ctx) })
-	g.Go(func() error { return a.repairer.repair(ctx) })
-	g.Go(func() error { return a.catalog.flushing(ctx) })
-	g.Go(func() error { return a.evictor.keepSpace(ctx) })
-	g.Go(func() error { return a.catalog.scrub(ctx) })
-	g.Go(func() error { return every(ctx, 2*idleFor, a.topo.peers.closeUnused) })
+	g.Go(func() error { return a.server.Run(ctx, l) })
+	g.Go(func() error { return a.service.Run(ctx) })
+	g.Go(func() error { return a.catalog.Run(ctx) })
+	for backoff.Sleep(ctx, 2*peer.IdleFor) == nil {
+		a.topo.Pool.CloseUnused()
+	}
 	return g.Wait()
 }
 
 // Delete removes what a run of this machine has written, and what cvlab has kept beside it. It can be called again after an error or a crash, and
 // does nothing where nothing is left.
-func (a *Archive) Delete(run runs.Ref) error { return a.files.Delete(run) }
-
-// Size adds up what a run of this machine has written, in bytes. A file with several names counts once.
-func (a *Archive) Size(ctx context.Context, run runs.Ref) (uint64, error) {
-	return a.files.Size(ctx, run)
-}
+func (a *Archive) Delete(run runs.Ref) error { return a.catalog.Files.Delete(run) }
 
 // Save keeps a tree under its digest; the files may come in any order. When it returns, the tree is durable on this machine, and copies go to others
 // by themselves. The same tree again costs only the reading. What is no tree (a path twice, one that leads out) wraps fs.ErrInvalid, one
@@ -205,7 +227,7 @@ func (a *Archive) Spread(ctx context.Context, d Digest) error { return a.trees.S
 // no file with anything. It comes from the machine that wrote it or else from one with a copy, and is given up within seconds on a machine that says
 // nothing. After an error nothing is left, unless that wraps ErrWrite; others wrap ErrDamaged, or are of the way there.
 func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
-	return a.reader.Fetch(ctx, k, into)
+	return a.restorer.Fetch(ctx, k, into)
 }
 
 // List gives up to limit files of a run, from where the page before has named as Next; "" begins. They are those of its own machine, or of the
@@ -216,12 +238,7 @@ func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit in
 
 // SumContent gives the form of version 2. A copy of the same content for another machine needs no further sum.
 func (a *Archive) SumContent(ctx context.Context, from io.Reader) (ManifestFile, error) {
-	return a.reader.SumContent(ctx, from)
-}
-
-// Copies counts the machines besides its own that have a copy of a run, the whole of it once it has ended. Only those are asked that should.
-func (a *Archive) Copies(ctx context.Context, run runs.Ref) (int, error) {
-	return a.reader.Copies(ctx, run)
+	return publish.SumContent(ctx, a.store, from)
 }
 
 // Open opens a file of a run by the path that List gives: on its own machine, or the longest copy. Its bytes may come from there until ctx ends or it
@@ -240,6 +257,69 @@ func (a *Archive) Sum(ctx context.Context, run runs.Ref, path string, part runs.
 	return a.reader.Sum(ctx, run, path, part)
 }
 
-// DeleteCopies removes what is kept here of runs whose files were deleted, frees the room, and says of how many runs there was something. One whose
-// copy somebody changes just now is left for the next time.
-func (a *Archive) DeleteCopies(ctx context.Context) (int, error) { return a.evictor.DeleteCopies(ctx) }
+// Resolve returns the path that a name leads to through symbolic links inside a run. The error
+// wraps runs.ErrNotRegular if a link leaves the run. The path need not exist.
+func (a *Archive) Resolve(ctx context.Context, run runs.Ref, name string) (string, error) {
+	return a.reader.Resolve(ctx, run, name)
+}
+
+// Restore replaces the directory into with one state of an ended attempt's directory: the final
+// one, or the last quiet one if the job ended during a save or the final one is unreachable. It
+// preserves times, modes, symbolic links and empty directories, and leaves out the paths that skip
+// selects; skip may be nil. The error wraps fs.ErrNotExist if no machine has the run, and ErrWrite
+// if the destination fails.
+func (a *Archive) Restore(ctx context.Context, run runs.Ref, into string, skip func(path string) bool) (Restored, error) {
+	return a.restorer.Restore(ctx, run, into, skip)
+}
+
+// Copies returns how many reachable machines, the run's own included, have its least-copied file.
+func (a *Archive) Copies(ctx context.Context, run runs.Ref) (int, error) {
+	return a.service.Copies(ctx, run)
+}
+
+// Size returns how many bytes a run of this machine has written, without the files that it has
+// handed on. A file with several names counts once.
+func (a *Archive) Size(ctx context.Context, run runs.Ref) (uint64, error) {
+	h, err := a.catalog.Load(catalog.Only(run))
+	if err != nil {
+		return 0, err
+	}
+	return a.catalog.Files.Size(ctx, run, snapshot.Best(h.Snapshots, run, snapshot.Final).IsHandedOn)
+}
+
+// Shed marks the large files of a paused run of this machine that the attempt next has inherited,
+// and returns their number. Each version is then retained only while a later attempt has it. The
+// caller ensures that the experiment has passed the pause.
+func (a *Archive) Shed(ctx context.Context, run, next runs.Ref) (int, error) {
+	f, err := a.Open(ctx, next, runs.InputsFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	inputs, err := runs.ReadInputs(f)
+	if err != nil {
+		return 0, err
+	}
+	defer a.service.Queue.Add(catalog.Scope{Experiment: run.Experiment}, 0)
+	return a.service.Archiver.HandOn(ctx, run, next, inputs)
+}
+
+// DeleteCopies removes what this machine keeps of the runs whose files were deleted, frees the
+// space, and returns the number of those runs.
+func (a *Archive) DeleteCopies(ctx context.Context) (int, error) { return a.service.DeleteCopies(ctx) }
+
+// Trees returns the digests of the code trees on this machine.
+func (a *Archive) Trees() ([]Digest, error) { return a.trees.List() }
+
+// DeleteTree removes a code tree from this machine, if it is there. Prune frees its space.
+func (a *Archive) DeleteTree(d Digest) error { return a.trees.Delete(d) }
+
+// Prune frees the content that no run and no code tree refers to.
+func (a *Archive) Prune(ctx context.Context) error { return a.space.Prune(ctx) }
+
+// Busy reports whether the archive is sending or receiving a checkpoint or another large file, so
+// that less urgent transfers can back off.
+func (a *Archive) Busy() bool { return a.bulk.Busy() }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -39,7 +39,7 @@ const (
 type pauser struct {
 	replica   *replica.Replica
 	processes Processes
-	saved     func(runs.Ref) archive.Saved       // Options.Saved
+	saved     func(runs.Ref) saves.Saved         // Options.Saved
 	progress  func() map[uint64]metrics.Progress // Options.Progress
 	logger    *slog.Logger
 }
@@ -148,7 +148,7 @@ func (p *pauser) mark(a *fsm.Attempt) mark {
 	return mark{at: time.Now(), published: p.replica.LastPublished(a.Token, a.Experiment)}
 }
 
-func (m mark) precedes(s archive.Saved) bool { return s.Written.After(m.at.Add(-stampNoise)) }
+func (m mark) precedes(s saves.Saved) bool { return s.Written.After(m.at.Add(-stampNoise)) }
 
 // newer reports whether the attempt has published a checkpoint since m, and whether it has written
 // one into its directory on this machine.
@@ -156,9 +156,9 @@ func (p *pauser) newer(a *fsm.Attempt, m mark) (published, written bool) {
 	return p.replica.LastPublished(a.Token, a.Experiment) > m.published, m.precedes(p.savedBy(a))
 }
 
-func (p *pauser) savedBy(a *fsm.Attempt) archive.Saved {
+func (p *pauser) savedBy(a *fsm.Attempt) saves.Saved {
 	if p.saved == nil {
-		return archive.Saved{}
+		return saves.Saved{}
 	}
 	return p.saved(runs.OfRank(a, a.Rank(p.replica.ID())))
 }

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -23,7 +23,7 @@ type pausing struct {
 	waiting uint64
 
 	mu    sync.Mutex
-	saved archive.Saved
+	saved saves.Saved
 	at    metrics.Progress
 }
 
@@ -33,7 +33,7 @@ func tellPause(t *testing.T, nodes []string, do func(t *testing.T, p *pausing)) 
 	tell(t, func(t *testing.T, l *lab) {
 		p := &pausing{lab: l}
 		l.adjust = func(o *Options) {
-			o.Saved = func(runs.Ref) (s archive.Saved) { p.change(func() { s = p.saved }); return s }
+			o.Saved = func(runs.Ref) (s saves.Saved) { p.change(func() { s = p.saved }); return s }
 			o.Progress = func() (all map[uint64]metrics.Progress) {
 				p.change(func() { all = map[uint64]metrics.Progress{1: p.at} })
 				return all
@@ -76,7 +76,7 @@ func (p *pausing) withdraw() {
 
 // save completes a checkpoint in the run's directory, and lets a second pass.
 func (p *pausing) save() {
-	p.change(func() { p.saved = archive.Saved{Path: "last.pt", Written: time.Now(), Protected: true} })
+	p.change(func() { p.saved = saves.Saved{Path: "last.pt", Written: time.Now(), Protected: true} })
 	p.after(time.Second)
 }
 
@@ -120,7 +120,7 @@ func TestPause(t *testing.T) {
 		},
 		"kills at once if the checkpoint has no restore point": func(t *testing.T, p *pausing) {
 			p.request()
-			p.change(func() { p.saved, p.machine.grace = archive.Saved{Path: "last.pt", Written: time.Now()}, time.Hour })
+			p.change(func() { p.saved, p.machine.grace = saves.Saved{Path: "last.pt", Written: time.Now()}, time.Hour })
 			p.after(time.Second)
 			if p.wantPaused(); p.machine.grace != 0 {
 				t.Errorf("a grace period of %s", p.machine.grace)

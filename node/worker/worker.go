@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -88,7 +88,7 @@ type Options struct {
 	Checkpoints prepare.Checkpoints
 	// Saved reports on the checkpoints in the directory of a running job. If nil, only published
 	// checkpoints allow a pause.
-	Saved func(runs.Ref) archive.Saved
+	Saved func(runs.Ref) saves.Saved
 	// Progress returns how far the running experiments are, by ID. It may be nil.
 	Progress func() map[uint64]metrics.Progress
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody

@@ -3,6 +3,7 @@ package runfiles
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -21,7 +22,7 @@ func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
 // intact reports whether an attempt inherited all files, apart from those of a torn save.
 func intact(r *fsm.Restored) bool {
 	code := r.Missing.Code()
-	return r.Missing.IsZero() || code == "resume.file_reverted" || code == "resume.file_left_out"
+	return r.Missing.IsZero() || strings.HasPrefix(code, "resume.held_back")
 }
 
 // passed reports whether the files of a were handed down to an attempt that continued past it.
@@ -65,6 +66,18 @@ func Needed(v fsm.View, token fsm.Token) bool {
 	return !pausedAgain || later[0].Verdict == fsm.VerdictStartedOver
 }
 
+// Retired reports whether a later attempt has started and none will resume from this one, so that
+// its directory need not stay complete.
+func Retired(v fsm.View, token fsm.Token) bool {
+	a := v.Attempt(token)
+	if a == nil || len(successors(v, a)) == 0 || Needed(v, token) {
+		return false
+	}
+	// A retry of a failed experiment gets its newest published checkpoint.
+	published := v.Checkpoints(a.Experiment)
+	return len(published) == 0 || published[0].Token != token || v.Experiment(a.Experiment).Status == fsm.Completed
+}
+
 // Superseded reports whether later attempts have passed a paused run, so that none can fall back on
 // it. It returns the same rank of the next attempt, which may not have received all of its files.
 func Superseded(v fsm.View, run runs.Ref) (next runs.Ref, ok bool) {
@@ -86,8 +99,8 @@ func Superseded(v fsm.View, run runs.Ref) (next runs.Ref, ok bool) {
 	return runs.OfRank(later[0], rank), e.Status == fsm.Completed || len(later) >= 2
 }
 
-// shed removes the superseded checkpoints of an attempt of this machine, and reports whether there
-// were any. Otherwise every pause would leave another copy of all the checkpoints of a run.
+// shed releases the files that a paused attempt of this machine has handed on, and reports whether
+// there were any. Otherwise every pause would leave another copy of all the checkpoints of a run.
 func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 	rank := a.Rank(d.Member.ID())
 	if rank < 0 || d.lean[a.Token] {
@@ -99,8 +112,8 @@ func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 		return false
 	}
 	removed, err := d.Archive.Shed(ctx, run, next)
-	if d.lean[a.Token] = true; err != nil && ctx.Err() == nil {
-		d.Logger.WarnContext(ctx, "could not remove all superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
+	if d.lean[a.Token] = err == nil; err != nil && ctx.Err() == nil {
+		d.Logger.WarnContext(ctx, "could not release the superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
 	}
 	return removed > 0
 }

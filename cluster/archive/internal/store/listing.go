@@ -28,7 +28,7 @@ type Entry struct {
 	// Stamp changes with every write to the file where it was made; 0 in trees.
 	Stamp   uint64
 	Content Content
-	// Dropped says that the content was given up here to make room; others have it.
+	// Dropped says that this machine does not retain the content in its store.
 	Dropped bool
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -38,7 +39,7 @@ func (f *filter) has(d Digest) bool {
 }
 
 // Prune frees what nobody uses. used calls keep for the content of every listing there is; what is pinned, and what comes meanwhile, stays. A
-// pack is removed when nothing of it is used, and written anew when that is less than half. It returns the bytes that were freed.
+// pack is removed when nothing of it is used, and written anew when that is at most nine tenths. It returns the bytes that were freed.
 func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) error) (int64, error) {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()
@@ -80,32 +81,22 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 	if err != nil {
 		return 0, err
 	}
-	var empty []uint32
+	// Each pack goes before the next is rewritten, because the disk may be nearly full.
+	var failed error
 	for _, n := range packs {
 		if n >= end || ctx.Err() != nil {
 			break
 		}
 		moved, err := s.thin(n, live)
-		if err != nil {
-			return 0, err
-		}
 		if moved {
-			empty = append(empty, n)
+			if err = s.Sync(); err == nil { // what was moved is durable before its old place goes
+				err = s.removePack(n)
+			}
 		}
-	}
-	if len(empty) == 0 {
-		return 0, ctx.Err()
-	}
-	if err := s.Sync(); err != nil { // what was moved is durable before its old place goes
-		return 0, err
-	}
-	for _, n := range empty {
-		if err := s.removePack(n); err != nil {
-			return 0, err
-		}
+		failed = cmp.Or(failed, err)
 	}
 	after, err := s.Size()
-	return before - after, err
+	return before - after, cmp.Or(failed, err, ctx.Err())
 }
 
 // thin moves what is used out of a pack, if that is little, and says whether the pack can go.
@@ -123,7 +114,7 @@ func (s *Store) thin(n uint32, live *filter) (bool, error) {
 			used, kept = append(used, r), kept+int64(r.stored)
 		}
 	}
-	if kept*2 > total {
+	if kept*10 > total*9 {
 		return false, nil
 	}
 	for _, r := range used {

@@ -1,0 +1,167 @@
+package capture
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// verdict says whether a job ended in the middle of a save.
+type verdict struct {
+	evidence runs.Evidence
+	damaged  []string
+}
+
+func (v *verdict) add(cause runs.Cause, name string) {
+	v.evidence, v.damaged = cmp.Or(v.evidence, runs.Evidence{Cause: cause, Path: name}), append(v.damaged, name)
+}
+
+// judge examines the directory of a job that has ended.
+func (o *observer) judge(ctx context.Context, job Job) (v verdict, err error) {
+	if job.State == Succeeded {
+		return v, nil
+	}
+	l, err := o.look(ctx, job)
+	if err != nil {
+		return v, err
+	}
+	killed := job.State == Killed || job.State == Lost && o.quiet.Rev > 0
+	if job.State == Lost && len(l.saves) > 0 {
+		l.at = l.saves[0].written // it may have been the moment of the failure
+	}
+	for _, f := range l.saves {
+		if cause := o.damage(l, f, killed); cause != "" {
+			v.add(cause, f.Path)
+		}
+	}
+	if len(l.saves) == 0 { // a partial image is not worth a save
+		for _, f := range l.changed {
+			if f.Media && f.truncated {
+				v.add(runs.CauseTruncated, f.Path)
+			}
+		}
+	}
+	if v.evidence.Cause == "" && killed && o.quiet.Rev > 0 {
+		if name := o.unfinished(l, settle); name != "" {
+			v.evidence = runs.Evidence{Cause: runs.CauseBurst, Path: name}
+		}
+	}
+	return v, nil
+}
+
+// damage returns why a file is incomplete, or "". A job that exits by itself may have finished a
+// file that was open a moment earlier.
+func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
+	was, _ := o.quiet.Entry(f.Path)
+	emptied := f.size() == 0 && (was.Content.Size > 0 && f.Modified().After(was.Modified) || f.Checkpoint)
+	switch {
+	case f.open() && !f.whole && (killed || f.size() < was.Content.Size):
+		return runs.CauseOpen
+	case (f.truncated || emptied && l.at.Sub(f.written) < staysOpen) && !l.movedOn(f):
+		return runs.CauseTruncated
+	}
+	return ""
+}
+
+// movedOn reports whether the job has left a damaged file behind and saved again since.
+func (l *look) movedOn(damaged file) bool {
+	return slices.ContainsFunc(l.saves, func(f file) bool {
+		return f.written.Sub(damaged.written) > plan.BurstGap+plan.WritingTime(f.size()) && (f.heavy() || !damaged.heavy())
+	})
+}
+
+// unfinished returns a file of a burst of writes that is not over, or "". The previous save shows
+// what belongs to a burst. Without one, a burst of several writes lasts until a pause of quiet.
+func (o *observer) unfinished(l *look, quiet time.Duration) string {
+	if name := o.madeRoom(l); name != "" || len(l.saves) == 0 {
+		return name
+	}
+	last := l.saves[max(0, slices.IndexFunc(l.saves, file.heavy))]
+	age := l.at.Sub(last.written)
+	was, known := o.predecessor(last.Path)
+	if !known {
+		_, oldDir := o.quiet.Shape.Dirs[path.Dir(last.Path)]
+		if several := len(l.saves) > 1 || !oldDir && path.Dir(last.Path) != "."; several && age < quiet {
+			return last.Path
+		}
+		return ""
+	}
+	if shrunk := last.size() < was.Content.Size*9/10; shrunk && last.heavy() && !last.whole && age < settle {
+		return last.Path
+	}
+	for _, next := range o.quiet.Entries {
+		delay, limit := next.Modified.Sub(was.Modified), plan.BurstGap+plan.WritingTime(next.Content.Size)
+		if delay < 0 || delay > limit || age >= delay+settle || next.Path == was.Path {
+			continue
+		}
+		t := o.traits(next.Path)
+		note := last.heavy() && !t.Checkpoint && next.Content.Size < plan.LargeFile
+		if !t.Stream && !t.Media && (!note || delay < settle) && !o.followed(l, last, next, delay) {
+			return last.Path
+		}
+	}
+	return ""
+}
+
+// madeRoom returns a checkpoint that the job has just deleted without leaving another, or "".
+func (o *observer) madeRoom(l *look) string {
+	if l.at.Sub(l.removedAt) >= plan.BurstGap || slices.ContainsFunc(l.all, func(f file) bool { return f.Checkpoint }) {
+		return ""
+	}
+	for _, e := range l.removed {
+		if o.traits(e.Path).Checkpoint {
+			return e.Path
+		}
+	}
+	return ""
+}
+
+// predecessor returns the previous version of a file, or else the newest file of its series,
+// preferably with the same base name.
+func (o *observer) predecessor(name string) (found store.Entry, ok bool) {
+	if found, ok = o.quiet.Entry(name); ok {
+		return found, true
+	}
+	want, exact := series(name), false
+	for _, e := range o.quiet.Entries {
+		same := path.Base(e.Path) == path.Base(name)
+		if better := same && !exact || same == exact && !e.Modified.Before(found.Modified); better && series(e.Path) == want {
+			found, ok, exact = e, true, same
+		}
+	}
+	return found, ok
+}
+
+// followed reports whether the burst that wrote last has also written the successor of a file. That
+// may have come first, if several processes write at once.
+func (o *observer) followed(l *look, last file, e store.Entry, delay time.Duration) bool {
+	want, base := series(e.Path), path.Base(e.Path)
+	shard := want == series(last.Path) && path.Dir(e.Path) != path.Dir(last.Path)
+	for _, f := range l.saves {
+		if last.written.Sub(f.written) > delay+100*time.Millisecond {
+			break
+		}
+		_, overwritten := o.quiet.Entry(f.Path)
+		if f.Path == e.Path || !overwritten && series(f.Path) == want && (!shard || path.Base(f.Path) == base) {
+			return true
+		}
+	}
+	return false
+}
+
+// series removes the digits of a path, so that numbered files have the same result.
+func series(name string) string {
+	return strings.Map(func(r rune) rune {
+		if '0' <= r && r <= '9' {
+			return -1
+		}
+		return r
+	}, name)
+}

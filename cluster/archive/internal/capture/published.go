@@ -1,0 +1,72 @@
+package capture
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// takePublished takes a snapshot of the newest published checkpoint, unless there is one already.
+func (w *watcher) takePublished(ctx context.Context, t *rundir.Tree) {
+	var newest rundir.File
+	for _, f := range t.Files {
+		if seq := publish.SeqOf(f.Path); seq > w.published {
+			w.published, newest = seq, f
+		}
+	}
+	if newest.Path == "" {
+		return
+	}
+	if err := w.putPublished(ctx, newest); err != nil {
+		w.Logger.Info("a published checkpoint is not copied", "experiment", w.run.Experiment, "checkpoint", w.published, "error", err)
+		return
+	}
+	w.Taken(w.run)
+}
+
+// putPublished lists a manifest and its files, which were hashed when they were published.
+func (w *watcher) putPublished(ctx context.Context, manifest rundir.File) error {
+	opened, err := w.files.Open(w.run, manifest.Path)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	var m publish.Manifest
+	if err := json.NewDecoder(io.LimitReader(opened, publish.MaxManifest)).Decode(&m); err != nil {
+		return fmt.Errorf("read a manifest: %w", err)
+	}
+	t, err := w.files.Walk(ctx, w.run) // again, because the links may have appeared during the first walk
+	if err != nil {
+		return err
+	}
+	e, err := w.reader.read(ctx, opened, file{File: manifest}, nil)
+	entries := []store.Entry{e}
+	for _, listed := range m.Files {
+		f, found := t.File(publish.KeptPath(w.published, listed.Path))
+		if !found { // the file system has no hard links
+			f, found = t.File(listed.Path)
+		}
+		if err != nil || !found || f.Stamp.Size() != int64(listed.Size) || f.Modified().After(manifest.Modified()) {
+			return cmp.Or[error](err, runs.ErrChanged)
+		}
+		e = store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified(), Content: listed.Content()}
+		if m.Version == 1 {
+			e, err = w.reader.read(ctx, nil, file{File: f}, nil)
+		}
+		e.Stamp = f.Stamp.HashAnyName()
+		entries = append(entries, e)
+	}
+	if err != nil {
+		return err
+	}
+	s := snapshot.Snapshot{Run: w.run, Rev: int64(w.published), Published: w.published}
+	return w.Catalog.Put(s.With(entries...))
+}

@@ -1,0 +1,224 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// Scope selects the runs of an experiment, or only Run if that is set.
+type Scope struct {
+	Experiment uint64
+	Run        runs.Ref
+}
+
+// Only returns the scope of one run.
+func Only(run runs.Ref) Scope { return Scope{run.Experiment, run} }
+
+// Holdings is what the catalog listed in a scope at one moment. Its methods check on the disk
+// whether the content is really there.
+type Holdings struct {
+	Snapshots []*snapshot.Snapshot
+	// Own lists the runs that were started on this disk.
+	Own []runs.Ref
+
+	catalog *Catalog
+	stored  map[runs.Ref]stored
+	claimed map[store.Content]bool    // retained in the store
+	places  map[store.Content][]place // in run directories, the newest attempt first
+	final   map[store.Content]bool    // listed by a final snapshot
+}
+
+// place is a file in a run directory that had some content when a snapshot was taken.
+type place struct {
+	of    *snapshot.Snapshot
+	entry *store.Entry
+	large bool
+}
+
+// maxLoaded is how many Holdings are cached, for readers that open one file after another.
+const maxLoaded = 8
+
+// Load returns the holdings of a scope.
+func (c *Catalog) Load(scope Scope) (*Holdings, error) {
+	c.mu.Lock()
+	h := c.loaded[scope]
+	c.mu.Unlock()
+	if h != nil {
+		return h, nil
+	}
+	defer c.lock(scope.Experiment)()
+	return c.load(scope)
+}
+
+func (c *Catalog) load(scope Scope) (*Holdings, error) {
+	h := &Holdings{catalog: c, stored: map[runs.Ref]stored{}, claimed: map[store.Content]bool{}, places: map[store.Content][]place{}, final: map[store.Content]bool{}}
+	list := slices.SortedFunc(slices.Values(c.Runs(scope.Experiment)), func(a, b Summary) int { return b.Run.Attempt - a.Run.Attempt })
+	for _, sum := range list {
+		if scope.Run != (runs.Ref{}) && sum.Run != scope.Run {
+			continue
+		}
+		all, err := c.read(sum.Run)
+		if err != nil {
+			return nil, err
+		}
+		// Older binaries stored tails without the number of their experiment.
+		maps.DeleteFunc(all, func(_ string, s *snapshot.Snapshot) bool { return s.Run != sum.Run })
+		h.add(sum.Run, all)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.loaded) == maxLoaded {
+		clear(c.loaded)
+	}
+	c.loaded[scope] = h
+	return h, nil
+}
+
+func (h *Holdings) add(run runs.Ref, all stored) {
+	h.stored[run] = all
+	own := h.catalog.Owns(run)
+	if own {
+		h.Own = append(h.Own, run)
+	}
+	ended := all[slotFinal] != nil && all[slotFinal].Checked()
+	for _, s := range all {
+		h.Snapshots = append(h.Snapshots, s)
+		for i, grade := range plan.Grade(s, h.catalog.Classifier) {
+			e := &s.Entries[i]
+			if !e.Dropped {
+				h.claimed[e.Content] = true
+			}
+			if s.Ended {
+				h.final[e.Content] = true
+			}
+			if own && (s.Ended || !ended) {
+				h.places[e.Content] = append(h.places[e.Content], place{s, e, grade < plan.Essential})
+			}
+		}
+	}
+}
+
+// kind returns what sort of place p is.
+func (p place) kind(status plan.Status) plan.Hold {
+	switch {
+	case !p.of.Checked():
+		return plan.Live
+	case p.large && status.Retired && p.of.Overflow == "":
+		return plan.Spare
+	}
+	return plan.Original
+}
+
+// has reports whether a file with a stamp still has the content of a place.
+func (h *Holdings) has(p place, now rundir.Stamp) bool {
+	h.catalog.mu.Lock()
+	defer h.catalog.mu.Unlock()
+	return now.Matches(p.entry.Stamp) && !h.catalog.corrupt[p.entry.Stamp]
+}
+
+// Check returns where each content is now, and the runs whose directories exist.
+func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds []plan.Hold, present []runs.Ref) {
+	c := h.catalog
+	trees, status := map[runs.Ref]*rundir.Tree{}, map[runs.Ref]plan.Status{}
+	for _, run := range h.Own {
+		t, err := c.Files.Walk(ctx, run)
+		if err != nil {
+			t = &rundir.Tree{}
+		} else if !t.Partly {
+			present = append(present, run)
+		}
+		trees[run], status[run] = t, c.Status(run)
+	}
+	pins := c.Store.Pin()
+	defer pins.Release()
+	holds = make([]plan.Hold, len(contents))
+	for i, content := range contents {
+		if c.Store.Has(content, pins) {
+			if holds[i] = plan.Cached; h.claimed[content] {
+				holds[i] = plan.Packed
+			}
+		}
+		var spare *snapshot.Snapshot
+		for _, p := range h.places[content] {
+			if f, found := trees[p.of.Run].File(p.entry.Path); !found || !h.has(p, f.Stamp) {
+				continue
+			}
+			kind := p.kind(status[p.of.Run])
+			if kind == plan.Spare {
+				if spare = cmp.Or(spare, p.of); spare != p.of {
+					kind |= plan.Twice
+				}
+			}
+			holds[i] |= kind
+		}
+	}
+	return holds, present
+}
+
+// Plain is an open file in a run directory that has known content, or starts with it.
+type Plain struct {
+	rundir.Section
+	stamp rundir.Stamp
+}
+
+// Unchanged reports whether nothing has written to the file since it was opened.
+func (p *Plain) Unchanged() bool {
+	info, err := p.File.Stat()
+	return err == nil && p.stamp.Holds(rundir.StampOf(info))
+}
+
+// open returns nil if a place has lost its content.
+func (h *Holdings) open(p place) *Plain {
+	r, err := h.catalog.Files.Open(p.of.Run, p.entry.Path)
+	if err != nil {
+		return nil
+	}
+	file := r.Content.(rundir.Section).File
+	if info, err := file.Stat(); err == nil && h.has(p, rundir.StampOf(info)) {
+		return &Plain{rundir.Section{SectionReader: io.NewSectionReader(r, 0, p.entry.Content.Size), File: file}, rundir.StampOf(info)}
+	}
+	r.Close()
+	return nil
+}
+
+// OpenPlain opens a file in a run directory that has some content. It returns nil if there is none.
+func (h *Holdings) OpenPlain(content store.Content) *Plain {
+	for _, p := range h.places[content] {
+		if f := h.open(p); f != nil {
+			return f
+		}
+	}
+	return nil
+}
+
+// Open opens content wherever it is on this machine. The error wraps store.ErrMissing if it is not here.
+func (h *Holdings) Open(content store.Content) (runs.Content, error) {
+	if f := h.OpenPlain(content); f != nil {
+		return f.Section, nil
+	}
+	if h.claimed[content] || content.Size == 0 {
+		return h.catalog.Store.Read(content)
+	}
+	return nil, store.ErrMissing
+}
+
+// Chunks returns some chunks of a content, ready to be sent. It prefers a file in a run directory,
+// which is usually in the page cache; the receiver verifies what it gets. The chunks may use buf.
+func (h *Holdings) Chunks(content store.Content, spans []store.Span, buf *[]byte) ([]store.Chunk, error) {
+	if f := h.OpenPlain(content); f != nil {
+		defer f.Close()
+		if chunks, err := h.catalog.Store.ChunksOf(f, spans, buf); err == nil && f.Unchanged() {
+			return chunks, nil
+		}
+	}
+	return h.catalog.Store.Chunks(content, spans, buf)
+}

@@ -1,0 +1,147 @@
+package code
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
+)
+
+// Plant stores a tree whose chunks have been received.
+func (ts *Trees) Plant(data []byte) error {
+	entries, err := store.DecodeListing(data)
+	if err != nil {
+		return err
+	}
+	pins := ts.Store.Pin()
+	defer pins.Release()
+	for _, e := range entries {
+		if !ts.Store.Has(e.Content, pins) {
+			return fmt.Errorf("store %s: %w", e.Path, store.ErrMissing)
+		}
+	}
+	_, err = ts.keepTree(data)
+	return err
+}
+
+// Repair sends one machine the trees that it should have but lacks.
+func (ts *Trees) Repair(ctx context.Context, node string, present []string) error {
+	trees, err := ts.List()
+	if err != nil || len(trees) == 0 {
+		return err
+	}
+	q, copies := peer.Request{Ask: peer.AskHas}, min(ts.Topo.Copies(), len(present))
+	needed := func(store.Digest) bool { return true }
+	if ts.Needed != nil {
+		code, _ := ts.Needed()
+		needed = func(d store.Digest) bool { return code[d] } // peers may have evicted the rest
+	}
+	for _, d := range trees {
+		if needed(d) && slices.Contains(peer.Rank(d.String(), present)[:copies], node) {
+			q.Digests = append(q.Digests, d)
+		}
+	}
+	if len(q.Digests) == 0 {
+		return nil
+	}
+	has, err := ts.Topo.Pool.Ask(ctx, node, q)
+	if err != nil {
+		return err
+	}
+	for i, d := range q.Digests {
+		if i < len(has.Has) && !has.Has[i] {
+			if err := ts.passTree(ctx, d, node); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (ts *Trees) passTree(ctx context.Context, d store.Digest, node string) error {
+	data, err := ts.ReadTree(d)
+	if err != nil {
+		return fmt.Errorf("copy a tree: %w", err)
+	}
+	entries, err := store.DecodeListing(data)
+	if err != nil {
+		return fmt.Errorf("copy tree %s: %w", d, err)
+	}
+	return ts.Transport.Send(ctx, node, func(s *transfer.Sender) error {
+		_, err := s.Contents(ctx, ts.Store, store.Contents(entries))
+		if err == nil { // it is refused if any content is missing
+			_, err = s.Link.Ask(peer.Request{Ask: peer.AskPlant}, data)
+		}
+		return err
+	})
+}
+
+// Spread implements Archive.Spread.
+func (ts *Trees) Spread(ctx context.Context, d store.Digest) error {
+	return ts.Topo.WithOther(ctx, d, nil, ts.passTree)
+}
+
+// fetchTree fetches a tree from any machine that has it.
+func (ts *Trees) fetchTree(ctx context.Context, d store.Digest) error {
+	return ts.Topo.WithOther(ctx, d, fmt.Errorf("open tree %s: no reachable machine has it: %w", d, fs.ErrNotExist), ts.fetchTreeFrom)
+}
+
+func (ts *Trees) fetchTreeFrom(ctx context.Context, d store.Digest, node string) error {
+	pins := ts.Store.Pin()
+	defer pins.Release()
+	return ts.Topo.Pool.With(ctx, node, func(l *peer.Link) error {
+		data, err := l.AskData(peer.Request{Ask: peer.AskTree, Digests: []store.Digest{d}}, peer.FrameData)
+		if err != nil {
+			return err
+		}
+		if store.Sum(data) != d {
+			return fmt.Errorf("receive from node %s: tree %s: %w", node, d, store.ErrDamaged)
+		}
+		entries, err := store.DecodeListing(data)
+		if err != nil {
+			return err
+		}
+		var small []store.Digest // files and lists
+		for _, e := range entries {
+			if e.Link == "" && e.Content.Size > 0 {
+				small = append(small, e.Content.Digest)
+			}
+		}
+		if err := ts.fetchChunks(ctx, l, small, pins); err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if !e.Content.List {
+				continue
+			}
+			parts, err := ts.Store.Parts(e.Content)
+			if err != nil {
+				return err
+			}
+			if err := ts.fetchChunks(ctx, l, store.Digests(parts), pins); err != nil {
+				return err
+			}
+		}
+		_, err = ts.keepTree(data)
+		return err
+	})
+}
+
+// fetchChunks fetches the chunks that are missing locally.
+func (ts *Trees) fetchChunks(ctx context.Context, l *peer.Link, digests []store.Digest, pins *store.Pins) error {
+	lacks, err := ts.Store.Lacks(digests, pins)
+	var q peer.Request
+	for i := range lacks {
+		if lacks[i] {
+			q.Digests = append(q.Digests, digests[i])
+		}
+	}
+	if len(q.Digests) == 0 {
+		return err
+	}
+	return ts.Transport.Fetch(ctx, l, q, func(_ int, c store.Chunk, _ []byte) error { return ts.Store.Put(pins, c) })
+}

@@ -1,0 +1,130 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+)
+
+// keepSpace prunes the store, and evicts copies while the archive exceeds its limit.
+func (s *Service) keepSpace(ctx context.Context) error {
+	warned := false
+	for ctx.Err() == nil {
+		begun := time.Now()
+		full, err := s.makeRoom(ctx)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, peer.ErrBusy) {
+			s.Logger.Warn("could not free space in the archive", "error", err)
+		}
+		if full && !warned {
+			s.Logger.Warn("the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space")
+		}
+		warned = full
+		pause := max(catalog.MeasureEvery, min(5*time.Since(begun), time.Minute))
+		if errors.Is(err, peer.ErrBusy) {
+			pause = rand.N(pause) // another machine evicts the same experiment
+		}
+		_ = backoff.Sleep(ctx, pause)
+	}
+	return nil
+}
+
+// makeRoom frees garbage first, then unneeded code, then surplus copies, and then one tier after
+// the other. It reports whether the archive is still over its limit.
+func (s *Service) makeRoom(ctx context.Context) (full bool, err error) {
+	if err := s.Catalog.Recreate(); err != nil {
+		return false, err
+	}
+	excess, prune := s.Space.Measure()
+	if excess > 0 {
+		var trees int
+		trees, err = s.Trees.Evict()
+		prune = prune || trees > 0
+	}
+	for below := plan.Bulk; ctx.Err() == nil; {
+		if prune {
+			if perr := s.Space.Prune(ctx); perr != nil {
+				return excess > 0, perr // evicting more would free nothing either
+			}
+			excess, _ = s.Space.Measure()
+		}
+		if excess <= 0 || below > plan.Tiers {
+			break
+		}
+		freed, eerr := s.evict(ctx, plan.Eviction{Bytes: excess, Below: below})
+		switch prune = freed > 0; {
+		case prune:
+			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
+		case eerr != nil:
+			return false, eerr // try again before more valuable copies go
+		default:
+			if below < plan.Tiers {
+				s.Space.Exhausted(below, time.Now().Add(s.Patience/6))
+			}
+			below++
+		}
+	}
+	return excess > 0, err
+}
+
+// evict drops copies of the oldest experiments, and returns their size. It fails only with
+// peer.ErrBusy, if it could not decide about one yet.
+func (s *Service) evict(ctx context.Context, want plan.Eviction) (freed int64, busy error) {
+	_, awake := s.Topo.Machines()
+	for _, experiment := range s.Catalog.Experiments() {
+		if freed >= want.Bytes || ctx.Err() != nil {
+			break
+		}
+		// The repair rounds drop the surplus of all but the unfinished experiments.
+		packed := s.Catalog.Packed(experiment)
+		needed := slices.ContainsFunc(s.Catalog.Runs(experiment), func(sum catalog.Summary) bool { return s.Catalog.Status(sum.Run).Needed })
+		if !needed && (want.Below == plan.Bulk || packed[want.Below-1] == 0) {
+			continue
+		}
+		scope := catalog.Scope{Experiment: experiment}
+		p, err := s.reconcile(ctx, task{scope, awake, plan.Eviction{Bytes: want.Bytes - freed, Below: want.Below}})
+		if errors.Is(err, peer.ErrBusy) {
+			busy = peer.ErrBusy
+		}
+		if len(p.Sends) > 0 {
+			s.Queue.Add(scope, 0)
+		}
+		for _, d := range p.Drops {
+			if d.From&plan.Packed != 0 {
+				freed += d.Content.Size
+			}
+		}
+	}
+	return freed, busy
+}
+
+// DeleteCopies implements Archive.DeleteCopies.
+func (s *Service) DeleteCopies(ctx context.Context) (removed int, failed error) {
+	for _, experiment := range s.Catalog.Experiments() {
+		for _, sum := range s.Catalog.Runs(experiment) {
+			if !s.Topo.Deleted(sum.Run) {
+				continue
+			}
+			var err error
+			if sum.Run.Node != s.Topo.Self && s.Catalog.Owns(sum.Run) { // the machine had another ID
+				err = s.Catalog.Files.Delete(sum.Run)
+			}
+			if err == nil {
+				err = s.Catalog.Remove(sum.Run)
+			}
+			if failed = errors.Join(failed, err); err == nil {
+				removed++
+			}
+		}
+	}
+	if removed > 0 {
+		failed = errors.Join(failed, s.Space.Prune(ctx))
+	}
+	return removed, failed
+}

@@ -1,0 +1,135 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+)
+
+// tailPiece is how many bytes of a log one frame carries.
+const tailPiece = 1 << 20
+
+// feeder sends what running jobs append to their logs. Each keeper has its own goroutine, so that a
+// slow one delays no other.
+type feeder struct {
+	*Reconciler
+	patience time.Duration
+	started  map[runs.Ref]time.Time
+
+	mu     sync.Mutex
+	wanted map[string][]runs.Ref // by keeper
+	active sync.Map              // the keepers that have a goroutine
+}
+
+// update assigns the running jobs to their keepers. It skips a job during its first 2 s, so that a
+// short run is sent only once.
+func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.WaitGroup) {
+	started, wanted := map[runs.Ref]time.Time{}, map[string][]runs.Ref{}
+	for _, run := range running {
+		if started[run] = cmp.Or(f.started[run], time.Now()); time.Since(started[run]) >= f.patience/900 {
+			for _, node := range f.Topo.Keepers(run.Experiment) {
+				wanted[node] = append(wanted[node], run)
+			}
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.started, f.wanted = started, wanted
+	for node := range wanted {
+		if _, active := f.active.LoadOrStore(node, true); active {
+			continue
+		}
+		work.Go(func() {
+			defer f.active.Delete(node)
+			if err := f.Topo.Pool.With(ctx, node, func(l *peer.Link) error { return f.feed(ctx, l) }); err != nil && ctx.Err() == nil {
+				f.Logger.Info("could not replicate growing files; will retry", "to", node, "error", err)
+				_ = backoff.Sleep(ctx, 5*time.Second)
+			}
+		})
+	}
+}
+
+// tails is how much a keeper has of the logs of one run.
+type tails struct {
+	marks    map[string]snapshot.Mark
+	versions map[string]string // of the files when they were sent
+}
+
+// feed sends to one keeper. It returns from time to time, so that a keeper that has lost its tails
+// is asked again.
+func (f *feeder) feed(ctx context.Context, l *peer.Link) error {
+	has := map[runs.Ref]*tails{}
+	for begun := time.Now(); ctx.Err() == nil && time.Since(begun) < f.patience/60; _ = backoff.Sleep(ctx, capture.LookEvery) {
+		f.mu.Lock()
+		list := f.wanted[l.Node]
+		f.mu.Unlock()
+		if len(list) == 0 {
+			break
+		}
+		for _, run := range list {
+			if has[run] == nil {
+				there, err := l.Ask(peer.Request{Ask: peer.AskTails, Run: run})
+				if err != nil {
+					return err
+				}
+				has[run] = &tails{map[string]snapshot.Mark{}, map[string]string{}}
+				maps.Copy(has[run].marks, there.Tails)
+			}
+			for _, name := range f.Archiver.Growing(run) {
+				if err := f.feedFile(ctx, l, run, name, has[run]); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// feedFile sends what was appended to a file, or all of it if it was rewritten. A file that cannot
+// be read is left for the next time.
+func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name string, has *tails) error {
+	r, err := f.Catalog.Files.Open(run, name)
+	if err != nil {
+		return nil
+	}
+	defer r.Close()
+	theirs, from := has.marks[name], int64(0)
+	if r.Version == has.versions[name] || r.Size+theirs.Size == 0 {
+		return nil
+	}
+	if mine, err := snapshot.MarkOf(r, min(theirs.Size, r.Size)); err == nil && mine == theirs {
+		from = theirs.Size
+	}
+	next, err := snapshot.MarkOf(r, r.Size)
+	if err != nil {
+		return nil
+	}
+	delete(has.marks, name)
+	buf := make([]byte, min(tailPiece, r.Size-from))
+	for more := from == 0 || from < r.Size; more; more = from < r.Size {
+		piece := buf[:min(int64(len(buf)), r.Size-from)]
+		if n, _ := r.ReadAt(piece, from); n < len(piece) {
+			return nil
+		}
+		head, err := json.Marshal(peer.Request{Run: run, Path: name, From: from})
+		if err = cmp.Or(err, f.Transport.Limit.Wait(ctx, len(piece))); err != nil {
+			return err
+		}
+		if err := l.Write(peer.FrameTail, append(head, '\n'), piece); err != nil {
+			return err
+		}
+		from += int64(len(piece))
+	}
+	has.marks[name], has.versions[name] = next, r.Version
+	_, err = l.Ask(peer.Request{Ask: peer.AskTailed})
+	return err
+}

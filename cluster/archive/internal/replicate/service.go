@@ -1,0 +1,80 @@
+package replicate
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/code"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+)
+
+// Service runs the loops that keep this machine's copies in order.
+type Service struct {
+	*Reconciler
+	Queue *Queue
+	Trees *code.Trees
+	// Patience is how long a machine may be away before its copies are made again.
+	Patience time.Duration
+}
+
+// Run blocks until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.Queue.run(ctx, s.Reconciler) })
+	g.Go(func() error { return s.follow(ctx) })
+	g.Go(func() error { return s.repair(ctx) })
+	g.Go(func() error { return s.keepSpace(ctx) })
+	return g.Wait()
+}
+
+// follow watches the jobs of this machine, and queues their experiments when they change.
+func (s *Service) follow(ctx context.Context) error {
+	var work sync.WaitGroup
+	defer work.Wait()
+	cluster, feed := s.Topo.Cluster, &feeder{Reconciler: s.Reconciler, patience: s.Patience}
+	// The pause also comes after a change: the start of a run is more urgent than its copies.
+	for seen := uint64(0); ctx.Err() == nil; _ = backoff.Sleep(ctx, capture.LookEvery) {
+		changed, running := cluster.Changed(), cluster.Running()
+		for _, run := range running {
+			s.Archiver.Watch(ctx, run, &work)
+		}
+		feed.update(ctx, running, &work)
+		ended, now := cluster.Made(seen)
+		if seen == 0 { // the repair rounds take care of older runs
+			ended = ended[max(0, len(ended)-100):]
+		}
+		seen = now
+		for _, run := range ended {
+			if s.register(run); s.hasWork(run.Experiment) {
+				s.Queue.Add(catalog.Scope{Experiment: run.Experiment}, 0)
+			}
+		}
+		if len(running) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-time.After(5 * time.Second):
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Service) register(run runs.Ref) {
+	if err := s.Catalog.Own(run); err != nil {
+		s.Logger.Debug("could not register a run in the archive", "experiment", run.Experiment, "error", err)
+	}
+}
+
+// hasWork reports whether an experiment may have something to copy or drop. A single machine need
+// not hash the runs that exist only in their directories.
+func (s *Service) hasWork(experiment uint64) bool {
+	known := s.Catalog.Runs(experiment)
+	return s.Topo.Members() > 1 || len(known) > 1 || len(known) == 1 && known[0].Rev > 0
+}

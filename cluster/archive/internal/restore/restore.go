@@ -1,0 +1,260 @@
+// Package restore writes a snapshot into a directory, with content from any machine that has it.
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
+	"github.com/deveronica/cvlab/cluster/archive/internal/read"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/survey"
+	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// Result describes a restored directory.
+type Result struct {
+	AsOf  time.Time // when the newest file was written
+	Files int
+	Bytes int64
+	// Final is set if the files are those that the attempt left, and not an earlier state.
+	Final bool
+	// Complete is false if no whole state was reachable.
+	Complete bool
+	// HeldBack lists the files whose final version was not restored, and Evidence says why. Without
+	// evidence, the final version was unreachable.
+	HeldBack []string
+	Evidence runs.Evidence
+	// Missing lists the files of the state whose content no reachable machine has.
+	Missing []string
+	// Deleted lists the inputs that the job had deleted.
+	Deleted []string
+	// Intact is set if the attempt's own directory is on this machine and has exactly this state.
+	Intact bool
+}
+
+// Restorer is safe for concurrent use.
+type Restorer struct {
+	*survey.Surveyor
+	Archiver  *capture.Archiver
+	Reader    *read.Reader
+	Transport *transfer.Transport
+}
+
+// stateTimeout is how long a machine may take to hash the final directory of a large run.
+const stateTimeout = 10 * time.Minute
+
+// State returns the best state of an ended run that this machine knows.
+func (rs *Restorer) State(ctx context.Context, run runs.Ref) (*snapshot.Snapshot, error) {
+	var final *snapshot.Snapshot
+	if rs.Catalog.Owns(run) {
+		final, _ = rs.Archiver.Finalize(ctx, run) // a quiet snapshot may still do
+	}
+	h, err := rs.Catalog.Load(catalog.Only(run))
+	if err != nil {
+		return nil, err
+	}
+	if stored := snapshot.Best(h.Snapshots, run, snapshot.Final); final == nil || stored.Rev >= final.Rev {
+		final = stored // its Dropped flags tell older binaries what to read by path
+	}
+	if quiet := snapshot.Best(h.Snapshots, run, snapshot.Quiet); final.Verdict == nil && quiet.Rev > 0 {
+		return quiet, nil
+	}
+	if !final.Checked() {
+		return nil, fmt.Errorf("list the files of attempt %s: %w", run.Token, fs.ErrNotExist)
+	}
+	return final, nil
+}
+
+// ownState asks the machine of a run for its state, which makes it take the final snapshot.
+func (rs *Restorer) ownState(ctx context.Context, run runs.Ref) (s *snapshot.Snapshot, err error) {
+	progress.Report(ctx, stateTimeout)
+	switch {
+	case rs.Catalog.Owns(run):
+		return rs.State(ctx, run)
+	case !rs.Topo.Answers(run.Node):
+		return nil, peer.ErrAway
+	}
+	err = rs.Topo.Pool.WithSlow(ctx, run.Node, stateTimeout, func(l *peer.Link) (err error) {
+		s, err = l.Snapshot(peer.Request{Ask: peer.AskState, Run: run})
+		return err
+	})
+	return s, err
+}
+
+// Restore implements Archive.Restore.
+func (rs *Restorer) Restore(ctx context.Context, run runs.Ref, into string, skip func(string) bool) (Result, error) {
+	if rs.Topo.Deleted(run) {
+		return Result{}, peer.ErrDeleted
+	}
+	c := &choice{Restorer: rs, run: run, into: into}
+	c.skip = func(name string) bool { return strings.HasPrefix(name, runs.Records+"/") || skip != nil && skip(name) }
+	res, err := c.restore(ctx)
+	if err != nil {
+		return res, fmt.Errorf("restore the files of attempt %s: %w", run.Token, err)
+	}
+	return res, nil
+}
+
+// choice is the state of one Restore.
+type choice struct {
+	*Restorer
+	run   runs.Ref
+	into  string
+	skip  func(string) bool
+	view  plan.View
+	final *snapshot.Snapshot
+}
+
+func (c *choice) restore(ctx context.Context) (Result, error) {
+	own, ownErr := c.ownState(ctx, c.run)
+	if ownErr == nil && own.Verdict != nil { // the usual case needs no other machine
+		c.final = own
+		if res, err := c.write(ctx, own.Undone(), false); settles(ctx, err) {
+			return res, err
+		}
+	}
+	var err error
+	if c.view, err = c.Take(ctx, catalog.Scope{Experiment: c.run.Experiment}, c.Topo.Places(c.run), c.run); err != nil {
+		return Result{}, err
+	}
+	if ownErr == nil {
+		c.view.Snapshots = append(c.view.Snapshots, own)
+	}
+	c.final = snapshot.Best(c.view.Snapshots, c.run, snapshot.Final)
+	states := c.states()
+	if len(states) == 0 {
+		listed, err := c.listed(ctx)
+		if err != nil {
+			return Result{}, err
+		}
+		states = append(states, listed)
+	}
+	everyone := len(c.view.Machines) >= c.Topo.Members()
+	// A whole state is best, then one that has the last save, and then whatever is left for good.
+	for level, acceptable := range []func(*snapshot.Snapshot) bool{
+		func(s *snapshot.Snapshot) bool { return !slices.ContainsFunc(s.Entries, c.lacks) },
+		func(s *snapshot.Snapshot) bool {
+			return plan.Usable(s, c.Catalog.Classifier, func(e store.Entry) bool { return !c.lacks(e) })
+		},
+		func(*snapshot.Snapshot) bool { return everyone },
+	} {
+		for _, s := range states {
+			if !acceptable(s) {
+				continue
+			}
+			res, werr := c.write(ctx, s, level > 0)
+			if settles(ctx, werr) {
+				return res, werr
+			}
+			// Not wrapped: a file that one source lacks does not mean that the run is lost.
+			err = errors.New(werr.Error())
+		}
+	}
+	return Result{}, cmp.Or(err, peer.ErrAbsent)
+}
+
+// settles reports whether the result of a write makes it pointless to try another source.
+func settles(ctx context.Context, err error) bool {
+	return err == nil || errors.Is(err, ErrWrite) || ctx.Err() != nil
+}
+
+// states returns the states from which an attempt may start, the best first.
+func (c *choice) states() []*snapshot.Snapshot {
+	states := snapshot.Select(c.view.Snapshots, c.run, snapshot.Quiet)
+	switch {
+	case c.final.Verdict != nil:
+		return slices.Insert(states, 0, c.final.Undone())
+	case c.final.Checked():
+		rest := c.final.With()
+		rest.Entries = slices.DeleteFunc(rest.Entries, func(e store.Entry) bool { return slices.Contains(rest.Damaged, e.Path) })
+		return append(states, rest)
+	}
+	return states
+}
+
+// listed returns the single files that machines have of a run without a checked or quiet snapshot.
+func (c *choice) listed(ctx context.Context) (*snapshot.Snapshot, error) {
+	all, err := c.Reader.Merged(ctx, c.run)
+	if errors.Is(err, runs.ErrLost) {
+		err = fs.ErrNotExist
+	}
+	if err != nil {
+		return nil, err
+	}
+	var entries []store.Entry
+	for _, f := range slices.Concat(all.Listing.Files, all.Listing.Absent) {
+		e, ok := c.final.Entry(f.Path)
+		if !ok || e.Content.Size != f.Size {
+			e = store.Entry{Path: f.Path, Mode: 0o644, Modified: f.Modified, Content: store.Content{Size: f.Size}}
+		}
+		entries = append(entries, e)
+	}
+	s := snapshot.Snapshot{Run: c.run, Shape: c.final.Shape, Ended: all.Ended && all.Listing.Source == c.run.Node && !all.Partly}
+	return s.With(entries...), nil
+}
+
+func (c *choice) lacks(e store.Entry) bool {
+	return !e.Content.Digest.IsZero() && !c.skip(e.Path) && len(c.view.Holders(e.Content)) == 0
+}
+
+// write restores one state. If partial, it leaves out the files that no machine has.
+func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) (Result, error) {
+	res := Result{Deleted: s.Deleted, Evidence: c.final.Evidence}
+	var files []file
+	for _, e := range s.Entries {
+		switch {
+		case c.skip(e.Path):
+		case partial && c.lacks(e):
+			res.Missing = append(res.Missing, e.Path)
+		default:
+			files = append(files, file{Entry: e, names: []string{e.Path}, unchecked: s.Rev == 0})
+		}
+	}
+	if s.Overflow != "" {
+		res.Missing = append(res.Missing, s.Overflow)
+	}
+	w := &writer{Restorer: c.Restorer, run: c.run, view: c.view}
+	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || c.skip(name) })); err != nil {
+		return res, err
+	}
+	for _, f := range files {
+		if f.truncated {
+			res.HeldBack, res.Evidence = append(res.HeldBack, f.Path), runs.Evidence{Cause: runs.CauseTruncated, Path: f.Path}
+		} else if res.Files, res.Bytes = res.Files+1, res.Bytes+f.Content.Size; f.Modified.After(res.AsOf) {
+			res.AsOf = f.Modified
+		}
+	}
+	if c.final.Checked() {
+		res.HeldBack = c.heldBack(s)
+	}
+	whole := s.Label() == snapshot.Quiet || s.Verdict != nil && !s.Verdict.NoPoint || s.Ended && len(res.HeldBack) == 0
+	if s.Verdict != nil && len(res.HeldBack) > 0 { // an older binary did not record why
+		res.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: res.HeldBack[0]}
+	}
+	res.Final, res.Complete = s.Ended, whole && len(res.Missing) == 0
+	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(c.run)
+	return res, nil
+}
+
+// heldBack returns the final files that a state lacks or has in another version.
+func (c *choice) heldBack(s *snapshot.Snapshot) (names []string) {
+	for _, e := range c.final.Entries {
+		if got, ok := s.Entry(e.Path); (!ok || got.Content != e.Content) && !c.skip(e.Path) && !runs.Bookkeeping(e.Path) {
+			names = append(names, e.Path)
+		}
+	}
+	return names
+}

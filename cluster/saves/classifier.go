@@ -1,0 +1,28 @@
+package saves
+
+import (
+	"io"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// Classifier implements runs.Classifier.
+type Classifier struct{}
+
+// Traits implements runs.Classifier.
+func (Classifier) Traits(name string) runs.Traits {
+	t := runs.Traits{Media: IsMedia(name)}
+	if t.Media {
+		return t
+	}
+	t.Text, t.Stream, t.Group = IsText(name), IsStream(name), Database(name)
+	t.Appended = t.Text && !hasExt(name, ".json") || t.Stream && t.Group == ""
+	t.Checkpoint = !t.Stream && IsCheckpoint(name)
+	return t
+}
+
+// Check implements runs.Classifier.
+func (Classifier) Check(name string, content io.ReaderAt, size int64) (whole, truncated bool) {
+	format := Check(name, content, size)
+	return format == Whole, format == Torn
+}

@@ -1,0 +1,35 @@
+package runfiles
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// BestRuns caches the best run of each project, because finding them visits all experiments. The
+// zero value is ready for concurrent use.
+type BestRuns struct {
+	mu        sync.Mutex
+	index     uint64
+	found     time.Time
+	byProject map[string]uint64
+}
+
+// Important reports whether an experiment has the keep tag or is the best of its project.
+func (b *BestRuns) Important(v fsm.View, id uint64) bool {
+	e := v.Experiment(id)
+	if e == nil || slices.Contains(e.Tags, fsm.KeepTag) {
+		return e != nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.byProject == nil || b.index != v.Index() && time.Since(b.found) > 5*time.Second {
+		b.index, b.found, b.byProject = v.Index(), time.Now(), map[string]uint64{}
+	}
+	if _, known := b.byProject[e.Project]; !known {
+		b.byProject[e.Project] = v.BestRun(e.Project)
+	}
+	return b.byProject[e.Project] == id
+}
