@@ -1,0 +1,96 @@
+package model
+
+import (
+	"encoding/json"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+// What the test assumes about the archive. The durations include a margin.
+const (
+	largeFile  = 64 << 10
+	emptyStore = 512 << 10 // the size of an archive without content
+	patience   = 2 * time.Minute
+
+	seenAfter      = 600 * time.Millisecond  // the watcher has seen an open file
+	quietAfter     = 3600 * time.Millisecond // an unchanged directory has a snapshot
+	staysOpenAfter = 7 * time.Second         // an open file is no longer part of a save
+	copiedAfter    = 8 * time.Second         // an unchanged directory has a copy
+	evictedAfter   = 5 * time.Second         // an archive has reacted to its size limit
+	redialAfter    = 6 * time.Second         // a machine that has returned is used again
+	noticedAfter   = 15 * time.Second        // a restarted archive knows which packs are gone
+	repairedAfter  = 90 * time.Second        // missing copies have been made again
+)
+
+func (l *lab) options(m *machine) archive.Options {
+	return archive.Options{
+		Dir: m.disk.archiveDir(), RunsDir: m.disk.runsDir(), Records: m.disk.records,
+		Self: m.id, Size: m.size, Patience: patience, Logger: l.logger(m),
+		Cluster:   view{l, m.id},
+		Who:       func(c net.Conn) string { return c.(*conn).peer },
+		Job:       func(token string) archive.Job { return query(l, token, jobOf) },
+		Resumable: l.predicate((*attempt).resumable),
+		Superseded: func(run runs.Ref) (runs.Ref, bool) {
+			if !l.predicate((*attempt).passed)(run) {
+				return runs.Ref{}, false
+			}
+			return query(l, run.Token.String(), func(a *attempt) runs.Ref { return a.later()[0].run }), true
+		},
+	}
+}
+
+func jobOf(a *attempt) archive.Job {
+	switch a.outcome {
+	case running:
+		return archive.JobRunning
+	case succeeded:
+		return archive.JobSucceeded
+	case failed:
+		return archive.JobFailed
+	case killed, paused:
+		return archive.JobKilled
+	}
+	return archive.JobLost
+}
+
+// copies returns how many machines, including its own, are said to have all of a run.
+func (l *lab) copies(from *machine, a *attempt) int {
+	n, err := from.archive.Copies(l.t.Context(), a.run)
+	if err != nil {
+		return 0
+	}
+	if m := l.home(a); m != nil && m.id == a.run.Node {
+		n++
+	}
+	return n
+}
+
+// report is what Restore says about the state that it wrote.
+type report struct {
+	final, complete, evidence bool
+	heldBack, missing         []string
+}
+
+func reportOf(r archive.Restored) report {
+	held := slices.Concat(r.Reverted, r.LeftOut)
+	return report{
+		final: r.Final && len(held) == 0, complete: r.Complete, evidence: len(held) > 0,
+		heldBack: held, missing: r.Missing,
+	}
+}
+
+// writeManifest lists the files that an attempt has inherited, as the worker does.
+func (l *lab) writeManifest(a *attempt, inherited tree) {
+	list := []runs.Inherited{}
+	for name, f := range inherited.regular() {
+		list = append(list, runs.Inherited{Path: name, Size: int64(len(f.data)), Modified: f.modified})
+	}
+	data, err := json.Marshal(list)
+	l.must(err)
+	l.writeFile(filepath.Join(a.dir(), runs.InheritedFile), newFile(data))
+}
