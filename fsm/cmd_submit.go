@@ -159,6 +159,9 @@ func (t *tx) storeExperiment(e *Experiment) {
 	e.dropTerms()
 	t.noteQueued(e)
 	t.keepForRetry(e)
+	if e.Status != Pending {
+		e.Staging = nil
+	}
 	if p := t.meta.Promise; p != nil && p.Experiment == e.ID && e.Status != Pending {
 		t.meta.Promise = nil
 	}

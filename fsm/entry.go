@@ -183,6 +183,8 @@ func newCommand(kind string) Command {
 		return new(SealMailPassword)
 	case "delete-files":
 		return new(DeleteFiles)
+	case "stage":
+		return new(Stage)
 	case "sizes":
 		return new(ReportSizes)
 	case "keep":

@@ -104,6 +104,9 @@ func slicingCommand(t *testing.T, l *lab, verb string, a args) fsm.Command {
 	case "pause":
 		token, _ := a.attempt(l)
 		return &fsm.RequestPause{Token: token, Experiment: uint64(a.number("for"))}
+	case "stage":
+		token, node := a.attempt(l)
+		return &fsm.Stage{Token: token, Node: node, Done: a.has("done")}
 	case "unpause":
 		token, _ := a.attempt(l)
 		return &fsm.WithdrawPause{Token: token}

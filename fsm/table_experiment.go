@@ -141,6 +141,8 @@ type Experiment struct {
 	AssignedAs *Priority `json:"assigned_as,omitempty"`
 	// Paused is set from a pause until the next attempt starts or the experiment ends.
 	Paused *Paused `json:"paused,omitempty"`
+	// Staging is nil unless it is pending and a machine has been asked to stage its files.
+	Staging *Staging `json:"staging,omitempty"`
 	// Pauses counts the attempts that ended as ClassPaused.
 	Pauses int `json:"pauses,omitempty"`
 	// Served is the run time of its ended attempts, from VersionOfSlicing on.

@@ -63,7 +63,8 @@ import (
 //	17 resumable experiments are paused for others, and the state records which programs resume;
 //	   fair share charges them less, and the priority high more; high can be restricted;
 //	   an attempt keeps the preemptibility with which it was assigned
-//	18 an undeclared experiment is resumable only after it or its sweep has resumed
+//	18 an undeclared experiment is resumable only after it or its sweep has resumed;
+//	   large files of earlier attempts are staged before GPUs are assigned
 const (
 	Oldest = 1
 	Newest = 18 + testVersions

@@ -190,7 +190,7 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 		if p.placer.freeCards == 0 || p.most > 0 && len(p.plan.Assignments) >= p.most {
 			return
 		}
-		if p.demand.allowances.stopped[q.Workload] == nil || started[q.ID] || p.slicer.awaited[q.ID] != nil || !p.mayBorrow(q) {
+		if p.demand.allowances.stopped[q.Workload] == nil || started[q.ID] || p.slicer.awaited[q.ID] != nil || p.stager.waits[q.ID] != nil || !p.mayBorrow(q) {
 			continue
 		}
 		b := p.demand.batchOf(q.Submission)
@@ -199,7 +199,7 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 			continue
 		}
 		on := p.placer.find(q, n)
-		if on == nil {
+		if on == nil || p.awaitFiles(q, n, on) {
 			continue
 		}
 		r := p.start(q, n, on)

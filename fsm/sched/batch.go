@@ -87,6 +87,15 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	case e.AvoidNode != "":
 		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}
+	if from := d.s.view.StagingSource(e); from != nil {
+		home := from.Node
+		if e.Staging != nil {
+			home = e.Staging.Node
+		}
+		if home != k.avoid {
+			k.home = home
+		}
+	}
 	lacks := d.lacksOf(e)
 	for _, id := range sortedKeys(lacks) {
 		k.lackText += id + lacks[id].Reason.Encode()

@@ -13,6 +13,7 @@ import (
 type reserver struct {
 	s      *survey
 	slicer *slicer
+	stager *stager
 	plan   *Plan // receives preemptions, the promise and the time to plan again
 
 	// claims starts with the claims of reservations, whose count is in reservations. keeping is set

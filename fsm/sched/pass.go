@@ -53,6 +53,7 @@ type pass struct {
 	placer   placer
 	reserver reserver
 	slicer   slicer
+	stager   stager
 
 	// watch are the experiments whose outcome is wanted.
 	watch    map[uint64]bool
@@ -66,8 +67,9 @@ func (s *survey) newPass() *pass {
 	s.packed = slices.ContainsFunc(s.runs, func(r *run) bool { return r.share > 0 })
 	p.demand = newDemand(s, &p.plan, &p.reserver)
 	p.placer = newPlacer(s)
+	p.stager = stager{s: s, plan: &p.plan, waits: map[uint64]*staging{}}
 	p.slicer = slicer{s: s, plan: &p.plan, reserver: &p.reserver, demand: &p.demand}
-	p.reserver = reserver{s: s, slicer: &p.slicer, plan: &p.plan, victims: map[uint64][]uint64{}}
+	p.reserver = reserver{s: s, slicer: &p.slicer, stager: &p.stager, plan: &p.plan, victims: map[uint64][]uint64{}}
 	p.reserver.claimReservations()
 	return p
 }
@@ -117,7 +119,9 @@ func (p *pass) walk(queue []*fsm.Queued) {
 			return
 		}
 	}
-	p.reserver.makePromise()
+	if len(p.stager.waits) == 0 { // a new promise would take the slots that they wait on
+		p.reserver.makePromise()
+	}
 	p.lendIdle(queue)
 	p.slicer.finish(len(queue) > len(p.plan.Assignments))
 }
@@ -205,8 +209,10 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 	}
 	o.need, o.ahead = n, *p.waiting.of(n)
 	if o.on = p.placer.find(q, n); o.on != nil {
-		o.cause = starts
-		p.start(q, n, o.on)
+		if !p.awaitFiles(q, n, o.on) {
+			o.cause = starts
+			p.start(q, n, o.on)
+		}
 		o.use(n, q.ID)
 		return
 	}

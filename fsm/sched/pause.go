@@ -270,7 +270,8 @@ type progress int
 const (
 	// noPause means that no run is asked to pause.
 	noPause progress = iota
-	// pauseUncertain means that runs are asked, but their checkpoints are far off or overdue.
+	// pauseUncertain means that runs are asked, but their checkpoints are far off or overdue, or
+	// that they will be asked once its files are staged.
 	pauseUncertain
 	// pauseExpected means that its seats are set aside, and are expected to be free soon.
 	pauseExpected
@@ -301,6 +302,15 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 			n.outbid = &b
 		}
 		return noPause
+	}
+	if rs.stager.await(q, n, seats[0].machine) {
+		// The runs continue during the copy, and no later experiment may ask for them.
+		for _, r := range runsOn(seats) {
+			if r.victim != nil && r.request.waiter == 0 {
+				r.victim.chosen = true
+			}
+		}
+		return pauseUncertain
 	}
 	if !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
 		sl.overtaking[q.User] += q.Slots

@@ -31,8 +31,16 @@ func (l *slicedLab) addRun(quota int) {
 // step advances the time by a tick. A paused run keeps its work, and a preempted one loses it.
 func (l *slicedLab) step() {
 	l.now = l.now.Add(tick)
+	for e := range l.state.View().ByStatus(fsm.Pending) {
+		if e.Staging != nil && !e.Staging.Done && e.ID%4 == 0 { // the other copies time out
+			l.do(&fsm.Stage{Token: e.Token, Node: e.Staging.Node, Done: true})
+		}
+	}
 	for _, a := range slices.Collect(l.state.View().Open("")) {
 		id, ran := a.Experiment, a.Age(l.now)
+		if id%2 == 0 && a.DiskBytes == 0 {
+			l.wrote(id, 20*gib)
+		}
 		if every := l.saveEvery[id]; ran >= l.takes[id] {
 			l.end(id, fsm.ClassCompleted)
 		} else if every > 0 && int(ran/tick)%every == 0 && a.Preempting.IsZero() {

@@ -105,7 +105,7 @@ type candidateKey struct {
 // prefetch adds the copies to start and to call off to the plan. It must be called after walk, and
 // returns the amount of work that it did.
 func (p *pass) prefetch(queue []*fsm.Queued) int {
-	if !p.hasTrees {
+	if !p.hasTrees && !slices.ContainsFunc(queue, p.stager.unplaced) {
 		return 0
 	}
 	started := make(map[uint64]bool, len(p.plan.Assignments))
@@ -174,6 +174,10 @@ func (f *prefetcher) place(q *fsm.Queued) {
 	for _, a := range chosen {
 		next := f.book(a, max(1, n.gpus), ready, start, min(never, start+length))
 		f.supply(a, next || start-f.at <= 2*(ready-f.at)+lead)
+		// Files are sent to another machine only if the start there is more than a guess.
+		if next && f.stager.unplaced(q) && (a.ID == n.home || start-f.at <= lead) {
+			f.stager.stage(q, a.machine)
+		}
 	}
 	if f.watch[q.ID] {
 		booked := booking{need: n, queued: free > ready}
@@ -208,7 +212,7 @@ func (f *prefetcher) choose(n *need, candidates []candidate) []arrival {
 		f.arrivals = append(f.arrivals, a)
 	}
 	sooner := func(a, b arrival) int {
-		return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(len(a.missing), len(b.missing)))
+		return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(len(a.missing), len(b.missing)), compareBool(a.ID != n.home, b.ID != n.home))
 	}
 	switch {
 	case len(f.arrivals) < n.nodes:

@@ -61,6 +61,9 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	if awaited := ex.reserver.slicer.awaited[id]; len(awaited) > 0 {
 		return message.New("plan.awaits_pause", "experiments", numbered(awaited))
 	}
+	if c := ex.reserver.stager.waits[id]; c != nil {
+		return message.New("plan.staging", "attempt", c.from.Number, "node", c.to.Name, "size", bytes(c.from.DiskBytes))
+	}
 	o := ex.outcomes[id]
 	switch o.cause {
 	case starts:

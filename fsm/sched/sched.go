@@ -175,6 +175,8 @@ type Plan struct {
 	// Wanted are the copies to start for pending experiments, and Unwanted those to call off.
 	Wanted   []Copy `json:"wanted,omitempty"`
 	Unwanted []Copy `json:"unwanted,omitempty"`
+	// Stages asks machines for the files of earlier attempts.
+	Stages []fsm.Stage `json:"stages,omitempty"`
 	// Promise is a new one; nil leaves the state's as it is.
 	Promise *fsm.Promise `json:"promise,omitempty"`
 	// Wake is when to plan again although nothing has changed; 0 means never.
@@ -183,7 +185,7 @@ type Plan struct {
 
 // Empty says that there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted) == 0 && p.Promise == nil
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Stages) == 0 && p.Promise == nil
 }
 
 // wake makes sure that the next plan is made no later than at, unless that is not after now.

@@ -256,8 +256,8 @@ func (sl *slicer) verdicts(n *need) (verdicts []verdict) {
 
 // cost grades the seats of one machine for a bidder that wants that many. It prefers, in this
 // order: seats that are being freed for it already, runs that are not killed, runs that have not
-// ignored a request, runs that owe their GPUs, low priorities, few GPUs, an early checkpoint and a
-// bad rank.
+// ignored a request, runs that owe their GPUs, low priorities, few GPUs, the machine with its
+// staged files, an early checkpoint and a bad rank.
 func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
 	var own, killed, ignored, entitled bool
 	priority := fsm.Low
@@ -284,8 +284,9 @@ func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
 		gpus = max(gpus, int64(want))
 	}
 	s := score(0).unless(!own).unless(killed).unless(ignored).unless(entitled).then(uint64(priority-fsm.Low), 3)
+	s = s.then(uint64(gpus), 12).unless(!b.StagesOn(seats[0].ID))
 	// The bits of a positive float have the order of its value, and fit where those of a rank do not.
-	return s.then(uint64(gpus), 12).then(uint64(wait), 3).thenMost(uint64(math.Float32bits(float32(best))), 31)
+	return s.then(uint64(wait), 3).thenMost(uint64(math.Float32bits(float32(best))), 31)
 }
 
 // waitClass grades how soon a run is expected to write a checkpoint. Similar times are equal, so

@@ -15,6 +15,9 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 	users = map[string][]*fsm.Queued{}
 	statuses := map[string]status{}
 	for i, q := range queue {
+		if p.stager.unplaced(q) {
+			last = i + 1
+		}
 		for j := range q.Submission.Spec.Inputs {
 			id := q.Submission.Spec.Inputs[j].Tree
 			s, known := statuses[id]

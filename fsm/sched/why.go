@@ -67,7 +67,7 @@ func Why(in Input, id uint64) Explanation {
 		}
 		ex.explain(e, o, planned, &x)
 		x.Estimate, x.StartsBy = &start, p.reserver.startsBy(id)
-		if o.cause == noSlot && len(p.reserver.victims[id])+len(p.slicer.awaited[id]) == 0 {
+		if o.cause == noSlot && len(p.reserver.victims[id])+len(p.slicer.awaited[id]) == 0 && p.stager.waits[id] == nil {
 			x.Hints = append(ex.hints(in, queue, o), x.Hints...)
 		}
 	default:
@@ -115,6 +115,10 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	}
 	if awaited := ex.reserver.slicer.awaited[e.ID]; len(awaited) > 0 {
 		x.Blocking, x.Start = distinct(awaited), message.New("plan.next_checkpoint", "experiments", numbered(awaited))
+		return
+	}
+	if c := ex.reserver.stager.waits[e.ID]; c != nil {
+		x.Start = message.New("plan.staging_completes", "attempt", c.from.Number, "node", c.to.Name)
 		return
 	}
 	switch o.cause {

@@ -162,6 +162,9 @@ func (w *world) settle() {
 		for _, c := range p.Unpauses {
 			w.do(&c)
 		}
+		for _, c := range p.Stages {
+			w.do(&c)
+		}
 		w.order(p)
 		if p.Promise != nil {
 			w.do(p.Promise)
