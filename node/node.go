@@ -53,6 +53,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/internal/shortage"
+	"github.com/deveronica/cvlab/node/internal/staging"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/systemd"
@@ -367,15 +368,19 @@ func (n *Node) Run(ctx context.Context) error {
 		Self: n.member.ID(), Capacity: n.capacity, View: n.member.State().View, Runner: n.runner, Shortages: n.shortages, ShmDir: n.o.ShmDir,
 		Logger: n.o.Logger.With("component", "resources"),
 	})
+	staged := &staging.Area{
+		Archive: n.archive, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit,
+		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.Disk.FloorOn, Logger: n.o.Logger.With("component", "staging"),
+	}
 	w := worker.New(worker.Options{
-		Checkpoints: n.archive, Saved: n.archive.Saved, Progress: n.charts.Here,
+		Checkpoints: staged, Unfinished: staged.Measure, Saved: n.archive.Saved, Progress: n.charts.Here,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive, Trees: n.travel,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
@@ -431,6 +436,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
+			{"staging", staged.Run},
 			{"disk guard", diskGuard.Run},
 			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},

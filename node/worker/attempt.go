@@ -272,6 +272,9 @@ var errEnded = errors.New("the attempt has ended")
 // report commits how an attempt ended, and then lets the record go.
 func (w *Worker) report(ctx context.Context, token fsm.Token, o outcome.Outcome) {
 	w.checkpoints.DropEnded(ctx, token, o.Class)
+	if w.o.Unfinished != nil && o.Class != fsm.ClassCompleted && o.Class != fsm.ClassCancelled {
+		w.o.Unfinished(ctx, token)
+	}
 	index, err := w.reporter.commitFinish(ctx, token, o)
 	if err != nil {
 		return // the daemon ends; the exit record is still there for the next one

@@ -1,0 +1,137 @@
+package staging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+const (
+	// maxPrevious is the size in bytes up to which a job gets a copy for CVLAB_PREVIOUS_DIR.
+	maxPrevious = 20 << 30
+	// checkEvery is the interval at which a job checks the disk, and repeats a failed report.
+	checkEvery = 2 * time.Second
+)
+
+// The names of a job's copies.
+const (
+	filesCopy      = "files"
+	previousCopy   = "previous"
+	checkpointCopy = "checkpoint"
+)
+
+// job stages the files of one experiment.
+type job struct {
+	area *Area
+	dir  string
+	// after and since identify the request: the experiment's newest attempt, and Staging.Since.
+	after      fsm.Token
+	since      time.Time
+	from       *fsm.Attempt
+	checkpoint *fsm.Checkpoint // nil if none is published
+	kit        bool
+
+	cancel   context.CancelFunc
+	filled   chan struct{} // closed at filledAt; until then, only fill uses copies
+	filledAt time.Time
+	// observer reports progress to an attempt that waits for filled.
+	observer atomic.Pointer[func(quiet time.Duration)]
+
+	mu     sync.Mutex // held while copies are moved or removed
+	copies map[string]archive.Restored
+}
+
+func (s *Area) newJob(v fsm.View, e *fsm.Experiment, from *fsm.Attempt) *job {
+	j := &job{
+		area: s, dir: filepath.Join(s.dir(), fmt.Sprint(e.ID, "-", v.Index())), after: e.Token, since: e.Staging.Since,
+		from: from, kit: v.Spec(e).NeedsKit(), filled: make(chan struct{}), copies: map[string]archive.Restored{},
+	}
+	if published := v.Checkpoints(e.ID); len(published) > 0 {
+		j.checkpoint = published[0]
+	}
+	return j
+}
+
+// run makes the copies, and keeps them until ctx is done or the disk runs low.
+func (j *job) run(ctx context.Context) {
+	s := j.area
+	err := j.fill(archive.WithProgress(ctx, func(quiet time.Duration) {
+		if observe := j.observer.Load(); observe != nil {
+			(*observe)(quiet)
+		}
+	}))
+	if err != nil && ctx.Err() == nil {
+		s.Logger.InfoContext(ctx, "could not stage all files; the attempt will copy them", "experiment", j.from.Experiment, "error", err)
+	}
+	j.filledAt = time.Now()
+	close(j.filled)
+	defer j.drop()
+	for reported := false; ctx.Err() == nil; _ = backoff.Sleep(ctx, checkEvery) {
+		if !s.hasRoom(0) {
+			j.drop()
+		}
+		reported = reported || s.commit(ctx, &fsm.Stage{Token: j.after, Node: s.Self, Done: true})
+	}
+}
+
+// fill makes the copies that the start of an attempt asks for.
+func (j *job) fill(ctx context.Context) error {
+	if err := errors.Join(os.MkdirAll(j.area.RunsDir, 0o755), os.MkdirAll(j.dir, 0o700)); err != nil {
+		return err
+	}
+	restore := func(into string) (archive.Restored, error) {
+		return j.area.Archive.Restore(ctx, runs.Of(j.from), into, j.isLeftover)
+	}
+	if err := j.copy(filesCopy, int64(j.from.DiskBytes), restore); err != nil {
+		return err
+	}
+	if k := j.checkpoint; k != nil {
+		return j.copy(checkpointCopy, int64(k.Size), func(into string) (archive.Restored, error) {
+			return archive.Restored{Final: true, Complete: true}, j.area.Archive.Fetch(ctx, *k, into)
+		})
+	}
+	if got := j.copies[filesCopy]; !j.kit && !got.Intact && got.Bytes <= maxPrevious {
+		return j.copy(previousCopy, got.Bytes, restore)
+	}
+	return nil
+}
+
+// isLeftover reports whether a path is in one of the large copies that the earlier attempt was given.
+// No attempt inherits them.
+func (j *job) isLeftover(path string) bool {
+	top, _, _ := strings.Cut(path, "/")
+	return top == ".cvlab-previous" || top == "resume" && j.from.Resumed != nil
+}
+
+func (j *job) copy(name string, size int64, write func(into string) (archive.Restored, error)) error {
+	defer j.area.writing.Add(-size)
+	if !j.area.hasRoom(j.area.writing.Add(size)) {
+		return syscall.ENOSPC
+	}
+	got, err := write(filepath.Join(j.dir, name))
+	if err != nil {
+		j.area.remove(filepath.Join(j.dir, name))
+		return err
+	}
+	j.copies[name] = got
+	return nil
+}
+
+func (j *job) drop() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	clear(j.copies)
+	j.area.remove(j.dir)
+}
