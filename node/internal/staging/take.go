@@ -59,7 +59,11 @@ func (j *job) take(ctx context.Context, name, into string) (archive.Restored, bo
 	dir := filepath.Join(j.dir, name)
 	defer j.area.remove(dir) // if it is not used, its replacement needs the space
 	valid := c.Complete && (c.Final || len(c.HeldBack) > 0) || time.Since(j.filledAt) < provisionalFor
-	return c, exists && valid && os.Rename(dir, into) == nil
+	if !exists || !valid || os.Rename(dir, into) != nil {
+		return archive.Restored{}, false
+	}
+	j.area.Logger.InfoContext(ctx, "using a staged copy", "experiment", j.from.Experiment, "copy", name)
+	return c, true
 }
 
 // prune removes the paths that skip selects from a restored directory and its description.
