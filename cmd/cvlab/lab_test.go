@@ -69,7 +69,7 @@ func TestMain(m *testing.M) {
 
 // lab is a few machines of one test, all on loopback.
 type lab struct {
-	t        *testing.T
+	t        testing.TB
 	dir      string
 	machines []*machine
 	witness  string   // directory into which jobs write, outside the cluster
@@ -88,19 +88,19 @@ type machine struct {
 }
 
 // newLab starts n machines: the first founds, the others join it.
-func newLab(t *testing.T, n int, args ...string) *lab {
+func newLab(t testing.TB, n int, args ...string) *lab {
 	t.Helper()
 	return newLabWith(t, nil, n, args...)
 }
 
 // newLabWith is newLab with variables in the nodes' environment.
-func newLabWith(t *testing.T, env []string, n int, args ...string) *lab {
+func newLabWith(t testing.TB, env []string, n int, args ...string) *lab {
 	t.Helper()
 	return newLabOn(t, func(string) {}, env, n, args...)
 }
 
 // newLabOn is newLabWith on disks of their own: mount puts one at the data directory of each machine.
-func newLabOn(t *testing.T, mount func(dir string), env []string, n int, args ...string) *lab {
+func newLabOn(t testing.TB, mount func(dir string), env []string, n int, args ...string) *lab {
 	t.Helper()
 	l := &lab{t: t, dir: t.TempDir(), env: env}
 	l.witness = filepath.Join(l.dir, "witness")
@@ -149,7 +149,7 @@ func (l *lab) machine(name string, args ...string) *machine {
 }
 
 // freePort gives an address that no other test has.
-func freePort(t *testing.T) string {
+func freePort(t testing.TB) string {
 	t.Helper()
 	for {
 		addr, err := processes.FreeAddress()

@@ -18,11 +18,11 @@ import (
 // assistantSession is a session of a coding assistant. Its call method returns a tool's response
 // and whether that is an error.
 type assistantSession struct {
-	t *testing.T
+	t testing.TB
 	*mcp.ClientSession
 }
 
-func connectAssistant(t *testing.T, way mcp.Transport) assistantSession {
+func connectAssistant(t testing.TB, way mcp.Transport) assistantSession {
 	t.Helper()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "Helpful Editor", Version: "1"}, nil).Connect(t.Context(), way, nil)
 	if err != nil {

@@ -21,13 +21,13 @@ import (
 
 // person runs cvlab as somebody at a terminal of their own: an empty home, and only the environment they set.
 type person struct {
-	t    *testing.T
+	t    testing.TB
 	home string
 	env  []string
 	as   *syscall.Credential // nil for the account of the test
 }
 
-func newPerson(t *testing.T, env ...string) *person {
+func newPerson(t testing.TB, env ...string) *person {
 	home := t.TempDir()
 	return &person{t: t, home: home, env: append(env, "HOME="+home, "XDG_CONFIG_HOME="+filepath.Join(home, ".config"), "XDG_DATA_HOME="+filepath.Join(home, "data"))}
 }
@@ -79,7 +79,7 @@ func (u *person) onTerminalOf(width int, args ...string) string {
 }
 
 // pty opens a terminal.
-func pty(t *testing.T) (master, slave *os.File) {
+func pty(t testing.TB) (master, slave *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
@@ -100,7 +100,7 @@ func pty(t *testing.T) (master, slave *os.File) {
 	return master, slave
 }
 
-func resize(t *testing.T, terminal *os.File, width, height int) {
+func resize(t testing.TB, terminal *os.File, width, height int) {
 	t.Helper()
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(width), Row: uint16(height)}); err != nil {
 		t.Fatal(err)

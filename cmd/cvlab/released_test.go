@@ -71,7 +71,7 @@ func releaseOf(t *testing.T, version string) release {
 
 func (r release) path(name string) string { return filepath.Join(string(r), name) }
 
-func (r release) read(t *testing.T, name string) []byte {
+func (r release) read(t testing.TB, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(r.path(name))
 	if err != nil {
@@ -80,7 +80,7 @@ func (r release) read(t *testing.T, name string) []byte {
 	return data
 }
 
-func decodeJSON[T any](t *testing.T, data []byte) (v T) {
+func decodeJSON[T any](t testing.TB, data []byte) (v T) {
 	t.Helper()
 	if err := json.Unmarshal(data, &v); err != nil {
 		t.Fatal(err)
@@ -249,7 +249,7 @@ type holds struct {
 	Attempts    []attemptFiles    `json:"attempts"`
 }
 
-func (r release) holds(t *testing.T) (h holds) {
+func (r release) holds(t testing.TB) (h holds) {
 	t.Helper()
 	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
 	strict.DisallowUnknownFields() // unknown fields would go unchecked

@@ -44,7 +44,7 @@ func servePages(size string) error {
 
 // window is a user's terminal running a cvlab command.
 type window struct {
-	t      *testing.T
+	t      testing.TB
 	master *os.File
 	cmd    *exec.Cmd
 	ended  chan error

@@ -18,7 +18,7 @@ import (
 //	put FILE TEXT   writes a file
 //	hold ARG...     submits a held experiment and prints its ID
 //	finish ID       releases it and prints its output
-func (m *machine) terminal(t *testing.T, script string, env ...string) (stdout, stderr string) {
+func (m *machine) terminal(t testing.TB, script string, env ...string) (stdout, stderr string) {
 	t.Helper()
 	const functions = `set -e
 put() { mkdir -p "$(dirname "$1")"; printf '%s\n' "$2" > "$1"; }

@@ -85,7 +85,7 @@ func (u *sshUser) configure(options ...string) {
 
 // tool is a running client program.
 type tool struct {
-	t              *testing.T
+	t              testing.TB
 	cmd            *exec.Cmd
 	stdout, stderr bytes.Buffer
 	wait           func() error
