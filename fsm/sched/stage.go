@@ -64,8 +64,8 @@ func (st *stager) stage(q *fsm.Queued, m *machine) *staging {
 	return &staging{from, m, end(usualStaging).Sub(s.began)}
 }
 
-// await is like stage, and reports whether the experiment waits for the copy. An heir and the holder
-// of the promise do not, because their GPUs are set aside only for a limited time.
+// await is like stage, and reports whether the experiment waits for the copy. An heir and the
+// holder of the promise do not, because their GPUs are set aside only for a limited time.
 func (st *stager) await(q *fsm.Queued, n *need, m *machine) bool {
 	if promise := st.s.promise; n.heir != 0 || promise != nil && promise.Experiment == q.ID {
 		return false

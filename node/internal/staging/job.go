@@ -92,7 +92,7 @@ func (j *job) fill(ctx context.Context) error {
 		return err
 	}
 	restore := func(into string) (archive.Restored, error) {
-		return j.area.Archive.Restore(ctx, runs.Of(j.from), into, j.isLeftover)
+		return j.area.Archive.Restore(ctx, runs.Of(j.from), into, isLeftover)
 	}
 	if err := j.copy(filesCopy, int64(j.from.DiskBytes), restore); err != nil {
 		return err
@@ -108,12 +108,9 @@ func (j *job) fill(ctx context.Context) error {
 	return nil
 }
 
-// isLeftover reports whether a path is in one of the large copies that the earlier attempt was given.
-// No attempt inherits them.
-func (j *job) isLeftover(path string) bool {
-	top, _, _ := strings.Cut(path, "/")
-	return top == ".cvlab-previous" || top == "resume" && j.from.Resumed != nil
-}
+// isLeftover reports whether a path is in the earlier attempt's own copy for CVLAB_PREVIOUS_DIR,
+// which is large and never inherited.
+func isLeftover(path string) bool { return strings.HasPrefix(path+"/", ".cvlab-previous/") }
 
 func (j *job) copy(name string, size int64, write func(into string) (archive.Restored, error)) error {
 	defer j.area.writing.Add(-size)
