@@ -1,77 +1,10 @@
 package saves
 
 import (
-	"path"
-	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 )
-
-// grade is how likely a program resumes from a file, judging by its name.
-type grade int
-
-const (
-	unrelated grade = iota
-	note            // text, such as state.json
-	weights         // such as model_5.pt
-	fullState       // such as last.pt, optimizer.pt or checkpoint-500/model.safetensors
-)
-
-// mentions reports whether a word of name starts with one of the prefixes.
-func mentions(name string, prefixes ...string) bool {
-	for word := range strings.FieldsFuncSeq(strings.ToLower(name), func(r rune) bool { return !unicode.IsLetter(r) }) {
-		if slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(word, p) }) {
-			return true
-		}
-	}
-	return false
-}
-
-// gradeOf is stricter than IsCheckpoint: stopping a run after it has written predictions or its
-// best weights would lose work.
-func gradeOf(name string) grade {
-	if IsMedia(name) || IsStream(name) {
-		return unrelated
-	}
-	dir, base := path.Split(name)
-	parent := path.Base(dir)
-	if base[0] == '.' || hasExt(base, ".tmp", ".part", ".py", ".yaml", ".yml", ".csv") ||
-		mentions(base, "best", "final", "pretrained") {
-		return unrelated
-	}
-	explicit := mentions(base, "checkpoint", "ckpt") && !IsText(base)
-	if !explicit && mentions(base, "pred", "feat", "embed", "logit", "sample", "cache", "config", "args", "metric", "result") {
-		return unrelated
-	}
-	resumes := mentions(base, "last", "latest", "checkpoint", "ckpt", "resume", "snapshot", "state", "optim") || saveDir(name) != ""
-	stored := mentions(parent, "checkpoint", "ckpt")
-	switch {
-	case IsText(base) && (resumes || stored):
-		return note
-	case IsText(base):
-		return unrelated
-	case resumes:
-		return fullState
-	case mentions(parent, "best", "final", "pretrained", "pred", "feat", "embed"), isCached(dir):
-		return unrelated
-	case stored, mentions(base, "model", "weights"), hasExt(base, ".pt", ".pth", ".safetensors", ".keras", ".msgpack", ".distcp", ".pdparams"):
-		return weights
-	}
-	return unrelated
-}
-
-// isCached reports whether a directory holds downloads or prepared data.
-func isCached(dir string) bool {
-	return slices.ContainsFunc(strings.Split(strings.ToLower(dir), "/"), func(part string) bool {
-		return part == "data" || part == "datasets" || part == "hub" || strings.Contains(part, "cache")
-	})
-}
-
-// MayResume reports whether a file is named like something that a program resumes from.
-func MayResume(name string) bool { return gradeOf(name) != unrelated }
 
 const (
 	// firstSave is how long the first save of a series may take to get another file.
@@ -105,7 +38,7 @@ func (c *Checkpoints) Observe(files []runs.File, now time.Time) (runs.File, bool
 	series, grades, top := map[string]runs.File{}, map[string]grade{}, unrelated
 	for _, f := range files {
 		g := gradeOf(f.Path)
-		if g == unrelated {
+		if g < note {
 			continue
 		}
 		if p := pattern(f.Path); f.Size > 0 && !f.Modified.Before(series[p].Modified) {

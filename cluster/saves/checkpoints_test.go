@@ -31,6 +31,22 @@ func TestMayResume(t *testing.T) {
 	}
 }
 
+func TestGrades(t *testing.T) {
+	for want, names := range map[grade]string{
+		unrelated: "model.py __pycache__/model.cpython-312.pyc model.yaml train.log epoch_1.png config.json out/a",
+		doubtful:  "features.npz train.bin epoch_1/training_args.bin out/epoch",
+		export:    "best.pt best.pkl model_best.pth.tar best/pytorch_model.bin last.pt.tmp",
+		weights:   "pytorch_model.bin net.pth.tar net.weights.h5",
+		fullState: "checkpoint.pth.tar step_1/__0_0.distcp",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			if got := gradeOf(name); got != want || IsCheckpoint(name) != (want >= export) {
+				t.Errorf("%s has grade %d, want %d", name, got, want)
+			}
+		}
+	}
+}
+
 func TestCheckpoints(t *testing.T) {
 	for name, c := range map[string]struct {
 		writes map[int]string // by second

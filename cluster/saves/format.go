@@ -53,17 +53,17 @@ func (r *checkedReader) ReadAt(p []byte, at int64) (int, error) {
 func check(name string, f *io.SectionReader) Format {
 	head := bytesAt(f, 0, 16)
 	switch {
-	case len(head) == 0:
+	case len(head) == 0, hasExt(name, ".distcp"): // a series of records, indexed in another file
 		return Unknown
 	case hasExt(name, ".safetensors") && len(head) > 8 && head[8] == '{':
 		return checkSafetensors(f, binary.LittleEndian.Uint64(head))
-	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
+	case bytes.HasPrefix(head, []byte("PK\x03\x04")) && (MayHoldProgress(name) || hasExt(name, ".zip")):
 		return checkZip(f)
 	case bytes.HasPrefix(head, []byte("\x93NUMPY\x01\x00")) && len(head) >= 10:
 		return checkNumpy(f, int64(binary.LittleEndian.Uint16(head[8:])))
 	case bytes.HasPrefix(head, []byte("\x89PNG")):
-		return wholeIf(bytes.Contains(bytesAt(f, max(0, f.Size()-4096), 4096), []byte("IEND")))
-	case len(head) > 1 && head[0] == opProto && head[1] >= 2 && head[1] <= 5 && IsCheckpoint(name):
+		return checkPNG(f)
+	case startsPickle(head) && MayHoldProgress(name):
 		return checkPickle(f)
 	case hasExt(name, ".json") && (head[0] == '{' || head[0] == '[') && f.Size() <= maxParsed:
 		return checkJSON(f)
@@ -91,8 +91,10 @@ func bytesAt(f *io.SectionReader, at, n int64) []byte {
 func checkZip(f *io.SectionReader) Format {
 	z, err := zip.NewReader(f, f.Size())
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
-		const longestEnd = 22 + 1<<16
-		if bytes.Contains(bytesAt(f, max(0, f.Size()-longestEnd), longestEnd), []byte("PK\x05\x06")) && !errors.Is(err, zip.ErrFormat) {
+		// With a whole end record, it may be several archives in a row.
+		const endRecord, longestEnd = 22, 22 + 1<<16
+		tail := bytesAt(f, max(0, f.Size()-longestEnd), longestEnd)
+		if at := bytes.Index(tail, []byte("PK\x05\x06")); at >= 0 && at+endRecord <= len(tail) {
 			return Unknown
 		}
 		return Torn
@@ -105,7 +107,8 @@ func checkZip(f *io.SectionReader) Format {
 			index = member
 		}
 	}
-	if index == nil || index.Method != zip.Store {
+	packaged := index != nil && has[path.Dir(index.Name)+"/.data/extern_modules"] // torch.package
+	if index == nil || packaged || index.Method != zip.Store {
 		return Unknown
 	}
 	at, err := index.DataOffset()
@@ -119,6 +122,23 @@ func checkZip(f *io.SectionReader) Format {
 		}
 	})
 	return format
+}
+
+// checkPNG follows the chunks of an image, because other data may come after the last one.
+func checkPNG(f *io.SectionReader) Format {
+	const signature, framing, maxChunks = 8, 12, 10_000
+	at := int64(signature)
+	for range maxChunks {
+		chunk := bytesAt(f, at, framing)
+		if len(chunk) < framing {
+			return Torn
+		}
+		if string(chunk[4:8]) == "IEND" {
+			return Whole
+		}
+		at += framing + int64(binary.BigEndian.Uint32(chunk))
+	}
+	return Unknown
 }
 
 func checkSafetensors(f *io.SectionReader, header uint64) Format {
@@ -178,6 +198,8 @@ func checkJSON(f *io.SectionReader) Format {
 			depth++
 		case c == '}' || c == ']':
 			depth--
+		case strings.IndexByte(" \t\r\n,:+-.0123456789E true false null NaN Infinity", c) < 0:
+			return Unknown // not JSON, so its brackets need not balance
 		}
 	}
 }

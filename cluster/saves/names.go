@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 func hasExt(name string, exts ...string) bool {
@@ -41,14 +42,26 @@ func Database(name string) string {
 	return ""
 }
 
-// IsCheckpoint reports whether a file is named like a checkpoint or a part of one.
-func IsCheckpoint(name string) bool {
-	if hasExt(name, ".pt", ".pth", ".ckpt", ".bin", ".pkl", ".pickle", ".safetensors", ".npz", ".tar", ".keras", ".msgpack", ".distcp", ".joblib", ".pdparams") {
-		return true
+// isSource reports whether a file is code, configuration or documentation.
+func isSource(name string) bool {
+	return hasExt(name, ".py", ".pyc", ".ipynb", ".sh", ".yaml", ".yml", ".toml", ".md", ".html")
+}
+
+// mentions reports whether a word of name starts with one of the prefixes.
+func mentions(name string, prefixes ...string) bool {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(name), func(r rune) bool { return !unicode.IsLetter(r) }) {
+		if slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(word, p) }) {
+			return true
+		}
 	}
-	base := strings.ToLower(path.Base(name))
-	named := func(word string) bool { return strings.Contains(base, word) }
-	return !IsText(name) && !IsMedia(name) && slices.ContainsFunc([]string{"checkpoint", "ckpt", "model", "weights", "state"}, named)
+	return false
+}
+
+// isCached reports whether a directory holds downloads or prepared data.
+func isCached(dir string) bool {
+	return slices.ContainsFunc(strings.Split(strings.ToLower(dir), "/"), func(part string) bool {
+		return part == "data" || part == "datasets" || part == "hub" || strings.Contains(part, "cache")
+	})
 }
 
 // pattern replaces the numbers in a path, so that successive saves have the same result.
@@ -65,9 +78,18 @@ func pattern(name string) string {
 	return string(out)
 }
 
+// numberedSave matches the name of a directory that holds one save.
+const numberedSave = `(?:checkpoint|ckpt|snapshot|(?:global_)?step|epoch|iter)[-_=]?\d+`
+
+var modelDir = regexp.MustCompile(`(?i)^(?:` + numberedSave + `|best(?:[-_]?(?:model|checkpoint|ckpt))?|(?:model|checkpoint|ckpt)[-_]best)$`)
+
+// IsModelDir reports whether a directory is named like one checkpoint, such as checkpoint-500 or
+// best_model.
+func IsModelDir(dir string) bool { return modelDir.MatchString(path.Base(dir)) }
+
 // numberedDir matches a path up to a directory that holds one save, such as checkpoint-500,
 // global_step500 or checkpoints/500. Other numbered directories, such as version_1, hold whole runs.
-var numberedDir = regexp.MustCompile(`(?i)^(.*(?:(?:checkpoint|ckpt|snapshot|step|epoch|iter)[-_=]?|(?:checkpoint|ckpt)s?/)\d+)/`)
+var numberedDir = regexp.MustCompile(`(?i)^(.*(?:` + numberedSave + `|(?:checkpoint|ckpt)s?/\d+))/`)
 
 // saveDir returns the directory of the save that contains a file, or "".
 func saveDir(name string) string {

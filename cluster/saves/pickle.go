@@ -19,6 +19,12 @@ const (
 // maxOpcodes bounds the time that one pickle takes.
 const maxOpcodes = 2_000_000
 
+// startsPickle reports whether a file starts like the pickle of a container or an object. The
+// protocol marker alone is too common in raw arrays.
+func startsPickle(head []byte) bool {
+	return len(head) > 2 && head[0] == opProto && head[1] >= 2 && head[1] <= 5 && strings.IndexByte("}](c\x95", head[2]) >= 0
+}
+
 // checkPickle returns Unknown for a pickle that other data follows or interrupts, as in the files of
 // joblib and of PyTorch before 1.6.
 func checkPickle(f *io.SectionReader) Format {

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -144,7 +144,7 @@ func (c *Charts) savedLate(ctx context.Context, a *fsm.Attempt) (bool, error) {
 			return false, fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
 		if slices.ContainsFunc(page.Files, func(f runs.File) bool {
-			return archive.MayResume(f.Path) && (f.Modified.After(half) || a.Class == fsm.ClassPaused)
+			return saves.MayResume(f.Path) && (f.Modified.After(half) || a.Class == fsm.ClassPaused)
 		}) {
 			return true, nil
 		}

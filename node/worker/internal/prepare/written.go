@@ -4,11 +4,10 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -21,11 +20,6 @@ const (
 	WroteFiles           // such as logs and configs
 	WroteState           // something from which a training could continue
 )
-
-// stateName matches the paths under which programs save the state of a training.
-var stateName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)\.(?:pt|pth|ckpt|safetensors|bin|pkl|pickle|npz|h5|keras|msgpack|pdparams|tar|distcp)$|(?:epoch|ckpt|checkpoint|state|step|last|best)[^/]*$`)
-})
 
 // clockTick is the resolution of file modification times.
 const clockTick = 10 * time.Millisecond
@@ -51,7 +45,7 @@ func (l *Layout) WrittenSince(experiment uint64, attempt int, start time.Time) W
 			return nil
 		}
 		if info, err := d.Info(); err == nil && info.ModTime().After(start.Add(-clockTick)) {
-			if wrote = WroteFiles; stateName().MatchString(name) {
+			if wrote = WroteFiles; saves.MayHoldProgress(name) {
 				wrote = WroteState
 				return fs.SkipAll
 			}

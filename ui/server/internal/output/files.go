@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -174,7 +175,7 @@ func kindOf(file string, published []*fsm.Checkpoint) string {
 	}
 	base := path.Base(file)
 	switch ext := path.Ext(base); {
-	case strings.HasPrefix(file, "checkpoints/"), ext == ".ckpt", ext == ".pt", ext == ".pth", ext == ".safetensors":
+	case strings.HasPrefix(file, "checkpoints/"), saves.IsCheckpoint(file):
 		return "checkpoint"
 	case ext == ".csv", base == "metrics.jsonl", strings.HasPrefix(base, "events.out.tfevents"):
 		return "metrics"

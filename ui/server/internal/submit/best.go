@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/analysis"
@@ -161,7 +162,7 @@ func (c *chooser) trainersBest(ctx context.Context, attempts []*fsm.Attempt, fil
 			continue
 		}
 		dir, step := path.Dir(name), math.Inf(1)
-		if n := numberIn(names.number, path.Base(dir)); names.dir.MatchString(path.Base(dir)) && !math.IsNaN(n) {
+		if n := numberIn(names.number, path.Base(dir)); saves.IsModelDir(dir) && !math.IsNaN(n) {
 			dir, step = path.Dir(dir), n
 		}
 		if step >= newest[dir].step {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -22,13 +23,11 @@ type checkpoint struct {
 
 // checkpointNames holds the naming conventions of training frameworks.
 type checkpointNames struct {
-	file, dir, step, epoch, number, best, final, decimal *regexp.Regexp
+	step, epoch, number, best, final, decimal *regexp.Regexp
 }
 
 func newCheckpointNames() checkpointNames {
 	return checkpointNames{
-		file:    regexp.MustCompile(`(?:\.(?:pth?|ckpt)\.tar|\.weights\.h5|\.(?:ckpt|pth?|pyth|safetensors|bin|h5|hdf5|keras|pdparams|msgpack|weights))$`),
-		dir:     regexp.MustCompile(`^(?:(?:checkpoint|ckpt|epoch|iter|step|global_step)[-_=]?\d+|best(?:[-_]?(?:model|checkpoint|ckpt))?|(?:model|checkpoint|ckpt)[-_]best)$`),
 		step:    regexp.MustCompile(`(?:step|iter|iteration)[-_=]?(\d+)`),
 		epoch:   regexp.MustCompile(`(?:epoch|(?:^|[^a-z])ep)[-_=]?(\d+)`),
 		number:  regexp.MustCompile(`^(?:checkpoint|ckpt|model|weights|snapshot)?[-_.]?(\d+)(?:-\d+\.\d+)?$`),
@@ -45,10 +44,10 @@ func (n checkpointNames) checkpoints(l listing, published []string) []checkpoint
 	for name := range l {
 		if i := slices.IndexFunc(published, func(p string) bool { return name == p || strings.HasPrefix(name, p+"/") }); i >= 0 {
 			found[published[i]] = true
-		} else if base := strings.ToLower(path.Base(name)); l[name] != "" && n.dir.MatchString(base) {
+		} else if l[name] != "" && saves.IsModelDir(name) {
 			found[name] = true
-		} else if n.file.MatchString(base) && base != "training_args.bin" {
-			if dir := path.Dir(name); n.dir.MatchString(strings.ToLower(path.Base(dir))) {
+		} else if _, ok := saves.Model(name); ok {
+			if dir := path.Dir(name); saves.IsModelDir(dir) {
 				name = dir
 			}
 			found[name] = true
@@ -56,7 +55,7 @@ func (n checkpointNames) checkpoints(l listing, published []string) []checkpoint
 	}
 	var all []checkpoint
 	for name := range found {
-		stem := n.file.ReplaceAllString(strings.ToLower(path.Base(name)), "")
+		stem, _ := saves.Model(name)
 		all = append(all, checkpoint{name, stem, numberIn(n.step, stem), numberIn(n.epoch, stem), numberIn(n.number, stem)})
 	}
 	slices.SortFunc(all, func(a, b checkpoint) int { return strings.Compare(a.path, b.path) })
