@@ -76,6 +76,7 @@ func TestResumeInPlace(t *testing.T) {
 		status  fsm.Status
 		origins string
 		output  string // of the last attempt
+		hint    string
 	}{
 		"an attempt that saves nothing passes the files on": {
 			script: `case $CVLAB_ATTEMPT in
@@ -97,9 +98,17 @@ func TestResumeInPlace(t *testing.T) {
 			script:  `mkdir out || exit 1; echo $CVLAB_ATTEMPT > out/a; [ $CVLAB_ATTEMPT != 1 ] && cat out/a $CVLAB_PREVIOUS_DIR/out/a`,
 			retries: 1, status: fsm.Completed, origins: "new from1 clean", output: "3\n1\n",
 		},
-		"a refusal with exit code 0": {
+		"exit code 0 stays a success": {
 			script:  `[ -e out ] && echo "out already exists, skipping" && exit; echo x > out; [ $CVLAB_ATTEMPT != 1 ]`,
-			retries: 1, status: fsm.Completed, origins: "new from1 clean",
+			retries: 1, status: fsm.Completed, origins: "new from1", output: "out already exists, skipping\n", hint: "cvlab rerun",
+		},
+		"inherited checkpoints are not discarded": {
+			script:  `[ -e last.pt ] && echo "File exists"; [ -e last.pt ] || echo 4 > last.pt; exit 1`,
+			retries: 1, status: fsm.Failed, origins: "new from1", output: "File exists\n", hint: "--resume clean",
+		},
+		"a crash after an epoch is no refusal": {
+			script:  `echo x > out; echo "Epoch 5/9"; echo "File exists"; exit 1`,
+			retries: 1, status: fsm.Failed, origins: "new from1", output: "Epoch 5/9\nFile exists\n",
 		},
 		"a clean start that fails alike is not repeated, and loses nothing": {
 			script:  `[ $CVLAB_ATTEMPT = 1 ] && echo 50 > saved && exit 1; cat saved; mkdir . 2>&1 | grep -o "File exists"; exit 1`,
@@ -121,6 +130,9 @@ func TestResumeInPlace(t *testing.T) {
 			d := l.WaitStatus(id, c.status)
 			if got := origins(d); got != c.origins {
 				t.Errorf("the attempts started as %q, want %q", got, c.origins)
+			}
+			if !strings.Contains(d.Message+d.Warning, c.hint) {
+				t.Errorf("%q lacks the hint %q", d.Message+d.Warning, c.hint)
 			}
 			if got := l.Output(id); got != c.output {
 				t.Errorf("the last attempt printed %q, want %q", got, c.output)

@@ -12,37 +12,56 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // refusalTime is the longest time that a program takes to import its packages, load its data and
 // find that its output exists.
 const refusalTime = 15 * time.Minute
 
-// orRefusal marks the outcome of a program that stopped because its output already exists. An
-// attempt that has saved progress has crashed instead, and keeps its files. A clean start is marked
-// too, which shows that the restored files were not the cause.
+// clockSkew is how far the clocks of the machines that wrote an experiment's files may lag.
+const clockSkew = time.Hour
+
+// orRefusal handles a program whose last words are that its output already exists. That is a guess,
+// so it leads to a clean start only if the attempt failed and there is no progress to discard.
+// Otherwise the user gets a hint at most. A clean start that fails alike is marked too, which shows
+// that the restored files were not the cause.
 func (w *Worker) orRefusal(token fsm.Token, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
 	a, s := w.replica.SpecOf(token)
-	failed := o.Class == fsm.ClassUserError
+	v, failed := w.replica.View(), o.Class == fsm.ClassUserError
 	switch {
 	case a == nil || s.Interactive || exit.Reason != supervisor.ReasonExited || o.Ran > refusalTime:
 		return o
 	case !failed && (o.Class != fsm.ClassCompleted || a.Restored == nil):
 		return o
-	case a.Restored == nil && w.replica.View().Refusal(a) == nil:
+	case a.Restored == nil && v.Refusal(a) == nil:
 		return o
 	}
-	tail := w.reporter.outputTail(token)
-	if w.replica.LastPublished(token, a.Experiment) > 0 || !outcome.RefusesOutput(tail, failed) {
+	tail, e := w.reporter.outputTail(token), v.Experiment(a.Experiment)
+	if e == nil || !outcome.RefusesOutput(tail, failed) {
 		return o
 	}
-	switch wrote := w.preparer.Dirs().WrittenSince(a.Experiment, a.Number, exit.StartedAt); {
-	case failed && wrote < prepare.WroteState:
+	since := func(t time.Time) prepare.Written { return w.preparer.Dirs().WrittenSince(e.ID, a.Number, t) }
+	switch wrote := since(exit.StartedAt); {
+	case wrote == prepare.WroteState, w.replica.LastPublished(token, e.ID) > 0, reportsEpoch(tail):
+	case !failed:
+		if wrote == prepare.WroteNothing && o.Message.IsZero() {
+			o.Message = message.New("resume.hint_skipped", "experiment", e.ID)
+		}
+	case a.Resumed != nil, since(e.CreatedAt.Add(-clockSkew)) == prepare.WroteState: // inherited
+		o.Message = message.New("resume.hint_refused", "error", o.Message, "experiment", e.ID)
+	default:
 		o.Refused = true
-	case wrote == prepare.WroteNothing: // it exited with code 0 without doing anything
-		o.Refused, o.Class, o.Message = true, fsm.ClassUserError, message.Plain(outcome.LastLine(tail))
 	}
 	return o
+}
+
+// reportsEpoch reports whether an output shows that training has begun.
+func reportsEpoch(output []byte) bool {
+	var tracker metrics.Tracker
+	tracker.Read(output, false, 0)
+	at, _ := tracker.Now()
+	return at.Epoch > 0
 }
 
 // awaitEarlier waits until this machine has finished with the earlier attempts of an experiment, so

@@ -24,8 +24,8 @@ const (
 // clockTick is the resolution of file modification times.
 const clockTick = 10 * time.Millisecond
 
-// WrittenSince reports what an ended attempt has written since it started. Restored files have
-// their original modification times, and do not count.
+// WrittenSince reports what was written to the directory of an ended attempt after start. Restored
+// files have their original modification times.
 func (l *Layout) WrittenSince(experiment uint64, attempt int, start time.Time) Written {
 	root, err := os.OpenRoot(l.RunDir(experiment, attempt) + onlyDir)
 	if err != nil {

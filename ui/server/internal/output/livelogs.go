@@ -265,7 +265,12 @@ func (l *liveLogs) begin(view fsm.View, e *fsm.Experiment) error {
 	if first || a == nil {
 		return nil
 	}
-	return l.note(message.New("api.attempt_begins", "attempt", l.attempt, "node", present.New(view).NodeName(a.Node)))
+	node := present.New(view).NodeName(a.Node)
+	if refusal := view.Refusal(a); refusal != nil {
+		why := message.New("resume.clean_refused", "attempt", refusal.Number)
+		return l.note(message.New("resume.starting_over", "attempt", l.attempt, "node", node, "why", why))
+	}
+	return l.note(message.New("api.attempt_begins", "attempt", l.attempt, "node", node))
 }
 
 // waiting tells once why it waits.
