@@ -15,7 +15,10 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/recovery"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/node/datadir"
+	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/node/repair"
 )
 
@@ -161,5 +164,30 @@ func TestAJoinThatWasCutShortBringsTheOldClusterBack(t *testing.T) {
 	begin(t, dir, "A", nil)
 	if now := cluster.Owner(dir); now != owner {
 		t.Errorf("it is %q after a crash in a join, was %q", now, owner)
+	}
+}
+
+func TestRunsOutlastTheIdentityButStayInTheirCluster(t *testing.T) {
+	dir := t.TempDir()
+	n := openOnAnyDisk(t, dir)
+	home := n.member.ClusterID()
+	fixture.Must(t, n.runner.Prepare(t.Context(), executor.Job{Token: "0-7", Experiment: 1, Attempt: 1, Argv: []string{"true"}, Dir: dir}))
+	output := n.runner.LogPath("0-7")
+	fixture.Must(t, os.WriteFile(output, []byte("epoch 1"), 0o600))
+	fixture.Must(t, n.Close())
+
+	_, err := repair.ResetIdentity(t.Context(), repair.ResetOptions{DataDir: dir, Logger: fixture.Quiet()})
+	fixture.Must(t, err)
+	fixture.Must(t, datadir.SelectRuns(dir, home, false))
+	if !fixture.HasFile(output) || !supervisor.Buried(filepath.Dir(output)) {
+		t.Fatal("the attempt was not settled in place")
+	}
+	begin(t, dir, "A", nil) // founds another cluster
+	if fixture.HasFile(output) {
+		t.Error("another cluster finds the attempt under its own token")
+	}
+	fixture.Must(t, datadir.SelectRuns(dir, home, true))
+	if !fixture.HasFile(output) {
+		t.Error("the attempt did not return with the machine")
 	}
 }

@@ -134,7 +134,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList(), shortages: &shortage.Log{}}
 	n.hosts = hostnames.New(hostname, append([]string{o.Advertise, o.Name}, o.AllowedHosts...)...)
 	for _, step := range []func(context.Context) error{
-		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.openArchive, n.openHandlers, n.shareData,
+		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.selectRuns, n.openArchive, n.openHandlers, n.shareData,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.closers.closeAll())
@@ -288,6 +288,17 @@ func (n *Node) openCluster(ctx context.Context) error {
 	n.member = member
 	n.memberMu.Unlock()
 	n.closers.add("cluster", member.Close)
+	return nil
+}
+
+// selectRuns ensures that the runs on disk are those of the node's cluster.
+func (n *Node) selectRuns(context.Context) error {
+	if len(n.found) > 0 { // a node changes its cluster only after it has settled its attempts
+		return nil
+	}
+	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), n.o.Replace); err != nil {
+		return fmt.Errorf("separate this cluster's runs from those of other clusters: %w; fix that, or choose another directory with --data", err)
+	}
 	return nil
 }
 

@@ -90,7 +90,7 @@ func TestPowerLossWhileTheIdentityIsReset(t *testing.T) {
 	done := disk.Now()
 	disk.WantDurable("former.json")
 	disk.EachCrash(func(c powerloss.Crash) error {
-		for _, name := range []string{"attempts", datadir.KeyFile, "raft/raft.db"} {
+		for _, name := range []string{datadir.KeyFile, "raft/raft.db"} {
 			if fixture.HasFile(c.Dir, name) && (c.After(done) || !fixture.HasFile(c.Dir, "cluster.json")) {
 				return fmt.Errorf("%s is still in place", name)
 			}

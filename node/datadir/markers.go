@@ -60,14 +60,8 @@ func Forget(dataDir string) (kept string, err error) {
 	if err := NoteLeaving(dataDir, gone+id); err != nil {
 		return "", err
 	}
-	kept = filepath.Join(dataDir, "left-"+id[:min(8, len(id))])
-	if err := atomicfile.MkdirAll(kept, 0o700); err != nil {
+	if err := setRunsAside(dataDir, id); err != nil {
 		return "", fmt.Errorf("forget the cluster: %w", err)
-	}
-	for _, name := range []string{"runs", "attempts", "archive", "metrics"} {
-		if err := atomicfile.Rename(filepath.Join(dataDir, name), filepath.Join(kept, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("forget the cluster: %w", err)
-		}
 	}
 	for _, name := range []string{"cluster.json", "raft", "identity.key", "token", "join.token", "join.error", "removed"} {
 		if err := os.RemoveAll(filepath.Join(dataDir, name)); err != nil {
@@ -77,7 +71,7 @@ func Forget(dataDir string) (kept string, err error) {
 	if err := atomicfile.SyncDir(dataDir); err != nil { // the marker must outlast the files
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
-	return kept, DropLeaving(dataDir)
+	return leftDir(dataDir, id), DropLeaving(dataDir)
 }
 
 // FinishLeaving completes the cleanup of a node that left its cluster but exited before it had

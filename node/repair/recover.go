@@ -117,7 +117,7 @@ func recoverWithNewKey(ctx context.Context, o RecoverOptions, path string) (*Rec
 			return r, err
 		}
 	}
-	if _, err := raftlog.Quarantine(o.DataDir, time.Now(), "attempts", datadir.MachineFile, datadir.KeyFile); err != nil {
+	if _, err := raftlog.Quarantine(o.DataDir, time.Now(), datadir.MachineFile, datadir.KeyFile); err != nil {
 		return r, err
 	}
 	if id, _, err = mesh.LoadOrCreateIdentity(path); err != nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/recovery"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/node/datadir"
 )
 
@@ -33,8 +35,9 @@ type ResetOptions struct {
 // ErrStillRuns refuses to give up an identity while experiments run under it.
 var ErrStillRuns = errors.New("experiments are still running under the node's current identity")
 
-// ResetIdentity makes a stopped node forget who it is, so that it may join as a new one. What it had is kept in a directory
-// of its own, which is given. A directory without a cluster is left as it is.
+// ResetIdentity discards the identity and log of a stopped node, so that it can join as a new one,
+// and returns the directory to which they were moved. The files of its runs stay in place. A
+// directory without a cluster is left as it is.
 func ResetIdentity(ctx context.Context, o ResetOptions) (kept string, err error) {
 	founded, err := recovery.Founded(o.DataDir)
 	if err != nil || !founded {
@@ -53,8 +56,13 @@ func ResetIdentity(ctx context.Context, o ResetOptions) (kept string, err error)
 			return "", err
 		}
 	}
+	if f, err := recovery.OpenFile(o.DataDir); err == nil && f.Get().ID != "" { // older versions leave no mark
+		if err := datadir.MarkRuns(o.DataDir, f.Get().ID); err != nil {
+			return "", err
+		}
+	}
 	// cluster.json goes last: until then this can be done again.
-	return raftlog.Quarantine(o.DataDir, time.Now(), "attempts", "raft", datadir.MachineFile, datadir.KeyFile, "cluster.json")
+	return raftlog.Quarantine(o.DataDir, time.Now(), "raft", datadir.MachineFile, datadir.KeyFile, "cluster.json")
 }
 
 // formerID gives the ID of the node that a directory was, from its key or what its cluster.json says.
@@ -71,7 +79,7 @@ func formerID(dataDir string) string {
 // endTime is how long a supervisor may take to end its job and itself.
 const endTime = 45 * time.Second
 
-// endAll ends every attempt of a data directory, and returns when none is left.
+// endAll ends and settles every attempt of a data directory.
 func endAll(ctx context.Context, dataDir string, stop bool, logger *slog.Logger) error {
 	if _, err := os.Stat(filepath.Join(dataDir, "attempts")); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -103,7 +111,27 @@ func endAll(ctx context.Context, dataDir string, stop bool, logger *slog.Logger)
 			return fmt.Errorf("%w: attempt %s did not stop", ErrStillRuns, token)
 		}
 	}
+	for _, f := range found {
+		if err := settle(context.WithoutCancel(ctx), r, dataDir, f); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// settle keeps the next node from adopting or reporting an attempt, whose records stay readable.
+func settle(ctx context.Context, r *executor.Runner, dataDir string, f executor.Found) error {
+	if f.State == executor.Quarantined {
+		return nil
+	}
+	dir := filepath.Join(dataDir, "runs", strconv.FormatUint(f.Experiment, 10), strconv.Itoa(f.Attempt))
+	if err := workdir.Release(dir); err != nil {
+		return err
+	}
+	if f.State == executor.Prepared {
+		return r.Discard(ctx, f.Token)
+	}
+	return r.Forget(ctx, f.Token)
 }
 
 // EndRunning ends every attempt that runs, and waits for that.

@@ -70,7 +70,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			return err
 		}
 		if kept != "" {
-			fmt.Fprintf(env.Stderr, "cvlab: joining as a new node; the previous files are in %s\n", kept)
+			fmt.Fprintf(env.Stderr, "cvlab: joining as a new node; the previous identity and state are in %s\n", kept)
 		}
 	}
 	if peer != "" {
