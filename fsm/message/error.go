@@ -38,3 +38,11 @@ func Of(err error) Message {
 	}
 	return Plain(err.Error())
 }
+
+// Within returns the first message that err wraps, without the text that its wrappers have added.
+func Within(err error) Message {
+	if inner, ok := errors.AsType[*Error](err); ok {
+		return inner.Message
+	}
+	return Of(err)
+}

@@ -63,7 +63,7 @@ const (
 	HeaderWaitsFor = "X-Cvlab-Waits-For"
 	HeaderNode     = "X-Cvlab-Node"
 	// HeaderIncomplete marks output whose end may be missing, because the machine with the complete
-	// output is unreachable.
+	// output is unreachable, and a ZIP archive that lacks files.
 	HeaderIncomplete = "X-Cvlab-Incomplete"
 	// HeaderAssistant holds the query-escaped name of the coding assistant that makes the request
 	// for a user.

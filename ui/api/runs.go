@@ -72,6 +72,12 @@ type RunFiles struct {
 	// Copies is the number of other machines that have a copy of all the run's files or, while it
 	// runs, of the files sent so far. It is set only on the first page, and is 0 on the others.
 	Copies int `json:"copies"`
+	// Missing lists the files of this page that no reachable machine has. They are not in Files.
+	Missing []RunFile `json:"missing,omitempty"`
+	// Lost is set if every machine has responded, so that waiting will not bring Missing back.
+	Lost bool `json:"lost,omitempty"`
+	// MissingNote says where the missing files were, and what to do.
+	MissingNote string `json:"missing_note,omitempty"`
 	// Note explains in one sentence why there are no files. It is empty if there are files.
 	Note  string `json:"note"`
 	Codes Codes  `json:"codes,omitzero"`

@@ -151,6 +151,10 @@ func (t tools) files(ctx context.Context, in filesInput) (string, error) {
 	for _, f := range page.Files {
 		l.line("%s %d bytes, %s, %s", phrase(f.Path), f.Size, f.Kind, when(f.ModifiedAt))
 	}
+	l.unless(page.MissingNote, "%s")
+	for _, f := range page.Missing {
+		l.line("%s %d bytes, missing", phrase(f.Path), f.Size)
+	}
 	if page.Next != "" {
 		l.line("More results: pass cursor %q for the next page.", page.Next)
 	}

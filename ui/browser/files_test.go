@@ -19,6 +19,7 @@ type written struct {
 	data string
 	size int64
 	at   time.Time
+	lost bool
 }
 
 // runsOf gives the files of attempts from the lab's map.
@@ -35,6 +36,10 @@ func (f runsOf) List(_ context.Context, run runs.Ref, _ string, _ int) (runs.Pag
 	page := runs.Page{Source: run.Node}
 	for _, name := range slices.Sorted(maps.Keys(dir)) {
 		w := dir[name]
+		if w.lost {
+			page.Missing, page.Lost = append(page.Missing, runs.File{Path: name, Size: w.size}), true
+			continue
+		}
 		page.Files = append(page.Files, runs.File{Path: name, Size: max(w.size, int64(len(w.data))), Modified: w.at})
 	}
 	return page, nil

@@ -271,6 +271,17 @@ func story(t *testing.T) (*lab, uint64) {
 // pixel is a PNG picture of one point.
 const pixel = "\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x00\x01\x00\x00\x00\x01\x08\x06\x00\x00\x00\x1f\x15\xc4\x89\x00\x00\x00\rIDATx\x9cc\xf8\xcf\xc0\xf0\x1f\x00\x05\x00\x01\xff\x89\x99=\x1d\x00\x00\x00\x00IEND\xaeB`\x82"
 
+func TestLostFiles(t *testing.T) {
+	l, id := story(t)
+	token := l.state.View().Experiment(id).Token
+	l.change(func() { l.files[token]["checkpoints/best.pt"] = written{size: 87_241_331, lost: true} })
+	x := l.open(fmt.Sprintf("/runs/%d?tab=files", id))
+	x.read("lost: they were on gpu-2", ".missing-files")
+	x.read("checkpoints/best.pt", ".missing-files")
+	x.accessible()
+	x.pictures("run-lost")
+}
+
 func TestRun(t *testing.T) {
 	l, id := story(t)
 	x := l.open(fmt.Sprintf("/runs/%d", id))

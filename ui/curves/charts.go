@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
@@ -59,6 +60,13 @@ type Curves struct {
 	Shift map[string]float64 `json:"shift,omitempty"`
 	// Rows holds the requested rows of this attempt, for the goals that have a value.
 	Rows []*ResultRow `json:"rows,omitempty"`
+}
+
+// AddNote appends a note.
+func (c *Curves) AddNote(m message.Message) {
+	var note api.MetricNote
+	note.Text = note.Codes.Say("text", m)
+	c.Notes = append(c.Notes, note)
 }
 
 // SystemFile is the file in the run directory in which a node records the metrics of the run's GPUs

@@ -1,12 +1,15 @@
 package curves
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -58,9 +61,7 @@ func joined(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest) (C
 		}
 		from = append(from, before.From...)
 		if !before.Complete {
-			note := api.MetricNote{}
-			note.Text = note.Codes.Say("text", message.New("metrics.earlier_missing"))
-			got.Notes = append(got.Notes, note)
+			got.AddNote(cmp.Or(before.lost, message.New("metrics.earlier_missing")))
 		}
 	}
 	Settle(got.Series)
@@ -79,6 +80,7 @@ type Before struct {
 	Shift map[string]float64
 
 	pieces []piece
+	lost   message.Message // why it is incomplete for good, if it is
 }
 
 // Alone returns the Before of an attempt that nothing precedes.
@@ -100,6 +102,9 @@ func Earlier(ctx context.Context, charts Charts, v fsm.View, q MetricsRequest, k
 		got, err := charts.Metrics(ctx, one)
 		if err != nil {
 			b.Complete = a.StartedAt.IsZero()
+			if errors.Is(err, runs.ErrLost) {
+				b.lost = message.Within(err)
+			}
 			return b
 		}
 		if len(got.Shift) > 0 {

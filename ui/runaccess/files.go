@@ -22,18 +22,28 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		return runs.Page{}, err
 	}
 	var page runs.Page
-	for hidden := false; ; after = page.Next {
-		more, err := f.gate.store.List(ctx, run, after, max(1, limit-len(page.Files)-len(page.Links)))
+	hidden := false
+	length := func() int { return len(page.Files) + len(page.Links) + len(page.Missing) }
+	appendAllowed := func(list, files []runs.File) []runs.File {
+		for _, file := range files {
+			if g.check(file.Path) == nil {
+				list = append(list, file)
+			} else {
+				hidden = true
+			}
+		}
+		return list
+	}
+	for ; ; after = page.Next {
+		more, err := f.gate.store.List(ctx, run, after, max(1, limit-length()))
 		if err != nil {
 			return runs.Page{}, err
 		}
 		page.Next, page.Source, page.Omitted = more.Next, more.Source, max(page.Omitted, more.Omitted)
-		for _, file := range more.Files {
-			if g.check(file.Path) == nil {
-				page.Files = append(page.Files, file)
-			} else {
-				hidden = true
-			}
+		shown := len(page.Missing)
+		page.Files, page.Missing = appendAllowed(page.Files, more.Files), appendAllowed(page.Missing, more.Missing)
+		if len(page.Missing) > shown {
+			page.Lost = more.Lost && (page.Lost || shown == 0)
 		}
 		for _, link := range more.Links {
 			if g.check(link.Path) == nil && g.check(link.Target) == nil {
@@ -45,13 +55,13 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		// The cursor is the last name, so a page must not end at a secret name. Nor may the page
 		// length reveal where such a name sorts.
 		last, _ := base64.RawURLEncoding.DecodeString(page.Next)
-		if page.Next == "" || !g.names.Contains(last) && (!hidden || len(page.Files)+len(page.Links) >= limit) {
+		if page.Next == "" || !g.names.Contains(last) && (!hidden || length() >= limit) {
 			return page, nil
 		}
 	}
 }
 
-// Copies returns the number of machines, besides the run's own, that have a copy of all its files.
+// Copies is Store.Copies for a reader of the run.
 func (f Files) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	if _, err := f.grant(run.Experiment); err != nil {
 		return 0, err
@@ -89,7 +99,7 @@ const binaryProbe = 8000
 // inspect denies access to a file that contains credentials, and selects the mask for any other
 // file.
 func (g *grant) inspect(run runs.Ref, name string, file *runs.Reader) (*maskedFile, error) {
-	if name == runs.Output { // a killed job may have printed half a secret
+	if name == runs.Output || name == previousDir+runs.Output { // a killed job may have printed half a secret
 		return &maskedFile{mask: g.output, growing: true}, nil
 	}
 	suspects := slices.DeleteFunc(g.origins(name), func(o origin) bool { return g.privileged || !credential.MayBeFile(o.name) })

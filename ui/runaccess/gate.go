@@ -25,7 +25,7 @@ var (
 
 // Source lists and opens the files of runs. Paths are relative to the run directory and satisfy
 // fs.ValidPath; runs.Output is the run's output. Only regular files are opened. Errors wrap
-// fs.ErrNotExist, runs.ErrNotRegular or runs.ErrChanged, or are network errors.
+// fs.ErrNotExist, runs.ErrLost, runs.ErrNotRegular or runs.ErrChanged, or are network errors.
 type Source interface {
 	// List returns up to limit files, after the previous page's Next; "" starts the listing.
 	List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
@@ -43,8 +43,8 @@ type Store interface {
 	// Resolve returns the path that a name leads to through symbolic links inside the run, or
 	// runs.ErrNotRegular if one leaves it.
 	Resolve(ctx context.Context, run runs.Ref, path string) (string, error)
-	// Copies returns the number of machines, besides the run's own, that have a copy of all its
-	// files.
+	// Copies returns the number of reachable machines, including the run's own, that have the
+	// content of its least-copied file.
 	Copies(ctx context.Context, run runs.Ref) (int, error)
 }
 
@@ -58,7 +58,7 @@ type Gate struct {
 
 // New returns a gate for store. view returns the current, unrestricted state.
 func New(store Store, view func() fsm.View, secrets Secrets) *Gate {
-	return &Gate{store: store, view: view, masks: NewMaskCache(secrets)}
+	return &Gate{store: lossReporter{store, view}, view: view, masks: NewMaskCache(secrets)}
 }
 
 // Masks returns the masks of an experiment, for masking text that is not in the store.
@@ -189,6 +189,9 @@ func (g *grant) holdsCredentials(name string) error {
 // codeDir is the directory that contains a run's shipped code.
 const codeDir = "code/"
 
+// previousDir holds the older versions of missing files, which are as private as those files.
+const previousDir = runs.Records + "/previous/"
+
 // origin is a name that a file has, or had before --file copied it.
 type origin struct {
 	experiment *fsm.Experiment
@@ -213,6 +216,10 @@ const maxOrigins = 64
 func (g *grant) origins(name string) []origin {
 	all := []origin{{g.experiment, name}}
 	for i := 0; i < len(all) && len(all) < maxOrigins; i++ {
+		if current, ok := strings.CutPrefix(all[i].name, previousDir); ok {
+			all = append(all, origin{all[i].experiment, current})
+			continue
+		}
 		s := g.view.Spec(all[i].experiment)
 		if source := g.view.Experiment(s.Like); source != nil {
 			all = append(all, origin{source, all[i].name})

@@ -32,7 +32,7 @@ func (f runsOf) dir(run runs.Ref) (fstest.MapFS, error) {
 	return dir, nil
 }
 
-// List returns the files sorted by name.
+// List returns the files sorted by name. A file whose Sys is an error is missing.
 func (f runsOf) List(_ context.Context, run runs.Ref, cursor string, limit int) (runs.Page, error) {
 	dir, err := f.dir(run)
 	page := runs.Page{Omitted: 2}
@@ -44,6 +44,10 @@ func (f runsOf) List(_ context.Context, run runs.Ref, cursor string, limit int) 
 		if len(page.Files) == limit {
 			page.Next = base64.RawURLEncoding.EncodeToString([]byte(page.Files[limit-1].Path))
 			break
+		}
+		if why, missing := dir[name].Sys.(error); missing {
+			page.Missing, page.Lost = append(page.Missing, runs.File{Path: name}), errors.Is(why, runs.ErrLost)
+			continue
 		}
 		page.Files = append(page.Files, runs.File{Path: name, Size: int64(len(dir[name].Data)), Modified: dir[name].ModTime})
 	}
@@ -58,6 +62,9 @@ func (f runsOf) Open(_ context.Context, run runs.Ref, path string) (*runs.Reader
 	file, found := dir[path]
 	if !found {
 		return nil, fmt.Errorf("open: %w", fs.ErrNotExist)
+	}
+	if why, missing := file.Sys.(error); missing {
+		return nil, why
 	}
 	if !file.Mode.IsRegular() {
 		return nil, runs.ErrNotRegular

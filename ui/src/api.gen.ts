@@ -1990,6 +1990,9 @@ export interface RunFiles {
   copies: number;
   dir_links?: Record<string, string>;
   files: Array<RunFile> | null;
+  lost?: boolean;
+  missing?: Array<RunFile> | null;
+  missing_note?: string;
   next: string;
   note: string;
   passed: number;

@@ -19,7 +19,9 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -197,6 +199,9 @@ func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 		}
 	}
 	list, cerr := c.local(ctx, q)
+	if errors.Is(cerr, runs.ErrLost) {
+		return curves.Curves{}, cerr
+	}
 	if cerr != nil {
 		return curves.Curves{}, fmt.Errorf("request metrics from node %s: %w", node, err)
 	}
@@ -258,9 +263,10 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	if err != nil {
 		return curves.Curves{}, err
 	}
+	var unread error
 	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // the others are looked at all the time
-		if _, err := o.run.Update(ctx, time.Now(), over); err != nil {
-			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", err)
+		if _, unread = o.run.Update(ctx, time.Now(), over); unread != nil {
+			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", unread)
 		}
 		if len(o.run.Series()) == 0 {
 			if _, err := o.files.Find(ctx); err != nil {
@@ -271,6 +277,13 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	list, err := curves.ReadSeries(o.run, q)
 	if err != nil {
 		return curves.Curves{}, fmt.Errorf("read metrics: %w", err)
+	}
+	missing := missingFiles(unread)
+	if len(missing) > 0 && len(list.Series) == 0 && len(q.Keys) == 0 {
+		return curves.Curves{}, (&message.Error{Message: message.All(missing)}).Because(unread)
+	}
+	for _, m := range missing {
+		list.AddNote(m)
 	}
 	return list, nil
 }

@@ -2,9 +2,7 @@ package results
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
 	"strconv"
@@ -121,11 +119,11 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 // record reads the beginning and the end of an attempt's output, and its metrics.
 func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker metrics.Tracker) (*recording, error) {
 	output := said{tracker: tracker}
-	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the output of attempt %d: %w", a.Number, err)
 	}
 	logged, err := c.Metrics(ctx, curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the metrics of attempt %d: %w", a.Number, err)
 	}
 	logged.Series = slices.DeleteFunc(logged.Series, func(s api.MetricSeries) bool { return s.File == curves.SystemFile })
@@ -137,7 +135,7 @@ func (c *Charts) savedLate(ctx context.Context, a *fsm.Attempt) (bool, error) {
 	half := a.StartedAt.Add(a.EndedAt.Sub(a.StartedAt) / 2)
 	for after, more := "", true; more; more = after != "" {
 		page, err := c.Files.List(ctx, runs.Of(a), after, 10_000)
-		if errors.Is(err, fs.ErrNotExist) {
+		if isGone(err) {
 			break
 		}
 		if err != nil {

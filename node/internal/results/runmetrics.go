@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
@@ -55,7 +56,8 @@ func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
 			return nil, err
 		}
 		after = page.Next
-		found = append(found, slices.DeleteFunc(page.Files, func(x runs.File) bool { return !metrics.Holds(x.Path) })...)
+		all := slices.Concat(page.Files, page.Missing) // opening a missing file reports it by name
+		found = append(found, slices.DeleteFunc(all, func(x runs.File) bool { return !metrics.Holds(x.Path) })...)
 	}
 	return found, nil
 }
@@ -64,10 +66,13 @@ func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
 // may not read, such as a shell transcript, yields no metrics.
 func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
 	file, err := f.runs.Open(ctx, f.run, path)
-	if errors.Is(err, runaccess.ErrDenied) {
+	switch {
+	case errors.Is(err, runaccess.ErrDenied):
 		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	case err == nil, isGone(err), f.dir != "", errors.Is(err, runs.ErrNotRegular), errors.Is(err, runs.ErrChanged):
+		return file, err
 	}
-	return file, err
+	return nil, message.Err("metrics.file_unreachable", "file", path).Because(errors.Join(errUnreachable, err))
 }
 
 func nameOf(a *fsm.Attempt) string {

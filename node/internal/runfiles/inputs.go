@@ -50,6 +50,9 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 			return lerr
 		}
 		after = page.Next
+		if from != "." { // copying a missing file fails with its name
+			page.Files = append(page.Missing, page.Files...)
+		}
 		for _, link := range page.Links {
 			if !link.Dir {
 				page.Files = append(page.Files, link.File)

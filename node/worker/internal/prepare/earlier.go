@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -76,7 +77,7 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 		case err == nil:
 			return nil
 		case errors.Is(err, fs.ErrNotExist):
-		case errors.Is(err, runaccess.ErrDenied):
+		case errors.Is(err, runaccess.ErrDenied), errors.Is(err, runs.ErrLost):
 			return err
 		case errors.Is(err, archive.ErrWrite) || ctx.Err() != nil:
 			return fmt.Errorf("copy %s from experiment %d: %w", f.Path, f.Experiment, err)

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -165,6 +166,9 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: v["metrics"], From: math.Inf(-1), To: math.Inf(1), Points: cmp.Or(points, curves.MaxPoints)}
 	got, _, err := curves.Joined(r.Context(), s.Charts, presenter.View, q)
+	if errors.Is(err, runs.ErrLost) {
+		return api.NewError(http.StatusGone, message.Within(err))
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.NotNow(r, err, message.New("api.metrics_unavailable", "node", presenter.NodeName(a.Node)))
 	}

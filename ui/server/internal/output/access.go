@@ -30,11 +30,14 @@ func (s *Logs) output(ctx context.Context, a *fsm.Attempt, part runs.Part) (runs
 	return s.files(ctx).Output(ctx, runs.Of(a), part)
 }
 
-// Refusal returns the response for an error with which the gate denies a file, or nil for any other
-// error.
+// Refusal returns the response for an error with which the gate denies a file or reports it as
+// lost, or nil for any other error.
 func Refusal(err error) error {
 	if why, ok := errors.AsType[*message.Error](err); ok && errors.Is(why, runaccess.ErrDenied) {
 		return api.NewError(http.StatusForbidden, why.Message)
+	}
+	if errors.Is(err, runs.ErrLost) {
+		return api.NewError(http.StatusGone, message.Within(err))
 	}
 	if errors.Is(err, runaccess.ErrSealed) {
 		return handler.Unavailable(message.New("api.mask_unavailable"))

@@ -92,6 +92,21 @@ func (q asked) node() (id, name string) {
 	return id, q.presenter.NodeName(id)
 }
 
+// isMember reports whether the machine of the requested run is still in the cluster.
+func (q asked) isMember() bool {
+	n := q.presenter.View.Node(q.run().Node)
+	return n != nil && !n.Removed
+}
+
+// missingNote introduces a list of missing files.
+func (q asked) missingNote(lost bool) message.Message {
+	id, name := q.node()
+	if lost {
+		return message.New("api.missing_lost", "node", cmp.Or(name, id))
+	}
+	return message.New("api.missing_unreachable", "node", cmp.Or(name, id))
+}
+
 // List lists the files of an attempt.
 func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
@@ -131,27 +146,36 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		if out.Copies, err = s.files(r.Context()).Copies(r.Context(), q.run()); err != nil {
 			return s.NotNow(r, err, message.New("api.files_unavailable", "node", name))
 		}
+		if page.Source == id { // the response counts only other machines
+			out.Copies = max(0, out.Copies-1)
+		}
 	}
 	out.Next, out.Passed, out.Source = page.Next, page.Omitted, cmp.Or(q.presenter.NodeName(page.Source), page.Source)
-	if len(page.Files) == 0 && cursor == "" && page.Source != "" && page.Source != id {
+	if len(page.Files)+len(page.Missing) == 0 && cursor == "" && page.Source != "" && page.Source != id && q.isMember() {
 		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))
 	}
 	published := q.presenter.View.Checkpoints(q.e.ID)
-	add := func(f runs.File, link string) {
-		out.Files = append(out.Files, api.RunFile{
+	describe := func(f runs.File, link string) api.RunFile {
+		return api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
 			Link: link,
-		})
+		}
 	}
 	for _, f := range page.Files {
-		add(f, "")
+		out.Files = append(out.Files, describe(f, ""))
+	}
+	for _, f := range page.Missing {
+		out.Missing = append(out.Missing, describe(f, ""))
+	}
+	if len(out.Missing) > 0 {
+		out.Lost, out.MissingNote = page.Lost, out.Codes.Say("missing_note", q.missingNote(page.Lost))
 	}
 	out.DirLinks = map[string]string{}
 	for _, link := range page.Links {
 		if link.Dir {
 			out.DirLinks[link.Path] = link.Target
 		} else {
-			add(link.File, link.Target)
+			out.Files = append(out.Files, describe(link.File, link.Target))
 		}
 	}
 	return handler.Answer(w, http.StatusOK, out)

@@ -139,6 +139,8 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 				return err
 			}
 			continue
+		case errors.Is(err, runs.ErrLost):
+			return l.note(message.Within(err))
 		case err != nil:
 			if misses++; misses < 3 && !errors.Is(err, fs.ErrNotExist) {
 				if err := l.pause(ctx, followPause); err != nil {

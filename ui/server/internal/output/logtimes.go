@@ -26,7 +26,7 @@ func (s *Logs) Times(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Attempt, out.Ended = a.Number, !a.Open()
 	marks, err := s.files(r.Context()).OutputTimes(r.Context(), runs.Of(a), q.from, maxTimes)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, outlog.ErrNoTimes) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrLost) && !errors.Is(err, outlog.ErrNoTimes) {
 		return s.logError(r, a, err)
 	}
 	out.Recorded = err == nil

@@ -100,6 +100,8 @@ func (s *Files) series(r *http.Request, q asked, refresh bool) (series []*media.
 	}
 	if g, err := s.listings.get(r.Context(), s.gate.Shared(), q.run(), q.attempt.Open(), refresh); err == nil {
 		add(g)
+	} else if errors.Is(err, runs.ErrLost) {
+		out.Note = out.Codes.Say("note", message.Within(err))
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		_, node := q.node()
 		return nil, out, s.NotNow(r, err, message.New("api.files_unavailable", "node", node))

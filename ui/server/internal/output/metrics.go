@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -59,6 +60,8 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case q.Attempt.FilesDeleted:
 		m.Error = m.Codes.Say("error", deleted(s.Cluster.State().View(), q.Attempt))
+	case errors.Is(err, runs.ErrLost):
+		m.Error = m.Codes.Say("error", message.Within(err))
 	case errors.Is(err, fs.ErrNotExist):
 		m.Error = m.Codes.Say("error", message.New("api.run_files_not_found", "node", node))
 	case err != nil:

@@ -2,10 +2,12 @@ package output
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -43,7 +45,9 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 		g.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			if err := read(ctx, presenter.View, m, one); err != nil {
+			if err := read(ctx, presenter.View, m, one); errors.Is(err, runs.ErrLost) {
+				m.Error = m.Codes.Say("error", message.Within(err))
+			} else if err != nil {
 				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", node))
 				s.Log.DebugContext(ctx, "cannot read metrics for a comparison", "experiment", m.Experiment, "error", err)
 			}

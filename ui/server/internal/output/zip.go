@@ -18,7 +18,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// Zip streams an archive of all files of an attempt that the caller may read.
+// Zip streams an archive of all files of an attempt that the caller may read. If files are
+// missing, its name and a header say so, and MISSING.txt lists them.
 func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -27,23 +28,45 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	if q.attempt == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
 	}
-	page, err := s.files(r.Context()).List(r.Context(), q.run(), "", defaultFiles)
+	all, err := s.listAll(r, q)
 	if err != nil {
 		return s.fileError(r, q, ".", err)
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	dir := fmt.Sprintf("experiment-%d", q.e.ID)
+	name := dir
+	if len(all.Missing) > 0 {
+		name += "-incomplete"
+		w.Header().Set(api.HeaderIncomplete, "1")
+	}
 	w.Header().Set("Content-Type", "application/zip")
-	w.Header().Set("Content-Disposition", `attachment; filename="`+dir+`.zip"`)
-	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, page); err != nil {
+	w.Header().Set("Content-Disposition", `attachment; filename="`+name+`.zip"`)
+	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, all); err != nil {
 		s.Log.WarnContext(r.Context(), "ZIP download interrupted", "experiment", q.e.ID, "error", err)
 		_ = control.SetWriteDeadline(time.Unix(1, 0)) // abort, so the client notices the truncation
 	}
 	return nil
 }
 
-func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page runs.Page) (err error) {
+// listAll returns all pages of a listing as one, with the links among the files.
+func (s *Files) listAll(r *http.Request, q asked) (runs.Page, error) {
+	all := runs.Page{Lost: true}
+	for after, more := "", true; more; more = after != "" {
+		page, err := s.files(r.Context()).List(r.Context(), q.run(), after, MaxFiles)
+		if err != nil {
+			return all, err
+		}
+		all.Files, all.Missing = append(all.Files, page.Files...), append(all.Missing, page.Missing...)
+		all.Lost, after = all.Lost && (page.Lost || len(page.Missing) == 0), page.Next
+		for _, link := range page.Links {
+			all.Files = append(all.Files, link.File) // addFile skips those of directories
+		}
+	}
+	return all, nil
+}
+
+func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all runs.Page) error {
 	z := zip.NewWriter(w)
 	// Checkpoints and images do not compress. Stored entries of unknown length would work, but some
 	// unzip programs reject them.
@@ -55,25 +78,34 @@ func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, page
 		packer.Reset(w)
 		return packer, nil
 	})
-	for {
-		for _, link := range page.Links {
-			page.Files = append(page.Files, link.File) // addFile skips those of directories
-		}
-		for _, f := range page.Files {
-			if err := s.addFile(z, r, q, dir, f.Path); err != nil {
-				return fmt.Errorf("add %s: %w", f.Path, err)
+	for i, f := range all.Files {
+		if i > 0 && i%defaultFiles == 0 {
+			if _, err := handler.Readable(s.View(r), q.e.ID); err != nil || !s.StillSignedIn(r) {
+				return errors.Join(err, handler.ErrSignedOut)
 			}
 		}
-		if page.Next == "" {
-			return z.Close()
+		if err := s.addFile(z, r, q, dir, f.Path); err != nil {
+			return fmt.Errorf("add %s: %w", f.Path, err)
 		}
-		if _, err := handler.Readable(s.View(r), q.e.ID); err != nil || !s.StillSignedIn(r) {
-			return errors.Join(err, handler.ErrSignedOut)
-		}
-		if page, err = s.files(r.Context()).List(r.Context(), q.run(), page.Next, defaultFiles); err != nil {
+	}
+	if len(all.Missing) > 0 {
+		if err := addMissing(z, q.missingNote(all.Lost), all.Missing); err != nil {
 			return err
 		}
 	}
+	return z.Close()
+}
+
+func addMissing(z *zip.Writer, note message.Message, files []runs.File) error {
+	lines := []string{note.String(), note.In(message.Korean), ""}
+	for _, f := range files {
+		lines = append(lines, f.Path)
+	}
+	entry, err := z.CreateHeader(&zip.FileHeader{Name: "MISSING.txt", Method: zip.Deflate, Modified: time.Now()})
+	if err == nil {
+		_, err = fmt.Fprintln(entry, strings.Join(lines, "\n"))
+	}
+	return err
 }
 
 // addFile adds a file to the archive. It skips files that the caller may not read, files that the

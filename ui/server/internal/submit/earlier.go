@@ -105,6 +105,9 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 			more = append(more, message.New("pick.matches", "pattern", f.Path))
 		}
 	}
+	if err == nil && name != f.Path {
+		_, err = mayHave(ctx, c.forJob, c.view, e.ID, name)
+	}
 	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Reason: message.All(append(why, more...))}, err
 }
 
@@ -159,9 +162,10 @@ func alternatives(files listing, pattern string) []string {
 }
 
 // mayHave reports whether an attempt of a run has the named file or directory. It also returns true
-// if that cannot be determined now. refusal is set if the reader may not access the file.
+// if that cannot be determined now. refusal is set if the reader may not access the file, or if it
+// is lost in the newest attempt that had it.
 func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, experiment uint64, name string) (found bool, refusal error) {
-	for a := range v.Attempts(experiment) {
+	for _, a := range slices.Backward(slices.Collect(v.Attempts(experiment))) {
 		file, err := files.Open(ctx, runs.Of(a), name)
 		if err == nil {
 			_ = file.Close() // opened only to check access
@@ -174,15 +178,20 @@ func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, experiment 
 		if err != nil {
 			dir = name
 		}
-		page, err := files.List(ctx, runs.Of(a), "", output.MaxFiles)
-		for listed := 0; ; page, err = files.List(ctx, runs.Of(a), page.Next, output.MaxFiles) {
-			listed += len(page.Files)
-			if err != nil || listed > maxListed || slices.ContainsFunc(page.Files, func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }) {
+		below := func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }
+		for after, listed, more := "", 0, true; more; more = after != "" {
+			page, err := files.List(ctx, runs.Of(a), after, output.MaxFiles)
+			if listed += len(page.Files); err != nil || listed > maxListed {
 				return true, nil
 			}
-			if page.Next == "" {
-				break
+			i := slices.IndexFunc(page.Missing, below)
+			if i >= 0 && page.Lost {
+				return true, api.NewError(http.StatusGone, runaccess.Lost(v, runs.Of(a), page.Missing[i].Path))
 			}
+			found, after = found || i >= 0 || slices.ContainsFunc(page.Files, below), page.Next
+		}
+		if found {
+			return true, nil
 		}
 	}
 	return false, nil

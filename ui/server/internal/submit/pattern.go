@@ -36,7 +36,7 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt)
 		if err != nil {
 			return fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
-		for _, f := range page.Files {
+		for _, f := range slices.Concat(page.Files, page.Missing) { // or another file would be chosen
 			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Modified.Equal(fsm.CodeTime()) {
 				l[f.Path] = ""
 			}

@@ -21,7 +21,7 @@ const limits = { first: 1000, page: 10_000, all: 200_000 };
 /** With this many files or fewer, all folders are open at first. */
 const fewFiles = 30;
 
-interface Found { files: readonly RunFile[]; last: RunFiles | null; error?: unknown }
+interface Found { files: readonly RunFile[]; last: RunFiles | null; incomplete: readonly RunFiles[]; error?: unknown }
 
 /**
  * Lists the files. The first page is shown immediately and later pages are appended. On a refresh,
@@ -33,16 +33,18 @@ function useFiles(run: Detail, query: string, round: number): Found | null {
     const stop = new AbortController();
     const look = async () => {
       let files: readonly RunFile[] = [];
+      let incomplete: readonly RunFiles[] = [];
       let page: RunFiles | undefined;
       try {
         do {
           page = await get<RunFiles>(`/api/queue/${run.id}/files?${query}&limit=${page ? `${limits.page}&cursor=${page.next}` : limits.first}`, stop.signal);
           files = [...files, ...(page.files ?? [])];
-          const now = { files, last: page };
+          if (page.missing?.length) incomplete = [...incomplete, page];
+          const now = { files, incomplete, last: page };
           set((old) => (now.last.next && old && old.files.length > now.files.length ? old : now));
         } while (page.next && files.length < limits.all);
       } catch (e) {
-        if (!stop.signal.aborted) set({ files, last: null, error: e });
+        if (!stop.signal.aborted) set({ files, incomplete, last: null, error: e });
       }
     };
     void look();
@@ -57,6 +59,20 @@ function viewOf(f: RunFile): string {
 }
 
 const kindName = (f: RunFile) => (f.view && (f.kind === "other" || f.view === "table") ? mt(`media.kind.${f.view as "image"}`) : t(`run.kind.${f.kind as "other"}`));
+
+/** Names the files of these pages that are lost or unreachable. */
+function Missing({ pages }: { pages: readonly RunFiles[] }) {
+  const why = pages.find((p) => !p.lost) ?? pages[0];
+  if (!why) return null;
+  const files = pages.flatMap((p) => p.missing ?? []);
+  return (
+    <div class="missing-files" role="alert" tabIndex={0}>
+      <p class={why.lost ? "bad" : "warn"}><Said of={why} field="missing_note" how /></p>
+      <ul>{files.slice(0, limits.first).map((f) => <li key={f.path}>{f.path} <span class="muted">{bytes(f.size)}</span></li>)}</ul>
+      {files.length > limits.first && <p class="muted">{t("run.somefiles", { count: number(limits.first) })}</p>}
+    </div>
+  );
+}
 
 /** The files of an attempt, for viewing and downloading. */
 export function Files({ run, rank, query }: { run: Detail; rank: number; query: string }) {
@@ -81,6 +97,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
   const viewable = useMemo(() => (shown ? rows.flatMap((r) => (r.file && viewOf(r.file) ? [r.file] : [])) : []), [rows, !shown]);
   const size = tree.reduce((sum, e) => sum + e.size, 0);
   if (!found || !files) return <Skeleton rows={8} />;
+  if (!files.length && found.incomplete.length) return <Missing pages={found.incomplete} />;
   const at = viewable.findIndex((f) => f.path === shown);
   const name = (r: Row): JSX.Element => (
     <span class="branch" style={{ "--depth": r.depth }} data-path={r.path}>
@@ -110,6 +127,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
         {run.status === "running" && <button type="button" onClick={() => again(round + 1)}>{t("run.files.refresh")}</button>}
         {files.length > 0 && <a class="button" href={`/api/queue/${run.id}/zip?${query}`} download>{t("run.files.all")}</a>}
       </div>
+      <Missing pages={found.incomplete} />
       <Table label={t("run.files")} columns={columns} rows={rows} id={(r) => r.path} sort={sort} onSort={order} open={(r) => (r.file ? viewOf(r.file) && show(r.path) : flip(r))}
         keys={[{ keys: "ArrowRight", text: "open", run: (r) => flip(r, true) }, { keys: "ArrowLeft", text: "close", run: (r) => flip(r, false) }]}
         phone={{ high: 44, cell: (r) => <div class="row twig">{name(r)}<span class="muted small">{r.file ? "" : `${kind(r)} · `}{bytes(r.size)}</span></div> }}

@@ -3,6 +3,7 @@ package results
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -52,6 +53,9 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		}
 		page.Files, page.Passed, page.Copies = append(all.Files, page.Files...), all.Passed+page.Passed, all.Copies+page.Copies
 		maps.Copy(dirLinks, page.DirLinks)
+		addMissing(&all, page)
+		page.Missing, page.Lost = all.Missing, all.Lost
+		page.MissingNote = page.Codes.Say("missing_note", all.Codes.Of("missing_note", all.MissingNote))
 		all = page
 		all.DirLinks = dirLinks
 		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
@@ -61,6 +65,8 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	switch {
 	case ios.JSON:
 		return ios.PrintJSON(all)
+	case len(all.Files) == 0 && len(all.Missing) > 0:
+		return errors.New(describeMissing(all))
 	case len(all.Files) == 0:
 		fmt.Fprintln(ios.Stdout, term.Plain(cmp.Or(all.Note, "No files yet")))
 		return nil
@@ -99,11 +105,14 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		fmt.Fprintf(ios.Stderr, "Not shown: %d pipes, devices or links that leave the run\n", all.Passed)
 	}
 	f := all.Files[0]
-	if all.Source != f.Node {
+	if all.Source != f.Node && !all.Lost {
 		fmt.Fprintf(ios.Stderr, "%s is offline; showing the copies on %s\n", term.Plain(f.Node), term.Plain(all.Source))
 	}
 	copies := "not replicated yet"
-	if all.Copies > 0 {
+	if len(all.Missing) > 0 {
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", describeMissing(all))
+		copies = "incomplete"
+	} else if all.Copies > 0 {
 		copies = fmt.Sprintf("copies: %d", all.Copies)
 	}
 	ios.Hint("Written by attempt %d on %s (%s). Download: cvlab get %d [PATH]", f.Attempt, term.Plain(f.Node), copies, q.ID)

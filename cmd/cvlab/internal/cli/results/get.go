@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,6 +89,7 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 	defer root.Close()
 	g := &getter{client: c, query: q, into: root, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
 	defer g.bar.Clear()
+	var absent api.RunFiles
 	source, linked := wanted, "" // if wanted leads through a link to a directory, a second pass lists that
 	for {
 		page, err := c.Files(ctx, q)
@@ -111,6 +113,11 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 				return fmt.Errorf("%s: %w", term.Plain(f.Path), err)
 			}
 		}
+		page.Missing = slices.DeleteFunc(page.Missing, func(f api.RunFile) bool {
+			_, ok := placed(f.Path, source, wanted)
+			return !ok
+		})
+		addMissing(&absent, page)
 		g.passed += page.Passed
 		for link, target := range page.DirLinks {
 			if strings.HasPrefix(wanted+"/", link+"/") && source == wanted {
@@ -131,6 +138,10 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		}
 	}
 	g.bar.Clear()
+	if len(absent.Missing) > 0 {
+		have := g.got + g.had
+		return fmt.Errorf("downloaded %d of %s to %s\n%s", have, term.Count(have+len(absent.Missing), "file"), dir, describeMissing(absent))
+	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
 			return fmt.Errorf("experiment %d has no files yet", q.ID)

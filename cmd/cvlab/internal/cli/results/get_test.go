@@ -32,6 +32,7 @@ type shakyServer struct {
 	files map[string][]byte
 	most  int // bytes that one answer gives before it breaks off; 0 for all
 	sent  int
+	lost  []api.RunFile
 	// before each answer with content, and before each checksum, with the lock held
 	before, beforeSum func(s *shakyServer)
 }
@@ -44,7 +45,7 @@ func (s *shakyServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch {
 	case !isFile:
-		page := api.RunFiles{}
+		page := api.RunFiles{Missing: s.lost, Lost: true, MissingNote: "lost on gpu1"}
 		for name, data := range s.files {
 			page.Files = append(page.Files, api.RunFile{Path: name, Size: int64(len(data)), Attempt: 3, ModifiedAt: time.Unix(1e9, 0)})
 		}
@@ -216,5 +217,21 @@ func TestGetNeverLeavesItsDirectory(t *testing.T) {
 		if left := tree(t, outside); len(left) > 0 {
 			t.Fatalf("%s was written outside: %v", name, left)
 		}
+	}
+}
+
+func TestGetNamesLostFiles(t *testing.T) {
+	s := &shakyServer{files: map[string][]byte{"out/a": {1}}, lost: []api.RunFile{{Path: "out/best.pt"}}}
+	dir := t.TempDir()
+	for _, wanted := range []string{"", "out", "out/best.pt"} {
+		if err := s.fetch(t, wanted, dir); err == nil || !strings.Contains(err.Error(), "lost on gpu1\n  out/best.pt") {
+			t.Errorf("get %q: %v", wanted, err)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, "out/a")); err != nil {
+		t.Errorf("the other file was not downloaded: %v", err)
+	}
+	if err := s.fetch(t, "out/a", dir); err != nil {
+		t.Errorf("a file that is not lost: %v", err)
 	}
 }

@@ -68,6 +68,14 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 }
 
 func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bool) error {
+	if !ios.JSON {
+		for _, n := range m.Notes {
+			fmt.Fprintln(ios.Stderr, term.Plain(n.Text))
+		}
+	}
+	if m.Error != "" && (!ios.JSON || len(keys) > 0) {
+		return fmt.Errorf("experiment %d: %s", id, term.Plain(m.Error))
+	}
 	for _, k := range keys {
 		if !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return s.Key == k }) {
 			return fmt.Errorf("experiment %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
@@ -76,12 +84,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	if ios.JSON {
 		return ios.PrintJSON(m)
 	}
-	for _, n := range m.Notes {
-		fmt.Fprintln(ios.Stderr, term.Plain(n.Text))
-	}
 	switch {
-	case m.Error != "":
-		return fmt.Errorf("experiment %d: %s", id, m.Error)
 	case len(m.Series) == 0:
 		fmt.Fprintln(ios.Stderr, "No metrics yet: the run has no table with steps, metrics.jsonl or TensorBoard events, and its output has no epoch lines with numbers")
 		return nil

@@ -1,0 +1,54 @@
+package results
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+// partialRun is a run whose val.csv fails with err, and whose other files are in dir.
+type partialRun struct {
+	runaccess.Store
+	dir metrics.Dir
+	err error
+}
+
+func (p partialRun) List(ctx context.Context, _ runs.Ref, _ string, _ int) (runs.Page, error) {
+	files, err := p.dir.Find(ctx)
+	return runs.Page{Files: files, Missing: []runs.File{{Path: "val.csv", Size: 20}}}, err
+}
+
+func (p partialRun) Open(ctx context.Context, _ runs.Ref, name string) (*runs.Reader, error) {
+	if name == "val.csv" {
+		return nil, p.err
+	}
+	return p.dir.Open(ctx, name)
+}
+
+func TestMissingMetricsAreNamed(t *testing.T) {
+	for want, cause := range map[string]error{"val.csv of experiment 1 is lost": runs.ErrLost, "val.csv is unreachable": io.EOF} {
+		f, dir := fixture.NewReplica(t), t.TempDir()
+		a := f.Assign(fixture.NodeA)
+		f.Start(a)
+		gate := runaccess.New(partialRun{dir: metrics.Dir(dir), err: cause}, f.State.View, nil)
+		c := &Charts{Files: gate.Shared(), CacheDir: t.TempDir(), Logger: fixture.Quiet(), Away: func(string) bool { return true }}
+		q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
+		if _, err := c.Metrics(t.Context(), q); err == nil || errors.Is(err, runs.ErrLost) != errors.Is(cause, runs.ErrLost) {
+			t.Errorf("%s, and there is no other file: %v", want, err)
+		}
+		fixture.WriteFiles(t, dir, map[string]string{"metrics.csv": "step,loss\n1,2\n2,1\n"})
+		got, err := c.Metrics(t.Context(), q)
+		if err != nil || len(got.Series) != 1 || len(got.Notes) != 1 || !strings.Contains(got.Notes[0].Text, want) {
+			t.Errorf("%s: %+v, %v", want, got, err)
+		}
+	}
+}
