@@ -293,10 +293,9 @@ func (n *Node) openCluster(ctx context.Context) error {
 
 // selectRuns ensures that the runs on disk are those of the node's cluster.
 func (n *Node) selectRuns(context.Context) error {
-	if len(n.found) > 0 { // a node changes its cluster only after it has settled its attempts
-		return nil
-	}
-	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), n.o.Replace); err != nil {
+	// A replaced cluster had no experiments, and unsettled attempts may still use their directories.
+	takeOver := n.o.Replace || len(n.found) > 0
+	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), takeOver); err != nil {
 		return fmt.Errorf("separate this cluster's runs from those of other clusters: %w; fix that, or choose another directory with --data", err)
 	}
 	return nil

@@ -108,6 +108,9 @@ func TestDamageStory(t *testing.T) {
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 3 {
 		t.Errorf("%d nodes, %v", len(s.Nodes), err)
 	}
+	if _, err := os.Stat(filepath.Join(m3.dir, "attempts", d.Attempts[0].Token.String(), "out.log")); err != nil {
+		t.Errorf("the output from before the new identity: %v", err)
+	}
 	if kept, err := filepath.Glob(filepath.Join(m3.dir, "damaged-*", "raft", "raft.db")); err != nil || len(kept) != 1 {
 		t.Errorf("the damaged log was kept as %v, %v", kept, err)
 	}

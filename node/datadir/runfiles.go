@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
@@ -29,10 +30,10 @@ func MarkRuns(dataDir, clusterID string) error {
 	return atomicfile.Write(filepath.Join(dataDir, ownerFile), []byte(clusterID+"\n"), 0o600)
 }
 
-// SelectRuns moves the runs of another cluster aside, and brings back those of an earlier membership
-// in this one. unused is set if the previous cluster had no experiments. No attempt may be active.
-// An interrupted call can be repeated.
-func SelectRuns(dataDir, clusterID string, unused bool) error {
+// SelectRuns moves the runs of another cluster aside, and brings back those of an earlier
+// membership in this one. With takeOver, the former stay unless they are in the way. An interrupted
+// call can be repeated.
+func SelectRuns(dataDir, clusterID string, takeOver bool) error {
 	text, err := os.ReadFile(filepath.Join(dataDir, ownerFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -41,7 +42,7 @@ func SelectRuns(dataDir, clusterID string, unused bool) error {
 	if owner == clusterID {
 		return nil
 	}
-	if owner != "" && (!unused || hasEntries(left)) {
+	if owner != "" && (!takeOver || hasEntries(left)) {
 		if err := setRunsAside(dataDir, owner); err != nil {
 			return err
 		}
@@ -60,7 +61,11 @@ func SelectRuns(dataDir, clusterID string, unused bool) error {
 	if err := atomicfile.MkdirAll(filepath.Join(dataDir, "attempts"), 0o700); err != nil {
 		return err
 	}
-	return MarkRuns(dataDir, clusterID)
+	err = MarkRuns(dataDir, clusterID)
+	if owner == "" && errors.Is(err, syscall.ENOSPC) {
+		return nil // a missing mark moves nothing, and the next start writes it
+	}
+	return err
 }
 
 // setRunsAside moves the runs of a cluster to its leftDir.
