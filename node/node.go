@@ -442,7 +442,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
 			{"disk guard", diskGuard.Run},
-			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
+			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},

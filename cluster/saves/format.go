@@ -85,9 +85,9 @@ func bytesAt(f *io.SectionReader, at, n int64) []byte {
 	return p[:read]
 }
 
-// checkZip also verifies that an archive of torch.save has all its tensors: after an exception, such
-// as one from a signal handler, PyTorch ends the archive properly without them. Other writers do the
-// same, and their archives cannot be verified.
+// checkZip also verifies that an archive of torch.save has all its tensors: after an exception,
+// such as one from a signal handler, PyTorch ends the archive properly without them. Other writers
+// do the same, and their archives cannot be verified.
 func checkZip(f *io.SectionReader) Format {
 	z, err := zip.NewReader(f, f.Size())
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {

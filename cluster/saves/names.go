@@ -88,7 +88,8 @@ var modelDir = regexp.MustCompile(`(?i)^(?:` + numberedSave + `|best(?:[-_]?(?:m
 func IsModelDir(dir string) bool { return modelDir.MatchString(path.Base(dir)) }
 
 // numberedDir matches a path up to a directory that holds one save, such as checkpoint-500,
-// global_step500 or checkpoints/500. Other numbered directories, such as version_1, hold whole runs.
+// global_step500 or checkpoints/500. Other numbered directories, such as version_1, hold whole
+// runs.
 var numberedDir = regexp.MustCompile(`(?i)^(.*(?:` + numberedSave + `|(?:checkpoint|ckpt)s?/\d+))/`)
 
 // saveDir returns the directory of the save that contains a file, or "".

@@ -25,8 +25,8 @@ func startsPickle(head []byte) bool {
 	return len(head) > 2 && head[0] == opProto && head[1] >= 2 && head[1] <= 5 && strings.IndexByte("}](c\x95", head[2]) >= 0
 }
 
-// checkPickle returns Unknown for a pickle that other data follows or interrupts, as in the files of
-// joblib and of PyTorch before 1.6.
+// checkPickle returns Unknown for a pickle that other data follows or interrupts, as in the files
+// of joblib and of PyTorch before 1.6.
 func checkPickle(f *io.SectionReader) Format {
 	format := walkPickle(f, nil)
 	if format == Torn && string(bytesAt(f, f.Size()-1, 1)) == string(opStop) {

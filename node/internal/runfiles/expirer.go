@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
 // Expirer requests the deletion of files whose keep time has expired, while this machine is the
-// leader.
+// leader. It also corrects the sizes of runs that have lost files.
 type Expirer struct {
 	Member interface {
 		ID() string
@@ -20,7 +22,11 @@ type Expirer struct {
 		Lead(ctx context.Context, fn func(ctx context.Context, term uint64) error) error
 		Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 	}
+	Files  runaccess.Source
 	Logger *slog.Logger
+
+	removed int               // removed machines that have runs
+	checked map[runs.Ref]bool // by discountLost, since that number changed
 }
 
 const (
@@ -45,6 +51,7 @@ func (k *Expirer) Run(ctx context.Context) error {
 			}
 			k.expire(ctx)
 			k.collect(ctx)
+			k.discountLost(ctx)
 		}
 	})
 }

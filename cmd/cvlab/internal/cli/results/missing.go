@@ -8,7 +8,8 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// addMissing adds the missing files of a page to all. They count as lost only if every page says so.
+// addMissing adds the missing files of a page to all. They count as lost only if every page says
+// so.
 func addMissing(all *api.RunFiles, page api.RunFiles) {
 	if len(page.Missing) > 0 && (len(all.Missing) == 0 || !page.Lost) {
 		all.Lost, all.MissingNote = page.Lost, all.Codes.Say("missing_note", page.Codes.Of("missing_note", page.MissingNote))
