@@ -137,7 +137,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList(), shortages: &shortage.Log{}}
 	n.hosts = hostnames.New(hostname, append([]string{o.Advertise, o.Name}, o.AllowedHosts...)...)
 	for _, step := range []func(context.Context) error{
-		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.openArchive, n.openHandlers, n.shareData,
+		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.selectRuns, n.openArchive, n.openHandlers, n.shareData,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.closers.closeAll())
@@ -294,6 +294,16 @@ func (n *Node) openCluster(ctx context.Context) error {
 	return nil
 }
 
+// selectRuns ensures that the runs on disk are those of the node's cluster.
+func (n *Node) selectRuns(context.Context) error {
+	// A replaced cluster had no experiments, and unsettled attempts may still use their directories.
+	takeOver := n.o.Replace || len(n.found) > 0
+	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), takeOver); err != nil {
+		return fmt.Errorf("separate this cluster's runs from those of other clusters: %w; fix that, or choose another directory with --data", err)
+	}
+	return nil
+}
+
 func (n *Node) openHandlers(context.Context) error {
 	logger := n.o.Logger
 	dial := func(ctx context.Context, id string) (net.Conn, error) { return n.member.DialPeer(ctx, id, "peer") }
@@ -440,7 +450,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"disk space of runs", disk.Run},
 			{"staging", staged.Run},
 			{"disk guard", diskGuard.Run},
-			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
+			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},
