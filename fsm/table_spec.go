@@ -125,8 +125,9 @@ type Axis struct {
 // EnvironmentNone as Spec.Environment means: in none.
 const EnvironmentNone = "none"
 
-// CodeTime is the time of change of every file of a run's copy of shipped code, until the run writes to it: so results can be told from code
-// where they lie. It is old and odd, but not too old for zip files, with which Python makes packages.
+// CodeTime is the modification time of shipped code and of files from other experiments. It is the
+// same in every attempt, so that inherited build products stay newer than their sources. Releases
+// without an input manifest recognize inputs by it.
 func CodeTime() time.Time { return time.Unix(1_000_000_000, 0) }
 
 // NeedsKit says whether the experiment runs by cvlab-kit, so that its node must have it.

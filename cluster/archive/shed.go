@@ -12,13 +12,13 @@ import (
 )
 
 // Sheddable reports whether a file is worth removing from a paused attempt. It is removed only if
-// the next attempt lists it in runs.InheritedFile.
+// the next attempt lists it in runs.InputsFile.
 func Sheddable(name string, size int64) bool {
 	return size >= largeFile && saves.IsCheckpoint(name) && !saves.IsStream(name) && !strings.HasPrefix(name, runs.Records+"/")
 }
 
 // received holds the files that an attempt started with, by path.
-type received map[string]runs.Inherited
+type received map[string]runs.Input
 
 // supersedes reports whether a file of the previous attempt may be removed, because this very
 // version was handed on.
@@ -28,7 +28,7 @@ func (r received) supersedes(name string, size int64, modified time.Time) bool {
 
 // receivedBy reads the list of the files that a run has inherited.
 func (rd *reader) receivedBy(ctx context.Context, run runs.Ref) (received, error) {
-	f, err := rd.Open(ctx, run, runs.InheritedFile)
+	f, err := rd.Open(ctx, run, runs.InputsFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -36,7 +36,11 @@ func (rd *reader) receivedBy(ctx context.Context, run runs.Ref) (received, error
 		return nil, err
 	}
 	defer f.Close()
-	return runs.ReadInherited(f)
+	in, err := runs.ReadInputs(f)
+	if err != nil {
+		return nil, err
+	}
+	return in.Files, nil
 }
 
 // Shed removes those large checkpoints of an ended run of this machine that the attempt next has

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -28,11 +27,15 @@ const maxInputs = 64 << 20
 // attempt of a release that wrote no manifest, and marked supplied files with fsm.CodeTime.
 type Inputs struct {
 	Files map[string]Input `json:"files,omitempty"` // by path
+	// Dirs lists the supplied directories, parents first.
+	Dirs []string `json:"dirs,omitempty"`
+	// Checkpoint is the path of the file or directory at CVLAB_RESUME_FROM.
+	Checkpoint string `json:"checkpoint,omitempty"`
 	// Git is the partial repository that came with the code. Git rewrites it even for queries, so
 	// all of it counts as supplied.
 	Git string `json:"git,omitempty"`
-	// Gone lists the supplied files that earlier attempts deleted. Once Cleaned is set, it includes
-	// those that this attempt deleted, and the absence of any other file means nothing.
+	// Gone lists the supplied files that earlier attempts deleted or replaced. Once Cleaned is set,
+	// it is the result of Deleted, and the absence of any other file means nothing.
 	Gone    []string `json:"gone,omitempty"`
 	Cleaned bool     `json:"cleaned,omitempty"`
 }
@@ -65,11 +68,17 @@ type Input struct {
 	Series map[string]Prefix `json:"series,omitempty"`
 }
 
+// Prefix identifies the first values of a series by their number and a checksum.
+type Prefix struct {
+	Values int    `json:"values"`
+	Sum    uint32 `json:"sum"`
+}
+
 // NewInput describes a file in its current version.
 func NewInput(origin Origin, info fs.FileInfo) Input {
 	f := Input{Origin: origin, Link: info.Mode()&fs.ModeSymlink != 0, Size: info.Size(), Modified: info.ModTime().UTC()}
 	if f.Supplied() {
-		f.Inode, f.Changed = identity(info)
+		f.Inode, f.Changed = Identity(info)
 	}
 	return f
 }
@@ -114,7 +123,7 @@ func (in *Inputs) Supplied(path string, info fs.FileInfo) bool {
 	if !f.Supplied() || !f.Unchanged(info.Size(), info.ModTime()) {
 		return false
 	}
-	inode, changed := identity(info)
+	inode, changed := Identity(info)
 	return f.Inode == inode && f.Changed == changed
 }
 
@@ -153,14 +162,4 @@ func Bookkeeping(name string) bool {
 	}
 	return strings.HasPrefix(name, Records) || strings.HasPrefix(name, "code/"+Records+"/") ||
 		strings.HasPrefix(path.Base(name), ".done-")
-}
-
-// identity returns the inode and the change time of a file on Linux, and zeros elsewhere.
-func identity(info fs.FileInfo) (inode uint64, changed int64) {
-	stat := reflect.Indirect(reflect.ValueOf(info.Sys()))
-	if stat.Kind() != reflect.Struct || !stat.FieldByName("Ctim").IsValid() {
-		return 0, 0
-	}
-	at := stat.FieldByName("Ctim")
-	return stat.FieldByName("Ino").Uint(), at.Field(0).Int()*1e9 + at.Field(1).Int()
 }

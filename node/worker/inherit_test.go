@@ -31,7 +31,7 @@ func restoreFiles(into, text string, names ...string) error {
 	return err
 }
 
-func TestOlderAttemptsFillInForALostCopy(t *testing.T) {
+func TestAnAttemptInheritsOneState(t *testing.T) {
 	for name, c := range map[string]struct {
 		second  archive.Restored
 		err     error
@@ -39,8 +39,14 @@ func TestOlderAttemptsFillInForALostCopy(t *testing.T) {
 		missing string
 	}{
 		"complete": {second: archive.Restored{Complete: true}, want: "2"},
-		"partial":  {want: "21"},
-		"lost":     {err: fs.ErrNotExist, want: "11", missing: "attempt 2 were lost"},
+		"partial":  {second: archive.Restored{Missing: []string{"best"}}, want: "2", missing: "files of attempt 2: best"},
+		"quiet snapshot": {
+			second: archive.Restored{Complete: true, HeldBack: []string{"last"}, Evidence: runs.Evidence{Cause: runs.CauseOpen, Path: "last"}},
+			want:   "2", missing: "last was still open for writing. Held back: last. To fetch a final version: cvlab get 1 last --attempt 2",
+		},
+		"damaged old file": {second: archive.Restored{HeldBack: []string{"best"}}, want: "11", missing: "Held back: best"},
+		"damaged new file": {second: archive.Restored{HeldBack: []string{"new"}}, want: "2", missing: "Held back: new"},
+		"lost":             {err: fs.ErrNotExist, want: "11", missing: "attempt 2 were lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tell(t, func(t *testing.T, l *lab) {

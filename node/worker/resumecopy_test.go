@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -21,7 +20,7 @@ func TestOnlyAnUnchangedResumeCopyIsRemoved(t *testing.T) {
 		"beside it":     {"../final.pt", []string{"final.pt"}},
 		"inside it":     {"final.pt", []string{"e1/config", "e1/final.pt", "e1/model"}},
 		"over a part":   {"model", []string{"e1/config", "e1/model"}},
-		"over the note": {"../../resume.json", []string{"e1/config", "e1/model"}},
+		"over the note": {"../../.cvlab-inputs", []string{"e1/config", "e1/model"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tellResume(t, func(t *testing.T, l *lab, _ *fetcher) {
@@ -35,8 +34,6 @@ func TestOnlyAnUnchangedResumeCopyIsRemoved(t *testing.T) {
 				second := l.again(first)
 				written := filepath.Join(l.resumesFrom(second.order), c.writes)
 				second.write(written, "new")
-				// Unlike a real job, the test can write within the clock tick of the copy.
-				second.must(os.Chtimes(written, time.Time{}, time.Unix(1e9, 0)))
 				l.stop()
 				l.start()
 				l.failed(second)

@@ -48,7 +48,9 @@ type RunFile struct {
 	Kind string `json:"kind"`
 	// View is image, video, audio, html or table if the file can be displayed as such, and empty
 	// otherwise.
-	View   string `json:"view"`
+	View string `json:"view"`
+	// Input is set for shipped code and other files that cvlab supplied, while they are unchanged.
+	Input  bool   `json:"input,omitempty"`
 	Node   string `json:"node"` // the node on which the run wrote it
 	NodeID string `json:"node_id"`
 	// Link is set if the path is a symbolic link to another file of the run. It is the path of that

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
@@ -134,7 +133,7 @@ func mostLikely(files []runs.File) (found []string, left int) {
 	for _, f := range files {
 		switch {
 		case mlflow.Owner(f.Path) != "": // read by lookAtStores
-		case !Holds(f.Path) || f.Modified.Equal(fsm.CodeTime()): // what came with shipped code is a table of data
+		case !Holds(f.Path) || f.LooksSupplied(): // what came with shipped code is a table of data
 		case path.Base(f.Path) != trainerState:
 			found = append(found, f.Path)
 		case !f.Modified.Before(state.Modified):

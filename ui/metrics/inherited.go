@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
@@ -18,10 +17,10 @@ import (
 // place, with those of earlier attempts. The rows that those files came with are left out of its
 // series. Package curves joins the attempts and resolves steps that were trained twice.
 
-// Heir is implemented by the Files of an attempt that may have inherited metrics files.
-type Heir interface {
-	// Inherited returns the inherited files by path.
-	Inherited(ctx context.Context) map[string]runs.Inherited
+// WithInputs is implemented by the Files of an attempt that may have inherited metrics files.
+type WithInputs interface {
+	// Inputs returns the metrics files that the attempt started with, by path.
+	Inputs(ctx context.Context) map[string]runs.Input
 }
 
 // MaxRewritten is the size in bytes up to which the rows of an inherited file are recognized by
@@ -30,12 +29,12 @@ const MaxRewritten = 2 << 20
 
 // Fingerprint sets the checksums by which the inherited part of a metrics file is recognized. If
 // parse is set, they include those of its values.
-func Fingerprint(f io.ReaderAt, file *runs.Inherited, parse bool) (err error) {
-	if mlflow.Owner(file.Path) != "" {
+func Fingerprint(name string, f io.ReaderAt, file *runs.Input, parse bool) (err error) {
+	if mlflow.Owner(name) != "" {
 		return nil // the values of a store are told apart by their times
 	}
 	if file.Head, file.Tail, err = probe(f, file.Size); err == nil && parse {
-		file.Series, _, err = prefixes(file.Path, f, file.Size, nil)
+		file.Series, _, err = prefixes(name, f, file.Size, nil)
 	}
 	return err
 }
@@ -65,15 +64,15 @@ func prefixes(name string, f io.ReaderAt, size int64, like map[string]runs.Prefi
 // The points are counted rather than cut off by offset, because readers need the header and may
 // hold rows back.
 func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader) error {
-	heir, is := files.(Heir)
+	with, is := files.(WithInputs)
 	if !is {
 		return nil
 	}
-	was, known := heir.Inherited(ctx)[s.File]
+	was, known := with.Inputs(ctx)[s.File]
 	if !known || was.Size <= 0 || s.Replaced {
 		return nil
 	}
-	shipped := was.Modified.Equal(fsm.CodeTime())
+	shipped := was.Supplied()
 	if head, tail, err := probe(f, was.Size); err == nil && head == was.Head && tail == was.Tail {
 		if shipped && f.Size == was.Size {
 			return nil // written again: the same seed gave the same values

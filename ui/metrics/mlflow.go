@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
@@ -175,9 +174,9 @@ func (r *Run) storeNotes(ctx context.Context, s *source) []Note {
 
 // inheritedStore reports whether an earlier attempt wrote to a store.
 func (r *Run) inheritedStore(ctx context.Context, store string) bool {
-	if heir, is := r.files.(Heir); is {
-		for name, f := range heir.Inherited(ctx) {
-			if mlflow.Owner(name) == store && !f.Modified.Equal(fsm.CodeTime()) {
+	if files, is := r.files.(WithInputs); is {
+		for name, f := range files.Inputs(ctx) {
+			if mlflow.Owner(name) == store && !f.Supplied() {
 				return true
 			}
 		}

@@ -222,7 +222,7 @@ func TestMLflowValuesFromBeforeTheAttemptAreSkipped(t *testing.T) {
 		files, err := Dir(m.dir).Find(m.Context())
 		m.must(err)
 		for _, f := range files {
-			m.must(Fingerprint(strings.NewReader("some text"), &runs.Inherited{Path: f.Path, Size: 9}, true))
+			m.must(Fingerprint(f.Path, strings.NewReader("some text"), &runs.Input{Size: 9}, true))
 		}
 	})
 }

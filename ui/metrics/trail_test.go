@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 )
 
 // csvOf builds a table from columns of the form "name value value ...".
@@ -96,10 +95,10 @@ func TestOverlappingEventFiles(t *testing.T) {
 // shipped is a directory whose files came with the code.
 type shipped struct {
 	Dir
-	files map[string]runs.Inherited
+	files map[string]runs.Input
 }
 
-func (s shipped) Inherited(context.Context) map[string]runs.Inherited { return s.files }
+func (s shipped) Inputs(context.Context) map[string]runs.Input { return s.files }
 
 func TestShippedRowsAreNotTheRuns(t *testing.T) {
 	const old = "epoch,acc\n1,0.980\n2,0.990\n"
@@ -116,10 +115,10 @@ func TestShippedRowsAreNotTheRuns(t *testing.T) {
 		"a list that has grown": {"history.json", `[{"epoch":1,"acc":0.99}]`, []string{`[{"epoch":1,"acc":0.99},{"epoch":1,"acc":0.5}]`}, "acc: 1=0.5\n"},
 	} {
 		p := newPlace(t)
-		file := runs.Inherited{Path: c.file, Size: int64(len(c.was)), Modified: fsm.CodeTime()}
-		err := Fingerprint(strings.NewReader(c.was), &file, true)
+		file := runs.Input{Origin: runs.FromSubmission, Size: int64(len(c.was))}
+		err := Fingerprint(c.file, strings.NewReader(c.was), &file, true)
 		if err == nil {
-			p.run, err = Open(shipped{Dir(p.dir), map[string]runs.Inherited{c.file: file}}, p.cache)
+			p.run, err = Open(shipped{Dir(p.dir), map[string]runs.Input{c.file: file}}, p.cache)
 		}
 		if err != nil {
 			t.Fatal(err)

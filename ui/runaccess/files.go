@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
-// List implements Source. It omits files that are denied by name.
+// List implements Source. It omits the input manifest, and files that are denied by name.
 func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
 	g, err := f.grant(run.Experiment)
 	if err != nil {
@@ -29,7 +29,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 		}
 		page.Next, page.Source, page.Omitted = more.Next, more.Source, max(page.Omitted, more.Omitted)
 		for _, file := range more.Files {
-			if g.check(file.Path) == nil {
+			if g.check(file.Path) == nil && file.Path != runs.InputsFile {
 				page.Files = append(page.Files, file)
 			} else {
 				hidden = true

@@ -176,7 +176,8 @@ func (g *grant) check(name string) error {
 			return g.holdsCredentials(name)
 		}
 	}
-	if name != runs.Output && g.names.Contains([]byte(name)) {
+	// The manifest has the names of all inputs, and is compressed, so they cannot be masked.
+	if strings.HasPrefix(name, runs.InputsFile) || name != runs.Output && g.names.Contains([]byte(name)) {
 		return g.holdsCredentials(name)
 	}
 	return nil

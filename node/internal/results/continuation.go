@@ -109,8 +109,8 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 		}
 		p.last = first
 	}
-	for _, heir := range chain[:slices.Index(chain, p.last.attempt)] {
-		if r := heir.Restored; r != nil && !r.Missing.IsZero() && r.Missing.Code() != "resume.file_reverted" {
+	for _, later := range chain[:slices.Index(chain, p.last.attempt)] {
+		if r := later.Restored; r != nil && !r.Missing.IsZero() && !slices.Contains([]string{"resume.held_back", "resume.file_reverted"}, r.Missing.Code()) {
 			return p, nil
 		}
 	}
@@ -174,7 +174,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		return
 	}
 	if k.verdict == nil {
-		inherited := func(file string) bool { _, is := o.files.Inherited(ctx)[file]; return is }
+		inherited := func(file string) bool { return o.files.Inputs(ctx)[file].Origin == runs.FromAttempt }
 		verdict, evidence := k.past.judge(o.said.courses(), seriesOf(o.run), inherited, time.Since(a.StartedAt))
 		if verdict == "" {
 			return

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // inheritedRetry is how long a missing list of inherited files is not requested again from other
@@ -15,12 +16,12 @@ const inheritedRetry = 10 * time.Second
 // inheritedList caches the list of the files that an attempt inherited.
 type inheritedList struct {
 	mu    sync.Mutex
-	files map[string]runs.Inherited
+	files map[string]runs.Input
 	tried time.Time
 }
 
-// Inherited implements metrics.Heir.
-func (f runFiles) Inherited(ctx context.Context) map[string]runs.Inherited {
+// Inputs implements metrics.WithInputs.
+func (f runFiles) Inputs(ctx context.Context) map[string]runs.Input {
 	l := f.inherited
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -28,17 +29,31 @@ func (f runFiles) Inherited(ctx context.Context) map[string]runs.Inherited {
 		return l.files
 	}
 	l.tried = time.Now()
-	file, err := f.Open(ctx, runs.InheritedFile)
+	parse := runs.ReadInputs
+	file, err := f.Open(ctx, runs.InputsFile)
+	if err != nil {
+		parse = runs.ReadLegacyInputs
+		file, err = f.Open(ctx, runs.InheritedFile)
+	}
 	if err != nil {
 		return nil
 	}
 	defer file.Close()
-	l.files, _ = runs.ReadInherited(file) // a damaged list counts as missing
+	in, err := parse(file)
+	if err != nil {
+		return nil // a damaged manifest counts as missing
+	}
+	l.files = map[string]runs.Input{}
+	for name, input := range in.Files {
+		if metrics.Holds(name) {
+			l.files[name] = input
+		}
+	}
 	return l.files
 }
 
 // untouched reports whether a file is inherited and has not been written since.
-func untouched(inherited map[string]runs.Inherited, f runs.File) bool {
+func untouched(inherited map[string]runs.Input, f runs.File) bool {
 	was, known := inherited[f.Path]
 	return known && was.Unchanged(f.Size, f.Modified)
 }

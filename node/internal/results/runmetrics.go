@@ -38,7 +38,7 @@ func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
 	if len(found) == 0 {
 		return nil, err
 	}
-	inherited := f.Inherited(ctx)
+	inherited := f.Inputs(ctx)
 	return slices.DeleteFunc(found, func(x runs.File) bool { return untouched(inherited, x) }), err
 }
 

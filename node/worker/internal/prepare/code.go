@@ -161,89 +161,6 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close(), os.Chtimes(to, fsm.CodeTime(), fsm.CodeTime()))
 }
 
-// strip takes out of a run's copy what it has not changed, so that only results stay, and Python's caches with it.
-func (s *codeStore) strip(digest, copied string) error {
-	defer s.lock(digest)()
-	run, root, err := openInRun(copied)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("remove the shipped code from the run directory: %w", err)
-	}
-	defer run.Close()
-	defer root.Close()
-	ours := s.path(digest)
-	if _, err := os.Stat(filepath.Join(ours, filepath.FromSlash(fsm.CodeGitDir))); err == nil {
-		if err := removeAll(root, ".git"); err != nil {
-			return fmt.Errorf("remove the shipped code from the run directory: %w", err)
-		}
-	}
-	if list, err := readCodeList(ours); err == nil { // without it the links stay, which costs nothing
-		list.removeLinks(run, root)
-	}
-	unlinkVenv(root)
-	var dirs []string
-	err = filepath.WalkDir(ours, func(name string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		below := filepath.ToSlash(strings.TrimPrefix(strings.TrimPrefix(name, ours), "/"))
-		if d.IsDir() {
-			if below != "" {
-				dirs = append(dirs, below)
-			}
-			return removeAll(root, path.Join(below, "__pycache__"))
-		}
-		return removeUnchanged(root, below, d)
-	})
-	for i := len(dirs) - 1; i >= 0; i-- {
-		_ = root.Remove(dirs[i]) // fails where the run has put something
-	}
-	_ = run.Remove(filepath.Base(copied))
-	if err != nil {
-		return fmt.Errorf("remove the shipped code from the run directory: %w", err)
-	}
-	return nil
-}
-
-// onlyDir after a name makes an open fail unless that is a directory. OpenRoot would wait for ever on a pipe that a job has put there.
-const onlyDir = "/."
-
-// openInRun opens a directory right below a run directory, and that. A program may have put a link there, which would lead out of it.
-func openInRun(dir string) (run, inner *os.Root, err error) {
-	if run, err = os.OpenRoot(filepath.Dir(dir) + onlyDir); err != nil {
-		return nil, nil, err
-	}
-	if inner, err = run.OpenRoot(filepath.Base(dir) + onlyDir); err != nil {
-		return nil, nil, errors.Join(err, run.Close())
-	}
-	return run, inner, nil
-}
-
-func removeAll(root *os.Root, name string) error {
-	if err := root.RemoveAll(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-func removeUnchanged(root *os.Root, name string, ours fs.DirEntry) error {
-	info, err := root.Lstat(name)
-	if err != nil {
-		return nil // the run has taken it away, or something on the way to it
-	}
-	was, err := ours.Info()
-	if err != nil {
-		return err
-	}
-	same := info.Mode().IsRegular() && info.Size() == was.Size() && info.ModTime().Equal(fsm.CodeTime())
-	if same || info.Mode()&fs.ModeSymlink != 0 && ours.Type() == fs.ModeSymlink {
-		return root.Remove(name)
-	}
-	return nil
-}
-
 // drop deletes the trees that no experiment needs any more.
 func (s *codeStore) drop(needed func(digest string) bool) error {
 	entries, err := os.ReadDir(s.dir)
@@ -312,18 +229,6 @@ func (c *shippedCode) startOf(s *fsm.Spec) string {
 	}
 	list, _ := readCodeList(c.store.path(s.Code)) // unreadable only if the attempt never got its copy
 	return path.Join(codeDir, list.origin().Start)
-}
-
-// stripCode leaves of the code in a run directory what the run has made of it.
-func (c *shippedCode) stripCode(ctx context.Context, token fsm.Token) {
-	a, s := c.replica.SpecOf(token)
-	if a == nil || s.Code == "" {
-		return
-	}
-	c.releaseVenv(s.Code, token)
-	if err := c.store.strip(s.Code, filepath.Join(c.dirs.RunDir(a.Experiment, a.Number), codeDir)); err != nil {
-		c.logger.InfoContext(ctx, "failed to remove the run's copy of the code", "token", token.String(), "error", err)
-	}
 }
 
 // neededCode returns the code digests of unfinished experiments, and those that held returns.

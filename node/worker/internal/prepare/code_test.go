@@ -71,7 +71,7 @@ func TestCodeIsUnpackedWhileOthersEnd(t *testing.T) {
 	}
 }
 
-// Each run has a copy of its own of code that is unpacked once, and only what the run has made of it stays.
+// Each run has a copy of its own of code that is unpacked once.
 func TestRunsHaveTheirOwnCopyOfTheCode(t *testing.T) {
 	s, from, runs := codeStore{dir: filepath.Join(t.TempDir(), "code")}, &shelf{}, t.TempDir()
 	var starting sync.WaitGroup
@@ -95,28 +95,10 @@ func TestRunsHaveTheirOwnCopyOfTheCode(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(run, "train.py")); err != nil || info.Mode().Perm()&0o100 == 0 {
 		t.Errorf("train.py cannot be started: %v, %v", info, err)
 	}
-	// What runs do: write in place, write beside, copy with times, cache.
 	must(t, os.WriteFile(filepath.Join(run, "conf/a.yaml"), []byte("a: 2\n"), 0o644))
-	must(t, os.MkdirAll(filepath.Join(run, "out"), 0o755))
-	must(t, copyFile(filepath.Join(run, "train.py"), filepath.Join(run, "out/train.py")))
-	must(t, os.WriteFile(filepath.Join(run, "pkg/log.txt"), []byte("x"), 0o644))
-	must(t, os.MkdirAll(filepath.Join(run, "pkg/__pycache__"), 0o755))
-	must(t, os.WriteFile(filepath.Join(run, "pkg/__pycache__/a.pyc"), []byte("x"), 0o644))
 	if text, _ := os.ReadFile(filepath.Join(runs, "1", "conf/a.yaml")); string(text) != "a: 1\n" {
 		t.Errorf("another run's copy was changed: %q", text)
 	}
-	must(t, s.strip("d1", run))
-	var left []string
-	must(t, filepath.WalkDir(run, func(p string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
-			left = append(left, strings.TrimPrefix(p, run+"/"))
-		}
-		return err
-	}))
-	if got := strings.Join(left, " "); got != "conf/a.yaml out/train.py pkg/log.txt" {
-		t.Errorf("left: %s", got)
-	}
-	must(t, s.strip("d1", filepath.Join(runs, "1")))
 	must(t, s.drop(func(digest string) bool { return digest == "d1" }))
 	if _, err := os.Stat(s.path("d1")); err != nil {
 		t.Errorf("needed code was deleted: %v", err)
@@ -156,23 +138,6 @@ func TestShippedKit(t *testing.T) {
 		must(t, w.dirs.linkData(nil, run, Kit{Dir: code}, w.cfg.Kit))
 		if got, err := os.Readlink(filepath.Join(run, "data")); got != want || err != nil {
 			t.Errorf("data leads to %s, %v; want %s", got, err, want)
-		}
-	}
-}
-
-// A program may put a link where its copy of the code was. What lies there is somebody else's.
-func TestNothingIsTakenOutOfAnotherDirectory(t *testing.T) {
-	s, run, other := codeStore{dir: filepath.Join(t.TempDir(), "code")}, t.TempDir(), filepath.Join(t.TempDir(), "other")
-	copied := filepath.Join(run, codeDir)
-	must(t, s.checkOut(t.Context(), &shelf{}, "d1", copied, asIs))
-	must(t, os.Rename(copied, other))
-	must(t, os.Symlink(other, copied))
-	if err := s.strip("d1", copied); err == nil {
-		t.Error("a link out of the run was followed")
-	}
-	for _, name := range []string{"train.py", "conf/a.yaml", "data"} {
-		if _, err := os.Lstat(filepath.Join(other, name)); err != nil {
-			t.Errorf("%s is gone: %v", name, err)
 		}
 	}
 }

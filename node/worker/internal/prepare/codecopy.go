@@ -46,20 +46,6 @@ func readCodeList(dir string) (codeList, error) {
 	return list, nil
 }
 
-// removeLinks removes the symlinks that were created for a copy, from the copy and from the run
-// directory that contains it.
-func (l codeList) removeLinks(run, copied *os.Root) {
-	for _, f := range l.Files {
-		in, at := copied, strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/")
-		if name, beside := strings.CutPrefix(f.Path, fsm.CodeBesideDir+"/"); beside {
-			in, at = run, path.Base(name)
-		}
-		if info, err := in.Lstat(at); f.Link != "" && err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			_ = in.Remove(at) // on failure it is listed as a link
-		}
-	}
-}
-
 // complete makes a copy of a tree match its owner's directory by adding empty directories, git
 // data, and symlinks that point outside the tree, such as data -> /mnt/data. The run belongs to the
 // user, so it may follow them.

@@ -44,13 +44,6 @@ func (c *shippedCode) provideVenv(o Request, job *executor.Job, into string) err
 	return nil
 }
 
-// unlinkVenv removes the link that provideVenv created in a copy.
-func unlinkVenv(copied *os.Root) {
-	if _, err := copied.Readlink(projectVenv); err == nil {
-		_ = copied.Remove(projectVenv) // on failure it is listed as a link
-	}
-}
-
 // leasePrefix begins the name of a file that holds the token of an environment's user. Leases are
 // files because runs outlive the daemon.
 const leasePrefix = "lease."

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -31,9 +30,7 @@ type Earlier interface {
 type earlierFiles struct {
 	source  Earlier
 	code    Code
-	dirs    *Layout
 	replica *replica.Replica
-	logger  *slog.Logger
 }
 
 // bringEarlier copies the files of earlier runs that an experiment requests into its working
@@ -85,39 +82,4 @@ func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierF
 		}
 	}
 	return message.Err("start.earlier_file_missing", "experiment", f.Experiment, "path", f.Path)
-}
-
-// dropEarlier removes the unchanged files that were copied in for an attempt that has ended. They
-// are not results, and the originals are stored elsewhere.
-func (e *earlierFiles) dropEarlier(ctx context.Context, token fsm.Token, startOf func(*fsm.Spec) string) {
-	a, s := e.replica.SpecOf(token)
-	if a == nil || len(s.Files) == 0 {
-		return
-	}
-	root, err := os.OpenRoot(e.dirs.RunDir(a.Experiment, a.Number) + onlyDir)
-	if err != nil {
-		return
-	}
-	defer root.Close()
-	if s.Code != "" && !s.NeedsKit() {
-		// Does not follow a symlink out of the run.
-		if root, err = root.OpenRoot(startOf(s) + onlyDir); err != nil {
-			return
-		}
-		defer root.Close()
-	}
-	for _, f := range s.Files {
-		err := fs.WalkDir(root.FS(), f.Name, func(name string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() {
-				return err
-			}
-			if info, err := d.Info(); err != nil || !info.ModTime().Equal(fsm.CodeTime()) {
-				return err
-			}
-			return root.Remove(name)
-		})
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			e.logger.InfoContext(ctx, "failed to remove a file copied from an earlier run", "token", token.String(), "file", f.Name, "error", err)
-		}
-	}
 }

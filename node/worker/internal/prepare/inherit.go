@@ -17,8 +17,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Restorer fetches the directories of ended attempts from any machine that has them.
@@ -35,7 +35,7 @@ const (
 	ownPrefix = ".cvlab"
 	// gatheredDir collects the files of earlier attempts until they are moved into place.
 	gatheredDir = ownPrefix + "-gathered"
-	// fetchedDir receives the files of one earlier attempt.
+	// fetchedDir receives the files of earlier attempts, in one subdirectory each.
 	fetchedDir = ownPrefix + "-fetched"
 	// previousDir holds CVLAB_PREVIOUS_DIR, unless an earlier attempt's own directory can be used.
 	previousDir = ownPrefix + "-previous"
@@ -52,28 +52,30 @@ const (
 	maxPrevious = 20 << 30
 )
 
-// heir starts a later attempt with the files that earlier attempts wrote. It works in two steps:
-// gather fetches them before anything else, because the attempt may have to wait for them, and
-// place moves them over the code.
-type heir struct {
+// inheritor starts a later attempt with the files that earlier attempts wrote. It works in two
+// steps: gather fetches them before anything else, because the attempt may have to wait for them,
+// and place moves them over the code.
+type inheritor struct {
 	source  Restorer
 	dirs    *Layout
 	replica *replica.Replica
 	logger  *slog.Logger
 }
 
-// estate is what gather passes to the later steps.
-type estate struct {
+// inherited is what gather passes to the later steps.
+type inherited struct {
 	inPlace bool         // the files go into the run directory
 	fresh   bool         // the user asked for a start without files and checkpoints
 	from    *fsm.Attempt // the newest attempt that supplied files
-	local   string       // its directory on this machine, if that has all files
-	missing message.Message
+	intact  bool         // its directory on this machine has exactly those files
+	bytes   int64
+	deleted []string // inputs that earlier attempts deleted
+	omitted []omission
 	shared  map[string]bool // paths that came from rank 0, on other ranks
 }
 
 // gather decides how an attempt starts, and collects the files of its ancestors in gatheredDir.
-func (h *heir) gather(ctx context.Context, o Request, res *Result) error {
+func (h *inheritor) gather(ctx context.Context, o Request, res *Result) error {
 	if o.Attempt.Number <= 1 {
 		return nil
 	}
@@ -82,7 +84,7 @@ func (h *heir) gather(ctx context.Context, o Request, res *Result) error {
 		if err != nil {
 			return err
 		}
-		ancestors, x := v.Ancestors(a), &res.estate
+		ancestors, x := v.Ancestors(a), &res.inherited
 		if len(ancestors) == 0 {
 			return nil
 		}
@@ -128,15 +130,17 @@ func (o Request) decided(ctx context.Context, r *replica.Replica) (fsm.View, *fs
 
 // collect fills gatheredDir. A rank of a gang gets the files that it wrote itself, and beneath them
 // those of rank 0, as on a shared disk.
-func (h *heir) collect(ctx context.Context, o Request, ancestors []*fsm.Attempt, x *estate) error {
+func (h *inheritor) collect(ctx context.Context, o Request, ancestors []*fsm.Attempt, x *inherited) error {
 	rank := o.Attempt.Rank(h.replica.ID())
 	if rank <= 0 {
 		return h.collectRank(ctx, o, ancestors, 0, x)
 	}
 	gathered := h.path(o, gatheredDir)
-	if err := h.collectRank(ctx, o, ancestors, rank, &estate{}); err != nil {
+	var ofRank inherited
+	if err := h.collectRank(ctx, o, ancestors, rank, &ofRank); err != nil {
 		return err
 	}
+	x.bytes, x.deleted, x.omitted = ofRank.bytes, ofRank.deleted, ofRank.omitted
 	own := map[string]bool{}
 	if err := walkFiles(gathered, func(name string, _ fs.FileInfo) error { own[name] = true; return nil }); err != nil {
 		return err
@@ -147,61 +151,19 @@ func (h *heir) collect(ctx context.Context, o Request, ancestors []*fsm.Attempt,
 	if x.inPlace && len(ancestors) > 0 && x.from != ancestors[0] {
 		return notHere{message.Err("resume.rank_lacks_files", "attempt", ancestors[0].Number)}
 	}
-	x.local, x.shared = "", map[string]bool{}
+	x.intact, x.shared = false, map[string]bool{}
 	return walkFiles(gathered, func(name string, _ fs.FileInfo) error { x.shared[name] = !own[name]; return nil })
 }
 
-// collectRank adds the files of one rank to gatheredDir. The newest ancestor usually has them all.
-// Older ones only fill in for a lost or partial copy, since they also have files that were deleted
-// later.
-func (h *heir) collectRank(ctx context.Context, o Request, ancestors []*fsm.Attempt, rank int, x *estate) error {
-	fetched := h.path(o, fetchedDir)
-	for _, old := range ancestors {
-		if old.FilesDeleted || rank >= len(old.Parts()) {
-			continue
-		}
-		got, err := h.fetch(ctx, o, old, rank, x.inPlace && x.from == nil)
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case errors.Is(err, archive.ErrWrite), errors.Is(err, ErrUnavailable):
-			return err
-		case err != nil:
-			h.logger.InfoContext(ctx, "cannot restore the files of an earlier attempt", "token", o.Attempt.Token.String(), "of_attempt", old.Number, "rank", rank, "error", err)
-			if x.missing.IsZero() {
-				x.missing = h.lost(old, err)
-			}
-			continue
-		}
-		if err := errors.Join(dropShared(fetched), moveInto(fetched, h.path(o, gatheredDir), keepAll)); err != nil {
-			return fmt.Errorf("restore the files of attempt %d: %w", old.Number, err)
-		}
-		if x.local = ""; x.from == nil {
-			x.from = old
-			if x.missing.IsZero() {
-				x.missing = describeTorn(got)
-			}
-			if old.Node == h.replica.ID() && got.Complete && len(got.Reverted)+len(got.LeftOut) == 0 {
-				x.local = h.dirs.RunDir(old.Experiment, old.Number)
-			}
-		}
-		if got.Complete && old.Restored != nil {
-			break
-		}
-	}
-	return nil
-}
-
-// fetch restores one rank of an attempt to fetchedDir. If patient, it waits for unreachable files,
-// or returns ErrUnavailable so that the experiment waits in the queue.
-func (h *heir) fetch(ctx context.Context, o Request, old *fsm.Attempt, rank int, patient bool) (archive.Restored, error) {
-	into := h.path(o, fetchedDir)
+// fetch restores one rank of an attempt. If patient, it waits for unreachable files, or returns
+// ErrUnavailable so that the experiment waits in the queue.
+func (h *inheritor) fetch(ctx context.Context, o Request, old *fsm.Attempt, rank int, into string, patient bool) (archive.Restored, error) {
 	for {
 		archive.Progress(ctx, lookAgain)
-		if err := os.RemoveAll(into); err != nil {
+		if err := errors.Join(os.RemoveAll(into), os.MkdirAll(filepath.Dir(into), 0o755)); err != nil {
 			return archive.Restored{}, fmt.Errorf("%w: %w", archive.ErrWrite, err)
 		}
-		got, err := h.source.Restore(ctx, runs.OfRank(old, rank), into, func(path string) bool { return isOwn(path, old, &o.Spec) })
+		got, err := h.source.Restore(ctx, runs.OfRank(old, rank), into, func(path string) bool { return isOwn(path, &o.Spec) })
 		if errors.Is(err, archive.ErrWrite) {
 			return got, fmt.Errorf("restore the files of attempt %d: %w", old.Number, err)
 		}
@@ -238,25 +200,14 @@ func waitUntil(v fsm.View, old *fsm.Attempt) time.Time {
 	return time.Time{}
 }
 
-// describeTorn names a file whose last save was cut off. It returns zero if there is none.
-func describeTorn(r archive.Restored) message.Message {
-	switch {
-	case len(r.Reverted) > 0:
-		return message.New("resume.file_reverted", "path", fmt.Sprintf("%.200s", r.Reverted[0]))
-	case len(r.LeftOut) > 0:
-		return message.New("resume.file_left_out", "path", fmt.Sprintf("%.200s", r.LeftOut[0]))
-	}
-	return message.Message{}
-}
-
-func (h *heir) lost(old *fsm.Attempt, err error) message.Message {
+func (h *inheritor) lost(old *fsm.Attempt, err error) message.Message {
 	if errors.Is(err, fs.ErrNotExist) {
 		return message.New("resume.files_lost", "attempt", old.Number, "node", h.nodeName(old))
 	}
 	return message.New("resume.files_unreachable", "attempt", old.Number, "node", h.nodeName(old))
 }
 
-func (h *heir) nodeName(a *fsm.Attempt) string {
+func (h *inheritor) nodeName(a *fsm.Attempt) string {
 	if n := h.replica.View().Node(a.Node); n != nil {
 		return n.Name
 	}
@@ -264,39 +215,49 @@ func (h *heir) nodeName(a *fsm.Attempt) string {
 }
 
 // isOwn reports whether a path of an earlier attempt is cvlab's own, or a cache, and not inherited.
-func isOwn(path string, old *fsm.Attempt, s *fsm.Spec) bool {
-	parts := strings.Split(path, "/")
-	switch top := parts[0]; {
-	case path == runs.InheritedFile: // read by dropShared
+func isOwn(path string, s *fsm.Spec) bool {
+	switch {
+	case path == runs.InputsFile, path == runs.InheritedFile: // read by dropShared
 		return false
-	case strings.HasPrefix(top, ownPrefix), top == ResumeDir && old.Resumed != nil:
-		return true
-	case top == resumeFile, top == gangFile, top == metrics.SystemFile:
-		return true
-	case s.Code != "" && top == codeDir && len(parts) > 1 && (parts[1] == ".git" || parts[1] == ownPrefix):
+	case s.Code != "" && spec.Within(path, codeDir+"/.git"):
 		return true
 	}
-	return slices.Contains(parts, "__pycache__") || strings.HasPrefix(parts[len(parts)-1], archive.Announcement)
+	return runs.Bookkeeping(path) || slices.Contains(strings.Split(path, "/"), "__pycache__")
 }
 
 // place moves the gathered files into the run directory, and sets CVLAB_PREVIOUS_DIR.
-func (h *heir) place(ctx context.Context, o Request, res *Result) error {
+func (h *inheritor) place(ctx context.Context, o Request, res *Result) error {
 	if o.Attempt.Number <= 1 {
 		return nil
 	}
-	if res.Resumed == nil && !o.Spec.NeedsKit() {
-		if err := o.whileWanted(ctx, h.replica, func(ctx context.Context) error { h.offerPrevious(ctx, o, res); return nil }); err != nil {
+	if !res.Clean.IsZero() {
+		res.Anew = message.Message{}
+	}
+	if res.inherited.inPlace {
+		if err := h.placeGathered(ctx, o, res); err != nil {
 			return err
 		}
 	}
-	x := &res.estate
-	if !x.inPlace {
-		if !res.Clean.IsZero() {
-			res.Anew = message.Message{}
-		}
-		return h.dropStaging(o)
+	if res.Resumed != nil || o.Spec.NeedsKit() {
+		return nil
 	}
-	newest, err := install(h.path(o, gatheredDir), h.path(o, "."), x.shared)
+	return o.whileWanted(ctx, h.replica, func(ctx context.Context) error {
+		h.offerPrevious(ctx, o, res)
+		return h.dropStaging(o)
+	})
+}
+
+// placeGathered installs the gathered files, and reports what the attempt starts with.
+func (h *inheritor) placeGathered(ctx context.Context, o Request, res *Result) error {
+	x := &res.inherited
+	missing := message.All(describe(x.omitted, pathsInState))
+	res.notes = append(res.notes, describe(x.omitted, pathsInOutput)...)
+	newest, err := install(o.place.real, res, x.deleted, func(name string) runs.Origin {
+		if x.shared[name] {
+			return runs.FromRankZero
+		}
+		return runs.FromAttempt
+	})
 	if err = errors.Join(err, h.dropStaging(o)); err != nil {
 		return fmt.Errorf("restore the files of earlier attempts: %w", err)
 	}
@@ -305,14 +266,14 @@ func (h *heir) place(ctx context.Context, o Request, res *Result) error {
 	}
 	switch {
 	case !newest.IsZero():
-		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: x.missing}
-		if res.unusable && x.missing.IsZero() {
+		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: missing}
+		if res.unusable && missing.IsZero() {
 			res.Restored.Missing = res.Anew
 		}
 		res.Anew = message.Message{}
 		h.logger.InfoContext(ctx, "restored the files of earlier attempts", "token", o.Attempt.Token.String(), "of_attempt", x.from.Number, "as_of", newest)
-	case res.Resumed == nil && !res.unusable && !x.missing.IsZero():
-		res.Anew = x.missing
+	case res.Resumed == nil && !res.unusable && !missing.IsZero():
+		res.Anew = missing
 	}
 	return nil
 }
@@ -320,7 +281,7 @@ func (h *heir) place(ctx context.Context, o Request, res *Result) error {
 // offerPrevious sets CVLAB_PREVIOUS_DIR to a directory with the files of the earlier attempts. It
 // cannot be the run directory itself, because scripts copy from one to the other. The attempt starts
 // even if this fails.
-func (h *heir) offerPrevious(ctx context.Context, o Request, res *Result) {
+func (h *inheritor) offerPrevious(ctx context.Context, o Request, res *Result) {
 	dir, err := h.previous(ctx, o, res)
 	if err != nil {
 		h.logger.InfoContext(ctx, "starting without CVLAB_PREVIOUS_DIR", "token", o.Attempt.Token.String(), "error", errors.Join(err, os.RemoveAll(h.path(o, previousDir))))
@@ -333,56 +294,55 @@ func (h *heir) offerPrevious(ctx context.Context, o Request, res *Result) {
 }
 
 // previous returns a directory with the layout of a run directory, or "" if there are no files.
-func (h *heir) previous(ctx context.Context, o Request, res *Result) (string, error) {
-	x, gathered, copied := res.estate, h.path(o, gatheredDir), h.path(o, previousDir)
-	v := h.replica.View()
+func (h *inheritor) previous(ctx context.Context, o Request, res *Result) (string, error) {
+	x, v := res.inherited, h.replica.View()
 	ancestors := v.Ancestors(&o.Attempt)
-	if !x.inPlace && len(ancestors) > 0 && !ancestors[0].FilesDeleted && ancestors[0].Node == h.replica.ID() {
-		x.local = h.dirs.RunDir(o.Attempt.Experiment, ancestors[0].Number)
-	}
-	if x.local != "" && isDir(x.local) && ownedBy(x.local, res.Job.Account) {
-		return x.local, nil
-	}
-	if !x.inPlace && h.source != nil {
-		if err := h.collectRank(ctx, o, ancestors, 0, &x); err != nil {
-			return "", err
-		}
-	}
-	switch {
-	case x.from == nil:
+	if len(ancestors) == 0 {
 		return "", nil
-	case !x.inPlace:
-		return copied, os.Rename(gathered, copied)
 	}
-	return copied, cloneTree(ctx, gathered, copied, maxPrevious)
+	// Only the last attempt that ran is certain to keep all files in its directory.
+	last := ancestors[0]
+	usable := last.Node == h.replica.ID() && !last.FilesDeleted && v.Refusal(&o.Attempt) == nil
+	if x.from != nil {
+		usable = x.intact && x.from.Token == last.Token
+		ancestors = slices.DeleteFunc(ancestors, func(a *fsm.Attempt) bool { return a.Number > x.from.Number })
+	}
+	switch local := h.dirs.RunDir(last.Experiment, last.Number); {
+	case x.inPlace && x.from == nil:
+		return "", nil
+	case usable && isDir(local) && ownedBy(local, res.Job.Account):
+		return local, nil
+	case h.source == nil:
+		return "", nil
+	case x.bytes > maxPrevious:
+		return "", fmt.Errorf("the files exceed %d GiB", maxPrevious>>30)
+	}
+	var again inherited
+	if err := h.collect(ctx, o, ancestors, &again); err != nil || again.from == nil {
+		return "", err
+	}
+	return h.path(o, previousDir), os.Rename(h.path(o, gatheredDir), h.path(o, previousDir))
 }
 
-func (h *heir) path(o Request, name string) string {
+func (h *inheritor) path(o Request, name string) string {
 	return filepath.Join(h.dirs.RunDir(o.Attempt.Experiment, o.Attempt.Number), name)
 }
 
 // clear removes what an interrupted start has left.
-func (h *heir) clear(o Request) error {
+func (h *inheritor) clear(o Request) error {
 	if err := errors.Join(h.dropStaging(o), os.RemoveAll(h.path(o, previousDir))); err != nil {
 		return fmt.Errorf("clear the run directory: %w", err)
 	}
 	return nil
 }
 
-func (h *heir) dropStaging(o Request) error {
+func (h *inheritor) dropStaging(o Request) error {
 	return errors.Join(os.RemoveAll(h.path(o, gatheredDir)), os.RemoveAll(h.path(o, fetchedDir)))
 }
 
 // abandon removes the copies of an attempt that could not be prepared, since they may be large.
-func (h *heir) abandon(ctx context.Context, o Request) {
+func (h *inheritor) abandon(ctx context.Context, o Request) {
 	if err := h.clear(o); err != nil {
 		h.logger.InfoContext(ctx, "failed to remove the files copied from earlier attempts", "token", o.Attempt.Token.String(), "error", err)
-	}
-}
-
-// dropPrevious removes the second copy when the attempt has ended, because it is not a result.
-func (h *heir) dropPrevious(ctx context.Context, token fsm.Token, dir string) {
-	if err := os.RemoveAll(filepath.Join(dir, previousDir)); err != nil {
-		h.logger.InfoContext(ctx, "failed to remove the files copied from the previous attempt", "token", token.String(), "error", err)
 	}
 }

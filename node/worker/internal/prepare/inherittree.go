@@ -1,21 +1,17 @@
 package prepare
 
 import (
-	"context"
-	"encoding/json"
+	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // The functions in this file work on directories that only the node can modify. They contain links
@@ -38,171 +34,127 @@ func walkFiles(dir string, visit func(name string, info fs.FileInfo) error) erro
 	})
 }
 
-// A keeper reports whether an existing entry stays when another is moved to its name.
-type keeper func(name string, existing, moved fs.FileInfo) bool
-
-func keepAll(string, fs.FileInfo, fs.FileInfo) bool { return true }
-
-// keepPrepared keeps what was prepared for this attempt, unless an earlier attempt had changed it.
-func keepPrepared(name string, existing, moved fs.FileInfo) bool {
-	switch {
-	case moved.ModTime().Equal(fsm.CodeTime()): // an input that was never removed
-		return true
-	case existing.Mode()&moved.Mode()&fs.ModeSymlink != 0: // its target depends on the machine
-		return true
-	}
-	return path.Dir(name) == "." && !existing.ModTime().Equal(fsm.CodeTime()) // such as the config
-}
-
-// moveInto merges the directory from into the directory to. Entries that are not moved stay in from.
-func moveInto(from, to string, keep keeper) error {
-	var move func(name string) error
-	move = func(name string) error {
-		source, target := filepath.Join(from, name), filepath.Join(to, name)
-		moved, err := os.Lstat(source)
-		if err != nil {
-			return err
-		}
-		existing, err := os.Lstat(target)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			return os.Rename(source, target)
-		case err != nil:
-			return err
-		case existing.IsDir() && moved.IsDir():
-			entries, err := os.ReadDir(source)
-			for i := 0; i < len(entries) && err == nil; i++ {
-				err = move(path.Join(name, entries[i].Name()))
-			}
-			return err
-		case keep(name, existing, moved):
-			return nil
-		}
-		return errors.Join(os.RemoveAll(target), os.Rename(source, target))
-	}
-	return move(".")
-}
-
-// dropShared removes the list of inherited files from the restored files of an attempt, together
-// with the unchanged files that its rank had only received from rank 0. Rank 0 has newer versions of
-// them, or has deleted them.
-func dropShared(dir string) error {
-	root, err := os.OpenRoot(dir)
+// moveInto moves the entries of the directory from that the directory to lacks. The others stay.
+func moveInto(from, to string) error {
+	moved, err := os.Lstat(from)
 	if err != nil {
 		return err
 	}
-	defer root.Close()
-	removeShared(root)
-	return root.RemoveAll(runs.InheritedFile)
+	existing, err := os.Lstat(to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return os.Rename(from, to)
+	}
+	if err != nil || !existing.IsDir() || !moved.IsDir() {
+		return err
+	}
+	entries, err := os.ReadDir(from)
+	for i := 0; i < len(entries) && err == nil; i++ {
+		err = moveInto(filepath.Join(from, entries[i].Name()), filepath.Join(to, entries[i].Name()))
+	}
+	return err
 }
 
-// removeShared removes the unchanged files that an attempt had only received.
-func removeShared(root *os.Root) {
-	for _, f := range readInherited(root) {
-		info, err := root.Lstat(f.Path)
-		if err != nil || !f.Shared || info.Mode().IsRegular() && !f.Unchanged(info.Size(), info.ModTime()) {
+// dropShared removes the manifest from the restored files of an attempt, together with the
+// unchanged files that its rank had only received from rank 0. Rank 0 has newer versions of them,
+// or has deleted them.
+func dropShared(dir string) error {
+	run, err := openRun(dir)
+	if err != nil {
+		return err
+	}
+	defer run.Close()
+	in := cmp.Or(run.readInputs(runs.InputsFile, runs.ReadInputs), run.readInputs(runs.InheritedFile, runs.ReadLegacyInputs), &runs.Inputs{})
+	for name, f := range in.Files {
+		if f.Origin != runs.FromRankZero {
 			continue
 		}
-		for name := f.Path; name != "." && root.Remove(name) == nil; { // and the directories that it leaves empty
-			name = path.Dir(name)
+		if info, err := run.entry(name); err == nil && (isLink(info) || f.Unchanged(info.Size(), info.ModTime())) {
+			run.prune(name, nil)
 		}
 	}
+	return errors.Join(run.RemoveAll(runs.InputsFile), run.RemoveAll(runs.InheritedFile))
 }
 
-// readInherited returns the list of inherited files in a directory, or nil if it is missing or the
-// job has damaged it.
-func readInherited(root *os.Root) (list []runs.Inherited) {
-	if info, err := root.Lstat(runs.InheritedFile); err != nil || !info.Mode().IsRegular() || info.Size() > runs.MaxInherited {
-		return nil
+// install applies an earlier state to the run directory dir: it removes the inputs that were
+// deleted, moves the gathered files into place, and adds them to the manifest. It returns when the
+// newest file was written, or zero if there is none.
+func install(dir string, res *Result, deleted []string, originOf func(name string) runs.Origin) (newest time.Time, err error) {
+	gathered, in := filepath.Join(dir, gatheredDir), res.inputs
+	if !isDir(gathered) {
+		return newest, nil
 	}
-	if data, err := root.ReadFile(runs.InheritedFile); err != nil || json.Unmarshal(data, &list) != nil {
-		return nil
+	run, err := openRun(dir)
+	if err != nil {
+		return newest, err
 	}
-	return list
-}
-
-// install moves gathered files into a run directory, and lists those that later readers must
-// recognize. It returns when the newest file was written, or zero if earlier attempts wrote nothing.
-func install(gathered, run string, shared map[string]bool) (newest time.Time, err error) {
-	var list []runs.Inherited
-	left := int64(maxParsedBytes)
+	defer run.Close()
+	if gone := run.applyDeletions(in, deleted, res.Job.Dir); len(gone) > 0 {
+		res.notes = append(res.notes, message.New("resume.inputs_deleted", "paths", namePaths(gone, pathsInState)))
+	}
+	if err := run.resolveConflicts(in); err != nil {
+		return newest, err
+	}
+	files := map[string]runs.Input{}
 	err = walkFiles(gathered, func(name string, info fs.FileInfo) error {
-		if displaced(run, name, info) {
-			return nil
-		}
 		if info.Mode().IsRegular() && info.ModTime().After(newest) {
 			newest = info.ModTime()
 		}
-		f := runs.Inherited{Path: name, Size: info.Size(), Modified: info.ModTime(), Shared: shared[name]}
-		measures := info.Mode().IsRegular() && metrics.Holds(name)
-		if measures {
-			parse := f.Size <= min(left, metrics.MaxRewritten)
-			if parse {
-				left -= f.Size
-			}
-			if err := fingerprint(filepath.Join(gathered, name), &f, parse); err != nil {
-				return err
-			}
-		}
-		if measures || f.Shared || archive.Sheddable(name, f.Size) {
-			list = append(list, f)
-		}
+		files[name] = runs.NewInput(originOf(name), info)
 		return nil
 	})
-	if err != nil || newest.IsZero() {
-		return time.Time{}, err
+	if err = errors.Join(err, fingerprint(gathered, files)); err != nil {
+		return newest, err
 	}
-	if len(list) > 0 { // first, because metrics may be read at any time
-		if err := writeNote(run, runs.InheritedFile, list); err != nil {
-			return time.Time{}, err
+	maps.Copy(in.Files, files)
+	if err := run.writeInputs(in); err != nil { // first, because metrics may be read at any time
+		return newest, err
+	}
+	return newest, moveInto(gathered, dir)
+}
+
+// applyDeletions removes the named inputs, and returns those that it found. Directories that become
+// empty go too, except for the job's working directory; the restored state has those that remained.
+func (r runRoot) applyDeletions(in *runs.Inputs, deleted []string, workDir string) (gone []string) {
+	start, _ := filepath.Rel(r.Name(), workDir) // it is below the run directory
+	keep := map[string]bool{start: true}
+	for _, name := range deleted {
+		if in.Files[name].Origin == runs.FromSubmission && !runs.Bookkeeping(name) && r.prune(name, keep) {
+			delete(in.Files, name)
+			gone = append(gone, name)
 		}
 	}
-	return newest, moveInto(gathered, run, keepPrepared)
+	in.Gone = append(in.Gone, gone...)
+	return gone
 }
 
-// displaced reports whether a gathered file gives way to an entry that was prepared in the run
-// directory, under its own name or that of its top directory.
-func displaced(run, name string, info fs.FileInfo) bool {
-	top, _, _ := strings.Cut(name, "/")
-	if existing, err := os.Lstat(filepath.Join(run, top)); err == nil && !existing.IsDir() {
-		name = top
-	}
-	existing, err := os.Lstat(filepath.Join(run, name))
-	return err == nil && keepPrepared(name, existing, info)
-}
-
-func fingerprint(name string, of *runs.Inherited, parse bool) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return metrics.Fingerprint(f, of, parse)
-}
-
-// cloneTree copies a directory of at most limit bytes, with its modification times. The copy shares
-// blocks with the original where the file system supports that.
-func cloneTree(ctx context.Context, from, to string, limit int64) error {
-	var size int64
-	if err := walkFiles(from, func(_ string, info fs.FileInfo) error { size += info.Size(); return nil }); err != nil {
-		return err
-	}
-	if size > limit {
-		return fmt.Errorf("the files exceed %d GiB", limit>>30)
-	}
-	if err := os.Mkdir(to, 0o755); err != nil {
-		return err
-	}
-	return walkFiles(from, func(name string, info fs.FileInfo) error {
-		source, target := filepath.Join(from, name), filepath.Join(to, name)
-		if err := errors.Join(ctx.Err(), os.MkdirAll(filepath.Dir(target), 0o755)); err != nil {
+// resolveConflicts removes either the gathered or the prepared entry wherever both have a path.
+func (r runRoot) resolveConflicts(in *runs.Inputs) error {
+	return fs.WalkDir(os.DirFS(filepath.Join(r.Name(), gatheredDir)), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
 			return err
 		}
-		if info.Mode()&fs.ModeSymlink != 0 {
-			link, err := os.Readlink(source)
-			return errors.Join(err, os.Symlink(link, target))
+		prepared, err := r.Lstat(name)
+		submitted := in.Files[name].Origin == runs.FromSubmission && !in.Files[name].Link
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			err = nil
+		case err != nil:
+		case prepared.IsDir() && d.IsDir() && name != in.Checkpoint:
+			return nil
+		case name == in.Checkpoint, // it must be exactly what was published
+			isLink(prepared) && d.Type() == fs.ModeSymlink, // its target depends on the machine
+			path.Dir(name) == "." && !submitted:            // such as the config
+			err = r.RemoveAll(path.Join(gatheredDir, name))
+		default:
+			if submitted {
+				in.Gone = append(in.Gone, name)
+			}
+			delete(in.Files, name)
+			err = r.RemoveAll(name)
 		}
-		archive.Progress(ctx, archive.ReadingTime(info.Size()))
-		return errors.Join(copyFile(source, target), os.Chtimes(target, time.Time{}, info.ModTime()))
+		if err == nil && d.IsDir() {
+			return fs.SkipDir
+		}
+		return err
 	})
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -50,11 +50,11 @@ func originalWorkDir(v fsm.View, e *fsm.Experiment) (dir string) {
 // bringOriginal copies the files of a shell's original over its code. The shell also starts
 // without files that are lost or unreachable, and says so.
 func (p *Preparer) bringOriginal(ctx context.Context, o Request, res *Result) error {
-	if o.original == nil || p.heir.source == nil {
+	if o.original == nil || p.inheritor.source == nil {
 		return nil
 	}
-	h, v := p.heir, p.replica.View()
-	var x estate
+	h, v := p.inheritor, p.replica.View()
+	var x inherited
 	err := o.whileWanted(ctx, p.replica, func(ctx context.Context) error {
 		if err := h.dropStaging(o); err != nil {
 			return err
@@ -70,20 +70,14 @@ func (p *Preparer) bringOriginal(ctx context.Context, o Request, res *Result) er
 	if err != nil {
 		return err
 	}
-	gathered, copies := h.path(o, gatheredDir), map[string]bool{}
-	err = walkFiles(gathered, func(name string, _ fs.FileInfo) error { copies[name] = true; return nil })
-	if err == nil {
-		_, err = install(gathered, h.path(o, "."), copies)
-	}
+	_, err = install(o.place.real, res, x.deleted, func(string) runs.Origin { return runs.FromSubmission })
 	if err = errors.Join(err, h.dropStaging(o)); err != nil {
 		return fmt.Errorf("copy the files of experiment %d: %w", o.original.ID, err)
 	}
 	if x.from != nil {
 		res.notes = append(res.notes, message.New("like.copied", "experiment", x.from.Experiment, "attempt", x.from.Number))
 	}
-	if !x.missing.IsZero() {
-		res.notes = append(res.notes, x.missing)
-	}
+	res.notes = append(res.notes, describe(x.omitted, pathsInOutput)...)
 	return nil
 }
 
@@ -169,20 +163,4 @@ func (p *Preparer) announceCommand(_ context.Context, o Request, res *Result) er
 	res.Job.Env = append(res.Job.Env, "CVLAB_ORIGINAL_COMMAND="+command)
 	res.notes = append(res.notes, message.New("like.command", "experiment", c.experiment, "command", command))
 	return nil
-}
-
-// dropOriginal removes the copies that an ended shell has not changed, since they are not its
-// results.
-func (p *Preparer) dropOriginal(ctx context.Context, token fsm.Token, dir string) {
-	if a, s := p.replica.SpecOf(token); a == nil || s.Like == 0 {
-		return
-	}
-	root, err := os.OpenRoot(dir + onlyDir)
-	if err != nil {
-		p.logger.InfoContext(ctx, "failed to remove the files copied from an earlier run", "token", token.String(), "error", err)
-		return
-	}
-	defer func() { _ = root.Close() }() // only a directory handle
-	removeShared(root)
-	_ = root.Remove(scriptCopy) // most runs have no script
 }

@@ -7,17 +7,25 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // The user controls the files that are cleaned up after a run. Replacing one with a pipe must not
 // prevent the run from ending and releasing its GPU.
 func TestCleaningUpWaitsForNoPipe(t *testing.T) {
 	w := preparerIn(filepath.Join(t.TempDir(), RunsDir), Kit{})
-	code := filepath.Join(w.dirs.RunDir(1, 1), codeDir)
+	dir := w.dirs.RunDir(1, 1)
 	unused := filepath.Join(w.dirs.ownDir(1001), installedDir, "digest")
 	write(t, unused, "")
 	for pipe, clean := range map[string]func() error{
-		code: func() error { return w.code.store.strip("digest", code) },
+		w.dirs.RunDir(1, 2): func() error { _, err := openRun(w.dirs.RunDir(1, 2)); return err },
+		filepath.Join(dir, runs.InputsFile): func() error {
+			run, err := openRun(dir)
+			must(t, err)
+			run.readInputs(runs.InputsFile, runs.ReadInputs)
+			return run.Close()
+		},
 		filepath.Join(w.dirs.ownDir(1000), installedDir): func() error { return w.code.dropInstalled(func(string) bool { return false }) },
 	} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(pipe), 0o700), syscall.Mkfifo(pipe, 0o600)); err != nil {

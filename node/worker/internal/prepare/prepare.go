@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
@@ -93,10 +94,11 @@ type Result struct {
 	Restored *fsm.Restored
 	Clean    message.Message
 
-	estate     estate
+	inherited  inherited
 	recalled   recalled
-	resumeCopy resumeCopy
-	unusable   bool // no published checkpoint could be fetched
+	inputs     *runs.Inputs
+	resumeCopy string // path of CVLAB_RESUME_FROM in the run directory
+	unusable   bool   // no published checkpoint could be fetched
 
 	datasetMounts []executor.Mount
 	notes         []message.Message // for the beginning of the job's output
@@ -109,18 +111,18 @@ type Preparer struct {
 	replica *replica.Replica
 	logger  *slog.Logger
 
-	dirs     *Layout
-	accounts *accounts
-	python   *pythonHooks
-	portable *portableProgram
-	code     *shippedCode
-	earlier  *earlierFiles
-	resumer  *resumer
-	heir     *heir
-	held     heldTrees
-	moved    *codeStore // relocated environment snapshots
-	grids    sync.Pool  // of *spec.Grid
-	testing  sync.Mutex // held by TestJob
+	dirs      *Layout
+	accounts  *accounts
+	python    *pythonHooks
+	portable  *portableProgram
+	code      *shippedCode
+	earlier   *earlierFiles
+	resumer   *resumer
+	inheritor *inheritor
+	held      heldTrees
+	moved     *codeStore // relocated environment snapshots
+	grids     sync.Pool  // of *spec.Grid
+	testing   sync.Mutex // held by TestJob
 }
 
 // New returns a Preparer. If checkpoints is nil, no attempt resumes.
@@ -128,14 +130,14 @@ func New(cfg Config, r *replica.Replica, checkpoints Checkpoints, bootID string,
 	dirs := &Layout{runs: cfg.RunsDir}
 	return &Preparer{
 		cfg: cfg, bootID: bootID, replica: r, logger: logger, dirs: dirs,
-		accounts: &accounts{nodeLogin: cfg.Login, dirs: dirs, logger: logger},
-		python:   &pythonHooks{dir: dirs.pythonDir(), logger: logger},
-		portable: newPortableProgram(dirs),
-		code:     &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
-		moved:    &codeStore{dir: dirs.relocatedDir()},
-		earlier:  &earlierFiles{source: cfg.Earlier, code: cfg.Code, dirs: dirs, replica: r, logger: logger},
-		heir:     &heir{source: cfg.Restorer, dirs: dirs, replica: r, logger: logger},
-		resumer:  &resumer{source: checkpoints, dirs: dirs, replica: r, logger: logger},
+		accounts:  &accounts{nodeLogin: cfg.Login, dirs: dirs, logger: logger},
+		python:    &pythonHooks{dir: dirs.pythonDir(), logger: logger},
+		portable:  newPortableProgram(dirs),
+		code:      &shippedCode{source: cfg.Code, store: codeStore{dir: cfg.CodeDir}, kit: cfg.Kit, dirs: dirs, replica: r, logger: logger},
+		moved:     &codeStore{dir: dirs.relocatedDir()},
+		earlier:   &earlierFiles{source: cfg.Earlier, code: cfg.Code, replica: r},
+		inheritor: &inheritor{source: cfg.Restorer, dirs: dirs, replica: r, logger: logger},
+		resumer:   &resumer{source: checkpoints, replica: r, logger: logger},
 	}
 }
 
@@ -187,14 +189,14 @@ func (p *Preparer) prepare(ctx context.Context, o Request) (res Result, err erro
 	}
 	for _, step := range []func(context.Context, Request, *Result) error{
 		// The node still owns the run directory, so these steps may write into it.
-		p.heir.gather, p.resumer.resume, p.recallCommand, p.code.bringCode, p.announceCommand, p.earlier.bringEarlier,
-		p.heir.place, p.bringOriginal, p.dirs.noteOrigin, p.dirs.noteShipped, p.transferOwnership,
+		p.inheritor.gather, p.resumer.resume, p.recallCommand, p.code.bringCode, p.announceCommand, p.earlier.bringEarlier,
+		p.listSupplied, p.inheritor.place, p.bringOriginal, p.dirs.noteOrigin, p.noteForOlderNodes, p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
-		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, announce,
+		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, sealInputs, announce,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {
-			p.heir.abandon(ctx, o)
+			p.inheritor.abandon(ctx, o)
 			return res, err
 		}
 	}
@@ -233,17 +235,20 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.Vacate(ctx, token, experiment, attempt)
 	dir := p.dirs.RunDir(experiment, attempt)
 	p.dropDatasets(token)
-	p.code.stripCode(ctx, token)
-	p.heir.dropPrevious(ctx, token, dir)
-	p.earlier.dropEarlier(ctx, token, p.code.startOf)
-	p.dropOriginal(ctx, token, dir)
+	if a, s := p.replica.SpecOf(token); a != nil && s.Code != "" {
+		p.code.releaseVenv(s.Code, token)
+	}
+	p.dropInputs(ctx, token, dir, runs.FromSubmission)
 	p.dropAccess(ctx, token, dir)
 }
 
 // DropResumeCopy removes the checkpoint copy and the script of an attempt once the replica has
 // recorded its end.
 func (p *Preparer) DropResumeCopy(ctx context.Context, token fsm.Token) {
-	p.resumer.dropCopy(ctx, token)
+	v := p.replica.View()
+	if a := v.Attempt(token); a != nil && p.resumer.unneededCopy(v, a) {
+		p.dropInputs(ctx, token, p.dirs.RunDir(a.Experiment, a.Number), runs.FromCheckpoint)
+	}
 	p.dropScript(ctx, token)
 }
 

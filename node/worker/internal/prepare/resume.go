@@ -9,11 +9,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
@@ -37,7 +39,6 @@ const (
 // resumer provides a later attempt with the checkpoint from which it resumes.
 type resumer struct {
 	source  Checkpoints
-	dirs    *Layout
 	replica *replica.Replica
 	logger  *slog.Logger
 }
@@ -46,13 +47,13 @@ type resumer struct {
 // the job where it is. What is damaged or cannot be reached is passed over; if nothing is left, the attempt begins anew.
 func (r *resumer) resume(ctx context.Context, o Request, res *Result) error {
 	job := &res.Job
-	if o.Attempt.Number <= 1 || r.source == nil || res.estate.fresh {
+	if o.Attempt.Number <= 1 || r.source == nil || res.inherited.fresh {
 		return nil
 	}
 	err := o.whileWanted(ctx, r.replica, func(ctx context.Context) error {
 		at, from, err := r.fetchNewest(ctx, o, job.Dir, res)
 		if at != "" {
-			res.Resumed, res.resumeCopy = from, describeCopy(at)
+			res.Resumed, res.resumeCopy = from, path.Join(ResumeDir, filepath.Base(at))
 			job.Env = append(job.Env, "CVLAB_RESUME_FROM="+at)
 		}
 		return err
@@ -160,12 +161,11 @@ type origin struct {
 	fsm.Resumed
 	Restored *fsm.Restored   `json:"restored,omitempty"`
 	Clean    message.Message `json:"clean,omitzero"`
-	Copy     resumeCopy      `json:"copy,omitzero"`
 }
 
 // noteOrigin records what an attempt starts with, for a daemon that finds it already prepared.
 func (l *Layout) noteOrigin(_ context.Context, o Request, res *Result) error {
-	note := origin{Restored: res.Restored, Clean: res.Clean, Copy: res.resumeCopy}
+	note := origin{Restored: res.Restored, Clean: res.Clean}
 	if res.Resumed != nil {
 		note.Resumed = *res.Resumed
 	}
@@ -193,4 +193,15 @@ func remove(path string) error {
 		return err
 	}
 	return nil
+}
+
+// unneededCopy reports whether an attempt that resumed from a checkpoint has ended on this machine,
+// and has published nothing from the directory of the copy.
+func (r *resumer) unneededCopy(v fsm.View, a *fsm.Attempt) bool {
+	if part := a.On(r.replica.ID()); a.Resumed == nil || part == nil || part.Open() {
+		return false
+	}
+	return !slices.ContainsFunc(v.Checkpoints(a.Experiment), func(k *fsm.Checkpoint) bool {
+		return k.Token == a.Token && spec.Within(k.Path, ResumeDir)
+	})
 }

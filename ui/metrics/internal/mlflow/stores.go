@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 )
 
 // Store is a tracking store among the files of a run.
@@ -45,7 +44,7 @@ func Stores(files []runs.File) []*Store {
 	byPath := map[string]*Store{}
 	for _, f := range files {
 		name := Owner(f.Path)
-		if name == "" || f.Modified.Equal(fsm.CodeTime()) {
+		if name == "" || f.LooksSupplied() {
 			continue
 		}
 		if byPath[name] == nil {

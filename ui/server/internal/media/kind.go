@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/metrics"
@@ -105,7 +104,7 @@ func IsEvents(f runs.File) bool {
 }
 
 func isOwn(f runs.File) bool {
-	if f.Size == 0 || f.Modified.Equal(fsm.CodeTime()) || credential.IsFile(f.Path) {
+	if f.Size == 0 || f.LooksSupplied() || credential.IsFile(f.Path) {
 		return false
 	}
 	for part := range strings.SplitSeq(f.Path, "/") {

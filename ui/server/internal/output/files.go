@@ -139,7 +139,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	add := func(f runs.File, link string) {
 		out.Files = append(out.Files, api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
-			Link: link,
+			Link: link, Input: f.Input,
 		})
 	}
 	for _, f := range page.Files {

@@ -37,7 +37,7 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt)
 			return fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
 		for _, f := range page.Files {
-			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Modified.Equal(fsm.CodeTime()) {
+			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Input {
 				l[f.Path] = ""
 			}
 		}

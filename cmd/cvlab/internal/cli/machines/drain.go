@@ -3,18 +3,17 @@ package machines
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -97,14 +96,13 @@ func fateOf(ctx context.Context, c *client.Client, e api.Unsaved) (fate string, 
 	if err != nil {
 		return withFiles, false
 	}
-	bookkeeping := []string{"system.jsonl", "gang.json", "resume.json", "config.json"}
 	var newest api.RunFile
 	wrote := list.Next != ""
 	for _, f := range list.Files {
-		if strings.HasPrefix(f.Path, ".cvlab") || f.ModifiedAt.Equal(fsm.CodeTime()) {
+		if runs.Bookkeeping(f.Path) || (runs.File{Input: f.Input, Modified: f.ModifiedAt}).LooksSupplied() {
 			continue
 		}
-		wrote = wrote || f.Kind == "other" && !slices.Contains(bookkeeping, f.Path) && !strings.Contains(f.Path, "__pycache__/")
+		wrote = wrote || f.Kind == "other" && f.Path != "config.json" && !strings.Contains(f.Path, "__pycache__/")
 		if f.Kind == "checkpoint" && f.ModifiedAt.After(newest.ModifiedAt) {
 			newest = f
 		}

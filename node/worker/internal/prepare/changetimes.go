@@ -1,0 +1,103 @@
+package prepare
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+)
+
+const (
+	// maxTicks limits how often orderChangeTimes waits for the file system's clock, which commonly
+	// advances every 1 to 4 ms.
+	maxTicks = 50
+	// maxTick limits one such wait.
+	maxTick = 20 * time.Millisecond
+)
+
+// datedEntry is a file or directory whose change time is to be set.
+type datedEntry struct {
+	name     string
+	kind     string // the extension, or "/" for a directory
+	modified time.Time
+	newer    int  // number of newer entries of its kind
+	distinct bool // its change time must exceed those of all older entries
+}
+
+// orderChangeTimes puts the change times in a run directory in the order of the modification
+// times, which renaming and a change of owner have disturbed. Programs find their newest checkpoint
+// with os.path.getctime.
+func orderChangeTimes(run *os.Root) error {
+	var entries []*datedEntry
+	err := fs.WalkDir(run.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return fs.SkipDir // the job cannot list it either
+		}
+		info, err := d.Info()
+		if err != nil {
+			return err
+		}
+		e := &datedEntry{name: name, kind: path.Ext(name), modified: info.ModTime()}
+		if d.IsDir() {
+			e.kind = "/"
+		}
+		entries = append(entries, e)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(entries, func(a, b *datedEntry) int { return a.modified.Compare(b.modified) })
+	chooseDistinct(entries)
+	var last int64
+	for _, e := range entries {
+		if !e.distinct {
+			last = 0
+		}
+		if last, err = touchAfter(run, e.name, last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chooseDistinct marks up to maxTicks of the sorted entries: the newest of each kind, so that many
+// images do not crowd out a few checkpoints. The others may share a change time with a neighbor.
+func chooseDistinct(entries []*datedEntry) {
+	var candidates []*datedEntry
+	seen := map[string]int{}
+	for i, e := range slices.Backward(entries) {
+		if i > 0 && e.modified.After(entries[i-1].modified) {
+			e.newer = seen[e.kind]
+			seen[e.kind]++
+			candidates = append(candidates, e)
+		}
+	}
+	slices.SortStableFunc(candidates, func(a, b *datedEntry) int { return a.newer - b.newer })
+	for _, e := range candidates[:min(len(candidates), maxTicks)] {
+		e.distinct = true
+	}
+}
+
+// touchAfter updates the change time of an entry until it exceeds after, and returns it. Times are
+// in nanoseconds.
+func touchAfter(run *os.Root, name string, after int64) (int64, error) {
+	const interval = 500 * time.Microsecond
+	pause := unix.NsecToTimespec(int64(interval))
+	for waited := time.Duration(0); ; waited += interval {
+		touched := run.Lchown(name, -1, -1) == nil // not every file system supports it
+		info, err := run.Lstat(name)
+		if err != nil {
+			return 0, err
+		}
+		if _, changed := runs.Identity(info); changed > after || !touched || waited >= maxTick {
+			return changed, nil
+		}
+		_ = unix.Nanosleep(&pause, nil) // the kernel's clock, also where Go's is simulated
+	}
+}
