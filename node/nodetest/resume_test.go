@@ -93,6 +93,17 @@ func TestResumeInPlace(t *testing.T) {
 				echo best > best; echo last > part; mv part $CVLAB_CKPT_DIR/last; exit 1`,
 			retries: 1, status: fsm.Completed, origins: "new from1", output: "last\nbest\n",
 		},
+		"files beside the checkpoint copy are inherited": {
+			script: `case $CVLAB_ATTEMPT in
+				1) echo last > part; mv part $CVLAB_CKPT_DIR/last; exit 1;;
+				2) echo final > $(dirname $CVLAB_RESUME_FROM)/final; exit 1;;
+				esac; cat resume/*`,
+			retries: 2, status: fsm.Completed, origins: "new from1 from2", output: "final\nlast\n",
+		},
+		"change times follow modification times": {
+			script:  `[ $CVLAB_ATTEMPT = 2 ] && exec ls -ct e*; for i in 8 9 10 11; do echo x > e$i; touch -d @$((1500000000+i)) e$i; done; exit 1`,
+			retries: 1, status: fsm.Completed, origins: "new from1", output: "e11\ne10\ne9\ne8\n",
+		},
 		"a refusal is followed by a clean start": {
 			script:  `mkdir out || exit 1; echo $CVLAB_ATTEMPT > out/a; [ $CVLAB_ATTEMPT != 1 ] && cat out/a $CVLAB_PREVIOUS_DIR/out/a`,
 			retries: 1, status: fsm.Completed, origins: "new from1 clean", output: "3\n1\n",

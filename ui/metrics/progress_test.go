@@ -63,6 +63,7 @@ func TestProgress(t *testing.T) {
 		{tail: "{'loss': 0.5, 'learning_rate': 5e-05, 'epoch': 1.5}\n 50%|█████     | 240/300 [00:10<00:10, 15it/s]", epochs: 3, want: Progress{Epoch: 2, Epochs: 3, Fraction: 0.5}},
 		{tail: "{'train_runtime': 12.5, 'train_loss': 0.5, 'epoch': 3.0}\n", epochs: 3, want: Progress{Epoch: 3, Epochs: 3, Fraction: 1}},
 		// Unrelated output
+		{tail: "cvlab: Held back: epoch=4-step=500.ckpt\n", epochs: 10, none: true},
 		{tail: "100%|██████████| 170498071/170498071 [00:02<00:00, 63213123.12it/s]\n", none: true},
 		{tail: "Map:  50%|█████     | 5000/10000 [00:02<00:00, 2000 examples/s]", none: true},
 		{tail: "Namespace(batch=32, epoch=100, lr=0.1)\n", epochs: 100, none: true},

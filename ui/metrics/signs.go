@@ -105,6 +105,9 @@ func readSign(line []byte) (s sign, ok bool) {
 	if m := plannedEpochs().FindSubmatch(line); m != nil {
 		return sign{epochs: number(m[1]) + number(m[2]), planned: true}, true
 	}
+	if bytes.HasPrefix(line, []byte("cvlab: ")) { // a note may name a file such as epoch=4.ckpt
+		return s, false
+	}
 	if m := epochTrain().FindSubmatch(line); m != nil {
 		return sign{epoch: number(m[1]), epochs: number(m[2]), fromZero: true, bar: counted{done: float64(number(m[3])), all: float64(number(m[4]))}}, true
 	}

@@ -101,6 +101,7 @@ type grant struct {
 	experiment *fsm.Experiment
 	// privileged is set for the owner and for administrators, who may read every file.
 	privileged   bool
+	derives      bool // the reader is Gate.Shared
 	names        credential.Mask
 	output       credential.Mask
 	text, binary credential.Mask
@@ -113,7 +114,7 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 		return nil, fmt.Errorf("experiment %d: %w", experiment, fs.ErrNotExist)
 	}
 	owner := f.kind != sharedReader && f.user == e.User
-	g := &grant{view: v, experiment: e, privileged: owner || f.admin}
+	g := &grant{view: v, experiment: e, privileged: owner || f.admin, derives: f.kind == sharedReader}
 	if owner && f.kind == jobReader {
 		return g, nil
 	}
@@ -177,7 +178,10 @@ func (g *grant) check(name string) error {
 		}
 	}
 	// The manifest has the names of all inputs, and is compressed, so they cannot be masked.
-	if strings.HasPrefix(name, runs.InputsFile) || name != runs.Output && g.names.Contains([]byte(name)) {
+	if !g.derives && strings.HasPrefix(name, runs.InputsFile) {
+		return g.holdsCredentials(name)
+	}
+	if name != runs.Output && g.names.Contains([]byte(name)) {
 		return g.holdsCredentials(name)
 	}
 	return nil

@@ -1975,6 +1975,7 @@ export interface RolePatch {
 
 export interface RunFile {
   attempt: number;
+  input?: boolean;
   kind: string;
   link?: string;
   modified_at: string;

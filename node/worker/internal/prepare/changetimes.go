@@ -54,14 +54,12 @@ func orderChangeTimes(run *os.Root) error {
 	}
 	slices.SortFunc(entries, func(a, b *datedEntry) int { return a.modified.Compare(b.modified) })
 	chooseDistinct(entries)
-	var last int64
-	for _, e := range entries {
-		if !e.distinct {
-			last = 0
+	for i, e := range entries {
+		var after int64
+		if e.distinct {
+			after = changeTime(run, entries[i-1].name)
 		}
-		if last, err = touchAfter(run, e.name, last); err != nil {
-			return err
-		}
+		touchAfter(run, e.name, after)
 	}
 	return nil
 }
@@ -84,20 +82,23 @@ func chooseDistinct(entries []*datedEntry) {
 	}
 }
 
-// touchAfter updates the change time of an entry until it exceeds after, and returns it. Times are
-// in nanoseconds.
-func touchAfter(run *os.Root, name string, after int64) (int64, error) {
+// touchAfter updates the change time of an entry until it exceeds after. It gives up on a file
+// system that does not support this, or whose clock is too coarse.
+func touchAfter(run *os.Root, name string, after int64) {
 	const interval = 500 * time.Microsecond
 	pause := unix.NsecToTimespec(int64(interval))
-	for waited := time.Duration(0); ; waited += interval {
-		touched := run.Lchown(name, -1, -1) == nil // not every file system supports it
-		info, err := run.Lstat(name)
-		if err != nil {
-			return 0, err
-		}
-		if _, changed := runs.Identity(info); changed > after || !touched || waited >= maxTick {
-			return changed, nil
+	for range maxTick / interval {
+		if run.Lchown(name, -1, -1) != nil || after == 0 || changeTime(run, name) > after {
+			return
 		}
 		_ = unix.Nanosleep(&pause, nil) // the kernel's clock, also where Go's is simulated
 	}
+}
+
+// changeTime returns the change time of an entry in nanoseconds, or 0 if it is unknown.
+func changeTime(run *os.Root, name string) (changed int64) {
+	if info, err := run.Lstat(name); err == nil {
+		_, changed = runs.Identity(info)
+	}
+	return changed
 }
