@@ -17,7 +17,7 @@ func (Classifier) Traits(name string) runs.Traits {
 	}
 	t.Text, t.Stream, t.Group = IsText(name), IsStream(name), Database(name)
 	t.Appended = t.Text && !hasExt(name, ".json") || t.Stream && t.Group == ""
-	t.Checkpoint = !t.Stream && IsCheckpoint(name)
+	t.Checkpoint = !t.Text && IsCheckpoint(name)
 	return t
 }
 

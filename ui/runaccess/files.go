@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
-// List implements Source. It omits files that are denied by name.
+// List implements Source. It omits the input manifest, and files that are denied by name.
 func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
 	g, err := f.grant(run.Experiment)
 	if err != nil {
@@ -26,7 +26,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	length := func() int { return len(page.Files) + len(page.Links) + len(page.Missing) }
 	appendAllowed := func(list, files []runs.File) []runs.File {
 		for _, file := range files {
-			if g.check(file.Path) == nil {
+			if g.check(file.Path) == nil && file.Path != runs.InputsFile {
 				list = append(list, file)
 			} else {
 				hidden = true

@@ -1,14 +1,14 @@
 package model
 
 import (
-	"encoding/json"
+	"bytes"
 	"net"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 )
 
 // What the test assumes about the archive. The durations include a margin.
@@ -35,16 +35,24 @@ func (l *lab) options(m *machine) archive.Options {
 		Who:       func(c net.Conn) string { return c.(*conn).peer },
 		Job:       func(token string) archive.Job { return query(l, token, jobOf) },
 		Resumable: l.predicate((*attempt).resumable),
-		Superseded: func(run runs.Ref) (runs.Ref, bool) {
-			if !l.predicate((*attempt).passed)(run) {
-				return runs.Ref{}, false
-			}
-			return query(l, run.Token.String(), func(a *attempt) runs.Ref { return a.later()[0].run }), true
+		Retired:   l.predicate((*attempt).retired), Classifier: saves.Classifier{},
+		Important: func(id uint64) bool {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return l.experiments[id-1].important
 		},
 	}
 }
 
 func jobOf(a *attempt) archive.Job {
+	job := archive.Job{State: stateOf(a)}
+	if job.State != archive.JobRunning && job.State != archive.JobLost {
+		job.Started, job.Ended = a.started, a.ended
+	}
+	return job
+}
+
+func stateOf(a *attempt) archive.JobState {
 	switch a.outcome {
 	case running:
 		return archive.JobRunning
@@ -64,9 +72,6 @@ func (l *lab) copies(from *machine, a *attempt) int {
 	if err != nil {
 		return 0
 	}
-	if m := l.home(a); m != nil && m.id == a.run.Node {
-		n++
-	}
 	return n
 }
 
@@ -77,20 +82,20 @@ type report struct {
 }
 
 func reportOf(r archive.Restored) report {
-	held := slices.Concat(r.Reverted, r.LeftOut)
+	held := r.HeldBack
 	return report{
-		final: r.Final && len(held) == 0, complete: r.Complete, evidence: len(held) > 0,
+		final: r.Final && len(held) == 0, complete: r.Complete, evidence: r.Evidence.Cause != "",
 		heldBack: held, missing: r.Missing,
 	}
 }
 
 // writeManifest lists the files that an attempt has inherited, as the worker does.
 func (l *lab) writeManifest(a *attempt, inherited tree) {
-	list := []runs.Inherited{}
+	inputs := runs.Inputs{Files: map[string]runs.Input{}}
 	for name, f := range inherited.regular() {
-		list = append(list, runs.Inherited{Path: name, Size: int64(len(f.data)), Modified: f.modified})
+		inputs.Files[name] = runs.Input{Origin: runs.FromAttempt, Size: int64(len(f.data)), Modified: f.modified}
 	}
-	data, err := json.Marshal(list)
-	l.must(err)
-	l.writeFile(filepath.Join(a.dir(), runs.InheritedFile), newFile(data))
+	var data bytes.Buffer
+	l.must(inputs.Write(&data))
+	l.writeFile(filepath.Join(a.dir(), runs.InputsFile), newFile(data.Bytes()))
 }

@@ -158,7 +158,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	describe := func(f runs.File, link string) api.RunFile {
 		return api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
-			Link: link,
+			Link: link, Input: f.Input,
 		}
 	}
 	for _, f := range page.Files {
