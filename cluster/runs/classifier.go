@@ -17,6 +17,7 @@ type Classifier interface {
 // Traits describe a file, judging by its name.
 type Traits struct {
 	Checkpoint bool
+	Occasional bool // it is not written by every save, such as the best model so far
 	Media      bool // an image, video or sound
 	Text       bool
 	Appended   bool // it usually grows at its end

@@ -18,6 +18,7 @@ func (Classifier) Traits(name string) runs.Traits {
 	t.Text, t.Stream, t.Group = IsText(name), IsStream(name), Database(name)
 	t.Appended = t.Text && !hasExt(name, ".json") || t.Stream && t.Group == ""
 	t.Checkpoint = !t.Text && IsCheckpoint(name)
+	t.Occasional = t.Checkpoint && mentions(name, "best")
 	return t
 }
 

@@ -98,12 +98,12 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 	}
 	for _, next := range o.quiet.Entries {
 		delay, limit := next.Modified.Sub(was.Modified), plan.BurstGap+plan.WritingTime(next.Content.Size)
-		if delay < 0 || delay > limit || age >= delay+settle || next.Path == was.Path {
+		if delay < 0 || delay > limit || age >= delay+plan.BurstGap || next.Path == was.Path {
 			continue
 		}
 		t := o.traits(next.Path)
 		note := last.heavy() && !t.Checkpoint && next.Content.Size < plan.LargeFile
-		if !t.Stream && !t.Media && (!note || delay < settle) && !o.followed(l, last, next, delay) {
+		if !t.Stream && !t.Media && !t.Occasional && (!note || max(delay, age) < settle) && !o.followed(l, last, next, delay) {
 			return last.Path
 		}
 	}

@@ -89,7 +89,7 @@ func (l *lab) interrupt(a *attempt) {
 		l.advance(quietAfter)
 		l.put(a, model, l.weights())
 		l.midSave(a)
-		l.advanceUpTo(2 * time.Second)
+		l.advanceUpTo(1500 * time.Millisecond)
 	}
 	l.end(a, how)
 }
@@ -120,16 +120,18 @@ func (l *lab) shed() {
 	}
 }
 
-// deleteRun deletes one attempt of a finished experiment, which must not affect the others.
+// deleteRun deletes the files of a finished experiment, which must not affect the others.
 func (l *lab) deleteRun() {
 	a := pick(l, filter(l.attempts, func(a *attempt) bool { return a.retained() && a.experiment.finished })...)
 	if a == nil {
 		return
 	}
-	l.logf("%v is deleted", a)
-	l.update(func() { a.deleted = true })
-	if m := l.home(a); m != nil {
-		l.must(m.archive.Delete(a.run))
+	for _, a := range a.experiment.attempts {
+		l.logf("%v is deleted", a)
+		l.update(func() { a.deleted = true })
+		if m := l.home(a); m != nil {
+			l.must(m.archive.Delete(a.run))
+		}
 	}
 	for _, m := range l.online() {
 		if _, err := m.archive.DeleteCopies(l.t.Context()); err != nil {

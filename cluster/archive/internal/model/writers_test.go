@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -240,7 +241,7 @@ func (l *lab) publish(a *attempt) {
 	l.must(err)
 	seq := a.checkpoint.Seq + 1
 	l.must(p.Keep(seq, data))
-	l.setTime(filepath.Join(p.Records, filepath.Base(archive.ManifestPath(seq))), time.Now(), 0)
+	l.setTime(filepath.Join(p.Records, filepath.Base(publish.ManifestPath(seq))), time.Now(), 0)
 	l.must(p.DropReplaced(seq, m.Size()))
 	a.published = a.last().tree[published]
 	a.checkpoint = fsm.Checkpoint{

@@ -18,7 +18,7 @@ func (s *Service) keepSpace(ctx context.Context) error {
 	warned := false
 	for ctx.Err() == nil {
 		begun := time.Now()
-		full, err := s.makeRoom(ctx)
+		full, err := s.makeRoom(ctx, warned)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, peer.ErrBusy) {
 			s.Logger.Warn("could not free space in the archive", "error", err)
 		}
@@ -37,7 +37,7 @@ func (s *Service) keepSpace(ctx context.Context) error {
 
 // makeRoom frees garbage first, then unneeded code, then surplus copies, and then one tier after
 // the other. It reports whether the archive is still over its limit.
-func (s *Service) makeRoom(ctx context.Context) (full bool, err error) {
+func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err error) {
 	if err := s.Catalog.Recreate(); err != nil {
 		return false, err
 	}
@@ -45,7 +45,7 @@ func (s *Service) makeRoom(ctx context.Context) (full bool, err error) {
 	if excess > 0 {
 		var trees int
 		trees, err = s.Trees.Evict()
-		prune = prune || trees > 0
+		prune = prune || trees > 0 || !wasFull
 	}
 	for below := plan.Bulk; ctx.Err() == nil; {
 		if prune {

@@ -203,7 +203,16 @@ func (c *choice) listed(ctx context.Context) (*snapshot.Snapshot, error) {
 		entries = append(entries, e)
 	}
 	s := snapshot.Snapshot{Run: c.run, Shape: c.final.Shape, Ended: all.Ended && all.Listing.Source == c.run.Node && !all.Partly}
-	return s.With(entries...), nil
+	saved := func(e store.Entry) bool {
+		return !runs.Bookkeeping(e.Path) && !c.Catalog.Classifier.Traits(e.Path).Appended
+	}
+	switch { // tails alone are no state, and would hide the files of an earlier attempt
+	case s.Ended || slices.ContainsFunc(entries, saved):
+		return s.With(entries...), nil
+	case len(c.view.Machines) >= c.Topo.Members():
+		return nil, fs.ErrNotExist
+	}
+	return nil, peer.ErrAway
 }
 
 func (c *choice) lacks(e store.Entry) bool {

@@ -193,7 +193,8 @@ func (w *writer) copyWhole(ctx context.Context, f *file, source runs.Content, to
 	return cmp.Or(err, errDiffers)
 }
 
-// copyChunks writes the chunks that are in this machine's store, and fetches the others.
+// copyChunks writes the chunks that are in this machine's store, and fetches the others. It stores
+// those too if there is room, where the new attempt's first snapshot and further restores find them.
 func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination) error {
 	var nodes []string
 	for _, m := range w.view.Holders(c) {
@@ -222,6 +223,8 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 			return err
 		})
 	}
+	pins := w.Catalog.Store.Pin()
+	defer pins.Release()
 	for spans := range slices.Chunk(store.Spans(parts), chunksAtOnce) {
 		q := peer.Request{Experiment: w.run.Experiment, Content: c}
 		for _, span := range spans {
@@ -232,7 +235,10 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 			}
 		}
 		if progress.Report(ctx, read.Timeout); len(q.Spans) > 0 {
-			err = fetch(q, func(i int, _ store.Chunk, data []byte) error {
+			err = fetch(q, func(i int, chunk store.Chunk, data []byte) error {
+				if w.Space.Take(int64(len(chunk.Stored)), plan.Bulk) {
+					_ = w.Catalog.Store.Put(pins, chunk) // only saves a later transfer
+				}
 				_, err := to.WriteAt(data, q.Spans[i].Offset)
 				return err
 			})
