@@ -246,3 +246,17 @@ func TestRebootKeepsTheLastCheckpoint(t *testing.T) {
 		t.Errorf("it resumed from %q, want the last checkpoint", got)
 	}
 }
+
+func TestARetryGetsChangesToTheShippedCode(t *testing.T) {
+	t.Parallel()
+	l := newSharedLab(t, 24)
+	code := ship(t, l.Client(), "", map[string]string{"cfg": "old\n", "todo": "x\n"})
+	id := l.submit("ana", `case $CVLAB_ATTEMPT in
+		1) cp -p cfg copy; echo new > cfg; touch -r copy cfg; rm todo; exit 1;;
+		2) exit 1;;
+		esac; cat * > ../seen`, api.AddRequest{GPUs: new(0), Retries: new(2), Code: code})
+	l.WaitStatus(id, fsm.Completed)
+	if got := l.file(client.FilesQuery{ID: id}, "seen"); got != "new\nold\n" {
+		t.Errorf("the third attempt saw %q", got)
+	}
+}
