@@ -29,6 +29,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
@@ -53,6 +54,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/results"
 	"github.com/deveronica/cvlab/node/internal/runfiles"
 	"github.com/deveronica/cvlab/node/internal/shortage"
+	"github.com/deveronica/cvlab/node/internal/staging"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/systemd"
@@ -91,6 +93,7 @@ type Node struct {
 	runner  *executor.Runner
 	found   []executor.Found
 	archive *archive.Archive
+	saves   saves.Watch
 	peers   *peer.Client
 	api     *server.Server
 	front   *httpserver.Server
@@ -134,7 +137,7 @@ func New(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{o: o, ready: make(chan struct{}), rejoin: make(chan *Rejoin, 1), left: make(chan struct{}, 1), peerList: membership.NewPeerList(), shortages: &shortage.Log{}}
 	n.hosts = hostnames.New(hostname, append([]string{o.Advertise, o.Name}, o.AllowedHosts...)...)
 	for _, step := range []func(context.Context) error{
-		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.openArchive, n.openHandlers, n.shareData,
+		n.openData, n.openPorts, n.openMachine, n.openExecutor, n.openCluster, n.selectRuns, n.openArchive, n.openHandlers, n.shareData,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.closers.closeAll())
@@ -291,6 +294,16 @@ func (n *Node) openCluster(ctx context.Context) error {
 	return nil
 }
 
+// selectRuns ensures that the runs on disk are those of the node's cluster.
+func (n *Node) selectRuns(context.Context) error {
+	// A replaced cluster had no experiments, and unsettled attempts may still use their directories.
+	takeOver := n.o.Replace || len(n.found) > 0
+	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), takeOver); err != nil {
+		return fmt.Errorf("separate this cluster's runs from those of other clusters: %w; fix that, or choose another directory with --data", err)
+	}
+	return nil
+}
+
 func (n *Node) openHandlers(context.Context) error {
 	logger := n.o.Logger
 	dial := func(ctx context.Context, id string) (net.Conn, error) { return n.member.DialPeer(ctx, id, "peer") }
@@ -367,15 +380,19 @@ func (n *Node) Run(ctx context.Context) error {
 		Self: n.member.ID(), Capacity: n.capacity, View: n.member.State().View, Runner: n.runner, Shortages: n.shortages, ShmDir: n.o.ShmDir,
 		Logger: n.o.Logger.With("component", "resources"),
 	})
+	staged := &staging.Area{
+		Archive: n.archive, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit,
+		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.Disk.FloorOn, Logger: n.o.Logger.With("component", "staging"),
+	}
 	w := worker.New(worker.Options{
-		Checkpoints: n.archive, Saved: n.archive.Saved, Progress: n.charts.Here,
+		Checkpoints: staged, Unfinished: staged.Measure, Saved: n.saves.Saved, Progress: n.charts.Here,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: n.archive, Trees: n.travel,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
@@ -431,8 +448,9 @@ func (n *Node) Run(ctx context.Context) error {
 			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
+			{"staging", staged.Run},
 			{"disk guard", diskGuard.Run},
-			{"keep times", (&runfiles.Expirer{Member: n.member, Logger: n.o.Logger.With("component", "files")}).Run},
+			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},

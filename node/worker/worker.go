@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -88,7 +88,7 @@ type Options struct {
 	Checkpoints prepare.Checkpoints
 	// Saved reports on the checkpoints in the directory of a running job. If nil, only published
 	// checkpoints allow a pause.
-	Saved func(runs.Ref) archive.Saved
+	Saved func(runs.Ref) saves.Saved
 	// Progress returns how far the running experiments are, by ID. It may be nil.
 	Progress func() map[uint64]metrics.Progress
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody
@@ -96,6 +96,8 @@ type Options struct {
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results
 	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
+	// Unfinished is called before an end is reported that another attempt may follow. It may be nil.
+	Unfinished func(ctx context.Context, token fsm.Token)
 	// GPUFault returns the fault of one of these GPUs, or zero if they work. It may be nil.
 	GPUFault func(uuids []string) message.Message
 	// Shortages explains failures that a lack of memory or disk space caused. It may be nil.

@@ -2,17 +2,15 @@ package results
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -121,11 +119,11 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 // record reads the beginning and the end of an attempt's output, and its metrics.
 func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker metrics.Tracker) (*recording, error) {
 	output := said{tracker: tracker}
-	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the output of attempt %d: %w", a.Number, err)
 	}
 	logged, err := c.Metrics(ctx, curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the metrics of attempt %d: %w", a.Number, err)
 	}
 	logged.Series = slices.DeleteFunc(logged.Series, func(s api.MetricSeries) bool { return s.File == curves.SystemFile })
@@ -137,14 +135,14 @@ func (c *Charts) savedLate(ctx context.Context, a *fsm.Attempt) (bool, error) {
 	half := a.StartedAt.Add(a.EndedAt.Sub(a.StartedAt) / 2)
 	for after, more := "", true; more; more = after != "" {
 		page, err := c.Files.List(ctx, runs.Of(a), after, 10_000)
-		if errors.Is(err, fs.ErrNotExist) {
+		if isGone(err) {
 			break
 		}
 		if err != nil {
 			return false, fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
 		if slices.ContainsFunc(page.Files, func(f runs.File) bool {
-			return archive.MayResume(f.Path) && (f.Modified.After(half) || a.Class == fsm.ClassPaused)
+			return saves.MayResume(f.Path) && (f.Modified.After(half) || a.Class == fsm.ClassPaused)
 		}) {
 			return true, nil
 		}

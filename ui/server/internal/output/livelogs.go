@@ -139,6 +139,8 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 				return err
 			}
 			continue
+		case errors.Is(err, runs.ErrLost):
+			return l.note(message.Within(err))
 		case err != nil:
 			if misses++; misses < 3 && !errors.Is(err, fs.ErrNotExist) {
 				if err := l.pause(ctx, followPause); err != nil {
@@ -265,7 +267,12 @@ func (l *liveLogs) begin(view fsm.View, e *fsm.Experiment) error {
 	if first || a == nil {
 		return nil
 	}
-	return l.note(message.New("api.attempt_begins", "attempt", l.attempt, "node", present.New(view).NodeName(a.Node)))
+	node := present.New(view).NodeName(a.Node)
+	if refusal := view.Refusal(a); refusal != nil {
+		why := message.New("resume.clean_refused", "attempt", refusal.Number)
+		return l.note(message.New("resume.starting_over", "attempt", l.attempt, "node", node, "why", why))
+	}
+	return l.note(message.New("api.attempt_begins", "attempt", l.attempt, "node", node))
 }
 
 // waiting tells once why it waits.
