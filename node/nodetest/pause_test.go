@@ -141,7 +141,7 @@ func TestPauseSurvivesATornSave(t *testing.T) {
 	l.open(long, "save")
 	l.WaitStatus(short, fsm.Completed)
 	l.complete(long, fsm.ClassPaused)
-	if got := l.Output(long); got != `{"step": 7}` {
+	if got := l.Output(long); !strings.Contains(got, "Held back: checkpoint.json") || !strings.HasSuffix(got, "\n"+`{"step": 7}`) {
 		t.Errorf("it resumed from %q", got)
 	}
 	t.Logf("the paused attempt left %q", l.file(client.FilesQuery{ID: long, Attempt: 1}, "checkpoint.json"))
