@@ -73,7 +73,7 @@ func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
 // movedOn reports whether the job has left a damaged file behind and saved again since.
 func (l *look) movedOn(damaged file) bool {
 	return slices.ContainsFunc(l.saves, func(f file) bool {
-		return f.written.Sub(damaged.written) > plan.BurstGap+plan.WritingTime(f.size()) && (f.heavy() || !damaged.heavy())
+		return !f.touched && f.written.Sub(damaged.written) > plan.BurstGap+plan.WritingTime(f.size()) && (f.heavy() || !damaged.heavy())
 	})
 }
 
@@ -83,12 +83,15 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 	if name := o.madeRoom(l); name != "" || len(l.saves) == 0 {
 		return name
 	}
-	last := l.saves[max(0, slices.IndexFunc(l.saves, file.heavy))]
+	last := l.saves[max(0, slices.IndexFunc(l.saves, func(f file) bool { return f.heavy() && !f.touched }))]
+	if last.touched {
+		return ""
+	}
 	age := l.at.Sub(last.written)
 	was, known := o.predecessor(last.Path)
 	if !known {
 		_, oldDir := o.quiet.Shape.Dirs[path.Dir(last.Path)]
-		if several := len(l.saves) > 1 || !oldDir && path.Dir(last.Path) != "."; several && age < quiet {
+		if several := len(l.saves) > 1 && !l.saves[1].touched || !oldDir && path.Dir(last.Path) != "."; several && age < quiet {
 			return last.Path
 		}
 		return ""

@@ -27,7 +27,8 @@ const (
 type file struct {
 	rundir.File
 	runs.Traits
-	probe // zero unless the file differs from the quiet snapshot
+	touched bool // it differs from the quiet snapshot, but not in size or modification time
+	probe        // zero unless the file differs from the quiet snapshot
 }
 
 // probe is what opening a changed file has revealed.
@@ -117,6 +118,8 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 	probed := map[bool]int{}
 	for _, i := range changed {
 		f := &l.all[i]
+		was, _ := o.quiet.Entry(f.Path)
+		f.touched = was.Content.Size == f.size() && was.Modified.Equal(f.Modified())
 		inherited := f.Stamp.Changed().Before(job.Started) && l.tree.Inputs.Inherited(f.Path, f.size(), f.Modified())
 		if probed[f.Media]++; probed[f.Media] <= maxProbed && !inherited {
 			o.examine(dir, f, l.at, job.State == Running)
@@ -125,6 +128,9 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 			l.saves = append(l.saves, *f)
 		}
 	}
+	// A new owner or hard link changes only the change time, so that never makes the latest write.
+	touched := slices.DeleteFunc(slices.Clone(l.saves), func(f file) bool { return !f.touched })
+	l.saves = append(slices.DeleteFunc(l.saves, func(f file) bool { return f.touched }), touched...)
 	for _, e := range o.quiet.Entries {
 		if _, found := l.file(e.Path); !found {
 			l.removed = append(l.removed, e)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
@@ -35,6 +36,8 @@ type Holdings struct {
 	claimed map[store.Content]bool    // retained in the store
 	places  map[store.Content][]place // in run directories, the newest attempt first
 	final   map[store.Content]bool    // listed by a final snapshot
+	// opened caches lists of chunks, because another machine opens a file for every megabyte.
+	opened sync.Map
 }
 
 // place is a file in a run directory that had some content when a snapshot was taken.
@@ -205,10 +208,27 @@ func (h *Holdings) Open(content store.Content) (runs.Content, error) {
 	if f := h.OpenPlain(content); f != nil {
 		return f.Section, nil
 	}
-	if h.claimed[content] || content.Size == 0 {
-		return h.catalog.Store.Read(content)
+	s := h.catalog.Store
+	key := opened{content, s.Lost()}
+	if f, ok := h.opened.Load(key); ok {
+		return f.(*store.File).Reopen(), nil
 	}
-	return nil, store.ErrMissing
+	pins := s.Pin()
+	defer pins.Release()
+	if content.Size > 0 && !h.claimed[content] || !s.Has(content, pins) {
+		return nil, store.ErrMissing
+	}
+	f, err := s.Read(content)
+	if err == nil && content.List {
+		h.opened.Store(key, f.Reopen())
+	}
+	return f, err
+}
+
+// opened identifies content that was whole when the store had lost that many chunks.
+type opened struct {
+	content store.Content
+	lost    int64
 }
 
 // Chunks returns some chunks of a content, ready to be sent. It prefers a file in a run directory,

@@ -142,7 +142,7 @@ func (l *lab) checkListing(a *attempt, page runs.Page, errs map[string]error) {
 		switch {
 		case l.damaged(f) > 0 && (present || missing): // the archive may not know yet
 		case err == nil && (!present || missing):
-			l.violate("1: a readable file is not listed", "%v %s", a, name)
+			l.violate("1: a readable file is not listed", "%v %s: %+v", a, name, page)
 		case err == nil:
 		case !missing || errors.Is(err, fs.ErrNotExist):
 			l.violate("5: a missing file is not named", "%v %s: %v", a, name, err)

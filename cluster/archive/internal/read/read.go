@@ -25,8 +25,8 @@ type Reader struct {
 	Local *Local
 }
 
-// Open implements Archive.Open.
-func (rd *Reader) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
+// open returns the best version of a file that any machine has.
+func (rd *Reader) open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
 	if !store.ValidPath(path) {
 		return nil, fmt.Errorf("open %.200q: %w: not a path inside a run directory", path, fs.ErrInvalid)
 	}
@@ -36,6 +36,8 @@ func (rd *Reader) Open(ctx context.Context, run runs.Ref, path string) (*runs.Re
 		f, err := rd.OpenAt(ctx, node, run, path)
 		if errors.Is(err, runs.ErrNotRegular) || errors.Is(err, peer.ErrAbsent) {
 			refused = err
+		} else if errors.Is(err, store.ErrDamaged) {
+			refused = peer.ErrAbsent
 		}
 		if err != nil {
 			return errors.Is(err, runs.ErrNotRegular), err

@@ -36,6 +36,9 @@ func (s *Store) Read(c Content) (*File, error) {
 	return f, nil
 }
 
+// Reopen returns an independent reader of the same content.
+func (f *File) Reopen() *File { return &File{get: f.get, parts: f.parts, ends: f.ends, held: -1} }
+
 // Parts gives the chunks of some content, in order.
 func (s *Store) Parts(c Content) ([]Part, error) {
 	if c.Size == 0 {
