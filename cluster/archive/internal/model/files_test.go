@@ -102,6 +102,11 @@ func (l *lab) checkFiles(a *attempt) {
 		if (err != nil || !bytes.Equal(data, f.data)) && l.due(a, name) && l.awaitRedial() {
 			data, err = l.read(from, a, name)
 		}
+		if err == nil && isLog(name) && !l.due(a, name) && a.wrote(name, data) {
+if page, _ := l.list(from, a); listed(page.Missing, name, f) {
+continue // its tail has survived, and its end is reported as missing
+}
+		}
 		errs[name] = err
 		switch {
 		case err == nil && bytes.Equal(data, f.data):
@@ -137,8 +142,9 @@ func (l *lab) checkFiles(a *attempt) {
 
 // checkListing compares a listing with the errors from reading each file.
 func (l *lab) checkListing(a *attempt, page runs.Page, errs map[string]error) {
-	for name, f := range a.results().regular() {
-		err, present, missing := errs[name], listed(page.Files, name, f), listed(page.Missing, name, f)
+	for name, err := range errs {
+		f := a.last().tree[name]
+		present, missing := listed(page.Files, name, f), listed(page.Missing, name, f)
 		switch {
 		case l.damaged(f) > 0 && (present || missing): // the archive may not know yet
 		case err == nil && (!present || missing):

@@ -74,9 +74,9 @@ type Request struct {
 type Listing struct {
 	Files []runs.File `json:"files"` // sorted by path
 	Links []runs.Link `json:"links,omitempty"`
-	// Absent has the files whose content is not on that machine. Those in HandedOn may be gone.
+	// Absent has the files whose content is not on that machine. Those in Replaced are no loss.
 	Absent   []runs.File `json:"absent,omitempty"`
-	HandedOn []string    `json:"handed_on,omitempty"`
+	Replaced []string    `json:"replaced,omitempty"`
 	// Omitted has a sentence for what is not kept, such as links and pipes; at most 100.
 	Omitted []string `json:"omitted,omitempty"`
 	// Source is the ID of the machine whose files these are: the run's own, or one that has a copy.

@@ -57,7 +57,7 @@ func (lr *Local) openCopy(run runs.Ref, name string) (*runs.Reader, error) {
 			found = copied(runs.File{Path: name, Size: e.Content.Size, Modified: e.Modified, Final: k.best.Ended}, content)
 			break
 		}
-		if !k.best.IsHandedOn(name) {
+		if !k.best.Replaced(e, k.Snapshots) {
 			err = peer.ErrAbsent
 		}
 	}
@@ -97,9 +97,12 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 		}
 	}
 	holds, _ := k.Check(ctx, store.Contents(entries))
-	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted, HandedOn: k.best.HandedOn}
+	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted}
 	all, here := map[string]runs.File{}, map[string]bool{}
 	for i, e := range entries {
+		if k.best.Replaced(e, k.Snapshots) {
+			l.Replaced = append(l.Replaced, e.Path)
+		}
 		if !here[e.Path] {
 			all[e.Path] = runs.File{Path: e.Path, Size: e.Content.Size, Modified: e.Modified, Final: k.best.Ended}
 			here[e.Path] = holds[i].Counts() || e.Content.Size == 0

@@ -96,7 +96,7 @@ func complete(l *peer.Listing, found map[string][]runs.File) {
 			l.Files = append(l.Files, f)
 			return true
 		}
-		_, replaced := slices.BinarySearch(l.HandedOn, f.Path)
+		_, replaced := slices.BinarySearch(l.Replaced, f.Path)
 		return replaced
 	})
 	for _, versions := range found {

@@ -16,9 +16,9 @@ const (
 	// While no machine comes or goes, one round is skipped per experimentsPerRound experiments.
 	experimentsPerRound = 2000
 	mostSkipped         = 19
-	// spotChecks is how many unchanged experiments a round reconciles anyway, in turn, because users
-	// can remove files from run directories without the catalog noticing.
-	spotChecks = 4
+	// Every spotCheckRounds rounds, spotChecks unchanged experiments are reconciled in turn, because
+	// users can remove files from run directories without the catalog noticing.
+	spotChecks, spotCheckRounds = 50, 10
 )
 
 // settled describes the cluster when an experiment last needed nothing that this machine could do.
@@ -31,7 +31,7 @@ type settled struct {
 func (s *Service) repair(ctx context.Context) error {
 	done, turn, skip := map[uint64]settled{}, 0, 0
 	var machines string
-	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, s.Patience/60) {
+	for rounds := 0; ctx.Err() == nil; _ = backoff.Sleep(ctx, s.Patience/60) {
 		present, awake := s.Topo.Machines()
 		if skip--; skip >= 0 && machines == fmt.Sprint(present, awake) {
 			continue
@@ -42,9 +42,11 @@ func (s *Service) repair(ctx context.Context) error {
 		}
 		experiments := s.Catalog.Experiments()
 		machines, skip = fmt.Sprint(present, awake), min(len(experiments)/experimentsPerRound, mostSkipped)
-		for range min(spotChecks, len(experiments)) {
-			turn++
-			delete(done, experiments[turn%len(experiments)])
+		if rounds++; rounds%spotCheckRounds == 0 {
+			for range min(spotChecks, len(experiments)) {
+				turn++
+				delete(done, experiments[turn%len(experiments)])
+			}
 		}
 		r := s.askVersions(ctx, experiments, present, awake)
 		s.repairTrees(ctx, r)

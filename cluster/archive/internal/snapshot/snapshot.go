@@ -155,6 +155,15 @@ func (s *Snapshot) IsHandedOn(name string) bool {
 	return found
 }
 
+// Replaced reports whether the job itself has replaced or deleted a file that was handed on, judging
+// by all snapshots of the experiment. If its content is gone, that is no loss.
+func (s *Snapshot) Replaced(e store.Entry, all []*Snapshot) bool {
+	return s.IsHandedOn(e.Path) && Best(all, s.Successor, Final).Checked() && !slices.ContainsFunc(all, func(other *Snapshot) bool {
+		there, _ := other.Entry(e.Path)
+		return other.Ended && other.Run.Attempt > s.Run.Attempt && there.Content == e.Content && !other.IsHandedOn(e.Path)
+	})
+}
+
 // With returns a copy in which entries are added or replaced. The caller may modify its entries.
 func (s *Snapshot) With(entries ...store.Entry) *Snapshot {
 	next := *s

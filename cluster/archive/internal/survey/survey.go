@@ -220,7 +220,7 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	}
 	for _, e := range s.Entries {
 		if e.Content.Size > 0 && !strings.HasPrefix(e.Path, snapshot.KeptPrefix) {
-			if n := len(v.Holders(e.Content)); n > 0 || !s.IsHandedOn(e.Path) {
+			if n := len(v.Holders(e.Content)); n > 0 || !s.Replaced(e, v.Snapshots) {
 				copies = min(copies, n)
 			}
 		}
