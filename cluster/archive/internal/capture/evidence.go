@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -80,7 +81,7 @@ func (l *look) movedOn(damaged file) bool {
 // unfinished returns a file of a burst of writes that is not over, or "". The previous save shows
 // what belongs to a burst. Without one, a burst of several writes lasts until a pause of quiet.
 func (o *observer) unfinished(l *look, quiet time.Duration) string {
-	if name := o.madeRoom(l); name != "" || len(l.saves) == 0 {
+	if name := cmp.Or(o.madeRoom(l), o.madeDir(l)); name != "" || len(l.saves) == 0 {
 		return name
 	}
 	last := l.saves[max(0, slices.IndexFunc(l.saves, func(f file) bool { return f.heavy() && !f.touched }))]
@@ -115,12 +116,29 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 
 // madeRoom returns a checkpoint that the job has just deleted without leaving another, or "".
 func (o *observer) madeRoom(l *look) string {
-	if l.at.Sub(l.removedAt) >= plan.BurstGap || slices.ContainsFunc(l.all, func(f file) bool { return f.Checkpoint }) {
+	if l.at.Sub(l.reshaped) >= plan.BurstGap || slices.ContainsFunc(l.all, func(f file) bool { return f.Checkpoint }) {
 		return ""
 	}
 	for _, e := range l.removed {
 		if o.traits(e.Path).Checkpoint {
 			return e.Path
+		}
+	}
+	return ""
+}
+
+// madeDir returns a numbered directory that the job has just created and not yet filled, or "".
+func (o *observer) madeDir(l *look) string {
+	if l.at.Sub(l.reshaped) >= staysOpen || len(l.saves) > 0 {
+		return ""
+	}
+	for dir := range l.shape.Dirs {
+		if _, old := o.quiet.Shape.Dirs[dir]; old || series(path.Base(dir)) == path.Base(dir) {
+			continue
+		}
+		next, _ := slices.BinarySearchFunc(l.tree.Files, dir+"/", func(f rundir.File, name string) int { return strings.Compare(f.Path, name) })
+		if next == len(l.tree.Files) || !strings.HasPrefix(l.tree.Files[next].Path, dir+"/") {
+			return dir
 		}
 	}
 	return ""

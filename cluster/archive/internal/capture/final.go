@@ -48,6 +48,9 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	// Without a manifest, only the removal of the inputs tells them from results with their time.
 	t.Files = slices.DeleteFunc(t.Files, func(f rundir.File) bool { return f.Input && t.Inputs != nil || staged(f.Path) })
 	old, quiet := snapshot.Best(h.Snapshots, run, snapshot.Final), snapshot.Best(h.Snapshots, run, snapshot.Quiet)
+	if old.Adopted() {
+		old = &snapshot.Snapshot{}
+	}
 	var v verdict
 	if old.Rev == 0 {
 		if v, err = a.verdictOf(ctx, quiet, job); err != nil {
@@ -71,7 +74,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 			s.Verdict, s.Evidence, s.Damaged = released.Verdict, runs.Evidence{}, nil
 		}
 	}
-	if old.Checked() || old.Ended && old.At.IsZero() {
+	if old.Ended {
 		s = snapshot.Merge(old, s)
 	}
 	if old.Checked() && slices.EqualFunc(old.Entries, s.Entries, sameFile) {
@@ -111,7 +114,7 @@ func (a *Archiver) verdictOf(ctx context.Context, quiet *snapshot.Snapshot, job 
 func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snapshot.Snapshot, job Job, v *verdict) (entries []store.Entry, failed error) {
 	seen := newObserver(r.files, quiet)
 	for _, f := range t.Files {
-		if e, _ := old.Entry(f.Path); f.Stamp.Matches(e.Stamp) && old.At.IsZero() {
+		if e, _ := old.Entry(f.Path); f.Stamp.Matches(e.Stamp) {
 			entries = append(entries, e)
 			continue
 		}

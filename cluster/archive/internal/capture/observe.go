@@ -56,7 +56,7 @@ type observer struct {
 }
 
 func newObserver(files *rundir.Files, quiet *snapshot.Snapshot) *observer {
-	o := &observer{files: files, quiet: quiet, streams: map[string]bool{}, last: &look{}}
+	o := &observer{files: files, quiet: quiet, streams: map[string]bool{}, last: &look{shape: quiet.Shape}}
 	for _, name := range quiet.Streams {
 		o.streams[name] = true
 	}
@@ -71,9 +71,10 @@ type look struct {
 	all     []file // that a quiet snapshot covers, sorted by path
 	changed []file // those that differ from it, the newest first
 	saves   []file // those of them that are neither streams nor media
-	// removed lists the files of the quiet snapshot that are gone, the last of them since removedAt.
-	removed   []store.Entry
-	removedAt time.Time
+	// removed lists the files of the quiet snapshot that are gone.
+	removed []store.Entry
+	// reshaped is when a look last found a file gone, or other directories or links.
+	reshaped time.Time
 }
 
 // staged reports whether a path is in a directory in which cvlab prepares the inputs of a run.
@@ -90,7 +91,7 @@ func transient(name string) bool {
 
 // look lists the directory and examines the files that have changed.
 func (o *observer) look(ctx context.Context, job Job) (*look, error) {
-	l := &look{at: cmp.Or(job.Ended, time.Now()), removedAt: o.last.removedAt}
+	l := &look{at: cmp.Or(job.Ended, time.Now()), reshaped: o.last.reshaped}
 	var err error
 	if l.tree, err = o.files.Walk(ctx, o.quiet.Run); err != nil {
 		return nil, err
@@ -136,8 +137,8 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 			l.removed = append(l.removed, e)
 		}
 	}
-	if len(l.removed) > len(o.last.removed) {
-		l.removedAt = l.at
+	if len(l.removed) > len(o.last.removed) || !l.shape.Equal(o.last.shape) {
+		l.reshaped = l.at
 	}
 	return l, nil
 }

@@ -97,8 +97,8 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	w.setGrowing(w.run, l.all)
 	w.takePublished(ctx, l.tree)
 
-	urgent := len(l.saves)+len(l.removed) > 0 || !maps.Equal(l.shape.Links, w.quiet.Shape.Links)
-	if w.pending = cmp.Or(w.pending, l.at); len(l.saves) == 0 {
+	urgent := len(l.saves)+len(l.removed) > 0 || !l.shape.Equal(w.quiet.Shape)
+	if w.pending = cmp.Or(w.pending, l.at); !urgent {
 		w.pending = time.Time{}
 	}
 	quiet := w.isQuiet(l)
@@ -128,7 +128,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 // isQuiet reports whether the job is between two saves.
 func (w *watcher) isQuiet(l *look) bool {
 	if len(l.saves) == 0 {
-		return l.at.Sub(l.removedAt) >= settle && w.madeRoom(l) == ""
+		return l.at.Sub(l.reshaped) >= settle && w.unfinished(l, 0) == "" || l.at.Sub(w.pending) >= otherFilesWait
 	}
 	waited, writing := l.at.Sub(w.pending), map[bool]bool{}
 	overdue := waited >= otherFilesWait

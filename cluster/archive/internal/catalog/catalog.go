@@ -268,6 +268,12 @@ func (c *Catalog) Own(run runs.Ref) error {
 		return nil
 	}
 	data, err := json.Marshal(run)
+	for _, other := range c.Runs(run.Experiment) {
+		// After a restore from a backup, a new run may take the directory of a forgotten one.
+		if other.Run.Attempt == run.Attempt && other.Run.Token != run.Token {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(c.runDir(other.Run), originFile)))
+		}
+	}
 	if err = errors.Join(err, os.MkdirAll(c.runDir(run), 0o700)); err == nil {
 		err = atomicfile.WriteCached(filepath.Join(c.runDir(run), originFile), data, 0o600)
 	}

@@ -140,6 +140,9 @@ func (a *attempt) hasOriginal(name string) bool {
 // record adds the state in which name is f, or is deleted if f is nil.
 func (a *attempt) record(name string, f *file) {
 	t := maps.Clone(a.last().tree)
+	if f != nil {
+		delete(t, path.Dir(name)) // no longer an empty directory
+	}
 	if t[name] = f; f == nil {
 		delete(t, name)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -101,7 +102,7 @@ func (p *Pool) With(ctx context.Context, node string, ask func(*Link) error) err
 			return err
 		}
 		l.Close()
-		if !used || errors.Is(err, ErrUsedUp) {
+		if !used || errors.Is(err, ErrUsedUp) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 	}

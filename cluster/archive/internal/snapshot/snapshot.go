@@ -5,6 +5,7 @@ package snapshot
 import (
 	"cmp"
 	"io/fs"
+	"maps"
 	"path"
 	"reflect"
 	"slices"
@@ -55,6 +56,11 @@ type Snapshot struct {
 type Shape struct {
 	Links map[string]string  `json:"links,omitempty"` // targets as the job wrote them
 	Dirs  map[string]DirInfo `json:"dirs,omitempty"`
+}
+
+// Equal reports whether two shapes have the same links and directories, whatever their times.
+func (s Shape) Equal(other Shape) bool {
+	return maps.Equal(s.Links, other.Links) && maps.EqualFunc(s.Dirs, other.Dirs, func(a, b DirInfo) bool { return a.Mode == b.Mode })
 }
 
 // DirInfo describes a directory.
@@ -108,6 +114,9 @@ func (s *Snapshot) Label() Label {
 // Checked reports whether the run's machine took this snapshot of the final directory and examined
 // it. Other final snapshots come from older binaries, or list what had arrived when a machine died.
 func (s *Snapshot) Checked() bool { return s.Ended && (s.Verdict != nil || s.Evidence.Cause != "") }
+
+// Adopted reports whether another machine has made this final snapshot of what had arrived there.
+func (s *Snapshot) Adopted() bool { return s.Ended && !s.At.IsZero() }
 
 // Compare orders the snapshots of a run, the most authoritative last.
 func Compare(a, b *Snapshot) int {
