@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/needs"
@@ -38,7 +39,7 @@ func TestDamagedArchiveOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.catalog.writeRecord(&record{Run: m.run, Rev: 1}); err != nil {
+	if err := m.catalog.Put(&snapshot.Snapshot{Run: m.run, Rev: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Archive.Close(); err != nil {
@@ -133,7 +134,7 @@ func TestArchiveIsPutAsideAndFilledAgain(t *testing.T) {
 	}
 	keeper.start()
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
-	asides, err := filepath.Glob(filepath.Join(keeper.dir, "archive"+asideMark+"*"))
+	asides, err := filepath.Glob(filepath.Join(keeper.dir, "archive.damaged-*"))
 	if err != nil || len(asides) != 1 {
 		t.Fatal(asides, err)
 	}
@@ -151,7 +152,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 	m.write(t, "model.bin", weights)
 	l.finish(m.run)
 	until(t, "the end", func() error {
-		if !keeper.catalog.revOf(m.run).Ended {
+		if !keeper.hasFinal(m.run) {
 			return errors.New("not ended")
 		}
 		return keeper.copied(m.run, "model.bin", weights)
@@ -173,7 +174,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 	if _, err := keeper.store.Scrub(0); err != nil {
 		t.Fatal(err)
 	}
-	keeper.catalog.checkAll(t.Context())
+	must(t, keeper.catalog.Update(m.run.Experiment, nil, nil))
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 	if err := fmt.Errorf("still lost: %d", keeper.store.Lost()); keeper.store.Lost() == 0 {
 		t.Error(err)
@@ -215,7 +216,7 @@ func TestRemovedArchiveIsMadeAgain(t *testing.T) {
 	until(t, "a new file", func() error { return keeper.copied(m.run, "model.pt", string(noise(1, 100_000))) })
 	l.finish(m.run)
 	until(t, "all that it wrote", func() error {
-		if n, err := m.Copies(t.Context(), m.run); err != nil || n != 1 {
+		if n, err := m.Copies(t.Context(), m.run); err != nil || n != 2 {
 			return fmt.Errorf("%d copies, %w", n, err)
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -34,7 +35,7 @@ func benchmarkCopy(b *testing.B, published bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer running.Wait()
 	defer cancel()
-	end := func(dir string, c func(*mesh.Mesh) Cluster) (*Archive, *mesh.Mesh) {
+	end := func(dir string, c func(*mesh.Mesh) Cluster) (*machine, *mesh.Mesh) {
 		id, _, err := mesh.LoadOrCreateIdentity(filepath.Join(dir, "key"))
 		if err != nil {
 			b.Fatal(err)
@@ -46,14 +47,15 @@ func benchmarkCopy(b *testing.B, published bool) {
 		a, err := New(Options{
 			Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: id.ID(), Logger: slog.New(slog.DiscardHandler),
 			Records: func(token string) string { return filepath.Join(dir, "attempts", token) }, Who: mesh.PeerID, Cluster: c(m),
+			Classifier: saves.Classifier{},
 		})
 		if err != nil {
 			b.Fatal(err)
 		}
 		l := m.Accept(Protocol)
 		running.Go(func() { _ = m.Run(ctx) })
-		running.Go(func() { _ = a.server.serve(ctx, l) })
-		return a, m
+		running.Go(func() { _ = a.server.Run(ctx, l) })
+		return &machine{Archive: a, id: id.ID(), dir: dir}, m
 	}
 	var far *mesh.Mesh
 	dir := b.TempDir()
@@ -69,7 +71,7 @@ func benchmarkCopy(b *testing.B, published bool) {
 	for b.Loop() {
 		b.StopTimer()
 		n++
-		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: uint64(n)}, Experiment: uint64(n), Attempt: 1, Node: here.o.Self}
+		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: uint64(n)}, Experiment: uint64(n), Attempt: 1, Node: here.id}
 		path := filepath.Join(dir, "runs", dirOf(run), "model.bin")
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			b.Fatal(err)
@@ -80,13 +82,14 @@ func benchmarkCopy(b *testing.B, published bool) {
 		before := processorTime()
 		b.StartTimer()
 		if published {
-			if err := publish(b, here, run, "model.bin"); err != nil {
+			if err := publishFile(b, here, run, "model.bin"); err != nil {
 				b.Fatal(err)
 			}
 			publishing += processorTime() - before
 		}
-		o := &ownRun{run: run, done: map[string]uint64{}}
-		if _, err := here.replicator.bring(ctx, o, there.o.Self, true); err != nil || !there.catalog.revOf(run).Ended {
+		final, err := here.service.Archiver.Finalize(ctx, run)
+		must(b, err)
+		if err := here.send(ctx, final, there.id); err != nil || !there.catalog.Summary(run).Ended {
 			b.Fatal(err)
 		}
 		b.StopTimer()
@@ -99,12 +102,12 @@ func benchmarkCopy(b *testing.B, published bool) {
 	b.ReportMetric(publishing.Seconds()/float64(n)*(1<<30)/size, "publishing-cpu-s/GiB")
 }
 
-func publish(b *testing.B, a *Archive, run runs.Ref, path string) error {
-	p := Publisher{Records: a.o.Records(run.Token.String()), Sum: a.SumContent, Turn: func(context.Context) (func(), error) { return func() {}, nil }}
+func publishFile(b *testing.B, a *machine, run runs.Ref, path string) error {
+	p := Publisher{Records: a.options().Records(run.Token.String()), Sum: a.SumContent, Turn: func(context.Context) (func(), error) { return func() {}, nil }}
 	if err := os.MkdirAll(p.Records, 0o755); err != nil {
 		return err
 	}
-	d, err := OpenRunDir(a.o.RunsDir, run)
+	d, err := OpenRunDir(a.options().RunsDir, run)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -20,9 +25,24 @@ func (l *lab) delete(knows ...*machine) {
 	}
 }
 
+// send copies a snapshot and all its content to another machine.
+func (m *machine) send(ctx context.Context, s *snapshot.Snapshot, to string) error {
+	h, err := m.catalog.Load(catalog.Only(s.Run))
+	if err != nil {
+		return err
+	}
+	return m.service.Transport.Send(ctx, to, func(sender *transfer.Sender) error {
+		unread, err := sender.Snapshot(ctx, h, plan.Send{To: &plan.Machine{ID: to}, Snapshot: s, Contents: store.Contents(s.Entries)})
+		if len(unread) > 0 {
+			return store.ErrMissing
+		}
+		return err
+	})
+}
+
 // kept lists the files of a run in a machine's archive.
 func (m *machine) kept(run runs.Ref) []string {
-	found, _ := filepath.Glob(filepath.Join(m.dir, "archive", "runs", keyOf(run), "*"))
+	found, _ := filepath.Glob(filepath.Join(m.dir, "archive", "runs", snapshot.Key(run), "*"))
 	return found
 }
 
@@ -38,14 +58,14 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	l.finish(a.run)
 	for _, m := range []*machine{b, away} {
 		until(t, "the copy on "+m.id, func() error {
-			if !m.catalog.revOf(a.run).Ended {
+			if !m.hasFinal(a.run) {
 				return errors.New("it is not whole")
 			}
 			return nil
 		})
 	}
 	away.stop()
-	before, err := b.catalog.used()
+	before, err := b.store.Size()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,12 +79,12 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 			t.Errorf("%s removed the copies of %d runs, %v; left: %v", m.id, n, err, m.kept(a.run))
 		}
 	}
-	if used, err := b.catalog.used(); err != nil || before-used < int64(len(text)) {
+	if used, err := b.store.Size(); err != nil || before-used < int64(len(text)) {
 		t.Errorf("%d bytes are used on b, before %d, %v", used, before, err)
 	}
 
 	away.start()
-	if err := away.repairer.pass(t.Context(), a.run, "b"); !errors.Is(err, fs.ErrNotExist) {
+	if err := away.send(t.Context(), away.best(a.run, snapshot.Final), "b"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a copy is taken back: %v", err)
 	}
 	if f, err := b.Open(t.Context(), a.run, "last.pt"); !errors.Is(err, fs.ErrNotExist) {

@@ -16,6 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
+	"github.com/deveronica/cvlab/cluster/archive/internal/read"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/needs"
@@ -26,7 +29,7 @@ import (
 const big = 3 << 20
 
 // publishes writes a checkpoint of two files and publishes it, as a worker does.
-func publishes(t *testing.T, o Options, run runs.Ref, sum Summed) fsm.Checkpoint {
+func publishes(t *testing.T, o Options, run runs.Ref, sum publish.Summed) fsm.Checkpoint {
 	t.Helper()
 	dir := filepath.Join(o.RunsDir, dirOf(run), "checkpoints/e1")
 	p := Publisher{Records: o.Records(run.Token.String()), Sum: sum, Turn: func(context.Context) (func(), error) { return func() {}, nil }}
@@ -63,7 +66,7 @@ func TestCheckpointsComeFromWhereTheyAre(t *testing.T) {
 }
 
 // sums returns the checksum function for a manifest version.
-func (m *machine) sums(version int) Summed {
+func (m *machine) sums(version int) publish.Summed {
 	if version == 1 {
 		return SumSHA256
 	}
@@ -73,7 +76,7 @@ func (m *machine) sums(version int) Summed {
 func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
-	k := publishes(t, a.o, a.run, a.sums(version))
+	k := publishes(t, a.options(), a.run, a.sums(version))
 	for _, m := range l.machines {
 		into := filepath.Join(t.TempDir(), "resume")
 		must(t, m.Fetch(t.Context(), k, into))
@@ -83,15 +86,14 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 		}
 	}
 	for name, text := range map[string]string{"model": strings.Repeat("weights ", big/8), "state": "adam"} {
-		until(t, "the copy of "+name, func() error { return b.copied(a.run, KeptPath(3, "checkpoints/e1/"+name), text) })
+		until(t, "the copy of "+name, func() error { return b.copied(a.run, publish.KeptPath(3, "checkpoints/e1/"+name), text) })
 	}
 	if version == 2 { // the copy matches the published content
-		m, err := b.reader.manifestAt(t.Context(), "b", k)
+		m, err := DecodeManifest([]byte(b.read(t, a.run, publish.ManifestPath(3))), k)
 		must(t, err)
-		r, err := b.catalog.readRecord(a.run)
-		must(t, err)
+		r := b.best(a.run, snapshot.Published)
 		for _, f := range m.Files {
-			if e, ok := r.entry(KeptPath(3, f.Path)); !ok || e.Content != (store.Content{Digest: f.Digest, Size: int64(f.Size), List: f.List}) {
+			if e, ok := r.Entry(publish.KeptPath(3, f.Path)); !ok || e.Content != (store.Content{Digest: f.Digest, Size: int64(f.Size), List: f.List}) {
 				t.Errorf("%s was published as %+v and is kept as %+v", f.Path, f, e)
 			}
 		}
@@ -110,14 +112,14 @@ func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
 	l := newLab(t, 2, nil)
 	a, b := l.machines["a"], l.machines["b"]
 	b.stop()
-	k := publishes(t, a.o, a.run, a.SumContent)
-	model := filepath.Join(a.o.RunsDir, dirOf(a.run), "checkpoints/e1/model")
+	k := publishes(t, a.options(), a.run, a.SumContent)
+	model := filepath.Join(a.options().RunsDir, dirOf(a.run), "checkpoints/e1/model")
 	info, err := os.Stat(model)
 	must(t, err)
 	rotten := strings.Repeat("weights ", big/8-1) + "Weights "
 	must(t, errors.Join(os.WriteFile(model, []byte(rotten), 0o644), os.Chtimes(model, info.ModTime(), info.ModTime())))
 	b.start()
-	until(t, "the copy", func() error { return b.copied(a.run, KeptPath(3, "checkpoints/e1/model"), rotten) })
+	until(t, "the copy", func() error { return b.copied(a.run, publish.KeptPath(3, "checkpoints/e1/model"), rotten) })
 	if err := b.Fetch(t.Context(), k, filepath.Join(t.TempDir(), "resume")); !errors.Is(err, ErrDamaged) {
 		t.Errorf("fetched: %v", err)
 	}
@@ -146,8 +148,8 @@ func TestDamagedCheckpointsAreNotTaken(t *testing.T) {
 			a := l.machines["a"]
 			// A run that is never replicated.
 			run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100}, Experiment: 100, Attempt: 1, Node: "a"}
-			k := publishes(t, a.o, run, a.sums(1+len(name)%2))
-			must(t, damage(a.o.Records(run.Token.String()), filepath.Join(a.o.RunsDir, dirOf(run), "checkpoints/e1")))
+			k := publishes(t, a.options(), run, a.sums(1+len(name)%2))
+			must(t, damage(a.options().Records(run.Token.String()), filepath.Join(a.options().RunsDir, dirOf(run), "checkpoints/e1")))
 			for _, m := range l.machines {
 				into := filepath.Join(t.TempDir(), "resume")
 				if err := m.Fetch(t.Context(), k, into); err == nil || errors.Is(err, ErrWrite) {
@@ -200,21 +202,22 @@ func TestSilentMachinesAreGivenUp(t *testing.T) {
 		dial func(ctx context.Context) (net.Conn, error)
 		most time.Duration
 	}{
-		"it is off":          {func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }, dialPatience},
+		"it is off":          {func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }, 3 * time.Second},
 		"it does not listen": {func(context.Context) (net.Conn, error) { return nil, unix.ECONNREFUSED }, 0},
 		"it says nothing": {func(context.Context) (net.Conn, error) {
 			near, far := net.Pipe()
 			var reading sync.WaitGroup
 			reading.Go(func() { _, _ = io.Copy(io.Discard, far) })
 			return near, nil
-		}, readPatience},
+		}, read.Timeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRun(t)
 				o := r.o
 				o.Cluster, o.Patience = silence{dial: c.dial}, time.Minute
-				r.Archive = assemble(o, nil)
+				o.Dir = t.TempDir()
+				r.Archive = openArchive(t, o)
 				k := fsm.Checkpoint{Experiment: 7, Attempt: 2, Token: r.run.Token, Seq: 3, Node: "b", Path: "checkpoints/e1"}
 				began := time.Now()
 				if err := r.Fetch(t.Context(), k, filepath.Join(t.TempDir(), "resume")); err == nil || time.Since(began) != c.most {

@@ -1,11 +1,8 @@
 package archive
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,9 +11,9 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
-	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 )
 
 // A receiver that dies again and again goes on where it was: nothing is sent twice but what was under way.
@@ -79,7 +76,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 	l.finish(m.run)
 	until(t, "the copy", func() error { return keeper.copied(m.run, "model.bin", weights) })
 	until(t, "the end", func() error {
-		if !keeper.catalog.revOf(m.run).Ended {
+		if !keeper.hasFinal(m.run) {
 			return errors.New("not ended")
 		}
 		return nil
@@ -106,7 +103,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 	if got := keeper.read(t, m.run, "model.bin"); got != weights {
 		t.Error("the run's own machine was not asked")
 	}
-	keeper.catalog.checkAll(t.Context())
+	must(t, keeper.catalog.Update(m.run.Experiment, nil, nil))
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "model.bin", weights) })
 }
 
@@ -116,8 +113,14 @@ func TestDamagedRecordComesAgain(t *testing.T) {
 	m, keeper := l.machines["a"], l.machines["b"]
 	m.write(t, "config.yaml", "lr: 1\n")
 	l.finish(m.run)
-	until(t, "the copy", func() error { return keeper.copied(m.run, "config.yaml", "lr: 1\n") })
-	name := filepath.Join(keeper.catalog.runDir(m.run), "record")
+	until(t, "the final copy", func() error {
+		if !keeper.hasFinal(m.run) {
+			return errors.New("not ended")
+		}
+		return nil
+	})
+	keeper.stop()
+	name := filepath.Join(keeper.catalogDir(m.run), "record")
 	data, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -126,26 +129,12 @@ func TestDamagedRecordComesAgain(t *testing.T) {
 	if err := os.WriteFile(name, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keeper.catalog.readRecord(m.run); !errors.Is(err, fs.ErrNotExist) {
+	keeper.start()
+	keeper.best(m.run, snapshot.Final)
+	if _, err := os.Stat(name + ".damaged"); err != nil {
 		t.Errorf("a damaged record was read: %v", err)
 	}
 	until(t, "the copy again", func() error { return keeper.copied(m.run, "config.yaml", "lr: 1\n") })
-}
-
-func TestTooManyFiles(t *testing.T) {
-	m := newMachine(t, "a")
-	for i := range 300 {
-		m.write(t, fmt.Sprintf("many/%d", i), "")
-	}
-	d, err := openDir(filepath.Join(m.dir, "runs"), dirOf(m.run))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer d.Close()
-	found, err := walk(t.Context(), d, 100)
-	if err != nil || len(found.files) != 100 || len(found.omitted) == 0 || !strings.Contains(found.omitted[0], "more than 100 files") {
-		t.Errorf("%d files, omitted %q, %v", len(found.files), found.omitted, err)
-	}
 }
 
 // An archive that is full gives up checkpoints that a newer one has replaced, and only while another machine has them.
@@ -170,11 +159,11 @@ func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
 	l.finish(m.run)
 	newest := string(noise(15, 2<<20))
 	until(t, "the newest checkpoint, and room", func() error {
-		size, err := keeper.catalog.used()
+		size, err := keeper.store.Size()
 		if size > 9<<20 {
 			err = errors.Join(err, fmt.Errorf("%d bytes are used", size))
 		}
-		if oldest := keeper.copied(m.run, "ckpt/0.pt", ""); !errors.Is(oldest, fs.ErrNotExist) {
+		if oldest := keeper.copied(m.run, "ckpt/0.pt", ""); !errors.Is(oldest, peer.ErrAbsent) {
 			err = errors.Join(err, fmt.Errorf("the oldest checkpoint is still there: %w", oldest))
 		}
 		return errors.Join(err, keeper.copied(m.run, "ckpt/5.pt", newest), keeper.copied(m.run, "metrics.csv", "step,loss\n1,2\n"))
@@ -183,47 +172,8 @@ func TestFullArchiveGivesUpOldCheckpoints(t *testing.T) {
 		t.Error("what was given up is not read from the run's own machine")
 	}
 	m.stop()
-	if _, err := keeper.evictor.evict(context.Background(), 1<<30); err != nil {
-		t.Fatal(err)
-	}
+	evictAll(t, keeper)
 	if err := keeper.copied(m.run, "ckpt/5.pt", newest); err != nil {
 		t.Errorf("the only copy was given up: %v", err)
 	}
-}
-
-func FuzzRecord(f *testing.F) {
-	r := &record{Run: runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 2}, Experiment: 1, Attempt: 1, Node: "a"}, Rev: 5, entries: []store.Entry{{Path: "a/b", Mode: 0o644, Stamp: 7}}}
-	data, err := r.encode()
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(data[:len(data)-32])
-	f.Fuzz(func(t *testing.T, data []byte) {
-		sum := store.Sum(data) // a wrong sum is refused at once
-		r, err := decodeRecord(append(bytes.Clone(data), sum[:]...))
-		if err != nil {
-			return
-		}
-		if _, err := r.encode(); err != nil {
-			t.Errorf("what was read cannot be written: %v", err)
-		}
-	})
-}
-
-func FuzzChunks(f *testing.F) {
-	f.Add([]byte{0, 0})
-	f.Add(append([]byte{0, 1}, make([]byte, chunkHead)...))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		chunks, err := decodeChunks(data)
-		if err != nil {
-			return
-		}
-		n := 2
-		for _, c := range chunks {
-			n += chunkHead + len(c.Stored)
-		}
-		if n != len(data) {
-			t.Errorf("%d of %d bytes are in chunks", n, len(data))
-		}
-	})
 }

@@ -1,17 +1,20 @@
 package archive
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 
-	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -29,7 +32,10 @@ type saving struct {
 	second    bool // hard links are supported
 }
 
-const lastPT = "checkpoints/last.pt"
+const (
+	lastPT       = "checkpoints/last.pt"
+	maxPublished = 8
+)
 
 func (s *saving) must(err error) {
 	s.t.Helper()
@@ -57,14 +63,14 @@ func (s *saving) publish() {
 	s.must(err)
 	s.seq++
 	if s.second {
-		kept := s.path(KeptPath(s.seq, lastPT))
+		kept := s.path(publish.KeptPath(s.seq, lastPT))
 		s.must(os.MkdirAll(filepath.Dir(kept), 0o755))
 		s.must(os.Link(s.path(lastPT), kept))
 		if s.seq > 2 {
-			s.must(os.RemoveAll(s.path(runs.Records + "/" + keptDir(s.seq-2))))
+			s.must(os.RemoveAll(s.path(publish.KeptPath(s.seq-2, ""))))
 		}
 	}
-	s.write(s.t, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, s.seq), fmt.Sprintf(`{"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(text)))
+	s.write(s.t, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, s.seq), fmt.Sprintf(`{"version":1,"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(text)))
 	s.published[s.seq] = string(text)
 	if s.seq > maxPublished {
 		delete(s.published, s.seq-maxPublished)
@@ -72,15 +78,22 @@ func (s *saving) publish() {
 	}
 }
 
-// copy runs one replication pass of the archive over the run.
+// copy makes the archive look at the run once, and waits until the result has reached a machine.
 func (s *saving) copy(to string) {
 	s.t.Helper()
-	until(s.t, "the last connection to end", func() error {
-		_, err := s.replicator.bring(s.t.Context(), &ownRun{run: s.run, done: map[string]uint64{}, later: map[string]time.Time{}}, to, false)
-		if err != nil && !errors.Is(err, errBusy) {
-			s.t.Fatal(err)
+	s.must(os.MkdirAll(s.path(""), 0o755))
+	ctx, cancel := context.WithCancel(s.t.Context())
+	defer cancel()
+	cfg := s.service.Archiver.Config
+	cfg.Observe = func(runs.Ref, runs.Activity) { cancel() }
+	var watching sync.WaitGroup
+	capture.New(cfg).Watch(ctx, s.run, &watching)
+	watching.Wait()
+	until(s.t, "the published snapshot", func() error {
+		if got, want := s.lab.machines[to].best(s.run, snapshot.Published).Rev, s.best(s.run, snapshot.Published).Rev; got != want {
+			return fmt.Errorf("checkpoint %d, want %d", got, want)
 		}
-		return err
+		return nil
 	})
 }
 
@@ -88,10 +101,10 @@ func (s *saving) copy(to string) {
 // searching as that machine would.
 func (s *saving) newestOn(m *machine) uint64 {
 	for seq := s.seq; seq > 0 && s.published[seq] != ""; seq-- {
-		if m.copied(s.run, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, seq), fmt.Sprintf(`{"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(s.published[seq]))) != nil {
+		if m.copied(s.run, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, seq), fmt.Sprintf(`{"version":1,"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(s.published[seq]))) != nil {
 			continue
 		}
-		for _, name := range []string{KeptPath(seq, lastPT), lastPT} {
+		for _, name := range []string{publish.KeptPath(seq, lastPT), lastPT} {
 			if m.copied(s.run, name, s.published[seq]) == nil {
 				return seq
 			}
@@ -105,7 +118,7 @@ func (s *saving) newestOn(m *machine) uint64 {
 // never an older one than before.
 func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 	needs.Machine(t)
-	l := newLab(t, 2, nil)
+	l := newLab(t, 2, func(o *Options) { o.Patience = time.Hour })
 	a, b := l.machines["a"], l.machines["b"]
 	for seed := range uint64(50) {
 		dice := rand.New(rand.NewPCG(seed, 1))
@@ -163,12 +176,5 @@ func TestEveryRunIsCopied(t *testing.T) {
 	b.start()
 	for _, m := range list {
 		until(t, fmt.Sprintf("the copy of experiment %d", m.run.Experiment), func() error { return b.copied(m.run, "config.yaml", "lr: 1\n") })
-	}
-}
-
-// The paths of retained checkpoints are valid for every version of the archive.
-func TestKeptPaths(t *testing.T) {
-	if name := KeptPath(7, "checkpoints/e1/model"); name != ".cvlab/kept-7/checkpoints/e1/model" || !store.ValidPath(name) {
-		t.Errorf("%q", name)
 	}
 }

@@ -15,7 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -87,7 +92,7 @@ func newLab(t testing.TB, n int, change func(*Options)) *lab {
 
 func (m *machine) options() Options {
 	o := Options{
-		Dir: filepath.Join(m.dir, "archive"), RunsDir: filepath.Join(m.dir, "runs"), Self: m.id, Logger: slog.New(slog.DiscardHandler),
+		Dir: filepath.Join(m.dir, "archive"), RunsDir: filepath.Join(m.dir, "runs"), Self: m.id, Classifier: saves.Classifier{}, Logger: slog.New(slog.DiscardHandler),
 		Records: func(token string) string { return filepath.Join(m.dir, "attempts", token) },
 	}
 	if m.lab != nil {
@@ -201,7 +206,7 @@ func (v view) Made(uint64) ([]runs.Ref, uint64) {
 func (v view) Over(run runs.Ref) bool {
 	v.m.lab.mu.Lock()
 	defer v.m.lab.mu.Unlock()
-	return v.m.lab.ended[keyOf(run)]
+	return v.m.lab.ended[snapshot.Key(run)]
 }
 
 func (v view) Deleted(run runs.Ref) bool {
@@ -220,7 +225,7 @@ func (v view) Changed() <-chan struct{} {
 func (l *lab) finish(run runs.Ref) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ended[keyOf(run)] = true
+	l.ended[snapshot.Key(run)] = true
 }
 
 func (l *lab) remove(id string) {
@@ -247,13 +252,13 @@ func until(t testing.TB, what string, holds func() error) {
 
 // copied says whether a machine's own copy of a file of a run is this text.
 func (m *machine) copied(run runs.Ref, path, text string) error {
-	f, err := m.reader.local.openHere(run, path)
+	f, err := m.reader.OpenAt(context.Background(), m.id, run, path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	data := make([]byte, f.Size)
-	if _, err := f.ReadAt(data, 0); err != nil {
+	if _, err := f.ReadAt(data, 0); err != nil && len(data) > 0 {
 		return err
 	}
 	if string(data) != text {
@@ -262,10 +267,32 @@ func (m *machine) copied(run runs.Ref, path, text string) error {
 	return nil
 }
 
+func dirOf(run runs.Ref) string { return fmt.Sprintf("%d/%d", run.Experiment, run.Attempt) }
+
+func (m *machine) treePath(d Digest) string {
+	return filepath.Join(m.dir, "archive", "trees", d.String())
+}
+
+func (m *machine) catalogDir(run runs.Ref) string {
+	return filepath.Join(m.dir, "archive", "runs", snapshot.Key(run))
+}
+
+// best returns a machine's best snapshot with a label, or an empty one.
+func (m *machine) best(run runs.Ref, label snapshot.Label) *snapshot.Snapshot {
+	h, err := m.catalog.Load(catalog.Only(run))
+	must(m.lab.t, err)
+	return snapshot.Best(h.Snapshots, run, label)
+}
+
+// hasFinal reports whether a machine has stored the final snapshot of a run and all its content.
+func (m *machine) hasFinal(run runs.Ref) bool {
+	s := m.best(run, snapshot.Final)
+	return s.Ended && !slices.ContainsFunc(s.Entries, func(e store.Entry) bool { return e.Dropped })
+}
+
 func (l *lab) keepers(run runs.Ref) []*machine {
 	var list []*machine
-	present, _ := l.machines[run.Node].topo.presence.now()
-	for _, id := range keepers(keyOf(run), run.Node, present, 0) {
+	for _, id := range l.machines[run.Node].topo.Keepers(run.Experiment) {
 		list = append(list, l.machines[id])
 	}
 	return list
@@ -337,9 +364,9 @@ func TestOutputIsWholeAfterARestart(t *testing.T) {
 	m.write(t, runs.Output, "epoch 1\nepoch 2\n")
 	l.finish(m.run)
 	// Whoever has just asked the machine in vain gets the copy, and hears that it may lack something.
-	other.topo.peers.mu.Lock()
-	other.topo.peers.down["a"] = time.Now()
-	other.topo.peers.mu.Unlock()
+	if _, err := other.topo.Pool.Ask(t.Context(), "a", peer.Request{Ask: peer.AskTailed}); err == nil || !other.topo.Pool.IsDown("a") {
+		t.Fatalf("the machine does not count as down: %v", err)
+	}
 	if c, err := other.Follow(t.Context(), m.run, runs.Output, runs.Part{}); err != nil || string(c.Data) != "epoch 1\n" || !c.Ended || !c.Incomplete {
 		t.Errorf("while the machine is away: %q, %+v, %v", c.Data, c, err)
 	}
@@ -356,32 +383,32 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 	m.write(t, "metrics.jsonl", `{"step":1}`)
 	l.finish(m.run)
 	until(t, "the record of the end", func() error {
-		if !keeper.catalog.revOf(m.run).Ended {
+		if !keeper.hasFinal(m.run) {
 			return errors.New("not ended there")
 		}
 		return nil
 	})
 	for id, other := range l.machines {
-		if n, err := other.Copies(t.Context(), m.run); err != nil || n != 1 {
+		if n, err := other.Copies(t.Context(), m.run); err != nil || n != 2 {
 			t.Errorf("%s counts %d copies: %v", id, n, err)
 		}
 	}
-	f, err := keeper.reader.local.openHere(m.run, "metrics.jsonl")
+	f, err := keeper.reader.OpenAt(t.Context(), keeper.id, m.run, "metrics.jsonl")
 	if err != nil || !f.Final {
 		t.Errorf("final: %+v, %v", f, err)
 	}
-	if _, err := os.Stat(filepath.Join(keeper.catalog.runDir(m.run), "tails")); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(keeper.catalogDir(m.run), "tails")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("tails are left: %v", err)
 	}
 	until(t, "the run to be let go", func() error {
-		if n := len(m.replicator.ownRuns(func(*ownRun) bool { return true })); n > 0 {
-			return fmt.Errorf("%d runs", n)
+		if logs := m.service.Archiver.Growing(m.run); slices.Contains(logs, "metrics.jsonl") {
+			return fmt.Errorf("%q are still followed", logs)
 		}
 		return nil
 	})
 }
 
-// Machines that join take over what they should have, and the former keepers let it go.
+// Machines that join add the missing copy. Existing copies stay where they are.
 func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 5, nil)
@@ -397,7 +424,7 @@ func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	l.mu.Lock()
 	clear(l.gone)
 	l.mu.Unlock()
-	to := keepers(keyOf(m.run), "a", []string{"a", "b", "c", "d", "e"}, 0)
+	to := []string{"b", peer.Prefer(m.run.Experiment, late)[0]}
 	for id, other := range l.machines {
 		if id == "a" {
 			continue
@@ -430,8 +457,8 @@ func TestTreeIsReadElsewhere(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	until(t, "two copies", func() error {
-		_, err := os.Stat(l.machines["c"].trees.treePath(d))
-		if slices.Contains(keepers(d.String(), "", []string{"a", "b", "c"}, 0), "c") {
+		_, err := os.Stat(l.machines["c"].treePath(d))
+		if slices.Contains(peer.Rank(d.String(), []string{"a", "b", "c"})[:2], "c") {
 			return err
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -19,15 +20,25 @@ import (
 // aRun is a run directory with files, on a machine of which nothing else is needed.
 type aRun struct {
 	*Archive
+	o   Options
 	run runs.Ref
 	dir string
+}
+
+func openArchive(t testing.TB, o Options) *Archive {
+	t.Helper()
+	a, err := New(o)
+	must(t, err)
+	t.Cleanup(func() { must(t, a.Close()) })
+	return a
 }
 
 func newRun(t testing.TB, files ...string) aRun {
 	t.Helper()
 	r := aRun{run: runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 9}, Experiment: 7, Attempt: 2, Node: "a"}}
 	top := t.TempDir()
-	r.Archive = assemble(Options{Self: "a", RunsDir: filepath.Join(top, "runs"), Records: func(token string) string { return filepath.Join(top, "attempts", token) }}, nil)
+	r.o = (&machine{id: "a", dir: top}).options()
+	r.Archive = openArchive(t, r.o)
 	r.dir = filepath.Join(r.o.RunsDir, dirOf(r.run))
 	must(t, os.MkdirAll(r.dir, 0o755))
 	for _, f := range files {
@@ -46,7 +57,7 @@ func (r aRun) write(t testing.TB, name, text string) {
 func (r aRun) pages(t *testing.T, limit int) (paths []string, omitted, count int) {
 	t.Helper()
 	for next := ""; ; {
-		p, err := r.files.pageHere(t.Context(), r.run, next, limit)
+		p, err := r.catalog.Files.Page(t.Context(), r.run, next, limit)
 		must(t, err)
 		if len(p.Files) > limit {
 			t.Fatalf("a page of %d files, the limit is %d", len(p.Files), limit)
@@ -78,6 +89,16 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 	for _, name := range []string{"\xff", "\xff\xfe", "z/\xfd"} {
 		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
 	}
+	final, err := run.service.Archiver.Finalize(t.Context(), run.run)
+	must(t, err)
+	keeper := newMachine(t, "b")
+	pins := keeper.store.Pin()
+	defer pins.Release()
+	for _, text := range files {
+		_, err := keeper.store.Write(t.Context(), strings.NewReader(text), pins)
+		must(t, err)
+	}
+	must(t, keeper.catalog.Put(final))
 	for _, limit := range []int{1, 2, 7, 299, 10_000} {
 		got, omitted, count := run.pages(t, limit)
 		want := slices.Clone(files)
@@ -88,10 +109,8 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 		if omitted != 6 {
 			t.Errorf("pages of %d: %d passed over, want 6", limit, omitted)
 		}
-		whole, err := run.reader.local.listHere(t.Context(), question{Run: run.run})
-		must(t, err)
 		for next, at := "", 0; ; { // a copy, of which all is known at once, has the same pages
-			p, err := pageOf(whole.Listing, next, limit)
+			p, err := keeper.List(t.Context(), run.run, next, limit)
 			must(t, err)
 			for _, f := range p.Files {
 				if at >= len(got) || f.Path != got[at] {
@@ -100,6 +119,9 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 				at++
 			}
 			if next = p.Next; next == "" {
+				if at != len(got) {
+					t.Errorf("pages of %d of a copy: %d files", limit, at)
+				}
 				break
 			}
 		}
@@ -118,22 +140,22 @@ func TestManyTinyFilesAreCutIntoPages(t *testing.T) {
 	for i := range count {
 		must(t, syscall.Mknod(filepath.Join(dir, fmt.Sprintf("%06d", (i*7919)%count)), syscall.S_IFREG|0o644, 0))
 	}
-	first, err := run.files.pageHere(t.Context(), run.run, "", 100)
+	first, err := run.catalog.Files.Page(t.Context(), run.run, "", 100)
 	must(t, err)
 	if len(first.Files) != 100 || first.Next == "" || first.Files[99].Path != "000099" {
 		t.Errorf("the first page has %d files, next %q", len(first.Files), first.Next)
 	}
-	if all, _, n := run.pages(t, maxPage); len(all) != count || n != 3 {
+	if all, _, n := run.pages(t, rundir.MaxPage); len(all) != count || n != 3 {
 		t.Errorf("%d files on %d pages, want %d on 3", len(all), n, count)
 	}
 }
 
 func TestPageRefusesWhatIsNoCursor(t *testing.T) {
 	run := newRun(t, "a")
-	if _, err := run.files.pageHere(t.Context(), run.run, "../..", 10); err == nil {
+	if _, err := run.catalog.Files.Page(t.Context(), run.run, "../..", 10); err == nil {
 		t.Error("a path was taken for a cursor")
 	}
-	p, err := run.files.pageHere(t.Context(), run.run, "Li4vLi4", 10) // ../..
+	p, err := run.catalog.Files.Page(t.Context(), run.run, "Li4vLi4", 10) // ../..
 	if err != nil || len(p.Files) != 1 || p.Files[0].Path != "a" {
 		t.Errorf("a cursor that points outside: %v, %v", p, err)
 	}
@@ -207,7 +229,7 @@ func FuzzPageCursor(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cursor string, limit int) {
 		seen := 0
 		for pages := 0; ; pages++ {
-			p, err := run.files.pageHere(t.Context(), run.run, cursor, min(max(limit, 1), maxPage))
+			p, err := run.catalog.Files.Page(t.Context(), run.run, cursor, min(max(limit, 1), rundir.MaxPage))
 			if err != nil {
 				return
 			}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/transfer"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -61,11 +63,13 @@ func TestManyShortRunsShareConnections(t *testing.T) {
 		t.Errorf("%d runs took %d connections", len(list), n)
 	}
 	until(t, "the keeper to let go of all", func() error {
-		keeper.catalog.mu.Lock()
-		defer keeper.catalog.mu.Unlock()
-		if len(keeper.catalog.taken) > 0 {
-			return fmt.Errorf("it holds %v", keeper.catalog.taken)
-		}
-		return nil
+		return m.service.Transport.Send(t.Context(), keeper.id, func(s *transfer.Sender) error {
+			for _, run := range list {
+				if _, err := s.Link.Ask(peer.Request{Ask: peer.AskBegin, Run: run}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	})
 }

@@ -54,7 +54,7 @@ func TestTruncatedOutputIsReadWithoutItsHole(t *testing.T) {
 
 	l.finish(m.run)
 	until(t, "the final copy", func() error {
-		if !keeper.catalog.revOf(m.run).Ended {
+		if !keeper.hasFinal(m.run) {
 			return fmt.Errorf("%s has no final record", keeper.id)
 		}
 		return keeper.copied(m.run, runs.Output, want)

@@ -8,7 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
@@ -51,7 +54,7 @@ func TestPowerLossWhileCodeIsSaved(t *testing.T) {
 	must(t, err)
 	saved := disk.Now()
 	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
-		if _, err := os.Stat(m.trees.treePath(d)); err != nil && !c.After(saved) {
+		if _, err := os.Stat(m.treePath(d)); err != nil && !c.After(saved) {
 			return nil
 		}
 		return m.Unpack(t.Context(), d, filepath.Join(c.Dir, "unpacked"))
@@ -64,18 +67,14 @@ func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
 	disk, m := poweredMachine(t)
 	run := m.run
 	run.Node = "b"
-	s := &session{srv: m.server, link: &link{node: run.Node}, pins: m.store.Pin()}
-	_, err := s.begin(run)
-	must(t, err)
+	pins := m.store.Pin()
+	defer pins.Release()
 	var acknowledged []powerloss.Moment
 	for i, text := range []string{"epoch 1", "epoch 2"} {
-		content, err := m.store.Write(t.Context(), bytes.NewReader([]byte(text)), s.pins)
+		content, err := m.store.Write(t.Context(), bytes.NewReader([]byte(text)), pins)
 		must(t, err)
-		r := &record{Run: run, Rev: int64(i + 1), entries: []store.Entry{{Path: "last.pt", Mode: 0o644, Content: content}}}
-		data, err := r.encode()
-		must(t, err)
-		_, err = s.commit(data)
-		must(t, err)
+		r := &snapshot.Snapshot{Run: run, Rev: int64(i + 1), At: time.Now(), Entries: []store.Entry{{Path: "last.pt", Mode: 0o644, Content: content}}}
+		must(t, m.catalog.Put(r))
 		acknowledged = append(acknowledged, disk.Now())
 	}
 	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
@@ -93,14 +92,14 @@ func TestPowerLossWhileACopyIsReplaced(t *testing.T) {
 // The job syncs its checkpoint and the containing directory. All other directory entries are new.
 func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 	disk, m := poweredMachine(t)
-	records := m.o.Records(m.run.Token.String())
+	records := m.options().Records(m.run.Token.String())
 	const name = "checkpoints/last.pt"
 	must(t, os.MkdirAll(records, 0o700))
 	disk.Settle()
 	must(t, os.MkdirAll(m.path("checkpoints"), 0o700))
 	must(t, atomicfile.Write(m.path(name), []byte("epoch 1"), 0o644))
 
-	run, err := OpenRunDir(m.o.RunsDir, m.run)
+	run, err := OpenRunDir(m.options().RunsDir, m.run)
 	must(t, err)
 	defer run.Close()
 	p := Publisher{Records: records, Sum: SumSHA256, Turn: func(context.Context) (func(), error) { return func() {}, nil }}
@@ -114,13 +113,13 @@ func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
 		want := map[string]string{}
 		if c.After(published) {
-			want[ManifestPath(1)], want[KeptPath(1, name)] = "manifest", "epoch 1"
+			want[publish.ManifestPath(1)], want[publish.KeptPath(1, name)] = "manifest", "epoch 1"
 		}
 		if c.After(replaced) {
 			want[name] = "epoch 2"
 		}
 		for path, text := range want {
-			f, err := m.files.openOwn(m.run, path)
+			f, err := m.catalog.Files.Open(m.run, path)
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
+	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -173,14 +175,14 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 	a, b := l.machines["a"], l.machines["b"]
 	a.write(t, runs.Output, "hello\n")
 	a.write(t, "sub/metrics.csv", "step\n")
-	k := publishes(t, a.o, a.run, SumSHA256)
-	reply, err := b.topo.peers.ask(t.Context(), "a", question{Ask: askList, Run: a.run})
+	k := publishes(t, a.options(), a.run, SumSHA256)
+	reply, err := b.topo.Pool.Ask(t.Context(), "a", peer.Request{Ask: peer.AskList, Run: a.run})
 	must(t, err)
 	var paths []string
 	for _, f := range reply.Listing.Files {
 		paths = append(paths, f.Path)
 	}
-	for _, want := range []string{runs.Output, ManifestPath(k.Seq), "checkpoints/e1/model", "sub/metrics.csv"} {
+	for _, want := range []string{runs.Output, publish.ManifestPath(k.Seq), "checkpoints/e1/model", "sub/metrics.csv"} {
 		if !slices.Contains(paths, want) {
 			t.Errorf("%s is not in the list: %q", want, paths)
 		}
@@ -188,37 +190,20 @@ func TestOlderMachinesAreAnswered(t *testing.T) {
 	read := func(path string, from int64) string {
 		t.Helper()
 		var data []byte
-		must(t, b.topo.peers.with(t.Context(), "a", func(l *link) (err error) {
-			data, err = l.askData(question{Ask: askRead, Run: a.run, Path: path, From: from, Most: 1 << 10}, frameData)
+		must(t, b.topo.Pool.With(t.Context(), "a", func(l *peer.Link) (err error) {
+			data, err = l.AskData(peer.Request{Ask: peer.AskRead, Run: a.run, Path: path, From: from, Most: 1 << 10}, peer.FrameData)
 			return err
 		}))
-		p, err := decodePiece(path, data)
-		must(t, err)
-		if p.version != "" {
-			t.Errorf("%s came with the version %q, which nobody has asked for", path, p.version)
+		const flags, versioned = 16, 2 // the flags follow the size and the time
+		if data[flags]&versioned != 0 {
+			t.Errorf("%s came with a version, which nobody has asked for", path)
 		}
-		return string(p.data)
+		return string(data[flags+1:])
 	}
 	if got := read(runs.Output, 2) + read("checkpoints/e1/state", 0); got != "llo\nadam" {
 		t.Errorf("read %q", got)
 	}
-	if _, err := DecodeManifest([]byte(read(ManifestPath(k.Seq), 0)), k); err != nil {
+	if _, err := DecodeManifest([]byte(read(publish.ManifestPath(k.Seq), 0)), k); err != nil {
 		t.Error(err)
-	}
-}
-
-// Responses from a machine of the first protocol version contain no file version.
-func TestPiecesOfEachVersion(t *testing.T) {
-	p := piece{File: runs.File{Path: "x", Size: 10, Modified: time.Unix(7, 8).UTC(), Final: true}, version: "1-2.3", data: []byte("abc")}
-	for _, versioned := range []bool{false, true} {
-		got, err := decodePiece("x", p.encode(versioned))
-		if err != nil || got.File != p.File || string(got.data) != "abc" || (got.version == p.version) != versioned {
-			t.Errorf("%+v, %v", got, err)
-		}
-	}
-	for _, damaged := range []string{"", strings.Repeat("\x02", 17), strings.Repeat("\x02", 18)} {
-		if _, err := decodePiece("x", []byte(damaged)); err == nil {
-			t.Errorf("%q was taken", damaged)
-		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
@@ -23,20 +25,24 @@ import (
 // training is a lab in which machine a runs a job.
 type training struct {
 	*lab
-	a   *machine
-	job atomic.Int64
+	a        *machine
+	job      atomic.Int64
+	activity atomic.Pointer[runs.Activity]
 }
 
 func newTraining(t *testing.T, machines int) *training {
 	t.Parallel()
 	tr := &training{}
 	tr.job.Store(int64(JobRunning))
-	tr.lab = newLab(t, machines, func(o *Options) { o.Job = func(string) Job { return Job(tr.job.Load()) } })
+	tr.lab = newLab(t, machines, func(o *Options) {
+		o.Observe = func(_ runs.Ref, a runs.Activity) { tr.activity.Store(&a) }
+		o.Job = func(string) Job { return Job{State: JobState(tr.job.Load())} }
+	})
 	tr.a = tr.machines["a"]
 	return tr
 }
 
-func (tr *training) end(job Job) {
+func (tr *training) end(job JobState) {
 	tr.job.Store(int64(job))
 	tr.finish(tr.a.run)
 }
@@ -50,12 +56,9 @@ func (tr *training) wipe() {
 // awaitPoint waits until a machine has a restore point with these files.
 func (tr *training) awaitPoint(m *machine, want map[string]string) {
 	until(tr.t, "a restore point on "+m.id, func() error {
-		r, err := m.catalog.readPoint(tr.a.run)
-		if err != nil {
-			return err
-		}
+		r := m.best(tr.a.run, snapshot.Quiet)
 		for name, text := range want {
-			if e, _ := r.entry(name); e.Content.Size != int64(len(text)) {
+			if e, _ := r.Entry(name); e.Dropped || e.Content.Size != int64(len(text)) {
 				return fmt.Errorf("%s has %d bytes", name, e.Content.Size)
 			}
 		}
@@ -86,7 +89,7 @@ func (tr *training) restored(t *testing.T, m *machine) (map[string]string, Resto
 
 func wantFiles(t *testing.T, where string, got, want map[string]string) {
 	t.Helper()
-	short := cmp.Transformer("short", func(s string) string { return fmt.Sprintf("%.20q, %d bytes, %x", s, len(s), hashText([]byte(s))) })
+	short := cmp.Transformer("short", func(s string) string { return fmt.Sprintf("%.20q, %d bytes, %x", s, len(s), store.Sum([]byte(s))) })
 	if diff := cmp.Diff(want, got, cmp.FilterValues(func(a, b string) bool { return len(a)+len(b) > 400 }, short)); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", where, diff)
 	}
@@ -124,11 +127,11 @@ func TestTornSaveFallsBack(t *testing.T) {
 	}
 	tr.end(JobKilled)
 	a.start()
-	want["log.csv"], want["empty"], want["out/link.pt"] = "epoch\n1\n2\n", "/", "-> last.pt"
+	want["empty"], want["out/link.pt"] = "/", "-> last.pt"
 	check := func(where string, m *machine) {
 		got, res, into := tr.restored(t, m)
 		wantFiles(t, where, got, want)
-		if !res.Final || !res.Complete || !slices.Equal(res.Reverted, []string{"out/best.pt", "out/epoch.txt", "out/last.pt"}) {
+		if res.Final || !res.Complete || res.Evidence.Path != "out/last.pt" || !slices.Equal(res.HeldBack, []string{"log.csv", "out/best.pt", "out/epoch.txt", "out/last.pt"}) {
 			t.Errorf("%s: %+v", where, res)
 		}
 		last, err1 := os.Stat(into + "/out/last.pt")
@@ -137,12 +140,11 @@ func TestTornSaveFallsBack(t *testing.T) {
 			t.Errorf("%s: time %v, mode %v", where, last.ModTime(), script.Mode())
 		}
 	}
-	_, err = a.evictor.prune(t.Context())
-	must(t, err)
+	must(t, a.Prune(t.Context()))
 	check("on the same machine", a)
 	check("from the original", b)
 	until(t, "the final copy", func() error {
-		if !b.catalog.revOf(a.run).Ended {
+		if !b.hasFinal(a.run) {
 			return errors.New("not ended")
 		}
 		return nil
@@ -160,19 +162,24 @@ func TestOpenFileStaysOutOfRestorePoints(t *testing.T) {
 	log, err := os.Create(tr.a.path("train.log"))
 	must(t, err)
 	defer log.Close()
+	want["train.log"] = "epoch 1\n"
+	_, err = log.WriteString("epoch 1\nhalf")
+	must(t, err)
 	tr.awaitPoint(tr.a, want)
 	next, err := os.Create(tr.a.path("ckpt_2.bin"))
 	must(t, err)
 	defer next.Close()
 	_, err = next.Write(noise(2, 99<<10))
 	must(t, err)
-	_, err = log.WriteString("saving\nhalf")
-	must(t, err)
-	want["train.log"] = "saving\n"
-	tr.awaitPoint(tr.a, want)
+	until(t, "a look at the open file", func() error {
+		if a := tr.activity.Load(); len(a.Changed) != 1 || a.Changed[0].Size != 99<<10 || a.At.Sub(a.Changed[0].Modified) < 1500*time.Millisecond {
+			return fmt.Errorf("%+v", a)
+		}
+		return nil
+	})
 	tr.end(JobKilled)
 	got, res, _ := tr.restored(t, tr.a)
-	if wantFiles(t, "restored", got, want); !slices.Equal(res.LeftOut, []string{"ckpt_2.bin"}) || !res.Complete {
+	if wantFiles(t, "restored", got, want); !slices.Equal(res.HeldBack, []string{"ckpt_2.bin", "train.log"}) || !res.Complete {
 		t.Errorf("%+v", res)
 	}
 }
@@ -190,11 +197,10 @@ func TestFrequentSavesSurviveTheirMachine(t *testing.T) {
 		epoch++
 		tr.a.write(t, "model.pt", fmt.Sprintf("%06d", epoch))
 		tr.a.write(t, "optimizer.pt", fmt.Sprintf("%06d", epoch))
-		r, err := b.catalog.readPoint(tr.a.run)
-		if err == nil && len(r.entries) < 3 {
-			err = errors.New("no checkpoint yet")
+		if len(b.best(tr.a.run, snapshot.Quiet).Entries) < 3 {
+			return errors.New("no checkpoint yet")
 		}
-		return err
+		return nil
 	})
 	tr.wipe()
 	got, res, _ := tr.restored(t, b)
@@ -214,9 +220,15 @@ func TestRestoreWithoutARestorePoint(t *testing.T) {
 		t.Errorf("a run that its machine lacks: %v", err)
 	}
 	whole, torn := zipped(t, 1), zipped(t, 2)[:1000]
-	tr.a.write(t, "1.pt", whole)
-	tr.a.write(t, "2.pt", torn)
-	until(t, "the copies", func() error { return errors.Join(b.copied(tr.a.run, "1.pt", whole), b.copied(tr.a.run, "2.pt", torn)) })
+	loose := &snapshot.Snapshot{Run: tr.a.run, Rev: 2} // as an older binary has sent it
+	pins := b.store.Pin()
+	defer pins.Release()
+	for name, text := range map[string]string{"1.pt": whole, "2.pt": torn} {
+		content, err := b.store.Write(t.Context(), strings.NewReader(text), pins)
+		must(t, err)
+		loose = loose.With(store.Entry{Path: name, Mode: 0o644, Modified: time.Now(), Content: content})
+	}
+	must(t, b.catalog.Put(loose))
 	tr.wipe()
 	got, res, _ := tr.restored(t, b)
 	if wantFiles(t, "restored", got, map[string]string{"1.pt": whole}); res.Complete || res.Final {

@@ -1,13 +1,51 @@
 package archive
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 )
+
+// fullLog notes the warning that ends an eviction which has not freed enough.
+type fullLog struct{ seen atomic.Bool }
+
+func (l *fullLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("the archive is full")) {
+		l.seen.Store(true)
+	}
+	return len(line), nil
+}
+
+// evictAll restarts machines without any room, and waits until they have evicted all that they may.
+func evictAll(t *testing.T, machines ...*machine) {
+	t.Helper()
+	logs := make([]fullLog, len(machines))
+	for _, m := range machines {
+		m.stop()
+	}
+	for i, m := range machines {
+		change, tight := m.change, m.options()
+		tight.Size, tight.Logger = 1, slog.New(slog.NewTextHandler(io.MultiWriter(&logs[i], t.Output()), nil))
+		m.change = func(o *Options) { *o = tight }
+		m.start()
+		m.change = change
+	}
+	for i, m := range machines {
+		until(t, "the eviction on "+m.id, func() error {
+			if !logs[i].seen.Load() {
+				return errors.New("it has not ended")
+			}
+			return nil
+		})
+	}
+}
 
 // When there is no room and no checkpoint is left to give up, small files and logs of old runs go too, as long as others have them.
 func TestFullArchiveGivesUpOldRuns(t *testing.T) {
@@ -28,15 +66,13 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 	}
 	l.finish(m.run)
 	until(t, "the whole run", func() error {
-		if !keeper.catalog.revOf(m.run).Ended {
+		if !keeper.hasFinal(m.run) {
 			return errors.New("not ended")
 		}
 		return nil
 	})
 	m.stop()
-	if _, err := keeper.evictor.evict(t.Context(), 1<<30); err != nil {
-		t.Fatal(err)
-	}
+	evictAll(t, keeper)
 	for name, text := range want {
 		if err := keeper.copied(m.run, name, text); err != nil {
 			t.Fatalf("the only copy was given up: %v", err)
@@ -47,7 +83,7 @@ func TestFullArchiveGivesUpOldRuns(t *testing.T) {
 	size.Store(1 << 20)
 	keeper.start()
 	until(t, "room", func() error {
-		used, err := keeper.catalog.used()
+		used, err := keeper.store.Size()
 		if used > size.Load() {
 			return errors.Join(err, fmt.Errorf("%d bytes are used", used))
 		}
@@ -73,28 +109,26 @@ func TestUnneededCodeIsGivenUp(t *testing.T) {
 		d, err := m.Save(t.Context(), files(map[string]string{"train.py": text}))
 		if err == nil {
 			then := time.Now().Add(-age)
-			err = os.Chtimes(m.trees.treePath(d), then, then)
+			err = os.Chtimes(m.treePath(d), then, then)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		return d
 	}
-	used, old, fresh := save("used", 100*youngTree), save("old", 100*youngTree), save("fresh", 0)
-	if n, err := m.evictor.dropTrees(); n != 0 || err != nil {
+	used, old, fresh := save("used", 100*24*time.Hour), save("old", 100*24*time.Hour), save("fresh", 0)
+	if n, err := m.trees.Evict(); n != 0 || err != nil {
 		t.Fatalf("a machine whose replica lags evicted %d trees, %v", n, err)
 	}
 	needed.Store(&map[Digest]bool{used: true})
 	caughtUp.Store(true)
-	if _, err := m.evictor.evict(t.Context(), 1); err != nil {
-		t.Fatal(err)
-	}
+	evictAll(t, m)
 	for d, stays := range map[Digest]bool{used: true, old: false, fresh: true} {
-		if _, err := os.Stat(m.trees.treePath(d)); (err == nil) != stays {
+		if _, err := os.Stat(m.treePath(d)); (err == nil) != stays {
 			t.Errorf("%s: %v, want it to stay: %v", d, err, stays)
 		}
 	}
-	if _, err := m.trees.tree(t.Context(), used); err != nil {
+	if err := m.Unpack(t.Context(), used, filepath.Join(t.TempDir(), "code")); err != nil {
 		t.Error(err)
 	}
 }
@@ -107,31 +141,26 @@ func TestTwoKeepersDoNotRelyOnEachOther(t *testing.T) {
 	m.write(t, "model.bin", "weights")
 	l.finish(m.run)
 	until(t, "the end", func() error {
-		if !l.keepers(m.run)[0].catalog.revOf(m.run).Ended {
+		if !l.keepers(m.run)[0].hasFinal(m.run) {
 			return errors.New("not ended")
 		}
 		return nil
 	})
 	m.stop()
 	l.remove("a")
-	rely := 0
 	for _, id := range []string{"b", "c"} {
 		keeper := l.machines[id]
 		until(t, "the copy on "+id, func() error { return keeper.copied(m.run, "model.bin", "weights") })
 	}
-	for _, id := range []string{"b", "c"} {
-		r, err := l.machines[id].catalog.readRecord(m.run)
-		if err != nil {
-			t.Fatal(err)
+	b, c := l.machines["b"], l.machines["c"]
+	evictAll(t, b, c)
+	until(t, "exactly one copy", func() error {
+		onB, onC := b.copied(m.run, "model.bin", "weights"), c.copied(m.run, "model.bin", "weights")
+		if (onB == nil) == (onC == nil) {
+			return fmt.Errorf("on b: %v, on c: %v", onB, onC)
 		}
-		e, ok := r.entry("model.bin")
-		if ok && l.machines[id].reader.others(t.Context(), m.run, l.machines[id].topo.places(m.run))(e) {
-			rely++
-		}
-	}
-	if rely != 1 {
-		t.Errorf("%d of two may give up the file, want 1", rely)
-	}
+		return nil
+	})
 }
 
 // An archive in which nothing can be given up says so to people.

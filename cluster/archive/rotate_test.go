@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -32,7 +31,7 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 		for _, f := range files {
 			list += fmt.Sprintf(`,{"path":"checkpoints/e%d/%s","size":%d}`, seq, f, len(f))
 		}
-		a.writeLater(t, fmt.Sprintf(".cvlab/checkpoint-%d.json", seq), fmt.Sprintf(`{"path":"checkpoints/e%d","files":[%s]}`, seq, list[1:]))
+		a.writeLater(t, fmt.Sprintf(".cvlab/checkpoint-%d.json", seq), fmt.Sprintf(`{"version":1,"path":"checkpoints/e%d","files":[%s]}`, seq, list[1:]))
 	}
 	kept := func(path string) bool { return b.copied(a.run, path, filepath.Base(path)) == nil }
 	arrives := func(path string) {
@@ -74,68 +73,9 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 	}
 	l.finish(a.run)
 	until(t, "the end", func() error {
-		if kept("checkpoints/e2/model") || !b.catalog.revOf(a.run).Ended {
+		if kept("checkpoints/e2/model") || !b.hasFinal(a.run) {
 			return os.ErrExist
 		}
 		return nil
 	})
-}
-
-// A manifest is whole when it appears. If it came later than the checkpoint, nobody could use that.
-func TestManifestsGoAtOnce(t *testing.T) {
-	m := newMachine(t, "a")
-	m.write(t, "last.pt", "weights")
-	m.writeLater(t, ".cvlab/checkpoint-1.json", `{"path":"last.pt","files":[{"path":"last.pt","size":7}]}`)
-	o := &ownRun{run: m.run}
-	tree, err := o.look(t.Context(), m.files, true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := wishes(tree, false)
-	var names []string
-	for _, w := range list {
-		names = append(names, w.path)
-	}
-	if !slices.Contains(names, ".cvlab/checkpoint-1.json") || !slices.Contains(names, "last.pt") {
-		t.Errorf("at once go only %q", names)
-	}
-}
-
-// What a job removes or replaces while it is read was whole; what it writes to was not.
-func TestRemovedWhileRead(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "last.pt")
-	stamp := func(f *os.File) Stamp {
-		info, err := f.Stat()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return StampOf(info)
-	}
-	for what, c := range map[string]struct {
-		do    func() error
-		whole bool
-	}{
-		"removed":  {func() error { return os.Remove(name) }, true},
-		"replaced": {func() error { return os.Rename(name+".new", name) }, true},
-		"written":  {func() error { return os.WriteFile(name, []byte("other"), 0o600) }, false},
-	} {
-		for _, n := range []string{name, name + ".new"} {
-			if err := os.WriteFile(n, []byte("weights"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		f, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		was := stamp(f)
-		if err := c.do(); err != nil {
-			t.Fatal(err)
-		}
-		info, err := f.Stat()
-		if err != nil || was.Holds(StampOf(info)) != c.whole {
-			t.Errorf("%s: whole is %v, want %v; %v", what, !c.whole, c.whole, err)
-		}
-		f.Close()
-	}
 }

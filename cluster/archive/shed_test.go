@@ -1,76 +1,79 @@
 package archive
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
-	"sync/atomic"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // Machine a has a paused attempt, and b its only copy and the next attempt.
 func TestOnlyReceivedCheckpointsAreShed(t *testing.T) {
 	t.Parallel()
-	var next atomic.Pointer[runs.Ref]
 	l := newLab(t, 2, func(o *Options) {
-		o.Superseded = func(runs.Ref) (runs.Ref, bool) { return *next.Load(), true }
+		o.Retired = func(run runs.Ref) bool { return run.Attempt == 1 }
 	})
 	a, b := l.machines["a"], l.machines["b"]
-	next.Store(&b.run)
-	large := string(noise(1, largeFile))
+	b.stop()
+	b.run.Experiment, b.run.Attempt = a.run.Experiment, 2
+	b.start()
+	large := func(seed byte) string { return string(noise(seed, plan.LargeFile)) }
 	files := map[string]string{
-		"out/last.pt": large, "withheld/model.bin": large, "reverted.pt": large,
-		"small.pt": "x", "log.csv": large, "video.mp4": large,
+		"out/last.pt": large(1), "withheld/model.bin": large(2), "reverted.pt": large(3),
+		"small.pt": "x", "log.csv": large(4), "video.mp4": large(5),
 	}
-	var list []runs.Inherited
+	inputs := runs.Inputs{Files: map[string]runs.Input{}}
 	for name, text := range files {
 		a.write(t, name, text)
 		info, err := os.Stat(a.path(name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := runs.Inherited{Path: name, Size: info.Size(), Modified: info.ModTime()}
+		f := runs.NewInput(runs.FromAttempt, info)
 		if name == "reverted.pt" {
 			f.Modified = f.Modified.Add(-time.Minute)
 		}
 		if name != "withheld/model.bin" {
-			list = append(list, f)
+			inputs.Files[name] = f
 		}
 	}
 	l.finish(a.run)
 	until(t, "the copy", func() error {
-		if !b.catalog.revOf(a.run).Ended {
+		if !b.hasFinal(a.run) {
 			return errors.New("not ended")
 		}
 		return nil
 	})
 	if n, err := a.Shed(t.Context(), a.run, b.run); n != 0 || err != nil {
-		t.Errorf("without a list: removed %d files, %v", n, err)
+		t.Errorf("without a list: marked %d files, %v", n, err)
 	}
-	b.write(t, runs.InheritedFile, `[{"path": "out/last.pt"`)
+	b.write(t, runs.InputsFile, `[{"path": "out/last.pt"`)
 	if n, err := a.Shed(t.Context(), a.run, b.run); n != 0 || err == nil {
-		t.Errorf("with a damaged list: removed %d files, %v", n, err)
+		t.Errorf("with a damaged list: marked %d files, %v", n, err)
 	}
-	data, err := json.Marshal(list)
-	if err != nil {
-		t.Fatal(err)
+	var manifest strings.Builder
+	must(t, inputs.Write(&manifest))
+	b.write(t, runs.InputsFile, manifest.String())
+	b.write(t, "video.mp4", files["video.mp4"])
+	b.write(t, "out/last.pt", large(6))
+	if n, err := a.Shed(t.Context(), a.run, b.run); n != 2 || err != nil {
+		t.Errorf("marked %d files, %v; want 2", n, err)
 	}
-	b.write(t, runs.InheritedFile, string(data))
-	if n, err := a.Shed(t.Context(), a.run, b.run); n != 1 || err != nil {
-		t.Errorf("removed %d files, %v; want 1", n, err)
-	}
+	must(t, a.copied(a.run, "out/last.pt", large(1)))
 
-	a.stop()
-	until(t, "the eviction", func() error { // a closing connection may still hold the run
-		_, err := b.evictor.evict(t.Context(), 1<<30)
-		if err == nil && b.copied(a.run, "out/last.pt", large) == nil {
-			err = errors.New("the superseded copy is still there")
-		}
-		return err
-	})
+	l.finish(b.run)
+	for _, m := range l.machines {
+		until(t, "the replaced version to go on "+m.id, func() error {
+			if m.copied(a.run, "out/last.pt", large(1)) == nil {
+				return errors.New("it is still there")
+			}
+			return nil
+		})
+	}
 	for name, text := range files {
 		_, original := os.Stat(a.path(name))
 		copied, stays := b.copied(a.run, name, text), name != "out/last.pt"
