@@ -1,0 +1,117 @@
+package capture
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+)
+
+// Once the rhythm of a job is known, snapshots keep coming, and each has the files of one save.
+func TestSnapshotsHaveWholeSaves(t *testing.T) {
+	for name, c := range map[string]struct {
+		files       int
+		gap, pause  int  // between files and between saves, in ticks of 10 ms
+		status      bool // a status file is rewritten ten times a second
+		saves, want int  // want is the least number of them that are captured
+	}{
+		"one file":                          {1, 0, 300, false, 4, 4},
+		"shards":                            {4, 30, 500, false, 4, 4},
+		"many shards":                       {12, 30, 500, false, 4, 4},
+		"slow shards":                       {3, 150, 800, false, 4, 4},
+		"shards that take long":             {10, 150, 800, false, 3, 3},
+		"a status file":                     {2, 30, 600, true, 4, 4},
+		"many shards and a status file":     {12, 30, 600, true, 4, 4},
+		"ten saves a second":                {2, 0, 10, false, 50, 5},
+		"two saves a second":                {2, 5, 45, false, 20, 5},
+		"quick saves and a status file":     {2, 5, 45, true, 30, 1},
+		"a status file between two seconds": {2, 5, 200, true, 10, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withJob(t, func(j *fakeJob) {
+				ticks := 0
+				pass := func(n int) {
+					for range n {
+						j.wait(0.01)
+						if ticks++; c.status && ticks%10 == 0 {
+							j.play("status.yaml")
+						}
+					}
+				}
+				for save := range 1 + c.saves {
+					for i := range c.files {
+						pass(c.gap)
+						j.write(fmt.Sprintf("model-%d.pt", i), fmt.Sprintf("save %04d", save))
+					}
+					if pass(c.pause); save == 0 {
+						j.snapshots()
+					}
+				}
+				captured := map[store.Content]bool{}
+				for _, s := range j.snapshots() {
+					first, found := s.Entry("model-0.pt")
+					if found && !first.Dropped {
+						captured[first.Content] = true
+					}
+					for i := range c.files {
+						if e, _ := s.Entry(fmt.Sprintf("model-%d.pt", i)); e.Content != first.Content {
+							j.t.Fatalf("the snapshot at %v has file %d of another save", s.At, i)
+						}
+					}
+				}
+				if len(captured) < c.want {
+					j.t.Errorf("%d of %d saves were captured, want %d", len(captured), c.saves, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestSlowSaveIsCapturedWhenItIsClosed(t *testing.T) {
+	for _, name := range []string{"e1.pt", "e2.pt"} {
+		withJob(t, func(j *fakeJob) {
+			j.play("e1.pt 5")
+			before, f := j.best(snapshot.Quiet), j.open(name)
+			for i := range 15 {
+				j.write(name, strings.Repeat("x", 100*(i+1)))
+				j.wait(2)
+				if names := differing(before, j.best(snapshot.Quiet)); len(names) > 0 {
+					j.t.Fatalf("%q was captured after %d writes", names, i+1)
+				}
+			}
+			j.must(f.Close())
+			j.wait(2)
+			if e, _ := j.best(snapshot.Quiet).Entry(name); e.Content.Size != 1500 {
+				j.t.Errorf("%s has %d bytes", name, e.Content.Size)
+			}
+		})
+	}
+}
+
+func TestIdleJobGetsNoFurtherSnapshots(t *testing.T) {
+	for _, script := range []string{"model.pt", "open:train.log", "open:features.dat", "open:model.pt", "torn:e1.pt 9 e2.pt", "torn:loss.png", "empty:done"} {
+		withJob(t, func(j *fakeJob) {
+			j.play(script + " 20")
+			j.snapshots()
+			j.wait(30)
+			if n := len(j.snapshots()); n > 0 {
+				j.t.Errorf("%d snapshots long after %q", n, script)
+			}
+		})
+	}
+}
+
+// A published checkpoint and its manifest do not wait for the directory to be quiet.
+func TestManifestsGoAtOnce(t *testing.T) {
+	withJob(t, func(j *fakeJob) {
+		j.write("last.pt", "weights")
+		j.write(".cvlab/checkpoint-1.json", `{"version":1,"path":"last.pt","files":[{"path":"last.pt","size":7}]}`)
+		j.wait(LookEvery.Seconds())
+		if names := differing(j.best(snapshot.Published), &snapshot.Snapshot{}); !slices.Equal(names, []string{".cvlab/checkpoint-1.json", "last.pt"}) {
+			j.t.Errorf("the snapshot has %q", names)
+		}
+	})
+}
