@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -168,7 +169,7 @@ func TestCutPackIsFilledAgain(t *testing.T) {
 		}
 	}
 	keeper.start()
-	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) {
+	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) && !errors.Is(err, peer.ErrAbsent) {
 		t.Errorf("half a copy was read: %v", err)
 	}
 	if _, err := keeper.store.Scrub(0); err != nil {

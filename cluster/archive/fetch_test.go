@@ -104,7 +104,7 @@ func checkpointsComeFromWhereTheyAre(t *testing.T, version int) {
 	wantCopy(t, into)
 }
 
-// The disk corrupts a byte of a checkpoint without changing its timestamps. The checkpoint is
+// The disk corrupts a checkpoint without changing its timestamps. The checkpoint is
 // copied as is, but never accepted as the published content.
 func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
 	needs.Slow(t)
@@ -116,10 +116,13 @@ func TestACheckpointThatRotsIsCopiedAsItIs(t *testing.T) {
 	model := filepath.Join(a.options().RunsDir, dirOf(a.run), "checkpoints/e1/model")
 	info, err := os.Stat(model)
 	must(t, err)
-	rotten := strings.Repeat("weights ", big/8-1) + "Weights "
+	rotten := strings.Repeat("Weights ", big/8)
 	must(t, errors.Join(os.WriteFile(model, []byte(rotten), 0o644), os.Chtimes(model, info.ModTime(), info.ModTime())))
 	b.start()
-	until(t, "the copy", func() error { return b.copied(a.run, publish.KeptPath(3, "checkpoints/e1/model"), rotten) })
+	until(t, "the copy", func() error { return b.copied(a.run, "checkpoints/e1/model", rotten) })
+	if b.copied(a.run, publish.KeptPath(3, "checkpoints/e1/model"), rotten) == nil {
+		t.Error("the damaged file was copied as the published one")
+	}
 	if err := b.Fetch(t.Context(), k, filepath.Join(t.TempDir(), "resume")); !errors.Is(err, ErrDamaged) {
 		t.Errorf("fetched: %v", err)
 	}

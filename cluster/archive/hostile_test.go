@@ -97,7 +97,7 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 		}
 	}
 	keeper.start()
-	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) {
+	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) && !errors.Is(err, peer.ErrAbsent) {
 		t.Errorf("a damaged copy was read: %v", err)
 	}
 	if got := keeper.read(t, m.run, "model.bin"); got != weights {

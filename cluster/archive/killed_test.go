@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -44,6 +45,10 @@ func (s *saving) must(err error) {
 	}
 }
 
+func manifestOf(text string) string {
+	return fmt.Sprintf(`{"version":1,"path":%q,"files":[{"path":%q,"size":%d,"sha256":"%x"}]}`, lastPT, lastPT, len(text), sha256.Sum256([]byte(text)))
+}
+
 // save replaces the last checkpoint with the next one.
 func (s *saving) save() {
 	s.saved++
@@ -70,7 +75,7 @@ func (s *saving) publish() {
 			s.must(os.RemoveAll(s.path(publish.KeptPath(s.seq-2, ""))))
 		}
 	}
-	s.write(s.t, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, s.seq), fmt.Sprintf(`{"version":1,"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(text)))
+	s.write(s.t, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, s.seq), manifestOf(string(text)))
 	s.published[s.seq] = string(text)
 	if s.seq > maxPublished {
 		delete(s.published, s.seq-maxPublished)
@@ -101,7 +106,7 @@ func (s *saving) copy(to string) {
 // searching as that machine would.
 func (s *saving) newestOn(m *machine) uint64 {
 	for seq := s.seq; seq > 0 && s.published[seq] != ""; seq-- {
-		if m.copied(s.run, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, seq), fmt.Sprintf(`{"version":1,"path":%q,"files":[{"path":%q,"size":%d}]}`, lastPT, lastPT, len(s.published[seq]))) != nil {
+		if m.copied(s.run, fmt.Sprintf("%s/checkpoint-%d.json", runs.Records, seq), manifestOf(s.published[seq])) != nil {
 			continue
 		}
 		for _, name := range []string{publish.KeptPath(seq, lastPT), lastPT} {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,7 +30,7 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 	publish := func(seq int, files ...string) {
 		list := ""
 		for _, f := range files {
-			list += fmt.Sprintf(`,{"path":"checkpoints/e%d/%s","size":%d}`, seq, f, len(f))
+			list += fmt.Sprintf(`,{"path":"checkpoints/e%d/%s","size":%d,"sha256":"%x"}`, seq, f, len(f), sha256.Sum256([]byte(f)))
 		}
 		a.writeLater(t, fmt.Sprintf(".cvlab/checkpoint-%d.json", seq), fmt.Sprintf(`{"version":1,"path":"checkpoints/e%d","files":[%s]}`, seq, list[1:]))
 	}
@@ -56,9 +57,10 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 		t.Fatal("no whole checkpoint is left")
 	}
 
-	a.write(t, "checkpoints/e2/rest", "rest")
-	publish(2, "model", "rest")
-	arrives("checkpoints/e2/rest")
+	a.write(t, "checkpoints/e3/model", "model")
+	a.write(t, "checkpoints/e3/rest", "rest")
+	publish(3, "model", "rest")
+	arrives("checkpoints/e3/rest")
 	until(t, "the first one to go", func() error {
 		a.write(t, "later", "later") // something has to change
 		if kept("checkpoints/e1/model") {
@@ -73,7 +75,7 @@ func TestCopiesKeepACheckpointUntilThereIsANewerOne(t *testing.T) {
 	}
 	l.finish(a.run)
 	until(t, "the end", func() error {
-		if kept("checkpoints/e2/model") || !b.hasFinal(a.run) {
+		if kept("checkpoints/e2/model") || kept("checkpoints/e3/model") || !b.hasFinal(a.run) {
 			return os.ErrExist
 		}
 		return nil
