@@ -40,7 +40,7 @@ func TestUndo(t *testing.T) {
 		"deleted and written":            {"e1.pt 9 rm:e1.pt 1.5 e2.pt", Killed, ""},
 		"deleted for good":               {"e1.pt 9 rm:e1.pt 9", Killed, ""},
 		"deleted beside a best one":      {"best.pt 9 e1.pt 9 rm:e1.pt 0.5 torn:e2.pt", Killed, "e1.pt e2.pt"},
-		"deleted amid status updates":    {"e1.pt 9 " + strings.Repeat("status.yaml 0.2 ", 10) + "rm:e1.pt 1.5", Killed, "e1.pt"},
+		"deleted amid status updates":    {"e1.pt 9 " + strings.Repeat("status.yaml 0.2 ", 10) + "rm:e1.pt status.yaml 1.5", Killed, "e1.pt status.yaml"},
 		"a torn plot":                    {"model.pt 9 model.pt 0.1 torn:loss.png", Killed, ""},
 		"only a torn plot":               {"model.pt 9 torn:loss.png", Killed, "loss.png"},
 		"an abandoned torn file":         {"torn:e1.pt 9 e2.pt 3", Killed, ""},
@@ -58,6 +58,7 @@ func TestUndo(t *testing.T) {
 		"an emptied status file":         {"model.pt status.yaml 9 model.pt " + strings.Repeat("0.2 status.yaml ", 25) + "3 empty:status.yaml", Killed, "status.yaml"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			withJob(t, func(j *fakeJob) {
 				j.play(c.script)
 				final, undone := j.end(c.end), ""

@@ -59,7 +59,7 @@ func (w *watcher) putPublished(ctx context.Context, manifest rundir.File) error 
 		}
 		e = store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified(), Content: listed.Content()}
 		if m.Version == 1 {
-			e, err = w.reader.read(ctx, nil, file{File: f}, nil)
+			e, err = w.readVerified(ctx, f, listed.SHA256)
 		}
 		e.Stamp = f.Stamp.HashAnyName()
 		entries = append(entries, e)
@@ -69,4 +69,18 @@ func (w *watcher) putPublished(ctx context.Context, manifest rundir.File) error 
 	}
 	s := snapshot.Snapshot{Run: w.run, Rev: int64(w.published), Published: w.published}
 	return w.Catalog.Put(s.With(entries...))
+}
+
+// readVerified returns the entry of a file whose manifest has only a SHA-256. A file that was
+// replaced must not pass for the published one, or its copy would replace a usable checkpoint.
+func (w *watcher) readVerified(ctx context.Context, f rundir.File, sha256 string) (store.Entry, error) {
+	opened, err := w.files.Open(w.run, f.Path)
+	if err != nil {
+		return store.Entry{}, err
+	}
+	defer opened.Close()
+	if sum, err := publish.SumSHA256(ctx, store.WithContext(ctx, opened)); err != nil || sum.SHA256 != sha256 {
+		return store.Entry{}, cmp.Or[error](err, runs.ErrChanged)
+	}
+	return w.reader.read(ctx, opened, file{File: f}, nil)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
@@ -127,8 +128,14 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 
 // isQuiet reports whether the job is between two saves.
 func (w *watcher) isQuiet(l *look) bool {
-	if len(l.saves) == 0 {
-		return l.at.Sub(l.removedAt) >= settle && w.madeRoom(l) == ""
+	justRemoved := l.at.Sub(l.removedAt) < settle
+	checkpoint := func(e store.Entry) bool { return w.traits(e.Path).Checkpoint }
+	switch {
+	case slices.ContainsFunc(l.saves, file.heavy):
+	case w.madeRoom(l) != "" || justRemoved && slices.ContainsFunc(l.removed, checkpoint):
+		return false // the next checkpoint may follow
+	case len(l.saves) == 0:
+		return !justRemoved
 	}
 	waited, writing := l.at.Sub(w.pending), map[bool]bool{}
 	overdue := waited >= otherFilesWait

@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,6 +32,7 @@ func TestSnapshotsHaveWholeSaves(t *testing.T) {
 		"a status file between two seconds": {2, 5, 200, true, 10, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			withJob(t, func(j *fakeJob) {
 				ticks := 0
 				pass := func(n int) {
@@ -108,10 +110,45 @@ func TestIdleJobGetsNoFurtherSnapshots(t *testing.T) {
 func TestManifestsGoAtOnce(t *testing.T) {
 	withJob(t, func(j *fakeJob) {
 		j.write("last.pt", "weights")
-		j.write(".cvlab/checkpoint-1.json", `{"version":1,"path":"last.pt","files":[{"path":"last.pt","size":7}]}`)
+		j.write(".cvlab/checkpoint-1.json", manifestOf("weights"))
 		j.wait(LookEvery.Seconds())
 		if names := differing(j.best(snapshot.Published), &snapshot.Snapshot{}); !slices.Equal(names, []string{".cvlab/checkpoint-1.json", "last.pt"}) {
 			j.t.Errorf("the snapshot has %q", names)
 		}
 	})
+}
+
+func manifestOf(text string) string {
+	return fmt.Sprintf(`{"version":1,"path":"last.pt","files":[{"path":"last.pt","size":%d,"sha256":"%x"}]}`, len(text), sha256.Sum256([]byte(text)))
+}
+
+// Without hard links, the next save may replace a file before its manifest is written.
+func TestReplacedFileIsNotTakenAsPublished(t *testing.T) {
+	withJob(t, func(j *fakeJob) {
+		j.write("last.pt", "epoch 2")
+		j.write(".cvlab/checkpoint-1.json", manifestOf("epoch 1"))
+		j.wait(1)
+		if s := j.best(snapshot.Published); s.Rev > 0 {
+			j.t.Errorf("took %+v", s)
+		}
+	})
+}
+
+// A status file does not cause a snapshot between the deletion of a checkpoint and the next one.
+func TestDeleteThenWrite(t *testing.T) {
+	for name, script := range map[string]string{
+		"when a snapshot is overdue": "e1.pt 5 " + strings.Repeat("0.04 status.yaml ", 230) + "rm:e1.pt 1.5",
+		"beside another checkpoint":  "best.pt 5 e1.pt 5 status.yaml 0.9 rm:e1.pt 0.8",
+	} {
+		withJob(t, func(j *fakeJob) {
+			j.play(script)
+			if _, found := j.best(snapshot.Quiet).Entry("e1.pt"); !found {
+				j.t.Errorf("%s: the checkpoint is gone", name)
+			}
+			j.play("e2.pt 4")
+			if _, found := j.best(snapshot.Quiet).Entry("e2.pt"); !found {
+				j.t.Errorf("%s: the next checkpoint is not captured", name)
+			}
+		})
+	}
 }
