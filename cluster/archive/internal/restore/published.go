@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"strings"
 
@@ -20,6 +21,9 @@ import (
 func (rs *Restorer) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
 	w := &writer{Restorer: rs, run: runs.Ref{Token: k.Token, Experiment: k.Experiment, Attempt: k.Attempt, Node: k.Node}}
 	m, err := w.manifest(ctx, k)
+	if err == nil {
+		err = writeError(os.Mkdir(into, 0o755)) // unlike Restore, it replaces nothing
+	}
 	if err == nil {
 		var files []file
 		for _, f := range m.Files {
