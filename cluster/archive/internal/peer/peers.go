@@ -50,7 +50,8 @@ const (
 	dialPatience = 3 * time.Second
 	// downFor is how long a machine is not asked again that did not answer.
 	downFor = 5 * time.Second
-	maxIdle = 4
+	// maxIdle covers all loops that use connections at once.
+	maxIdle = 8
 	IdleFor = 5 * time.Second
 )
 
