@@ -197,7 +197,7 @@ func (v view) Running() []runs.Ref {
 }
 
 func (v view) Made(uint64) ([]runs.Ref, uint64) {
-	if v.Over(v.m.run) {
+	if v.Over(v.m.run) && !v.Deleted(v.m.run) {
 		return []runs.Ref{v.m.run}, 0
 	}
 	return nil, 0

@@ -137,8 +137,8 @@ func TestReplacedFileIsNotTakenAsPublished(t *testing.T) {
 // A status file does not cause a snapshot between the deletion of a checkpoint and the next one.
 func TestDeleteThenWrite(t *testing.T) {
 	for name, script := range map[string]string{
-		"when a snapshot is overdue": "e1.pt 5 " + strings.Repeat("0.04 status.yaml ", 230) + "rm:e1.pt 1.5",
-		"beside another checkpoint":  "best.pt 5 e1.pt 5 status.yaml 0.9 rm:e1.pt 0.8",
+		"the only checkpoint":       "e1.pt 5 " + strings.Repeat("0.04 status.yaml ", 230) + "rm:e1.pt 1.5",
+		"beside another checkpoint": "best.pt 5 e1.pt 5 status.yaml 0.9 rm:e1.pt 0.8",
 	} {
 		withJob(t, func(j *fakeJob) {
 			j.play(script)
