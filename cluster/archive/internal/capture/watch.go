@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
@@ -127,11 +128,16 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 
 // isQuiet reports whether the job is between two saves.
 func (w *watcher) isQuiet(l *look) bool {
-	if len(l.saves) == 0 {
-		return l.at.Sub(l.reshaped) >= settle && w.unfinished(l, 0) == "" || l.at.Sub(w.pending) >= otherFilesWait
-	}
 	waited, writing := l.at.Sub(w.pending), map[bool]bool{}
-	overdue := waited >= otherFilesWait
+	overdue, reshaping := waited >= otherFilesWait, l.at.Sub(l.reshaped) < settle
+	checkpoint := func(e store.Entry) bool { return w.traits(e.Path).Checkpoint }
+	switch {
+	case slices.ContainsFunc(l.saves, file.heavy):
+	case waited < time.Minute && (w.madeRoom(l) != "" || reshaping && slices.ContainsFunc(l.removed, checkpoint)):
+		return false // the next checkpoint may follow
+	case len(l.saves) == 0:
+		return overdue || !reshaping && w.madeDir(l) == ""
+	}
 	for heavy, rhythm := range map[bool]*rhythm{true: &w.heavy, false: &w.light} {
 		if i := slices.IndexFunc(l.saves, func(f file) bool { return f.heavy() == heavy }); i >= 0 {
 			writing[heavy] = rhythm.observe(l.saves[i].written, l.at) > 0
