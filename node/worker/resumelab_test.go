@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 )
@@ -57,7 +58,7 @@ func (f *fetcher) order() []string {
 func tellResume(t *testing.T, do func(t *testing.T, l *lab, f *fetcher)) {
 	t.Helper()
 	tell(t, func(t *testing.T, l *lab) {
-		own, err := archive.New(archive.Options{Dir: t.TempDir(), RunsDir: l.runs, Records: l.machine.dir, Self: "here", Logger: slog.New(slog.DiscardHandler)})
+		own, err := archive.New(archive.Options{Dir: t.TempDir(), RunsDir: l.runs, Records: l.machine.dir, Self: "here", Classifier: saves.Classifier{}, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

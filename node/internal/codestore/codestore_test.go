@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func newCode(t *testing.T) *Store {
 	t.Helper()
 	dir := t.TempDir()
-	a, err := archive.New(archive.Options{Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: fixture.NodeA, Logger: fixture.Quiet()})
+	a, err := archive.New(archive.Options{Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: fixture.NodeA, Classifier: saves.Classifier{}, Logger: fixture.Quiet()})
 	fixture.Must(t, err)
 	t.Cleanup(func() { fixture.Must(t, a.Close()) })
 	return &Store{Dir: filepath.Join(dir, "uploads"), Trees: a, View: fsm.New().View, Logger: fixture.Quiet()}

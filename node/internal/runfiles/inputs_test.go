@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
@@ -28,7 +29,8 @@ func newWritten(t *testing.T) (*archive.Archive, runs.Ref) {
 	fixture.Must(t, os.WriteFile(filepath.Join(at, "sub", "model"), []byte("0123456789"), 0o644))
 	fixture.Must(t, os.Symlink("/etc/passwd", filepath.Join(at, "link")))
 	a, err := archive.New(archive.Options{
-		Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: "a", Logger: fixture.Quiet(),
+		Classifier: saves.Classifier{},
+		Dir:        filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: "a", Logger: fixture.Quiet(),
 		Records: func(token string) string { return filepath.Join(dir, "attempts", token) },
 	})
 	fixture.Must(t, err)
