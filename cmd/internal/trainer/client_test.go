@@ -19,12 +19,16 @@ import (
 // badDay is a script that runs while one machine drops all connections, a leader is elected, and a
 // transfer is interrupted.
 const badDay = `
+import warnings
 from cvlab_client import Lab, Refused
 
 lab = Lab()
 run = lab.run(1)
 assert run.download("best.pt").read_bytes() == b"0123456789"
 assert run.cancel().id == 1
+with warnings.catch_warnings(record=True) as caught:
+    assert run.files() == []
+assert "run 1 lacks last.pt: lost with gpu2" in [str(w.message) for w in caught], caught
 try:
     lab.run(7)
 except Refused as e:
@@ -67,6 +71,8 @@ func TestClientOnABadDay(t *testing.T) {
 				return
 			}
 			fmt.Fprint(w, `{}`)
+		case "/api/queue/1/files":
+			fmt.Fprint(w, `{"files": [], "next": "", "missing": [{"path": "last.pt"}], "missing_note": "lost with gpu2"}`)
 		case "/api/queue/1/files/best.pt":
 			if ranges = append(ranges, r.Header.Get("Range")); len(ranges) == 1 {
 				w.Header().Set("Content-Length", "10")

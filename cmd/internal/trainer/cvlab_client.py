@@ -255,12 +255,15 @@ class Run:
         return curves[name]
 
     def files(self) -> List[File]:
-        """Lists the files that the run has written."""
+        """Lists the files that the run has written, and warns about lost or unreachable ones."""
         found: List[File] = []
         query: Dict[str, Any] = {}
         while True:
             page = self.lab.request("GET", self._path + "/files", query)
             found += [File(f["path"], f["size"], f["modified_at"]) for f in page["files"] or []]
+            if page.get("missing"):
+                names = ", ".join(f["path"] for f in page["missing"])
+                warnings.warn(f"run {self.id} lacks {names}: {page['missing_note']}", stacklevel=2)
             if not page["next"]:
                 return found
             query = {"cursor": page["next"]}
