@@ -125,6 +125,24 @@ func TestProgramStartsOverAfterAPause(t *testing.T) {
 	}
 }
 
+func TestProgramRefusesItsOutputAfterAPause(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := newSharedLab(t, 24).sliced()
+	long := l.start("ana", `mkdir out || exit 1
+		await save
+		while [ -d "$GATES" ]; do echo 6 > out/last.pt; sleep 1.5; done`, resumable)
+	l.askForPause(long)
+	l.open(long, "save")
+	l.WaitStatus(long, fsm.Failed)
+	if v := l.View(); v.Resumable(v.Experiment(long)) != fsm.ResumableStartedOver {
+		t.Errorf("the run is still %s", v.Resumable(v.Experiment(long)))
+	}
+	if got := l.file(client.FilesQuery{ID: long}, "out/last.pt"); got != "6\n" {
+		t.Errorf("the checkpoint of the pause is %q", got)
+	}
+}
+
 // The program answers SIGTERM with a save that it never finishes, and its node restarts while the
 // pause is requested.
 func TestPauseSurvivesATornSave(t *testing.T) {

@@ -117,6 +117,11 @@ func TestResumeInPlace(t *testing.T) {
 			script:  `[ -e last.pt ] && echo "File exists"; [ -e last.pt ] || echo 4 > last.pt; exit 1`,
 			retries: 1, status: fsm.Failed, origins: "new from1", output: "File exists\n", hint: "--resume clean",
 		},
+		"a clean start resumes from the published checkpoint": {
+			script: `mkdir out || exit 1; [ -n "$CVLAB_RESUME_FROM" ] && exec cat "$CVLAB_RESUME_FROM"
+				echo 4 | tee out/log > out/new.tmp; mv out/new.tmp "$CVLAB_CKPT_DIR/last.pt"; exit 1`,
+			retries: 1, status: fsm.Completed, origins: "new from1 clean", output: "4\n",
+		},
 		"a crash after an epoch is no refusal": {
 			script:  `echo x > out; echo "Epoch 5/9"; echo "File exists"; exit 1`,
 			retries: 1, status: fsm.Failed, origins: "new from1", output: "Epoch 5/9\nFile exists\n",

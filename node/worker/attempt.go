@@ -237,10 +237,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	} else if !cancelled && how.Class != fsm.ClassNodeLost && how.Class != fsm.ClassPaused && w.preparer.Requeued(t.about.experiment, t.about.number) {
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
-	how = w.orRefusal(token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
-	if how.Refused {
-		w.pauser.reportRefusal(ctx, token)
-	}
+	how = w.orRefusal(ctx, token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
 	w.report(ctx, token, how)
 }
 

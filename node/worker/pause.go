@@ -179,8 +179,7 @@ func (t *task) pauseGrace() time.Duration {
 	return 0
 }
 
-// reportRefusal reports that a program which refuses the files of its pause does not resume. Its
-// next attempt starts clean.
+// reportRefusal reports that a program which refuses the files of its pause does not resume.
 func (p *pauser) reportRefusal(ctx context.Context, token fsm.Token) {
 	v := p.replica.View()
 	a := v.Attempt(token)

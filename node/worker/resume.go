@@ -23,10 +23,10 @@ const refusalTime = 15 * time.Minute
 const clockSkew = time.Hour
 
 // orRefusal handles a program whose last words are that its output already exists. That is a guess,
-// so it leads to a clean start only if the attempt failed and there is no progress to discard.
-// Otherwise the user gets a hint at most. A clean start that fails alike is marked too, which shows
-// that the restored files were not the cause.
-func (w *Worker) orRefusal(token fsm.Token, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
+// so it leads to a clean start only if the attempt failed and there is no progress to discard; a
+// clean start still gets the published checkpoint. Otherwise the user gets a hint at most. A clean
+// start that fails alike is marked too, which shows that the restored files were not the cause.
+func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
 	a, s := w.replica.SpecOf(token)
 	v, failed := w.replica.View(), o.Class == fsm.ClassUserError
 	switch {
@@ -44,15 +44,19 @@ func (w *Worker) orRefusal(token fsm.Token, exit executor.Exit, o outcome.Outcom
 	since := func(t time.Time) prepare.Written { return w.preparer.Dirs().WrittenSince(e.ID, a.Number, t) }
 	switch wrote := since(exit.StartedAt); {
 	case wrote == prepare.WroteState, w.replica.LastPublished(token, e.ID) > 0, reportsEpoch(tail):
+		return o
+	case !failed && wrote != prepare.WroteNothing:
+		return o
 	case !failed:
-		if wrote == prepare.WroteNothing && o.Message.IsZero() {
+		if o.Message.IsZero() {
 			o.Message = message.New("resume.hint_skipped", "experiment", e.ID)
 		}
-	case a.Resumed != nil, since(e.CreatedAt.Add(-clockSkew)) == prepare.WroteState: // inherited
+	case a.Resumed == nil && since(e.CreatedAt.Add(-clockSkew)) == prepare.WroteState: // inherited
 		o.Message = message.New("resume.hint_refused", "error", o.Message, "experiment", e.ID)
 	default:
 		o.Refused = true
 	}
+	w.pauser.reportRefusal(ctx, token)
 	return o
 }
 

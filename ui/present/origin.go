@@ -23,6 +23,8 @@ func (s *Presenter) restored(r *fsm.Restored) *api.Restored {
 func (s *Presenter) Origin(a *fsm.Attempt) message.Message {
 	r := s.restored(a.Restored)
 	switch {
+	case !a.Clean.IsZero() && a.Resumed != nil:
+		return message.New("resume.started_with_checkpoint", "why", a.Clean)
 	case !a.Clean.IsZero():
 		return message.New("resume.started_clean", "why", a.Clean)
 	case r == nil:

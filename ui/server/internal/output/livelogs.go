@@ -268,7 +268,7 @@ func (l *liveLogs) begin(view fsm.View, e *fsm.Experiment) error {
 		return nil
 	}
 	node := present.New(view).NodeName(a.Node)
-	if refusal := view.Refusal(a); refusal != nil {
+	if refusal := view.Refusal(a); refusal != nil && refusal.Resumed == nil {
 		why := message.New("resume.clean_refused", "attempt", refusal.Number)
 		return l.note(message.New("resume.starting_over", "attempt", l.attempt, "node", node, "why", why))
 	}
