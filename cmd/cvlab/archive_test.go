@@ -166,7 +166,7 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	any.must("cancel", word(interrupted))
 }
 
-// The job waits for a restore point, and is killed while it overwrites its checkpoint.
+// The job waits for a quiet snapshot, and is killed while it overwrites its checkpoint.
 func TestAKilledSaveHasAPreviousVersion(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "1")

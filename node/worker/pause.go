@@ -18,7 +18,7 @@ const (
 	// pausePoll is the interval between checks for the checkpoint of a pause.
 	pausePoll = 100 * time.Millisecond
 	// pauseGrace is the time between SIGTERM and SIGKILL, in which loggers flush. It is shorter than
-	// the time after which a restore point accepts a file that has shrunk.
+	// the time after which a quiet snapshot accepts a file that has shrunk.
 	pauseGrace = 3 * time.Second
 	// confirmTimeout is how long a confirmation is retried. Then the run has moved on, and the pause
 	// waits for another checkpoint.
@@ -170,7 +170,7 @@ func (p *pauser) progressOf(a *fsm.Attempt) metrics.Progress {
 	return p.progress()[a.Experiment]
 }
 
-// pauseGrace returns the grace period of a pause. Without a restore point there is none, because a
+// pauseGrace returns the grace period of a pause. Without a snapshot there is none, because a
 // SIGTERM handler might start to overwrite the only checkpoint.
 func (t *task) pauseGrace() time.Duration {
 	if t.protected.Load() {

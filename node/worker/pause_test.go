@@ -118,7 +118,7 @@ func TestPause(t *testing.T) {
 				t.Errorf("%d signals and a grace period of %s", p.machine.signals, p.machine.grace)
 			}
 		},
-		"kills at once if the checkpoint has no restore point": func(t *testing.T, p *pausing) {
+		"kills at once if the checkpoint has no quiet snapshot": func(t *testing.T, p *pausing) {
 			p.request()
 			p.change(func() { p.saved, p.machine.grace = saves.Saved{Path: "last.pt", Written: time.Now()}, time.Hour })
 			p.after(time.Second)

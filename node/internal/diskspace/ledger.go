@@ -134,7 +134,7 @@ func (l *ledger) decide() (stop fsm.Token, cause blame) {
 			writers, sum = append(writers, token), sum+recent(token)
 		}
 	}
-	// A third, because the node's restore points may copy whatever a run writes.
+	// A third, because the node's snapshots may copy whatever a run writes.
 	if len(writers) == 0 || sum < (l.base-l.free)/3 {
 		return stop, cause
 	}
