@@ -83,7 +83,7 @@ func (p followPart) measure(ctx context.Context) error {
 		file := filepath.Join(p.b.Dir, "poured")
 		d, host, other := runOne(ctx, l, []string{p.b.Self, "pour", file, strconv.Itoa(p.lines), p.length.String()})
 		l.Must(p.watch(ctx, l.Client(other), d.ID))
-		l.Must(p.poured(ctx, other, file, d.Attempts[0].Token.String()))
+		l.Must(p.poured(ctx, l.Client(host), d.ID, other, file))
 		l.Must(p.b.peakMemory("follow", host, other))
 	})
 }
@@ -123,7 +123,7 @@ func (p followPart) watch(ctx context.Context, c *client.Client, id uint64) erro
 }
 
 // poured reads what the job said of itself, and waits until the copy of its output is whole.
-func (p followPart) poured(ctx context.Context, other *lab.Node, file, token string) error {
+func (p followPart) poured(ctx context.Context, c *client.Client, id uint64, other *lab.Node, file string) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read the job's statistics: %w", err)
@@ -138,12 +138,8 @@ func (p followPart) poured(ctx context.Context, other *lab.Node, file, token str
 	began := time.Now()
 	m := &mirrored{other: other}
 	err = processes.Until(ctx, "the copy of the output to be complete", func() (bool, error) {
-		records, err := filepath.Glob(filepath.Join(other.Dir, "archive", "runs", token+"_*", "record"))
-		if err != nil || len(records) == 0 {
-			return false, err
-		}
-		data, err := os.ReadFile(records[0])
-		return bytes.Contains(data, []byte(`"ended":true`)), err
+		files, err := c.Files(ctx, client.FilesQuery{ID: id})
+		return files.Copies > 0, err
 	})
 	if err != nil {
 		return err

@@ -183,8 +183,8 @@ func (m *mirrored) stored() (n int64) {
 }
 
 func (m *mirrored) has(name string) bool {
-	records, _ := filepath.Glob(filepath.Join(m.other.Dir, "archive", "runs", "*", "record")) // the pattern is right
-	for _, r := range records {
+	snapshots, _ := filepath.Glob(filepath.Join(m.other.Dir, "archive", "runs", "*", "point")) // the pattern is right
+	for _, r := range snapshots {
 		if data, err := os.ReadFile(r); err == nil && bytes.Contains(data, []byte(name)) {
 			return true
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -14,23 +13,26 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// copied waits until other machines have copies of a run that name all these files.
-func (l *lab) copied(host *machine, token string, names ...string) {
+// copied waits until another machine has all files of an ended run.
+func (l *lab) copied(host *machine, id uint64) {
 	l.t.Helper()
-	l.eventually(60*time.Second, fmt.Sprintf("copies of attempt %s with %q", token, names), func() bool {
-		for _, m := range l.machines {
-			records, _ := filepath.Glob(filepath.Join(m.dir, "archive", "runs", token+"_*", "record"))
-			if m == host || len(records) == 0 {
-				continue
-			}
-			data, err := os.ReadFile(records[0])
-			if err == nil && !slices.ContainsFunc(names, func(n string) bool { return !bytes.Contains(data, []byte(n)) }) {
-				return true
-			}
-		}
-		return false
+	l.eventually(60*time.Second, fmt.Sprintf("a copy of run %d", id), func() bool {
+		files, err := host.client().Files(l.t.Context(), client.FilesQuery{ID: id})
+		return err == nil && files.Copies > 0
+	})
+}
+
+// checkpointCopied waits until another machine has a published checkpoint of a running attempt.
+func (l *lab) checkpointCopied(host *machine, a api.Attempt) {
+	l.t.Helper()
+	l.eventually(60*time.Second, "a copy of a checkpoint", func() bool {
+		return slices.ContainsFunc(l.machines, func(m *machine) bool {
+			_, err := os.Stat(filepath.Join(m.dir, "archive", "runs", a.Token.String()+"_"+a.NodeID, "published"))
+			return m != host && err == nil
+		})
 	})
 }
 
@@ -42,6 +44,7 @@ func originals(l *lab, host *machine, id uint64) map[string]string {
 	output, err := os.ReadFile(filepath.Join(host.dir, "attempts", l.get(host, id).Attempts[0].Token.String(), "out.log"))
 	l.must(err)
 	found[".cvlab/out.log"] = string(output)
+	delete(found, ".cvlab-inputs") // listings omit the input manifest
 	return found
 }
 
@@ -120,8 +123,8 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	if at, err := time.Parse(time.RFC3339, first); err != nil || at.Before(oldAttempt.AssignedAt.Add(-2*time.Second)) || at.After(time.Now()) {
 		t.Errorf("the output starts with %q, and its attempt was assigned at %v", first, oldAttempt.AssignedAt)
 	}
-	l.copied(victim, oldAttempt.Token.String(), "logs/r.csv", ".cvlab/out.log", ".cvlab/out.times", `"ended":true`)
-	l.copied(victim, l.get(any, interrupted).Attempts[0].Token.String(), "checkpoints/epoch_", ".cvlab/checkpoint-")
+	l.copied(victim, old)
+	l.checkpointCopied(victim, l.get(any, interrupted).Attempts[0])
 
 	victim.kill()
 	killSupervisorsAtOnce(victim.dir)
@@ -172,14 +175,13 @@ func TestAKilledSaveHasAPreviousVersion(t *testing.T) {
 	l := newLab(t, 1, "--cpu-slots", "1")
 	m := l.machines[0]
 	points := filepath.Join(m.dir, "archive", "runs", "*", "point")
-	l.submit(m, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `head -c 200000 /dev/urandom > last.bin
+	script := `[ -e last.bin ] && exec wc -c last.bin
+		head -c 200000 /dev/urandom > last.bin
 		until grep -qs last.bin ` + points + `; do sleep 0.05; done
-		head -c 1000 /dev/urandom > last.bin; kill -9 $$`}})
-	l.eventually(60*time.Second, "the previous version", func() bool {
-		names, _ := filepath.Glob(points)
-		return slices.ContainsFunc(names, func(name string) bool {
-			data, _ := os.ReadFile(name)
-			return bytes.Contains(data, []byte(`"reverted":["last.bin"]`))
-		})
-	})
+		head -c 1000 /dev/urandom > last.bin; kill -9 $$`
+	id := l.submit(m, api.AddRequest{Device: "cpu", Retries: new(1), Command: []string{"sh", "-c", script}})
+	l.waitStatus(m, id, fsm.Completed)
+	if got := m.must("logs", word(id)); !strings.Contains(got, "200000 last.bin") {
+		t.Errorf("the retry printed %q, want the size of the complete save", got)
+	}
 }

@@ -50,8 +50,8 @@ func (g gates) reached(epoch int) bool { return slices.Contains(g.epochs(), strc
 
 func resultLine(output string) string { return regexp.MustCompile(`(?m)^RESULT .*`).FindString(output) }
 
-// copied reports whether another machine has the newest restore point of an attempt that waits at a
-// gate. The last save is a restore point within seconds.
+// copied reports whether another machine has the newest quiet snapshot of an attempt that waits at
+// a gate. The last save has one within seconds.
 func copied(l privateDisks, host *machine, a api.Attempt, g gates) bool {
 	waiting, err := os.Stat(filepath.Join(string(g), "epochs"))
 	if err != nil || time.Since(waiting.ModTime()) < 10*time.Second {
@@ -59,7 +59,7 @@ func copied(l privateDisks, host *machine, a api.Attempt, g gates) bool {
 	}
 	point := func(m *machine) []byte {
 		data, _ := os.ReadFile(filepath.Join(m.dir, "archive", "runs", a.Token.String()+"_"+a.NodeID, "point")) // nil until it arrives
-		return data
+		return regexp.MustCompile(`"rev":\d+`).Find(data)
 	}
 	own := point(host)
 	return own != nil && slices.ContainsFunc(l.machines, func(m *machine) bool { return m != host && bytes.Equal(point(m), own) })
