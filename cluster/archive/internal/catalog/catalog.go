@@ -254,10 +254,11 @@ func (c *Catalog) Update(experiment uint64, obsolete []snapshot.ID, release map[
 // Remove forgets a run whose files were deleted.
 func (c *Catalog) Remove(run runs.Ref) error {
 	defer c.lock(run.Experiment)()
+	before, _ := c.read(run) // only to count its content as garbage
 	if err := os.RemoveAll(c.runDir(run)); err != nil {
 		return fmt.Errorf("delete a copy: %w", err)
 	}
-	c.changed(run, nil, nil)
+	c.changed(run, before, nil)
 	return nil
 }
 
