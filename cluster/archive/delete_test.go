@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -52,7 +53,7 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, func(o *Options) { o.Copies = 2 })
 	a, b, away := l.machines["a"], l.machines["b"], l.machines["c"]
-	text := make([]byte, 2<<20)
+	text := make([]byte, 8<<20)
 	rand.NewChaCha8([32]byte{}).Read(text) //nolint:errcheck // it never fails
 	a.write(t, "last.pt", string(text))
 	l.finish(a.run)
@@ -79,9 +80,12 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 			t.Errorf("%s removed the copies of %d runs, %v; left: %v", m.id, n, err, m.kept(a.run))
 		}
 	}
-	if used, err := b.store.Size(); err != nil || before-used < int64(len(text)) {
-		t.Errorf("%d bytes are used on b, before %d, %v", used, before, err)
-	}
+	until(t, "the space", func() error { // a request in progress may still pin the content
+		if used, err := b.store.Size(); err != nil || before-used < int64(len(text)) {
+			return fmt.Errorf("%d bytes are used on b, before %d, %v", used, before, err)
+		}
+		return nil
+	})
 
 	away.start()
 	if err := away.send(t.Context(), away.best(a.run, snapshot.Final), "b"); !errors.Is(err, fs.ErrNotExist) {

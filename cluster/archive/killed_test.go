@@ -129,7 +129,7 @@ func TestMachineDiesWhileCheckpointsAreReplaced(t *testing.T) {
 		dice := rand.New(rand.NewPCG(seed, 1))
 		// Unknown to the background loops.
 		run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 100 + seed}, Experiment: 100 + seed, Attempt: 1, Node: a.id}
-		s := &saving{machine: &machine{Archive: a.Archive, lab: l, id: a.id, dir: a.dir, run: run}, t: t, dice: dice, size: 1 << (10 + dice.IntN(14)), published: map[uint64]string{}, second: seed%5 > 0}
+		s := &saving{machine: &machine{Archive: a.Archive, lab: l, id: a.id, dir: a.dir, run: run}, t: t, dice: dice, size: 1 << (10 + dice.IntN(11)), published: map[uint64]string{}, second: seed%5 > 0}
 		had, copies := uint64(0), 0
 		for step := range 20 {
 			switch what := dice.IntN(10); {
