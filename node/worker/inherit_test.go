@@ -44,8 +44,8 @@ func TestAnAttemptInheritsOneState(t *testing.T) {
 			second: archive.Restored{Complete: true, HeldBack: []string{"last"}, Evidence: runs.Evidence{Cause: runs.CauseOpen, Path: "last"}},
 			want:   "2", missing: "last was still open for writing. Held back: last. To fetch a final version: cvlab get 1 last --attempt 2",
 		},
-		"damaged old file": {second: archive.Restored{HeldBack: []string{"best"}}, want: "11", missing: "Held back: best"},
-		"damaged new file": {second: archive.Restored{HeldBack: []string{"new"}}, want: "2", missing: "Held back: new"},
+		"damaged old file": {second: archive.Restored{HeldBack: []string{"best"}, Broken: []string{"best"}}, want: "11", missing: "Held back: best"},
+		"damaged new file": {second: archive.Restored{HeldBack: []string{"new"}, Broken: []string{"new"}}, want: "2", missing: "Held back: new"},
 		"lost":             {err: fs.ErrNotExist, want: "11", missing: "attempt 2 were lost"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,6 +39,8 @@ type Result struct {
 	Evidence runs.Evidence
 	// Missing lists the files of the state whose content no reachable machine has.
 	Missing []string
+	// Broken lists the files of the last save that were left out, because they are damaged or missing.
+	Broken []string
 	// Deleted lists the inputs that the job had deleted.
 	Deleted []string
 	// Intact is set if the attempt's own directory is on this machine and has exactly this state.
@@ -223,11 +225,14 @@ func (c *choice) lacks(e store.Entry) bool {
 func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) (Result, error) {
 	res := Result{Deleted: s.Deleted, Evidence: c.final.Evidence}
 	var files []file
-	for _, e := range s.Entries {
-		switch {
+	for i, grade := range plan.Grade(s, c.Catalog.Classifier) {
+		switch e := s.Entries[i]; {
 		case c.skip(e.Path):
 		case partial && c.lacks(e):
 			res.Missing = append(res.Missing, e.Path)
+			if grade == plan.Important {
+				res.Broken = append(res.Broken, e.Path)
+			}
 		default:
 			files = append(files, file{Entry: e, names: []string{e.Path}, unchecked: s.Rev == 0})
 		}
@@ -252,6 +257,9 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	whole := s.Label() == snapshot.Quiet || s.Verdict != nil && !s.Verdict.NoPoint || s.Ended && len(res.HeldBack) == 0
 	if s.Verdict != nil && len(res.HeldBack) > 0 { // an older binary did not record why
 		res.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: res.HeldBack[0]}
+	}
+	if !whole {
+		res.Broken = append(res.Broken, res.HeldBack...)
 	}
 	res.Final, res.Complete = s.Ended, whole && len(res.Missing) == 0
 	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(c.run)

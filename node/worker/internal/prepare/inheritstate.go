@@ -89,7 +89,7 @@ func (h *inheritor) choose(ctx context.Context, o Request, ancestors []*fsm.Atte
 			h.logger.InfoContext(ctx, "cannot restore the files of an earlier attempt", "token", o.Attempt.Token.String(), "of_attempt", old.Number, "rank", rank, "error", err)
 			x.omitted = append(x.omitted, omission{lost: h.lost(old, err)})
 			continue
-		case damaged != nil && !slices.ContainsFunc(damaged.HeldBack, s.has):
+		case damaged != nil && !slices.ContainsFunc(damaged.Broken, s.has):
 			return damaged, nil
 		}
 		x.omitted = append(x.omitted, omission{run: runs.Of(old), rank: rank, got: got})
@@ -98,7 +98,7 @@ func (h *inheritor) choose(ctx context.Context, o Request, ancestors []*fsm.Atte
 			return s, nil
 		case s.empty():
 			empty = cmp.Or(empty, s)
-		case !got.Complete && len(got.HeldBack) > 0:
+		case len(got.Broken) > 0:
 			damaged = s
 		default:
 			return s, nil
