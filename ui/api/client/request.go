@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	mathrand "math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -190,6 +191,10 @@ func (c *Client) ask(ctx context.Context, try int, q call, body []byte) reply {
 				next.Reset(silence)
 			}
 		case r := <-replies:
+			// The first server may be slow only because it waits for the same dead machine.
+			if e, ok := errors.AsType[net.Error](r.err); ok && e.Timeout() && r.turn > 0 && !r.sent {
+				continue
+			}
 			return settle(r, replies, ends, &asking)
 		}
 	}
