@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
-	"github.com/deveronica/cvlab/cluster/archive/internal/read"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -212,7 +211,7 @@ func TestSilentMachinesAreGivenUp(t *testing.T) {
 			var reading sync.WaitGroup
 			reading.Go(func() { _, _ = io.Copy(io.Discard, far) })
 			return near, nil
-		}, read.Timeout},
+		}, 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

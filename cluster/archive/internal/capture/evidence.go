@@ -145,14 +145,14 @@ func (o *observer) madeDir(l *look) string {
 }
 
 // predecessor returns the previous version of a file, or else the newest file of its series,
-// preferably with the same base name.
+// preferably with the same role.
 func (o *observer) predecessor(name string) (found store.Entry, ok bool) {
 	if found, ok = o.quiet.Entry(name); ok {
 		return found, true
 	}
 	want, exact := series(name), false
 	for _, e := range o.quiet.Entries {
-		same := path.Base(e.Path) == path.Base(name)
+		same := role(e.Path) == role(name)
 		if better := same && !exact || same == exact && !e.Modified.Before(found.Modified); better && series(e.Path) == want {
 			found, ok, exact = e, true, same
 		}
@@ -163,14 +163,14 @@ func (o *observer) predecessor(name string) (found store.Entry, ok bool) {
 // followed reports whether the burst that wrote last has also written the successor of a file. That
 // may have come first, if several processes write at once.
 func (o *observer) followed(l *look, last file, e store.Entry, delay time.Duration) bool {
-	want, base := series(e.Path), path.Base(e.Path)
-	shard := want == series(last.Path) && path.Dir(e.Path) != path.Dir(last.Path)
+	want := series(e.Path)
+	shard := want == series(last.Path)
 	for _, f := range l.saves {
 		if last.written.Sub(f.written) > delay+100*time.Millisecond {
 			break
 		}
 		_, overwritten := o.quiet.Entry(f.Path)
-		if f.Path == e.Path || !overwritten && series(f.Path) == want && (!shard || path.Base(f.Path) == base) {
+		if f.Path == e.Path || !overwritten && series(f.Path) == want && (!shard || role(f.Path) == role(e.Path)) {
 			return true
 		}
 	}
@@ -185,4 +185,17 @@ func series(name string) string {
 		}
 		return r
 	}, name)
+}
+
+// role tells the shards of one save apart: rank1.pt in step5/rank1.pt, and 1 in step5_rank1.pt.
+func role(name string) string {
+	dir, base := path.Split(name)
+	numbers := strings.FieldsFunc(base, func(r rune) bool { return r < '0' || r > '9' })
+	switch {
+	case len(numbers) > 1 && series(path.Base(dir)) == path.Base(dir):
+		return numbers[len(numbers)-1]
+	case series(dir) != dir:
+		return base
+	}
+	return ""
 }

@@ -92,7 +92,10 @@ func (p *Pool) With(ctx context.Context, node string, ask func(*Link) error) err
 			}
 		}
 		stop := l.CloseWith(ctx)
-		err := ask(l)
+		err := p.probe(l)
+		if err == nil {
+			err = ask(l)
+		}
 		l.Patience = 0
 		if !stop() {
 			l.Close()
@@ -163,19 +166,6 @@ func (p *Pool) Close() {
 	clear(p.idle)
 }
 
-// WithSlow is like With for requests that may take up to timeout. It first checks that the machine
-// responds, so that a dead one fails within seconds.
-func (p *Pool) WithSlow(ctx context.Context, node string, timeout time.Duration, ask func(*Link) error) error {
-	return p.With(ctx, node, func(l *Link) error {
-		l.Patience = dialPatience
-		if _, err := l.Ask(Request{Ask: AskTailed}); err != nil {
-			return err
-		}
-		l.Patience = timeout
-		return ask(l)
-	})
-}
-
 // Snapshot sends a request that is answered with a snapshot of the run in it.
 func (l *Link) Snapshot(q Request) (*snapshot.Snapshot, error) {
 	data, err := l.AskData(q, FrameData)
@@ -187,4 +177,20 @@ func (l *Link) Snapshot(q Request) (*snapshot.Snapshot, error) {
 		return nil, fmt.Errorf("receive from node %s: %w", l.Node, store.ErrDamaged)
 	}
 	return s, err
+}
+
+// probe checks that the machine of a new or idle connection responds. Otherwise a request
+// would wait for its whole timeout, which may be minutes.
+func (p *Pool) probe(l *Link) error {
+	if time.Since(l.idleSince) < 10*time.Millisecond {
+		return nil
+	}
+	l.Patience = dialPatience
+	_, err := l.Ask(Request{Ask: AskTailed})
+	if l.Patience = 0; errors.Is(err, os.ErrDeadlineExceeded) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.down[l.Node] = time.Now()
+	}
+	return err
 }

@@ -89,7 +89,8 @@ func (rs *Restorer) ownState(ctx context.Context, run runs.Ref) (s *snapshot.Sna
 	case !rs.Topo.Answers(run.Node):
 		return nil, peer.ErrAway
 	}
-	err = rs.Topo.Pool.WithSlow(ctx, run.Node, stateTimeout, func(l *peer.Link) (err error) {
+	err = rs.Topo.Pool.With(ctx, run.Node, func(l *peer.Link) (err error) {
+		l.Patience = stateTimeout
 		s, err = l.Snapshot(peer.Request{Ask: peer.AskState, Run: run})
 		return err
 	})
@@ -269,7 +270,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 // heldBack returns the final files that a state lacks or has in another version.
 func (c *choice) heldBack(s *snapshot.Snapshot) (names []string) {
 	for _, e := range c.final.Entries {
-		if got, ok := s.Entry(e.Path); (!ok || got.Content != e.Content) && !c.skip(e.Path) && !runs.Bookkeeping(e.Path) {
+		if got, ok := s.Entry(e.Path); (!ok || got.Content != e.Content || !got.Modified.Equal(e.Modified)) && !c.skip(e.Path) && !runs.Bookkeeping(e.Path) {
 			names = append(names, e.Path)
 		}
 	}

@@ -117,7 +117,7 @@ func (r *round) askAll(ctx context.Context, contents []store.Content, fetch bool
 				if reply, own = r.Inventory(ctx, r.scope, contents); own == nil {
 					own = fill(m, contents, reply)
 				}
-			} else if r.Topo.Pool.WithSlow(ctx, m.ID, timeout, func(l *peer.Link) error { return r.ask(l, m, contents, fetch) }) != nil {
+			} else if r.Topo.Pool.With(ctx, m.ID, func(l *peer.Link) error { return r.ask(l, m, contents, fetch) }) != nil {
 				r.Machines[i] = nil
 			}
 		})
@@ -146,6 +146,7 @@ func (r *round) ask(l *peer.Link, m *plan.Machine, contents []store.Content, fet
 	if m.Old {
 		return nil
 	}
+	l.Patience = timeout
 	reply, err := l.Ask(peer.Request{Ask: peer.AskInventory, Experiment: r.scope.Experiment, Run: r.scope.Run}, peer.EncodeContents(contents))
 	if errors.Is(err, fs.ErrInvalid) {
 		return r.askOld(l, m)

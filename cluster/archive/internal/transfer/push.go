@@ -42,7 +42,7 @@ type Source interface {
 // offered, and the locks that it was asked to take.
 func (tr *Transport) Send(ctx context.Context, node string, do func(*Sender) error) error {
 	var result error
-	err := tr.Pool.WithSlow(ctx, node, 0, func(l *peer.Link) error {
+	err := tr.Pool.With(ctx, node, func(l *peer.Link) error {
 		if result = do(&Sender{Transport: tr, Link: l}); result != nil {
 			return peer.ErrUsedUp // responses may still be on their way
 		}
