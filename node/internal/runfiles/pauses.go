@@ -22,7 +22,8 @@ func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
 // intact reports whether an attempt inherited all files, apart from those of a torn save.
 func intact(r *fsm.Restored) bool {
 	code := r.Missing.Code()
-	return r.Missing.IsZero() || strings.HasPrefix(code, "resume.held_back")
+	released := code == "resume.file_reverted" || code == "resume.file_left_out" // from older binaries
+	return r.Missing.IsZero() || released || strings.HasPrefix(code, "resume.held_back")
 }
 
 // passed reports whether the files of a were handed down to an attempt that continued past it.
