@@ -138,6 +138,9 @@ func (p followPart) poured(ctx context.Context, c *client.Client, id uint64, oth
 	began := time.Now()
 	m := &mirrored{other: other}
 	err = processes.Until(ctx, "the copy of the output to be complete", func() (bool, error) {
+		if d, err := c.Get(ctx, id); err != nil || !d.Status.Ended() {
+			return false, err
+		}
 		files, err := c.Files(ctx, client.FilesQuery{ID: id})
 		return files.Copies > 0, err
 	})
