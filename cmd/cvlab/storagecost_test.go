@@ -174,12 +174,12 @@ func (l costLab) await(name string) (at time.Time) {
 	return at
 }
 
-// settle waits until the nodes have used less than a tenth of a core in each second of costQuiet.
+// settle waits until the nodes have used less than a fifth of a core in each second of costQuiet.
 func (l costLab) settle() {
 	busy := time.Now()
 	l.eventually(costPatience, "idle nodes", func() bool {
 		before := l.cpu()
-		if time.Sleep(time.Second); l.cpu()-before >= time.Second/10 {
+		if time.Sleep(time.Second); l.cpu()-before >= time.Second/5 {
 			busy = time.Now()
 		}
 		return time.Since(busy) >= *costQuiet

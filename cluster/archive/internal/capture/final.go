@@ -46,7 +46,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 		return nil, fmt.Errorf("list the files of attempt %s: %w", run.Token, cmp.Or(err, fs.ErrNotExist))
 	}
 	// Without a manifest, only the removal of the inputs tells them from results with their time.
-	t.Files = slices.DeleteFunc(t.Files, func(f rundir.File) bool { return f.Input && t.Inputs != nil || staged(f.Path) })
+	t.Files = slices.DeleteFunc(t.Files, func(f rundir.File) bool { return f.Input && t.Inputs != nil })
 	old, quiet := snapshot.Best(h.Snapshots, run, snapshot.Final), snapshot.Best(h.Snapshots, run, snapshot.Quiet)
 	if old.Adopted() {
 		old = &snapshot.Snapshot{}
@@ -62,8 +62,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	entries, err := r.readFinal(ctx, t, old, quiet, job, &v)
 	s := &snapshot.Snapshot{
 		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.evidence, Damaged: v.damaged,
-		Shape:   t.Shape.Without(func(name string) bool { return staged(name + "/") }),
-		Deleted: t.Deleted, Omitted: t.Omitted, Overflow: t.Overflow,
+		Shape: t.Shape, Deleted: t.Deleted, Omitted: t.Omitted, Overflow: t.Overflow,
 	}
 	if v.evidence.Cause == "" {
 		s.Verdict = &snapshot.Verdict{}

@@ -77,16 +77,11 @@ type look struct {
 	reshaped time.Time
 }
 
-// staged reports whether a path is in a directory in which cvlab prepares the inputs of a run.
-func staged(name string) bool {
-	return strings.HasPrefix(name, runs.Records+"-") && strings.Contains(name, "/")
-}
-
 // transient reports whether quiet snapshots omit a path. The output has its tail, and published
 // checkpoints have their own snapshots.
 func transient(name string) bool {
 	inRecords := strings.HasPrefix(name, runs.Records+"/") && publish.SeqOf(name) == 0
-	return inRecords || staged(name) || strings.Contains(name, "__pycache__/")
+	return inRecords || strings.Contains(name, "__pycache__/")
 }
 
 // look lists the directory and examines the files that have changed.

@@ -52,8 +52,8 @@ type Walker struct {
 	Batch int
 	// Visit is called for each file, and with why for everything else, which is passed over. Its error ends the walk.
 	Visit func(name string, info fs.FileInfo, why error) error
-	// enter, if not nil, is called for each directory.
-	enter func(name string, info fs.FileInfo)
+	// enter, if not nil, is called for each directory, and reports whether to look into it.
+	enter func(name string, info fs.FileInfo) bool
 	// Looks is how many more entries may be looked at.
 	Looks int
 
@@ -110,8 +110,8 @@ func (w *Walker) look(ctx context.Context, name string, below []string, seen boo
 	case info.IsDir() && depth <= 1:
 		err = fmt.Errorf("directories are nested more than %d levels deep", MaxDepth)
 	case info.IsDir():
-		if w.last = name; w.enter != nil {
-			w.enter(name, info)
+		if w.last = name; w.enter != nil && !w.enter(name, info) {
+			return nil
 		}
 		return w.Walk(ctx, name, below, depth-1)
 	}
@@ -231,10 +231,14 @@ func walk(ctx context.Context, d *Dir, most int, classifier runs.Classifier) (*T
 		}
 		return nil
 	}}
-	w.enter = func(name string, info fs.FileInfo) {
+	w.enter = func(name string, info fs.FileInfo) bool {
+		if strings.HasPrefix(name, runs.Records+"-") {
+			return false // cvlab prepares the inputs of the run there
+		}
 		if len(t.Shape.Dirs) < most {
 			t.Shape.Dirs[name] = snapshot.DirInfo{Mode: info.Mode().Perm(), Modified: info.ModTime().UnixNano()}
 		}
+		return true
 	}
 	if err := w.Walk(ctx, ".", nil, MaxDepth); err != nil && !errors.Is(err, ErrEnough) {
 		return nil, err
