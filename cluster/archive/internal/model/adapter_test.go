@@ -3,10 +3,12 @@ package model
 import (
 	"bytes"
 	"net"
+	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 )
@@ -98,4 +100,15 @@ func (l *lab) writeManifest(a *attempt, inherited tree) {
 	var data bytes.Buffer
 	l.must(inputs.Write(&data))
 	l.writeFile(filepath.Join(a.dir(), runs.InputsFile), newFile(data.Bytes()))
+}
+
+// retains tells a copy of a final file from content that is merely not pruned yet.
+func (d *disk) retains(a *attempt, name string) bool {
+	data, _ := os.ReadFile(filepath.Join(d.archiveDir(), "runs", snapshot.Key(a.run), "record"))
+	s, err := snapshot.Decode(data)
+	if err != nil {
+		return false
+	}
+	e, listed := s.Entry(name)
+	return listed && !e.Dropped
 }

@@ -167,7 +167,13 @@ func (l *lab) healthy() bool {
 
 // corrupt overwrites bytes in the packs of a running archive.
 func (l *lab) corrupt() {
-	m := pick(l, l.online()...)
+	l.corruptPacks(pick(l, l.online()...))
+	if l.oneIn(2) {
+		l.shrink() // before a check reads the packs and so reveals the damage
+	}
+}
+
+func (l *lab) corruptPacks(m *machine) {
 	l.excuse(m, false)
 	l.logf("%s has its packs corrupted", m.id)
 	share := pick[byte](l, 1, 8)
@@ -182,9 +188,6 @@ func (l *lab) corrupt() {
 		l.must(os.WriteFile(path, data, 0o600))
 	}
 	clear(m.disk.scanned)
-	if l.oneIn(2) {
-		l.shrink() // before a check reads the packs and so reveals the damage
-	}
 }
 
 func (l *lab) removePack() {

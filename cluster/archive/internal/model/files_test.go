@@ -103,9 +103,9 @@ func (l *lab) checkFiles(a *attempt) {
 			data, err = l.read(from, a, name)
 		}
 		if err == nil && isLog(name) && !l.due(a, name) && a.wrote(name, data) {
-if page, _ := l.list(from, a); listed(page.Missing, name, f) {
-continue // its tail has survived, and its end is reported as missing
-}
+			if page, _ := l.list(from, a); listed(page.Missing, name, f) {
+				continue // its tail has survived, and its end is reported as missing
+			}
 		}
 		errs[name] = err
 		switch {
@@ -202,8 +202,7 @@ func (l *lab) checkEvictionOrder(m *machine, before markSet) {
 					dropped = append(dropped, a.String()+"/"+name)
 				}
 			case a.experiment.finished && m.disk.holds(f):
-				// Content that is merely not pruned yet is not included in Copies.
-				if n := l.holders(f); n >= 2 && l.copies(m, a) == n {
+				if m.disk.retains(a, name) && l.home(a) != nil && a.hasOriginal(name) {
 					kept = append(kept, a.String()+"/"+name)
 				}
 			}

@@ -15,11 +15,10 @@ import (
 func (l *lab) work() {
 	e := pick(l, filter(l.experiments, func(e *experiment) bool { return !e.finished })...)
 	if e == nil || l.oneIn(10) {
-		e = &experiment{id: uint64(len(l.experiments) + 1), important: l.oneIn(3)}
-		l.update(func() { l.experiments = append(l.experiments, e) })
+		e = l.submit()
 	}
 	if len(filter(e.attempts, (*attempt).active)) == 0 {
-		l.launch(e)
+		l.launch(e, pick(l, l.online()...))
 	}
 	a := e.attempts[len(e.attempts)-1]
 	for range 1 + l.rand.IntN(3) {
@@ -42,9 +41,14 @@ func (l *lab) work() {
 	}
 }
 
-// launch starts the next attempt on a random machine, from whatever Restore gives it.
-func (l *lab) launch(e *experiment) {
-	m := pick(l, l.online()...)
+func (l *lab) submit() *experiment {
+	e := &experiment{id: uint64(len(l.experiments) + 1), important: l.oneIn(3)}
+	l.update(func() { l.experiments = append(l.experiments, e) })
+	return e
+}
+
+// launch starts the next attempt on m, from whatever Restore gives it.
+func (l *lab) launch(e *experiment, m *machine) *attempt {
 	token := fsm.Token{RecoveryEpoch: 1, Index: uint64(1000*(len(l.attempts)+1) + l.rand.IntN(1000))}
 	a := &attempt{
 		run:        runs.Ref{Token: token, Experiment: e.id, Attempt: len(e.attempts) + 1, Node: m.id},
@@ -56,6 +60,10 @@ func (l *lab) launch(e *experiment) {
 	inherited := tree{}
 	if len(e.attempts) > 0 {
 		inherited, a.resumed = l.restore(m, e.attempts[len(e.attempts)-1], a.dir())
+		if l.oneIn(4) { // the worker has prepared something else under this name
+			delete(inherited, "best.pt")
+			l.must(os.RemoveAll(a.path("best.pt")))
+		}
 		l.logf("%v inherits %v (complete: %t)", a, inherited.diff(nil), a.resumed)
 	}
 	l.writeManifest(a, inherited)
@@ -65,6 +73,7 @@ func (l *lab) launch(e *experiment) {
 	l.must(os.MkdirAll(a.disk.records(token.String()), 0o755))
 	l.appendLine(a, runs.Output)
 	l.update(func() { e.attempts, l.attempts = append(e.attempts, a), append(l.attempts, a) })
+	return a
 }
 
 // interrupt ends a job in the middle of a save, in a way that leaves evidence.

@@ -62,8 +62,15 @@ func newLab(t *testing.T, seed uint64) *lab {
 
 func (l *lab) run() {
 	l.advance(time.Until(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)))
-	for range pick(l, 2, 3, 3, 3, 4) {
-		l.join()
+	first := 0
+	if l.oneIn(3) {
+		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction)()
+		l.check()
+		first = *steps / 2
+	} else {
+		for range pick(l, 2, 3, 3, 3, 4) {
+			l.join()
+		}
 	}
 	// Each history uses only some kinds of fault, so that those occur repeatedly.
 	faults := []func(){l.settle}
@@ -71,7 +78,7 @@ func (l *lab) run() {
 		faults = append(faults, pick(l, l.destroy, l.destroy, l.destroy, l.shrink, l.shrink, l.shrink,
 			l.corrupt, l.removePack, l.restart, l.outage, l.join, l.rejoin, l.deleteRun))
 	}
-	for l.step = range *steps {
+	for l.step = first; l.step < *steps; l.step++ {
 		l.addLatency()
 		// Jobs dominate at first, and faults once there are files to lose.
 		isWork := l.rand.IntN(*steps*2/3+1) >= l.step || l.oneIn(8)
@@ -85,7 +92,6 @@ func (l *lab) run() {
 		l.shed()
 		l.check()
 	}
-	l.step++
 	l.settle()
 	l.check()
 }

@@ -15,7 +15,7 @@ mutant() { # NAME FILE TEXT REPLACEMENT
 	printf '%s\n' "${source/"$3"/"$4"}" >"$work/mutant.go"
 	printf '{"Replace": {"%s": "%s"}}' "$PWD/$2" "$work/mutant.go" >"$work/overlay.json"
 	go test -c -vet=off -overlay "$work/overlay.json" -o "$work/test" ./model
-	if "$work/test" -test.failfast -histories "$histories" >"$work/log"; then
+	if "$work/test" -test.failfast -test.timeout 20m -histories "$histories" >"$work/log"; then
 		echo "$1: NOT DETECTED"
 		survived=1
 	else
