@@ -49,6 +49,7 @@ type Config struct {
 // Archiver is safe for concurrent use.
 type Archiver struct {
 	Config
+	restored
 	readers chan struct{} // limits how many running jobs are read at once
 
 	mu      sync.Mutex

@@ -59,6 +59,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	}
 	r := a.newReader(run)
 	defer r.close()
+	a.recognize(r, t, job.Started, false)
 	entries, err := r.readFinal(ctx, t, old, quiet, job, &v)
 	s := &snapshot.Snapshot{
 		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.evidence, Damaged: v.damaged,

@@ -185,6 +185,9 @@ func (w *watcher) report(l *look, quiet bool) {
 // overwritten a file of a save before it was read.
 func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
 	busy := len(l.saves) > 0 && l.at.Sub(w.pending) > checkpointWait
+	if manifest, _ := l.tree.File(runs.InputsFile); w.quiet.Rev == 0 { // written just before the start
+		w.recognize(w.reader, l.tree, manifest.Stamp.Changed(), true)
+	}
 	fresh, err := w.reader.readChanged(ctx, l, w.quiet, busy)
 	if err == nil && !w.running() && slices.ContainsFunc(l.changed, file.open) {
 		err = runs.ErrChanged // keep the evidence

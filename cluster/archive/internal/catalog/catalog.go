@@ -15,6 +15,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
@@ -56,6 +57,7 @@ type Catalog struct {
 	Config
 	Locks Locks
 
+	opened time.Time
 	// garbage estimates how many bytes of the store have lost their last reference.
 	garbage atomic.Int64
 	// indexed returns once index and tailed are filled. With years of runs that takes seconds, for
@@ -72,7 +74,7 @@ type Catalog struct {
 
 // Open returns the catalog in a directory, which it creates if necessary.
 func Open(cfg Config) (*Catalog, error) {
-	c := &Catalog{Config: cfg, index: map[uint64][]Summary{}, tailed: map[string]bool{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{}}
+	c := &Catalog{Config: cfg, opened: time.Now(), index: map[uint64][]Summary{}, tailed: map[string]bool{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{}}
 	if err := c.makeDirs(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
@@ -167,9 +168,14 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 	return holds, present
 }
 
+const freshFor = 5 * time.Minute
+
 // Plain is an open file in a run directory that has known content, or starts with it.
 type Plain struct {
 	rundir.Section
+	// Fresh is set if this process has hashed the file within freshFor. Doing so again would only
+	// read the page cache.
+	Fresh bool
 	stamp rundir.Stamp
 }
 
@@ -187,7 +193,10 @@ func (h *Holdings) open(p place) *Plain {
 	}
 	file := r.Content.(rundir.Section).File
 	if info, err := file.Stat(); err == nil && h.has(p, rundir.StampOf(info)) {
-		return &Plain{rundir.Section{SectionReader: io.NewSectionReader(r, 0, p.entry.Content.Size), File: file}, rundir.StampOf(info)}
+		stamp := rundir.StampOf(info)
+		age := time.Since(stamp.Changed()) // it was hashed after its last change
+		fresh := p.of.Checked() && p.entry.Stamp == stamp.Hash() && age >= 0 && age < min(freshFor, time.Since(h.catalog.opened))
+		return &Plain{rundir.Section{SectionReader: io.NewSectionReader(r, 0, p.entry.Content.Size), File: file}, fresh, stamp}
 	}
 	r.Close()
 	return nil

@@ -33,24 +33,27 @@ func (h *Holdings) Verify(ctx context.Context, content store.Content, in plan.Ho
 		in &^= plan.Live // a running job must not be able to destroy what an earlier attempt left
 	}
 	return slices.ContainsFunc(h.places[content], func(p place) bool {
-		return p.kind(h.catalog.Status(p.of.Run))&in != 0 && h.verifyPlace(ctx, p)
+		return p.kind(h.catalog.Status(p.of.Run))&in != 0 && h.verifyPlace(ctx, p, false)
 	})
 }
 
 // Recheck reads every local instance of some content, after a transfer of it has failed.
 func (h *Holdings) Recheck(ctx context.Context, content store.Content) {
 	for _, p := range h.places[content] {
-		h.verifyPlace(ctx, p) // also stores its list of chunks again
+		h.verifyPlace(ctx, p, true) // also stores its list of chunks again
 	}
 	h.Verify(ctx, content, plan.Packed)
 }
 
-func (h *Holdings) verifyPlace(ctx context.Context, p place) bool {
+func (h *Holdings) verifyPlace(ctx context.Context, p place, suspect bool) bool {
 	f := h.open(p)
 	if f == nil {
 		return false
 	}
 	defer f.Close()
+	if f.Fresh && !suspect {
+		return f.File.Sync() == nil
+	}
 	c := h.catalog
 	pins := c.Store.Pin()
 	defer pins.Release()

@@ -107,6 +107,11 @@ func (w *writer) setTimes(files []file) (err error) {
 		} else {
 			err = cmp.Or(err, w.root.Chtimes(f.Path, f.Modified, f.Modified))
 		}
+		if f.Content.List {
+			if info, err := w.root.Lstat(f.Path); err == nil {
+				w.Archiver.Restored(info, f.Content)
+			}
+		}
 	}
 	return err
 }
@@ -136,6 +141,9 @@ func (w *writer) fill(ctx context.Context, f *file, to destination) error {
 	if !f.Content.Digest.IsZero() {
 		if plain := w.local.OpenPlain(f.Content); plain != nil {
 			defer plain.Close()
+			if plain.Fresh && plain.Whole() && copyInKernel(ctx, plain, to) {
+				return nil
+			}
 			if err := w.copyWhole(ctx, f, plain.Section, to); settles(ctx, err) {
 				return err
 			}
@@ -168,6 +176,18 @@ func (w *writer) byPath(ctx context.Context, names []string, use func(*runs.Read
 		return false, err
 	})
 	return cmp.Or(result, err)
+}
+
+// copyInKernel copies or clones a file that needs no verification, and reports whether it has.
+func copyInKernel(ctx context.Context, from *catalog.Plain, to destination) bool {
+	const step = 64 << 20
+	for left := from.Size(); left > 0; left -= step {
+		progress.Report(ctx, read.Timeout)
+		if _, err := io.CopyN(to.File, from.File, min(left, step)); err != nil || ctx.Err() != nil {
+			return false
+		}
+	}
+	return from.Unchanged()
 }
 
 // copyWhole copies a file and verifies the copy. A local file is cloned if the file system can.
@@ -216,15 +236,21 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 		}
 		return store.ErrMissing
 	}
+	pins := w.Catalog.Store.Pin()
+	defer pins.Release()
+	cache := func(chunk store.Chunk) {
+		if w.Space.Take(int64(len(chunk.Stored)), plan.Bulk) {
+			_ = w.Catalog.Store.Put(pins, chunk) // only saves a later transfer
+		}
+	}
 	parts, err := w.Catalog.Store.Parts(c)
 	if err != nil {
-		err = fetch(peer.Request{Digests: []store.Digest{c.Digest}}, func(_ int, _ store.Chunk, list []byte) (err error) {
+		err = fetch(peer.Request{Digests: []store.Digest{c.Digest}}, func(_ int, chunk store.Chunk, list []byte) (err error) {
+			cache(chunk)
 			parts, err = store.DecodeParts(list, c.Size)
 			return err
 		})
 	}
-	pins := w.Catalog.Store.Pin()
-	defer pins.Release()
 	for spans := range slices.Chunk(store.Spans(parts), chunksAtOnce) {
 		q := peer.Request{Experiment: w.run.Experiment, Content: c}
 		for _, span := range spans {
@@ -236,9 +262,7 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 		}
 		if progress.Report(ctx, read.Timeout); len(q.Spans) > 0 {
 			err = fetch(q, func(i int, chunk store.Chunk, data []byte) error {
-				if w.Space.Take(int64(len(chunk.Stored)), plan.Bulk) {
-					_ = w.Catalog.Store.Put(pins, chunk) // only saves a later transfer
-				}
+				cache(chunk)
 				_, err := to.WriteAt(data, q.Spans[i].Offset)
 				return err
 			})

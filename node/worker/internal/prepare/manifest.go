@@ -144,6 +144,9 @@ func sealInputs(_ context.Context, o Request, res *Result) error {
 		if err := run.writeInputs(res.inputs); err != nil {
 			return err
 		}
+		if o.Attempt.Number > 1 { // no inherited file is newer
+			newest = changeTime(run.Root, runs.InputsFile)
+		}
 		// A write within the same clock tick would leave a file's change time as it is.
 		touchAfter(run.Root, runs.InputsFile, newest)
 		return nil
