@@ -296,7 +296,8 @@ func (n *Node) openCluster(ctx context.Context) error {
 
 // selectRuns ensures that the runs on disk are those of the node's cluster.
 func (n *Node) selectRuns(context.Context) error {
-	// A replaced cluster had no experiments, and unsettled attempts may still use their directories.
+	// A replaced cluster had no experiments, and unsettled attempts may still use their
+	// directories.
 	takeOver := n.o.Replace || len(n.found) > 0
 	if err := datadir.SelectRuns(n.o.DataDir, n.member.ClusterID(), takeOver); err != nil {
 		return fmt.Errorf("separate this cluster's runs from those of other clusters: %w; fix that, or choose another directory with --data", err)

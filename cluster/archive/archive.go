@@ -64,13 +64,13 @@ type Options struct {
 	Code func() (needed map[Digest]bool, complete bool)
 	// Classifier is what storage knows about the files of training programs. It is required.
 	Classifier runs.Classifier
-	// Job describes an attempt's processes on this machine. If it is nil, they run until the attempt
-	// is over, and succeed.
+	// Job describes an attempt's processes on this machine. If it is nil, they run until the
+	// attempt is over, and succeed.
 	Job func(token string) Job
 	// Observe receives what each look at a running job's directory has found. It may be nil.
 	Observe func(runs.Ref, runs.Activity)
-	// Resumable reports whether an unfinished experiment may resume from a run, and Retired whether a
-	// later attempt has started and none will. Important reports whether an experiment loses its
+	// Resumable reports whether an unfinished experiment may resume from a run, and Retired whether
+	// a later attempt has started and none will. Important reports whether an experiment loses its
 	// redundancy last. Each may be nil.
 	Resumable, Retired func(runs.Ref) bool
 	Important          func(experiment uint64) bool

@@ -77,7 +77,8 @@ func SumSHA256(ctx context.Context, from io.Reader) (ManifestFile, error) {
 	return publish.SumSHA256(ctx, from)
 }
 
-// WithProgress returns a context through which transfers report to f how long the next report may take.
+// WithProgress returns a context through which transfers report to f how long the next report may
+// take.
 func WithProgress(ctx context.Context, f func(quiet time.Duration)) context.Context {
 	return progress.With(ctx, f)
 }

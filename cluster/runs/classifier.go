@@ -10,7 +10,8 @@ import (
 type Classifier interface {
 	// Traits guesses the purpose of a file from its name.
 	Traits(name string) Traits
-	// Check reports whether the structure of a file proves that it is whole, or that it is truncated.
+	// Check reports whether the structure of a file proves that it is whole, or that it is
+	// truncated.
 	Check(name string, content io.ReaderAt, size int64) (whole, truncated bool)
 }
 

@@ -132,9 +132,9 @@ func (in *Inputs) Inherited(path string, size int64, modified time.Time) bool {
 	return in != nil && in.Files[path].Origin == FromAttempt && in.Files[path].Unchanged(size, modified)
 }
 
-// Deleted returns the sorted paths of the submission's regular files that this attempt or an earlier
-// one has deleted. If exists answers from a listing, read the manifest after making that listing:
-// otherwise the removal of the inputs at the attempt's end may be taken for the job's.
+// Deleted returns the sorted paths of the submission's regular files that this attempt or an
+// earlier one has deleted. If exists answers from a listing, read the manifest after making that
+// listing: otherwise the removal of the inputs at the attempt's end may be taken for the job's.
 func (in *Inputs) Deleted(exists func(path string) bool) []string {
 	if in == nil {
 		return nil

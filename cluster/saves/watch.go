@@ -20,7 +20,8 @@ type Saved struct {
 	Saving bool
 }
 
-// Watch follows the checkpoints of the jobs of a machine. The zero value is ready for concurrent use.
+// Watch follows the checkpoints of the jobs of a machine. The zero value is ready for concurrent
+// use.
 type Watch struct {
 	mu   sync.Mutex
 	jobs map[runs.Ref]*watched

@@ -24,7 +24,8 @@ var (
 const costPatience = 30 * time.Minute
 
 // BenchmarkStorageCost measures what the files of an unmodified script cost a lab of three nodes.
-// Run it as root on an idle machine, because it counts all loopback traffic. TMPDIR selects the disk.
+// Run it as root on an idle machine, because it counts all loopback traffic. TMPDIR selects the
+// disk.
 //
 //	go test ./cmd/cvlab -run '^$' -bench StorageCost -benchtime 1x -timeout 1h
 func BenchmarkStorageCost(b *testing.B) {

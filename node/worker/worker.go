@@ -96,7 +96,8 @@ type Options struct {
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results
 	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
-	// Unfinished is called before an end is reported that another attempt may follow. It may be nil.
+	// Unfinished is called before an end is reported that another attempt may follow. It may be
+	// nil.
 	Unfinished func(ctx context.Context, token fsm.Token)
 	// GPUFault returns the fault of one of these GPUs, or zero if they work. It may be nil.
 	GPUFault func(uuids []string) message.Message

@@ -55,7 +55,8 @@ type Archiver struct {
 	mu      sync.Mutex
 	busy    map[runs.Ref]chan struct{} // closed when the run's watcher or Finalize is done
 	growing map[runs.Ref][]string
-	// verdicts has what the watchers saw when their jobs ended, until the final snapshots are taken.
+	// verdicts has what the watchers saw when their jobs ended, until the final snapshots are
+	// taken.
 	verdicts map[runs.Ref]verdict
 }
 

@@ -25,8 +25,9 @@ var ErrRunning = errors.New("the attempt is still running")
 const writeBack = 2 * time.Minute
 
 // Finalize takes the final snapshot of a run that has ended on this disk, or brings it up to date.
-// It only hashes the files, because the directory itself is their first copy. If the snapshot cannot
-// be stored, as on a full disk, Finalize returns both the error and a snapshot without digests.
+// It only hashes the files, because the directory itself is their first copy. If the snapshot
+// cannot be stored, as on a full disk, Finalize returns both the error and a snapshot without
+// digests.
 func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapshot, error) {
 	job := a.Job(run)
 	if job.State == Running {

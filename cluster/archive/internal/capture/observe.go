@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
 	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
@@ -17,10 +18,14 @@ import (
 )
 
 const (
-	// maxProbed is how many of the newest changed files one look opens, of media and of others each.
+	// maxProbed is how many of the newest changed files one look opens, of media and of others
+	// each.
 	maxProbed = 1000
 	// staysOpen is after how long an open file is taken for one that the job keeps open.
 	staysOpen = 5 * time.Second
+	// slowestSave is the same, besides the time to write it, for a file that looks like part of a
+	// save.
+	slowestSave = time.Minute
 )
 
 // file is a file of a run, with what is known about it.
@@ -111,6 +116,9 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 		a, b := l.all[i], l.all[j]
 		return cmp.Or(b.Stamp.Changed().Compare(a.Stamp.Changed()), b.Modified().Compare(a.Modified()))
 	})
+	if job.State == Running {
+		job.Started = prepared(l.tree)
+	}
 	probed := map[bool]int{}
 	for _, i := range changed {
 		f := &l.all[i]
@@ -160,15 +168,28 @@ func (o *observer) examine(dir *rundir.Dir, f *file, now time.Time, running bool
 		return
 	}
 	f.probe = o.probe(dir, *f, now, running)
-	was, _ := o.quiet.Entry(f.Path)
-	// A slow save of a checkpoint also stays open, but it keeps changing.
-	settled := !f.Checkpoint && !f.Media || f.size() >= max(1, was.Content.Size) && now.Sub(f.written) > staysOpen
-	kept := o.streams[f.Path] || f.Appended && was.Content.Size == 0 || now.Sub(f.openSince) > staysOpen && !f.truncated && settled
-	if f.Stream = f.continued || f.open() && kept; f.Stream {
+	if f.Stream = f.continued || f.open() && o.keptOpen(*f, now); f.Stream {
 		o.streams[f.Path] = true
 	} else {
 		delete(o.streams, f.Path)
 	}
+}
+
+// keptOpen tells a file that the job keeps open from one that it saves slowly.
+func (o *observer) keptOpen(f file, now time.Time) bool {
+	was, _ := o.quiet.Entry(f.Path)
+	openFor := now.Sub(f.openSince)
+	switch {
+	case o.streams[f.Path], f.Appended && (f.size() > 0 || was.Content.Size == 0):
+		return true
+	case openFor <= staysOpen:
+		return false
+	case openFor > slowestSave+progress.ReadingTime(f.size()):
+		return !f.Checkpoint || !f.truncated && f.size() >= was.Content.Size
+	case f.Checkpoint:
+		return f.whole && now.Sub(f.written) > staysOpen // the job has only forgotten to close it
+	}
+	return !f.truncated && (f.Text || f.size() >= was.Content.Size)
 }
 
 func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) probe {
@@ -183,7 +204,8 @@ func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) p
 	}
 	defer opened.Close()
 	if p.stamp != f.Stamp {
-		// A file server has its own clock, but the write happened between the last look and this one.
+		// A file server has its own clock, but the write happened between the last look and this
+		// one.
 		bounds := []time.Time{o.last.at, f.Stamp.Changed(), now}
 		slices.SortFunc(bounds, time.Time.Compare)
 		p = probe{stamp: f.Stamp, written: bounds[1]}
@@ -204,8 +226,8 @@ func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) p
 	return p
 }
 
-// continues reports whether a file starts with its version in the quiet snapshot, and that ends in a
-// line break. Of a long log it checks only the line break.
+// continues reports whether a file starts with its version in the quiet snapshot, and that ends in
+// a line break. Of a long log it checks only the line break.
 func (o *observer) continues(opened *os.File, f file) bool {
 	was, _ := o.quiet.Entry(f.Path)
 	earlier := was.Content

@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // maxRestored is how many restored files are remembered.
@@ -44,4 +45,10 @@ func (r *restored) recognize(to *reader, t *rundir.Tree, start time.Time, stored
 			to.known[f.Stamp.Hash()] = content
 		}
 	}
+}
+
+// prepared returns when the directory of a running job was ready: its manifest is written last.
+func prepared(t *rundir.Tree) time.Time {
+	manifest, _ := t.File(runs.InputsFile)
+	return manifest.Stamp.Changed()
 }

@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// LookEvery is the interval between looks at a run, and lookClosely while a save is in progress.
+	// LookEvery is the interval between looks at a run, and lookClosely while a save is in
+	// progress.
 	LookEvery   = time.Second / 4
 	lookClosely = time.Second / 20
 	// logsEvery is the shortest interval between snapshots in which only streams and media differ.
 	logsEvery = 5 * time.Second
 
-	// A directory may never be quiet. A snapshot waits this long for files that are not checkpoints,
-	// or only checkpointWait after a checkpoint, and newFilesWait for checkpoints with new names.
+	// A directory may never be quiet. A snapshot waits this long for files that are not
+	// checkpoints, or only checkpointWait after a checkpoint, and newFilesWait for checkpoints with
+	// new names.
 	otherFilesWait = 10 * time.Second
 	checkpointWait = 3 * time.Second
 	newFilesWait   = 10 * time.Minute
@@ -185,8 +187,8 @@ func (w *watcher) report(l *look, quiet bool) {
 // overwritten a file of a save before it was read.
 func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
 	busy := len(l.saves) > 0 && l.at.Sub(w.pending) > checkpointWait
-	if manifest, _ := l.tree.File(runs.InputsFile); w.quiet.Rev == 0 { // written just before the start
-		w.recognize(w.reader, l.tree, manifest.Stamp.Changed(), true)
+	if w.quiet.Rev == 0 {
+		w.recognize(w.reader, l.tree, prepared(l.tree), true)
 	}
 	fresh, err := w.reader.readChanged(ctx, l, w.quiet, busy)
 	if err == nil && !w.running() && slices.ContainsFunc(l.changed, file.open) {
@@ -207,6 +209,10 @@ func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
 		if ok {
 			next.Entries = append(next.Entries, e)
 		}
+	}
+	if w.quiet.Rev > 0 && len(fresh)+len(l.removed) == 0 && l.shape.Equal(w.quiet.Shape) && slices.Equal(next.Deleted, w.quiet.Deleted) {
+		w.pending = time.Time{}
+		return nil // the only changed files cannot be read yet
 	}
 	if err := w.Catalog.Put(next); err != nil {
 		return err

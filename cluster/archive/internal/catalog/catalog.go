@@ -116,7 +116,8 @@ func (c *Catalog) lock(experiment uint64) (unlock func()) {
 // stored holds the snapshots of one run, by slot.
 type stored map[string]*snapshot.Snapshot
 
-// read returns the snapshots of a run. It quarantines damaged ones, which other machines send again.
+// read returns the snapshots of a run. It quarantines damaged ones, which other machines send
+// again.
 func (c *Catalog) read(run runs.Ref) (stored, error) {
 	all := stored{}
 	for _, slot := range slots() {

@@ -212,7 +212,8 @@ func (h *Holdings) OpenPlain(content store.Content) *Plain {
 	return nil
 }
 
-// Open opens content wherever it is on this machine. The error wraps store.ErrMissing if it is not here.
+// Open opens content wherever it is on this machine. The error wraps store.ErrMissing if it is not
+// here.
 func (h *Holdings) Open(content store.Content) (runs.Content, error) {
 	if f := h.OpenPlain(content); f != nil {
 		return f.Section, nil

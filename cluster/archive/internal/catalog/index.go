@@ -45,7 +45,8 @@ func (c *Catalog) buildIndex(list []runs.Ref) {
 	}
 }
 
-// changed updates the index after the snapshots of a run were written. If after is nil, the run is gone.
+// changed updates the index after the snapshots of a run were written. If after is nil, the run is
+// gone.
 func (c *Catalog) changed(run runs.Ref, before, after stored) {
 	best := snapshot.Best(slices.Collect(maps.Values(after)), run, snapshot.Final, snapshot.Quiet, snapshot.Loose)
 	sum := Summary{Run: run, Rev: best.Rev, Ended: best.Ended, version: 1}

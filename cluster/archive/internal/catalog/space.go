@@ -57,7 +57,8 @@ func (sp *Space) Take(bytes int64, tier plan.Tier) bool {
 	return true
 }
 
-// Measure returns by how many bytes the archive exceeds its limit, and whether pruning is worthwhile.
+// Measure returns by how many bytes the archive exceeds its limit, and whether pruning is
+// worthwhile.
 func (sp *Space) Measure() (excess int64, prune bool) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 
 const tiny = emptyStore + 3*largeFile/4 // an archive with room for small files only
 
-// open starts machines with archives of the given sizes, and a job that has saved a model on the first.
+// open starts machines with archives of the given sizes, and a job that has saved a model on the
+// first.
 func (l *lab) open(sizes ...int64) *attempt {
 	for _, size := range sizes {
 		l.add(l.newDisk(), size)
@@ -57,7 +58,8 @@ func (l *lab) lastTwoCopies() {
 	l.advance(evictedAfter)
 }
 
-// inheritedLastCopy evicts the last copy of a file that a running job has inherited and then replaces.
+// inheritedLastCopy evicts the last copy of a file that a running job has inherited and then
+// replaces.
 func (l *lab) inheritedLastCopy() {
 	a := l.open(ample, ample)
 	l.end(a, failed)

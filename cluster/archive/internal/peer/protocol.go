@@ -27,8 +27,8 @@ const (
 	AskSum    = "sum"    // the SHA-256 of a part of a file
 
 	// Binaries before state version 13 reject the following requests.
-	AskPoint     = "point"      // the restore point that it keeps of a run
-	AskKeepPoint = "keep-point" // a restore point follows; answered when it is durable
+	AskPoint     = "point"      // the quiet snapshot that it keeps of a run
+	AskKeepPoint = "keep-point" // a quiet snapshot follows; answered when it is durable
 	AskState     = "state"      // the best state of a run that it can restore
 	AskResolve   = "resolve"    // the path that a name leads to through links
 

@@ -41,7 +41,8 @@ type Plan struct {
 	Obsolete []snapshot.ID
 	// Pending is set while any machine has something to send.
 	Pending bool
-	// Short has, for each tier, the size of the smallest content that lacks a copy for want of room.
+	// Short has, for each tier, the size of the smallest content that lacks a copy for want of
+	// room.
 	Short Room
 	// Missing is set if no machine in view has some content.
 	Missing bool

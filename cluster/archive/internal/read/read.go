@@ -55,7 +55,8 @@ func (rd *Reader) open(ctx context.Context, run runs.Ref, path string) (*runs.Re
 		return original || best.Final, nil
 	})
 	if best != nil {
-		// The start of a log is still that log, but an older checkpoint must not pass for a lost one.
+		// The start of a log is still that log, but an older checkpoint must not pass for a lost
+		// one.
 		if ctx.Err() == nil && (refused == nil || rd.grows(path) || !rd.Topo.Over(run)) {
 			return best, nil
 		}
@@ -71,7 +72,8 @@ func (rd *Reader) grows(path string) bool {
 	return path == runs.OutputTimes || rd.Local.Files.Classifier.Traits(path).Appended
 }
 
-// newer compares two copies of a file. The time of a tail is that of its arrival, so its size decides.
+// newer compares two copies of a file. The time of a tail is that of its arrival, so its size
+// decides.
 func (rd *Reader) newer(a, b runs.File) bool {
 	if rd.grows(a.Path) {
 		return a.Size > b.Size

@@ -24,7 +24,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// Reconciler brings the copies of one experiment in line with its plan. It is safe for concurrent use.
+// Reconciler brings the copies of one experiment in line with its plan. It is safe for concurrent
+// use.
 type Reconciler struct {
 	*survey.Surveyor
 	Archiver  *capture.Archiver
@@ -92,7 +93,8 @@ func (rc *Reconciler) finalize(ctx context.Context, experiment uint64) (failed e
 	return failed
 }
 
-// hold retains the content of running jobs' snapshots, which may be replaced faster than they are sent.
+// hold retains the content of running jobs' snapshots, which may be replaced faster than they are
+// sent.
 func (rc *Reconciler) hold(h *catalog.Holdings) (release func()) {
 	pins := rc.Catalog.Store.Pin()
 	releases := []func(){pins.Release}

@@ -16,8 +16,8 @@ const (
 	// While no machine comes or goes, one round is skipped per experimentsPerRound experiments.
 	experimentsPerRound = 2000
 	mostSkipped         = 19
-	// Every spotCheckRounds rounds, spotChecks unchanged experiments are reconciled in turn, because
-	// users can remove files from run directories without the catalog noticing.
+	// Every spotCheckRounds rounds, spotChecks unchanged experiments are reconciled in turn,
+	// because users can remove files from run directories without the catalog noticing.
 	spotChecks, spotCheckRounds = 50, 10
 )
 

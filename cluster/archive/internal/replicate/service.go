@@ -51,7 +51,11 @@ func (s *Service) follow(ctx context.Context) error {
 		}
 		seen = now
 		for _, run := range ended {
-			if s.register(run); s.hasWork(run.Experiment) {
+			s.register(run)
+			// A change to an experiment with one attempt, such as a tag, can wait for a repair
+			// round.
+			urgent := !s.Catalog.Summary(run).Ended || len(s.Catalog.Runs(run.Experiment)) > 1
+			if urgent && s.hasWork(run.Experiment) {
 				s.Queue.Add(catalog.Scope{Experiment: run.Experiment}, 0)
 			}
 		}

@@ -39,7 +39,8 @@ type Result struct {
 	Evidence runs.Evidence
 	// Missing lists the files of the state whose content no reachable machine has.
 	Missing []string
-	// Broken lists the files of the last save that were left out, because they are damaged or missing.
+	// Broken lists the files of the last save that were left out, because they are damaged or
+	// missing.
 	Broken []string
 	// Deleted lists the inputs that the job had deleted.
 	Deleted []string

@@ -214,7 +214,8 @@ func (w *writer) copyWhole(ctx context.Context, f *file, source runs.Content, to
 }
 
 // copyChunks writes the chunks that are in this machine's store, and fetches the others. It stores
-// those too if there is room, where the new attempt's first snapshot and further restores find them.
+// those too if there is room, where the new attempt's first snapshot and further restores find
+// them.
 func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination) error {
 	var nodes []string
 	for _, m := range w.view.Holders(c) {

@@ -81,7 +81,8 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 	return page, nil
 }
 
-// EncodeCursor returns the last path of a page in base64, because a file name may not be valid UTF-8.
+// EncodeCursor returns the last path of a page in base64, because a file name may not be valid
+// UTF-8.
 func EncodeCursor(last string) string { return base64.RawURLEncoding.EncodeToString([]byte(last)) }
 
 // DecodeCursor is the inverse of EncodeCursor.

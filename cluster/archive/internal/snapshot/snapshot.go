@@ -40,14 +40,14 @@ type Snapshot struct {
 	Omitted  []string `json:"omitted,omitempty"`
 	Overflow string   `json:"overflow,omitempty"`
 
-	// The run's machine sets Verdict if an attempt can start from the final directory, and otherwise
-	// Evidence, with the files that were open or truncated in Damaged.
+	// The run's machine sets Verdict if an attempt can start from the final directory, and
+	// otherwise Evidence, with the files that were open or truncated in Damaged.
 	Verdict  *Verdict      `json:"verdict,omitempty"`
 	Evidence runs.Evidence `json:"evidence,omitzero"`
 	Damaged  []string      `json:"damaged,omitempty"`
 
-	// HandedOn lists the sorted files of a paused attempt that Successor has inherited and continued
-	// from. Their content is retained only while a later snapshot has it.
+	// HandedOn lists the sorted files of a paused attempt that Successor has inherited and
+	// continued from. Their content is retained only while a later snapshot has it.
 	HandedOn  []string `json:"handed_on,omitempty"`
 	Successor runs.Ref `json:"successor,omitzero"`
 }
@@ -164,8 +164,8 @@ func (s *Snapshot) IsHandedOn(name string) bool {
 	return found
 }
 
-// Replaced reports whether the job itself has replaced or deleted a file that was handed on, judging
-// by all snapshots of the experiment. If its content is gone, that is no loss.
+// Replaced reports whether the job itself has replaced or deleted a file that was handed on,
+// judging by all snapshots of the experiment. If its content is gone, that is no loss.
 func (s *Snapshot) Replaced(e store.Entry, all []*Snapshot) bool {
 	return s.IsHandedOn(e.Path) && Best(all, s.Successor, Final).Checked() && !slices.ContainsFunc(all, func(other *Snapshot) bool {
 		there, _ := other.Entry(e.Path)

@@ -39,7 +39,8 @@ func (f *filter) has(d Digest) bool {
 }
 
 // Prune frees what nobody uses. used calls keep for the content of every listing there is; what is pinned, and what comes meanwhile, stays. A
-// pack is removed when nothing of it is used, and written anew when that is at most nine tenths. It returns the bytes that were freed.
+// pack is removed when nothing of it is used, and written anew when that is at most nine tenths. It
+// returns the bytes that were freed.
 func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) error) (int64, error) {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()

@@ -53,7 +53,8 @@ func (s *Store) Chunks(_ Content, spans []Span, _ *[]byte) (chunks []Chunk, err 
 	return chunks, nil
 }
 
-// ChunksOf is like Chunks for a file outside the store, which it does not verify. The chunks use buf.
+// ChunksOf is like Chunks for a file outside the store, which it does not verify. The chunks use
+// buf.
 func (s *Store) ChunksOf(f io.ReaderAt, spans []Span, buf *[]byte) ([]Chunk, error) {
 	total := 0
 	for _, span := range spans {

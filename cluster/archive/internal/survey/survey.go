@@ -46,7 +46,8 @@ func (sv *Surveyor) Inventory(ctx context.Context, scope catalog.Scope, contents
 }
 
 // Take asks some machines about a scope. Those that do not respond are left out of the view, which
-// always has this machine. Older binaries are only asked about the runs known here and those in also.
+// always has this machine. Older binaries are only asked about the runs known here and those in
+// also.
 func (sv *Surveyor) Take(ctx context.Context, scope catalog.Scope, nodes []string, also ...runs.Ref) (plan.View, error) {
 	h, err := sv.Catalog.Load(scope)
 	if err != nil {

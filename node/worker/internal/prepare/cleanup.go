@@ -83,8 +83,8 @@ func (r runRoot) unchanged(in *runs.Inputs, name string) bool {
 	return err == nil && in.Supplied(name, info)
 }
 
-// keepChangedCheckpoint makes all of the checkpoint copy a result if the job has written to any part
-// of it. New weights are of no use without the unchanged files beside them.
+// keepChangedCheckpoint makes all of the checkpoint copy a result if the job has written to any
+// part of it. New weights are of no use without the unchanged files beside them.
 func (r runRoot) keepChangedCheckpoint(in *runs.Inputs) {
 	if in.Checkpoint == "" {
 		return
