@@ -155,6 +155,12 @@ func (l *lab) remove(m *machine) {
 }
 
 func (l *lab) start(m *machine) {
+	go l.prepare(m)()
+	synctest.Wait()
+}
+
+// prepare opens a machine's archive, and returns the function that runs it.
+func (l *lab) prepare(m *machine) (run func()) {
 	a, err := archive.New(l.options(m))
 	l.must(err)
 	ln := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
@@ -168,8 +174,7 @@ func (l *lab) start(m *machine) {
 		l.must(errors.Join(<-done, ln.Close(), a.Close()))
 	}
 	l.update(func() { m.listener = ln })
-	go func() { done <- a.Run(ctx, ln) }()
-	synctest.Wait()
+	return func() { done <- a.Run(ctx, ln) }
 }
 
 // query reads a property of an attempt for an archive.

@@ -35,12 +35,26 @@ func (l *lab) resize(size int64, machines ...*machine) {
 	for _, m := range filter(machines, (*machine).up) {
 		m.stop()
 	}
+	var runs []func()
 	for _, m := range machines {
 		l.logf("%s restarts with an archive of %d KiB", m.id, size>>10)
 		m.size = size
 		l.degrade(m)
-		l.start(m)
+		runs = append(runs, l.prepare(m))
 	}
+	for _, run := range runs { // only now, so that each finds the others
+		go run()
+	}
+}
+
+// stall begins a transfer of a run to m that never continues, so that m refuses others.
+func (l *lab) stall(m *machine, a *attempt) io.Closer {
+	conn, err := view{l, a.run.Node}.Dial(l.t.Context(), m.id)
+	l.must(err)
+	link := peer.NewLink(m.id, conn, nil)
+	_, err = link.Ask(peer.Request{Ask: peer.AskBegin, Run: a.run})
+	l.must(err)
+	return link
 }
 
 // lastTwoCopies evicts the last two copies at once, or one while the other is silently damaged.
@@ -70,6 +84,7 @@ func (l *lab) inheritedLastCopy() {
 	next := l.launch(a.experiment, l.machines[1])
 	l.powerOff(keeper)
 	l.advance(quietAfter)
+	defer l.stall(l.machines[1], a).Close()
 	l.resize(tiny, keeper)
 	if l.machines[1].roomy() { // the keeper fails as soon as it has evicted the file
 		for end := time.Now().Add(evictedAfter); time.Now().Before(end) && keeper.disk.retains(a, model); {
@@ -109,4 +124,16 @@ func (l *lab) unevenEviction() {
 	l.settle()
 	l.check()
 	l.shrink()
+}
+
+// unknownSuccessor loses the machine of a paused attempt's successor before anything was copied.
+func (l *lab) unknownSuccessor() {
+	a := l.open(ample, ample)
+	l.advance(quietAfter)
+	l.end(a, paused)
+	next := l.launch(a.experiment, l.machines[1])
+	l.end(next, succeeded)
+	l.shed()
+	l.lose(l.machines[1])
+	l.advance(copiedAfter)
 }
