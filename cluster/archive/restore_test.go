@@ -53,9 +53,9 @@ func (tr *training) wipe() {
 	tr.finish(tr.a.run)
 }
 
-// awaitPoint waits until a machine has a restore point with these files.
+// awaitPoint waits until a machine has a quiet snapshot with these files.
 func (tr *training) awaitPoint(m *machine, want map[string]string) {
-	until(tr.t, "a restore point on "+m.id, func() error {
+	until(tr.t, "a quiet snapshot on "+m.id, func() error {
 		r := m.best(tr.a.run, snapshot.Quiet)
 		for name, text := range want {
 			if e, _ := r.Entry(name); e.Dropped || e.Content.Size != int64(len(text)) {
@@ -192,7 +192,7 @@ func TestFrequentSavesSurviveTheirMachine(t *testing.T) {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
 	epoch := 0
-	until(t, "a restore point", func() error {
+	until(t, "a quiet snapshot", func() error {
 		<-tick.C
 		epoch++
 		tr.a.write(t, "model.pt", fmt.Sprintf("%06d", epoch))

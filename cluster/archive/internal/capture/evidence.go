@@ -49,7 +49,7 @@ func (o *observer) judge(ctx context.Context, job Job) (v verdict, err error) {
 			}
 		}
 	}
-	if v.evidence.Cause == "" && killed && o.quiet.Rev > 0 {
+	if v.evidence.Cause == "" && killed && o.quiet.Rev > 0 && !l.declared() {
 		if name := o.unfinished(l, settle); name != "" {
 			v.evidence = runs.Evidence{Cause: runs.CauseBurst, Path: name}
 		}
@@ -89,7 +89,12 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 		return ""
 	}
 	age := l.at.Sub(last.written)
-	was, known := o.predecessor(last.Path)
+	earlier := o.quiet.Entries
+	was, known := predecessor(earlier, last.Path)
+	if !known { // saves may have followed each other too quickly for a snapshot
+		earlier = l.before(last)
+		was, known = predecessor(earlier, last.Path)
+	}
 	if !known {
 		_, oldDir := o.quiet.Shape.Dirs[path.Dir(last.Path)]
 		if several := len(l.saves) > 1 && !l.saves[1].touched || !oldDir && path.Dir(last.Path) != "."; several && age < quiet {
@@ -100,7 +105,7 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 	if shrunk := last.size() < was.Content.Size*9/10; shrunk && last.heavy() && !last.whole && age < settle {
 		return last.Path
 	}
-	for _, next := range o.quiet.Entries {
+	for _, next := range earlier {
 		delay, limit := next.Modified.Sub(was.Modified), plan.BurstGap+plan.WritingTime(next.Content.Size)
 		if delay < 0 || delay > limit || age >= delay+plan.BurstGap || next.Path == was.Path {
 			continue
@@ -112,6 +117,26 @@ func (o *observer) unfinished(l *look, quiet time.Duration) string {
 		}
 	}
 	return ""
+}
+
+// before returns the changed files that were written before last, and not into its own numbered
+// directory.
+func (l *look) before(last file) (earlier []store.Entry) {
+	dir := path.Dir(last.Path)
+	numbered := series(path.Base(dir)) != path.Base(dir)
+	for _, f := range l.saves {
+		if f.Modified().Before(last.Modified()) && (!numbered || path.Dir(f.Path) != dir) {
+			earlier = append(earlier, store.Entry{Path: f.Path, Modified: f.Modified(), Content: store.Content{Size: f.size()}})
+		}
+	}
+	return earlier
+}
+
+// declared reports whether the job has published a checkpoint since it last wrote, and so has
+// declared its save complete.
+func (l *look) declared() bool {
+	newest := newestManifest(l.tree)
+	return newest.Path != "" && len(l.saves) > 0 && !slices.ContainsFunc(l.saves, func(f file) bool { return f.Modified().After(newest.Modified()) })
 }
 
 // madeRoom returns a checkpoint that the job has just deleted without leaving another, or "".
@@ -146,12 +171,12 @@ func (o *observer) madeDir(l *look) string {
 
 // predecessor returns the previous version of a file, or else the newest file of its series,
 // preferably with the same role.
-func (o *observer) predecessor(name string) (found store.Entry, ok bool) {
-	if found, ok = o.quiet.Entry(name); ok {
-		return found, true
-	}
+func predecessor(earlier []store.Entry, name string) (found store.Entry, ok bool) {
 	want, exact := series(name), false
-	for _, e := range o.quiet.Entries {
+	for _, e := range earlier {
+		if e.Path == name {
+			return e, true
+		}
 		same := role(e.Path) == role(name)
 		if better := same && !exact || same == exact && !e.Modified.Before(found.Modified); better && series(e.Path) == want {
 			found, ok, exact = e, true, same

@@ -47,6 +47,7 @@ func TestUndo(t *testing.T) {
 		"an open checkpoint":               {"e1.pt 9 open:e2.pt 3", Killed, "e2.pt"},
 		"a save that hangs":                {"e1.pt 9 open:e2.pt 30", Killed, "e2.pt"},
 		"a file that stays open":           {"open:features.dat 9 model.pt 9 model.pt features.dat 0.3", Killed, ""},
+		"quick first saves":                {"step1/a.pt 0.1 step1/b.pt 0.3 step2/a.pt 0.1 step2/b.pt 0.1", Killed, ""},
 		"a missing shard":                  {shards + "step2/rank0.pt 0.3 step2/rank1.pt 0.2", Killed, "step2/rank0.pt step2/rank1.pt"},
 		"a missing shard of one directory": {"e1_rank0.pt 0.3 e1_rank1.pt 9 e2_rank0.pt 0.2", Killed, "e2_rank0.pt"},
 		"all shards of one directory":      {"e1_rank0.pt 0.3 e1_rank1.pt 9 e2_rank0.pt 0.2 e2_rank1.pt", Killed, ""},

@@ -16,20 +16,26 @@ import (
 
 // takePublished takes a snapshot of the newest published checkpoint, unless there is one already.
 func (w *watcher) takePublished(ctx context.Context, t *rundir.Tree) {
-	var newest rundir.File
-	for _, f := range t.Files {
-		if seq := publish.SeqOf(f.Path); seq > w.published {
-			w.published, newest = seq, f
-		}
-	}
-	if newest.Path == "" {
+	newest := newestManifest(t)
+	if publish.SeqOf(newest.Path) <= w.published {
 		return
 	}
+	w.published = publish.SeqOf(newest.Path)
 	if err := w.putPublished(ctx, newest); err != nil {
 		w.Logger.Info("a published checkpoint is not copied", "experiment", w.run.Experiment, "checkpoint", w.published, "error", err)
 		return
 	}
 	w.Taken(w.run)
+}
+
+// newestManifest returns the manifest of the last published checkpoint, or the zero value.
+func newestManifest(t *rundir.Tree) (newest rundir.File) {
+	for _, f := range t.Files {
+		if seq := publish.SeqOf(f.Path); seq > 0 && seq > publish.SeqOf(newest.Path) {
+			newest = f
+		}
+	}
+	return newest
 }
 
 // putPublished lists a manifest and its files, which were hashed when they were published.
