@@ -1,8 +1,11 @@
 package model
 
 import (
+	"io"
 	"os"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 )
 
 // Some histories begin with one of the following openings, which lead to situations that short
