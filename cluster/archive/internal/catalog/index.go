@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/binary"
 	"maps"
+	"os"
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
@@ -35,6 +36,9 @@ func (c *Catalog) buildIndex(list []runs.Ref) {
 		}
 		for _, s := range all {
 			run = s.Run
+		}
+		if run.Experiment == 0 && os.Remove(c.runDir(run)) == nil {
+			continue // its snapshots were obsolete
 		}
 		c.changed(run, nil, all)
 		if c.HasTails(run) {

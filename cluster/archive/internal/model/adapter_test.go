@@ -41,7 +41,7 @@ func (l *lab) options(m *machine) archive.Options {
 		Important: func(id uint64) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			return l.experiments[id-1].important
+			return id > 0 && l.experiments[id-1].important
 		},
 	}
 }

@@ -138,5 +138,6 @@ func (l *lab) unknownSuccessor() {
 	l.end(next, succeeded)
 	l.shed()
 	l.lose(l.machines[1])
+	clear(a.excused) // its own machine has survived
 	l.advance(copiedAfter)
 }
