@@ -14,14 +14,17 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
+// verdictNote keeps a verdict with evidence until the final snapshot, even across a restart.
+const verdictNote = "verdict"
+
 // verdict says whether a job ended in the middle of a save.
 type verdict struct {
-	evidence runs.Evidence
-	damaged  []string
+	Evidence runs.Evidence `json:"evidence"`
+	Damaged  []string      `json:"damaged"`
 }
 
 func (v *verdict) add(cause runs.Cause, name string) {
-	v.evidence, v.damaged = cmp.Or(v.evidence, runs.Evidence{Cause: cause, Path: name}), append(v.damaged, name)
+	v.Evidence, v.Damaged = cmp.Or(v.Evidence, runs.Evidence{Cause: cause, Path: name}), append(v.Damaged, name)
 }
 
 // judge examines the directory of a job that has ended.
@@ -49,9 +52,9 @@ func (o *observer) judge(ctx context.Context, job Job) (v verdict, err error) {
 			}
 		}
 	}
-	if v.evidence.Cause == "" && killed && o.quiet.Rev > 0 && !l.declared() {
+	if v.Evidence.Cause == "" && killed && o.quiet.Rev > 0 && !l.declared() {
 		if name := o.unfinished(l, settle); name != "" {
-			v.evidence = runs.Evidence{Cause: runs.CauseBurst, Path: name}
+			v.Evidence = runs.Evidence{Cause: runs.CauseBurst, Path: name}
 		}
 	}
 	return v, nil
@@ -61,11 +64,13 @@ func (o *observer) judge(ctx context.Context, job Job) (v verdict, err error) {
 // file that was open a moment earlier.
 func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
 	was, _ := o.quiet.Entry(f.Path)
-	emptied := f.size() == 0 && (was.Content.Size > 0 && f.Modified().After(was.Modified) || f.Checkpoint)
+	// A job may empty a small file on purpose, but hardly a checkpoint.
+	rewriting := killed && was.Content.Size > 0 && l.at.Sub(f.written) < plan.BurstGap
+	emptied := f.size() == 0 && (rewriting || (f.Checkpoint || was.Content.Size >= plan.LargeFile) && l.at.Sub(f.written) < staysOpen)
 	switch {
 	case f.open() && !f.whole && (killed || f.size() < was.Content.Size):
 		return runs.CauseOpen
-	case (f.truncated || emptied && l.at.Sub(f.written) < staysOpen) && !l.movedOn(f):
+	case (f.truncated || emptied) && !l.movedOn(f):
 		return runs.CauseTruncated
 	}
 	return ""

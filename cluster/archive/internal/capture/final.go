@@ -63,10 +63,10 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	a.recognize(r, t, job.Started, false)
 	entries, err := r.readFinal(ctx, t, old, quiet, job, &v)
 	s := &snapshot.Snapshot{
-		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.evidence, Damaged: v.damaged,
+		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.Evidence, Damaged: v.Damaged,
 		Shape: t.Shape, Deleted: t.Deleted, Omitted: t.Omitted, Overflow: t.Overflow,
 	}
-	if v.evidence.Cause == "" {
+	if v.Evidence.Cause == "" {
 		s.Verdict = &snapshot.Verdict{}
 	}
 	for _, released := range snapshot.Select(h.Snapshots, run, snapshot.Loose) {
@@ -104,7 +104,7 @@ func (a *Archiver) verdictOf(ctx context.Context, quiet *snapshot.Snapshot, job 
 	a.mu.Lock()
 	v, watched := a.verdicts[quiet.Run]
 	a.mu.Unlock()
-	if watched {
+	if watched || a.Catalog.ReadNote(quiet.Run, verdictNote, &v) {
 		return v, nil
 	}
 	return newObserver(a.Catalog.Files, quiet).judge(ctx, job)

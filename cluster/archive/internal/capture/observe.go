@@ -133,6 +133,7 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 		}
 	}
 	// A new owner or hard link changes only the change time, so that never makes the latest write.
+	slices.SortStableFunc(l.saves, func(a, b file) int { return b.written.Compare(a.written) })
 	touched := slices.DeleteFunc(slices.Clone(l.saves), func(f file) bool { return !f.touched })
 	l.saves = append(slices.DeleteFunc(l.saves, func(f file) bool { return f.touched }), touched...)
 	for _, e := range o.quiet.Entries {
@@ -194,8 +195,9 @@ func (o *observer) keptOpen(f file, now time.Time) bool {
 
 func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) probe {
 	last, _ := o.last.file(f.Path)
-	p := last.probe
-	if p.stamp == f.Stamp && (!last.open() || !running) {
+	p, same := last.probe, last.stamp.Holds(f.Stamp)
+	p.stamp = f.Stamp
+	if same && (!last.open() || !running) {
 		return p
 	}
 	opened, _, err := dir.Open(f.Path)
@@ -203,7 +205,7 @@ func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) p
 		return probe{written: now} // reading it fails too, if it is still there
 	}
 	defer opened.Close()
-	if p.stamp != f.Stamp {
+	if !same {
 		// A file server has its own clock, but the write happened between the last look and this
 		// one.
 		bounds := []time.Time{o.last.at, f.Stamp.Changed(), now}

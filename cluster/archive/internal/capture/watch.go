@@ -72,14 +72,17 @@ func (a *Archiver) watch(ctx context.Context, run runs.Ref) error {
 	if a.Observe != nil {
 		a.Observe(run, runs.Activity{Ended: true})
 	}
-	if ctx.Err() != nil {
+	if w.running() {
 		return nil
 	}
-	v, err := w.judge(ctx, a.Job(run))
-	if err == nil && (w.quiet.Rev > 0 || v.evidence.Cause != "") {
+	v, err := w.judge(context.WithoutCancel(ctx), a.Job(run))
+	if err == nil && (w.quiet.Rev > 0 || v.Evidence.Cause != "") {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.verdicts[run] = v
+	}
+	if v.Evidence.Cause != "" && a.Job(run).State != Lost { // a node that stops may no longer know its jobs
+		_ = a.Catalog.WriteNote(run, verdictNote, v) // on a full disk, it lasts until a restart
 	}
 	return err
 }

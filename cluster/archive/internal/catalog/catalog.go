@@ -4,7 +4,6 @@ package catalog
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -263,43 +262,4 @@ func (c *Catalog) Remove(run runs.Ref) error {
 	}
 	c.changed(run, before, nil)
 	return nil
-}
-
-// Own records that a run's directory is on this disk.
-func (c *Catalog) Own(run runs.Ref) error {
-	defer c.lock(run.Experiment)()
-	if _, marked := c.origin(run); marked {
-		return nil
-	}
-	data, err := json.Marshal(run)
-	for _, other := range c.Runs(run.Experiment) {
-		// After a restore from a backup, a new run may take the directory of a forgotten one.
-		if other.Run.Attempt == run.Attempt && other.Run.Token != run.Token {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(c.runDir(other.Run), originFile)))
-		}
-	}
-	if err = errors.Join(err, os.MkdirAll(c.runDir(run), 0o700)); err == nil {
-		err = atomicfile.WriteCached(filepath.Join(c.runDir(run), originFile), data, 0o600)
-	}
-	all, rerr := c.read(run)
-	if err = errors.Join(err, rerr); err != nil {
-		return fmt.Errorf("record the origin of a run: %w", err)
-	}
-	c.changed(run, all, all)
-	return nil
-}
-
-// Owns reports whether a run was started on this disk.
-func (c *Catalog) Owns(run runs.Ref) bool {
-	if run.Node == c.Self {
-		return true
-	}
-	_, marked := c.origin(run)
-	return marked
-}
-
-func (c *Catalog) origin(key runs.Ref) (run runs.Ref, marked bool) {
-	data, err := os.ReadFile(filepath.Join(c.runDir(key), originFile))
-	marked = err == nil && json.Unmarshal(data, &run) == nil
-	return run, marked
 }

@@ -114,9 +114,9 @@ func (h *Holdings) add(run runs.Ref, all stored) {
 // kind returns what sort of place p is.
 func (p place) kind(status plan.Status) plan.Hold {
 	switch {
-	case !p.of.Checked():
+	case !p.of.Ended || p.of.Adopted():
 		return plan.Live
-	case p.large && status.Retired && p.of.Overflow == "":
+	case p.large && status.Retired && p.of.Checked() && p.of.Overflow == "":
 		return plan.Spare
 	}
 	return plan.Original

@@ -116,6 +116,9 @@ func (p *planner) place(it *item) (targets []*Machine) {
 	order := slices.Clone(p.Machines)
 	slices.SortStableFunc(order, func(a, b *Machine) int { return cmp.Compare(it.affinity(b), it.affinity(a)) })
 	for _, m := range order {
+		if it.left && m.Holds[it.Content].OnlyLive() {
+			continue
+		}
 		if !m.Holds[it.Content].Counts() {
 			if !p.reserve(m, it) {
 				continue

@@ -27,6 +27,10 @@ const (
 // Counts reports whether the machine has a copy.
 func (h Hold) Counts() bool { return h&(Packed|Spare|Original|Live) != 0 }
 
+// OnlyLive reports whether a running job can destroy the machine's only copy. That is a source for
+// other copies, but protects nothing that an earlier attempt left.
+func (h Hold) OnlyLive() bool { return h&(Packed|Spare|Original|Live) == Live }
+
 // Room is how many more bytes of each tier a machine accepts.
 type Room [Tiers]int64
 

@@ -99,6 +99,7 @@ type item struct {
 	modified time.Time
 	of       *snapshot.Snapshot // the newest snapshot that lists it
 	live     bool               // a run without a final snapshot has it
+	left     bool               // a final snapshot has it
 	needed   bool               // a needed run has it
 }
 
@@ -158,6 +159,7 @@ func (in Input) wanted() (current []*snapshot.Snapshot, items []*item) {
 					it = &item{Content: e.Content, modified: e.Modified, of: s}
 					byContent[e.Content], items = it, append(items, it)
 				}
+				it.left = it.left || s.Ended
 				it.tier = max(it.tier, status.Tier(grade))
 				it.live, it.needed = it.live || !list[0].Ended, it.needed || status.Needed
 			}

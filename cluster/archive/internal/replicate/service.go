@@ -38,8 +38,15 @@ func (s *Service) follow(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	cluster, feed := s.Topo.Cluster, &feeder{Reconciler: s.Reconciler, patience: s.Patience}
+	seen := uint64(0)
+	defer func() { // the machine may come back under another ID
+		ended, _ := cluster.Made(seen)
+		for _, run := range append(ended, cluster.Running()...) {
+			s.register(run)
+		}
+	}()
 	// The pause also comes after a change: the start of a run is more urgent than its copies.
-	for seen := uint64(0); ctx.Err() == nil; _ = backoff.Sleep(ctx, capture.LookEvery) {
+	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, capture.LookEvery) {
 		changed, running := cluster.Changed(), cluster.Running()
 		for _, run := range running {
 			s.Archiver.Watch(ctx, run, &work)

@@ -221,10 +221,9 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 		}
 	}
 	for _, e := range s.Entries {
-		if e.Content.Size > 0 && !strings.HasPrefix(e.Path, snapshot.KeptPrefix) {
-			if n := len(v.Holders(e.Content)); n > 0 || !s.Replaced(e, v.Snapshots) {
-				copies = min(copies, n)
-			}
+		if e.Content.Size > 0 && (e.Path == runs.Output || !strings.HasPrefix(e.Path, runs.Records)) && !s.Replaced(e, v.Snapshots) {
+			holders := slices.DeleteFunc(v.Holders(e.Content), func(m *plan.Machine) bool { return s.Ended && m.Holds[e.Content].OnlyLive() })
+			copies = min(copies, len(holders))
 		}
 	}
 	return copies, nil
