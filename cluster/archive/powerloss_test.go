@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/publish"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -128,6 +130,64 @@ func TestPowerLossAfterACheckpointIsPublished(t *testing.T) {
 			if err := errors.Join(err, f.Close()); err != nil || string(got) != text {
 				return fmt.Errorf("%s has %q, want %q (error: %v)", path, got, text, err)
 			}
+		}
+		return nil
+	})
+}
+
+// alone is a cluster of one machine, whose runs have all ended.
+type alone struct {
+	Cluster
+	ended []runs.Ref
+}
+
+func (alone) Peers() []Peer                      { return nil }
+func (alone) Running() []runs.Ref                { return nil }
+func (alone) Over(runs.Ref) bool                 { return true }
+func (alone) Deleted(runs.Ref) bool              { return false }
+func (alone) Changed() <-chan struct{}           { return nil }
+func (c alone) Made(uint64) ([]runs.Ref, uint64) { return c.ended, 1 }
+
+// The first attempt loses its duplicate of a file that the second attempt has never synced.
+func TestPowerLossAfterADuplicateIsRemoved(t *testing.T) {
+	disk := powerloss.New(t)
+	m, err := machineIn(disk.Dir)
+	must(t, err)
+	must(t, m.Close())
+	first, original, weights := m.run, m.path("model.pt"), bytes.Repeat([]byte("w"), plan.LargeFile)
+	save := func() {
+		must(t, os.MkdirAll(m.path("."), 0o700))
+		must(t, os.WriteFile(m.path("model.pt"), weights, 0o644))
+	}
+	save()
+	disk.Settle()
+	m.run.Attempt++
+	m.run.Token.Index++
+	save()
+
+	second, o := m.run, m.options()
+	o.Cluster, o.Retired = alone{ended: []runs.Ref{first, second}}, func(run runs.Ref) bool { return run == first }
+	a := openArchive(t, o)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- a.service.Run(ctx) }()
+	until(t, "the removal", func() error {
+		if _, err := os.Stat(original); err == nil {
+			return fs.ErrExist
+		}
+		return nil
+	})
+	cancel()
+	must(t, <-done)
+	must(t, atomicfile.SyncDir(filepath.Dir(original)))
+
+	eachReboot(disk, func(c powerloss.Crash, m *machine) error {
+		_, _ = m.service.Archiver.Finalize(t.Context(), second) // its directory may be gone
+		into := filepath.Join(c.Dir, "restored")
+		_, err := m.Restore(t.Context(), first, into, nil)
+		if got, _ := os.ReadFile(filepath.Join(into, "model.pt")); !bytes.Equal(got, weights) {
+			return fmt.Errorf("got %d bytes: %v", len(got), err)
 		}
 		return nil
 	})

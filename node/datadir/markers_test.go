@@ -42,3 +42,22 @@ func TestPowerLossWhileLeaving(t *testing.T) {
 		return nil
 	})
 }
+
+// A machine returns to a cluster. Wherever the power fails, its runs never pass for another's.
+func TestPowerLossWhileRunsReturn(t *testing.T) {
+	disk := powerloss.New(t)
+	fixture.WriteFiles(t, disk.Dir, map[string]string{"left-lab/runs/1/result": ""})
+	disk.Settle()
+	fixture.Must(t, SelectRuns(disk.Dir, "lab", false))
+	selected := disk.Now()
+	disk.EachCrash(func(c powerloss.Crash) error {
+		cluster, want := "lab", "runs/1/result"
+		if c.After(selected) {
+			cluster, want = "other", "left-lab/runs/1/result"
+		}
+		if err := SelectRuns(c.Dir, cluster, false); err != nil || !fixture.HasFile(c.Dir, want) {
+			return fmt.Errorf("%s is missing: %v", want, err)
+		}
+		return nil
+	})
+}

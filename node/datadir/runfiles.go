@@ -58,7 +58,7 @@ func SelectRuns(dataDir, clusterID string, takeOver bool) error {
 		}
 	}
 	_ = os.Remove(left) // only if it is empty
-	if err := atomicfile.MkdirAll(filepath.Join(dataDir, "attempts"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dataDir, "attempts"), 0o700); err != nil { // the mark syncs it
 		return err
 	}
 	err = MarkRuns(dataDir, clusterID)

@@ -83,7 +83,7 @@ func Open(cfg Config) (*Catalog, error) {
 }
 
 func (c *Catalog) makeDirs() error {
-	return errors.Join(atomicfile.MkdirAll(filepath.Join(c.Dir, "trees"), 0o700), atomicfile.MkdirAll(c.runsDir(), 0o700))
+	return errors.Join(os.MkdirAll(filepath.Join(c.Dir, "trees"), 0o700), os.MkdirAll(c.runsDir(), 0o700), atomicfile.SyncDir(c.Dir))
 }
 
 func (c *Catalog) runsDir() string { return filepath.Join(c.Dir, "runs") }

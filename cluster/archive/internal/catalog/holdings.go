@@ -39,6 +39,7 @@ type Holdings struct {
 	final   map[store.Content]bool    // listed by a final snapshot
 	// opened caches lists of chunks, because another machine opens a file for every megabyte.
 	opened sync.Map
+	synced sync.Map // the directories that makeDurable has synced
 }
 
 // place is a file in a run directory that had some content when a snapshot was taken.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"time"
@@ -52,7 +53,7 @@ func (h *Holdings) verifyPlace(ctx context.Context, p place, suspect bool) bool 
 	}
 	defer f.Close()
 	if f.Fresh && !suspect {
-		return f.File.Sync() == nil
+		return h.makeDurable(p, f) == nil
 	}
 	c := h.catalog
 	pins := c.Store.Pin()
@@ -65,7 +66,25 @@ func (h *Holdings) verifyPlace(ctx context.Context, p place, suspect bool) bool 
 		c.corrupt[p.entry.Stamp] = true
 		c.mu.Unlock()
 	}
-	return got == p.entry.Content && f.Unchanged() && f.File.Sync() == nil
+	return got == p.entry.Content && f.Unchanged() && h.makeDurable(p, f) == nil
+}
+
+// makeDurable syncs a file that the job may not have synced, and the directories above it.
+func (h *Holdings) makeDurable(p place, f *Plain) error {
+	err := f.File.Sync()
+	key := [2]string{snapshot.Key(p.of.Run), path.Dir(p.entry.Path)}
+	if _, done := h.synced.Load(key); done || err != nil {
+		return err
+	}
+	dir, name, err := h.catalog.Files.Locate(p.of.Run, p.entry.Path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err = dir.SyncParents(name); err == nil {
+		h.synced.Store(key, true)
+	}
+	return err
 }
 
 // Vouch verifies content for a machine that wants to drop its own copy. It vouches for nothing

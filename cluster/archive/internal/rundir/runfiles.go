@@ -179,8 +179,8 @@ type Section struct {
 // Close implements io.Closer.
 func (s Section) Close() error { return s.File.Close() }
 
-// locate opens the directory that has a file of a local run, and returns the file's path in it.
-func (rf *Files) locate(run runs.Ref, name string) (d *Dir, file string, err error) {
+// Locate opens the directory that has a file of a local run, and returns the file's path in it.
+func (rf *Files) Locate(run runs.Ref, name string) (d *Dir, file string, err error) {
 	file, inRecords := strings.CutPrefix(name, runs.Records+"/")
 	switch {
 	case !inRecords:
@@ -195,7 +195,7 @@ func (rf *Files) locate(run runs.Ref, name string) (d *Dir, file string, err err
 
 // Open opens a file of a local run at its original location. Its content is a Section.
 func (rf *Files) Open(run runs.Ref, name string) (*runs.Reader, error) {
-	d, file, err := rf.locate(run, name)
+	d, file, err := rf.Locate(run, name)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (rf *Files) Open(run runs.Ref, name string) (*runs.Reader, error) {
 
 // Remove removes one file of a local run.
 func (rf *Files) Remove(run runs.Ref, name string) error {
-	d, file, err := rf.locate(run, name)
+	d, file, err := rf.Locate(run, name)
 	if err != nil {
 		return err
 	}
