@@ -109,23 +109,25 @@ type route struct {
 
 // place returns the machines that should have an item, and plans the transfers to them.
 func (p *planner) place(it *item) (targets []*Machine) {
-	if len(p.Holders(it.Content)) == 0 {
+	holders := len(p.Holders(it.Content))
+	if holders == 0 {
 		p.Missing = true
 		return nil
 	}
 	order := slices.Clone(p.Machines)
 	slices.SortStableFunc(order, func(a, b *Machine) int { return cmp.Compare(it.affinity(b), it.affinity(a)) })
 	for _, m := range order {
-		if it.left && m.Holds[it.Content].OnlyLive() {
-			continue
-		}
-		if !m.Holds[it.Content].Counts() {
-			if !p.reserve(m, it) {
+		if hold := m.Holds[it.Content]; !hold.Counts() || it.left != nil && hold.OnlyLive() {
+			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it) {
 				continue
 			}
 			p.Pending = true
-			if p.self.Holds[it.Content].Counts() && p.maySend(it.of) {
-				r := route{m, it.of, it.of.Ended && it.tier < Essential && !m.Old}
+			of := it.of
+			if it.left != nil && !p.maySend(of) && accepts(m, it.left) {
+				of = it.left
+			}
+			if m != p.self && p.self.Holds[it.Content].Counts() && p.maySend(of) {
+				r := route{m, of, of.Ended && it.tier < Essential && !m.Old}
 				p.sends[r] = append(p.sends[r], it.Content)
 			}
 		}

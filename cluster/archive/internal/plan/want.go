@@ -98,8 +98,8 @@ type item struct {
 	tier     Tier
 	modified time.Time
 	of       *snapshot.Snapshot // the newest snapshot that lists it
+	left     *snapshot.Snapshot // the newest final one that does, or nil
 	live     bool               // a run without a final snapshot has it
-	left     bool               // a final snapshot has it
 	needed   bool               // a needed run has it
 }
 
@@ -159,7 +159,9 @@ func (in Input) wanted() (current []*snapshot.Snapshot, items []*item) {
 					it = &item{Content: e.Content, modified: e.Modified, of: s}
 					byContent[e.Content], items = it, append(items, it)
 				}
-				it.left = it.left || s.Ended
+				if s.Ended {
+					it.left = cmp.Or(it.left, s)
+				}
 				it.tier = max(it.tier, status.Tier(grade))
 				it.live, it.needed = it.live || !list[0].Ended, it.needed || status.Needed
 			}

@@ -61,6 +61,7 @@ func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err er
 		switch prune = freed > 0; {
 		case prune:
 			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
+			below = plan.Bulk                            // more witnesses may be reachable by now
 			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the transfers that have pinned them end
 		case eerr != nil:
 			return false, eerr // try again before more valuable copies go
