@@ -29,10 +29,22 @@ const costPatience = 30 * time.Minute
 //
 //	go test ./cmd/cvlab -run '^$' -bench StorageCost -benchtime 1x -timeout 1h
 func BenchmarkStorageCost(b *testing.B) {
+	b.Run("save", benchmarkSave)
 	b.Run("retry", benchmarkRetry)
 	b.Run("resume-with-copy", func(b *testing.B) { benchmarkResume(b, slices.MaxFunc) })
 	b.Run("resume-without-copy", func(b *testing.B) { benchmarkResume(b, slices.MinFunc) })
 	b.Run("moves", benchmarkMoves)
+}
+
+// benchmarkSave measures the first copy, to show how it scales with -cost.mib and -cost.files.
+func benchmarkSave(b *testing.B) {
+	l := newCostLab(b)
+	before := l.cpu()
+	l.saveAndFail()
+	b.ReportMetric((time.Since(l.await("saved")) - *costQuiet).Seconds(), "copy-s")
+	b.ReportMetric((l.cpu() - before).Seconds(), "cpu-s")
+	b.ReportMetric(float64(diskMiB(b, l.dir))/float64(*costMiB), "disk/content")
+	l.reportMemory()
 }
 
 // benchmarkRetry compares a retry on the same machine with cp and rsync.

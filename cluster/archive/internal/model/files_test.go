@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -99,7 +100,7 @@ func (l *lab) checkFiles(a *attempt) {
 	errs := map[string]error{}
 	for name, f := range results.regular() {
 		data, err := l.read(from, a, name)
-		if (err != nil || !bytes.Equal(data, f.data)) && l.due(a, name) && l.awaitRedial() {
+		if (err != nil || !bytes.Equal(data, f.data)) && (l.due(a, name) || l.allUp() && errors.Is(err, peer.ErrAbsent)) && l.awaitRedial() {
 			data, err = l.read(from, a, name)
 		}
 		if err == nil && isLog(name) && !l.due(a, name) && a.wrote(name, data) {
@@ -189,6 +190,9 @@ func (l *lab) checkCopies(list []*attempt) {
 // checkEvictionOrder checks that m has not given up the second copy of a small or important file
 // while it keeps a redundant copy of an ordinary large one.
 func (l *lab) checkEvictionOrder(m *machine, before markSet) {
+	if len(l.machines) > 2 && len(filter(l.machines, (*machine).roomy)) < len(l.machines)-1 {
+		return // m may have dropped a surplus copy before another machine evicted its own
+	}
 	var dropped, kept []string
 	for _, a := range filter(l.attempts, (*attempt).retained) {
 		if !l.allUp() || len(a.excused) > 0 || !a.replicated {

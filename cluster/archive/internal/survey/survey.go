@@ -214,9 +214,17 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	if s.Rev == 0 && v.Machine(run.Node) != nil || owner != nil && !s.Ended && sv.Topo.Over(run) {
 		return 1, nil // its files are not listed yet
 	}
+	// A copy of a job that ended during a save includes the snapshot to resume from.
+	resumes := s.Evidence.Cause != "" && !sv.Catalog.Status(run).Retired && snapshot.Best(v.Snapshots, run, snapshot.Quiet).Rev > 0
 	copies := 0
 	for _, m := range v.Machines {
-		if m == owner || slices.ContainsFunc(m.Knows, func(id snapshot.ID) bool { return id.Run == run && (!s.Ended || id.Label == snapshot.Final) }) {
+		knows := map[snapshot.Label]bool{}
+		for _, id := range m.Knows {
+			if id.Run == run {
+				knows[id.Label] = true
+			}
+		}
+		if m == owner || !s.Ended && len(knows) > 0 || knows[snapshot.Final] && (!resumes || knows[snapshot.Quiet] || m.Old) {
 			copies++
 		}
 	}
