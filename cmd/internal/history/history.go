@@ -197,6 +197,9 @@ func (h History) CheckExit(experiment uint64, attempt int, recorded *int) error 
 func (h History) CheckOutput(experiment uint64, attempt int, output string) error {
 	due := 1
 	for line := range strings.Lines(output) {
+		if due == 1 && attempt > 1 && strings.HasPrefix(line, "cvlab: ") {
+			continue // a note about the files of earlier attempts
+		}
 		if strings.TrimRight(line, " x\n") != fmt.Sprintf("line %d", due) || !strings.HasSuffix(line, "\n") {
 			return fmt.Errorf("G4: the output of attempt %d of experiment %d has %.40q, want line %d", attempt, experiment, line, due)
 		}
