@@ -57,7 +57,7 @@ func SelectRuns(dataDir, clusterID string, takeOver bool) error {
 			return err
 		}
 	}
-	_ = os.Remove(left) // only if it is empty
+	_ = os.Remove(left)                                                            // only if it is empty
 	if err := os.MkdirAll(filepath.Join(dataDir, "attempts"), 0o700); err != nil { // the mark syncs it
 		return err
 	}
