@@ -67,13 +67,17 @@ type Catalog struct {
 	mu      sync.Mutex
 	index   map[uint64][]Summary // by experiment
 	tailed  map[string]bool      // directories that may have tails
+	extra   map[uint64]plan.Room // see SetExtra
 	loaded  map[Scope]*Holdings
 	corrupt map[uint64]bool // stamps of the files in run directories that differ from their digest
 }
 
 // Open returns the catalog in a directory, which it creates if necessary.
 func Open(cfg Config) (*Catalog, error) {
-	c := &Catalog{Config: cfg, opened: time.Now(), index: map[uint64][]Summary{}, tailed: map[string]bool{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{}}
+	c := &Catalog{
+		Config: cfg, opened: time.Now(), index: map[uint64][]Summary{}, tailed: map[string]bool{},
+		extra: map[uint64]plan.Room{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{},
+	}
 	if err := c.makeDirs(); err != nil {
 		return nil, err
 	}

@@ -82,6 +82,7 @@ func (c *Catalog) changed(run runs.Ref, before, after stored) {
 	}
 	if c.index[run.Experiment] = list; len(list) == 0 {
 		delete(c.index, run.Experiment)
+		delete(c.extra, run.Experiment)
 	}
 	maps.DeleteFunc(c.loaded, func(s Scope, _ *Holdings) bool { return s.Experiment == run.Experiment })
 }
@@ -121,6 +122,13 @@ func (c *Catalog) Version(experiment uint64) (version uint64) {
 	return version
 }
 
+// SetExtra records the Extra of an experiment's newest plan. Only a plan knows what others have.
+func (c *Catalog) SetExtra(experiment uint64, bytes plan.Room) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.extra[experiment] = bytes
+}
+
 // Packed estimates how many bytes of each tier an experiment has in the store.
 func (c *Catalog) Packed(experiment uint64) (bytes plan.Room) {
 	for _, s := range c.Runs(experiment) {
@@ -131,6 +139,13 @@ func (c *Catalog) Packed(experiment uint64) (bytes plan.Room) {
 				bytes[tier] = max(bytes[tier], s.packed[grade]) // attempts share most of their content
 			}
 		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for tier, extra := range c.extra[experiment] {
+		extra = min(extra, bytes[tier])
+		bytes[tier] -= extra
+		bytes[plan.Extra] += extra
 	}
 	return bytes
 }

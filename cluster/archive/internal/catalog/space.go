@@ -63,7 +63,7 @@ func (sp *Space) Measure() (excess int64, prune bool) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	sp.measure()
-	return sp.excess, sp.Catalog.garbage.Load() > min(max(1<<20, sp.used/20), max(0, sp.room[plan.Bulk]))
+	return sp.excess, sp.Catalog.garbage.Load() > min(max(1<<20, sp.used/20), max(0, sp.room[plan.Extra]))
 }
 
 // Exhausted records that evicting the tiers below one has not freed enough. Until the given time

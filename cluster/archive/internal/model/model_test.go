@@ -64,7 +64,7 @@ func (l *lab) run() {
 	l.advance(time.Until(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)))
 	first := 0
 	if l.oneIn(3) {
-		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor)()
+		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor, l.thirdCopyYields)()
 		l.check()
 		first = *steps / 2
 	} else {

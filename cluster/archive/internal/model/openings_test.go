@@ -141,3 +141,23 @@ func (l *lab) unknownSuccessor() {
 	clear(a.excused) // its own machine has survived
 	l.advance(copiedAfter)
 }
+
+// thirdCopyYields runs three experiments beside three keepers that have room for one model each.
+func (l *lab) thirdCopyYields() {
+	const size = 4 * largeFile
+	l.add(l.newDisk(), ample)
+	for range 3 {
+		l.add(l.newDisk(), emptyStore+7*size/4)
+	}
+	for range 3 {
+		a := l.launch(l.submit(), l.machines[0])
+		l.put(a, model, newFile(l.content(size)))
+		l.end(a, succeeded)
+		l.advance(repairedAfter)
+	}
+	for _, a := range l.attempts {
+		if l.copies(l.reader(), a) < 2 {
+			l.violate("2: a third copy displaces a second one", "%v", a)
+		}
+	}
+}

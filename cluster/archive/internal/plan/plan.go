@@ -13,6 +13,9 @@ import (
 // maxFile is the size in bytes of the largest file whose list of chunks the store can hold.
 const maxFile = 100 << 30
 
+// redundant is the number of copies that survives the loss of a machine. Further ones are Extra.
+const redundant = 2
+
 // Input is all that a decision about one experiment depends on.
 type Input struct {
 	View
@@ -44,6 +47,9 @@ type Plan struct {
 	// Short has, for each tier, the size of the smallest content that lacks a copy for want of
 	// room.
 	Short Room
+	// Extra is how many bytes in the store of Self are copies of tier Extra, by the tier of their
+	// content.
+	Extra Room
 	// Missing is set if no machine in view has some content.
 	Missing bool
 }
@@ -83,6 +89,8 @@ func Decide(in Input) Plan {
 			if d.From&Packed != 0 {
 				p.Evict.Bytes -= it.Size
 			}
+		} else if p.self.Holds[it.Content]&Packed != 0 && p.isExtra(it) {
+			p.Extra[it.tier] += it.Size
 		}
 	}
 	if !p.Pending {
@@ -118,7 +126,7 @@ func (p *planner) place(it *item) (targets []*Machine) {
 	slices.SortStableFunc(order, func(a, b *Machine) int { return cmp.Compare(it.affinity(b), it.affinity(a)) })
 	for _, m := range order {
 		if hold := m.Holds[it.Content]; !hold.Counts() || it.left != nil && hold.OnlyLive() {
-			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it) {
+			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it, it.tierAfter(len(targets))) {
 				continue
 			}
 			p.Pending = true
@@ -135,8 +143,22 @@ func (p *planner) place(it *item) (targets []*Machine) {
 			return targets
 		}
 	}
-	p.Short[it.tier] = min(it.Size, cmp.Or(p.Short[it.tier], it.Size))
+	tier := it.tierAfter(len(targets))
+	p.Short[tier] = min(it.Size, cmp.Or(p.Short[tier], it.Size))
 	return targets
+}
+
+// tierAfter returns the tier of the copy that follows some others.
+func (it *item) tierAfter(copies int) Tier {
+	if copies >= redundant && it.tier < Essential {
+		return Extra
+	}
+	return it.tier
+}
+
+// isExtra reports whether the copy on Self can yield its space to any other content.
+func (p *planner) isExtra(it *item) bool {
+	return !it.live && it.tierAfter(len(p.witnesses(it, p.Machines))) == Extra
 }
 
 // affinity ranks the machines for an item. Content of ended runs stays where it is. That of a
@@ -152,18 +174,18 @@ func (it *item) affinity(m *Machine) int {
 }
 
 // reserve takes the room for an item on a machine, if there is enough.
-func (p *planner) reserve(m *Machine, it *item) bool {
+func (p *planner) reserve(m *Machine, it *item, tier Tier) bool {
 	room := p.room[m]
 	switch {
 	case it.Size > maxFile || !accepts(m, it.of):
 		return false
-	case m.Holds[it.Content]&Cached != 0 && it.live && room[it.tier] > 0:
+	case m.Holds[it.Content]&Cached != 0 && it.live && room[tier] > 0:
 		return true
-	case it.Size > room[it.tier]:
+	case it.Size > room[tier]:
 		return false
 	}
-	for tier := range room {
-		room[tier] -= it.Size
+	for i := range room {
+		room[i] -= it.Size
 	}
 	p.room[m] = room
 	return true
@@ -225,6 +247,8 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 		return Drop{it.Content, removable&Packed | hold&Twice, []string{p.Self}}
 	case evicting && len(others) >= p.Copies:
 		return Drop{it.Content, removable, others[:p.Copies]}
+	case evicting && p.Evict.Below > Extra && p.isExtra(it):
+		return Drop{it.Content, removable, others[:redundant]}
 	case sacrifice && len(others) > 0:
 		return Drop{it.Content, removable, others[:1]}
 	case sacrifice && hold&Live != 0:

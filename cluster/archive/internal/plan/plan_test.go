@@ -23,7 +23,7 @@ func ended(self string, holds []Hold, entries ...store.Entry) *Input {
 	run := runs.Ref{Experiment: 1, Attempt: 1, Node: "a"}
 	in := &Input{Self: self, Copies: 2, Classifier: saves.Classifier{}, Runs: map[runs.Ref]Status{}}
 	for i, hold := range holds {
-		m := &Machine{ID: string(rune('a' + i)), Room: Room{1 << 30, 1 << 30, 1 << 30, 1 << 30}, Holds: map[store.Content]Hold{}}
+		m := &Machine{ID: string(rune('a' + i)), Room: Room{1 << 30, 1 << 30, 1 << 30, 1 << 30, 1 << 30}, Holds: map[store.Content]Hold{}}
 		for _, e := range entries {
 			m.Holds[e.Content] = hold
 		}
@@ -59,6 +59,9 @@ func describe(p Plan) string {
 	if p.Short != (Room{}) {
 		steps = append(steps, "short")
 	}
+	if p.Extra != (Room{}) {
+		steps = append(steps, "extra")
+	}
 	if p.Missing {
 		steps = append(steps, "missing")
 	}
@@ -72,6 +75,8 @@ func TestDecide(t *testing.T) {
 	unaware := func(in *Input) { in.Machine("b").Knows = nil }
 	three := func(in *Input) { in.Copies = 3 }
 	evict := func(in *Input) { in.Evict = Eviction{1 << 30, Tiers} }
+	evictExtra := func(in *Input) { in.Evict = Eviction{1 << 30, Bulk} }
+	crowded := func(id string) func(*Input) { return func(in *Input) { in.Machine(id).Room[Extra] = 0 } }
 	needed := func(in *Input) { in.Runs[in.Snapshots[0].Run] = Status{Needed: true} }
 	old := func(id string) func(*Input) { return func(in *Input) { in.Machine(id).Old = true } }
 	quiet := func(in *Input) { in.add(&snapshot.Snapshot{Run: in.Snapshots[0].Run, Rev: 1, At: time.Unix(1, 0)}) }
@@ -110,7 +115,7 @@ func TestDecide(t *testing.T) {
 		"placement/nobody has it":       {"a", []Hold{0, 0}, nil, "missing"},
 
 		"witness/a surplus copy":         {"c", []Hold{Original, Packed, Packed}, nil, "drop packed [a b]"},
-		"witness/a wanted copy":          {"b", []Hold{Original, Packed, Packed}, nil, ""},
+		"witness/a wanted copy":          {"b", []Hold{Original, Packed, Packed}, nil, "extra"},
 		"witness/the own original":       {"a", []Hold{Original | Packed, Packed}, nil, "drop packed [a]"},
 		"witness/a job may inherit it":   {"a", []Hold{Original | Packed, Packed}, changes{needed}, ""},
 		"witness/a job may overwrite it": {"a", []Hold{Live | Packed, Packed}, changes{running}, ""},
@@ -119,6 +124,12 @@ func TestDecide(t *testing.T) {
 		"witness/an eviction":            {"b", []Hold{Original, Packed}, changes{evict}, "drop packed [a]"},
 		"witness/never an original":      {"a", []Hold{Original, Packed, Packed}, changes{evict}, ""},
 		"witness/never the last copy":    {"b", []Hold{Cached, Packed}, changes{evict}, "send 1 to a"},
+
+		"extra/a second copy takes its room": {"a", []Hold{Original, 0}, changes{crowded("b")}, "send 1 to b"},
+		"extra/a third copy does not":        {"a", []Hold{Original, Packed, 0}, changes{three, crowded("c")}, "short"},
+		"extra/it stays while there is room": {"c", []Hold{Original, Packed, Packed}, changes{three}, "extra"},
+		"extra/it is evicted first":          {"c", []Hold{Original, Packed, Packed}, changes{three, evictExtra}, "drop packed [a b]"},
+		"extra/a second copy is not":         {"b", []Hold{Original, Packed, 0}, changes{three, crowded("c"), evictExtra}, "short"},
 
 		"quiet/replaced":              {"b", []Hold{Original, Packed}, changes{quiet}, "forget quiet"},
 		"quiet/evidence":              {"b", []Hold{Original, Packed}, changes{quiet, torn}, ""},

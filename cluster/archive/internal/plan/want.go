@@ -18,7 +18,8 @@ type Tier int
 
 // The tiers, from the first to lose redundancy to the last.
 const (
-	Bulk      Tier = iota // large files
+	Extra     Tier = iota // copies of large files beyond the second
+	Bulk                  // large files
 	Resumable             // those of an attempt from which another may start
 	Important             // the last save of such an attempt, and those of important experiments
 	Essential             // logs, metrics and small files

@@ -47,7 +47,7 @@ func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err er
 		trees, err = s.Trees.Evict()
 		prune = prune || trees > 0 || !wasFull
 	}
-	for below := plan.Bulk; ctx.Err() == nil; {
+	for below := plan.Extra; ctx.Err() == nil; {
 		if prune {
 			if perr := s.Space.Prune(ctx); perr != nil {
 				return excess > 0, perr // evicting more would free nothing either
@@ -61,7 +61,7 @@ func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err er
 		switch prune = freed > 0; {
 		case prune:
 			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
-			below = plan.Bulk                            // more witnesses may be reachable by now
+			below = plan.Extra                           // more witnesses may be reachable by now
 			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the transfers that have pinned them end
 		case eerr != nil:
 			return false, eerr // try again before more valuable copies go
@@ -86,7 +86,7 @@ func (s *Service) evict(ctx context.Context, want plan.Eviction) (freed int64, b
 		// The repair rounds drop the surplus of all but the unfinished experiments.
 		packed := s.Catalog.Packed(experiment)
 		needed := slices.ContainsFunc(s.Catalog.Runs(experiment), func(sum catalog.Summary) bool { return s.Catalog.Status(sum.Run).Needed })
-		if !needed && (want.Below == plan.Bulk || packed[want.Below-1] == 0) {
+		if !needed && (want.Below == plan.Extra || packed[want.Below-1] == 0) {
 			continue
 		}
 		scope := catalog.Scope{Experiment: experiment}

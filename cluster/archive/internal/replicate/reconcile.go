@@ -65,6 +65,7 @@ func (rc *Reconciler) reconcile(ctx context.Context, t task) (plan.Plan, error) 
 		if learned, err := rc.learn(ctx, in, p); learned {
 			return plan.Plan{Pending: true}, cmp.Or(err, peer.ErrBusy)
 		}
+		rc.Catalog.SetExtra(t.scope.Experiment, p.Extra)
 	}
 	if t.evict.Bytes == 0 { // eviction must not wait for a transfer
 		err = rc.send(ctx, t.scope, p.Sends)

@@ -240,7 +240,7 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 	pins := w.Catalog.Store.Pin()
 	defer pins.Release()
 	cache := func(chunk store.Chunk) {
-		if w.Space.Take(int64(len(chunk.Stored)), plan.Bulk) {
+		if w.Space.Take(int64(len(chunk.Stored)), plan.Extra) {
 			_ = w.Catalog.Store.Put(pins, chunk) // only saves a later transfer
 		}
 	}
