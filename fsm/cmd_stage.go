@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -11,25 +13,28 @@ const (
 	// attempt before the next one is assigned.
 	VersionOfStaging = 18
 	// MinStaged is the size in bytes from which an attempt's files are staged.
-	MinStaged = 256 << 20
+	MinStaged = 32 << 20
 )
 
-// Staging is the copy of a pending experiment's files to the machine where it is expected to start.
+// Staging is the copy of a pending experiment's files to the machines where it is expected to
+// start.
 type Staging struct {
-	Node  string    `json:"node"`
+	Nodes []string  `json:"nodes"` // by rank
 	Since time.Time `json:"since"`
-	// Done is set when the copy has ended, even if it failed: an attempt copies whatever it lacks.
-	Done bool `json:"done,omitempty"`
-	// Moves counts how often the machine has changed.
+	// Done lists the machines whose copy has ended, even if it failed: an attempt copies whatever
+	// it lacks.
+	Done []string `json:"done,omitempty"`
+	// Moves counts how often the machines have changed.
 	Moves int `json:"moves,omitempty"`
 }
 
-// Stage asks a machine to stage the files of a pending experiment, or reports that it has.
+// Stage asks machines to stage the files of a pending experiment, or reports that one has.
 type Stage struct {
 	// Token is the experiment's newest attempt.
-	Token Token  `json:"token"`
-	Node  string `json:"node"`
-	Done  bool   `json:"done,omitempty"`
+	Token Token `json:"token"`
+	// Nodes lists the machines by rank, or in a report only the one that is done.
+	Nodes []string `json:"nodes"`
+	Done  bool     `json:"done,omitempty"`
 }
 
 // Kind implements Command.
@@ -38,19 +43,21 @@ func (*Stage) Kind() string { return "stage" }
 func (*Stage) since() int { return VersionOfStaging }
 
 func (c *Stage) apply(t *tx) Result {
-	outdated := refuse(Conflict, message.New("state.not_staged", "attempt", c.Token, "node", c.Node))
+	outdated := refuse(Conflict, message.New("state.not_staged", "attempt", c.Token, "node", strings.Join(c.Nodes, ", ")))
 	a := t.view().Attempt(c.Token)
-	if a == nil || t.view().Node(c.Node) == nil {
+	if a == nil || len(c.Nodes) == 0 || slices.ContainsFunc(c.Nodes, func(id string) bool { return t.view().Node(id) == nil }) {
 		return outdated
 	}
 	e := t.experiment(a.Experiment)
-	next := Staging{Node: c.Node, Since: t.now}
+	next := Staging{Nodes: slices.Clone(c.Nodes), Since: t.now}
 	switch {
-	case e.Status != Pending || e.Token != c.Token || c.Done != e.StagesOn(c.Node):
+	case e.Status != Pending || e.Token != c.Token, c.Done && !e.StagesOn(c.Nodes[0]):
 		return outdated
 	case c.Done:
 		next = *e.Staging
-		next.Done = true
+		next.Done = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(next.Done), c.Nodes[0]))))
+	case e.Staging != nil && slices.Equal(e.Staging.Nodes, c.Nodes):
+		return outdated
 	case e.Staging != nil:
 		next.Moves = e.Staging.Moves + 1
 	}
@@ -60,10 +67,12 @@ func (c *Stage) apply(t *tx) Result {
 }
 
 // StagesOn reports whether a machine has been asked to stage the experiment's files.
-func (e *Experiment) StagesOn(node string) bool { return e.Staging != nil && e.Staging.Node == node }
+func (e *Experiment) StagesOn(node string) bool {
+	return e.Staging != nil && slices.Contains(e.Staging.Nodes, node)
+}
 
 // StagingSource returns the attempt whose files are staged for an experiment's next start. It
-// returns nil for small files, a clean start, a CPU slot or a gang.
+// returns nil for small files, a clean start or CPU slots.
 func (v View) StagingSource(e *Experiment) *Attempt {
 	if e.DiskBytes < MinStaged || v.Version() < VersionOfStaging || e.ResumeMode(v.Spec(e)) == ResumeClean {
 		return nil
@@ -73,7 +82,7 @@ func (v View) StagingSource(e *Experiment) *Attempt {
 	if len(ancestors) == 0 || v.Refusal(next) != nil {
 		return nil
 	}
-	if a := ancestors[0]; a.DiskBytes >= MinStaged && len(a.GPUs) > 0 && len(a.Gang) == 0 {
+	if a := ancestors[0]; a.DiskBytes >= MinStaged && len(a.GPUs) > 0 {
 		return a
 	}
 	return nil

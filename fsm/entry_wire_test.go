@@ -102,7 +102,7 @@ func everyCommand() []fsm.Command {
 		&fsm.BeginNotification{Number: 7},
 		&fsm.EndNotification{Number: 7, Problem: "503"},
 		&fsm.ReportLost{Node: node.ID, Back: true},
-		&fsm.Stage{Token: token, Node: node.ID, Done: true},
+		&fsm.Stage{Token: token, Nodes: []string{node.ID}, Done: true},
 		&fsm.ReportIdle{Token: token},
 		&fsm.ReportStall{Token: token, Quiet: fsm.Duration(10 * time.Minute), LongestPause: fsm.Duration(time.Minute)},
 		&fsm.RecordAccess{Experiment: 7, Rank: 1, Via: fsm.ViaSSH},

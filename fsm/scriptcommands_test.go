@@ -106,7 +106,7 @@ func slicingCommand(t *testing.T, l *lab, verb string, a args) fsm.Command {
 		return &fsm.RequestPause{Token: token, Experiment: uint64(a.number("for"))}
 	case "stage":
 		token, node := a.attempt(l)
-		return &fsm.Stage{Token: token, Node: node, Done: a.has("done")}
+		return &fsm.Stage{Token: token, Nodes: []string{node}, Done: a.has("done")}
 	case "unpause":
 		token, _ := a.attempt(l)
 		return &fsm.WithdrawPause{Token: token}

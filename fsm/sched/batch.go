@@ -2,6 +2,7 @@ package sched
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -88,13 +89,14 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}
 	if from := d.s.view.StagingSource(e); from != nil {
-		home := from.Node
+		var home []string
+		for _, part := range from.Parts() {
+			home = append(home, part.Node)
+		}
 		if e.Staging != nil {
-			home = e.Staging.Node
+			home = slices.Clone(e.Staging.Nodes)
 		}
-		if home != k.avoid {
-			k.home = home
-		}
+		k.home = strings.Join(slices.DeleteFunc(home, func(id string) bool { return id == k.avoid }), " ")
 	}
 	lacks := d.lacksOf(e)
 	for _, id := range sortedKeys(lacks) {

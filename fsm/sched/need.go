@@ -55,7 +55,8 @@ type needKey struct {
 	// avoid is the ID of a machine to stay away from; strictly means: as long as another one could serve.
 	avoid    string
 	strictly bool
-	// home is the ID of a machine to prefer, because it has the files of the last attempt.
+	// home has the IDs of the machines to prefer, because they have the files of the last attempt,
+	// separated by spaces.
 	home string
 	// heir is the experiment's ID if pauses free GPUs for it.
 	heir uint64
@@ -313,4 +314,8 @@ func (n *need) couldServe(cards []*card) int {
 		}
 	}
 	return count
+}
+
+func (n *need) isHome(id string) bool {
+	return n.home != "" && slices.Contains(strings.Fields(n.home), id)
 }

@@ -303,7 +303,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 		}
 		return noPause
 	}
-	if rs.stager.await(q, n, seats[0].machine) {
+	if rs.stager.await(q, n, seats) {
 		// The runs continue during the copy, and no later experiment may ask for them.
 		for _, r := range runsOn(seats) {
 			if r.victim != nil && r.request.waiter == 0 {

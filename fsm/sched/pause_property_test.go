@@ -32,8 +32,10 @@ func (l *slicedLab) addRun(quota int) {
 func (l *slicedLab) step() {
 	l.now = l.now.Add(tick)
 	for e := range l.state.View().ByStatus(fsm.Pending) {
-		if e.Staging != nil && !e.Staging.Done && e.ID%4 == 0 { // the other copies time out
-			l.do(&fsm.Stage{Token: e.Token, Node: e.Staging.Node, Done: true})
+		if e.Staging != nil && len(e.Staging.Done) < len(e.Staging.Nodes) && e.ID%4 == 0 { // the other copies time out
+			for _, node := range e.Staging.Nodes {
+				l.do(&fsm.Stage{Token: e.Token, Nodes: []string{node}, Done: true})
+			}
 		}
 	}
 	for _, a := range slices.Collect(l.state.View().Open("")) {

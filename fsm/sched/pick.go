@@ -138,7 +138,7 @@ type offer struct {
 func (n *need) offerOf(v verdict) offer {
 	o := offer{verdict: v, surplus: int64(len(v.give))}
 	if n.avoids() {
-		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid || n.home != "" && v.ID != n.home)
+		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid || n.home != "" && !n.isHome(v.ID))
 	}
 	// A machine whose memory others have reserved is better only than a GPU with a foreign process.
 	foreign := n.gpus > 0 && v.give[n.gpus-1].tier == tierForeign

@@ -52,7 +52,7 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	seats = seatsIn(options, n.nodes)
 	if n.noRoom = seats == nil; !n.noRoom {
 		rs.vacate(q, seats)
-		rs.stager.stage(q, seats[0].machine)
+		rs.stager.stage(q, seats)
 	}
 	return !n.noRoom
 }

@@ -171,13 +171,17 @@ func (f *prefetcher) place(q *fsm.Queued) {
 	if q.Forecast.Basis != fsm.BasisNone {
 		length = min(length, q.Forecast.Expected)
 	}
+	var staged []seat
 	for _, a := range chosen {
 		next := f.book(a, max(1, n.gpus), ready, start, min(never, start+length))
 		f.supply(a, next || start-f.at <= 2*(ready-f.at)+lead)
 		// Files are sent to another machine only if the start there is more than a guess.
-		if next && f.stager.unplaced(q) && (a.ID == n.home || start-f.at <= lead) {
-			f.stager.stage(q, a.machine)
+		if next && f.stager.unplaced(q) && (n.isHome(a.ID) || start-f.at <= lead) {
+			staged = append(staged, seat{machine: a.machine})
 		}
+	}
+	if len(staged) == len(chosen) {
+		f.stager.stage(q, staged)
 	}
 	if f.watch[q.ID] {
 		booked := booking{need: n, queued: free > ready}
@@ -212,7 +216,7 @@ func (f *prefetcher) choose(n *need, candidates []candidate) []arrival {
 		f.arrivals = append(f.arrivals, a)
 	}
 	sooner := func(a, b arrival) int {
-		return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(len(a.missing), len(b.missing)), compareBool(a.ID != n.home, b.ID != n.home))
+		return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(len(a.missing), len(b.missing)), compareBool(!n.isHome(a.ID), !n.isHome(b.ID)))
 	}
 	switch {
 	case len(f.arrivals) < n.nodes:

@@ -62,7 +62,7 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 		return message.New("plan.awaits_pause", "experiments", numbered(awaited))
 	}
 	if c := ex.reserver.stager.waits[id]; c != nil {
-		return message.New("plan.staging", "attempt", c.from.Number, "node", c.to.Name, "size", bytes(c.from.DiskBytes))
+		return message.New("plan.staging", "attempt", c.from.Number, "node", c.to, "size", bytes(c.from.DiskBytes))
 	}
 	o := ex.outcomes[id]
 	switch o.cause {

@@ -1,6 +1,8 @@
 package sched
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -10,7 +12,7 @@ const (
 	// usualStaging and slowestStaging are in bytes per second. An experiment stops waiting for a
 	// machine that is slower than the latter.
 	usualStaging, slowestStaging = 100 << 20, 10 << 20
-	// mostMoves is how often the files follow an experiment to another machine during one wait.
+	// mostMoves is how often the files follow an experiment to other machines during one wait.
 	mostMoves = 2
 )
 
@@ -25,7 +27,7 @@ type stager struct {
 // staging is a copy in progress.
 type staging struct {
 	from    *fsm.Attempt
-	to      *machine
+	to      string // the names of the machines
 	arrives time.Duration
 }
 
@@ -42,35 +44,45 @@ func (st *stager) unplaced(q *fsm.Queued) bool {
 	return st.source(q) != nil && q.Staging == nil && st.waits[q.ID] == nil
 }
 
-// stage asks a machine for an experiment's files. It returns nil if there is nothing to wait for.
-func (st *stager) stage(q *fsm.Queued, m *machine) *staging {
+// stage asks the machines of some seats for an experiment's files. It returns nil if there is
+// nothing to wait for.
+func (st *stager) stage(q *fsm.Queued, seats []seat) *staging {
 	s, from, since := st.s, st.source(q), st.s.now
-	switch {
-	case from == nil:
+	if from == nil {
 		return nil
-	case q.StagesOn(m.ID) && !q.Staging.Done:
+	}
+	var ids, names []string // in the order of the ranks
+	for _, seat := range slices.SortedFunc(slices.Values(seats), func(a, b seat) int { return byName(a.machine, b.machine) }) {
+		if !slices.Contains(ids, seat.ID) {
+			ids, names = append(ids, seat.ID), append(names, seat.Name)
+		}
+	}
+	switch asked := q.Staging != nil && slices.Equal(q.Staging.Nodes, ids); {
+	case asked && len(q.Staging.Done) < len(ids):
 		since = q.Staging.Since
-	case q.StagesOn(m.ID), q.Staging != nil && q.Staging.Moves >= mostMoves:
+	case asked, q.Staging != nil && q.Staging.Moves >= mostMoves:
 		return nil
 	default:
-		st.plan.Stages = append(st.plan.Stages, fsm.Stage{Token: q.Token, Node: m.ID})
+		st.plan.Stages = append(st.plan.Stages, fsm.Stage{Token: q.Token, Nodes: ids})
 	}
-	end := func(rate uint64) time.Time { return since.Add(time.Duration(from.DiskBytes/rate) * time.Second) }
+	// A rank gets its own files and those of rank 0.
+	size := min(from.DiskBytes, from.Parts()[0].DiskBytes+from.DiskBytes/uint64(len(ids)))
+	end := func(rate uint64) time.Time { return since.Add(time.Duration(size/rate) * time.Second) }
 	deadline := end(slowestStaging).Add(s.limits.Stalled)
 	if !deadline.After(s.now) {
 		return nil
 	}
 	st.plan.wake(s.now, deadline)
-	return &staging{from, m, end(usualStaging).Sub(s.began)}
+	return &staging{from, strings.Join(names, ", "), end(usualStaging).Sub(s.began)}
 }
 
 // await is like stage, and reports whether the experiment waits for the copy. An heir and the
 // holder of the promise do not, because their GPUs are set aside only for a limited time.
-func (st *stager) await(q *fsm.Queued, n *need, m *machine) bool {
+func (st *stager) await(q *fsm.Queued, n *need, seats []seat) bool {
 	if promise := st.s.promise; n.heir != 0 || promise != nil && promise.Experiment == q.ID {
 		return false
 	}
-	c := st.stage(q, m)
+	c := st.stage(q, seats)
 	if c != nil {
 		st.waits[q.ID] = c
 	}
@@ -80,7 +92,14 @@ func (st *stager) await(q *fsm.Queued, n *need, m *machine) bool {
 // awaitFiles reports whether an experiment that has found slots waits for its files. It keeps its
 // turn: the slots admit only work that ends before the copy is expected to.
 func (p *pass) awaitFiles(q *fsm.Queued, n *need, on []verdict) bool {
-	if !p.stager.await(q, n, on[0].machine) {
+	if p.stager.source(q) == nil {
+		return false
+	}
+	seats := make([]seat, len(on))
+	for i, v := range on {
+		seats[i].machine = v.machine
+	}
+	if !p.stager.await(q, n, seats) {
 		return false
 	}
 	until := p.stager.waits[q.ID].arrives

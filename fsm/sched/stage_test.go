@@ -25,7 +25,7 @@ func (w *world) retryWith(id, size uint64) {
 // staged reports a complete copy. The state rejects it unless that machine was asked.
 func (w *world) staged(id uint64, node string) {
 	w.t.Helper()
-	w.do(&fsm.Stage{Token: w.current(id).Token, Node: node, Done: true})
+	w.do(&fsm.Stage{Token: w.current(id).Token, Nodes: []string{node}, Done: true})
 	w.settle()
 }
 
@@ -35,7 +35,7 @@ func TestWhatIsNotStaged(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec fsm.Spec
 		size uint64
-	}{"small": {gpus(1), fsm.MinStaged - 1}, "clean": {clean, gib}, "CPU": {gang(1, 0), gib}, "gang": {gang(2, 1), gib}} {
+	}{"small": {gpus(1), fsm.MinStaged - 1}, "clean": {clean, gib}, "CPU": {gang(1, 0), gib}} {
 		t.Run(name, func(t *testing.T) {
 			w := trainingLab(t, 1, 1)
 			w.retryWith(w.add("ana", c.spec), c.size)
@@ -73,6 +73,21 @@ func TestStagingPrefersTheMachineWithTheFiles(t *testing.T) {
 	w.wantRunning(2)
 }
 
+func TestAGangWaitsForTheCopiesOfAllRanks(t *testing.T) {
+	w := trainingLab(t, 1, 1, 1)
+	w.add("ana", gpus(1), gang(2, 1))
+	w.end(1, fsm.ClassCompleted)
+	w.retryWith(2, 4*gib)
+	if got, want := sched.Why(w.input(), 2).Sentence.String(), "Copying the files of attempt 1 to gpu2, gpu3 (4 GiB)"; got != want {
+		t.Errorf("reason = %q, want %q", got, want)
+	}
+	for _, node := range []string{"gpu3", "gpu3", "gpu2"} {
+		w.wantRunning()
+		w.staged(2, node)
+	}
+	w.wantRunning(2)
+}
+
 func TestStagingNeverBlocksARun(t *testing.T) {
 	t.Run("no report", func(t *testing.T) {
 		w := trainingLab(t, 1)
@@ -86,7 +101,7 @@ func TestStagingNeverBlocksARun(t *testing.T) {
 		w.retryWith(w.add("ana", gpus(1)), gib)
 		for range 3 {
 			w.wantRunning()
-			delete(w.health, w.state.View().Experiment(1).Staging.Node)
+			delete(w.health, w.state.View().Experiment(1).Staging.Nodes[0])
 			w.settle()
 		}
 		w.wantRunning(1)

@@ -118,7 +118,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		return
 	}
 	if c := ex.reserver.stager.waits[e.ID]; c != nil {
-		x.Start = message.New("plan.staging_completes", "attempt", c.from.Number, "node", c.to.Name)
+		x.Start = message.New("plan.staging_completes", "attempt", c.from.Number, "node", c.to)
 		return
 	}
 	switch o.cause {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,10 +26,11 @@ const (
 	checkEvery = 2 * time.Second
 )
 
-// The names of a job's copies.
+// The names of a job's copies. The first two are followed by the ID of the machine that wrote the
+// files.
 const (
-	filesCopy      = "files"
-	previousCopy   = "previous"
+	filesCopy      = "files-"
+	previousCopy   = "previous-"
 	checkpointCopy = "checkpoint"
 )
 
@@ -40,6 +42,7 @@ type job struct {
 	after      fsm.Token
 	since      time.Time
 	from       *fsm.Attempt
+	rank       int             // of this machine in the next attempt
 	checkpoint *fsm.Checkpoint // nil if none is published
 	kit        bool
 
@@ -56,7 +59,8 @@ type job struct {
 func (s *Area) newJob(v fsm.View, e *fsm.Experiment, from *fsm.Attempt) *job {
 	j := &job{
 		area: s, dir: filepath.Join(s.dir(), fmt.Sprint(e.ID, "-", v.Index())), after: e.Token, since: e.Staging.Since,
-		from: from, kit: v.Spec(e).NeedsKit(), filled: make(chan struct{}), copies: map[string]archive.Restored{},
+		from: from, rank: slices.Index(e.Staging.Nodes, s.Self), kit: v.Spec(e).NeedsKit(),
+		filled: make(chan struct{}), copies: map[string]archive.Restored{},
 	}
 	if published := v.Checkpoints(e.ID); len(published) > 0 {
 		j.checkpoint = published[0]
@@ -82,7 +86,7 @@ func (j *job) run(ctx context.Context) {
 		if !s.hasRoom(0) {
 			j.drop()
 		}
-		reported = reported || s.commit(ctx, &fsm.Stage{Token: j.after, Node: s.Self, Done: true})
+		reported = reported || s.commit(ctx, &fsm.Stage{Token: j.after, Nodes: []string{s.Self}, Done: true})
 	}
 }
 
@@ -91,10 +95,8 @@ func (j *job) fill(ctx context.Context) error {
 	if err := errors.Join(os.MkdirAll(j.area.RunsDir, 0o755), os.MkdirAll(j.dir, 0o700)); err != nil {
 		return err
 	}
-	restore := func(into string) (archive.Restored, error) {
-		return j.area.Archive.Restore(ctx, runs.Of(j.from), into, isLeftover)
-	}
-	if err := j.copy(filesCopy, int64(j.from.DiskBytes), restore); err != nil {
+	size, err := j.copyRanks(ctx, filesCopy)
+	if err != nil {
 		return err
 	}
 	if k := j.checkpoint; k != nil {
@@ -102,10 +104,23 @@ func (j *job) fill(ctx context.Context) error {
 			return archive.Restored{Final: true, Complete: true}, j.area.Archive.Fetch(ctx, *k, into)
 		})
 	}
-	if got := j.copies[filesCopy]; !j.kit && !got.Intact && got.Bytes <= maxPrevious {
-		return j.copy(previousCopy, got.Bytes, restore)
+	if intact := j.rank == 0 && j.copies[filesCopy+j.from.Node].Intact; !j.kit && !intact && size <= maxPrevious {
+		_, err = j.copyRanks(ctx, previousCopy)
 	}
-	return nil
+	return err
+}
+
+// copyRanks copies the files of rank 0 and those of this machine's rank, and returns their size.
+func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error) {
+	for rank, part := range j.from.Parts() {
+		if err == nil && (rank == 0 || rank == j.rank) {
+			err = j.copy(name+part.Node, int64(part.DiskBytes), func(into string) (archive.Restored, error) {
+				return j.area.Archive.Restore(ctx, runs.OfRank(j.from, rank), into, isLeftover)
+			})
+			size += j.copies[name+part.Node].Bytes
+		}
+	}
+	return size, err
 }
 
 // isLeftover reports whether a path is in the earlier attempt's own copy for CVLAB_PREVIOUS_DIR,

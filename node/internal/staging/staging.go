@@ -81,7 +81,7 @@ func (s *Area) needs(v fsm.View, e *fsm.Experiment, j *job) bool {
 		return e.StagesOn(s.Self) && e.Staging.Since.Equal(j.since)
 	}
 	a := v.Attempt(e.Token)
-	return a != nil && a.Node == s.Self && a.State == fsm.AttemptAssigned
+	return a != nil && a.On(s.Self) != nil && a.On(s.Self).State() == fsm.AttemptAssigned
 }
 
 // Measure reports the size of an attempt that is about to be closed, if it is large enough to be
@@ -89,12 +89,12 @@ func (s *Area) needs(v fsm.View, e *fsm.Experiment, j *job) bool {
 func (s *Area) Measure(ctx context.Context, token fsm.Token) {
 	v := s.State.View()
 	a := v.Attempt(token)
-	if a == nil || a.Node != s.Self || len(a.GPUs) == 0 || v.Version() < fsm.VersionOfStaging {
+	if a == nil || a.Rank(s.Self) < 0 || len(a.GPUs) == 0 || v.Version() < fsm.VersionOfStaging {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the attempt still holds its GPUs
 	defer cancel()
-	if size, err := s.Size(ctx, runs.Of(a)); err == nil && size >= fsm.MinStaged {
+	if size, err := s.Size(ctx, runs.OfRank(a, a.Rank(s.Self))); err == nil && size >= fsm.MinStaged {
 		s.commit(ctx, &fsm.ReportSizes{Node: s.Self, Runs: []fsm.RunSize{{Token: token, Bytes: size}}})
 	}
 }

@@ -98,7 +98,7 @@ func withLab(t *testing.T, setup, test func(*lab)) {
 		var running sync.WaitGroup
 		running.Go(func() { _ = l.area.Run(t.Context()) })
 		t.Cleanup(running.Wait)
-		l.do(&fsm.Stage{Token: token, Node: "a"})
+		l.do(&fsm.Stage{Token: token, Nodes: []string{"a"}})
 		test(l)
 	})
 }
@@ -128,7 +128,7 @@ func TestAnAttemptCopiesOnlyWhatIsNotStaged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withLab(t, c.setup, func(l *lab) {
 				time.Sleep(2 * provisionalFor)
-				if !l.area.State.View().Experiment(1).Staging.Done {
+				if len(l.area.State.View().Experiment(1).Staging.Done) == 0 {
 					l.t.Error("the end of staging was not reported")
 				}
 				token := l.assign()

@@ -23,7 +23,7 @@ const provisionalFor = time.Minute
 func (s *Area) Restore(ctx context.Context, run runs.Ref, into string, skip func(string) bool) (archive.Restored, error) {
 	if j := s.job(run.Experiment); j != nil && j.from.Token == run.Token {
 		for _, name := range []string{filesCopy, previousCopy} {
-			if got, ok := j.take(ctx, name, into); ok {
+			if got, ok := j.take(ctx, name+run.Node, into); ok {
 				if skip == nil || prune(into, skip, &got) == nil {
 					return got, nil
 				}
