@@ -86,8 +86,9 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 	must(t, os.Symlink("/etc/passwd", filepath.Join(dir, "a", "link")))
 	must(t, os.Symlink("/etc", filepath.Join(dir, "etc")))
 	must(t, syscall.Mkfifo(filepath.Join(dir, "z", "pipe"), 0o644))
-	for _, name := range []string{"\xff", "\xff\xfe", "z/\xfd"} {
-		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
+	for _, name := range []string{"\xff", "\xff\xfe", "z/\xfd/x", `..\up`} {
+		run.write(t, name, runs.EscapePath(name))
+		files = append(files, runs.EscapePath(name))
 	}
 	final, err := run.service.Archiver.Finalize(t.Context(), run.run)
 	must(t, err)
@@ -106,8 +107,8 @@ func TestPagesHoldEveryFileOnce(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("pages of %d: %d files, want %d: %q", limit, len(got), len(want), got)
 		}
-		if omitted != 6 {
-			t.Errorf("pages of %d: %d passed over, want 6", limit, omitted)
+		if omitted != 3 {
+			t.Errorf("pages of %d: %d passed over, want 3", limit, omitted)
 		}
 		for next, at := "", 0; ; { // a copy, of which all is known at once, has the same pages
 			p, err := keeper.List(t.Context(), run.run, next, limit)

@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -270,4 +272,69 @@ func TestLinksInsideARun(t *testing.T) {
 	until(t, "the copy", func() error { return b.copied(a.run, "out/e1/model.ckpt", "weights") })
 	tr.wipe()
 	check()
+}
+
+func TestUnusualNamesSurviveTheirMachine(t *testing.T) {
+	tr := newTraining(t, 2)
+	want := map[string]string{"\xb0\xa1/\xb3\xaa.txt": "cp949", `.\out\model.pt`: "weights", "\ufffdB0": "mark"}
+	for name, text := range want {
+		tr.a.write(t, name, text)
+	}
+	must(t, errors.Join(os.Symlink("\xb0\xa1", tr.a.path("\xff")), os.Mkdir(tr.a.path("\xfe"), 0o755)))
+	tr.end(JobSucceeded)
+	b := tr.machines["b"]
+	for name, text := range want {
+		until(t, "the copy", func() error { return b.copied(tr.a.run, runs.EscapePath(name), text) })
+	}
+	tr.awaitFinal(b)
+	tr.wipe()
+	want["\xff"], want["\xfe"] = "-> \xb0\xa1", "/"
+	got, _, _ := tr.restored(t, b)
+	wantFiles(t, "restored", got, want)
+}
+
+// awaitFinal waits until a machine has all of the ended run.
+func (tr *training) awaitFinal(m *machine) {
+	until(tr.t, "the final snapshot on "+m.id, func() error {
+		if !m.hasFinal(tr.a.run) {
+			return errors.New("it has not arrived")
+		}
+		return nil
+	})
+}
+
+func TestFilesThatCannotBeCopiedAreNamed(t *testing.T) {
+	tr := newTraining(t, 2)
+	tooDeep := strings.Repeat("d/", rundir.MaxDepth-1) + "d"
+	tr.a.write(t, tooDeep+"/result", "1")
+	must(t, syscall.Mkfifo(tr.a.path("pipe"), 0o644))
+	tr.end(JobSucceeded)
+	b := tr.machines["b"]
+	tr.awaitFinal(b)
+	if _, res, _ := tr.restored(t, b); res.Complete || !slices.Equal(res.Missing, []string{tooDeep}) {
+		t.Errorf("restored %+v", res)
+	}
+	if n, err := b.Copies(t.Context(), tr.a.run); n != 1 {
+		t.Errorf("%d copies, want 1: %v", n, err)
+	}
+	tr.wipe()
+	if page, err := b.List(t.Context(), tr.a.run, "", 100); err != nil || len(page.Missing) != 1 || page.Missing[0].Path != tooDeep {
+		t.Errorf("listed %+v, %v", page, err)
+	}
+}
+
+func TestSparseFilesStaySparse(t *testing.T) {
+	const size = 32 << 20
+	tr := newTraining(t, 2)
+	tr.a.write(t, "data.mdb", "head")
+	must(t, os.Truncate(tr.a.path("data.mdb"), size))
+	tr.end(JobSucceeded)
+	for _, m := range tr.machines {
+		got, _, into := tr.restored(t, m)
+		wantFiles(t, "on "+m.id, got, map[string]string{"data.mdb": "head" + string(make([]byte, size-len("head")))})
+		var stat syscall.Stat_t
+		if err := syscall.Stat(filepath.Join(into, "data.mdb"), &stat); err != nil || stat.Blocks*512 > size/8 {
+			t.Errorf("on %s, the file takes %d bytes: %v", m.id, stat.Blocks*512, err)
+		}
+	}
 }

@@ -38,7 +38,6 @@ type (
 // Constants of the internal packages.
 const (
 	Protocol           = peer.Protocol
-	Announcement       = publish.Announcement
 	MaxCheckpointFiles = publish.MaxCheckpointFiles
 
 	JobLost      = capture.Lost

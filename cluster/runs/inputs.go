@@ -17,7 +17,7 @@ import (
 
 // InputsFile is the file in a run's directory that holds its Inputs, as compressed JSON. It is
 // written before the launch, and replaced when the inputs are removed. The job can change it, so
-// readers must not trust it.
+// readers must not trust it. The worker's other notes about the start have names that begin with it.
 const InputsFile = ".cvlab-inputs"
 
 // maxInputs is the maximum number of bytes of JSON that are read from a manifest.
@@ -26,7 +26,7 @@ const maxInputs = 64 << 20
 // Inputs is the manifest of the files that an attempt started with. A nil *Inputs stands for an
 // attempt of a release that wrote no manifest, and marked supplied files with fsm.CodeTime.
 type Inputs struct {
-	Files map[string]Input `json:"files,omitempty"` // by path
+	Files map[string]Input `json:"files,omitempty"` // by the result of EscapePath
 	// Dirs lists the supplied directories, parents first.
 	Dirs []string `json:"dirs,omitempty"`
 	// Checkpoint is the path of the file or directory at CVLAB_RESUME_FROM.
@@ -61,6 +61,8 @@ type Input struct {
 	// modification time, a job cannot preserve them.
 	Inode   uint64 `json:"inode,omitempty"`
 	Changed int64  `json:"changed,omitempty"`
+	// Target is set for a supplied link, so that it is noticed if the job points it elsewhere.
+	Target string `json:"target,omitempty"`
 	// Head and Tail are checksums of the first and the last bytes of a metrics file.
 	Head uint32 `json:"head,omitempty"`
 	Tail uint32 `json:"tail,omitempty"`
@@ -132,23 +134,24 @@ func (in *Inputs) Inherited(path string, size int64, modified time.Time) bool {
 	return in != nil && in.Files[path].Origin == FromAttempt && in.Files[path].Unchanged(size, modified)
 }
 
-// Deleted returns the sorted paths of the submission's regular files that this attempt or an
-// earlier one has deleted. If exists answers from a listing, read the manifest after making that
-// listing: otherwise the removal of the inputs at the attempt's end may be taken for the job's.
-func (in *Inputs) Deleted(exists func(path string) bool) []string {
+// Deleted returns the sorted paths of the submission's files, links and directories that this
+// attempt or an earlier one has deleted, or replaced with another link. readlink returns "" for
+// anything but a link. If the functions answer from a listing, read the manifest after making it:
+// otherwise the removal of the inputs at the attempt's end may be taken for the job's.
+func (in *Inputs) Deleted(exists func(path string) bool, readlink func(path string) string) []string {
 	if in == nil {
 		return nil
 	}
-	paths := slices.Clone(in.Gone)
 	if in.Cleaned {
-		return paths
+		return slices.Clone(in.Gone)
 	}
+	paths := slices.Concat(in.Gone, in.Dirs)
 	for name, f := range in.Files {
-		if f.Origin == FromSubmission && !f.Link {
+		if f.Origin == FromSubmission && (!f.Link || f.Target != "" && f.Target != readlink(name)) {
 			paths = append(paths, name)
 		}
 	}
-	paths = slices.DeleteFunc(paths, exists)
+	paths = slices.DeleteFunc(paths, func(name string) bool { return exists(name) && readlink(name) == "" })
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
@@ -156,10 +159,16 @@ func (in *Inputs) Deleted(exists func(path string) bool) []string {
 // Bookkeeping reports whether a path in a run is one of cvlab's own files. They are never part of a
 // save, and no attempt inherits them.
 func Bookkeeping(name string) bool {
-	switch name {
-	case "resume.json", "gang.json", "system.jsonl":
-		return true
-	}
 	return strings.HasPrefix(name, Records) || strings.HasPrefix(name, "code/"+Records+"/") ||
-		strings.HasPrefix(path.Base(name), ".done-")
+		name == "system.jsonl" || IsAnnouncement(name)
+}
+
+// Announcement starts the name of a file that declares a checkpoint complete. The rest of the name
+// is a result of crypto/rand.Text.
+const Announcement = ".done-"
+
+// IsAnnouncement tells such a file from a job's own marker, such as .done-stage1.
+func IsAnnouncement(name string) bool {
+	random, found := strings.CutPrefix(path.Base(name), Announcement)
+	return found && len(random) >= 26 && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }

@@ -101,8 +101,12 @@ func TestResumeInPlace(t *testing.T) {
 				esac; cat resume/*`,
 			retries: 2, status: fsm.Completed, origins: "new from1 from2", output: "final\nlast\n",
 		},
+		"files that are named like those of cvlab": {
+			script:  `echo $CVLAB_ATTEMPT | tee -a resume.json gang.json .done-stage1 >> $CVLAB_CKPT_DIR/.done-1; [ $CVLAB_ATTEMPT = 3 ] && cat *.json .done-* $CVLAB_CKPT_DIR/.done-* | tr -d '\n'`,
+			retries: 2, status: fsm.Completed, origins: "new from1 from2", output: "123123123123",
+		},
 		"change times follow modification times": {
-			script:  `[ $CVLAB_ATTEMPT = 2 ] && exec ls -ct e*; for i in 8 9 10 11; do echo x > e$i; touch -d @$((1500000000+i)) e$i; done; exit 1`,
+			script:  `[ $CVLAB_ATTEMPT = 2 ] && exec ls -ct e*; for i in 8 9 10 11; do echo x > e$i; touch -d @$((i-8)) e$i; done; exit 1`,
 			retries: 1, status: fsm.Completed, origins: "new from1", output: "e11\ne10\ne9\ne8\n",
 		},
 		"a refusal is followed by a clean start": {

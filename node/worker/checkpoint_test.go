@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
@@ -84,8 +85,10 @@ func (r *run) announce(path string) {
 	r.must(Announce(r.dir, filepath.Join(r.dir, checkpoint.Dir), path))
 }
 
+const announcement = runs.Announcement + "XXXXXXXXXXXXXXXXXXXXXXXXXX"
+
 // say leaves an announcement that `cvlab ckpt done` would not make.
-func (r *run) say(text string) { r.write(r.ckpt(archive.Announcement+"X"), text) }
+func (r *run) say(text string) { r.write(r.ckpt(announcement), text) }
 
 // soon lets the worker look.
 func (l *lab) soon() { l.after(checkpoint.MinInterval + 2*checkpoint.PollInterval) }
@@ -376,9 +379,9 @@ func TestBadCheckpoints(t *testing.T) {
 			r.must(unix.Mkfifo(r.ckpt("e1/b"), 0o644))
 			r.renamed("e1")
 		},
-		"a pipe as announcement":  func(r *run) { r.must(unix.Mkfifo(r.ckpt(archive.Announcement+"X"), 0o644)) },
-		"a link as announcement":  func(r *run) { r.must(os.Symlink(secret+"/key", r.ckpt(archive.Announcement+"X"))) },
-		"a directory as one":      func(r *run) { r.write(r.ckpt(archive.Announcement+"X/y"), "x") },
+		"a pipe as announcement":  func(r *run) { r.must(unix.Mkfifo(r.ckpt(announcement), 0o644)) },
+		"a link as announcement":  func(r *run) { r.must(os.Symlink(secret+"/key", r.ckpt(announcement))) },
+		"a directory as one":      func(r *run) { r.write(r.ckpt(announcement+"/y"), "x") },
 		"a device":                func(r *run) { _ = unix.Mknod(r.ckpt("e1"), unix.S_IFCHR|0o644, 1<<8|5); r.renamed("e1") },
 		"a socket":                func(r *run) { _ = unix.Mknod(r.ckpt("e1"), unix.S_IFSOCK|0o644, 0); r.renamed("e1") },
 		"an empty directory":      func(r *run) { r.must(os.Mkdir(r.ckpt("e1"), 0o755)); r.renamed("e1") },

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
@@ -26,7 +27,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	length := func() int { return len(page.Files) + len(page.Links) + len(page.Missing) }
 	appendAllowed := func(list, files []runs.File) []runs.File {
 		for _, file := range files {
-			if g.check(file.Path) == nil && file.Path != runs.InputsFile {
+			if g.check(file.Path) == nil && !strings.HasPrefix(file.Path, runs.InputsFile) {
 				list = append(list, file)
 			} else {
 				hidden = true

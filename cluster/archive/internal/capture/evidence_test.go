@@ -57,7 +57,7 @@ func TestUndo(t *testing.T) {
 		"an optional file":                 {"epoch_1/model.pt epoch_1/eval.pkl 5 epoch_2/model.pt 5", Failed, ""},
 		"an optional file and a kill":      {"epoch_1/model.pt epoch_1/eval.pkl 5 epoch_2/model.pt 5", Killed, ""},
 		"an evaluation follows once":       {"last.pt 4 eval.json 40 last.pt 0.5", Killed, ""},
-		"cvlab's files follow a save":      {"last.pt resume.json system.jsonl 70 last.pt 0.5", Killed, ""},
+		"cvlab's files follow a save":      {"last.pt .cvlab-inputs-origin system.jsonl 70 last.pt 0.5", Killed, ""},
 		"a save and a status file":         {"status.yaml 3 model.pt 0.1 status.yaml 0.5 status.yaml 0.5 status.yaml 0.5 status.yaml", Killed, ""},
 		"an emptied status file":           {"model.pt status.yaml 9 model.pt " + strings.Repeat("0.2 status.yaml ", 25) + "3 empty:status.yaml", Killed, "status.yaml"},
 	} {

@@ -64,7 +64,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	entries, err := r.readFinal(ctx, t, old, quiet, job, &v)
 	s := &snapshot.Snapshot{
 		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.Evidence, Damaged: v.Damaged,
-		Shape: t.Shape, Deleted: t.Deleted, Omitted: t.Omitted, Overflow: t.Overflow,
+		Shape: t.Shape, Deleted: t.Deleted, Omitted: t.Omitted, Skipped: t.Skipped,
 	}
 	if v.Evidence.Cause == "" {
 		s.Verdict = &snapshot.Verdict{}
@@ -133,7 +133,10 @@ func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snap
 			e, err = r.read(ctx, nil, file{File: f}, nil)
 		}
 		switch {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+		case errors.Is(err, fs.ErrPermission):
+			t.Skip(f.Path)
+			continue
+		case errors.Is(err, fs.ErrNotExist):
 			continue
 		case err != nil:
 			failed, e.Content = err, store.Content{Size: f.Stamp.Size()}

@@ -202,7 +202,7 @@ func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
 	}
 	next := &snapshot.Snapshot{
 		Run: w.run, Rev: nextRev(w.quiet), At: l.at, Shape: l.shape, Streams: slices.Sorted(maps.Keys(w.streams)),
-		Deleted: l.tree.Deleted, Omitted: l.tree.Omitted, Overflow: l.tree.Overflow,
+		Deleted: l.tree.Deleted, Omitted: l.tree.Omitted, Skipped: l.tree.Skipped,
 	}
 	for _, f := range l.all {
 		e, ok := fresh[f.Path]

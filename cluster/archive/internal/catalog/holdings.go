@@ -117,7 +117,7 @@ func (p place) kind(status plan.Status) plan.Hold {
 	switch {
 	case !p.of.Ended || p.of.Adopted():
 		return plan.Live
-	case p.large && status.Retired && p.of.Checked() && p.of.Overflow == "":
+	case p.large && status.Retired && p.of.Checked() && len(p.of.Skipped) == 0:
 		return plan.Spare
 	}
 	return plan.Original

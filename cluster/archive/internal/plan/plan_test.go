@@ -95,7 +95,7 @@ func TestDecide(t *testing.T) {
 	}
 	sound := snapshot.Snapshot{Ended: true, Verdict: &snapshot.Verdict{}}
 	overflowing := sound
-	overflowing.Overflow = "z"
+	overflowing.Skipped = []string{"z"}
 	for name, c := range map[string]struct {
 		self    string
 		holds   []Hold

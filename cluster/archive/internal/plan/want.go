@@ -138,7 +138,7 @@ func (in Input) available(s *snapshot.Snapshot) bool {
 func (in Input) dispensable(s *snapshot.Snapshot, e store.Entry) bool {
 	if s.IsHandedOn(e.Path) {
 		next := snapshot.Best(in.Snapshots, s.Successor, snapshot.Final)
-		return next.Checked() && next.Overflow == ""
+		return next.Checked() && len(next.Skipped) == 0
 	}
 	return strings.HasPrefix(e.Path, snapshot.KeptPrefix) && in.Runs[s.Run].Retired
 }

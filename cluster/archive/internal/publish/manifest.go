@@ -53,9 +53,6 @@ const (
 	MaxCheckpointFiles = 20_000
 	// MaxManifest is the size of a manifest in bytes.
 	MaxManifest = 16 << 20
-
-	// Announcement begins the names of those files in a checkpoint that only say that it is whole.
-	Announcement = ".done-"
 )
 
 // ErrDamaged is wrapped by errors about a checkpoint that is not what was published, or not there any more.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -84,7 +83,7 @@ func listFiles(ctx context.Context, d *rundir.Dir, name string) ([]rundir.File, 
 	var files []rundir.File
 	w := rundir.Walker{Dir: d, Batch: MaxCheckpointFiles + 1, Looks: 2 * MaxCheckpointFiles, Visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
-		case strings.HasPrefix(path.Base(name), Announcement):
+		case runs.IsAnnouncement(name):
 			return nil
 		case why != nil:
 			return fmt.Errorf("%s: %w", name, why)
@@ -119,7 +118,7 @@ func (p *Publisher) link(ctx context.Context, run *rundir.Dir, name string) erro
 		return err
 	}
 	for _, f := range files {
-		to := filepath.Join(p.Records, unpublished, filepath.FromSlash(f.Path))
+		to := filepath.Join(p.Records, unpublished, runs.UnescapePath(f.Path))
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 			return fmt.Errorf("store a checkpoint: %w", err)
 		}

@@ -108,6 +108,9 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 			here[e.Path] = holds[i].Counts() || e.Content.Size == 0
 		}
 	}
+	for _, name := range k.best.Skipped {
+		all[name] = cmp.Or(all[name], runs.File{Path: name, Final: k.best.Ended})
+	}
 	err = lr.Catalog.EachTail(run, func(t *catalog.Tail) error {
 		if f := (runs.File{Path: t.Path, Size: t.Size(), Modified: t.Modified}); !here[f.Path] && !k.best.Checked() || preferTail(f, all[f.Path]) {
 			all[f.Path], here[f.Path] = f, true

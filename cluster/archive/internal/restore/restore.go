@@ -37,7 +37,8 @@ type Result struct {
 	// evidence, the final version was unreachable.
 	HeldBack []string
 	Evidence runs.Evidence
-	// Missing lists the files of the state whose content no reachable machine has.
+	// Missing lists the files of the state that were never copied, or whose content no reachable
+	// machine has.
 	Missing []string
 	// Broken lists the files of the last save that were left out, because they are damaged or
 	// missing.
@@ -239,9 +240,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 			files = append(files, file{Entry: e, names: []string{e.Path}, unchecked: s.Rev == 0})
 		}
 	}
-	if s.Overflow != "" {
-		res.Missing = append(res.Missing, s.Overflow)
-	}
+	res.Missing = append(res.Missing, slices.DeleteFunc(slices.Clone(s.Skipped), c.skip)...)
 	w := &writer{Restorer: c.Restorer, run: c.run, view: c.view}
 	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || c.skip(name) })); err != nil {
 		return res, err

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // createShape makes the directories and links of a shape. Links come after all files and directories, so
@@ -18,7 +19,7 @@ import (
 func createShape(root *os.Root, s snapshot.Shape) error {
 	taken := func(err error) bool { return errors.Is(err, fs.ErrExist) || errors.Is(err, unix.ENOTDIR) }
 	for name := range s.Dirs {
-		if err := root.MkdirAll(name, 0o755); taken(err) {
+		if err := root.MkdirAll(runs.UnescapePath(name), 0o755); taken(err) {
 			delete(s.Dirs, name)
 		} else if err != nil {
 			return err
@@ -28,12 +29,12 @@ func createShape(root *os.Root, s snapshot.Shape) error {
 		if _, known := s.Dirs[path.Dir(name)]; !known && strings.Contains(name, "/") {
 			continue
 		}
-		if err := root.Symlink(target, name); err != nil && !taken(err) {
+		if err := root.Symlink(runs.UnescapePath(target), runs.UnescapePath(name)); err != nil && !taken(err) {
 			return err
 		}
 	}
 	for name, d := range s.Dirs {
-		modified := time.Unix(0, d.Modified)
+		name, modified := runs.UnescapePath(name), time.Unix(0, d.Modified)
 		// The owner must be able to move and delete the copy.
 		if err := errors.Join(root.Chmod(name, d.Mode.Perm()|0o700), root.Chtimes(name, modified, modified)); err != nil {
 			return err

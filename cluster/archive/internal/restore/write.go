@@ -102,13 +102,14 @@ func (w *writer) writeAll(ctx context.Context, into string, files []file, shape 
 func (w *writer) setTimes(files []file) (err error) {
 	slices.SortStableFunc(files, func(a, b file) int { return a.Modified.Compare(b.Modified) })
 	for _, f := range files {
+		name := runs.UnescapePath(f.Path)
 		if f.truncated {
-			err = cmp.Or(err, w.root.Remove(f.Path))
+			err = cmp.Or(err, w.root.Remove(name))
 		} else {
-			err = cmp.Or(err, w.root.Chtimes(f.Path, f.Modified, f.Modified))
+			err = cmp.Or(err, w.root.Chtimes(name, f.Modified, f.Modified))
 		}
 		if f.Content.List {
-			if info, err := w.root.Lstat(f.Path); err == nil {
+			if info, err := w.root.Lstat(name); err == nil {
 				w.Archiver.Restored(info, f.Content)
 			}
 		}
@@ -118,10 +119,11 @@ func (w *writer) setTimes(files []file) (err error) {
 
 func (w *writer) writeFile(ctx context.Context, f *file) error {
 	progress.Report(ctx, read.Timeout)
-	if err := w.root.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
+	name := runs.UnescapePath(f.Path)
+	if err := w.root.MkdirAll(path.Dir(name), 0o755); err != nil {
 		return writeError(err)
 	}
-	to, err := w.root.OpenFile(f.Path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	to, err := w.root.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return writeError(err)
 	}
@@ -141,7 +143,7 @@ func (w *writer) fill(ctx context.Context, f *file, to destination) error {
 	if !f.Content.Digest.IsZero() {
 		if plain := w.local.OpenPlain(f.Content); plain != nil {
 			defer plain.Close()
-			if plain.Fresh && plain.Whole() && copyInKernel(ctx, plain, to) {
+			if plain.Fresh && plain.Whole() && !isSparse(plain.File) && copyInKernel(ctx, plain, to) {
 				return nil
 			}
 			if err := w.copyWhole(ctx, f, plain.Section, to); settles(ctx, err) {
@@ -192,6 +194,9 @@ func copyInKernel(ctx context.Context, from *catalog.Plain, to destination) bool
 
 // copyWhole copies a file and verifies the copy. A local file is cloned if the file system can.
 func (w *writer) copyWhole(ctx context.Context, f *file, source runs.Content, to destination) (err error) {
+	if err := to.reset(); err != nil {
+		return err
+	}
 	from := io.TeeReader(io.LimitReader(source, f.Content.Size), io.NewOffsetWriter(to, 0))
 	if own, is := source.(rundir.Section); is && own.Whole() && unix.IoctlFileClone(int(to.Fd()), int(own.File.Fd())) == nil {
 		from = io.NewSectionReader(to, 0, f.Content.Size)
@@ -217,6 +222,9 @@ func (w *writer) copyWhole(ctx context.Context, f *file, source runs.Content, to
 // those too if there is room, where the new attempt's first snapshot and further restores find
 // them.
 func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination) error {
+	if err := to.reset(); err != nil {
+		return err
+	}
 	var nodes []string
 	for _, m := range w.view.Holders(c) {
 		nodes = append(nodes, m.ID)
@@ -273,13 +281,4 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 		}
 	}
 	return err
-}
-
-// destination wraps the errors of its writes in ErrWrite.
-type destination struct{ *os.File }
-
-// WriteAt implements io.WriterAt.
-func (d destination) WriteAt(p []byte, at int64) (int, error) {
-	n, err := d.File.WriteAt(p, at)
-	return n, writeError(err)
 }

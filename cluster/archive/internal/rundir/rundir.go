@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -26,8 +25,8 @@ func (d *Dir) Readlink(name string) (target string) {
 	_ = d.inParent(name, func(dir int, base string) error { // an error means that it is no link
 		buf := make([]byte, store.MaxPath)
 		n, err := unix.Readlinkat(dir, base, buf)
-		if err == nil && n < len(buf) && utf8.Valid(buf[:n]) {
-			target = string(buf[:n])
+		if err == nil && n < len(buf) {
+			target = runs.EscapePath(string(buf[:n]))
 		}
 		return err
 	})
@@ -62,6 +61,7 @@ func (d *Dir) SyncParents(name string) error {
 
 // Dir reads below a directory in which a job may put anything, at any moment. Nothing is opened but directories and regular files, and
 // what is open is what was looked at: no link is followed, no pipe waited for.
+// Its methods take and return paths in the form of runs.EscapePath.
 type Dir struct {
 	fd    int
 	path  string // for messages
@@ -152,7 +152,7 @@ func (d *Dir) inParent(name string, do func(dir int, base string) error) error {
 	if !filepath.IsLocal(name) {
 		return fmt.Errorf("%w: the path escapes the run directory", fs.ErrInvalid)
 	}
-	above, base := path.Split(path.Clean(name))
+	above, base := path.Split(runs.UnescapePath(path.Clean(name)))
 	if above == "" {
 		return do(d.fd, base)
 	}
@@ -181,11 +181,17 @@ func (d *Dir) look(dir int, base string) (*fileInfo, error) {
 		return nil, fs.ErrNotExist // a secret of the run
 	}
 	info, err := statAt(dir, base)
-	if err == nil && !info.IsDir() && (!info.Mode().IsRegular() || d.borrowed(info)) {
+	switch {
+	case err != nil || info.IsDir():
+	case !info.Mode().IsRegular():
 		return nil, runs.ErrNotRegular
+	case d.borrowed(info):
+		return nil, errBorrowed
 	}
 	return info, err
 }
+
+var errBorrowed = fmt.Errorf("%w: it is a hard link to a file of another account", runs.ErrNotRegular)
 
 // borrowed knows a second name of somebody else's file: a job may link what it may not read, and we may be able to.
 func (d *Dir) borrowed(file *fileInfo) bool {

@@ -86,7 +86,7 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 		}
 		w := Walker{Dir: d, Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
 			first, _, _ := strings.Cut(name, "/")
-			if why != nil || name == runs.InputsFile || skip(name) || place.records && (!isRecord(first) || name == path.Base(runs.OutputTimes)) {
+			if why != nil || strings.HasPrefix(name, runs.InputsFile) || skip(name) || place.records && (!isRecord(first) || name == path.Base(runs.OutputTimes)) {
 				return nil
 			}
 			id := StampOf(info)
@@ -143,7 +143,7 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 		t, err := walk(ctx, d, maxFiles, rf.Classifier)
 		if err == nil && !place.records {
 			all.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
-			all.Deleted = all.Inputs.Deleted(func(name string) bool { _, found := t.File(name); return found || t.Overflow != "" })
+			all.Deleted = all.Inputs.Deleted(t.mayHave, t.Shape.Readlink)
 		}
 		if err = errors.Join(err, d.Close()); err != nil {
 			return nil, err
@@ -159,7 +159,7 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 			all.Files = append(all.Files, f)
 		}
 		if !place.records {
-			all.Omitted, all.Overflow, all.Shape = t.Omitted, t.Overflow, t.Shape
+			all.Omitted, all.Skipped, all.Shape = t.Omitted, t.Skipped, t.Shape
 		}
 	}
 	if missing == 2 {

@@ -26,6 +26,20 @@ func (t *Tree) File(name string) (File, bool) {
 	return t.Files[i], true
 }
 
+// Skip adds a path to Skipped, unless that is long already.
+func (t *Tree) Skip(name string) {
+	if len(t.Skipped) < maxOmitted {
+		t.Skipped = append(t.Skipped, name)
+	}
+}
+
+// mayHave reports false only for a file or directory that is known to be absent.
+func (t *Tree) mayHave(name string) bool {
+	_, found := t.File(name)
+	_, isDir := t.Shape.Dirs[name]
+	return found || isDir || len(t.Skipped) > 0
+}
+
 // Modified returns the modification time of the file.
 func (f File) Modified() time.Time { return time.Unix(f.Stamp.mtime.Unix()) }
 
@@ -142,7 +156,7 @@ func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
 			return nil, ErrEnough
 		}
 		for _, name := range some {
-			if name >= from {
+			if name = runs.EscapePath(name); name >= from {
 				names = append(names, name)
 			}
 		}
@@ -186,9 +200,9 @@ type Tree struct {
 	Shape   snapshot.Shape
 	Omitted []string
 	Partly  bool // the run directory is gone, the records are not
-	// Overflow is the first file above the limit.
-	Overflow string
-	Inputs   *runs.Inputs
+	// Skipped lists files and directories that cannot be read, and the first files above the limit.
+	Skipped []string
+	Inputs  *runs.Inputs
 	// Deleted lists the inputs that the job has deleted.
 	Deleted []string
 }
@@ -197,6 +211,7 @@ type Tree struct {
 func walk(ctx context.Context, d *Dir, most int, classifier runs.Classifier) (*Tree, error) {
 	t := &Tree{Shape: snapshot.Shape{Links: map[string]string{}, Dirs: map[string]snapshot.DirInfo{}}}
 	var media []int // indexes of the files that give way to others at the limit
+	overflowed := false
 	omit := func(format string, args ...any) {
 		if len(t.Omitted) < maxOmitted {
 			t.Omitted = append(t.Omitted, fmt.Sprintf(format, args...))
@@ -207,11 +222,13 @@ func walk(ctx context.Context, d *Dir, most int, classifier runs.Classifier) (*T
 		case why != nil:
 			if target := d.Readlink(name); target != "" && store.ValidPath(name) && len(t.Shape.Links) < most {
 				t.Shape.Links[name] = target
+			} else if target != "" || !errors.Is(why, runs.ErrNotRegular) || errors.Is(why, errBorrowed) {
+				t.Skip(name)
 			}
 			omit("%s: %v", name, why)
 		case len(t.Files) == most:
-			if t.Overflow == "" {
-				t.Overflow = name
+			if !overflowed {
+				overflowed = true
 				for i, f := range t.Files {
 					if classifier.Traits(f.Path).Media {
 						media = append(media, i)
@@ -219,12 +236,12 @@ func walk(ctx context.Context, d *Dir, most int, classifier runs.Classifier) (*T
 				}
 				omit("there are more than %d files; the others are not copied", most)
 			}
-			if len(media) == 0 {
-				return ErrEnough
-			}
-			if last := len(media) - 1; !classifier.Traits(name).Media {
-				t.Overflow = t.Files[media[last]].Path
+			last := len(media) - 1
+			if last >= 0 && !classifier.Traits(name).Media {
+				t.Skip(t.Files[media[last]].Path)
 				t.Files[media[last]], media = FileOf(name, info), media[:last]
+			} else if t.Skip(name); last < 0 {
+				return ErrEnough
 			}
 		default:
 			t.Files = append(t.Files, FileOf(name, info))

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -51,6 +52,11 @@ func Decode(data []byte) (*Snapshot, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read a snapshot: %w: %w", store.ErrDamaged, err)
+	}
+	for i, e := range r.Entries {
+		if e.Modified.IsZero() { // a listing cannot tell the start of 1970 from no time
+			r.Entries[i].Modified = time.Unix(0, 0).UTC()
+		}
 	}
 	return r, nil
 }

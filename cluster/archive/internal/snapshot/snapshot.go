@@ -36,9 +36,10 @@ type Snapshot struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// Streams lists the files that the job was seen to append to or keep open.
 	Streams []string `json:"streams,omitempty"`
-	// Omitted explains what has no entry, and Overflow is the first file above the limit.
-	Omitted  []string `json:"omitted,omitempty"`
-	Overflow string   `json:"overflow,omitempty"`
+	// Omitted explains what has no entry. Skipped lists the first files and directories that should
+	// have one, but cannot be read or exceed the limit.
+	Omitted []string `json:"omitted,omitempty"`
+	Skipped []string `json:"skipped,omitempty"`
 
 	// The run's machine sets Verdict if an attempt can start from the final directory, and
 	// otherwise Evidence, with the files that were open or truncated in Damaged.

@@ -228,6 +228,11 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 			copies++
 		}
 	}
+	if len(s.Skipped) > 0 { // only the directory has those
+		if copies = 0; owner != nil {
+			copies = 1
+		}
+	}
 	for _, e := range s.Entries {
 		if e.Content.Size > 0 && (e.Path == runs.Output || !strings.HasPrefix(e.Path, runs.Records)) && !s.Replaced(e, v.Snapshots) {
 			holders := slices.DeleteFunc(v.Holders(e.Content), func(m *plan.Machine) bool { return s.Ended && m.Holds[e.Content].OnlyLive() })

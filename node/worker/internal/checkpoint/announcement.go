@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
@@ -38,7 +39,7 @@ func Announce(runDir, checkpoints, path string) error {
 		return fmt.Errorf("announce %s: %w", path, err)
 	}
 	// By rename, so that nobody reads half of it, and so that the supervisor sees it.
-	if err := atomicfile.WriteCached(filepath.Join(checkpoints, archive.Announcement+rand.Text()), data, 0o644); err != nil {
+	if err := atomicfile.WriteCached(filepath.Join(checkpoints, runs.Announcement+rand.Text()), data, 0o644); err != nil {
 		return fmt.Errorf("announce %s: %w", path, err)
 	}
 	return nil

@@ -12,7 +12,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -198,7 +197,7 @@ func (p *publisher) candidates(ctx context.Context, run *archive.RunDir, r super
 	for i := len(r.Newest) - 1; i >= 0 && r.Newest[i].N > p.journal.Handled; i-- {
 		name := r.Newest[i].Name
 		switch at := path.Join(Dir, name); {
-		case strings.HasPrefix(name, archive.Announcement):
+		case runs.IsAnnouncement(name):
 			if c, ok := p.announcement(ctx, run, at); ok {
 				list = append(list, c)
 			}
@@ -227,7 +226,7 @@ func (p *publisher) announced(ctx context.Context, run *archive.RunDir, known []
 	for _, name := range names {
 		at := path.Join(Dir, name)
 		isKnown := slices.ContainsFunc(known, func(k candidate) bool { return k.announcement == at })
-		if strings.HasPrefix(name, archive.Announcement) && !isKnown {
+		if runs.IsAnnouncement(name) && !isKnown {
 			if c, ok := p.announcement(ctx, run, at); ok {
 				list = append(list, c)
 			}

@@ -34,7 +34,7 @@ type datedEntry struct {
 // with os.path.getctime.
 func orderChangeTimes(run *os.Root) error {
 	var entries []*datedEntry
-	err := fs.WalkDir(run.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(anyNames{run}, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return fs.SkipDir // the job cannot list it either
 		}

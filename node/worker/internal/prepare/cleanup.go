@@ -44,7 +44,7 @@ func (r runRoot) removeSupplied(in *runs.Inputs, origin runs.Origin) error {
 		return nil
 	}
 	if !in.Cleaned {
-		in.Gone, in.Cleaned = in.Deleted(r.mayExist), true
+		in.Gone, in.Cleaned = in.Deleted(r.mayExist, r.readlink), true
 		r.keepChangedCheckpoint(in)
 		if err := r.writeInputs(in); err != nil {
 			return err
@@ -89,7 +89,7 @@ func (r runRoot) keepChangedCheckpoint(in *runs.Inputs) {
 	if in.Checkpoint == "" {
 		return
 	}
-	err := fs.WalkDir(r.FS(), in.Checkpoint, func(name string, d fs.DirEntry, err error) error {
+	err := r.walk(in.Checkpoint, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() && !r.unchanged(in, name) {
 			return runs.ErrChanged
 		}
@@ -118,7 +118,7 @@ func (p *Preparer) inferInputs(run runRoot, a *fsm.Attempt, s *fsm.Spec) (*runs.
 		}
 		return slices.ContainsFunc(s.Files, func(f fsm.EarlierFile) bool { return spec.Within(name, path.Join(start, f.Name)) })
 	}
-	in, err := p.findSupplied(run.Root, s, func(name string, info fs.FileInfo) runs.Origin {
+	in, err := p.findSupplied(run, s, func(name string, info fs.FileInfo) runs.Origin {
 		_, changed := runs.Identity(info)
 		was := listed.Files[name]
 		switch {

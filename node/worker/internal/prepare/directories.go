@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -294,6 +295,21 @@ func writeNote(dir, name string, v any) error {
 // readNote reads a file written by writeNote and reports whether it succeeded. The job has not run
 // yet, but the user may have changed the file; an unreadable file is treated as missing.
 func (l *Layout) readNote(experiment uint64, attempt int, name string, v any) bool {
-	data, err := readSmall(filepath.Join(l.RunDir(experiment, attempt), name))
+	dir := l.RunDir(experiment, attempt)
+	data, err := readSmall(filepath.Join(dir, name))
+	if err != nil && !hasManifest(dir) {
+		data, err = readSmall(filepath.Join(dir, releasedNotes()[name]))
+	}
 	return err == nil && json.Unmarshal(data, v) == nil
+}
+
+// releasedNotes returns the names that notes have in a run directory without a manifest. Jobs use
+// such names too.
+func releasedNotes() map[string]string {
+	return map[string]string{resumeFile: "resume.json", gangFile: "gang.json"}
+}
+
+func hasManifest(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, runs.InputsFile))
+	return err == nil
 }

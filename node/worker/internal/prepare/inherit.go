@@ -167,6 +167,11 @@ func (h *inheritor) fetch(ctx context.Context, o Request, old *fsm.Attempt, rank
 		if errors.Is(err, archive.ErrWrite) {
 			return got, fmt.Errorf("restore the files of attempt %d: %w", old.Number, err)
 		}
+		if err == nil && !hasManifest(into) {
+			for _, name := range releasedNotes() {
+				_ = os.Remove(filepath.Join(into, name)) // most attempts have none
+			}
+		}
 		if err == nil || !patient || errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil {
 			return got, err
 		}

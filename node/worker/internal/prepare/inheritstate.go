@@ -25,7 +25,7 @@ type restoredState struct {
 
 // has reports whether the state has a path.
 func (s *restoredState) has(name string) bool {
-	_, err := os.Lstat(filepath.Join(s.dir, name))
+	_, err := os.Lstat(filepath.Join(s.dir, runs.UnescapePath(name)))
 	return err == nil
 }
 
@@ -43,7 +43,7 @@ func (s *restoredState) empty() bool {
 // partial reports whether the attempt ran before attempts resumed in place, so that its directory
 // has only what it wrote itself. Since then, one that gets no files records a "resume." reason.
 func (s *restoredState) partial() bool {
-	return s.attempt.Restored == nil && !strings.HasPrefix(s.attempt.Anew.Code(), "resume.") && !s.has(runs.InputsFile)
+	return s.attempt.Restored == nil && !strings.HasPrefix(s.attempt.Anew.Code(), "resume.") && !hasManifest(s.dir)
 }
 
 // collectRank adds one state of a rank's directory to gatheredDir. States are not merged, unless

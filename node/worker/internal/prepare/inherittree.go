@@ -8,6 +8,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -22,7 +24,12 @@ func walkFiles(dir string, visit func(name string, info fs.FileInfo) error) erro
 	if !isDir(dir) {
 		return nil
 	}
-	return fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+	run, err := openRun(dir)
+	if err != nil {
+		return err
+	}
+	defer run.Close()
+	return run.walk(".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -112,25 +119,35 @@ func install(dir string, res *Result, deleted []string, originOf func(name strin
 	return newest, moveInto(gathered, dir)
 }
 
-// applyDeletions removes the named inputs, and returns those that it found. Directories that become
-// empty go too, except for the job's working directory; the restored state has those that remained.
+// applyDeletions removes the named inputs, and returns those that nothing will replace. Directories
+// that become empty go too, except for the job's working directory; the restored state has those
+// that remained.
 func (r runRoot) applyDeletions(in *runs.Inputs, deleted []string, workDir string) (gone []string) {
 	start, _ := filepath.Rel(r.Name(), workDir) // it is below the run directory
 	keep := map[string]bool{start: true}
+	absent := map[string]bool{}
 	for _, name := range deleted {
-		if in.Files[name].Origin == runs.FromSubmission && !runs.Bookkeeping(name) && r.prune(name, keep) {
+		absent[name] = !runs.Bookkeeping(name)
+		if absent[name] && in.Files[name].Origin == runs.FromSubmission && r.prune(name, keep) {
 			delete(in.Files, name)
-			gone = append(gone, name)
+			if in.Gone = append(in.Gone, name); !r.mayExist(path.Join(gatheredDir, name)) {
+				gone = append(gone, name)
+			}
 		}
 	}
-	in.Gone = append(in.Gone, gone...)
+	for _, dir := range slices.Backward(in.Dirs) {
+		if absent[dir] {
+			r.prune(dir, keep)
+		}
+	}
 	return gone
 }
 
 // resolveConflicts removes either the gathered or the prepared entry wherever both have a path.
 func (r runRoot) resolveConflicts(in *runs.Inputs) error {
-	return fs.WalkDir(os.DirFS(filepath.Join(r.Name(), gatheredDir)), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil {
+	return r.walk(gatheredDir, func(name string, d fs.DirEntry, err error) error {
+		name, below := strings.CutPrefix(name, gatheredDir+"/")
+		if err != nil || !below {
 			return err
 		}
 		prepared, err := r.Lstat(name)
@@ -142,7 +159,7 @@ func (r runRoot) resolveConflicts(in *runs.Inputs) error {
 		case prepared.IsDir() && d.IsDir() && name != in.Checkpoint:
 			return nil
 		case name == in.Checkpoint, // it must be exactly what was published
-			isLink(prepared) && d.Type() == fs.ModeSymlink, // its target depends on the machine
+			isLink(prepared) && d.Type() == fs.ModeSymlink, // unchanged, but its target depends on the machine
 			path.Dir(name) == "." && !submitted:            // such as the config
 			err = r.RemoveAll(path.Join(gatheredDir, name))
 		default:

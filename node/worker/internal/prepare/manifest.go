@@ -27,7 +27,7 @@ const versionOfManifest = 18
 // listSupplied begins the manifest with the code, the files of other experiments and the checkpoint
 // copy. It must precede the steps that add files which a job has written.
 func (p *Preparer) listSupplied(_ context.Context, o Request, res *Result) error {
-	run, err := os.OpenRoot(o.place.real)
+	run, err := openRun(o.place.real)
 	if err != nil {
 		return fmt.Errorf("list the run's inputs: %w", err)
 	}
@@ -52,12 +52,12 @@ func (p *Preparer) listSupplied(_ context.Context, o Request, res *Result) error
 }
 
 // findSupplied returns a manifest of the entries of a run directory that have an origin.
-func (p *Preparer) findSupplied(run *os.Root, s *fsm.Spec, originOf func(string, fs.FileInfo) runs.Origin) (*runs.Inputs, error) {
+func (p *Preparer) findSupplied(run runRoot, s *fsm.Spec, originOf func(string, fs.FileInfo) runs.Origin) (*runs.Inputs, error) {
 	in := &runs.Inputs{Files: map[string]runs.Input{}}
 	if s.Code != "" && isDir(filepath.Join(p.code.store.path(s.Code), fsm.CodeGitDir)) {
 		in.Git = codeDir + "/.git"
 	}
-	return in, fs.WalkDir(run.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+	return in, run.walk(".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func fingerprint(dir string, files map[string]runs.Input) error {
 		if parse {
 			left -= f.Size
 		}
-		content, err := os.Open(filepath.Join(dir, name))
+		content, err := os.Open(filepath.Join(dir, runs.UnescapePath(name)))
 		if err != nil {
 			return err
 		}
@@ -139,6 +139,9 @@ func sealInputs(_ context.Context, o Request, res *Result) error {
 				continue
 			}
 			f.Inode, f.Changed = runs.Identity(info)
+			if f.Link && f.Unchanged(info.Size(), info.ModTime()) { // not a dataset's
+				f.Target = run.readlink(name)
+			}
 			res.inputs.Files[name], newest = f, max(newest, f.Changed)
 		}
 		if err := run.writeInputs(res.inputs); err != nil {

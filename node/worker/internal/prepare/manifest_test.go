@@ -61,7 +61,7 @@ func (r *prepared) wantResults(t *testing.T, files, deleted string) {
 	if got := strings.Join(left, " "); got != files {
 		t.Errorf("remaining: %q, want %q", got, files)
 	}
-	if got := strings.Join(r.manifest().Deleted(r.mayExist), " "); got != deleted {
+	if got := strings.Join(r.manifest().Deleted(r.mayExist, r.readlink), " "); got != deleted {
 		t.Errorf("deleted: %q, want %q", got, deleted)
 	}
 }
@@ -82,7 +82,7 @@ func TestCleanupRemovesOnlyUnchangedInputs(t *testing.T) {
 			return copyFile(filepath.Join(r.Name(), config), filepath.Join(r.Name(), "code/b.yaml"))
 		}},
 		"deleted": {deleted: config, job: func(r *prepared) error { return r.Remove(config) }},
-		"moved behind a link": {files: "code/conf code/old/a.yaml", deleted: config, job: func(r *prepared) error {
+		"moved behind a link": {files: "code/conf code/old/a.yaml", deleted: "code/conf " + config, job: func(r *prepared) error {
 			return errors.Join(r.Rename("code/conf", "code/old"), r.Symlink("old", "code/conf"))
 		}},
 	} {
@@ -111,7 +111,7 @@ func TestDeletionsArePassedOn(t *testing.T) {
 		t.Error("a deleted directory is back")
 	}
 	must(t, r.Remove("code/train.py")) // an earlier attempt had replaced it
-	r.wantResults(t, "", "code/conf/a.yaml code/train.py")
+	r.wantResults(t, "", "code/conf code/conf/a.yaml code/train.py")
 }
 
 func TestFilesBesideTheCheckpointCopyAreInherited(t *testing.T) {

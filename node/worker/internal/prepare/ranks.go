@@ -3,6 +3,8 @@ package prepare
 import (
 	"strconv"
 	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // Rendezvous describes this machine's rank among the machines that run an attempt together, and the
@@ -19,7 +21,7 @@ type Rendezvous struct {
 
 // gangFile stores the Rendezvous in the run directory until the launch. Rank 0 must report the port
 // again if its daemon restarts before the report is acknowledged.
-const gangFile = "gang.json"
+const gangFile = runs.InputsFile + "-gang"
 
 func (g *Rendezvous) write(dir string) error {
 	if g == nil || g.Nodes == 1 {

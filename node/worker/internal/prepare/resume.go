@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -33,7 +34,7 @@ type Checkpoints interface {
 // Names in the run directory of an attempt that goes on from a checkpoint.
 const (
 	ResumeDir  = "resume"
-	resumeFile = "resume.json" // what it starts with, as origin
+	resumeFile = runs.InputsFile + "-origin" // what it starts with, as origin
 )
 
 // resumer provides a later attempt with the checkpoint from which it resumes.

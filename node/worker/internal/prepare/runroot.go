@@ -19,7 +19,8 @@ import (
 // block on a pipe that a job has put there.
 const onlyDir = "/."
 
-// runRoot is an open run directory, in which a job may have put anything.
+// runRoot is an open run directory, in which a job may have put anything. The methods that it
+// defines take paths in the form of runs.EscapePath.
 type runRoot struct {
 	*os.Root
 	dirs map[string]bool // paths that are known to be directories, with no link on the way
@@ -28,6 +29,37 @@ type runRoot struct {
 func openRun(dir string) (runRoot, error) {
 	root, err := os.OpenRoot(dir + onlyDir)
 	return runRoot{root, map[string]bool{".": true}}, err
+}
+
+// Lstat is like the method of os.Root.
+func (r runRoot) Lstat(name string) (fs.FileInfo, error) {
+	return r.Root.Lstat(runs.UnescapePath(name))
+}
+
+// RemoveAll is like the method of os.Root.
+func (r runRoot) RemoveAll(name string) error { return r.Root.RemoveAll(runs.UnescapePath(name)) }
+
+// readlink returns the target of a symbolic link, or "" for anything else.
+func (r runRoot) readlink(name string) (target string) {
+	if _, err := r.entry(name); err == nil {
+		target, _ = r.Readlink(runs.UnescapePath(name))
+	}
+	return runs.EscapePath(target)
+}
+
+// walk is like fs.WalkDir.
+func (r runRoot) walk(dir string, visit fs.WalkDirFunc) error {
+	return fs.WalkDir(anyNames{r.Root}, runs.UnescapePath(dir), func(name string, d fs.DirEntry, err error) error {
+		return visit(runs.EscapePath(name), d, err)
+	})
+}
+
+// anyNames is like the result of os.Root.FS, but accepts names that are not UTF-8.
+type anyNames struct{ *os.Root }
+
+// Open implements fs.FS.
+func (a anyNames) Open(name string) (fs.File, error) {
+	return a.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
 // entry is like Lstat, but a path that leads through a link or a file does not exist.
@@ -53,7 +85,7 @@ func (r runRoot) mayExist(name string) bool {
 // prune removes a file or an empty directory, and then the parents that this leaves empty. It stops
 // at the paths in keep, and reports whether name itself was removed.
 func (r runRoot) prune(name string, keep map[string]bool) (removed bool) {
-	for ; name != "." && !keep[name] && r.Remove(name) == nil; name = path.Dir(name) {
+	for ; name != "." && !keep[name] && r.Remove(runs.UnescapePath(name)) == nil; name = path.Dir(name) {
 		removed = true
 	}
 	return removed

@@ -34,8 +34,8 @@ func (l *Layout) WrittenSince(experiment uint64, attempt int, start time.Time) W
 	defer root.Close()
 	wrote := WroteNothing
 	// Unreadable entries are skipped, so the walk cannot fail.
-	_ = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
-		own := strings.HasPrefix(name, ownPrefix) || name == ResumeDir || name == resumeFile || name == gangFile || name == metrics.SystemFile
+	_ = fs.WalkDir(anyNames{root}, ".", func(name string, d fs.DirEntry, err error) error {
+		own := strings.HasPrefix(name, ownPrefix) || name == ResumeDir || name == metrics.SystemFile
 		switch {
 		case err != nil:
 			return nil //nolint:nilerr // see above

@@ -12,12 +12,14 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
@@ -201,6 +203,9 @@ var errUnsteady = errors.New("the file changes faster than it can be downloaded;
 func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 	if !fs.ValidPath(name) {
 		return errors.New("the server returned a path outside the destination directory")
+	}
+	if runtime.GOOS == "linux" { // other systems refuse such names, or take them for paths
+		name = runs.UnescapePath(name)
 	}
 	if same, err := g.sameAs(ctx, f, name); same || err != nil {
 		g.had++
