@@ -15,12 +15,10 @@ mutant() { # NAME FILE TEXT REPLACEMENT
 	printf '%s\n' "${source/"$3"/"$4"}" >"$work/mutant.go"
 	printf '{"Replace": {"%s": "%s"}}' "$PWD/$2" "$work/mutant.go" >"$work/overlay.json"
 	go test -c -vet=off -overlay "$work/overlay.json" -o "$work/test" ./model
-	if "$work/test" -test.failfast -test.timeout 20m -histories "$histories" >"$work/log"; then
-		echo "$1: NOT DETECTED"
-		survived=1
-	else
-		echo "$1: $(grep -a -m1 -o 'violate .*' "$work/log")"
-	fi
+	# A mutant that only crashes or hangs proves nothing about the checks.
+	"$work/test" -test.failfast -test.timeout 20m -histories "$histories" >"$work/log" || true
+	printf '%s: ' "$1"
+	grep -a -m1 -o 'violate .*' "$work/log" || { echo "NOT DETECTED" && survived=1; }
 }
 
 mutant "witness exists" plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
@@ -28,7 +26,7 @@ mutant "witness verifies" catalog/verify.go 'verified[i] = h.Verify(' 'verified[
 mutant "lock" catalog/locks.go 'n < 0 || n > 0 && delta < 0' 'n != n'
 mutant "only content counts" catalog/holdings.go 'var spare *snapshot.Snapshot' 'var spare *snapshot.Snapshot; if h.final[content] { holds[i] |= plan.Packed }'
 mutant "repair" replicate/repair.go '!s.hasWork(experiment) ||' 'true ||'
-mutant "tiers" plan/want.go 'case s.Important:' 'case true: return Essential - grade; case s.Important:'
+mutant "tiers" plan/want.go 'case s.Important:' 'case true: return Essential + Bulk - grade; case s.Important:'
 mutant "extra copies" plan/plan.go 'copies >= redundant &&' 'false &&'
 mutant "handover" plan/want.go 'return next.Checked() && len(next.Skipped) == 0' 'return next != nil'
 mutant "inherited" capture/final.go '&& inputs.Inherited(e.Path, e.Content.Size, e.Modified)' ''
