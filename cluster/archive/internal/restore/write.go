@@ -132,10 +132,11 @@ func (w *writer) writeFile(ctx context.Context, f *file) error {
 			return errors.Join(fmt.Errorf("%s: %w", f.Path, err), to.Close())
 		}
 	}
+	err = to.Truncate(f.Content.Size) // it may end in a hole
 	if f.unchecked {
 		_, f.truncated = w.Catalog.Classifier.Check(f.Path, to, f.Content.Size)
 	}
-	return writeError(errors.Join(to.Truncate(f.Content.Size), to.Chmod(f.Mode.Perm()), to.Close()))
+	return writeError(errors.Join(err, to.Chmod(f.Mode.Perm()), to.Close()))
 }
 
 // fill takes the content of a file from the cheapest source that has it intact.
