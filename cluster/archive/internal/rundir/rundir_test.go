@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
@@ -122,19 +122,28 @@ func TestRemovedWhileRead(t *testing.T) {
 	}
 }
 
-func TestTooManyFiles(t *testing.T) {
+func TestLargeCollectionsGiveWayAtTheLimit(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.MkdirAll(dir+"/run/many", 0o755))
+	results := []string{"data/0/last.pt", "out/checkpoint-5/model.pt", "out/checkpoint-5/trainer_state.json", "z.log"}
+	names := slices.Clone(results)
 	for i := range 300 {
-		must(t, os.WriteFile(fmt.Sprintf("%s/run/many/%d", dir, i), nil, 0o644))
+		names = append(names, fmt.Sprintf("data/%d/label.txt", i), fmt.Sprintf("features/%d.pt", i))
+	}
+	for _, name := range names {
+		name = filepath.Join(dir, "run", name)
+		must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o644)))
 	}
 	d, err := OpenBelow(dir, "run")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer d.Close()
-	found, err := walk(t.Context(), d, 100, saves.Classifier{})
-	if err != nil || len(found.Files) != 100 || len(found.Omitted) == 0 || !strings.Contains(found.Omitted[0], "more than 100 files") {
-		t.Errorf("%d files, omitted %q, %v", len(found.Files), found.Omitted, err)
+	found, err := walk(t.Context(), d, 100)
+	must(t, err)
+	if len(found.Files) != 100 || len(found.Skipped) != maxOmitted || len(found.Omitted) != 1 || !strings.Contains(found.Omitted[0], "more than 100 files") {
+		t.Errorf("%d files, %d skipped, omitted %q", len(found.Files), len(found.Skipped), found.Omitted)
+	}
+	for _, name := range results {
+		if _, listed := found.File(name); !listed {
+			t.Errorf("%s gave way", name)
+		}
 	}
 }

@@ -140,7 +140,7 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 		if err != nil {
 			return nil, err
 		}
-		t, err := walk(ctx, d, maxFiles, rf.Classifier)
+		t, err := walk(ctx, d, maxFiles)
 		if err == nil && !place.records {
 			all.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
 			all.Deleted = all.Inputs.Deleted(t.mayHave, t.Shape.Readlink)

@@ -6,47 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"path"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
-
-// File looks up a file by path.
-func (t *Tree) File(name string) (File, bool) {
-	i, ok := slices.BinarySearchFunc(t.Files, name, func(f File, name string) int { return strings.Compare(f.Path, name) })
-	if !ok {
-		return File{}, false
-	}
-	return t.Files[i], true
-}
-
-// Skip adds a path to Skipped, unless that is long already.
-func (t *Tree) Skip(name string) {
-	if len(t.Skipped) < maxOmitted {
-		t.Skipped = append(t.Skipped, name)
-	}
-}
-
-// mayHave reports false only for a file or directory that is known to be absent.
-func (t *Tree) mayHave(name string) bool {
-	_, found := t.File(name)
-	_, isDir := t.Shape.Dirs[name]
-	return found || isDir || len(t.Skipped) > 0
-}
-
-// Modified returns the modification time of the file.
-func (f File) Modified() time.Time { return time.Unix(f.Stamp.mtime.Unix()) }
-
-// Sort sorts files by path.
-func Sort(files []File) {
-	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
-}
 
 const (
 	// MaxDepth is how deep the directories of a run are followed.
@@ -172,94 +137,4 @@ func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
 			return nil, fmt.Errorf("list %s: %w", dir, err)
 		}
 	}
-}
-
-// File is one file as it was seen.
-type File struct {
-	Path  string
-	Mode  fs.FileMode
-	Stamp Stamp
-	Input bool // see runs.File
-	info  fs.FileInfo
-}
-
-// FileOf returns the File that info describes.
-func FileOf(name string, info fs.FileInfo) File {
-	return File{Path: name, Mode: info.Mode().Perm(), Stamp: StampOf(info), info: info}
-}
-
-const (
-	// maxFiles is how many files of one run are copied.
-	maxFiles   = store.MaxEntries / 4 * 3
-	maxOmitted = 100
-)
-
-// Tree is what was found below a run directory.
-type Tree struct {
-	Files   []File // sorted
-	Shape   snapshot.Shape
-	Omitted []string
-	Partly  bool // the run directory is gone, the records are not
-	// Skipped lists files and directories that cannot be read, and the first files above the limit.
-	Skipped []string
-	Inputs  *runs.Inputs
-	// Deleted lists the inputs that the job has deleted.
-	Deleted []string
-}
-
-// walk lists all files, most of them at most. What cannot be kept is left out with a sentence, and never ends the walk.
-func walk(ctx context.Context, d *Dir, most int, classifier runs.Classifier) (*Tree, error) {
-	t := &Tree{Shape: snapshot.Shape{Links: map[string]string{}, Dirs: map[string]snapshot.DirInfo{}}}
-	var media []int // indexes of the files that give way to others at the limit
-	overflowed := false
-	omit := func(format string, args ...any) {
-		if len(t.Omitted) < maxOmitted {
-			t.Omitted = append(t.Omitted, fmt.Sprintf(format, args...))
-		}
-	}
-	w := Walker{Dir: d, Batch: most, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
-		switch {
-		case why != nil:
-			if target := d.Readlink(name); target != "" && store.ValidPath(name) && len(t.Shape.Links) < most {
-				t.Shape.Links[name] = target
-			} else if target != "" || !errors.Is(why, runs.ErrNotRegular) || errors.Is(why, errBorrowed) {
-				t.Skip(name)
-			}
-			omit("%s: %v", name, why)
-		case len(t.Files) == most:
-			if !overflowed {
-				overflowed = true
-				for i, f := range t.Files {
-					if classifier.Traits(f.Path).Media {
-						media = append(media, i)
-					}
-				}
-				omit("there are more than %d files; the others are not copied", most)
-			}
-			last := len(media) - 1
-			if last >= 0 && !classifier.Traits(name).Media {
-				t.Skip(t.Files[media[last]].Path)
-				t.Files[media[last]], media = FileOf(name, info), media[:last]
-			} else if t.Skip(name); last < 0 {
-				return ErrEnough
-			}
-		default:
-			t.Files = append(t.Files, FileOf(name, info))
-		}
-		return nil
-	}}
-	w.enter = func(name string, info fs.FileInfo) bool {
-		if strings.HasPrefix(name, runs.Records+"-") {
-			return false // cvlab prepares the inputs of the run there
-		}
-		if len(t.Shape.Dirs) < most {
-			t.Shape.Dirs[name] = snapshot.DirInfo{Mode: info.Mode().Perm(), Modified: info.ModTime().UnixNano()}
-		}
-		return true
-	}
-	if err := w.Walk(ctx, ".", nil, MaxDepth); err != nil && !errors.Is(err, ErrEnough) {
-		return nil, err
-	}
-	Sort(t.Files)
-	return t, nil
 }

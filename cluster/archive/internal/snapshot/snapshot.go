@@ -36,7 +36,7 @@ type Snapshot struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// Streams lists the files that the job was seen to append to or keep open.
 	Streams []string `json:"streams,omitempty"`
-	// Omitted explains what has no entry. Skipped lists the first files and directories that should
+	// Omitted explains what has no entry. Skipped lists some files and directories that should
 	// have one, but cannot be read or exceed the limit.
 	Omitted []string `json:"omitted,omitempty"`
 	Skipped []string `json:"skipped,omitempty"`
