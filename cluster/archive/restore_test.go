@@ -311,7 +311,7 @@ func TestFilesThatCannotBeCopiedAreNamed(t *testing.T) {
 	tr.end(JobSucceeded)
 	b := tr.machines["b"]
 	tr.awaitFinal(b)
-	if _, res, _ := tr.restored(t, b); res.Complete || !slices.Equal(res.Missing, []string{tooDeep}) {
+	if _, res, _ := tr.restored(t, b); res.Complete || !slices.Equal(res.Skipped, []string{tooDeep}) {
 		t.Errorf("restored %+v", res)
 	}
 	if n, err := b.Copies(t.Context(), tr.a.run); n != 1 {

@@ -77,6 +77,7 @@ func TestResumeInPlace(t *testing.T) {
 		origins string
 		output  string // of the last attempt
 		hint    string
+		note    string // in the first line of its output
 	}{
 		"an attempt that saves nothing passes the files on": {
 			script: `case $CVLAB_ATTEMPT in
@@ -104,6 +105,10 @@ func TestResumeInPlace(t *testing.T) {
 		"files that are named like those of cvlab": {
 			script:  `echo $CVLAB_ATTEMPT | tee -a resume.json gang.json .done-stage1 >> $CVLAB_CKPT_DIR/.done-1; [ $CVLAB_ATTEMPT = 3 ] && cat *.json .done-* $CVLAB_CKPT_DIR/.done-* | tr -d '\n'`,
 			retries: 2, status: fsm.Completed, origins: "new from1 from2", output: "123123123123",
+		},
+		"files beyond a limit are reported": {
+			script:  `[ $CVLAB_ATTEMPT = 2 ] && exec cat saved; echo 50 > saved; mkdir -p $(printf 'd/%.0s' $(seq 64)); exit 1`,
+			retries: 1, status: fsm.Completed, origins: "new from1", output: "50\n", note: "exceed the limits",
 		},
 		"change times follow modification times": {
 			script:  `[ $CVLAB_ATTEMPT = 2 ] && exec ls -ct e*; for i in 8 9 10 11; do echo x > e$i; touch -d @$((i-8)) e$i; done; exit 1`,
@@ -154,7 +159,13 @@ func TestResumeInPlace(t *testing.T) {
 			if !strings.Contains(d.Message+d.Warning, c.hint) {
 				t.Errorf("%q lacks the hint %q", d.Message+d.Warning, c.hint)
 			}
-			if got := l.Output(id); got != c.output {
+			got := l.Output(id)
+			if first, rest, _ := strings.Cut(got, "\n"); c.note != "" {
+				if got = rest; !strings.Contains(first, c.note) {
+					t.Errorf("%q lacks the note %q", first, c.note)
+				}
+			}
+			if got != c.output {
 				t.Errorf("the last attempt printed %q, want %q", got, c.output)
 			}
 		})

@@ -68,7 +68,7 @@ func (j *job) take(ctx context.Context, name, into string) (archive.Restored, bo
 
 // prune removes the paths that skip selects from a restored directory and its description.
 func prune(dir string, skip func(string) bool, got *archive.Restored) error {
-	for _, list := range []*[]string{&got.HeldBack, &got.Missing, &got.Deleted} {
+	for _, list := range []*[]string{&got.HeldBack, &got.Missing, &got.Skipped, &got.Deleted} {
 		*list = slices.DeleteFunc(*list, skip)
 	}
 	got.Files, got.Bytes, got.AsOf = 0, 0, time.Time{}

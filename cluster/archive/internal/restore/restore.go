@@ -37,9 +37,10 @@ type Result struct {
 	// evidence, the final version was unreachable.
 	HeldBack []string
 	Evidence runs.Evidence
-	// Missing lists the files of the state that were never copied, or whose content no reachable
-	// machine has.
+	// Missing lists the files of the state whose content no reachable machine has.
 	Missing []string
+	// Skipped lists some of the files that no snapshot has; see snapshot.Snapshot.
+	Skipped []string
 	// Broken lists the files of the last save that were left out, because they are damaged or
 	// missing.
 	Broken []string
@@ -240,7 +241,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 			files = append(files, file{Entry: e, names: []string{e.Path}, unchecked: s.Rev == 0})
 		}
 	}
-	res.Missing = append(res.Missing, slices.DeleteFunc(slices.Clone(s.Skipped), c.skip)...)
+	res.Skipped = slices.DeleteFunc(slices.Clone(s.Skipped), c.skip)
 	w := &writer{Restorer: c.Restorer, run: c.run, view: c.view}
 	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || c.skip(name) })); err != nil {
 		return res, err
@@ -262,7 +263,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	if !whole {
 		res.Broken = append(res.Broken, res.HeldBack...)
 	}
-	res.Final, res.Complete = s.Ended, whole && len(res.Missing) == 0
+	res.Final, res.Complete = s.Ended, whole && len(res.Missing)+len(res.Skipped) == 0
 	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(c.run)
 	return res, nil
 }

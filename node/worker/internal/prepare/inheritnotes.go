@@ -35,6 +35,9 @@ func describe(omissions []omission, limit int) (list []message.Message) {
 		if len(o.got.Missing) > 0 {
 			list = append(list, message.New("resume.files_missing", "paths", namePaths(o.got.Missing, limit), "attempt", o.run.Attempt, "experiment", o.run.Experiment))
 		}
+		if len(o.got.Skipped) > 0 {
+			list = append(list, message.New("resume.files_skipped", "path", printable(o.got.Skipped[0]), "attempt", o.run.Attempt, "experiment", o.run.Experiment))
+		}
 		if len(o.got.HeldBack) > 0 {
 			list = append(list, o.heldBack(limit))
 		}
