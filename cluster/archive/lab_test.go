@@ -411,11 +411,12 @@ func TestEndedRunIsWholeElsewhere(t *testing.T) {
 // Machines that join add the missing copy. Existing copies stay where they are.
 func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, 5, nil)
 	late := []string{"c", "d", "e"}
-	for _, id := range late {
-		l.remove(id)
-	}
+	l := newLab(t, 5, func(o *Options) { // before any machine starts, or it may find one of them down
+		for _, id := range late {
+			o.Cluster.(view).m.lab.remove(id)
+		}
+	})
 	m := l.machines["a"]
 	weights := string(noise(6, 1<<20))
 	m.write(t, "model.bin", weights)

@@ -338,3 +338,27 @@ func TestSparseFilesStaySparse(t *testing.T) {
 		}
 	}
 }
+
+func TestTailsExtendWhatAnotherMachineHasAdopted(t *testing.T) {
+	tr := newTraining(t, 3)
+	run, keeper := tr.a.run, tr.keepers(tr.a.run)[0]
+	tr.a.write(t, "train.log", "1\n")
+	tr.awaitPoint(keeper, map[string]string{"train.log": "1\n"})
+	tr.a.stop()
+	want := map[string]string{"train.log": "1\n2\n", runs.Output: "epoch 2\n"}
+	keeper.stop()
+	keeper.start() // nothing more arrives from a
+	for name, text := range want {
+		must(t, keeper.catalog.AppendTail(run, name, 0, []byte(text)))
+	}
+	adopted := keeper.best(run, snapshot.Quiet).With()
+	adopted.Rev, adopted.Ended = adopted.Rev+1, true
+	must(t, keeper.catalog.Put(adopted))
+	tr.finish(run)
+	tr.remove("a")
+	for _, id := range []string{"b", "c"} {
+		for name, text := range want {
+			until(t, name+" on "+id, func() error { return tr.machines[id].copied(run, name, text) })
+		}
+	}
+}

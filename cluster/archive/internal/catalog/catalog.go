@@ -206,9 +206,9 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	}
 	c.changed(s.Run, before, after)
 	if s.Ended {
-		err = errors.Join(err, c.DropTails(s.Run, func(name string) bool {
-			e, listed := s.Entry(name)
-			return !e.Dropped && (listed || s.Checked())
+		err = errors.Join(err, c.DropTails(s.Run, func(t *Tail) bool {
+			e, listed := s.Entry(t.Path)
+			return !e.Dropped && (listed || s.Checked()) && (!s.Adopted() || e.Content.Size >= t.Size())
 		}))
 	}
 	return err

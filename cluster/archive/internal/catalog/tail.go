@@ -143,9 +143,9 @@ func (c *Catalog) OpenTail(run runs.Ref, path string) (*Tail, error) {
 }
 
 // DropTails removes the tails of a run that a snapshot has replaced.
-func (c *Catalog) DropTails(run runs.Ref, replaced func(path string) bool) error {
+func (c *Catalog) DropTails(run runs.Ref, replaced func(*Tail) bool) error {
 	err := c.EachTail(run, func(t *Tail) error {
-		if !replaced(t.Path) {
+		if !replaced(t) {
 			return nil
 		}
 		return os.RemoveAll(t.File.Name())

@@ -75,7 +75,7 @@ func (rc *Reconciler) reconcile(ctx context.Context, t task) (plan.Plan, error) 
 	}
 	for _, s := range h.Snapshots {
 		if s.Checked() && !p.Pending && !p.Missing && p.Short[plan.Essential] == 0 {
-			err = errors.Join(err, rc.Catalog.DropTails(s.Run, func(string) bool { return true }))
+			err = errors.Join(err, rc.Catalog.DropTails(s.Run, func(*catalog.Tail) bool { return true }))
 		}
 	}
 	err = errors.Join(unfinished, err, rc.drop(ctx, t.scope, &p))
@@ -161,7 +161,9 @@ func (rc *Reconciler) learn(ctx context.Context, in plan.Input, p plan.Plan) (le
 		// A machine that responds without the directory has lost its disk.
 		m := in.Machine(run.Node)
 		gone := in.Owner(run) == nil && (m != nil || !slices.Contains(present, run.Node))
-		if gone && rc.Topo.Over(run) && !rc.Catalog.Summary(run).Ended {
+		// The machine that has ended it may have had shorter tails, or none.
+		extends := snapshot.Best(in.Snapshots, run, snapshot.Final).Adopted() && rc.Catalog.HasTails(run)
+		if gone && rc.Topo.Over(run) && (extends || !rc.Catalog.Summary(run).Ended) {
 			err = errors.Join(err, rc.adopt(ctx, run, in.Snapshots))
 		}
 		learned = learned || rc.Catalog.Summary(run) != before
@@ -179,7 +181,16 @@ func (rc *Reconciler) adopt(ctx context.Context, run runs.Ref, known []*snapshot
 		return err
 	}
 	s := snapshot.Best(known, run, snapshot.Quiet, snapshot.Loose).With(snapshot.Best(known, run, snapshot.Published).Entries...)
-	tails = slices.DeleteFunc(tails, func(tail store.Entry) bool { e, _ := s.Entry(tail.Path); return e.Content.Size > tail.Content.Size })
+	if earlier := snapshot.Best(known, run, snapshot.Final); earlier.Adopted() {
+		s = earlier
+	}
+	tails = slices.DeleteFunc(tails, func(tail store.Entry) bool {
+		e, listed := s.Entry(tail.Path)
+		return e.Content.Size > tail.Content.Size || s.Ended && listed && e.Content.Size == tail.Content.Size
+	})
+	if s.Ended && len(tails) == 0 {
+		return nil
+	}
 	s = s.With(tails...)
 	s.Rev, s.Ended, s.At, s.Verdict = s.Rev+1, true, cmp.Or(s.At, time.Now()), nil
 	for _, tail := range tails {
