@@ -362,3 +362,17 @@ func TestTailsExtendWhatAnotherMachineHasAdopted(t *testing.T) {
 		}
 	}
 }
+
+func TestAWipedRunIsNotLostWhileItsKeeperIsAway(t *testing.T) {
+	tr := newTraining(t, 2)
+	b := tr.machines["b"]
+	tr.a.write(t, "last.pt", "weights")
+	tr.end(JobFailed)
+	tr.awaitFinal(b)
+	b.stop()
+	tr.wipe()
+	tr.a.start()
+	if _, err := tr.a.Restore(t.Context(), tr.a.run, filepath.Join(t.TempDir(), "into"), nil); err == nil || errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Restore: %v, want an error that makes the attempt wait", err)
+	}
+}

@@ -194,10 +194,12 @@ func (c *choice) states() []*snapshot.Snapshot {
 // listed returns the single files that machines have of a run without a checked or quiet snapshot.
 func (c *choice) listed(ctx context.Context) (*snapshot.Snapshot, error) {
 	all, err := c.Reader.Merged(ctx, c.run)
-	if errors.Is(err, runs.ErrLost) {
-		err = fs.ErrNotExist
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, runs.ErrLost):
+		return nil, fs.ErrNotExist
+	case errors.Is(err, fs.ErrNotExist) && !all.Everyone: // its own machine may have been wiped
+		return nil, peer.ErrAbsent
+	case err != nil:
 		return nil, err
 	}
 	var entries []store.Entry
