@@ -11,6 +11,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
 // fullLog notes the warning that ends an eviction which has not freed enough.
@@ -172,4 +175,19 @@ func TestFullArchiveWarns(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestAnInventoryDoesNotRetainGarbage(t *testing.T) {
+	m := newMachine(t, "a")
+	pins := m.store.Pin()
+	garbage, err := m.store.Write(t.Context(), bytes.NewReader(noise(1, 1<<20)), pins)
+	must(t, err)
+	pins.Release()
+	freed, err := m.store.Prune(t.Context(), func(func(store.Content) error) error {
+		_, err := m.service.Inventory(t.Context(), catalog.Only(m.run), []store.Content{garbage})
+		return err
+	})
+	if err != nil || freed < garbage.Size {
+		t.Errorf("freed %d bytes, want %d: %v", freed, garbage.Size, err)
+	}
 }

@@ -143,11 +143,9 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 		}
 		trees[run], status[run] = t, c.Status(run)
 	}
-	pins := c.Store.Pin()
-	defer pins.Release()
 	holds = make([]plan.Hold, len(contents))
 	for i, content := range contents {
-		if c.Store.Has(content, pins) {
+		if c.Store.Has(content, nil) { // a pin would keep evicted content from being pruned
 			if holds[i] = plan.Cached; h.claimed[content] {
 				holds[i] = plan.Packed
 			}

@@ -25,6 +25,7 @@ func Spans(parts []Part) []Span {
 }
 
 // Has reports whether all chunks of some content are here. If so, they stay while pins are held.
+// pins may be nil.
 func (s *Store) Has(c Content, pins *Pins) bool {
 	here := func(digests ...Digest) bool {
 		lacks, err := s.Lacks(digests, pins)

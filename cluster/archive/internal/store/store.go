@@ -447,7 +447,11 @@ func (s *Store) Pin() *Pins {
 	return p
 }
 
-func (p *Pins) addLocked(d Digest) { p.digests[[8]byte(d[:])] = struct{}{} }
+func (p *Pins) addLocked(d Digest) {
+	if p != nil {
+		p.digests[[8]byte(d[:])] = struct{}{}
+	}
+}
 
 // Release lets go what no listing names.
 func (p *Pins) Release() {
