@@ -96,10 +96,12 @@ func TestFlippedBitsInACopyAreHealed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	m.stop() // or it may heal the copy before it is read
 	keeper.start()
 	if err := keeper.copied(m.run, "model.bin", weights); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrMissing) && !errors.Is(err, peer.ErrAbsent) {
 		t.Errorf("a damaged copy was read: %v", err)
 	}
+	m.start()
 	if got := keeper.read(t, m.run, "model.bin"); got != weights {
 		t.Error("the run's own machine was not asked")
 	}
