@@ -274,8 +274,15 @@ func (c *RemoveDataset) apply(t *tx) Result {
 // the queue.
 func (v View) DatasetUsers(name DatasetName) []uint64 {
 	var users []uint64
+	refers := func(in Input) bool {
+		if in.Kind != TreeDataset {
+			return false
+		}
+		d := v.datasetNamed(in.Dataset)
+		return d != nil && d.DatasetName == name
+	}
 	for _, q := range v.queue.all() {
-		if slices.ContainsFunc(v.batches.get(q.experiment.Batch).Spec.Inputs, func(in Input) bool { return in.Dataset == name }) {
+		if slices.ContainsFunc(v.batches.get(q.experiment.Batch).Spec.Inputs, refers) {
 			users = append(users, q.experiment.ID)
 		}
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -19,6 +20,11 @@ type Import struct {
 	Message   message.Message `json:"message,omitzero"`
 	// Results are its last ones; what does not keep to the limits is left out.
 	Results *Results `json:"results,omitempty"`
+	// User defaults to the caller. It and the following fields are known for an exported run.
+	User     string   `json:"user,omitempty" since:"18"`
+	Tags     []string `json:"tags,omitempty" since:"18"`
+	Notes    string   `json:"notes,omitempty" since:"18"`
+	ExitCode *int     `json:"exit_code,omitempty" since:"18"`
 }
 
 // maxOrigin is the length of an origin in bytes.
@@ -46,18 +52,20 @@ func (c *Import) apply(t *tx) Result {
 		r.Experiments = []uint64{e.ID}
 		return r
 	}
-	b := &Batch{ID: t.meta.Experiments + 1, Count: 1, User: t.by, Spec: c.Spec}
+	b := &Batch{ID: t.meta.Experiments + 1, Count: 1, User: cmp.Or(c.User, t.by), Spec: c.Spec}
 	t.texts.ofBatch(b)
 	t.put(b)
 	t.meta.Experiments++
 	a := &Attempt{
 		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: b.ID, Number: 1, Node: c.Node, State: AttemptEnded,
 		AssignedAt: c.StartedAt.UTC(), StartedAt: c.StartedAt.UTC(), EndedAt: c.EndedAt.UTC(), Class: c.Class, Message: c.Message,
+		ExitCode: c.ExitCode,
 	}
 	t.putAttempt(a)
 	e := newExperiment(b, 0, t.now)
 	e.Origin, e.Attempts, e.Token, e.Class, e.Message = c.Origin, 1, a.Token, c.Class, c.Message
 	e.CreatedAt, e.StartedAt, e.EndedAt, e.Status = a.StartedAt, a.StartedAt, a.EndedAt, Failed
+	e.Tags, e.Notes, e.ExitCode = c.Tags[:min(len(c.Tags), MaxTags)], c.Notes, c.ExitCode
 	if c.Results != nil && c.Results.malformed().IsZero() {
 		t.texts.ofResults(c.Results)
 		e.Results = c.Results

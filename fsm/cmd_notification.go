@@ -56,6 +56,9 @@ type Happening struct {
 	// Quiet and LongestPause are as in ReportStall.
 	Quiet        Duration `json:"quiet,omitempty"`
 	LongestPause Duration `json:"longest_pause,omitempty"`
+	// Problem and Detail are as in ReportStorage.
+	Problem StorageProblem  `json:"problem,omitempty"`
+	Detail  message.Message `json:"detail,omitzero"`
 }
 
 // Before it is sent, a notification collects events until quietFor after the last one, but for at

@@ -20,6 +20,8 @@ type Privacy struct {
 	Readers []string `json:"readers,omitempty"` // sorted
 	// Owner is the reader who may change the readers. It is empty if only administrators may.
 	Owner string `json:"owner,omitempty"`
+	// FormerOwner is the owner who was removed, until the project is transferred.
+	FormerOwner string `json:"former_owner,omitempty"`
 	// Alias numbers the projects that have ever been private. It never changes, so that usage
 	// counters keep their labels.
 	Alias int `json:"alias,omitempty"`
@@ -81,15 +83,19 @@ func (c *SetReaders) apply(t *tx) Result {
 		p.Alias++
 	}
 	t.put(&p)
-	// The visibility of the project's runs has changed, and event streams and blocking reads rely
-	// on the index of the last change.
+	t.touchRuns(p.Name)
+	t.dropUnreadableEvents()
+	return ok()
+}
+
+// touchRuns marks a project's runs as changed after their visibility has changed, because event
+// streams and blocking reads rely on the index of the last change.
+func (t *tx) touchRuns(project string) {
 	for _, e := range slices.Collect(t.view().Experiments()) {
-		if e.Project == p.Name {
+		if e.Project == project {
 			t.putExperiment(t.experiment(e.ID))
 		}
 	}
-	t.dropUnreadableEvents()
-	return ok()
 }
 
 func (p *Privacy) changeReaders(add, remove []string) {
@@ -149,6 +155,9 @@ func (t *tx) dropReader(user string) {
 	for _, old := range slices.Collect(t.view().PrivateProjects()) {
 		if old.readBy(user) {
 			p := *old
+			if p.Owner == user && t.meta.version() >= VersionOfStorage {
+				p.FormerOwner = user
+			}
 			p.changeReaders(nil, []string{user})
 			t.put(&p)
 		}

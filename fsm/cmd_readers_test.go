@@ -41,7 +41,8 @@ func readersLog(t *testing.T, version int) [][]byte {
 		r := l.apply(fsm.Entry{By: step.by, Command: &step.c})
 		got := r.Message.Code()
 		if !r.Refused() {
-			got = fmt.Sprint(l.state.View().Project(step.c.Project).Privacy)
+			p := l.state.View().Project(step.c.Project)
+			got = fmt.Sprintf("{%v %v %s %d}", p.Private, p.Readers, p.Owner, p.Alias)
 		}
 		if got != step.want {
 			t.Errorf("%s, %+v: %s, want %s", step.by, step.c, got, step.want)

@@ -28,12 +28,14 @@ const (
 	EventStartedOver Event = "started-over"
 	// EventLost is a machine that is unreachable.
 	EventLost Event = "lost"
-	EventEach Event = "each"
+	// EventStorage is a machine with a StorageProblem. Only administrators are notified of it.
+	EventStorage Event = "storage"
+	EventEach    Event = "each"
 )
 
 // Events returns the events that users can subscribe to, in documentation order.
 func Events() []Event {
-	return []Event{EventEnded, EventFailed, EventIdle, EventStalled, EventLost, EventEach}
+	return []Event{EventEnded, EventFailed, EventIdle, EventStalled, EventLost, EventStorage, EventEach}
 }
 
 // wanted reports whether a subscriber to the events in on is notified of e. A list without events
@@ -59,7 +61,8 @@ type Subscription struct {
 	// URL is a notification address in the syntax of package channel. It contains secrets.
 	URL string  `json:"url"`
 	On  []Event `json:"on,omitempty"`
-	// Machines subscribes to every unreachable machine, not only those with the user's runs.
+	// Machines subscribes to storage problems, and to every unreachable machine, not only those with
+	// the user's runs.
 	Machines  bool      `json:"machines,omitempty"`
 	Language  string    `json:"language,omitempty"`
 	CreatedAt time.Time `json:"created_at"`

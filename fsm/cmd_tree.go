@@ -290,8 +290,7 @@ func (v View) Unevictable(id, node string) message.Message {
 	case v.TreeInUse(id, node):
 		return message.New("state.tree_in_use")
 	}
-	// An environment is snapshotted because its original is expected to change.
-	replaces := func(o Holder) bool { return o.Node != node && (!o.Original || tree.Kind == TreeDataset) }
+	replaces := func(o Holder) bool { return o.Node != node && tree.standsIn(o) }
 	if v.needed(tree, v.Time()) && !slices.ContainsFunc(tree.Sources(), replaces) {
 		return message.New("state.tree_last_copy")
 	}

@@ -195,6 +195,10 @@ func newCommand(kind string) Command {
 		return new(EndNotification)
 	case "lost":
 		return new(ReportLost)
+	case "storage":
+		return new(ReportStorage)
+	case "transfer":
+		return new(Transfer)
 	case "idle":
 		return new(ReportIdle)
 	case "stall":

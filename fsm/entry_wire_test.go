@@ -127,6 +127,10 @@ func someResults() fsm.Results {
 // grownCommands have the fields that came later. Their kinds' first goldens stay, since old logs have them.
 func grownCommands() map[string]fsm.Command {
 	return map[string]fsm.Command{
+		"storage":  &fsm.ReportStorage{Node: "NODEIDNODEIDNODEIDNODEIDNO", Problem: fsm.StorageShort, Detail: message.New("storage.runs", "count", 2)},
+		"transfer": &fsm.Transfer{From: "ana", To: "bob"},
+		"import-export": &fsm.Import{Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "export:7-20260101-0a1b2c", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch,
+			Class: fsm.ClassUserError, User: "bob", Tags: []string{"keep"}, Notes: "n", ExitCode: new(3)},
 		"assign-lease": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Lease: fsm.Duration(5 * time.Minute)},
 		"assign-gang": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", GPUs: []string{"GPU-1"},
 			Others: []fsm.Slot{{Node: "NODEIDNODEIDNODEIDNODEIDN2", GPUs: []string{"GPU-2"}}, {Node: "NODEIDNODEIDNODEIDNODEIDN3"}}},

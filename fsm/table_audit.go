@@ -114,6 +114,8 @@ func (t *tx) deed(c Command, r Result) message.Message {
 		return message.New("state.audit_delete", "experiments", numbers(r.Experiments))
 	case *AddDataset, *UpdateDataset, *ShareDataset, *PinDataset, *RemoveDataset:
 		return t.datasetDeed(c)
+	case *Transfer:
+		return message.New("storage.audit_transfer", "user", c.From, "recipient", c.To)
 	case *SetKeep:
 		return message.New("state.audit_keep", "keep", string(cmp.Or(c.Keep, KeepForever)))
 	}

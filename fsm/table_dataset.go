@@ -57,6 +57,8 @@ type Dataset struct {
 	// Versions are the current version, which is last, and the earlier ones that still exist.
 	Versions  []DatasetVersion `json:"versions"`
 	CreatedAt time.Time        `json:"created_at"`
+	// Former holds its names before transfers, which earlier runs and configs use.
+	Former []DatasetName `json:"former,omitempty"`
 }
 
 // DatasetVersion is one version of a dataset. Numbers start at 1.

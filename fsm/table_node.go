@@ -58,12 +58,14 @@ type Node struct {
 	Former []string `json:"former,omitempty" since:"4"`
 	// ReportedLost says that people were told that it does not answer.
 	ReportedLost bool `json:"reported_lost,omitempty" since:"5"`
+	// StorageProblems are those of which administrators were notified, until they are over.
+	StorageProblems []StorageProblem `json:"storage_problems,omitempty" since:"18"`
 }
 
 // With gives a node's description of itself with what the registry keeps beside it.
 func (n Node) With(old *Node) Node {
 	n.Draining, n.Removed, n.JoinedAt, n.Strikes, n.LostAt, n.Former = old.Draining, old.Removed, old.JoinedAt, old.Strikes, old.LostAt, old.Former
-	n.ReportedLost = old.ReportedLost
+	n.ReportedLost, n.StorageProblems = old.ReportedLost, old.StorageProblems
 	return n
 }
 

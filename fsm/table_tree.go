@@ -76,7 +76,13 @@ type Tree struct {
 	RetryUntil time.Time `json:"retry_until,omitzero"`
 	// Holders are sorted by node, with at most one for each.
 	Holders []Holder `json:"holders,omitempty"`
+	// GivenTo is the recipient of a Transfer. Owner stays, because it is part of the manifest and
+	// names the account that reads the original.
+	GivenTo string `json:"given_to,omitempty"`
 }
+
+// User returns the user to whom the tree belongs now.
+func (t *Tree) User() string { return cmp.Or(t.GivenTo, t.Owner) }
 
 // HolderState is how much of a tree a machine has.
 type HolderState string

@@ -64,7 +64,9 @@ import (
 //	   fair share charges them less, and the priority high more; high can be restricted;
 //	   an attempt keeps the preemptibility with which it was assigned
 //	18 an undeclared experiment is resumable only after it or its sweep has resumed;
-//	   large files of earlier attempts are staged before GPUs are assigned
+//	   large files of earlier attempts are staged before GPUs are assigned;
+//	   administrators are notified of storage problems; a user's data can be transferred;
+//	   an imported run keeps its user, tags and notes
 const (
 	Oldest = 1
 	Newest = 18 + testVersions

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -58,9 +59,9 @@ func (v View) Disks() map[Subject]Disk {
 	v.codeDisk(nil, func(b *Batch, bytes uint64) { add(b.User, b.Spec.ProjectName(), Disk{Code: bytes}) })
 	v.treeDisk(nil, func(t *Tree, bytes uint64) {
 		if t.Kind == TreeDataset {
-			add(t.Owner, "", Disk{Datasets: bytes})
+			add(t.User(), "", Disk{Datasets: bytes})
 		} else {
-			add(t.Owner, "", Disk{Environments: bytes})
+			add(t.User(), "", Disk{Environments: bytes})
 		}
 	})
 	return used
@@ -84,7 +85,21 @@ func (v View) DiskUsage(add func(k UsageKey, bytes uint64)) {
 		e := v.experiments.get(b.ID)
 		add(v.redactUsage(UsageKey{Day: DayOf(e.CreatedAt), User: e.User, Project: e.Project}), bytes)
 	})
-	v.treeDisk(nil, func(t *Tree, bytes uint64) { add(UsageKey{Day: DayOf(t.CreatedAt), User: t.Owner}, bytes) })
+	v.treeDisk(nil, func(t *Tree, bytes uint64) { add(UsageKey{Day: DayOf(t.CreatedAt), User: t.User()}, bytes) })
+}
+
+// PartsWithFiles iterates over the attempts whose files were not deleted, once for each of their
+// machines. Attempts are not redacted.
+func (v View) PartsWithFiles() iter.Seq2[*Attempt, Part] {
+	return func(yield func(*Attempt, Part) bool) {
+		for _, a := range v.attempts.all() {
+			for _, p := range a.Parts() {
+				if !a.FilesDeleted && !yield(a, p) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Freed returns how much disk usage would fall if the files of some experiments were deleted.

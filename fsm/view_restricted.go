@@ -170,6 +170,18 @@ func (v View) redactDataset(d *Dataset) *Dataset {
 	return d
 }
 
+// TreeName returns the name of a tree's dataset or the path of its environment, or "" if the viewer
+// may not see it.
+func (v View) TreeName(t *Tree) string {
+	if list := v.DatasetsOf(t.ID); len(list) > 0 {
+		return list[0].String()
+	}
+	if v.viewer == "" || v.viewer == t.User() {
+		return t.Path
+	}
+	return ""
+}
+
 // hidesDatasetIn reports whether an audit message names a dataset that the viewer cannot see.
 func (v View) hidesDatasetIn(m message.Message) bool {
 	if v.viewer == "" || !strings.HasPrefix(m.Code(), "state.audit_dataset_") {

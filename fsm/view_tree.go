@@ -26,6 +26,25 @@ func (v View) TreesOn(node string) iter.Seq2[*Tree, *Holder] {
 	}
 }
 
+// TreesOnlyOn returns the needed trees that would be lost with a machine if only the machines in
+// safe remained.
+func (v View) TreesOnlyOn(node string, safe map[string]bool) (only []*Tree) {
+	for t, h := range v.TreesOn(node) {
+		remains := func(o Holder) bool { return o.Node != node && safe[o.Node] && t.standsIn(o) }
+		if h.State == HolderComplete && t.standsIn(*h) && v.needed(t, v.Time()) && !slices.ContainsFunc(t.Sources(), remains) {
+			only = append(only, t)
+		}
+	}
+	return only
+}
+
+// standsIn reports whether a holder can replace another one. The original of an environment cannot:
+// it is snapshotted because it is expected to change.
+func (t *Tree) standsIn(h Holder) bool { return !h.Original || t.Kind == TreeDataset }
+
+// IsCurrent reports whether a tree is the current version of a dataset.
+func (v View) IsCurrent(tree string) bool { return v.isCurrent(tree) }
+
 // SameTrees reports in constant time that no tree or dataset has changed between two views.
 func (v View) SameTrees(o View) bool {
 	return o.tables != nil && v.trees == o.trees && v.datasets == o.datasets
@@ -62,7 +81,7 @@ func (v View) TreeInUse(id, node string) bool {
 // MayUse reports whether a user owns a tree, or may use a dataset that has it as a version.
 func (v View) MayUse(user, id string) bool {
 	t := v.trees.get(id)
-	return t != nil && (t.Owner == user || slices.ContainsFunc(v.datasetsOf(id), func(d *Dataset) bool { return v.MayUseDataset(user, d) }))
+	return t != nil && (t.User() == user || slices.ContainsFunc(v.datasetsOf(id), func(d *Dataset) bool { return v.MayUseDataset(user, d) }))
 }
 
 // MayUseDataset reports whether a dataset is the user's own or shared with them.
@@ -78,7 +97,7 @@ func (v View) Unavailable(in Input) message.Message {
 	if in.Kind != TreeDataset {
 		return message.New("state.environment_gone", "path", in.Path)
 	}
-	switch d := v.datasets.get(in.Dataset); {
+	switch d := v.datasetNamed(in.Dataset); {
 	case d == nil:
 		return message.New("state.dataset_was_removed", "dataset", in.Dataset)
 	case d.Current().Tree == in.Tree:
@@ -121,7 +140,7 @@ func (v View) FindDataset(user, name string) (*Dataset, message.Message) {
 	if i >= 0 {
 		key = DatasetName{Owner: name[:i], Name: name[i+1:]}
 	}
-	if d := v.Dataset(key); d != nil {
+	if d := v.redactDataset(v.datasetNamed(key)); d != nil {
 		return d, message.Message{}
 	}
 	var found *Dataset

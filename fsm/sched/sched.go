@@ -53,6 +53,8 @@ type Health struct {
 	Begins map[fsm.Token]time.Duration
 	// Unable is why it runs no experiments, if that is not its settings.
 	Unable message.Message
+	// DiskShort is set while its disk is below the floor.
+	DiskShort bool
 	// Travel is the status of its datasets and environments.
 	Travel Travel
 	// Runs holds what it has measured of its running experiments, by ID. Only estimates use it.

@@ -213,6 +213,8 @@ func (s *survey) outOfService(n *fsm.Node, h Health, heard bool) message.Message
 		return heardAgo(h)
 	case h.Unreached:
 		return message.New("plan.node_unreached")
+	case h.DiskShort:
+		return message.New("plan.node_disk_short")
 	}
 	return message.Message{}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -41,6 +42,9 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 		}
 	}
 	m := maker{request: &r, spec: merged(old, &before.Spec, &made.Spec)}
+	if strings.EqualFold(r.Device, "any") { // the way off a machine that is gone
+		m.spec.Device.Node, m.spec.Device.Indexes = "", nil
+	}
 	if old.Like != 0 { // its config may hold the command of its original
 		m.spec.Command, m.spec.Shell = old.Command, ""
 	}

@@ -57,11 +57,11 @@ func inWord(words []string, _ int) string {
 	if len(words) == 1 {
 		return words[0]
 	}
-	return quotedWords(words)
+	return QuoteWords(words)
 }
 
-// quotedWords writes several words into a longer one, which is a script more often than not.
-func quotedWords(words []string) string {
+// QuoteWords joins words, quoted as a shell needs them.
+func QuoteWords(words []string) string {
 	out := make([]string, len(words))
 	for i, w := range words {
 		if out[i] = w; !harmless().MatchString(w) {

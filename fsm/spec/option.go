@@ -37,7 +37,7 @@ type Request struct {
 	Name      string            `json:"name,omitempty"`
 	Project   string            `json:"project,omitempty"`
 	Priority  string            `json:"priority,omitempty"`
-	Device    string            `json:"device,omitempty"` // "any" is the same as empty
+	Device    string            `json:"device,omitempty"` // "any" also unpins a rerun
 	GPUs      *int              `json:"gpus,omitempty"`
 	GPUMemory string            `json:"gpu_memory,omitempty"`
 	CPUs      *int              `json:"cpus,omitempty"`
