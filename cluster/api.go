@@ -80,6 +80,10 @@ const (
 // Disk returns the free-space state of this node's data directory.
 func (m *Member) Disk() raftlog.DiskState { return m.space.State() }
 
+// LendReserve releases a portion of the disk reserve for a write that will free space. It returns
+// false if the rest is needed for the log.
+func (m *Member) LendReserve() bool { return m.space.Lend() }
+
 // DiskChanged returns a channel that is closed when Disk may have changed. Call it before Disk.
 func (m *Member) DiskChanged() <-chan struct{} { return m.space.Changed() }
 

@@ -53,12 +53,12 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 	return message.New("cluster.free_disk", "nodes", parts)
 }
 
-// OutOfSpace explains that new experiments are rejected because too few voters have disk space, and
+// OutOfSpace explains that new experiments are rejected because too many voters have a full disk, and
 // names the machines. It returns the zero Message if enough voters have space.
 func (d *diagnosis) OutOfSpace() message.Message {
 	all, short := d.raft.Voters(), 0
 	for _, id := range all {
-		if d.diskOf(id).Short() {
+		if d.diskOf(id) == raftlog.DiskFull {
 			short++
 		}
 	}

@@ -15,7 +15,7 @@ func (d DiskState) Short() bool { return d == DiskLow || d == DiskFull }
 
 // DiskLimits say how much of the data directory's file system a node keeps for itself. Zero means the default.
 type DiskLimits struct {
-	// Reserve is the size in bytes of the file that is given up when the disk is full: 128 MiB, at most 1/8 of the file system;
+	// Reserve is the size in bytes of the file that is released when the disk is full: 128 MiB, at most 1/8 of the file system;
 	// 8 MiB on tmpfs, where it costs memory and nothing outlives the machine anyway.
 	Reserve int64
 	// Floor is the free space in bytes below which the disk is low: 2 % of the file system, at least 256 MiB (or 1/8 of a

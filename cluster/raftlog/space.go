@@ -4,24 +4,34 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// Space keeps an eye on the room of the data directory, and the reserve in it.
+// Space monitors the free space of the data directory. It keeps space for the log, and a reserve for
+// the node's other essential writes.
 type Space struct {
 	dir     string
 	limits  DiskLimits
 	reserve *reserve
 	log     *slog.Logger
+	// allocated is the size that the log file had when it last got its blocks in advance.
+	allocated atomic.Int64
 
 	mu      sync.Mutex
 	state   DiskState
 	changed chan struct{}
 }
 
+// DirName is the name of raft's directory in the data directory.
+const DirName = "raft"
+
+// OpenSpace returns the Space of a data directory, and creates as much of its reserve as fits.
 func OpenSpace(dir string, limits DiskLimits, log *slog.Logger) (*Space, error) {
 	u, err := measure(dir)
 	if err != nil {
@@ -29,26 +39,36 @@ func OpenSpace(dir string, limits DiskLimits, log *slog.Logger) (*Space, error) 
 	}
 	limits = limits.withDefaults(u)
 	s := &Space{dir: dir, limits: limits, reserve: newReserve(dir, limits.Reserve), log: log, changed: make(chan struct{})}
-	if !s.reserve.held() {
-		if err := s.reserve.take(); err != nil {
-			log.Warn("could not reserve emergency disk space", "error", err)
-		}
+	if err := s.step(); err != nil {
+		log.Warn("could not reserve emergency disk space", "error", err)
 	}
-	s.Set(limits.judge(u, s.reserve.held(), ""))
 	return s, nil
 }
 
-// RoomToStart says whether a node may open its data directory: its reserve is there, or there is room for it. The error
-// says what to do when there is not.
-func RoomToStart(dir string, limits DiskLimits) error {
+// startRoom is the space for the small files that a member writes when it starts.
+const startRoom = 1 << 20
+
+// RoomToStart returns an error if a node has no room to open its data directory. A new node needs
+// room for its reserve. A member uses its reserve, because the others may need its vote to delete
+// files.
+func RoomToStart(dir string, limits DiskLimits, member bool) error {
 	u, err := measure(dir)
 	if err != nil {
 		return err
 	}
 	limits = limits.withDefaults(u)
-	want := limits.nothing()
-	if !newReserve(dir, limits.Reserve).held() {
-		want += limits.Reserve
+	r := newReserve(dir, limits.Reserve)
+	want := limits.nothing() + max(0, limits.Reserve-r.left())
+	if member {
+		want = min(limits.nothing(), startRoom)
+	}
+	for freed := member; freed && u.free < want; {
+		if freed, err = r.release(0); err == nil {
+			u, err = measure(dir)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	switch {
 	case u.free < want:
@@ -72,26 +92,45 @@ func (s *Space) Run(ctx context.Context) error {
 }
 
 func (s *Space) step() error {
+	s.allocateLog()
 	u, err := measure(s.dir)
 	if err != nil {
 		return err
 	}
-	held := s.reserve.held()
-	switch {
-	case held && u.free < s.limits.nothing():
-		_, err = s.reserve.release()
-		held = err != nil
-	case !held && u.free >= s.limits.Reserve+s.limits.Floor:
-		err = s.reserve.take()
-		held, u.free = err == nil, u.free-s.limits.Reserve
+	before := s.reserve.left()
+	switch spare := u.free - s.limits.nothing(); {
+	case spare < 0: // the first portion is for small writes that nothing retries
+		_, err = s.reserve.release(portions - 1)
+	case before < s.limits.Reserve && spare >= 2*s.reserve.portion():
+		err = s.reserve.grow(spare)
 	}
-	s.Set(s.limits.judge(u, held, s.State()))
+	u.free -= s.reserve.left() - before
+	s.Set(s.limits.judge(u, s.reserve.held(), s.State()))
 	return err
 }
 
-// MakeRoom gives up the reserve for a write that found no room. Whether it helps, the write finds out.
+// allocateLog gives the log file its blocks in advance, so that entries can be stored however fast
+// others fill the disk. Where that fails, a write that finds no space calls MakeRoom.
+func (s *Space) allocateLog() {
+	path := filepath.Join(s.dir, DirName, logFile)
+	info, err := os.Stat(path)
+	if err == nil && info.Size() != s.allocated.Load() && !noSpace(preallocate(path, info.Size()+s.reserve.portion())) {
+		s.allocated.Store(info.Size())
+	}
+}
+
+// MakeRoom releases a portion of the reserve for a write to the log that found no space. It returns
+// false if none is left.
 func (s *Space) MakeRoom() bool {
-	freed, err := s.reserve.release()
+	defer s.allocateLog()
+	return s.release(0)
+}
+
+// Lend is like MakeRoom for a write that will free space. It leaves a quarter for the log.
+func (s *Space) Lend() bool { return s.release(portions / 4) }
+
+func (s *Space) release(keep int64) bool {
+	freed, err := s.reserve.release(keep)
 	if err != nil {
 		s.log.Error("could not release the emergency disk space", "error", err)
 	}

@@ -70,16 +70,29 @@ func TestTheReserveIsGivenUpAndMadeAgain(t *testing.T) {
 	want("emptied", DiskOK, true)
 	end = filler(t, dir, 0)
 	want("full", DiskFull, false)
-	if u, err := measure(dir); err != nil || u.free < 8*mib {
-		t.Fatalf("%d MiB are free for what must be finished, %v", u.free/mib, err)
-	}
 	want("still full", DiskFull, false)
-	if err := RoomToStart(dir, limits); !errors.Is(err, ErrDiskFull) {
-		t.Errorf("a node may start on a full disk: %v", err)
+	if left := s.reserve.left(); left != 7*mib {
+		t.Fatalf("%d bytes of the reserve are left; only one portion should be free for others to take", left)
 	}
+	if err := RoomToStart(dir, limits, false); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("a new node may start on a full disk: %v", err)
+	}
+	for s.Lend() {
+	}
+	if left := s.reserve.left(); left != 2*mib {
+		t.Fatalf("deletions leave %d bytes for the log", left)
+	}
+	if err := os.Mkdir(filepath.Join(dir, "more"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	endMore := filler(t, filepath.Join(dir, "more"), 0)
+	if err := RoomToStart(dir, limits, true); err != nil {
+		t.Errorf("a member does not use its reserve to start: %v", err)
+	}
+	endMore()
 	end()
 	want("emptied again", DiskOK, true)
-	if err := RoomToStart(dir, limits); err != nil {
+	if err := RoomToStart(dir, limits, false); err != nil {
 		t.Errorf("a node may not start: %v", err)
 	}
 }
@@ -136,7 +149,7 @@ func TestNoInodesIsNoRoom(t *testing.T) {
 	if err := s.step(); err != nil || s.State() != DiskLow {
 		t.Errorf("the disk is %s (%v)", s.State(), err)
 	}
-	if err := RoomToStart(dir, DiskLimits{}); !errors.Is(err, ErrDiskFull) {
+	if err := RoomToStart(dir, DiskLimits{}, false); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("a node may start: %v", err)
 	}
 }

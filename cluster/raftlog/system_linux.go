@@ -35,6 +35,15 @@ func allocate(f *os.File, size int64) error {
 	return nil
 }
 
+// preallocate reserves the blocks of a file up to an offset, without changing its size or content.
+func preallocate(path string, to int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, to), f.Close())
+}
+
 // lockShared takes a shared lock, and fails if a writer has locked the file. Closing the file
 // releases the lock.
 func lockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) }

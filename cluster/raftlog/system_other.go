@@ -15,3 +15,5 @@ func measure(string) (usage, error) { return usage{}, errors.ErrUnsupported }
 func allocate(*os.File, int64) error { return errors.ErrUnsupported }
 
 func lockShared(*os.File) error { return errors.ErrUnsupported }
+
+func preallocate(string, int64) error { return errors.ErrUnsupported }

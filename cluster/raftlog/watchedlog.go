@@ -147,7 +147,7 @@ func (w *WatchedLog) write(name string, do func() error) error {
 	defer w.answered()
 	err := w.watched(name, do)
 	// A transaction that found no room has left the store as it was, so it may be done again.
-	if noSpace(err) && w.watched("free space", func() error { return errUnless(w.room()) }) == nil {
+	for noSpace(err) && w.watched("free space", func() error { return errUnless(w.room()) }) == nil {
 		err = w.watched(name, do)
 	}
 	if err != nil {

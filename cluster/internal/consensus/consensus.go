@@ -178,7 +178,7 @@ func (c *Node) await(ctx context.Context, f raft.Future) error {
 var ErrUndecided = errors.New("raft has not responded")
 
 // Dir returns the directory within a data directory in which raft stores its files.
-func Dir(dataDir string) string { return filepath.Join(dataDir, "raft") }
+func Dir(dataDir string) string { return filepath.Join(dataDir, raftlog.DirName) }
 
 // waits are the goroutines that wait for futures of raft, which know no context.
 type waits struct {
