@@ -63,6 +63,19 @@ func (r *Runner) Freeze(ctx context.Context, token, why string) error {
 	return nil
 }
 
+// Suspend stops an attempt for supervisor.WaitTime. Older supervisors refuse.
+func (r *Runner) Suspend(ctx context.Context, token string) error {
+	a, err := r.lookup(token)
+	if err == nil {
+		_, err = supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpWait})
+		err = r.unlessEnded(a, err)
+	}
+	if err != nil {
+		return fmt.Errorf("suspend attempt %s: %w", token, err)
+	}
+	return nil
+}
+
 // Standing is how a running attempt stands right now.
 type Standing struct {
 	Frozen bool

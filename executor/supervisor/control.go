@@ -37,6 +37,8 @@ const (
 	OpRevoke = "revoke" // kill at once; the attempt is settled afterwards
 	OpUse    = "use"    // somebody works with an interactive job in another way than by its terminal
 	OpFreeze = "freeze" // let nothing of the job execute any more; no renewal undoes it
+	// OpWait suspends the job for WaitTime, while the node frees disk space.
+	OpWait = "wait"
 	// OpSession starts a session process. The response carries the connection as a file descriptor.
 	OpSession = "session"
 )

@@ -55,6 +55,7 @@ func (j *job) keepLease(now time.Duration) {
 // freeze begins to let nothing of the job execute. What is frozen already stays as it is.
 func (j *job) freeze(now time.Duration) {
 	if j.phase != killing && j.ice == nil {
+		j.endWait()
 		j.ice, j.still, j.since = newFreezer(j.group, os.Getpid(), now), false, now
 	}
 }

@@ -58,8 +58,9 @@ type job struct {
 	since    time.Duration // CLOCK_BOOTTIME of the freeze
 	held     string        // why it is frozen for good; "" if it is not
 	alarm    *alarm        // for the next step of the lease, or of a freeze that is not complete
-	term     *terminal     // nil for a job in which nobody works
-	idle     idleness      // of an interactive job
+	wait     wait
+	term     *terminal // nil for a job in which nobody works
+	idle     idleness  // of an interactive job
 	sessions sessions
 	// idleLook is when that is looked at next; nil for never.
 	idleLook <-chan time.Time
@@ -80,6 +81,7 @@ func newJob(rec Record, main Proc, group *cgroup.Group, a *alarm, log *slog.Logg
 // loop stands over the job until nothing of it lives. The end of ctx means stop. Between two events it sleeps, and with it the
 // whole process: the job is to have the machine.
 func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
+	defer j.endWait()
 	j.armLimit()
 	if j.term != nil && j.idle.limit > 0 {
 		j.idleLook = time.After(j.idle.pause())
@@ -111,6 +113,8 @@ func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
 			j.lookIdle()
 		case <-j.timer.C:
 			j.next()
+		case <-j.wait.over:
+			j.endWait()
 		case <-j.alarm.rings:
 			j.keepLease(Boottime())
 		case q := <-asks:
@@ -142,6 +146,8 @@ func (j *job) do(r Request) Answer {
 		j.fence(ReasonRevoked, message.Decode(r.Why))
 	case OpFreeze:
 		j.opFreeze(r)
+	case OpWait:
+		j.opWait()
 	default:
 		return Answer{Error: fmt.Sprintf("unknown operation %q", r.Op)}
 	}
