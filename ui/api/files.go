@@ -22,6 +22,8 @@ type DeleteRequest struct {
 	Select *BulkSelect `json:"select,omitempty"`
 	// DryRun only says what would be deleted.
 	DryRun bool `json:"dry_run,omitempty"`
+	// SpareKept leaves out the runs that are tagged keep or are the best of their project.
+	SpareKept bool `json:"spare_kept,omitempty"`
 }
 
 // Deleted is the answer to a DeleteRequest: whose files are deleted, or would be, and how much they take.
@@ -32,6 +34,10 @@ type Deleted struct {
 	// snapshots which no other run needs.
 	CodeBytes        uint64 `json:"code_bytes,omitempty"`
 	EnvironmentBytes uint64 `json:"environment_bytes,omitempty"`
+	// Keep and Best are the selected runs that are tagged keep, and those that are the best of their
+	// project. With SpareKept, they are not in Experiments.
+	Keep []uint64 `json:"keep,omitempty"`
+	Best []uint64 `json:"best,omitempty"`
 }
 
 // Expiring is what a project's keep time deletes within the next seven days.

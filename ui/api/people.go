@@ -74,6 +74,19 @@ type UserRemoval struct {
 	Blocked bool `json:"blocked"`
 	// Machines is as in User. The user remains an administrator until these are removed.
 	Machines []string `json:"machines,omitempty"`
+	// Owned is what stays theirs, unless it is given to another user. It is omitted if there is none.
+	Owned *Owned `json:"owned,omitempty"`
+}
+
+// Owned lists what belongs to a user.
+type Owned struct {
+	// PrivateProjects can be transferred. PublicProjects have the user's runs, and no owner.
+	PrivateProjects []string `json:"private_projects"`
+	PublicProjects  []string `json:"public_projects"`
+	// Datasets holds each name with the location of its original, such as "pets (gpu1:/data/pets)".
+	Datasets []string `json:"datasets"`
+	// Environments holds the distinct paths of the snapshots.
+	Environments []string `json:"environments"`
 }
 
 // AttemptTokenPrefix begins the tokens with which experiments act for the people who submitted them.

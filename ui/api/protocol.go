@@ -15,6 +15,8 @@ type MessageAnswer struct {
 	Codes   Codes  `json:"codes,omitzero"`
 	// Removal is set only in the response to removing a user.
 	Removal *UserRemoval `json:"removal,omitempty"`
+	// Lost is set only in the response to removing a machine that had the last copy of something.
+	Lost *AtRisk `json:"lost,omitempty"`
 }
 
 // QueuePath returns the path of an experiment or of one of its subresources.

@@ -200,8 +200,8 @@ type Comparison struct {
 
 // ImportRequest is the body of POST /api/import.
 type ImportRequest struct {
-	// Dir is an absolute path on the contacted node's machine: a cvlab-kit logs directory, one
-	// project in it, or a directory with W&B runs.
+	// Dir is an absolute path on the contacted node's machine: an export or a part of one, a
+	// cvlab-kit logs directory, one project in it, or a directory with W&B runs.
 	Dir string `json:"dir"`
 	// Project overrides the project names in the tree. If it is empty, they are preserved.
 	Project string `json:"project,omitempty"`
@@ -227,5 +227,7 @@ type Imported struct {
 	Files      int    `json:"files"`
 	Bytes      uint64 `json:"bytes"`
 	Message    string `json:"message"`
-	Codes      Codes  `json:"codes,omitzero"`
+	// Warning names what an imported run lacks.
+	Warning string `json:"warning,omitempty"`
+	Codes   Codes  `json:"codes,omitzero"`
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -55,9 +54,10 @@ func (c *Client) JoinOther(ctx context.Context, peer, token string) error {
 }
 
 // Leave removes the contacted node from its cluster, after which the node exits. Nothing may still
-// be running on the node. Leave is idempotent.
+// be running on the node, and its handover must complete; see HandOver. Leave is idempotent.
 func (c *Client) Leave(ctx context.Context) error {
-	return c.do(ctx, call{method: http.MethodPost, path: "/api/cluster/leave"})
+	_, err := c.LeaveCluster(ctx, false)
+	return err
 }
 
 // Reach makes the contacted node probe the ports of all other nodes.
@@ -114,13 +114,11 @@ func (c *Client) Resume(ctx context.Context, node string) error {
 }
 
 // RemoveNode permanently removes a node from the cluster. off is the user's confirmation that the
-// machine is powered off; without it, a node that may still run experiments is not removed.
+// machine is powered off; without it, a node that may still run experiments is not removed. The
+// handover of a reachable node must complete; see HandOver.
 func (c *Client) RemoveNode(ctx context.Context, node string, off bool) error {
-	q := url.Values{}
-	if off {
-		q.Set("off", "true")
-	}
-	return c.do(ctx, call{method: http.MethodDelete, path: nodePath(node, ""), query: q})
+	_, err := c.RemoveMachine(ctx, node, api.Departure{Off: off})
+	return err
 }
 
 func nodePath(node, what string) string { return "/api/devices/" + segment(node) + what }

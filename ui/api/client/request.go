@@ -237,8 +237,16 @@ func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) err
 	var refusal *api.Error
 	switch {
 	case unsure:
-		e := api.NewOutcomeUnknown(q.key, message.New("api.outcome_unconfirmed", "error", err))
-		e.Hint, e.RetryAfter = e.Codes.Say("hint", message.New("api.repeat_with_flag", "key", q.key)), 0
+		var cause any = err
+		if errors.As(err, &refusal) && refusal.Codes.Of("detail", refusal.Detail).Code() == "api.unchanged" {
+			cause = refusal.Codes.Of("detail", refusal.Detail).Recode("api.last_refusal", "reason") // an earlier try may have changed something
+		}
+		hint := message.New("api.check_and_repeat")
+		if _, submits := q.out.(*api.Added); submits { // only their commands have --key
+			hint = message.New("api.repeat_with_flag", "key", q.key)
+		}
+		e := api.NewOutcomeUnknown(q.key, message.New("api.outcome_unconfirmed", "error", cause))
+		e.Hint, e.RetryAfter = e.Codes.Say("hint", hint), 0
 		return e
 	case errors.As(err, &refusal):
 		return err

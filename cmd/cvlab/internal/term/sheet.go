@@ -4,7 +4,8 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
-	"strings"
+
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Sheet writes rows as CSV, for spreadsheets and programs.
@@ -13,7 +14,7 @@ type Sheet struct{ out *csv.Writer }
 // NewSheet returns a Sheet that writes to w.
 func NewSheet(w io.Writer) Sheet { return Sheet{csv.NewWriter(w)} }
 
-// Row writes cells verbatim. User-supplied text must go through AsText.
+// Row writes cells verbatim. User-supplied text must go through api.SpreadsheetText.
 func (s Sheet) Row(cells ...string) {
 	_ = s.out.Write(cells) // flush reports the error
 }
@@ -22,7 +23,7 @@ func (s Sheet) Row(cells ...string) {
 func (s Sheet) Texts(cells ...string) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		row[i] = AsText(c)
+		row[i] = api.SpreadsheetText(c)
 	}
 	s.Row(row...)
 }
@@ -34,13 +35,4 @@ func (s Sheet) Flush() error {
 		return fmt.Errorf("print: %w", err)
 	}
 	return nil
-}
-
-// AsText prevents a spreadsheet from interpreting user text as a formula, like csv in
-// ui/src/charts/save.ts.
-func AsText(s string) string {
-	if s != "" && strings.ContainsRune("=+-@\t\r", rune(s[0])) {
-		return "'" + s
-	}
-	return s
 }

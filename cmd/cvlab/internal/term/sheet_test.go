@@ -3,6 +3,8 @@ package term
 import (
 	"bytes"
 	"testing"
+
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // User-supplied text stays text in a spreadsheet, and numbers stay numbers.
@@ -10,7 +12,7 @@ func TestSheet(t *testing.T) {
 	var b bytes.Buffer
 	s := NewSheet(&b)
 	s.Texts("=1+1", "@a", "-x", "a,b", "ok")
-	s.Row("-0.5", AsText("+ana"))
+	s.Row("-0.5", api.SpreadsheetText("+ana"))
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}

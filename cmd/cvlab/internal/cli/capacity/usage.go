@@ -143,7 +143,7 @@ func usageCSV(ios *term.IO, answer api.UsageAnswer, daily bool) error {
 		if r.IdleGPUSeconds != nil {
 			idle = plainNumber(*r.IdleGPUSeconds)
 		}
-		out.Row(cmp.Or(r.Day, r.Month), term.AsText(r.User), term.AsText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
+		out.Row(cmp.Or(r.Day, r.Month), api.SpreadsheetText(r.User), api.SpreadsheetText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
 			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10))
 	}
 	return out.Flush()

@@ -110,40 +110,16 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	return nil
 }
 
-// metricsCSV prints a row for each step that any series has, and further rows for repeated steps.
 func metricsCSV(ios *term.IO, m api.Metrics) error {
-	header := []string{"step"}
-	left := make([][]int, len(m.Series)) // indexes of the values to print, by step
-	for i, s := range m.Series {
-		header = append(header, s.Key)
+	for _, s := range m.Series {
 		if s.Min != nil {
 			fmt.Fprintf(ios.Stderr, "%s has %d values; downsampled to %d (the last of each interval). Upgrade the server to export all of them.\n", term.Plain(s.Key), s.Count, len(s.Values))
 		}
-		for j := range s.Steps {
-			left[i] = append(left[i], j)
-		}
-		slices.SortStableFunc(left[i], func(a, b int) int { return cmp.Compare(s.Steps[a], s.Steps[b]) })
 	}
-	out := term.NewSheet(ios.Stdout)
-	out.Texts(header...)
-	row := make([]string, len(header))
-	for slices.ContainsFunc(left, func(list []int) bool { return len(list) > 0 }) {
-		step := api.Number(math.Inf(1))
-		for i, list := range left {
-			if len(list) > 0 {
-				step = min(step, m.Series[i].Steps[list[0]])
-			}
-		}
-		clear(row)
-		row[0] = exact(step)
-		for i, list := range left {
-			if len(list) > 0 && cmp.Compare(m.Series[i].Steps[list[0]], step) == 0 {
-				row[i+1], left[i] = cmp.Or(exact(m.Series[i].Values[list[0]]), "nan"), list[1:]
-			}
-		}
-		out.Row(row...)
+	if err := m.WriteCSV(ios.Stdout); err != nil {
+		return fmt.Errorf("print: %w", err)
 	}
-	return out.Flush()
+	return nil
 }
 
 // bestValue returns the best value of a series and its step, if the name implies a direction.
@@ -157,13 +133,6 @@ func bestValue(s api.MetricSeries) (value, step string) {
 		return "-", "-"
 	}
 	return display.Number(v), display.Number(at)
-}
-
-func exact(n api.Number) string {
-	if math.IsNaN(float64(n)) {
-		return ""
-	}
-	return strconv.FormatFloat(float64(n), 'g', -1, 64)
 }
 
 // last is the newest value of a series, for people.
