@@ -34,6 +34,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -57,8 +58,12 @@ type Options struct {
 	Copies int
 	// Rate is how many bytes a second are sent at most; 0 means as many as there are to send.
 	Rate int64
-	// Size is how much the copies of others' files may take here, in bytes; 0 means a fifth of the disk.
+	// Size is how much the copies of others' files may take here, in bytes; 0 means no limit.
 	Size int64
+	// Budget is the node's disk budget. If it is nil, the archive may fill the disk.
+	Budget *diskbudget.Budget
+	// Lend releases a portion of the node's disk reserve for freeing space. It may be nil.
+	Lend func() bool
 	// Code returns the trees that experiments need. The others may be evicted, unless the list is
 	// incomplete because the replica lags. If Code is nil, all are needed.
 	Code func() (needed map[Digest]bool, complete bool)
@@ -118,7 +123,7 @@ func (a *Archive) Warnings() []string {
 	if a.space.Room()[plan.Essential] > 0 {
 		return a.asides
 	}
-	return append(slices.Clone(a.asides), "the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space")
+	return append(slices.Clone(a.asides), replicate.FullWarning)
 }
 
 func open(o Options) (*Archive, error) {
@@ -127,6 +132,8 @@ func open(o Options) (*Archive, error) {
 		return nil, err
 	}
 	a := &Archive{store: s}
+	s.Lend = o.Lend
+	budget := cmp.Or(o.Budget, diskbudget.New(o.Dir, func(int64) int64 { return 0 })).For(o.Dir)
 	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier}
 	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Logger: o.Logger})
 	if err != nil {
@@ -136,7 +143,7 @@ func open(o Options) (*Archive, error) {
 	a.topo = peer.NewTopology(o.Self, o.Cluster, o.Copies, patience, &a.bulk)
 	out := &transfer.Transport{Pool: a.topo.Pool, Limit: &wire.Limiter{Rate: o.Rate}, Store: s}
 	a.trees = &code.Trees{Dir: filepath.Join(o.Dir, "trees"), Needed: o.Code, Store: s, Topo: a.topo, Transport: out, Logger: o.Logger}
-	a.space = &catalog.Space{Catalog: a.catalog, Budget: o.Size, Trees: a.trees.Keep}
+	a.space = &catalog.Space{Catalog: a.catalog, Budget: budget, Limit: o.Size, Trees: a.trees.Keep}
 	surveyor := &survey.Surveyor{Topo: a.topo, Catalog: a.catalog, Space: a.space}
 	archiver := capture.New(capture.Config{
 		Catalog: a.catalog, Space: a.space, Job: o.job, Observe: o.Observe, Logger: o.Logger,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/code"
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
@@ -23,6 +24,7 @@ type (
 	Cluster        = peer.Cluster
 	Peer           = peer.Peer
 	Digest         = store.Digest
+	Exposed        = catalog.Exposed
 	TreeFile       = code.TreeFile
 	Job            = capture.Job
 	JobState       = capture.State

@@ -48,6 +48,9 @@ const Output = Records + "/out.log"
 // OutputTimes is the path of the file that records when the output was written. Listings omit it.
 const OutputTimes = Records + "/out.times"
 
+// Packages is the path of the list of Python packages with which the run started. Listings omit it.
+const Packages = Records + "/packages.txt"
+
 // File is one file of a run.
 type File struct {
 	Path     string    `json:"path"` // slash-separated; in the run directory or Records

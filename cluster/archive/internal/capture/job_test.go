@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -51,7 +52,7 @@ func withJob(t *testing.T, do func(*fakeJob)) {
 			Status: func(runs.Ref) plan.Status { return plan.Status{Needed: true} },
 		})
 		j.must(err)
-		j.archiver = New(Config{Catalog: c, Space: &catalog.Space{Catalog: c}, Job: j.state, Taken: j.record, Logger: logger})
+		j.archiver = New(Config{Catalog: c, Space: &catalog.Space{Catalog: c, Budget: diskbudget.New(c.Dir, func(int64) int64 { return 0 })}, Job: j.state, Taken: j.record, Logger: logger})
 		var watching sync.WaitGroup
 		defer watching.Wait()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -68,6 +68,7 @@ type Catalog struct {
 	index   map[uint64][]Summary // by experiment
 	tailed  map[string]bool      // directories that may have tails
 	extra   map[uint64]plan.Room // see SetExtra
+	placed  map[uint64]placement // see Surveying
 	loaded  map[Scope]*Holdings
 	corrupt map[uint64]bool // stamps of the files in run directories that differ from their digest
 }
@@ -76,7 +77,7 @@ type Catalog struct {
 func Open(cfg Config) (*Catalog, error) {
 	c := &Catalog{
 		Config: cfg, opened: time.Now(), index: map[uint64][]Summary{}, tailed: map[string]bool{},
-		extra: map[uint64]plan.Room{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{},
+		extra: map[uint64]plan.Room{}, placed: map[uint64]placement{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{},
 	}
 	if err := c.makeDirs(); err != nil {
 		return nil, err
@@ -244,7 +245,7 @@ func (c *Catalog) Update(experiment uint64, obsolete []snapshot.ID, release map[
 				s.Entries[i].Dropped = e.Content.Size > 0 && !retained[e.Content]
 			}
 			if !slices.Equal(s.Entries, old.Entries) {
-				if err := c.write(slot, s, true); err != nil {
+				if err := c.Store.WithReserve(func() error { return c.write(slot, s, true) }); err != nil {
 					return err
 				}
 				after[slot] = s

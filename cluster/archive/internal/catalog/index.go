@@ -18,6 +18,8 @@ type Summary struct {
 	// Rev and Ended are those of the best snapshot.
 	Rev   int64
 	Ended bool
+	// Own is the result of Catalog.Owns.
+	Own bool
 	// version changes with the snapshots and with the content that they retain.
 	version uint64
 	// packed is how many bytes the snapshots retain in the store, by plan.Grade.
@@ -53,7 +55,7 @@ func (c *Catalog) buildIndex(list []runs.Ref) {
 // gone.
 func (c *Catalog) changed(run runs.Ref, before, after stored) {
 	best := snapshot.Best(slices.Collect(maps.Values(after)), run, snapshot.Final, snapshot.Quiet, snapshot.Loose)
-	sum := Summary{Run: run, Rev: best.Rev, Ended: best.Ended, version: 1}
+	sum := Summary{Run: run, Rev: best.Rev, Ended: best.Ended, Own: c.Owns(run), version: 1}
 	seen := map[store.Content]bool{}
 	for _, s := range after {
 		sum.version += uint64(s.Rev)
@@ -80,7 +82,9 @@ func (c *Catalog) changed(run runs.Ref, before, after stored) {
 	if after != nil {
 		list = append(list, sum)
 	}
+	c.outdate(run.Experiment)
 	if c.index[run.Experiment] = list; len(list) == 0 {
+		delete(c.placed, run.Experiment)
 		delete(c.index, run.Experiment)
 		delete(c.extra, run.Experiment)
 	}

@@ -16,6 +16,13 @@ func (l *Locks) TryVouch(experiment uint64) (unlock func(), ok bool) { return l.
 // TryDrop takes the exclusive lock of an experiment.
 func (l *Locks) TryDrop(experiment uint64) (unlock func(), ok bool) { return l.try(experiment, -1) }
 
+// vouching reports whether another machine may be about to drop its copies of an experiment.
+func (l *Locks) vouching(experiment uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.holders[experiment] > 0
+}
+
 func (l *Locks) try(experiment uint64, delta int) (unlock func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -3,25 +3,25 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"errors"
+	"math"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
 // MeasureEvery is how long a measurement of the disk is used.
 const MeasureEvery = 2 * time.Second
 
-// Space accounts for the disk space of the archive. It is safe for concurrent use.
+// Space applies the node's disk budget to the tiers of the archive. It is safe for concurrent use.
 type Space struct {
 	Catalog *Catalog
-	// Budget is the size limit in bytes; 0 means a fifth of the disk.
-	Budget int64
+	Budget  *diskbudget.Budget
+	// Limit is the size limit in bytes; 0 means none.
+	Limit int64
 	// Trees calls keep for the content of all code trees.
 	Trees func(keep func(store.Content) error) error
 
@@ -29,9 +29,17 @@ type Space struct {
 	measured time.Time
 	room     plan.Room
 	used     int64
-	excess   int64
+	excess   plan.Room
 	// exhausted is until when each tier cannot gain room at the expense of lower ones.
 	exhausted [plan.Tiers]time.Time
+}
+
+// Used returns the size of the archive in bytes.
+func (sp *Space) Used() int64 {
+	sp.Room()
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	return sp.used
 }
 
 // Room returns how many more bytes of each tier the archive accepts.
@@ -57,13 +65,13 @@ func (sp *Space) Take(bytes int64, tier plan.Tier) bool {
 	return true
 }
 
-// Measure returns by how many bytes the archive exceeds its limit, and whether pruning is
+// Measure returns how many bytes each tier and those below it must give up, and whether pruning is
 // worthwhile.
-func (sp *Space) Measure() (excess int64, prune bool) {
+func (sp *Space) Measure() (excess plan.Room, prune bool) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	sp.measure()
-	return sp.excess, sp.Catalog.garbage.Load() > min(max(1<<20, sp.used/20), max(0, sp.room[plan.Extra]))
+	return sp.excess, sp.Catalog.garbage.Load() > min(max(1<<20, sp.used/20), max(0, sp.room[plan.Bulk]))
 }
 
 // Exhausted records that evicting the tiers below one has not freed enough. Until the given time
@@ -74,41 +82,55 @@ func (sp *Space) Exhausted(tier plan.Tier, until time.Time) {
 	sp.exhausted[tier], sp.measured = until, time.Time{}
 }
 
-// measure updates the room. A twentieth of the disk stays free, and a twentieth of the limit is
-// reserved for essential content. Each tier may also take the space of those below it.
+// vacant returns how many more bytes of a tier fit without evicting anything from the archive.
+func (sp *Space) vacant(tier plan.Tier) int64 {
+	var free int64
+	switch b := sp.Budget; tier {
+	case plan.Extra:
+		free = b.Room(diskbudget.Spare)
+	case plan.Essential:
+		free = b.Room(diskbudget.Record) + b.Offered(diskbudget.Cache)
+	default:
+		free = b.Room(diskbudget.Copy) + b.Offered(diskbudget.Cache)
+	}
+	return min(free, cmp.Or(sp.Limit, math.MaxInt64)-sp.used)
+}
+
+// measure updates the room, and the offer to the budget. Large files leave a twentieth of the
+// archive's space, so that they are not evicted right away. Each tier may also take the space of
+// those below it, as far as the disk stays above its floor.
 func (sp *Space) measure() {
 	c := sp.Catalog
-	var disk unix.Statfs_t
 	used, err := c.Store.Size()
-	if err = errors.Join(err, unix.Statfs(c.Dir, &disk)); err != nil {
+	if err != nil {
 		c.Logger.Warn("could not measure the archive's disk usage", "error", err)
 		return
 	}
-	used += c.tailBytes()
-	size, free := int64(disk.Blocks)*disk.Bsize, int64(disk.Bavail)*disk.Bsize
-	floor := min(size/20, 20<<30)
-	limit := min(cmp.Or(sp.Budget, size/5), used+free-floor)
-	sp.measured, sp.used, sp.excess = time.Now(), used, used-limit
-
-	var packed plan.Room
-	if used > limit/4 {
+	sp.measured, sp.used = time.Now(), used+c.tailBytes()
+	packed := plan.Room{plan.Important: used} // an estimate, while there is plenty of room
+	if sp.vacant(plan.Extra) < 3*sp.used {
+		packed = plan.Room{}
 		for _, experiment := range c.Experiments() {
 			for tier, bytes := range c.Packed(experiment) {
 				packed[tier] += bytes
 			}
 		}
 	}
+	var evictable plan.Room // below each tier
 	lower := int64(0)
 	for tier := range plan.Tiers {
-		room := limit - used
-		if tier < plan.Essential {
-			room -= max(0, min(limit/20, 1<<30))
+		room := sp.vacant(tier)
+		if sp.excess[tier] = -room; tier < plan.Essential {
+			room -= max(0, min((sp.used+room)/20, 1<<30))
 		}
 		if time.Now().After(sp.exhausted[tier]) {
-			room = min(room+min(lower, used), free-floor/2)
+			evictable[tier] = min(lower, sp.used)
 		}
-		sp.room[tier], lower = room, lower+packed[tier]
+		sp.room[tier], lower = min(room+evictable[tier], sp.Budget.Room(diskbudget.Run)), lower+packed[tier]
 	}
+	sp.excess[plan.Extra] = max(sp.excess[plan.Bulk], min(sp.excess[plan.Extra], packed[plan.Extra]))
+	sp.Budget.Offer(diskbudget.Spare, evictable[plan.Bulk])
+	sp.Budget.Offer(diskbudget.Copy, max(0, evictable[plan.Essential]-evictable[plan.Bulk]))
 }
 
 // Wasted records that content was stored which no snapshot will refer to.

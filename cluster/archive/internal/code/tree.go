@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
@@ -47,6 +49,17 @@ type Trees struct {
 	Topo      *peer.Topology
 	Transport *transfer.Transport
 	Logger    *slog.Logger
+
+	// elsewhere maps a tree to another machine that was seen to have it. Needed trees are never
+	// evicted.
+	elsewhere sync.Map
+	// opened is the listing that OpenTree read last, for readers of one file after another.
+	opened atomic.Pointer[listing]
+}
+
+type listing struct {
+	digest  store.Digest
+	entries []store.Entry
 }
 
 // Save implements Archive.Save.
@@ -127,10 +140,16 @@ func (ts *Trees) keepTree(data []byte) (store.Digest, error) {
 
 // OpenTree implements Archive.OpenTree.
 func (ts *Trees) OpenTree(ctx context.Context, d store.Digest, name string) (*runs.Reader, error) {
-	entries, err := ts.tree(ctx, d)
-	if err != nil {
-		return nil, err
+	last := ts.opened.Load()
+	if last == nil || last.digest != d || !ts.Has(d) {
+		entries, err := ts.tree(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		last = &listing{d, entries}
+		ts.opened.Store(last)
 	}
+	entries := last.entries
 	i, ok := slices.BinarySearchFunc(entries, name, func(e store.Entry, name string) int { return strings.Compare(e.Path, name) })
 	if !ok || entries[i].Link != "" {
 		return nil, fmt.Errorf("open %.200q of tree %s: %w", name, d, fs.ErrNotExist)

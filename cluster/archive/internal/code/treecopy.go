@@ -80,6 +80,45 @@ func (ts *Trees) passTree(ctx context.Context, d store.Digest, node string) erro
 	})
 }
 
+// OnlyHere returns the needed trees that none of the other machines in safe has. With recheck, it
+// relies on no earlier response.
+func (ts *Trees) OnlyHere(ctx context.Context, safe map[string]bool, recheck bool) ([]store.Digest, error) {
+	only, err := ts.List()
+	copied := func(d store.Digest) bool {
+		node, seen := ts.elsewhere.Load(d)
+		return seen && safe[node.(string)]
+	}
+	if recheck {
+		ts.elsewhere.Clear()
+	}
+	for node := range safe {
+		if only = slices.DeleteFunc(only, copied); node == ts.Topo.Self || len(only) == 0 {
+			continue
+		}
+		reply, _ := ts.Topo.Pool.Ask(ctx, node, peer.Request{Ask: peer.AskHas, Digests: only}) // no response is no copy
+		for i, has := range reply.Has[:min(len(reply.Has), len(only))] {
+			if has {
+				ts.elsewhere.Store(only[i], node)
+			}
+		}
+	}
+	if only = slices.DeleteFunc(only, copied); len(only) > 0 && ts.Needed != nil {
+		needed, _ := ts.Needed()
+		only = slices.DeleteFunc(only, func(d store.Digest) bool { return !needed[d] })
+	}
+	return only, err
+}
+
+// SendTo copies a tree to one of some machines.
+func (ts *Trees) SendTo(ctx context.Context, d store.Digest, nodes map[string]bool) error {
+	return ts.Topo.WithOther(ctx, d, nil, func(ctx context.Context, d store.Digest, node string) error {
+		if !nodes[node] {
+			return peer.ErrAway
+		}
+		return ts.passTree(ctx, d, node)
+	})
+}
+
 // Spread implements Archive.Spread.
 func (ts *Trees) Spread(ctx context.Context, d store.Digest) error {
 	return ts.Topo.WithOther(ctx, d, nil, ts.passTree)

@@ -58,13 +58,15 @@ const (
 
 // connect opens a connection of one's own.
 func (p *Pool) connect(ctx context.Context, node string) (*Link, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialPatience)
+	limited, cancel := context.WithTimeout(ctx, dialPatience)
 	defer cancel()
-	conn, err := p.dial(ctx, node)
+	conn, err := p.dial(limited, node)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
-		p.down[node] = time.Now()
+		if ctx.Err() == nil { // an impatient caller says nothing about the machine
+			p.down[node] = time.Now()
+		}
 		return nil, fmt.Errorf("connect to the archive of node %s: %w", node, err)
 	}
 	delete(p.down, node)

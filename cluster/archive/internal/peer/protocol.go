@@ -101,10 +101,11 @@ type Response struct {
 	NoTails bool `json:"no_tails,omitempty"`
 
 	// The following fields are those of plan.Machine.
-	Room  plan.Room     `json:"room,omitzero"`
-	Knows []snapshot.ID `json:"knows,omitempty"`
-	Owns  []runs.Ref    `json:"owns,omitempty"`
-	Holds []plan.Hold   `json:"holds,omitempty"`
+	Room    plan.Room     `json:"room,omitzero"`
+	Knows   []snapshot.ID `json:"knows,omitempty"`
+	Owns    []runs.Ref    `json:"owns,omitempty"`
+	Holds   []plan.Hold   `json:"holds,omitempty"`
+	Leaving bool          `json:"leaving,omitempty"`
 
 	Versions []uint64 `json:"versions,omitempty"`
 }

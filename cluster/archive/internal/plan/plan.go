@@ -76,13 +76,20 @@ func Decide(in Input) Plan {
 	current, items := in.wanted()
 	p := planner{Input: in, self: in.Machine(in.Self), room: map[*Machine]Room{}, sends: map[route][]store.Content{}}
 	for _, m := range in.Machines {
-		p.room[m] = m.Room
+		if !m.Leaving {
+			p.room[m] = m.Room
+		}
+	}
+	if p.self.Leaving { // the first copy of everything comes before second ones
+		p.Copies = 1
 	}
 	targets := make([][]*Machine, len(items))
 	for i, it := range items {
 		targets[i] = p.place(it)
 	}
-	p.orderSends(current)
+	if p.orderSends(current); p.self.Leaving {
+		return p.Plan // it needs no space, and its copies may still be the last ones
+	}
 	for i, it := range slices.Backward(items) {
 		if d := p.drop(it, targets[i]); d.From != 0 {
 			p.Drops = append(p.Drops, d)
@@ -125,8 +132,11 @@ func (p *planner) place(it *item) (targets []*Machine) {
 	order := slices.Clone(p.Machines)
 	slices.SortStableFunc(order, func(a, b *Machine) int { return cmp.Compare(it.affinity(b), it.affinity(a)) })
 	for _, m := range order {
+		if p.self.Leaving && m.Leaving {
+			continue
+		}
 		if hold := m.Holds[it.Content]; !hold.Counts() || it.left != nil && hold.OnlyLive() {
-			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it, it.tierAfter(len(targets))) {
+			if onlySource := hold.Counts() && holders == 1; onlySource || !p.reserve(m, it, p.tierOfCopy(it, len(targets))) {
 				continue
 			}
 			p.Pending = true
@@ -146,6 +156,15 @@ func (p *planner) place(it *item) (targets []*Machine) {
 	tier := it.tierAfter(len(targets))
 	p.Short[tier] = min(it.Size, cmp.Or(p.Short[tier], it.Size))
 	return targets
+}
+
+// tierOfCopy is tierAfter, except that the last copies on a leaving machine may displace second
+// copies of other files.
+func (p *planner) tierOfCopy(it *item, copies int) Tier {
+	if p.self.Leaving {
+		return max(it.tier, Important)
+	}
+	return it.tierAfter(copies)
 }
 
 // tierAfter returns the tier of the copy that follows some others.
@@ -207,10 +226,10 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 		p.Current = append(p.Current, s.ID())
 		others := 0
 		for _, m := range p.Machines {
-			if m != p.Owner(s.Run) {
+			if m != p.Owner(s.Run) && !m.Leaving {
 				others++
 			}
-			involved := others < p.Copies || len(m.Knows) > 0
+			involved := others < max(p.Copies, redundant) && !m.Leaving || len(m.Knows) > 0
 			if involved && m != p.self && !slices.Contains(m.Knows, s.ID()) && accepts(m, s) && p.maySend(s) {
 				r := route{m, s, false}
 				p.sends[r] = slices.Clip(p.sends[r])
@@ -260,7 +279,7 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 // witnesses returns the other machines, among some, that can verify and lock a copy of an item.
 func (p *planner) witnesses(it *item, among []*Machine) (ids []string) {
 	for _, m := range among {
-		if m != p.self && !m.Old && m.Holds[it.Content].Counts() {
+		if m != p.self && !m.Old && !m.Leaving && m.Holds[it.Content].Counts() {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -43,6 +43,8 @@ type Machine struct {
 	Holds map[store.Content]Hold
 	// Old is set for a binary that cannot verify and lock its copies.
 	Old bool
+	// Leaving is set while it hands over its content. It gets no copies, and is no witness.
+	Leaving bool
 }
 
 // View is what some machines have of one experiment.

@@ -88,12 +88,21 @@ func (rd *Reader) explain(ctx context.Context, run runs.Ref, path string, cause 
 	switch {
 	case errors.Is(err, runs.ErrLost):
 		return err
-	case err != nil || !all.Everyone || slices.ContainsFunc(all.Listing.Files, named):
+	case err != nil || !all.Everyone && !rd.isDefinitive(run, all) || slices.ContainsFunc(all.Listing.Files, named):
 		return cause
 	case slices.ContainsFunc(all.Listing.Absent, named), path == runs.Output:
 		return runs.ErrLost
 	}
 	return fs.ErrNotExist
+}
+
+// isDefinitive reports whether a listing is that of a whole final copy, and the run's machine has left
+// the cluster. The other machines were then not asked, because they cannot know more.
+func (rd *Reader) isDefinitive(run runs.Ref, all Merged) bool {
+	if !all.Ended || all.Listing == nil || len(all.Listing.Absent) > 0 || run.Node == rd.Topo.Self || rd.Topo.Cluster == nil {
+		return false
+	}
+	return !slices.ContainsFunc(rd.Topo.Cluster.Peers(), func(p peer.Peer) bool { return p.ID == run.Node })
 }
 
 // Limits of one question about a file's bytes.

@@ -13,58 +13,62 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
-// keepSpace prunes the store, and evicts copies while the archive exceeds its limit.
+// FullWarning tells administrators that the archive accepts nothing.
+const FullWarning = "the archive is full, so files from other machines are not replicated here; see cvlab storage, and free disk space or increase --archive-size"
+
+// keepSpace prunes the store, and evicts copies while the archive exceeds its budget.
 func (s *Service) keepSpace(ctx context.Context) error {
-	warned := false
+	var before plan.Room
 	for ctx.Err() == nil {
 		begun := time.Now()
-		full, err := s.makeRoom(ctx, warned)
+		excess, err := s.makeRoom(ctx, before[plan.Bulk] > 0)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, peer.ErrBusy) {
 			s.Logger.Warn("could not free space in the archive", "error", err)
 		}
-		if full && !warned {
-			s.Logger.Warn("the archive is full, so files from other machines are not replicated here; increase --archive-size or free disk space")
+		if excess[plan.Essential] > 0 && before[plan.Essential] <= 0 {
+			s.Logger.Warn(FullWarning)
 		}
-		warned = full
+		before = excess
 		pause := max(catalog.MeasureEvery, min(5*time.Since(begun), time.Minute))
 		if errors.Is(err, peer.ErrBusy) {
 			pause = rand.N(pause) // another machine evicts the same experiment
 		}
-		_ = backoff.Sleep(ctx, pause)
+		s.Space.Budget.Await(ctx, pause)
 	}
 	return nil
 }
 
 // makeRoom frees garbage first, then unneeded code, then surplus copies, and then one tier after
-// the other. It reports whether the archive is still over its limit.
-func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err error) {
+// the other. It returns the excess that nothing could free.
+func (s *Service) makeRoom(ctx context.Context, wasOver bool) (excess plan.Room, err error) {
 	if err := s.Catalog.Recreate(); err != nil {
-		return false, err
+		return excess, err
 	}
 	excess, prune := s.Space.Measure()
-	if excess > 0 {
+	if excess[plan.Bulk] > 0 {
 		var trees int
 		trees, err = s.Trees.Evict()
-		prune = prune || trees > 0 || !wasFull
+		prune = prune || trees > 0 || !wasOver
 	}
-	for below := plan.Extra; ctx.Err() == nil; {
+	for below := plan.Extra; ctx.Err() == nil && below <= plan.Tiers; {
 		if prune {
 			if perr := s.Space.Prune(ctx); perr != nil {
-				return excess > 0, perr // evicting more would free nothing either
+				return excess, perr // evicting more would free nothing either
 			}
 			excess, _ = s.Space.Measure()
 		}
-		if excess <= 0 || below > plan.Tiers {
+		over := excess[max(below-1, plan.Extra)]
+		if over <= 0 {
 			break
 		}
-		freed, eerr := s.evict(ctx, plan.Eviction{Bytes: excess, Below: below})
+		freed, eerr := s.evict(ctx, plan.Eviction{Bytes: over, Below: below})
 		switch prune = freed > 0; {
 		case prune:
 			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
 			below = plan.Extra                           // more witnesses may be reachable by now
 			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the transfers that have pinned them end
 		case eerr != nil:
-			return false, eerr // try again before more valuable copies go
+			return plan.Room{}, eerr // try again before more valuable copies go
 		default:
 			if below < plan.Tiers {
 				s.Space.Exhausted(below, time.Now().Add(s.Patience/6))
@@ -72,7 +76,7 @@ func (s *Service) makeRoom(ctx context.Context, wasFull bool) (full bool, err er
 			below++
 		}
 	}
-	return excess > 0, err
+	return excess, err
 }
 
 // evict drops copies of the oldest experiments, and returns their size. It fails only with

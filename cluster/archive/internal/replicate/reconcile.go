@@ -118,8 +118,10 @@ func (rc *Reconciler) hold(h *catalog.Holdings) (release func()) {
 	}
 }
 
-// decide asks the machines that usually suffice, and all of them if those lack room or content.
+// decide asks the machines that usually suffice, and all of them if those lack room or content. It
+// records in the catalog what it has found.
 func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan.Plan, err error) {
+	record := rc.Catalog.Surveying(t.scope.Experiment)
 	_, awake := rc.Topo.Machines()
 	usual := slices.Concat(t.holders, rc.Topo.Keepers(t.scope.Experiment), []string{rc.Topo.Self})
 	for _, sum := range rc.Catalog.Runs(t.scope.Experiment) {
@@ -143,7 +145,27 @@ func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan
 			break
 		}
 	}
+	if t.scope.Run == (runs.Ref{}) {
+		record(rc.groups(in, t.scope.Experiment), slices.Max(p.Short[plan.Bulk:]) > 0)
+	}
 	return in, p, nil
+}
+
+// groups returns where the parts of an experiment are.
+func (rc *Reconciler) groups(in plan.Input, experiment uint64) []plan.Group {
+	var known []runs.Ref
+	for _, sum := range rc.Catalog.Runs(experiment) {
+		if !rc.Topo.Deleted(sum.Run) {
+			known = append(known, sum.Run)
+		}
+	}
+	var absent []string
+	for _, p := range rc.Topo.Cluster.Peers() {
+		if in.Machine(p.ID) == nil {
+			absent = append(absent, p.ID)
+		}
+	}
+	return plan.Groups(in, known, absent)
 }
 
 // learn stores the snapshots of ended runs that only other machines had, and ends the runs whose

@@ -104,7 +104,7 @@ func (s *Service) fingerprint(r round, i int, short plan.Room) store.Digest {
 			text = fmt.Append(text, node, reply.Versions[i])
 		}
 		for tier, size := range short {
-			if size > 0 && (!ok || reply.Room[tier] >= size) {
+			if size > 0 && (!ok || !reply.Leaving && reply.Room[tier] >= size) {
 				text = fmt.Append(text, node, tier)
 			}
 		}
@@ -132,7 +132,7 @@ func (s *Service) waits(r round, experiment uint64) bool {
 func (s *Service) repairTrees(ctx context.Context, r round) {
 	candidates := slices.DeleteFunc(slices.Clone(r.present), func(node string) bool {
 		reply, ok := r.replies[node]
-		return ok && reply.Room[plan.Essential] <= 0
+		return ok && (reply.Leaving || reply.Room[plan.Essential] <= 0)
 	})
 	for _, node := range r.awake {
 		if node == s.Topo.Self {

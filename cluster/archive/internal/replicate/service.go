@@ -3,6 +3,7 @@ package replicate
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,8 @@ type Service struct {
 	Trees *code.Trees
 	// Patience is how long a machine may be away before its copies are made again.
 	Patience time.Duration
+
+	checked atomic.Uint64 // the log index up to which Unchecked has registered runs
 }
 
 // Run blocks until ctx ends.

@@ -86,7 +86,7 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 		}
 		w := Walker{Dir: d, Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
 			first, _, _ := strings.Cut(name, "/")
-			if why != nil || strings.HasPrefix(name, runs.InputsFile) || skip(name) || place.records && (!isRecord(first) || name == path.Base(runs.OutputTimes)) {
+			if why != nil || strings.HasPrefix(name, runs.InputsFile) || skip(name) || place.records && (!isRecord(first) || isUnlisted(name)) {
 				return nil
 			}
 			id := StampOf(info)
@@ -116,7 +116,12 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 // isRecord reports whether the named file in an attempt's record directory is archived with the
 // attempt's own files.
 func isRecord(name string) bool {
-	return name == path.Base(runs.Output) || name == path.Base(runs.OutputTimes) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, KeptMark)
+	return name == path.Base(runs.Output) || isUnlisted(name) || strings.HasPrefix(name, "checkpoint-") && strings.HasSuffix(name, ".json") || strings.HasPrefix(name, KeptMark)
+}
+
+// isUnlisted reports whether a record is neither shown to users nor counted in a run's size.
+func isUnlisted(name string) bool {
+	return name == path.Base(runs.OutputTimes) || name == path.Base(runs.Packages)
 }
 
 func describe(path string, id Stamp) runs.File {

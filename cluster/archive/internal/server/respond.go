@@ -160,7 +160,11 @@ func (s *session) vouch(ctx context.Context, q peer.Request, contents []store.Co
 	if !ok {
 		return nil, peer.ErrBusy
 	}
-	s.unlocks = append(s.unlocks, unlock)
+	s.srv.Catalog.Outdate(q.Experiment)
+	s.unlocks = append(s.unlocks, func() { s.srv.Catalog.Outdate(q.Experiment) }, unlock)
+	if s.srv.Leaving.Load() { // after Outdate, so that a handover that has just begun waits
+		return nil, nil
+	}
 	return s.srv.Catalog.Vouch(ctx, q.Experiment, q.Snapshots, contents)
 }
 

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"syscall"
 )
 
 // filter is a Bloom filter: it never forgets a digest, and takes one in a hundred others for known.
@@ -44,11 +46,15 @@ func (f *filter) has(d Digest) bool {
 func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) error) (int64, error) {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()
-	s.mu.Lock()
-	err := s.sealLocked()
-	live, end := newFilter(s.index.entries), s.next
-	s.keepLate = true
-	s.mu.Unlock()
+	var live *filter
+	var end uint32
+	err := s.WithReserve(func() error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		err := s.sealLocked()
+		live, end, s.keepLate = newFilter(s.index.entries), s.next, true
+		return err
+	})
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -82,26 +88,45 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 	if err != nil {
 		return 0, err
 	}
-	// Each pack goes before the next is rewritten, because the disk may be nearly full.
+	// The disk may be nearly full, so unused packs go first, and each of the others goes before the
+	// next is rewritten.
 	var failed error
-	for _, n := range packs {
-		if n >= end || ctx.Err() != nil {
-			break
-		}
-		moved, err := s.thin(n, live)
-		if moved {
-			if err = s.Sync(); err == nil { // what was moved is durable before its old place goes
-				err = s.removePack(n)
+	for _, tenths := range []int64{0, 9} {
+		packs = slices.DeleteFunc(packs, func(n uint32) (gone bool) {
+			if n >= end || ctx.Err() != nil {
+				return true
 			}
-		}
-		failed = cmp.Or(failed, err)
+			failed = cmp.Or(failed, s.WithReserve(func() (err error) {
+				if gone, err = s.thin(n, live, tenths); !gone {
+					return err
+				}
+				if err := s.Sync(); err != nil { // what was moved is durable before its old place goes
+					return err
+				}
+				return s.removePack(n)
+			}))
+			return gone
+		})
 	}
 	after, err := s.Size()
 	return before - after, cmp.Or(failed, err, ctx.Err())
 }
 
-// thin moves what is used out of a pack, if that is little, and says whether the pack can go.
-func (s *Store) thin(n uint32, live *filter) (bool, error) {
+// WithReserve calls write, which must be repeatable and serve to free space. While it finds the
+// disk full, it is repeated with another portion of the node's reserve.
+func (s *Store) WithReserve(write func() error) error {
+	for {
+		err := write()
+		full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+		if !full || s.Lend == nil || !s.Lend() {
+			return err
+		}
+	}
+}
+
+// thin moves what is used out of a pack, if that is at most some tenths of it, and reports whether
+// the pack can go.
+func (s *Store) thin(n uint32, live *filter, tenths int64) (bool, error) {
 	rows, err := s.table(n)
 	if err != nil {
 		s.logger.Warn("could not read an archive pack; leaving it in place", "pack", packName(s.dir, n), "error", err)
@@ -115,7 +140,7 @@ func (s *Store) thin(n uint32, live *filter) (bool, error) {
 			used, kept = append(used, r), kept+int64(r.stored)
 		}
 	}
-	if kept*10 > total*9 {
+	if kept*10 > total*tenths {
 		return false, nil
 	}
 	for _, r := range used {

@@ -16,6 +16,10 @@ import (
 
 // Store is the content of one directory. All methods are safe for concurrent use.
 type Store struct {
+	// Lend releases a portion of the node's disk reserve, and reports whether there was one. It may be
+	// nil, and must be set before the store is used.
+	Lend func() bool
+
 	dir    string
 	logger *slog.Logger
 	codec  *codec

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
@@ -29,6 +30,8 @@ type Surveyor struct {
 	Topo    *peer.Topology
 	Catalog *catalog.Catalog
 	Space   *catalog.Space
+	// Leaving is plan.Machine.Leaving for this machine.
+	Leaving atomic.Bool
 }
 
 // Inventory reports what this machine has in a scope, and where it has each of some contents.
@@ -37,7 +40,7 @@ func (sv *Surveyor) Inventory(ctx context.Context, scope catalog.Scope, contents
 	if err != nil {
 		return peer.Response{}, err
 	}
-	r := peer.Response{Room: sv.Space.Room()}
+	r := peer.Response{Room: sv.Space.Room(), Leaving: sv.Leaving.Load()}
 	for _, s := range h.Snapshots {
 		r.Knows = append(r.Knows, s.ID())
 	}
@@ -132,7 +135,7 @@ func fill(m *plan.Machine, contents []store.Content, reply peer.Response) error 
 	if len(reply.Holds) != len(contents) {
 		return fmt.Errorf("receive from node %s: %d responses to %d requests", m.ID, len(reply.Holds), len(contents))
 	}
-	if m.Room, m.Owns = reply.Room, reply.Owns; m.Knows == nil {
+	if m.Room, m.Owns, m.Leaving = reply.Room, reply.Owns, reply.Leaving; m.Knows == nil {
 		m.Knows = reply.Knows
 	}
 	for i, hold := range reply.Holds {
@@ -244,7 +247,7 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 
 // Versions reports this machine's room, and its version of each experiment.
 func (sv *Surveyor) Versions(experiments []uint64) peer.Response {
-	r := peer.Response{Room: sv.Space.Room()}
+	r := peer.Response{Room: sv.Space.Room(), Leaving: sv.Leaving.Load()}
 	for _, experiment := range experiments {
 		r.Versions = append(r.Versions, sv.Catalog.Version(experiment))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
@@ -24,6 +25,8 @@ type Transport struct {
 	Pool  *peer.Pool
 	Limit *wire.Limiter
 	Store *store.Store
+	// Sent counts the bytes of content that were sent, before compression.
+	Sent atomic.Int64
 }
 
 // Sender sends to one other machine.
@@ -145,6 +148,7 @@ func (s *Sender) send(ctx context.Context, chunks []store.Chunk) error {
 	n := 0
 	for _, c := range chunks {
 		n += len(c.Stored)
+		s.Sent.Add(int64(c.Size))
 	}
 	if err := s.Limit.Wait(ctx, n); err != nil {
 		return err
