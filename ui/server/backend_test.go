@@ -104,7 +104,7 @@ func (l *lab) restart(change func(*Options)) {
 func (l *lab) options() Options {
 	return Options{
 		Code:    codeOf{l},
-		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{l}, Version: "test", NodeName: "gpu1", NodeID: nodeA,
+		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{l}, Storage: &storageOf{}, Version: "test", NodeName: "gpu1", NodeID: nodeA,
 		Logger:    slog.New(slog.NewJSONHandler(lockedWriter{l}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		KnownHost: func(host string) bool { return host == "example.com" || host == "gpu1.lab" },
 		Pages:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") }),

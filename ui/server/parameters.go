@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/server/internal/export"
 	"github.com/deveronica/cvlab/ui/server/internal/openapi"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
@@ -35,6 +36,10 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		statuses = append(statuses, string(s))
 	}
 	return map[string]parameter{
+		"accept_loss":                            {kind: "boolean", about: "Remove the machine without a handover, and lose what only it has"},
+		"give_to":                                {kind: "string", about: "Transfer the private projects, datasets and environments to this user; also works after the removal"},
+		"omit":                                   {kind: "string", about: "Parts of the runs to leave out; metrics includes the package list", enum: export.Omittable(), many: true},
+		"/api/storage node":                      {kind: "string", about: "Only this machine, by name or ID"},
 		"active":                                 {kind: "boolean", about: "true returns only unfinished items, false only finished ones"},
 		"all":                                    {kind: "boolean", about: "Include all users (administrators only)"},
 		"analysis":                               {kind: "boolean", about: "Include means over seeds, hyperparameter importance and suggestions for what to try next"},

@@ -33,6 +33,7 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 		preview := decoded[api.UserRemoval](t, l.ask("GET", "/api/users/kim/removal", tokenAdmin, ""))
 		got := decoded[api.MessageAnswer](t, l.ask("DELETE", "/api/users/kim", tokenAdmin, ""))
 		want := &api.UserRemoval{Shells: []uint64{3}, Held: []uint64{4, 5}, Subscriptions: 1, Reservations: []uint64{1}, Running: []uint64{1, 2}, CancelCommand: "cvlab cancel 1-2", Tokens: 1}
+		want.Owned = &api.Owned{PublicProjects: []string{"default"}, PrivateProjects: []string{}, Datasets: []string{}, Environments: []string{}}
 		if diff := cmp.Diff(want, &preview); diff != "" {
 			t.Errorf("the preview (-want +got):\n%s", diff)
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/datasets"
 	"github.com/deveronica/cvlab/ui/server/internal/events"
 	"github.com/deveronica/cvlab/ui/server/internal/experiments"
+	"github.com/deveronica/cvlab/ui/server/internal/export"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/kitapi"
 	"github.com/deveronica/cvlab/ui/server/internal/live"
@@ -55,6 +56,7 @@ type Options struct {
 	Code    Code
 	Joins   Joins
 	Imports Imports
+	Storage Storage
 	// Programs upgrades the cvlab binary on machines. It is nil if unsupported.
 	Programs Programs
 	// Bootstrap offers the binary to new machines. It is nil if unsupported.
@@ -106,6 +108,7 @@ type Server struct {
 	datasets      *datasets.Handlers
 	events        *events.Handler
 	experiments   *experiments.Handlers
+	export        *export.Handler
 	files         *output.Files
 	importer      *submit.Importer
 	kit           *kitapi.Handlers
@@ -132,11 +135,11 @@ type Server struct {
 	bodyTime time.Duration
 }
 
-// New returns a Server. Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are
-// required.
+// New returns a Server. Cluster, Machines, Runs, Charts, Code, Joins, Imports, Storage and Logger
+// are required.
 func New(o Options) (*Server, error) {
-	if o.Cluster == nil || o.Machines == nil || o.Runs == nil || o.Charts == nil || o.Code == nil || o.Joins == nil || o.Imports == nil || o.Logger == nil {
-		return nil, errors.New("create API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports and Logger are required")
+	if o.Cluster == nil || o.Machines == nil || o.Runs == nil || o.Charts == nil || o.Code == nil || o.Joins == nil || o.Imports == nil || o.Storage == nil || o.Logger == nil {
+		return nil, errors.New("create API server: Cluster, Machines, Runs, Charts, Code, Joins, Imports, Storage and Logger are required")
 	}
 	base := &handler.Base{Cluster: o.Cluster, Log: o.Logger.With("component", "api"), Local: o.Local}
 	s := &Server{
@@ -168,18 +171,19 @@ func (s *Server) wire(o Options) {
 
 	s.attach = &attach.Handlers{Base: base, Attachments: o.Attachments}
 	s.bootstrap = bootstrap.New(base, o.NodeID, o.Bootstrap)
-	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, Doctor: o.Check, NodeName: o.NodeName}
+	s.machines = &machines.Handlers{Base: base, Live: status, Machines: o.Machines, Storage: o.Storage, Programs: o.Programs}
+	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, Doctor: o.Check, NodeName: o.NodeName, NodeID: o.NodeID, Release: s.machines.Release}
+	s.export = &export.Handler{Base: base, Gate: gate, Code: s.code, Charts: o.Charts}
 	s.datasets = &datasets.Handlers{Base: base, Trees: o.Trees, NodeID: o.NodeID}
 	s.events = events.New(base, status, o.NodeName, o.Version)
 	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}
 	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}
 	s.kit = &kitapi.Handlers{Base: base, Charts: o.Charts}
 	s.logs = output.NewLogs(base, gate, status)
-	s.machines = &machines.Handlers{Base: base, Live: status, Machines: o.Machines, Programs: o.Programs}
 	s.notifications = &notifications.Handlers{Base: base, Notifier: o.Notifier, Secrets: o.Secrets}
 	s.projects = &projects.Handlers{Base: base, Live: status}
 	s.prometheus = &prometheus.Exporter{
-		Base: base, Live: status, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
+		Base: base, Live: status, Storage: o.Storage.Gauges, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
 	}
 	s.results = &results.Handlers{Base: base, Live: status, Metrics: s.metrics, Code: s.code}
 	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts, Tables: s.results}
@@ -266,6 +270,8 @@ type (
 	Notifier = notifications.Notifier
 	// Programs distributes new binaries to machines.
 	Programs = machines.Programs
+	// Storage reports what fills the disks, and hands over last copies.
+	Storage = machines.Storage
 	// Stacks reads the Python stacks of attempts.
 	Stacks = output.StackSource
 	// Trees reaches the machines' caches of datasets and environments.

@@ -34,10 +34,20 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	if err := s.keepAnAdmin(r, before, name); err != nil {
 		return err
 	}
+	transfer := &fsm.Transfer{From: name, To: *handler.NFC(new(r.URL.Query().Get("give_to")))}
+	gives := r.URL.Query().Has("give_to")
+	if why := transfer.Refusal(before); gives && before.Version() < fsm.VersionOfStorage {
+		return api.NewError(http.StatusConflict, message.New("storage.transfer_too_early"))
+	} else if gives && !why.IsZero() {
+		return api.NewError(http.StatusUnprocessableEntity, why, message.Plain("cvlab user list"))
+	}
 	stepwise := before.Version() < fsm.VersionOfIdentity
 	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
 	if stepwise && (err == nil || result.Code == fsm.NotFound && before.Mentions(name)) {
 		err = s.stopStepwise(w, r, name)
+	}
+	if err == nil && gives {
+		_, err = s.Propose(w, r, fsm.Entry{By: handler.CallerOf(r).User, At: time.Now(), Command: transfer})
 	}
 	if err != nil {
 		return err
@@ -46,7 +56,7 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	removal, after := removalOf(before, name, s.Cluster.Now()), removalOf(s.Cluster.State().View(), name, s.Cluster.Now())
 	removal.Running, removal.CancelCommand = after.Running, after.CancelCommand
 	out := api.MessageAnswer{Removal: removal}
-	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise))
+	out.Message = out.Codes.Say("message", describeRemoval(name, removal, stepwise, transfer.To))
 	return handler.Answer(w, http.StatusOK, out)
 }
 
@@ -57,6 +67,7 @@ func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
 		Shells: orEmpty(activity.Shells), Held: orEmpty(activity.Pending), Running: orEmpty(activity.Running),
 		Subscriptions: len(activity.Subscriptions), Reservations: orEmpty(activity.Reservations),
 		Tokens: held.tokens + len(held.invitations), Sessions: held.sessions, Blocked: hasIdentity(v.Person(name)), Machines: held.machines,
+		Owned: ownedBy(v, name),
 	}
 	for secret := range v.Secrets() {
 		if secret.User == name {
@@ -85,7 +96,7 @@ func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string
 	return nil
 }
 
-func describeRemoval(name string, x *api.UserRemoval, stepwise bool) message.Message {
+func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient string) message.Message {
 	said := []message.Message{message.New("api.user_removed", "user", name)}
 	if len(x.Shells) > 0 {
 		said = append(said, message.New("api.removal_shells", "experiments", ranges(x.Shells)))
@@ -101,6 +112,9 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool) message.Mes
 	}
 	if len(x.Machines) > 0 {
 		said = append(said, message.New("api.removal_machines", "user", name, "machines", x.Machines))
+	}
+	if x.Owned != nil {
+		said = append(said, describeOwned(name, x.Owned, recipient)...)
 	}
 	if len(x.Running) > 0 && stepwise {
 		said = append(said, message.New("api.removal_before_upgrade"))

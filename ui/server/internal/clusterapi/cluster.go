@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,9 @@ type Handlers struct {
 	}
 	Doctor   func(ctx context.Context) api.Check // nil if unsupported
 	NodeName string
+	NodeID   string
+	// Release returns an error until a machine has handed over its last copies, and then what is lost.
+	Release func(*http.Request, *fsm.Node, api.Departure) (*api.AtRisk, error)
 }
 
 // Backup serves the complete current state as JSON lines, followed by a checksum.
@@ -72,14 +76,23 @@ func (s *Handlers) Join(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusAccepted, out)
 }
 
-func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) error {
+func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) (err error) {
+	var out api.MessageAnswer
+	v := s.Cluster.State().View()
+	// The only machine is refused below, and one that is no member any more has nothing to hand over.
+	if n := v.Node(s.NodeID); n != nil && !n.Removed && len(slices.Collect(v.Nodes())) > 1 {
+		if out.Lost, err = s.Release(r, n, api.Departure{AcceptLoss: handler.Flag(r, "accept_loss")}); err != nil {
+			return err
+		}
+	}
 	if err := s.Joins.Leave(r.Context(), handler.CallerOf(r).User); err != nil {
 		if errors.Is(err, api.ErrConflict) {
 			return api.NewError(http.StatusConflict, refusalOf(err))
 		}
 		return err
 	}
-	return handler.Done(w, message.New("api.left_cluster"))
+	out.Message = out.Codes.Say("message", message.New("api.left_cluster"))
+	return handler.Answer(w, http.StatusOK, out)
 }
 
 // refusalOf returns the message of an error that wraps ErrConflict, without the ErrConflict prefix.

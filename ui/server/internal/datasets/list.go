@@ -45,9 +45,9 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 		out.Datasets = append(out.Datasets, l.dataset(d))
 	}
 	for t := range v.Trees() {
-		if t.Kind == fsm.TreeEnvironment && (t.Owner == l.caller.User || isAdmin(r)) {
+		if t.Kind == fsm.TreeEnvironment && (t.User() == l.caller.User || isAdmin(r)) {
 			out.Environments = append(out.Environments, api.EnvironmentSnapshot{
-				Tree: t.ID, Owner: t.Owner, Path: t.Path, Bytes: int64(t.Bytes), Files: int64(t.Files), CreatedAt: t.CreatedAt, Holders: l.holders(t),
+				Tree: t.ID, Owner: t.User(), Path: t.Path, Bytes: int64(t.Bytes), Files: int64(t.Files), CreatedAt: t.CreatedAt, Holders: l.holders(t),
 			})
 		}
 	}

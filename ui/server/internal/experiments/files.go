@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -45,6 +46,13 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 		}
 		out.Experiments = append(out.Experiments, id)
 	}
+	if out.Keep, out.Best = keptAmong(view, out.Experiments); q.SpareKept {
+		spared := func(id uint64) bool { return slices.Contains(out.Keep, id) || slices.Contains(out.Best, id) }
+		ids, out.Experiments = slices.DeleteFunc(ids, spared), slices.DeleteFunc(out.Experiments, spared)
+		if len(ids) == 0 {
+			kept = append(kept, message.New("storage.all_spared"))
+		}
+	}
 	freed := view.Freed(out.Experiments)
 	out.Bytes, out.CodeBytes, out.EnvironmentBytes = freed.Total(), freed.Code, freed.Environments
 	said := message.All(kept)
@@ -60,4 +68,33 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Message = out.Codes.Say("message", said)
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// keptAmong returns those of some runs that are tagged keep, and those that are the best of their
+// project: by its goal, or by the guess that its table shows.
+func keptAmong(v fsm.View, ids []uint64) (keep, best []uint64) {
+	candidates := map[string][]*fsm.Experiment{}
+	for _, id := range ids {
+		candidates[v.Experiment(id).Project] = nil
+	}
+	for e := range v.Experiments() {
+		if list, selected := candidates[e.Project]; selected && e.HasFiles() && !e.Hidden {
+			candidates[e.Project] = append(list, e)
+		}
+	}
+	isBest, rankingOf := map[uint64]bool{}, analysis.ProjectRankings(v)
+	for project, list := range candidates {
+		if e, _ := analysis.Best(list, rankingOf(project)); e != nil {
+			isBest[e.ID], isBest[v.BestRun(project)] = true, true // retention disregards imported runs
+		}
+	}
+	for _, id := range ids {
+		if slices.Contains(v.Experiment(id).Tags, fsm.KeepTag) {
+			keep = append(keep, id)
+		}
+		if isBest[id] {
+			best = append(best, id)
+		}
+	}
+	return keep, best
 }

@@ -25,6 +25,7 @@ type Handlers struct {
 	Machines interface {
 		KillOrphan(ctx context.Context, node string, token fsm.Token, by string) error
 	}
+	Storage  Storage
 	Programs Programs // nil if the node cannot upgrade
 }
 
@@ -104,8 +105,22 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Commit(w, r, &fsm.Remove{Node: n.ID, Off: handler.Flag(r, "off")}); err != nil {
+	d, started := api.Departure{Off: handler.Flag(r, "off"), AcceptLoss: handler.Flag(r, "accept_loss")}, 0
+	for a := range s.View(r).Open(n.ID) {
+		if a.State == fsm.AttemptStarted {
+			started++
+		}
+	}
+	if started > 0 && !d.Off { // refused before the handover drains it
+		return api.NewError(http.StatusConflict, message.New("state.node_may_run", "node", n.Name, "experiments", started))
+	}
+	var out api.MessageAnswer
+	if out.Lost, err = s.Release(r, n, d); err != nil {
 		return err
 	}
-	return handler.Done(w, message.New("api.machine_removed", "node", n.Name))
+	if _, err := s.Commit(w, r, &fsm.Remove{Node: n.ID, Off: d.Off}); err != nil {
+		return err
+	}
+	out.Message = out.Codes.Say("message", message.New("api.machine_removed", "node", n.Name))
+	return handler.Answer(w, http.StatusOK, out)
 }

@@ -2,6 +2,7 @@
 package prometheus
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -18,6 +19,7 @@ type Exporter struct {
 	*handler.Base
 	Live                      *live.Status
 	NodeID, NodeName, Version string
+	Storage                   func(context.Context, fsm.View) []api.MachineStorage
 
 	counters counters
 }
@@ -36,6 +38,7 @@ func (s *Exporter) Metrics(w http.ResponseWriter, r *http.Request) error {
 	x.usage(s, view)
 	x.queue(s, status, view)
 	x.machines(devices)
+	x.storage(s.Storage(r.Context(), view))
 	x.cards(devices)
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	_, err := w.Write([]byte(x.text.String()))

@@ -150,7 +150,7 @@ func datasetsInRun(s *fsm.Spec) error {
 func addSnapshots(v fsm.View, user string, s *fsm.Spec, ids []string) error {
 	for _, id := range ids {
 		t := v.Tree(id)
-		if t == nil || t.Kind != fsm.TreeEnvironment || t.Owner != user {
+		if t == nil || t.Kind != fsm.TreeEnvironment || t.User() != user {
 			return unusable(message.New("input.snapshot_unknown", "tree", message.Clip(id, 80)))
 		}
 		s.Inputs = slices.DeleteFunc(s.Inputs, func(in fsm.Input) bool { return in.Kind == t.Kind && in.Path == t.Path })

@@ -1,0 +1,264 @@
+package export
+
+import (
+	"archive/tar"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+	"github.com/deveronica/cvlab/ui/server/internal/output"
+)
+
+// run writes the directory of one run.
+type run struct {
+	*Handler
+	out   *tar.Writer
+	r     *http.Request
+	v     fsm.View
+	e     *fsm.Experiment
+	dir   string
+	files runaccess.Files
+	// missing describes what could not be read. Only err, the first error of writing, ends the export.
+	missing []string
+	err     error
+}
+
+// writeRun writes a run's record first, so that a reader knows what follows.
+func (s *Handler) writeRun(out *tar.Writer, r *http.Request, id uint64) error {
+	v, caller := s.View(r), s.CallerNow(r)
+	e, err := handler.Readable(v, id)
+	if err != nil || !s.StillSignedIn(r) {
+		return errors.Join(err, handler.ErrSignedOut)
+	}
+	x := &run{
+		Handler: s, out: out, r: r, v: v, e: e, dir: path.Join(dirName(e.Project), api.ExportKey(e)),
+		files: s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller)),
+	}
+	wants := func(part string) bool { return !slices.Contains(r.URL.Query()["omit"], part) }
+	presenter := present.New(v)
+	record, submitted := x.record(presenter), presenter.Spec(e)
+	x.writeJSON(api.ExportRecord, record)
+	x.writeCommand(submitted)
+	if submitted.Code != "" && wants("code") {
+		x.writeCode(submitted.Code)
+	}
+	if last := v.Attempt(e.Token); last != nil && !last.FilesDeleted && wants("metrics") {
+		x.writeMetrics(last)
+		x.writeFile(api.ExportPackages, runs.Of(last), runs.Packages)
+	}
+	for a := range v.Attempts(id) {
+		for _, p := range record.Parts {
+			if p.Attempt == a.Number && !a.FilesDeleted && wants("files") {
+				x.writePart(p, runs.OfRank(a, p.Rank))
+			}
+		}
+	}
+	if len(x.missing) > 0 {
+		x.writeText(api.ExportProblems, strings.Join(x.missing, "\n")+"\n")
+	}
+	return x.err
+}
+
+func (x *run) record(presenter *present.Presenter) api.ExportedRun {
+	record := api.ExportedRun{
+		Format: api.ExportFormat, Key: api.ExportKey(x.e), ExportedAt: x.Cluster.Now().UTC(),
+		Run: presenter.Detail(x.e), Script: presenter.Spec(x.e).Script, Parts: []api.ExportedPart{},
+	}
+	record.Run.Checkpoints = []api.Checkpoint{} // their paths are not masked, and the files follow
+	if x.e.Results != nil {
+		record.Results = new(*x.e.Results)
+		record.Results.Tail = record.Run.Tail
+	}
+	if p := x.v.Project(x.e.Project); p != nil {
+		record.Project = api.ExportedProject{Metric: p.Metric, Goal: p.Goal, Notes: p.Notes, Private: p.Private, Readers: p.Readers}
+	}
+	last := 0
+	for a := range x.v.Attempts(x.e.ID) {
+		for rank, p := range a.Parts() {
+			if p.StartedAt.IsZero() {
+				continue
+			}
+			part := api.ExportedPart{Attempt: a.Number, Rank: rank, Dir: fmt.Sprintf("attempts/%d-rank%d", a.Number, rank)}
+			if rank == 0 {
+				part.Dir, last = fmt.Sprintf("attempts/%d", a.Number), len(record.Parts)
+			}
+			record.Parts = append(record.Parts, part)
+		}
+	}
+	if len(record.Parts) > 0 {
+		record.Parts[last].Dir = "."
+	}
+	return record
+}
+
+// writeCommand writes the config and the command with the values of this run of a sweep.
+func (x *run) writeCommand(s *fsm.Spec) {
+	config, err := present.Config(s, x.e.Ordinal, s.Device.Kind == fsm.DeviceCPU)
+	if x.note(api.ExportConfig, err); config != "" {
+		x.writeText(api.ExportConfig, config)
+	}
+	if s.Script != "" {
+		x.writeText(api.ExportScript, s.Script)
+	}
+	argv, err := spec.Argv(s, x.e.Ordinal, "")
+	if x.note(api.ExportCommand, err); s.NeedsKit() {
+		argv = []string{"python", "main.py", "--config", api.ExportConfig, "--fast"}
+	}
+	text := fmt.Sprintf("# The command of experiment %d. Secrets are masked.\n", x.e.ID)
+	if len(s.Env) > 0 {
+		text += fmt.Sprintf("# It also had the variables %q.\n", slices.Sorted(maps.Keys(s.Env)))
+	}
+	if s.Code != "" {
+		text += "cd " + spec.QuoteWords([]string{path.Join(api.ExportCode, x.Code.Origin(x.r, s.Code).Start)}) + " || exit\n"
+	}
+	x.writeText(api.ExportCommand, text+spec.QuoteWords(argv)+"\n")
+}
+
+func (x *run) writeCode(digest string) {
+	snapshot, withheld, err := x.Code.Readable(x.r, digest)
+	if err != nil {
+		if x.e.FilesDeleted == nil { // large code is deleted with the files
+			x.note(api.ExportCode, err)
+		}
+		return
+	}
+	for _, name := range withheld {
+		x.note(path.Join(api.ExportCode, name), runaccess.ErrDenied)
+	}
+	x.writeJSON(api.ExportCodeList, snapshot)
+	for _, f := range snapshot.Files {
+		h := &tar.Header{Name: path.Join(api.ExportCode, f.Path), Size: f.Size}
+		if f.Executable {
+			h.Mode = 0o755
+		}
+		if f.Link != "" {
+			if h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link; !fsm.LeadsOut(f.Path, f.Link) {
+				x.write(h, strings.NewReader(""))
+			}
+			continue
+		}
+		content, err := x.Code.Store.File(x.r.Context(), digest, f.Path)
+		if x.note(h.Name, err); err == nil {
+			x.write(h, content)
+			_ = content.Close() // only read
+		}
+	}
+}
+
+// writeMetrics writes every value of the series of all attempts from which the last one resumed.
+func (x *run) writeMetrics(last *fsm.Attempt) {
+	q := curves.MetricsRequest{Attempt: last, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints}
+	all, _, err := curves.Joined(x.r.Context(), x.Charts, x.v, q)
+	for i := 0; i < len(all.Series) && err == nil; i++ {
+		s := &all.Series[i]
+		if s.Min == nil { // not downsampled
+			continue
+		}
+		for s.Steps, s.Values = nil, nil; uint64(len(s.Steps)) < s.Count; {
+			var page curves.Curves
+			q.Keys, q.Offset = []string{s.Key}, new(int64(len(s.Steps)))
+			if page, _, err = curves.Joined(x.r.Context(), x.Charts, x.v, q); err != nil || len(page.Series) != 1 || len(page.Series[0].Steps) == 0 {
+				break
+			}
+			s.Steps, s.Values = append(s.Steps, page.Series[0].Steps...), append(s.Values, page.Series[0].Values...)
+		}
+	}
+	if x.note(api.ExportMetrics, err); err == nil && len(all.Series) > 0 {
+		var text strings.Builder
+		_ = api.Metrics{Series: all.Series}.WriteCSV(&text) // a Builder cannot fail
+		x.writeText(api.ExportMetrics, text.String())
+	}
+}
+
+// writePart writes the log and the files of a part, except for the unchanged ones that cvlab supplied.
+func (x *run) writePart(p api.ExportedPart, ref runs.Ref) {
+	for after, more := "", true; more && x.err == nil; more = after != "" {
+		page, err := x.files.List(x.r.Context(), ref, after, output.MaxFiles)
+		x.note(p.Path("."), err)
+		for _, link := range page.Links {
+			if !link.Dir {
+				page.Files = append(page.Files, link.File)
+			}
+		}
+		for _, f := range page.Files {
+			if !f.Input && fs.ValidPath(strings.ReplaceAll(f.Path, `\`, "/")) {
+				x.writeFile(runs.UnescapePath(p.Path(f.Path)), ref, f.Path)
+			}
+		}
+		for _, f := range page.Missing {
+			if page.Lost {
+				x.note(p.Path(f.Path), runs.ErrLost)
+			} else {
+				x.note(p.Path(f.Path), errors.New("its machine is offline"))
+			}
+		}
+		after = page.Next
+	}
+}
+
+func (x *run) writeFile(name string, ref runs.Ref, file string) {
+	f, err := x.files.Open(x.r.Context(), ref, file)
+	if file == runs.Packages && errors.Is(err, fs.ErrNotExist) { // only Python programs have one
+		return
+	}
+	if x.note(name, err); err == nil {
+		x.write(&tar.Header{Name: name, Size: f.Size, ModTime: f.Modified}, f)
+		_ = f.Close() // only read
+	}
+}
+
+func (x *run) writeJSON(name string, v any) {
+	text, err := json.MarshalIndent(v, "", "  ")
+	x.err = cmp.Or(x.err, err)
+	x.writeText(name, string(text)+"\n")
+}
+
+func (x *run) writeText(name, text string) {
+	x.write(&tar.Header{Name: name, Size: int64(len(text))}, strings.NewReader(text))
+}
+
+func (x *run) write(h *tar.Header, content io.Reader) {
+	h.Name, h.Mode = x.dir+"/"+h.Name, cmp.Or(h.Mode, 0o644)
+	if h.ModTime.IsZero() {
+		h.ModTime = x.e.EndedAt
+	}
+	if x.err == nil {
+		x.err = x.out.WriteHeader(h)
+	}
+	if x.err == nil {
+		_, x.err = io.CopyN(x.out, content, h.Size)
+	}
+}
+
+// note records why something is missing, unless err is nil. It says whether that is permanent.
+func (x *run) note(name string, err error) {
+	if err == nil {
+		return
+	}
+	reason := api.ExportUnavailable
+	no, refused := errors.AsType[*api.Error](err)
+	switch {
+	case errors.Is(err, runaccess.ErrDenied):
+		reason = api.ExportWithheld
+	case errors.Is(err, runs.ErrLost), errors.Is(err, fs.ErrNotExist), refused && no.Status == http.StatusNotFound:
+		reason = api.ExportLost
+	}
+	x.missing = append(x.missing, fmt.Sprintf("%s: %q", reason, name))
+}

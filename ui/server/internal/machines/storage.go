@@ -1,0 +1,82 @@
+package machines
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Storage reports what fills the machines' disks, and hands over what only one of them has. The
+// view determines which names the result shows.
+type Storage interface {
+	// Report describes the machine with an ID, or all if that is empty.
+	Report(ctx context.Context, v fsm.View, node string) api.Storage
+	// Gauges returns what the online machines last found out, without a survey.
+	Gauges(ctx context.Context, v fsm.View) []api.MachineStorage
+	// HandOver drains a machine on behalf of a user, starts or continues its handover, and returns
+	// the progress. It fails if the machine does not respond although it seems to be online.
+	HandOver(ctx context.Context, v fsm.View, node, by string) (api.Handover, error)
+}
+
+// handoverWait is how long a removal waits for the handover before the client must repeat it.
+const handoverWait = 5 * time.Second
+
+// Report serves the storage of all machines, or of the one in the query.
+func (s *Handlers) Report(w http.ResponseWriter, r *http.Request) error {
+	id := ""
+	if name := r.URL.Query().Get("node"); name != "" {
+		n, err := s.Node(mux.SetURLVars(r, map[string]string{"node": name}))
+		if err != nil {
+			return err
+		}
+		id = n.ID
+	}
+	return handler.Answer(w, http.StatusOK, s.Storage.Report(r.Context(), s.View(r), id))
+}
+
+// HandOver serves the progress of a handover, which it starts if necessary.
+func (s *Handlers) HandOver(w http.ResponseWriter, r *http.Request) error {
+	n, err := s.Node(r)
+	if err != nil {
+		return err
+	}
+	h, err := s.Storage.HandOver(r.Context(), s.View(r), n.ID, handler.CallerOf(r).User)
+	if err != nil {
+		return s.NotNow(r, err, message.New("storage.handover_unanswered", "node", n.Name))
+	}
+	return handler.Answer(w, http.StatusOK, h)
+}
+
+// Release returns an error until a machine may be removed, and then what is lost with it, if
+// anything. A reachable machine must first hand over its last copies, unless the loss is accepted.
+func (s *Handlers) Release(r *http.Request, n *fsm.Node, d api.Departure) (*api.AtRisk, error) {
+	for end := time.Now().Add(handoverWait); !d.AcceptLoss; {
+		h, err := s.Storage.HandOver(r.Context(), s.View(r), n.ID, handler.CallerOf(r).User)
+		switch {
+		case err != nil && !d.Off:
+			return nil, s.NotNow(r, err, message.New("storage.handover_unanswered", "node", n.Name))
+		case h.State == api.HandoverUnavailable:
+			d.AcceptLoss = true
+		case h.Open > 0 && !d.Off:
+			return nil, api.NewError(http.StatusConflict, message.New("storage.still_running", "node", n.Name, "count", h.Open))
+		case h.State == api.HandoverDone:
+			return nil, nil
+		case h.State == api.HandoverStuck:
+			return nil, api.NewError(http.StatusConflict, message.New("storage.handover_stuck", "node", n.Name, "what", h.Left.Codes.Of("summary", h.Left.Summary)), message.New("storage.make_room", "node", n.Name))
+		case time.Now().After(end) || backoff.Sleep(r.Context(), 200*time.Millisecond) != nil:
+			return nil, handler.Unavailable(message.New("storage.handing_over", "node", n.Name))
+		}
+	}
+	if lost := s.Storage.Report(r.Context(), s.View(r), n.ID).Machines[0].AtRisk; lost.Summary != "" {
+		return &lost, nil
+	}
+	return nil, nil
+}
