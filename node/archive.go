@@ -30,7 +30,7 @@ func (n *Node) openArchive(context.Context) error {
 		Retired:    func(run runs.Ref) bool { return runfiles.Retired(n.member.State().View(), run.Token) },
 		Important:  func(id uint64) bool { return best.Important(n.member.State().View(), id) },
 		Classifier: saves.Classifier{}, Observe: n.saves.Observe,
-		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Code: n.neededCode,
+		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Budget: n.budget, Lend: n.member.LendReserve, Code: n.neededCode,
 	})
 	if err != nil {
 		return err

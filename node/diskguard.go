@@ -13,7 +13,7 @@ import (
 // newDiskGuard returns the guard of the data directory's file system.
 func (n *Node) newDiskGuard() *diskspace.Guard {
 	g := &diskspace.Guard{
-		Dir: n.o.DataDir, Limits: n.o.Disk, Runs: n.diskWriters, Kill: n.runner.Revoke,
+		Dir: n.o.DataDir, Budget: n.budget, Runs: n.diskWriters, Kill: n.runner.Revoke, Suspend: n.runner.Suspend,
 		Shortages: n.shortages, Logger: n.o.Logger.With("component", "disk"),
 		Processes: func(token string) []int {
 			meter, err := n.runner.Meter(token)

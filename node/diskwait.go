@@ -35,7 +35,7 @@ const (
 	firstRetryPause, longestRetry = 2 * time.Second, 30 * time.Second
 )
 
-// Open waits until the disk of the data directory is mounted, has room for the node's reserve and takes a write, and makes the node. A member waits for any
+// Open waits until the disk of the data directory is mounted, has room and takes a write, and makes the node. A member waits for any
 // trouble with its disk to end, and for its address, since whoever started it would only start it again; a node that is in no cluster yet waits
 // only for room.
 func (o *Opener) Open(ctx context.Context) (*Node, error) {
@@ -120,7 +120,11 @@ func tryDisk(dir string, limits raftlog.DiskLimits) error {
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create the data directory: %w; choose another one with --data", err)
 	}
-	if err := raftlog.RoomToStart(dir, limits); err != nil {
+	member := datadir.Admitted(dir)
+	if err := raftlog.RoomToStart(dir, limits, member); err != nil {
+		if member {
+			return fmt.Errorf("%w; uploads and metrics there are caches that you can delete, but runs, attempts, archive and trees may hold the only copies of results", err)
+		}
 		return err
 	}
 	if err := atomicfile.Write(filepath.Join(dir, "disk.probe"), make([]byte, 4096), 0o600); err != nil {

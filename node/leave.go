@@ -102,7 +102,7 @@ func (n *Node) removed(why error) error {
 	if err != nil {
 		return err
 	}
-	n.o.Logger.Info("this node has left its cluster; the next start creates a new one", "data", n.o.DataDir, "kept", kept)
+	n.o.Logger.Info("this node has left its cluster", "data", n.o.DataDir, "kept", kept)
 	return ErrLeft
 }
 

@@ -33,6 +33,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -57,6 +58,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/staging"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/node/internal/status"
+	"github.com/deveronica/cvlab/node/internal/storage"
 	"github.com/deveronica/cvlab/node/internal/systemd"
 	"github.com/deveronica/cvlab/node/internal/travel"
 	"github.com/deveronica/cvlab/node/internal/vault"
@@ -64,6 +66,7 @@ import (
 	"github.com/deveronica/cvlab/node/upgrade"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui"
+	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server"
 	"github.com/deveronica/cvlab/ui/server/signin"
@@ -112,6 +115,8 @@ type Node struct {
 	attach   *attach.Proxy
 	travel   *travel.Service
 	doctor   *doctor.Cluster
+	storage  *storage.Service
+	budget   *diskbudget.Budget
 
 	kitInventory *kit.Inventory
 	capacity     fsm.Resources // what it offers to runs
@@ -166,6 +171,7 @@ func (n *Node) openData(context.Context) error {
 		return err
 	}
 	n.closers.add("lock", lockFile.Close)
+	n.budget = diskbudget.New(dir, n.o.Disk.FloorOn)
 	if err := datadir.FinishLeaving(dir); err != nil {
 		return err
 	}
@@ -329,7 +335,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
-	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Logger: logger.With("component", "code")}
+	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}
 	n.programs = upgrade.New(n.o.DataDir, n.o.Version, n.member, n.peers, logger.With("component", "upgrade"))
 	own := localtoken.Access(n.id.ID(), n.token)
 	n.kitInventory = &kit.Inventory{Kit: n.o.Kit, Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, Logger: logger.With("component", "kit")}
@@ -341,10 +347,19 @@ func (n *Node) openHandlers(context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.storage = storage.New(storage.Options{
+		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.travel, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
+	})
+	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {
+		return n.storage.Report(ctx, n.member.State().View(), "").Machines
+	}
+	importer := &results.Importer{
+		Member: n.member, RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Archive: n.archive, Code: n.code, LogPath: n.runner.LogPath,
+		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: logger.With("component", "import"),
+	}
 	n.api, err = server.New(server.Options{
-		Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
+		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
-		Imports:   &results.Importer{Member: n.member, RunsDir: filepath.Join(n.o.DataDir, "runs"), Logger: n.o.Logger.With("component", "import")},
 		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
 		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(),
@@ -383,7 +398,7 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	staged := &staging.Area{
 		Archive: n.archive, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit,
-		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.Disk.FloorOn, Logger: n.o.Logger.With("component", "staging"),
+		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: n.o.Logger.With("component", "staging"),
 	}
 	w := worker.New(worker.Options{
 		Checkpoints: staged, Unfinished: staged.Measure, Saved: n.saves.Saved, Progress: n.charts.Here,
@@ -408,7 +423,7 @@ func (n *Node) Run(ctx context.Context) error {
 	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls, n.doctor} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls, n.doctor, n.storage} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -450,6 +465,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"results", (&results.Reporter{Charts: n.charts, Logger: n.o.Logger.With("component", "metrics")}).Run},
 			{"disk space of runs", disk.Run},
 			{"staging", staged.Run},
+			{"storage", n.storage.Run},
 			{"disk guard", diskGuard.Run},
 			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
 			{"systemd", watchdog.Run},

@@ -78,9 +78,9 @@ type Options struct {
 	MirrorCopies int
 	// MirrorRate is how many bytes a second go to them at most; 0 means no limit.
 	MirrorRate int64
-	// ArchiveSize is how many bytes the copies of others' files may take here; 0 means a fifth of the disk.
+	// ArchiveSize is how many bytes the copies of others' files may take here; 0 means no limit.
 	ArchiveSize int64
-	// CacheSize limits the copies of datasets and environments, in bytes; 0 means half of the disk.
+	// CacheSize limits the copies of datasets and environments, in bytes; 0 means no limit.
 	CacheSize int64
 	// TransferRate limits the bytes per second at which they are sent; 0 means no limit.
 	TransferRate int64

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
 // WasRemoved reports whether the node with the given ID in dataDir has learned that it was removed.
@@ -60,7 +61,7 @@ func Forget(dataDir string) (kept string, err error) {
 	if err := NoteLeaving(dataDir, gone+id); err != nil {
 		return "", err
 	}
-	if err := setRunsAside(dataDir, id); err != nil {
+	if err := errors.Join(atomicfile.WriteCached(leftFile(dataDir), []byte(bootid.Current()+"\n"), 0o600), setRunsAside(dataDir, id)); err != nil {
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	for _, name := range []string{"cluster.json", "raft", "identity.key", "token", "join.token", "join.error", "removed"} {
@@ -72,6 +73,26 @@ func Forget(dataDir string) (kept string, err error) {
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	return leftDir(dataDir, id), DropLeaving(dataDir)
+}
+
+// leftFile returns the path of DATA/left, which holds the boot ID with which the node left its
+// cluster.
+func leftFile(dataDir string) string { return filepath.Join(dataDir, "left") }
+
+// HasLeft reports whether the node has left its cluster and is in no other one, and whether the
+// machine has booted since.
+func HasLeft(dataDir string) (left, rebooted bool) {
+	boot, err := os.ReadFile(leftFile(dataDir))
+	left = err == nil && !Admitted(dataDir)
+	return left, left && strings.TrimSpace(string(boot)) != bootid.Current()
+}
+
+// ClearLeft records that the node may be started in another cluster.
+func ClearLeft(dataDir string) error {
+	if err := os.Remove(leftFile(dataDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("remove the marker of a node that has left: %w", err)
+	}
+	return nil
 }
 
 // FinishLeaving completes the cleanup of a node that left its cluster but exited before it had

@@ -13,11 +13,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Names of the checks that nodes perform.
@@ -26,6 +28,7 @@ const (
 	checkCertificate = "certificate"
 	checkBinary      = "binary"
 	checkAccounts    = "accounts"
+	checkStorage     = "storage"
 )
 
 const (
@@ -45,7 +48,9 @@ type Cluster struct {
 	NoExec bool
 	Unable func() message.Message
 	// TestJob runs a test job and returns the name of its account.
-	TestJob      func(context.Context) (string, error)
+	TestJob func(context.Context) (string, error)
+	// Storage returns the storage of all machines.
+	Storage      func(context.Context) []api.MachineStorage
 	Certificates *tlscert.Store
 	Logger       *slog.Logger
 }
@@ -91,7 +96,7 @@ func (c *Cluster) Check(ctx context.Context) api.Check {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Check, a.Check) }) // test jobs first
-	all = append(all, judgeAccounts(shared)...)
+	all = slices.Concat(all, judgeAccounts(shared), judgeStorage(c.Storage(ctx)))
 	return api.Check{OK: !slices.ContainsFunc(all, func(f Finding) bool { return !f.OK }), Findings: api.NonNil(all)}
 }
 
@@ -164,6 +169,30 @@ func judgeAccounts(machines map[string][]string) (found []Finding) {
 		default:
 			found = append(found, warning(checkAccounts, message.New("doctor.accounts_shared", "node", names, "account", user), fix))
 		}
+	}
+	return found
+}
+
+// judgeStorage reports the disks that are below their floor, and the results without a second copy.
+// The original of a dataset has none until something needs it.
+func judgeStorage(machines []api.MachineStorage) (found []Finding) {
+	size := func(bytes int64) string { return present.SizeWords(uint64(bytes)) }
+	for _, m := range machines {
+		add := func(f Finding) {
+			f.Machine = m.Node
+			found = append(found, f)
+		}
+		if d := m.Disk; d != nil && raftlog.DiskState(d.State).Short() {
+			detail := message.New("storage.short", "free", size(d.Free), "total", size(d.Total), "floor", size(d.Floor))
+			add(failed(checkStorage, detail, message.New("storage.fix_short", "node", m.Node)))
+		}
+		x := m.AtRisk
+		if len(x.Experiments)+x.Code > 0 || slices.ContainsFunc(x.Trees, func(t api.TreeAtRisk) bool { return !t.Original }) {
+			add(warning(checkStorage, message.New("storage.only_here", "what", x.Codes.Of("summary", x.Summary)), message.New("storage.fix_unreplicated", "node", m.Node)))
+		}
+	}
+	if len(found) == 0 {
+		return []Finding{passed(checkStorage, message.New("storage.healthy"))}
 	}
 	return found
 }

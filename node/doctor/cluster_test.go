@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/tlscert"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // expectFindings checks the kind of each finding and a part of its text, written as "KIND: TEXT".
@@ -98,4 +99,12 @@ func TestJudgeBinary(t *testing.T) {
 	expectFindings(t, judgeBinary(other, packaged, unit), "warning: sudo "+packaged+" install && sudo rm "+other)
 	expectFindings(t, judgeBinary(link, packaged, unit))
 	expectFindings(t, judgeBinary(other, packaged, unit+".missing"))
+}
+
+func TestJudgeStorage(t *testing.T) {
+	fine, short := &api.DiskUse{State: "ok"}, &api.DiskUse{State: "low", Free: 1 << 30, Total: 100 << 30, Floor: 2 << 30}
+	original := api.AtRisk{Summary: "1 dataset", Trees: []api.TreeAtRisk{{Original: true}}}
+	expectFindings(t, judgeStorage([]api.MachineStorage{{Node: "a", Disk: fine, AtRisk: original}, {Node: "offline"}}), "ok: every disk")
+	expectFindings(t, judgeStorage([]api.MachineStorage{{Node: "a", Disk: short, AtRisk: api.AtRisk{Summary: "2 runs", Experiments: []uint64{1, 2}}}}),
+		"failed: accepts no runs below 2", "warning: only on this machine: 2 runs")
 }

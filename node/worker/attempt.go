@@ -3,6 +3,9 @@ package worker
 import (
 	"context"
 	"errors"
+	"os"
+	"path"
+	"path/filepath"
 	"regexp"
 	"sync"
 	"time"
@@ -10,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -39,6 +43,7 @@ func (w *Worker) begin(ctx context.Context, o Order, t *task) {
 		w.reportNotReady(ctx, token, err)
 		return
 	}
+	w.recordPackages(ctx, token, res.Packages)
 	reached(w.o.At, StepRecorded)
 	w.startPrepared(ctx, token, t, res)
 }
@@ -55,8 +60,8 @@ func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error)
 			return
 		}
 	}
-	how := outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)}
-	if errors.Is(why, prepare.ErrUnavailable) { // no fault of the experiment's; another machine may do better
+	how := outcome.NotStarted(why)
+	if how.Class == fsm.ClassStartFailed && errors.Is(why, prepare.ErrUnavailable) { // no fault of the experiment's; another machine may do better
 		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.VersionOfLacks
 	}
 	w.report(ctx, token, how)
@@ -81,6 +86,17 @@ func (w *Worker) record(ctx context.Context, token fsm.Token, job executor.Job) 
 		if w.replica.Ended(token) {
 			return replica.ErrClosed
 		}
+	}
+}
+
+// recordPackages stores an attempt's package list beside its output. A run does not need it.
+func (w *Worker) recordPackages(ctx context.Context, token fsm.Token, list string) {
+	if list == "" {
+		return
+	}
+	name := filepath.Join(filepath.Dir(w.o.Records.LogPath(token.String())), path.Base(runs.Packages))
+	if err := os.WriteFile(name, []byte(list), 0o600); err != nil {
+		w.logger.InfoContext(ctx, "could not record the package list", "token", token.String(), "error", err)
 	}
 }
 
@@ -177,7 +193,7 @@ func (w *Worker) launchFailed(ctx context.Context, token fsm.Token, t *task, why
 		return
 	}
 	w.preparer.Vacate(ctx, token, t.about.experiment, t.about.number)
-	w.report(ctx, token, outcome.Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)})
+	w.report(ctx, token, outcome.NotStarted(why))
 }
 
 // attend waits for the end of a launched attempt, passing on what is asked of it, and reports it.

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -23,9 +24,12 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Store takes people's working trees. What is uploaded lies in dir, file by file under its SHA-256, until room is needed: so the next
@@ -34,6 +38,7 @@ type Store struct {
 	Dir    string
 	Trees  trees
 	View   func() fsm.View
+	Budget *diskbudget.Budget
 	Logger *slog.Logger
 
 	// saving is held for reading while a snapshot is stored, and for writing while one is removed.
@@ -64,13 +69,13 @@ const (
 )
 
 // Lacks implements api.Code.
-func (c *Store) Lacks(_ context.Context, s api.CodeSnapshot) ([]api.CodeGap, error) {
+func (c *Store) Lacks(ctx context.Context, s api.CodeSnapshot) ([]api.CodeGap, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the upload directory: %w", err)
 	}
 	c.expect(s)
 	var gaps []api.CodeGap
-	now, asked := time.Now(), map[string]bool{}
+	now, asked, missing := time.Now(), map[string]bool{}, int64(0)
 	for _, f := range s.Files {
 		if f.Link != "" || asked[f.SHA256] {
 			continue
@@ -86,7 +91,11 @@ func (c *Store) Lacks(_ context.Context, s api.CodeSnapshot) ([]api.CodeGap, err
 		if info, err := os.Stat(name + partial); err == nil && info.Size() <= f.Size {
 			gap.Have = info.Size()
 		}
-		gaps = append(gaps, gap)
+		gaps, missing = append(gaps, gap), missing+f.Size-gap.Have
+	}
+	// Each file is written twice: as an upload, and into the archive.
+	if lack := c.Budget.Claim(ctx, diskbudget.Upload, 2*missing); lack > 0 {
+		return nil, api.NewError(http.StatusInsufficientStorage, message.New("storage.no_room_for_code", "missing", present.SizeWords(uint64(lack))), message.New("api.disks_full"))
 	}
 	return gaps, nil
 }
@@ -216,17 +225,21 @@ func (c *Store) yield(s api.CodeSnapshot, f api.CodeFile, yield func(archive.Tre
 	return yield(archive.TreeFile{}, fmt.Errorf("the upload of %s was damaged on this machine's disk; submit again", f.Path))
 }
 
-// tidy deletes the oldest uploads when they need too much room.
+// tidy deletes the oldest uploads while they exceed their limit or their budget.
 func (c *Store) tidy(ctx context.Context) {
 	entries, err := os.ReadDir(c.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
 	var infos []fs.FileInfo
-	room := int64(roomForUploads)
+	used := int64(0)
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
 			infos = append(infos, info)
-			room -= max(info.Size(), fsm.DiskBlock)
+			used += max(info.Size(), fsm.DiskBlock)
 		}
 	}
+	room := min(roomForUploads-used, c.Budget.Room(diskbudget.Spare))
 	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	for _, info := range infos {
 		if room >= 0 || time.Since(info.ModTime()) < keepUpload {

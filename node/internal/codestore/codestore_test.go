@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
@@ -28,7 +29,7 @@ func newCode(t *testing.T) *Store {
 	a, err := archive.New(archive.Options{Dir: filepath.Join(dir, "archive"), RunsDir: filepath.Join(dir, "runs"), Self: fixture.NodeA, Classifier: saves.Classifier{}, Logger: fixture.Quiet()})
 	fixture.Must(t, err)
 	t.Cleanup(func() { fixture.Must(t, a.Close()) })
-	return &Store{Dir: filepath.Join(dir, "uploads"), Trees: a, View: fsm.New().View, Logger: fixture.Quiet()}
+	return &Store{Dir: filepath.Join(dir, "uploads"), Trees: a, View: fsm.New().View, Budget: diskbudget.New(dir, func(int64) int64 { return 0 }), Logger: fixture.Quiet()}
 }
 
 // Code that was uploaded in pieces is kept as it was, with the commit it came from, and is not asked for again.

@@ -15,8 +15,10 @@ import (
 )
 
 // Purge removes the snapshots that were deleted with their runs from this machine's archive, along
-// with their uploads, and returns their number. It is idempotent.
+// with their uploads, and returns their number. It also applies the disk budget to the other
+// uploads. It is idempotent.
 func (c *Store) Purge(ctx context.Context) (int, error) {
+	c.tidy(ctx)
 	all, err := c.Trees.Trees()
 	if err != nil {
 		return 0, err

@@ -1,9 +1,9 @@
 // Package diskspace keeps runs from filling the file system of a node's data directory.
 //
 // The guard polls the free bytes and inodes, and measures the runs whenever either has changed
-// enough. When less than half of the floor is left, it kills the run that is taking the rest. It
-// also records the cause, for the runs that fail on a full disk. The supervisor truncates endless
-// output.
+// enough. Below the floor, it suspends the runs while copies yield their space. When less than half
+// of the floor is left, it kills the run that is taking the rest. It also records the cause, for the
+// runs that fail on a full disk. The supervisor truncates endless output.
 package diskspace
 
 import (
@@ -16,8 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/shortage"
 )
@@ -33,13 +34,15 @@ type Run struct {
 // Guard watches one file system. Set its exported fields before the first call.
 type Guard struct {
 	Dir    string // the data directory
-	Limits raftlog.DiskLimits
+	Budget *diskbudget.Budget
 	Runs   func() []Run
 	// Processes returns an attempt's processes, or none if it has ended.
 	Processes func(token string) []int
 	// Kill kills an attempt without a grace period, in which it would save a checkpoint. The
 	// attempt's exit record keeps the reason.
-	Kill      func(ctx context.Context, token, why string) error
+	Kill func(ctx context.Context, token, why string) error
+	// Suspend stops an attempt for supervisor.WaitTime.
+	Suspend   func(ctx context.Context, token string) error
 	Shortages *shortage.Log
 	Logger    *slog.Logger
 
@@ -49,6 +52,7 @@ type Guard struct {
 	ledgers  [resources]ledger
 	causes   [resources]shortage.Shortage // at the last measurement; zero without a shortage
 	meters   map[fsm.Token]*meter
+	yielding yielding
 }
 
 const (
@@ -93,6 +97,9 @@ func (g *Guard) poll(ctx context.Context, force bool) (time.Duration, error) {
 	if err != nil {
 		return maxPause, err
 	}
+	if g.awaitCopies(ctx, free[Bytes]) && !force {
+		return supervisor.WaitTime / 4, nil
+	}
 	pause, every := maxPause, measureAmple
 	for r := range resources {
 		l := &g.ledgers[r]
@@ -123,9 +130,13 @@ func (g *Guard) statfs() (amount, error) {
 		return amount{}, fmt.Errorf("measure the file system of %s: %w", g.Dir, err)
 	}
 	inodes := int64(min(fs.Files, 1<<50)) // 0 on a file system without a limit
-	g.ledgers[Bytes].floor = g.Limits.FloorOn(int64(fs.Blocks) * fs.Bsize)
+	disk, err := g.Budget.Disk()
+	if err != nil {
+		return amount{}, err
+	}
+	g.ledgers[Bytes].floor = disk.Floor
 	g.ledgers[Inodes].floor = min(max(inodes/50, 20_000), 500_000, inodes/8)
-	return amount{Bytes: int64(fs.Bavail) * fs.Bsize, Inodes: int64(min(fs.Ffree, 1<<50))}, nil
+	return amount{Bytes: disk.Free, Inodes: int64(min(fs.Ffree, 1<<50))}, nil
 }
 
 // measure updates the ledgers and acts on them. Large run directories are walked only if the others

@@ -33,7 +33,7 @@ type Content struct {
 
 // Event is a single event in a notification.
 type Event struct {
-	// Event is "ended", "failed", "idle", "stalled", "started-over", "lost", or "test".
+	// Event is "ended", "failed", "idle", "stalled", "started-over", "lost", "storage", or "test".
 	Event string `json:"event"`
 	Title string `json:"title"`
 	Text  string `json:"text,omitempty"`
@@ -136,6 +136,10 @@ func (c *Content) summarize(w writer) {
 
 func (w writer) event(h fsm.Happening) Event {
 	x := Event{Event: string(h.Event), Back: h.Back, Machine: w.nodeName(h.Node)}
+	if h.Event == fsm.EventStorage {
+		w.storage(&x, h)
+		return x
+	}
 	e := w.view.Experiment(h.Experiment)
 	if e == nil {
 		w.machine(&x)
@@ -198,6 +202,16 @@ func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []strin
 		lines = append(lines, w.say("notify.started_over_limit"))
 	}
 	return append(lines, w.say("notify.started_over_fix", "experiment", e.ID))
+}
+
+// storage describes a machine's storage problem.
+func (w writer) storage(x *Event, h fsm.Happening) {
+	title, fix := "storage.title_short", "storage.fix_short"
+	if h.Problem == fsm.StorageUnreplicated {
+		title, fix = "storage.title_unreplicated", "storage.fix_unreplicated"
+	}
+	x.Title, x.Reason, x.URL = w.say(title, "node", x.Machine), h.Detail.In(w.language), w.page("/storage")
+	x.Text = x.Reason + "\n" + w.say(fix, "node", x.Machine)
 }
 
 // machine describes an event that concerns only a machine.

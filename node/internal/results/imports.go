@@ -16,20 +16,34 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/codestore"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Importer takes runs of cvlab-kit's own server and of W&B into the cluster: a fact for each, and its files among this machine's runs.
+// Importer imports exported runs, and those of cvlab-kit's own server and of W&B. Each becomes a
+// finished experiment with its files among this machine's runs.
 type Importer struct {
 	Member interface {
 		ID() string
 		State() *fsm.State
 		Propose(ctx context.Context, e fsm.Entry) (fsm.Result, error)
+		WaitIndex(ctx context.Context, index uint64) error
 	}
+	Archive interface {
+		List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error)
+		Adopt(run runs.Ref) error
+	}
+	Code    *codestore.Store
 	RunsDir string // the directory of this machine's runs
+	// LogPath returns the path of the output of the attempt with a token.
+	LogPath func(token string) string
+	Budget  *diskbudget.Budget
 	Logger  *slog.Logger
 
 	mu sync.Mutex // one import at a time
@@ -38,13 +52,13 @@ type Importer struct {
 const (
 	// importStage begins the names under which files lie until their experiment has its number.
 	importStage = ".import-"
-	// roomLeft is what an import leaves free on the disk, in bytes.
-	roomLeft = 2 << 30
 	// One sync of the disk makes a batch durable: at most so many runs, and no more of them once so many bytes are there.
 	batchRuns  = 512
 	batchBytes = 1 << 30
 	// importedAtOnce is how many runs are copied, and then stored, side by side: the log syncs once for all that wait.
 	importedAtOnce = 64
+	// listedAtOnce is the page size with which a known run is checked for lost files.
+	listedAtOnce = 10_000
 )
 
 // importing is one import that goes on.
@@ -53,13 +67,17 @@ type importing struct {
 	root  *os.Root
 	stage string // where the files lie until their experiments have numbers
 	by    string // who asked
+
+	codeMu sync.Mutex
+	code   map[string]string // the digests of restored code, by those in the export
 }
 
 // arrival is one run of a batch and what becomes of it.
 type arrival struct {
 	run   *pastRun
 	known *fsm.Experiment // nil if nobody has imported it
-	files string          // where its copy lies; empty if none is needed
+	parts []pastPart      // those that the cluster lacks
+	files string          // where their copies lie
 	err   error
 	line  api.Imported
 }
@@ -73,23 +91,24 @@ func (m *Importer) Import(ctx context.Context, q api.ImportRequest, by string, t
 	defer root.Close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	runs, problems, err := findPastRuns(ctx, root, q.Project, time.Now())
+	found, problems, err := findPastRuns(ctx, root, q.Project, time.Now())
 	if err != nil {
 		return err
 	}
 	for _, text := range problems {
 		tell(api.Imported{State: api.ImportLeftOut, Message: text})
 	}
-	now := &importing{Importer: m, root: root, by: by}
+	now := &importing{Importer: m, root: root, by: by, code: map[string]string{}}
 	if !q.DryRun {
 		if now.stage, err = m.newStage(); err != nil {
 			return err
 		}
 		defer os.RemoveAll(now.stage)
 	}
-	for left := runs; len(left) > 0; {
+	refused := now.prepareProjects(ctx, found, q)
+	for left := found; len(left) > 0; {
 		var batch []*arrival
-		batch, left = m.nextBatch(left, q)
+		batch, left = m.nextBatch(ctx, left, q, refused)
 		if !q.DryRun {
 			err = now.take(ctx, batch)
 		}
@@ -122,19 +141,26 @@ func (m *Importer) newStage() (string, error) {
 	return stage, nil
 }
 
-// nextBatch takes the first runs and says of each what there is to do.
-func (m *Importer) nextBatch(runs []*pastRun, q api.ImportRequest) (batch []*arrival, left []*pastRun) {
+// nextBatch takes the first runs and says of each what there is to do. refused holds the reasons
+// why runs cannot be added.
+func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.ImportRequest, refused map[*pastRun]error) (batch []*arrival, left []*pastRun) {
 	v := m.Member.State().View()
-	for size := int64(0); len(runs) > 0 && len(batch) < batchRuns && size < batchBytes; runs = runs[1:] {
-		r := runs[0]
-		a := &arrival{run: r, known: v.ByOrigin(r.origin)}
-		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: len(r.files), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
-		if a.known != nil {
+	for size := int64(0); len(found) > 0 && len(batch) < batchRuns && size < batchBytes; found = found[1:] {
+		r := found[0]
+		a := &arrival{run: r}
+		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: r.count(), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
+		if a.known, a.parts = r.match(v, q.Project != ""); a.known == nil {
+			a.err = refused[r]
+		} else {
 			a.line.Experiment = a.known.ID
+			a.parts, a.err = m.lacking(ctx, v, a.known, a.parts)
 		}
 		switch {
-		case a.known != nil && !m.lacks(v, a.known):
+		case a.known != nil && len(a.parts) == 0:
 			a.line.State = api.ImportKnown
+			if a.known.FilesDeleted != nil && r.export != nil && r.count() > 0 {
+				a.line.State, a.err = api.ImportLeftOut, fmt.Errorf("its files were deleted from experiment %d; to get them back as a new experiment, import with --project", a.known.ID)
+			}
 		case q.DryRun:
 			a.line.State = api.ImportWould
 		default:
@@ -142,41 +168,66 @@ func (m *Importer) nextBatch(runs []*pastRun, q api.ImportRequest) (batch []*arr
 		}
 		batch = append(batch, a)
 	}
-	return batch, runs
+	return batch, found
 }
 
-// lacks says whether an import broke off when it had stored this experiment and not yet put its files in place.
-func (m *Importer) lacks(v fsm.View, e *fsm.Experiment) bool {
-	a := v.Attempt(e.Token)
-	return a != nil && a.Node == m.Member.ID() && !m.has(e.ID)
+// lacking returns the parts of an experiment whose files are lost, or were never put in place
+// because an import was interrupted.
+func (m *Importer) lacking(ctx context.Context, v fsm.View, e *fsm.Experiment, parts []pastPart) (lacking []pastPart, err error) {
+	for _, p := range parts {
+		a := numbered(v, e.ID, p.attempt)
+		if a == nil || a.FilesDeleted || m.has(runs.Of(a)) {
+			continue
+		}
+		lost := false
+		for page, more := (runs.Page{}), true; more && !lost; more = page.Next != "" {
+			page, err = m.Archive.List(ctx, runs.Of(a), page.Next, listedAtOnce)
+			lost = errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || len(page.Missing) > 0 && page.Lost
+			if !lost && (err != nil || len(page.Missing) > 0) {
+				return nil, fmt.Errorf("experiment %d has files on a machine that is offline; if that is gone, remove it with cvlab node remove and repeat the import", e.ID)
+			}
+		}
+		if lost {
+			lacking = append(lacking, p)
+		}
+	}
+	return lacking, nil
 }
 
-func (m *Importer) home(id uint64) string {
-	return filepath.Join(m.RunsDir, strconv.FormatUint(id, 10), "1")
+// numbered returns the attempt of an experiment with a number, or nil.
+func numbered(v fsm.View, experiment uint64, number int) *fsm.Attempt {
+	for a := range v.Attempts(experiment) {
+		if a.Number == number {
+			return a
+		}
+	}
+	return nil
 }
 
-func (m *Importer) has(id uint64) bool {
-	_, err := os.Stat(m.home(id))
+func (m *Importer) home(run runs.Ref) string {
+	return filepath.Join(m.RunsDir, strconv.FormatUint(run.Experiment, 10), strconv.Itoa(run.Attempt))
+}
+
+func (m *Importer) has(run runs.Ref) bool {
+	_, err := os.Stat(m.home(run))
 	return err == nil
 }
 
 // take brings the files of a batch, makes them durable, commits the experiments and puts the files in their place, in this order.
 func (m *importing) take(ctx context.Context, batch []*arrival) error {
-	free, err := m.room()
-	if err != nil {
-		return err
-	}
 	var coming []*arrival
+	var claimed int64
 	for i, a := range batch {
-		switch {
-		case a.line.State != api.ImportNew:
-		case a.run.size > free:
-			a.err = fmt.Errorf("its files need %d MiB, but only %d MiB are available; free up disk space, or start the node with another --data", a.run.size>>20, max(free, 0)>>20)
-		default:
-			free -= a.run.size
-			a.files = filepath.Join(m.stage, strconv.Itoa(i))
-			coming = append(coming, a)
+		if a.line.State != api.ImportNew || a.err != nil {
+			continue
 		}
+		if lack := m.Budget.Claim(ctx, diskbudget.Record, claimed+a.run.size); lack > 0 {
+			a.err = fmt.Errorf("its files need %d MiB, which is %d MiB more than this machine has; free up disk space, or repeat the import on another machine", a.run.size>>20, lack>>20+1)
+			continue
+		}
+		claimed += a.run.size
+		a.files = filepath.Join(m.stage, strconv.Itoa(i))
+		coming = append(coming, a)
 	}
 	if len(coming) == 0 {
 		return nil
@@ -191,10 +242,10 @@ func (m *importing) take(ctx context.Context, batch []*arrival) error {
 }
 
 // each does a step for the runs to which nothing has happened yet; its error is the context's.
-func each(ctx context.Context, runs []*arrival, step func(context.Context, *arrival) error) error {
+func each(ctx context.Context, batch []*arrival, step func(context.Context, *arrival) error) error {
 	var g errgroup.Group
 	g.SetLimit(importedAtOnce)
-	for _, a := range runs {
+	for _, a := range batch {
 		if a.err == nil && ctx.Err() == nil {
 			g.Go(func() error {
 				a.err = step(ctx, a)
@@ -206,23 +257,59 @@ func each(ctx context.Context, runs []*arrival, step func(context.Context, *arri
 }
 
 // settle stores a run whose copy is complete, and gives the copy the number of its experiment.
-func (m *importing) settle(ctx context.Context, a *arrival) error {
+func (m *importing) settle(ctx context.Context, a *arrival) (err error) {
+	c := m.command(ctx, a)
 	if a.known == nil {
-		id, err := m.propose(ctx, a.run, m.by, m.results(ctx, a))
+		res, err := m.commit(ctx, c)
 		if err != nil {
 			return err
 		}
-		a.line.Experiment = id
+		a.line.Experiment = res.Experiments[0]
+		if err := m.Member.WaitIndex(ctx, res.Index); err != nil {
+			return fmt.Errorf("could not store the run; repeat the import: %w", err)
+		}
 	}
-	home := m.home(a.line.Experiment)
-	if err := os.MkdirAll(filepath.Dir(home), worker.ModeOfRuns(m.RunsDir)); err != nil {
-		return fmt.Errorf("create the run directory: %w", err)
+	for _, p := range a.parts {
+		if attempt := numbered(m.Member.State().View(), a.line.Experiment, p.attempt); attempt != nil {
+			err = errors.Join(err, m.place(ctx, a.staged(p), p.records, runs.Of(attempt)))
+		}
 	}
-	if err := os.Rename(a.files, home); err != nil && !m.has(a.line.Experiment) { // the tree may have the same run twice
+	return err
+}
+
+// place moves a staged part to where its attempt would have left it. The directory comes last, so
+// that the next import completes an interrupted one.
+func (m *importing) place(ctx context.Context, staged string, records []pastFile, run runs.Ref) error {
+	err := errors.Join(os.MkdirAll(filepath.Dir(m.home(run)), worker.ModeOfRuns(m.RunsDir)), m.placeRecords(ctx, records, run))
+	if err == nil {
+		err = os.Rename(staged, m.home(run))
+	}
+	if err != nil && !m.has(run) { // the tree may have the same run twice
 		return fmt.Errorf("move the files into place: %w", err)
 	}
-	return nil
+	return m.Archive.Adopt(run)
 }
+
+// placeRecords writes the log and the package list of an attempt, if the import has them.
+func (m *importing) placeRecords(ctx context.Context, records []pastFile, run runs.Ref) (err error) {
+	if len(records) == 0 {
+		return nil
+	}
+	dir := filepath.Dir(m.LogPath(run.Token.String()))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	for _, f := range records { // left by an interrupted import
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, f.to)))
+	}
+	for _, f := range records {
+		err = errors.Join(err, appendFrom(ctx, m.root, f.from, filepath.Join(dir, f.to), true))
+	}
+	// The tombstone keeps the node from taking it for an attempt that it was about to start.
+	return errors.Join(err, supervisor.Bury(dir))
+}
+
+func (a *arrival) staged(p pastPart) string { return filepath.Join(a.files, strconv.Itoa(p.attempt)) }
 
 // told is the line about a run.
 func (a *arrival) told() api.Imported {
@@ -232,52 +319,58 @@ func (a *arrival) told() api.Imported {
 	return a.line
 }
 
-// results sums up a run's curves for lists; nil if they say nothing.
-func (m *importing) results(ctx context.Context, a *arrival) *fsm.Results {
-	r, err := summarizeDir(ctx, m.Member.State().View(), a.run.project, a.run.epochs, a.files, a.files+"-columns")
-	if err != nil {
-		m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", a.run.name, "error", err)
+// command returns the command that stores a run, after restoring its code if it has any.
+func (m *importing) command(ctx context.Context, a *arrival) *fsm.Import {
+	r := a.run
+	c := &fsm.Import{Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message)}
+	var err error
+	if x := r.export; x != nil {
+		c.Results, c.User, c.Tags, c.Notes, c.ExitCode = x.Results, x.Run.User, x.Run.Tags, x.Run.Notes, x.Run.ExitCode
+		if c.Spec.Code, err = m.restoreCode(ctx, x); err != nil {
+			a.line.Warning = fmt.Sprint("its code could not be restored: ", err)
+		}
+	} else if a.known == nil {
+		dir := a.staged(r.parts[0])
+		if c.Results, err = summarizeDir(ctx, m.Member.State().View(), r.project, r.epochs, dir, dir+"-columns"); err != nil {
+			m.Logger.InfoContext(ctx, "could not summarize the metrics of an imported run", "run", r.name, "error", err)
+		}
 	}
-	return r
+	return c
 }
 
-func (m *Importer) propose(ctx context.Context, r *pastRun, by string, results *fsm.Results) (uint64, error) {
-	res, err := m.Member.Propose(ctx, fsm.Entry{By: by, At: time.Now().UTC(), Command: &fsm.Import{
-		Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message), Results: results,
-	}})
+func (m *importing) commit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	res, err := m.Member.Propose(ctx, fsm.Entry{By: m.by, At: time.Now().UTC(), Command: c})
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("could not store the run; repeat the import: %w", err)
+		return res, fmt.Errorf("could not store the run; repeat the import: %w", err)
 	case res.Refused():
-		return 0, errors.New(res.Message.String())
+		return res, errors.New(res.Message.String())
 	}
-	return res.Experiments[0], nil
+	return res, nil
 }
 
 // copy brings a run's files to its place in the stage, as the run itself would have left them.
 func (m *importing) copy(ctx context.Context, a *arrival) error {
-	err := os.Mkdir(a.files, 0o755)
-	for _, f := range a.run.files {
-		if err == nil {
-			err = copyFrom(ctx, m.root, f.from, filepath.Join(a.files, filepath.FromSlash(f.to)))
+	for _, p := range a.parts {
+		dir, mode := a.staged(p), fs.FileMode(0o755)
+		if a.run.export != nil { // it may be of a private project, and its files are not masked
+			mode = 0o700
+		}
+		err := os.MkdirAll(dir, mode)
+		for _, f := range p.files {
+			if err == nil {
+				err = appendFrom(ctx, m.root, f.from, filepath.Join(dir, filepath.FromSlash(f.to)), false)
+			}
+		}
+		config := filepath.Join(dir, "config.yaml")
+		if _, absent := os.Lstat(config); err == nil && absent != nil && a.run.config != "" {
+			err = os.WriteFile(config, []byte(a.run.config), 0o644)
+		}
+		if err != nil {
+			return errors.Join(fmt.Errorf("copy its files: %w", err), os.RemoveAll(a.files))
 		}
 	}
-	if err == nil && a.run.config != "" {
-		err = os.WriteFile(filepath.Join(a.files, "config.yaml"), []byte(a.run.config), 0o644)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("copy its files: %w", err), os.RemoveAll(a.files))
-	}
 	return nil
-}
-
-// room is how many bytes an import may write: the cluster's log lies on the same disk.
-func (m *Importer) room() (int64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(m.RunsDir, &s); err != nil {
-		return 0, fmt.Errorf("check free disk space: %w", err)
-	}
-	return int64(s.Bavail)*s.Bsize - roomLeft, nil
 }
 
 // syncDisk makes all that was written to a directory's disk durable.
@@ -293,7 +386,8 @@ func syncDisk(dir string) error {
 	return nil
 }
 
-func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
+// appendFrom appends a file of root to another one, which it creates if necessary.
+func appendFrom(ctx context.Context, root *os.Root, name, to string, sync bool) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
@@ -302,10 +396,11 @@ func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
 		return err
 	}
 	defer from.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
+	_, err = out.Seek(0, io.SeekEnd) // O_APPEND would rule out copy_file_range
 	for n := int64(1); err == nil && n > 0; {
 		if err = ctx.Err(); err == nil {
 			n, err = io.CopyN(out, from, 64<<20)
@@ -313,6 +408,9 @@ func copyFrom(ctx context.Context, root *os.Root, name, to string) error {
 	}
 	if errors.Is(err, io.EOF) {
 		err = nil
+	}
+	if err == nil && sync {
+		err = out.Sync()
 	}
 	return errors.Join(err, out.Close(), os.Chtimes(to, info.ModTime(), info.ModTime()))
 }

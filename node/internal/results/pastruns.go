@@ -19,20 +19,40 @@ type pastRun struct {
 	project        string
 	config         string
 	epochs         int // 0 if unknown
-	files          []pastFile
+	parts          []pastPart
 	size           int64
 	started, ended time.Time
 	class          fsm.Class
 	message        string
+	// export is set for a run that cvlab has exported.
+	export *exportedRun
+}
+
+// pastPart holds the files of one attempt.
+type pastPart struct {
+	attempt int
+	files   []pastFile
+	records []pastFile // the log and the package list; those with the same target are concatenated
+}
+
+// count returns the number of files of a run.
+func (r *pastRun) count() (files int) {
+	for _, p := range r.parts {
+		files += len(p.files)
+	}
+	return files
 }
 
 // pastFile is a file's path in the imported directory, and in the new run directory.
 type pastFile struct{ from, to string }
 
 // findPastRuns returns the runs below root, and a message for everything that is skipped. A
-// non-empty project replaces the runs' own. The directory is W&B's if W&B runs are at its top, or
-// if it has no runs of cvlab-kit, whose runs may contain wandb directories.
+// non-empty project replaces the runs' own. Unless it is an export, the directory is W&B's if W&B
+// runs are at its top, or if it has no runs of cvlab-kit, whose runs may contain wandb directories.
 func findPastRuns(ctx context.Context, root *os.Root, project string, now time.Time) (runs []*pastRun, problems []string, err error) {
+	if runs, problems = findExports(ctx, root, project); len(runs)+len(problems) > 0 {
+		return runs, problems, context.Cause(ctx)
+	}
 	w := &wandbTree{root: root, project: project, now: now}
 	if w.find(ctx, ".", 1); len(w.files) > 0 {
 		return w.runs(ctx)
@@ -55,9 +75,11 @@ func findPastRuns(ctx context.Context, root *os.Root, project string, now time.T
 			name: r.Name(), origin: r.Origin(), spec: r.Spec, project: r.Project, config: r.Config, epochs: r.Epochs,
 			size: r.Size, started: r.StartedAt, ended: r.EndedAt, class: r.Class, message: r.Message,
 		}
+		part := pastPart{attempt: 1}
 		for _, name := range r.Files {
-			run.files = append(run.files, pastFile{name, path.Join("logs", name)})
+			part.files = append(part.files, pastFile{name, path.Join("logs", name)})
 		}
+		run.parts = []pastPart{part}
 		runs = append(runs, run)
 	}
 	return runs, tree.Problems, context.Cause(ctx)

@@ -154,6 +154,7 @@ func (w *wandbTree) run(parts []wandbPart) *pastRun {
 	r := &pastRun{
 		name: path.Dir(last.file), origin: fmt.Sprintf("wandb:%x", origin[:16]),
 		project: cmp.Or(w.project, validName(last.Project), "default"), started: parts[0].Started, ended: last.Ended,
+		parts: []pastPart{{attempt: 1}},
 	}
 	if r.name == "." {
 		r.name = last.file
@@ -209,11 +210,12 @@ func (w *wandbTree) take(r *pastRun, p wandbPart, dir, to string) {
 		case info.IsDir():
 		case !info.Mode().IsRegular():
 			w.problem(name, "not a regular file; links, pipes and devices are skipped")
-		case len(r.files) >= maxWandbFiles:
+		case r.count() >= maxWandbFiles:
 			w.problem(name, fmt.Sprintf("the run has more than %d files; this file and the remaining ones are skipped", maxWandbFiles))
 			return fs.SkipAll
 		default:
-			r.files, r.size = append(r.files, pastFile{name, path.Join(to, strings.TrimPrefix(name, dir+"/"))}), r.size+info.Size()
+			r.parts[0].files = append(r.parts[0].files, pastFile{name, path.Join(to, strings.TrimPrefix(name, dir+"/"))})
+			r.size += info.Size()
 		}
 		return nil
 	}

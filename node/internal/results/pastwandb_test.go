@@ -95,7 +95,7 @@ func TestPastWandbRuns(t *testing.T) {
 	runs, problems := find("outputs/wandb", "")
 	var got []string
 	for _, r := range runs {
-		got = append(got, fmt.Sprintf("%s/%s %s %s %v", r.project, r.spec().Name, r.class, r.ended.Sub(r.started), len(r.files)))
+		got = append(got, fmt.Sprintf("%s/%s %s %s %v", r.project, r.spec().Name, r.class, r.ended.Sub(r.started), r.count()))
 	}
 	for _, text := range problems {
 		name, _, _ := strings.Cut(text, ":")
@@ -116,7 +116,7 @@ func TestPastWandbRuns(t *testing.T) {
 		t.Errorf("the list in the config is not kept: %q, %v", text, err)
 	}
 	for _, below := range []string{".", "outputs/wandb/offline-run-21-a"} {
-		if again, _ := find(below, "other"); again[0].origin != runs[0].origin || again[0].project != "other" || len(again[0].files) != 2 {
+		if again, _ := find(below, "other"); again[0].origin != runs[0].origin || again[0].project != "other" || again[0].count() != 2 {
 			t.Errorf("found from %s: %+v, want the run %+v", below, again[0], runs[0])
 		}
 	}

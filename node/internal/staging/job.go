@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -83,7 +84,7 @@ func (j *job) run(ctx context.Context) {
 	close(j.filled)
 	defer j.drop()
 	for reported := false; ctx.Err() == nil; _ = backoff.Sleep(ctx, checkEvery) {
-		if !s.hasRoom(0) {
+		if s.Budget.Room(diskbudget.Record) < 0 { // copies have had their time to yield
 			j.drop()
 		}
 		reported = reported || s.commit(ctx, &fsm.Stage{Token: j.after, Nodes: []string{s.Self}, Done: true})
@@ -100,7 +101,7 @@ func (j *job) fill(ctx context.Context) error {
 		return err
 	}
 	if k := j.checkpoint; k != nil {
-		return j.copy(checkpointCopy, int64(k.Size), func(into string) (archive.Restored, error) {
+		return j.copy(ctx, checkpointCopy, int64(k.Size), func(into string) (archive.Restored, error) {
 			return archive.Restored{Final: true, Complete: true}, j.area.Archive.Fetch(ctx, *k, into)
 		})
 	}
@@ -114,7 +115,7 @@ func (j *job) fill(ctx context.Context) error {
 func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error) {
 	for rank, part := range j.from.Parts() {
 		if err == nil && (rank == 0 || rank == j.rank) {
-			err = j.copy(name+part.Node, int64(part.DiskBytes), func(into string) (archive.Restored, error) {
+			err = j.copy(ctx, name+part.Node, int64(part.DiskBytes), func(into string) (archive.Restored, error) {
 				return j.area.Archive.Restore(ctx, runs.OfRank(j.from, rank), into, isLeftover)
 			})
 			size += j.copies[name+part.Node].Bytes
@@ -127,9 +128,9 @@ func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error
 // which is large and never inherited.
 func isLeftover(path string) bool { return strings.HasPrefix(path+"/", ".cvlab-previous/") }
 
-func (j *job) copy(name string, size int64, write func(into string) (archive.Restored, error)) error {
+func (j *job) copy(ctx context.Context, name string, size int64, write func(into string) (archive.Restored, error)) error {
 	defer j.area.writing.Add(-size)
-	if !j.area.hasRoom(j.area.writing.Add(size)) {
+	if j.area.Budget.Claim(ctx, diskbudget.Input, j.area.writing.Add(size)) > 0 {
 		return syscall.ENOSPC
 	}
 	got, err := write(filepath.Join(j.dir, name))

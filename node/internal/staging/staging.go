@@ -12,10 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -35,9 +34,8 @@ type Area struct {
 	State   *fsm.State
 	Commit  func(context.Context, fsm.Entry) (fsm.Result, error)
 	RunsDir string
-	// Floor returns the free bytes below which a disk of that size accepts no runs.
-	Floor  func(total int64) int64
-	Logger *slog.Logger
+	Budget  *diskbudget.Budget
+	Logger  *slog.Logger
 
 	jobs    sync.Map     // *job by experiment ID; only Run writes it
 	writing atomic.Int64 // bytes of the copies in progress
@@ -112,13 +110,6 @@ func (s *Area) job(experiment uint64) *job {
 }
 
 func (s *Area) dir() string { return filepath.Join(s.RunsDir, ".staging") }
-
-// hasRoom reports whether the disk would stay well above its floor with that many more bytes.
-func (s *Area) hasRoom(bytes int64) bool {
-	var st unix.Statfs_t
-	err := unix.Statfs(s.RunsDir, &st)
-	return err == nil && int64(st.Bavail)*int64(st.Bsize)-bytes >= 2*s.Floor(int64(st.Blocks)*int64(st.Bsize))
-}
 
 func (s *Area) remove(dir string) {
 	if err := rmtree.Remove(dir); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -78,12 +79,12 @@ func withLab(t *testing.T, setup, test func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{t: t, result: archive.Restored{Final: true, Complete: true, Intact: true}}
 		l.area = &Area{Archive: l, Self: "a", State: fsm.New(), Commit: l.commit, RunsDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
-		l.area.Floor = func(total int64) int64 {
+		l.area.Budget = diskbudget.New(l.area.RunsDir, func(total int64) int64 {
 			if l.full.Load() {
 				return total
 			}
 			return -fsm.MinStaged
-		}
+		})
 		if err := os.MkdirAll(filepath.Join(l.area.dir(), "before-restart"), 0o700); err != nil {
 			t.Fatal(err)
 		}

@@ -109,17 +109,29 @@ const (
 	backUpTurn = 10 * time.Second
 )
 
-// backUpTime returns when self should volunteer as the second holder of an environment, and false
-// if it should not. Machines take turns in an order that depends on the tree, so that the first one
-// with room gets it, without knowing the others' room.
-func backUpTime(t *fsm.Tree, self string, candidates []string) (time.Time, bool) {
-	// A tree has a grace period only while no submission refers to it.
-	if t.Kind != fsm.TreeEnvironment || !t.KeepUntil.IsZero() || t.Holder(self) != nil {
-		return time.Time{}, false
+// needsBackup reports whether a tree depends on one machine, not counting the machine without, and
+// cannot be made again. That applies to an environment, and to the current version of a dataset
+// whose original is gone or is in the directory of a removed user.
+func needsBackup(v fsm.View, t *fsm.Tree, without string) bool {
+	holders := slices.DeleteFunc(slices.Clone(t.Holders), func(h fsm.Holder) bool {
+		n := v.Node(h.Node)
+		return h.State == fsm.HolderFailed || h.Node == without || n != nil && n.ReportedLost
+	})
+	switch {
+	case len(holders) != 1 || holders[0].State != fsm.HolderComplete:
+		return false
+	case t.Kind == fsm.TreeEnvironment:
+		return t.KeepUntil.IsZero() // it has a grace period only while no submission refers to it
 	}
-	holders := slices.DeleteFunc(slices.Clone(t.Holders), func(h fsm.Holder) bool { return h.State == fsm.HolderFailed })
-	if len(holders) != 1 || holders[0].State != fsm.HolderComplete || !slices.Contains(candidates, self) {
-		return time.Time{}, false
+	return v.IsCurrent(t.ID) && (!holders[0].Original || v.Removed(t.Owner))
+}
+
+// backUpDelay returns how long self should wait before it volunteers as the second holder of a tree,
+// and false if it should not. Machines take turns in an order that depends on the tree, so that the
+// first one with room gets it, without knowing the others' room.
+func backUpDelay(t *fsm.Tree, self string, candidates []string) (time.Duration, bool) {
+	if t.Holder(self) != nil || !slices.Contains(candidates, self) {
+		return 0, false
 	}
 	rank := func(node string) string {
 		sum := sha256.Sum256([]byte(t.ID + node))
@@ -131,5 +143,5 @@ func backUpTime(t *fsm.Tree, self string, candidates []string) (time.Time, bool)
 			turn++
 		}
 	}
-	return holders[0].Since.Add(backUpAfter + time.Duration(turn)*backUpTurn), true
+	return backUpAfter + time.Duration(turn)*backUpTurn, true
 }

@@ -64,8 +64,8 @@ func TestMachinesTakeTurnsToBackUpAnEnvironment(t *testing.T) {
 	turns := func(tree *fsm.Tree) map[time.Duration]bool {
 		all := map[time.Duration]bool{}
 		for _, node := range nodes {
-			if at, ok := backUpTime(tree, node, nodes); ok {
-				all[at.Sub(since)] = true
+			if delay, ok := backUpDelay(tree, node, nodes); ok && needsBackup(fsm.New().View(), tree, "") {
+				all[delay] = true
 			}
 		}
 		return all

@@ -1,6 +1,7 @@
 package travel
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -30,7 +31,9 @@ type record struct {
 	// needed is as in facts; newlyNeeded is set from its start until the next look.
 	needed, newlyNeeded bool
 	// lost is set while the state lists this machine's original as failed.
-	lost               bool
+	lost bool
+	// aloneSince is when this machine first saw that the tree needs a backup, or zero.
+	aloneSince         time.Time
 	inherited, damaged bool   // as in facts
 	check              *check // the latest one
 	suspected          bool   // a fault that a transfer found is being handled
@@ -89,7 +92,7 @@ func (s *Service) follow(ctx context.Context) error {
 				if timer.Stop(); !next.IsZero() {
 					timer.Reset(time.Until(next.Time))
 				}
-				if len(s.cache.List()) > 0 || s.space.used() > 0 {
+				if len(s.cache.List()) > 0 || s.space.measured().used > 0 {
 					s.space.stale.send()
 				}
 			}
@@ -149,7 +152,7 @@ func (s *Service) pass(v fsm.View, now, before needs, next *earliest) {
 		}
 		act := f.decide()
 		if act == idle && f.tree != nil {
-			act = s.whenIdle(f, r, candidates, next)
+			act = s.whenIdle(v, f, r, candidates, next)
 		}
 		switch {
 		case act == idle:
@@ -190,15 +193,18 @@ func (s *Service) looked(id trees.ID, began time.Time) {
 }
 
 // whenIdle schedules the next pass for a tree that needs no action now, or returns backUp.
-func (s *Service) whenIdle(f facts, r *record, candidates func() []string, next *earliest) action {
+func (s *Service) whenIdle(v fsm.View, f facts, r *record, candidates func() []string, next *earliest) action {
 	if f.due = true; f.decide() != idle {
 		next.add(r.nextLook())
 	}
-	if f.tree.Kind != fsm.TreeEnvironment || f.here != nil {
+	if f.here != nil || !needsBackup(v, f.tree, "") {
+		r.aloneSince = time.Time{}
+		next.add(time.Now().Add(measureEvery)) // no pass follows the loss of a machine or a user
 		return idle
 	}
-	at, candidate := backUpTime(f.tree, s.self, candidates())
-	switch wait := at.Sub(s.o.Member.Now()); {
+	r.aloneSince = cmp.Or(r.aloneSince, s.o.Member.Now())
+	turn, candidate := backUpDelay(f.tree, s.self, candidates())
+	switch wait := r.aloneSince.Add(turn).Sub(s.o.Member.Now()); {
 	case !candidate:
 	case wait > 0:
 		next.add(time.Now().Add(wait))
@@ -210,7 +216,7 @@ func (s *Service) whenIdle(f facts, r *record, candidates func() []string, next 
 	return idle
 }
 
-// candidates returns the machines that may hold an environment's second copy.
+// candidates returns the machines that may hold a tree's second copy.
 func (s *Service) candidates(v fsm.View) (nodes []string) {
 	for id := range s.Online() {
 		if n := v.Node(id); n != nil && !n.NoExec {

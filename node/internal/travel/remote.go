@@ -1,6 +1,7 @@
 package travel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -153,7 +154,8 @@ func (s *Service) Caches(ctx context.Context, nodes []string) map[string]server.
 }
 
 func (s *Service) status(context.Context, struct{}) (server.CacheStatus, error) {
-	status := server.CacheStatus{Used: s.space.used(), Limit: s.space.limit}
+	m := s.space.measured()
+	status := server.CacheStatus{Used: m.used, Limit: cmp.Or(s.o.Size, m.used+max(0, s.space.available(m, 0, s.space.yieldable())))}
 	for _, t := range s.Travel().Transfers {
 		status.Incoming = append(status.Incoming, api.Incoming{Tree: t.Tree, TransferProgress: api.NewTransferProgress(t.Done, t.Total, t.Rate)})
 	}

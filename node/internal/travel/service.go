@@ -8,7 +8,6 @@ package travel
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -18,8 +17,8 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/archive/treesync"
-	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
@@ -40,12 +39,12 @@ type Options struct {
 	NoExec bool
 	// Glibc is the machine's glibc version, or "" if it is unknown.
 	Glibc string
-	// Size limits the copies in bytes; 0 means half of the disk.
+	// Size limits the copies in bytes; 0 means no limit.
 	Size int64
 	// Rate limits the bytes sent per second; 0 means no limit.
 	Rate int64
-	// Disk holds the node's own disk limits, which copies stay clear of.
-	Disk raftlog.DiskLimits
+	// Budget is the disk budget of the data directory.
+	Budget *diskbudget.Budget
 	// Busy reports whether checkpoints are being transferred.
 	Busy   func() bool
 	Logger *slog.Logger
@@ -83,11 +82,12 @@ func Open(o Options) (*Service, error) {
 		fetching: make(chan struct{}, maxParallel), adopting: make(chan struct{}, maxParallel),
 	}
 	s.background.ctx, s.background.cancel = context.WithCancel(context.Background())
-	err := s.space.init(o)
+	s.space.init(o)
+	disk, err := s.space.budget.Disk()
 	if err != nil {
-		return nil, fmt.Errorf("measure the disk of the dataset cache: %w", err)
+		return nil, err
 	}
-	s.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: s.accountOf, MakeRoom: s.makeRoom, MinFree: s.space.minFree, Logger: o.Logger})
+	s.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: s.accountOf, MakeRoom: s.makeRoom, MinFree: disk.Keep(diskbudget.Input), Logger: o.Logger})
 	if err != nil {
 		return nil, err
 	}

@@ -4,36 +4,37 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// measureEvery is how often an idle node looks at its free disk space.
-const measureEvery = time.Minute
+const (
+	// measureEvery is how often an idle node measures its cache.
+	measureEvery = time.Minute
+	// budgetEvery is how often it checks whether the cache must yield space.
+	budgetEvery = 2 * time.Second
+)
 
 // evicting marks a tree whose copy is being evicted. The loop does not decide it.
 const evicting action = "evict"
 
-// space accounts for the disk space of the cache. Sizes are in bytes.
+// space applies the node's disk budget to the cache. Sizes are in bytes.
 type space struct {
-	dir   string
-	limit int64
-	// minFree is what new copies leave free. Below lowFree, existing ones are evicted, before the
-	// node would stop accepting runs.
-	minFree, lowFree int64
-	stale            signal
-	last             atomic.Pointer[measurement]
+	budget   *diskbudget.Budget
+	limit    int64
+	incoming *diskbudget.Demand
+	stale    signal
+	last     atomic.Pointer[measurement]
 
 	mu sync.Mutex // serializes decisions about room
 }
@@ -42,103 +43,117 @@ type space struct {
 type measurement struct {
 	// used counts incoming copies with their final size, of which pending has yet to arrive.
 	used, pending int64
-	free          int64 // on the whole file system
+	environments  int64 // the part of used
+	room          int64 // by the budget, once pending has arrived
 	evictable     int64
 }
 
-func (p *space) init(o Options) error {
-	p.dir, p.stale = filepath.Join(o.DataDir, trees.DirName), newSignal()
-	if _, err := os.Stat(p.dir); err != nil { // otherwise it may be a link to a larger disk
-		p.dir = o.DataDir
-	}
-	total, _, err := p.disk()
-	floor := o.Disk.FloorOn(total)
-	p.limit, p.minFree, p.lowFree = cmp.Or(o.Size, total/2), 2*floor, floor+floor/2
-	return err
+func (p *space) init(o Options) {
+	p.budget, p.stale = o.Budget.For(filepath.Join(o.DataDir, trees.DirName)), newSignal()
+	p.limit, p.incoming = cmp.Or(o.Size, math.MaxInt64/2), p.budget.Demand(diskbudget.Input)
 }
 
-func (p *space) disk() (total, free int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(p.dir, &st); err != nil {
-		return 0, 0, err
-	}
-	return int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), nil
+// available returns how much more the cache could take if it evicted some bytes, and copies of run
+// files yielded others.
+func (p *space) available(m measurement, evicted, yielded int64) int64 {
+	return min(p.limit-m.used, m.room+yielded) + evicted
 }
 
-// vacant returns how much more the cache may take without evicting. It is negative if the cache is
-// too large.
-func (p *space) vacant(m measurement) int64 { return min(p.limit-m.used, m.free-m.pending-p.minFree) }
+// yieldable returns the space that copies of run files could give back.
+func (p *space) yieldable() int64 { return p.budget.Offered(diskbudget.Spare, diskbudget.Copy) }
 
-func (p *space) used() int64 {
-	if m := p.last.Load(); m != nil {
-		return m.used
-	}
-	return 0
-}
+func (p *space) measured() measurement { return *cmp.Or(p.last.Load(), &measurement{}) }
 
-// spare returns the room for copies that no run waits for. It leaves a tenth of the cache, so that
-// they are not evicted and fetched in turns.
+// spare returns the room for copies that no run waits for. It leaves a tenth of a limited cache, so
+// that they are not evicted and fetched in turns.
 func (p *space) spare() int64 {
-	if m := p.last.Load(); m != nil {
-		return p.vacant(*m) - p.limit/10
-	}
-	return 0
+	m := p.measured()
+	return min(p.limit-p.limit/10-m.used, m.room+p.budget.Offered(diskbudget.Spare))
 }
 
-// tend keeps the measurement current, and evicts copies when the cache is over its limit or the
-// disk is nearly full.
+// Used returns the space that the copies of datasets and of environments take, and whether that is
+// on the disk of budget.
+func (s *Service) Used(budget *diskbudget.Budget) (datasets, environments int64, sameDisk bool) {
+	m := s.space.measured()
+	return max(0, m.used-m.pending-m.environments), m.environments, s.space.budget == budget
+}
+
+// tend keeps the measurement current, and evicts copies when the cache exceeds its budget.
 func (s *Service) tend(ctx context.Context) error {
-	tick := time.NewTicker(measureEvery)
-	defer tick.Stop()
 	for {
-		began, diskChanged := time.Now(), s.o.Member.DiskChanged()
+		began := time.Now()
 		if err := s.shrink(ctx); err != nil && ctx.Err() == nil {
 			s.o.Logger.WarnContext(ctx, "could not measure the cache", "error", err)
 		}
+		room := s.space.budget.Room(diskbudget.Cache)
 		if err := backoff.Sleep(ctx, min(max(20*time.Since(began), 100*time.Millisecond), measureEvery)); err != nil {
 			return ctx.Err()
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.space.stale:
-		case <-diskChanged:
-		case <-tick.C:
+		for due := false; !due; {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-s.space.stale:
+				due = true
+			case <-time.After(budgetEvery):
+				now := s.space.budget.Room(diskbudget.Cache)
+				due = time.Since(began) > measureEvery || now != room && min(now, room) < 0
+			}
 		}
 	}
 }
 
+// shrink evicts idle copies. The second copy of a tree without an original goes only when copies of
+// run files must yield too.
 func (s *Service) shrink(ctx context.Context) error {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
+	budget := s.space.budget
 	for tried := map[trees.ID]bool{}; ; {
 		m, victims, err := s.measure(ctx, trees.ID{})
-		if err != nil || m.used <= s.space.limit && m.free >= s.space.lowFree || !s.evictOne(ctx, victims, tried) {
+		if err != nil || m.used <= s.space.limit && budget.Room(diskbudget.Cache) >= 0 {
 			return err
+		}
+		if m.used <= s.space.limit && budget.Room(diskbudget.Copy) >= 0 {
+			victims = slices.DeleteFunc(victims, s.isBackup)
+		}
+		if !s.evictOne(ctx, victims, tried) {
+			budget.Offer(diskbudget.Cache, 0)
+			return nil
 		}
 	}
 }
 
-// makeRoom implements trees.Config.MakeRoom. It evicts nothing for a copy that would not fit anyway.
+// makeRoom implements trees.Config.MakeRoom. Spare copies of run files yield first, then idle trees,
+// and then second copies. Nothing yields for a copy that would not fit anyway.
 func (s *Service) makeRoom(ctx context.Context, tree trees.Summary, need int64) error {
-	s.space.mu.Lock()
-	defer s.space.mu.Unlock()
-	for tried := map[trees.ID]bool{tree.ID: true}; ; {
+	p := &s.space
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for tried, claimed := map[trees.ID]bool{tree.ID: true}, false; ; {
 		m, victims, err := s.measure(ctx, tree.ID)
 		if err != nil {
 			return err
 		}
-		lack := need - s.space.vacant(m)
-		if lack <= 0 {
+		lack, withinLimit := need-p.available(m, 0, 0), need <= p.limit-m.used
+		spare := p.budget.Offered(diskbudget.Spare)
+		switch {
+		case need > p.available(m, m.evictable, p.yieldable()):
+		case lack > 0 && withinLimit && spare > 0 && !claimed:
+			claimed = true
+			p.budget.Claim(ctx, diskbudget.Input, m.pending+m.room+min(lack, spare))
+			continue
+		case lack > 0 && s.evictOne(ctx, victims, tried):
+			continue
+		case lack <= 0, withinLimit && p.budget.Claim(ctx, diskbudget.Input, m.pending+need) == 0:
+			p.incoming.Set(m.pending + need)
 			return nil
 		}
-		if lack > m.evictable || !s.evictOne(ctx, victims, tried) {
-			refusal := message.Err("cache.disk_full", "node", s.name(), "needed", size(need), "missing", size(lack))
-			if s.space.limit-m.used < m.free-m.pending-s.space.minFree {
-				refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(s.space.limit))
-			}
-			return refusal.Because(trees.ErrNoSpace)
+		refusal := message.Err("cache.disk_full", "node", s.name(), "needed", size(need), "missing", size(lack))
+		if p.limit-m.used < m.room {
+			refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(p.limit))
 		}
+		return refusal.Because(trees.ErrNoSpace)
 	}
 }
 
@@ -152,25 +167,37 @@ func (s *Service) measure(ctx context.Context, asking trees.ID) (m measurement, 
 	for id, u := range usage.Trees {
 		if p, active := s.sync.Progress(id); active && id != asking {
 			m.pending += min(p.Total-p.Done, u.Exclusive)
+		} else if info, _ := s.cache.Info(id); info.Kind == trees.Environment {
+			m.environments += u.Share
 		}
 	}
-	if _, m.free, err = s.space.disk(); err != nil {
-		return m, nil, err
-	}
-	m.used, victims = usage.Total, s.victims()
+	m.used, m.room, victims = usage.Total, s.space.budget.Room(diskbudget.Input)-m.pending, s.victims()
+	var idle int64
 	for _, id := range victims {
-		m.evictable += usage.Trees[id].Share
+		if m.evictable += usage.Trees[id].Share; !s.isBackup(id) {
+			idle += usage.Trees[id].Share
+		}
 	}
+	s.space.budget.Offer(diskbudget.Cache, idle)
+	s.space.incoming.Set(m.pending)
 	s.space.last.Store(&m)
 	return m, victims, nil
 }
 
-// victims returns abandoned partial copies, and then the evictable copies, least recently used first.
+// isBackup reports whether a tree would need another copy if this machine evicted its own.
+func (s *Service) isBackup(id trees.ID) bool {
+	v := s.view()
+	t := v.Tree(id.String())
+	return t != nil && needsBackup(v, t, s.self)
+}
+
+// victims returns abandoned partial copies, then the evictable copies, least recently used first,
+// and then the backups among them.
 func (s *Service) victims() []trees.ID {
 	v := s.view()
 	online := sync.OnceValue(s.Online)
 	awaited := sync.OnceValue(func() map[string]bool { return awaitedOn(v, s.self) })
-	var partial, whole []trees.ID
+	var partial, whole, backups []trees.ID
 	for _, info := range s.cache.List() {
 		t := v.Tree(info.ID.String())
 		h := t.Holder(s.self)
@@ -180,11 +207,14 @@ func (s *Service) victims() []trees.ID {
 			partial = append(partial, info.ID)
 		case h.State != fsm.HolderComplete || !info.Copy || !v.Unevictable(t.ID, s.self).IsZero():
 		case v.TreeUsers(t.ID) > 0 && awaited()[t.ID]:
-		case hasStandIn(t, s.self, online()):
+		case !hasStandIn(t, s.self, online()):
+		case needsBackup(v, t, s.self):
+			backups = append(backups, info.ID)
+		default:
 			whole = append(whole, info.ID)
 		}
 	}
-	return append(partial, whole...)
+	return slices.Concat(partial, whole, backups)
 }
 
 // hasStandIn reports whether a tree stays available without self's copy. The state knows whether a

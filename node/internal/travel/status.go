@@ -25,7 +25,7 @@ const (
 func (s *Service) Travel() sched.Travel {
 	t := sched.Travel{Directories: s.directories.results()}
 	if m := s.space.last.Load(); m != nil {
-		t.Room, t.RoomKnown = max(0, s.space.vacant(*m)+m.pending+m.evictable), true
+		t.Room, t.RoomKnown = max(0, s.space.available(*m, m.evictable, s.space.yieldable())+m.pending), true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,6 +1,9 @@
 package outcome
 
 import (
+	"errors"
+	"strings"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor"
@@ -40,6 +43,17 @@ func (o Outcome) Symptoms(x executor.Exit, tail []byte) []shortage.Kind {
 		return []shortage.Kind{shortage.Memory}
 	}
 	return nil
+}
+
+// NotStarted returns the outcome of an attempt that could not be prepared or launched. A full disk
+// is the machine's problem, so another one gets the run. Many causes arrive only as text.
+func NotStarted(why error) Outcome {
+	for _, full := range []error{unix.ENOSPC, unix.EDQUOT} {
+		if errors.Is(why, full) || strings.Contains(why.Error(), full.Error()) {
+			return Outcome{Class: fsm.ClassNeighbor, Message: message.New("storage.no_room_to_start", "error", message.Of(why))}
+		}
+	}
+	return Outcome{Class: fsm.ClassStartFailed, Message: message.Of(why)}
 }
 
 // During returns the outcome of the attempt token, which failed because of s.

@@ -226,7 +226,11 @@ func (v *provision) note(m message.Message) {
 // must run as the node, because a mount takes the job past directories that its account cannot
 // enter.
 func (v *provision) findCovers(d *dataset) error {
-	if !d.lease.Original || d.Dataset.Owner == v.o.Experiment.User {
+	owner := d.Dataset.Owner
+	if t := v.p.replica.View().Tree(d.Tree); t != nil { // a transfer does not include the credentials
+		owner = t.Owner
+	}
+	if !d.lease.Original || owner == v.o.Experiment.User {
 		return nil
 	}
 	for _, name := range d.lease.Withheld {

@@ -88,6 +88,9 @@ type Result struct {
 	Anew    message.Message // why a later attempt does not resume
 	KitCode string          // see Kit.Code; empty unless it runs the machine's kit
 
+	// Packages lists the job's Python packages. It is empty if they are unknown.
+	Packages string
+
 	WorkDir   string          // this machine's path for the running attempt
 	Displaced message.Message // why the job does not get the path of the first attempt
 	// Restored and Clean are as in fsm.Attempt.
@@ -217,7 +220,12 @@ func (p *Preparer) wrapCommand(ctx context.Context, o Request, res *Result) erro
 	if err != nil {
 		return err
 	}
-	return asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job, copies) })
+	program := res.Job.Argv[0]
+	if err := asPerson(res.Job.Account, func() error { return p.surround(&o.Spec, &res.Job, copies) }); err != nil {
+		return err
+	}
+	res.Packages = listPackages(o, &res.Job, program)
+	return nil
 }
 
 // Recover returns the Result of an attempt that an earlier daemon prepared, without the job, and

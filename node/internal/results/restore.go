@@ -1,0 +1,114 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// match returns the experiment that a run already is, or nil, and its parts as that has them. With
+// anew, an exported run whose files were deleted here gets another experiment.
+func (r *pastRun) match(v fsm.View, anew bool) (*fsm.Experiment, []pastPart) {
+	e, parts := v.ByOrigin(r.origin), r.parts
+	x := r.export
+	if x == nil {
+		return e, parts
+	}
+	// After a restore from an older backup, the cluster may know the run but not its end.
+	last := x.Run.Attempts[len(x.Run.Attempts)-1]
+	if a := v.Attempt(last.Token); a != nil && a.Class == last.Class && api.ExportKey(v.Experiment(a.Experiment)) == x.Key {
+		e, parts = v.Experiment(a.Experiment), x.attempts
+	}
+	if e != nil && e.FilesDeleted != nil && anew {
+		r.origin = "restored:" + x.Key
+		return v.ByOrigin(r.origin), r.parts
+	}
+	return e, parts
+}
+
+// prepareProjects gives new projects the settings of their newest exported run. It returns the
+// reasons why runs of private projects must not be added.
+func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api.ImportRequest) map[*pastRun]error {
+	newest, exists := map[string]*exportedRun{}, map[string]bool{}
+	for _, r := range found {
+		if x := newest[r.project]; r.export != nil && (x == nil || r.export.ExportedAt.After(x.ExportedAt)) {
+			newest[r.project] = r.export
+		}
+	}
+	v := m.Member.State().View()
+	for e := range v.Experiments() {
+		exists[e.Project] = true
+	}
+	refused, failed := map[*pastRun]error{}, map[string]error{}
+	for _, r := range found {
+		p := v.Project(r.project)
+		if r.export == nil || !r.export.Project.Private || p != nil && p.Private {
+			continue
+		}
+		if exists[r.project] && q.Project == "" {
+			refused[r] = fmt.Errorf("it is private, but everybody reads the project %s here; make that private, or name one with --project", r.project)
+			continue
+		}
+		if _, tried := failed[r.project]; !tried && !exists[r.project] && !q.DryRun {
+			readers := r.export.Project.Readers
+			if q.Project == "" && newest[r.project].Project.Private {
+				readers = newest[r.project].Project.Readers
+			}
+			_, failed[r.project] = m.commit(ctx, &fsm.SetReaders{Project: r.project, Add: readers, Admin: true})
+		}
+		refused[r] = failed[r.project]
+	}
+	for name, x := range newest {
+		if p := x.Project; !exists[name] && !q.DryRun && p.Metric+p.Notes != "" {
+			if _, err := m.commit(ctx, &fsm.SetProject{Name: name, Metric: &p.Metric, Goal: &p.Goal, Notes: &p.Notes}); err != nil {
+				m.Logger.WarnContext(ctx, "could not restore the goal and notes of a project", "project", name, "error", err)
+			}
+		}
+	}
+	return refused
+}
+
+// restoreCode stores the code of an exported run and returns its digest, or "" if it has none.
+func (m *importing) restoreCode(ctx context.Context, x *exportedRun) (digest string, err error) {
+	m.codeMu.Lock()
+	defer m.codeMu.Unlock()
+	if digest = m.code[x.Run.Spec.Code]; digest != "" || x.Run.Spec.Code == "" {
+		return digest, nil
+	}
+	var s api.CodeSnapshot
+	text, err := readRecord(m.root, path.Join(x.dir, api.ExportCodeList))
+	if err == nil {
+		err = cmp.Or(decodeRecord(text, &s), s.Check())
+	}
+	if err != nil {
+		return "", err
+	}
+	gaps, err := m.Code.Lacks(ctx, s)
+	if err != nil {
+		return "", err
+	}
+	names := map[string]string{}
+	for _, f := range s.Files {
+		names[f.SHA256] = path.Join(x.dir, api.ExportCode, f.Path)
+	}
+	for _, gap := range gaps {
+		f, _, err := openRegular(m.root, names[gap.SHA256])
+		if err == nil {
+			err = errors.Join(m.Code.Take(ctx, gap.SHA256, 0, f), f.Close())
+		}
+		if errors.Is(err, runs.ErrChanged) {
+			err = fmt.Errorf("%s was changed after the export", names[gap.SHA256])
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	m.code[x.Run.Spec.Code], err = m.Code.Keep(ctx, s)
+	return m.code[x.Run.Spec.Code], err
+}
