@@ -101,8 +101,8 @@ func (m *machine) refused(limit time.Duration) *api.Error {
 	return e
 }
 
-// F44, F45: a leader on a full disk hands over; while two of three disks are full nothing new is taken, by name; and when
-// both machines have stopped for it, the third still says why. With room they come back by themselves.
+// F44, F45: a leader on a full disk hands over. While two of three disks are full, submissions are
+// refused with their names, but other changes work. With room, submissions are accepted again.
 func TestFullDisksAreToldByName(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
@@ -138,26 +138,24 @@ func TestFullDisksAreToldByName(t *testing.T) {
 	if _, errs, code := well.cvlab("cancel", word(kept)); code != 0 {
 		t.Errorf("a cancel on full disks: exit code %d\n%s", code, errs)
 	}
-	// Whoever fills the disk takes what the reserve gave, too, so that the next write ends the node.
-	for _, m := range full {
-		l.eventually(60*time.Second, m.name+" to stop", func() bool {
+	// Whoever fills the disks takes all that is released, but the log has its space, also after a restart.
+	for range 20 {
+		for _, m := range full {
 			m.fill()
-			_ = well.hasty().Drain(t.Context(), well.name) // any change that is written
-			_ = well.hasty().Resume(t.Context(), well.name)
-			return m.hasEnded()
-		})
-		m.waitFailed()
-		m.start("up") // as systemd does
-	}
-	e := well.refused(30 * time.Second)
-	if e.Status != http.StatusServiceUnavailable || !strings.Contains(e.Detail, want) {
-		t.Errorf("without a leader refused with %d: %v", e.Status, e)
+		}
+		l.must(errors.Join(well.client().Drain(t.Context(), well.name), well.client().Resume(t.Context(), well.name)))
 	}
 	for _, m := range full {
-		m.empty()
+		m.kill()
+		m.fill()
+		m.start("up")
 	}
 	for _, m := range full {
 		m.waitLed()
+	}
+	l.must(well.client().Drain(t.Context(), well.name))
+	for _, m := range full {
+		m.empty()
 	}
 	l.eventually(60*time.Second, "submissions to be taken again", func() bool {
 		_, err := well.client().Add(t.Context(), api.AddRequest{Command: []string{"true"}, Device: "cpu", Hold: true})

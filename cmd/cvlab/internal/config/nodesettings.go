@@ -35,6 +35,7 @@ type NodeFlags struct {
 
 	Token, TokenFile string // join only
 	AsNew, Yes       bool   // join only
+	NewCluster       bool   // up only
 }
 
 // Setting is an option that a machine's administrator or a user can set.

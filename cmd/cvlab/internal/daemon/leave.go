@@ -33,18 +33,22 @@ const leaveAgain = 500 * time.Millisecond
 
 func leaveCommand(env *cli.Env) *cobra.Command {
 	var now bool
+	var d machines.Departure
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this machine from its cluster permanently",
-		Long: `Drain this machine, wait for its experiments to finish, hand over its vote, and remove it from
-the cluster. The node then resets its data directory and exits. The files of runs are kept.
+		Long: `Drain this machine, wait for its experiments to finish, copy whatever only it has to the other
+machines, hand over its vote, and remove it from the cluster. If the others have no room, the command
+lists that and refuses. The node then exits, and does not start again by itself. Its own copies of run
+files, datasets and environments stay in its data directory.
 
 If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
 node resume NODE".`,
 		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab node remove NODE"),
-		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, now) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, d, now) },
 	}
 	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments and move them elsewhere instead of waiting for them")
+	d.Define(c.Flags())
 	return c
 }
 
@@ -55,7 +59,7 @@ type leaver struct {
 	c    *client.Client
 }
 
-func leave(ctx context.Context, env *cli.Env, now bool) error {
+func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) error {
 	l, err := ownNode(env)
 	if err != nil {
 		return err
@@ -69,6 +73,9 @@ func leave(ctx context.Context, env *cli.Env, now bool) error {
 		return fmt.Errorf("%s is the only machine in its cluster, so leaving would discard the queue and all experiments\n"+
 			"To discard them anyway, stop the node and delete %s", name, l.dir)
 	}
+	if d.DryRun {
+		return d.Preview(ctx, env.IO, l.c, l.here.Node)
+	}
 	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab node leave --now"
 	if now {
 		drain, hint = l.c.DrainNow, " to stop"
@@ -81,16 +88,23 @@ func leave(ctx context.Context, env *cli.Env, now bool) error {
 	if err != nil {
 		return err
 	}
-	if err := letGo(ctx, env.IO, l); err != nil {
+	if err := d.HandOver(ctx, env.IO, l.c, name); err != nil {
 		return err
 	}
+	lost, err := letGo(ctx, env.IO, l, d.AcceptLoss)
+	if err != nil {
+		return err
+	}
+	answer := map[string]any{"node": name, "left": true, "cluster": status.Name}
+	machines.ReportLoss(env.IO, answer, lost)
 	if err := local.Until(ctx, "the node to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}
 	if datadir.Admitted(l.dir) {
 		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start a node on it again", name, l.dir)
 	}
-	return env.Done(map[string]any{"node": name, "left": true, "cluster": status.Name},
+	env.Hint("The machine's run files, datasets and environments stay in %s until you delete it", l.dir)
+	return env.Done(answer,
 		"%s has left %s and its node has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)", name, status.Name)
 }
 
@@ -113,28 +127,42 @@ func ownNode(env *cli.Env) (leaver, error) {
 }
 
 // letGo asks the node to leave until it has; others may need a moment to take over its part.
-func letGo(ctx context.Context, ios *term.IO, l leaver) error {
+func letGo(ctx context.Context, ios *term.IO, l leaver, acceptLoss bool) (lost *api.AtRisk, err error) {
 	said := ""
 	for {
-		err := l.c.Leave(ctx)
+		done, err := l.c.LeaveCluster(ctx, acceptLoss)
 		refusal, refused := errors.AsType[*api.Error](err)
 		switch {
 		case err == nil:
-			return nil
+			return done.Lost, nil
 		case datadir.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
 			if refusal.Detail != said {
 				said = refusal.Detail
 				fmt.Fprintf(ios.Stderr, "Waiting: %s\n", term.Plain(said))
 			}
 		case !refused && ctx.Err() == nil && (!datadir.Locked(l.dir) || !datadir.Admitted(l.dir)):
-			return nil // it has left, and its answer was lost
+			return nil, nil // it has left, and its answer was lost
 		default:
-			return err
+			return nil, err
 		}
 		if err := backoff.Sleep(ctx, leaveAgain); err != nil {
-			return err
+			return nil, err
 		}
 	}
+}
+
+// refuseLeft keeps a machine that has left from creating a cluster when a service or a boot script
+// starts it. A user who runs it before the next boot means to.
+func refuseLeft(dir string, newCluster bool) error {
+	left, rebooted := datadir.HasLeft(dir)
+	if left && !newCluster && (rebooted || os.Getenv("NOTIFY_SOCKET") != "") {
+		return &exitcode.Error{Code: exitcode.Left, Err: errors.New("this machine has left its cluster\n" +
+			"Next: cvlab join HOST (another cluster), cvlab up --new-cluster or cvlab install (a new cluster), or cvlab uninstall (remove the service)")}
+	}
+	if !left {
+		return nil
+	}
+	return datadir.ClearLeft(dir)
 }
 
 // lastWords says why a node has ended and with which code a node ends that is in no cluster any more. A service must not be started again at once:
@@ -142,7 +170,7 @@ func letGo(ctx context.Context, ios *term.IO, l leaver) error {
 func lastWords(ios *term.IO, err error, dir string) error {
 	switch {
 	case errors.Is(err, node.ErrLeft):
-		fmt.Fprintf(ios.Stdout, "This node has left its cluster, and %s was reset. Starting it again creates a new cluster\n", dir)
+		fmt.Fprintf(ios.Stdout, "This node has left its cluster, and %s was reset\n", dir)
 		if os.Getenv("NOTIFY_SOCKET") != "" {
 			return &exitcode.Error{Code: exitcode.Left}
 		}

@@ -35,6 +35,7 @@ func upCommand(env *cli.Env) *cobra.Command {
 		RunE:  func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), env, f, "") },
 	}
 	f.Define(c.Flags(), false)
+	c.Flags().BoolVar(&f.NewCluster, "new-cluster", false, "create a new cluster on a machine that has left another one")
 	return c
 }
 
@@ -63,6 +64,11 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 	o, err := nodeOptions(env, f, peer)
 	if err != nil {
 		return err
+	}
+	if peer == "" {
+		if err := refuseLeft(o.DataDir, f.NewCluster); err != nil {
+			return err
+		}
 	}
 	if f.AsNew {
 		kept, err := startAnew(ctx, env.IO, o.DataDir, f.Yes, true)

@@ -16,7 +16,7 @@ const (
 
 	// Only a node exits with these codes. The systemd unit lists both, so that systemd does not
 	// restart the node.
-	Left    = 6 // left its cluster (under systemd; otherwise 0)
+	Left    = 6 // left its cluster (under systemd, or at a later boot; otherwise 0)
 	Removed = 7 // removed, missed a recovery, or (under systemd) is a copy of another node
 )
 

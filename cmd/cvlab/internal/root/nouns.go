@@ -16,7 +16,7 @@ var overview = []struct{ title, commands string }{
 	{"Get started", "dev install login doctor"},
 	{"Run experiments", "run shell queue mine why logs top cancel"},
 	{"See results", "show sweep get open"},
-	{"More commands", "experiment dataset project report gpu node cluster user token limit secret notify admin"},
+	{"More commands", "experiment dataset project report gpu node cluster storage user token limit secret notify admin"},
 	{help.Inline, "certificate completion example mcp openapi ssh-config version view"},
 }
 
@@ -50,13 +50,13 @@ Wherever a command takes an ID, it also takes a name that exactly one experiment
 		},
 	},
 	{
-		name: "project", short: "Rank, import and restrict the runs of a project",
-		groups: []verbs{{"Commands", "list=projects, show=projects, set=projects, readers, import, projects reindex"}},
+		name: "project", short: "Rank, export, import and restrict the runs of a project",
+		groups: []verbs{{"Commands", "list=projects, show=projects, set=projects, readers, export, import, projects reindex"}},
 	},
 	{
 		name: "node", aliases: []string{"machine"}, short: "List, start, join, drain and remove machines",
 		groups: []verbs{
-			{"Any machine", "list=devices, drain, resume, remove, kill-orphan"},
+			{"Any machine", "list=devices, storage*, drain, resume, remove, kill-orphan"},
 			{"This machine", "install*, uninstall*, up*, join*, leave, reset-identity"},
 		},
 	},

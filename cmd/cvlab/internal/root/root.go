@@ -131,6 +131,7 @@ var otherTools = map[string][]string{
 	"delete":  {"rm", "prune", "clean"},
 	"devices": {"sinfo", "gpus", "machines"},
 	"usage":   {"sreport", "hours"},
+	"storage": {"df", "du", "disk"},
 	"install": {"init", "setup"},
 }
 

@@ -83,6 +83,8 @@ install accepts every flag of "cvlab up".`,
 	c.Flags().StringVar(&f.join, "join", "", "join the cluster of this member (host or host:port) instead of creating a new one")
 	c.Flags().StringVar(&f.node.Token, "token", "", "join token")
 	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "read the join token from this file")
+	c.Flags().Bool("new-cluster", false, "accepted as by up; install implies it")
+	_ = c.Flags().MarkHidden("new-cluster") // it exists
 	return c
 }
 
@@ -148,6 +150,9 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 	did := kept
 	if !datadir.Admitted(i.dir) {
 		did = founded
+		if err := datadir.ClearLeft(i.dir); err != nil {
+			return err
+		}
 		if f.join != "" {
 			if f.node.Token, err = daemon.JoinToken(ctx, env.IO, &f.node); err != nil {
 				return err

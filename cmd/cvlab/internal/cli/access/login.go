@@ -52,7 +52,7 @@ func login(ctx context.Context, ios *term.IO, f loginFlags, server string) error
 	if err != nil {
 		return err
 	}
-	if l.Token, err = userToken(ctx, ios, f); err != nil {
+	if l.Token, err = userToken(ctx, ios, f, l); err != nil {
 		return err
 	}
 	c, err := client.New(client.Options{URL: l.ServerURL, Fingerprint: l.Fingerprint, Token: l.Token})
@@ -159,7 +159,7 @@ func confirm(ctx context.Context, ios *term.IO, address, id string) error {
 }
 
 // userToken finds the token to keep.
-func userToken(ctx context.Context, ios *term.IO, f loginFlags) (string, error) {
+func userToken(ctx context.Context, ios *term.IO, f loginFlags, l config.Login) (string, error) {
 	if f.tokenFile != "" {
 		text, err := os.ReadFile(f.tokenFile)
 		if err != nil {
@@ -169,6 +169,10 @@ func userToken(ctx context.Context, ios *term.IO, f loginFlags) (string, error) 
 	}
 	if t := os.Getenv("CVLAB_TOKEN"); t != "" {
 		return t, nil
+	}
+	// A restored cluster has new keys and the old tokens. The user has just confirmed the key.
+	if old, err := config.LoadLogin(); err == nil && old.Token != "" && old.ServerURL == l.ServerURL && old.Fingerprint != l.Fingerprint && l.Fingerprint != "" {
+		return old.Token, nil
 	}
 	return ios.ReadSecret(ctx, "Your token: ", "Missing token. Pass it with --token-file FILE or CVLAB_TOKEN")
 }

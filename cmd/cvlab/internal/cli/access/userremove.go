@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,37 +20,47 @@ import (
 
 func userRemoveCommand(env *cli.Env) *cobra.Command {
 	var yes, dry bool
+	var recipient string
 	c := &cobra.Command{
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
 		Short:   "Remove a user and revoke their access",
 		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their shells, cancels their notifications and reservations, and holds their pending experiments.
 
-Results are kept. Running experiments continue; they are listed with the command to cancel them. On a terminal, the command first shows what will happen and asks for confirmation.`,
-		Example: "  cvlab user remove kim --dry-run\n  cvlab user remove kim",
+Results are kept. Running experiments continue; they are listed with the command to cancel them. On a terminal, the command first shows what will happen and asks for confirmation.
+
+The command lists their projects, datasets and environments. --give-to transfers the private projects, datasets and environments to another user, also if the user was removed earlier.`,
+		Example: "  cvlab user remove kim --dry-run\n  cvlab user remove kim --give-to lee",
 		Args:    cli.ExactArgs(1, "user name\nList users with: cvlab user list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if dry {
-				return previewRemoval(ctx, env.IO, c, args[0])
+				return previewRemoval(ctx, env.IO, c, args[0], recipient)
 			}
 			if !yes && term.IsTerminal(env.Stdin) {
-				if err := confirmRemoval(ctx, env.IO, c, args[0]); err != nil {
+				if err := confirmRemoval(ctx, env.IO, c, args[0], recipient); err != nil {
 					return err
 				}
 			}
-			m, err := c.RemoveUser(ctx, args[0])
+			remove := c.RemoveUser
+			if recipient != "" {
+				remove = func(ctx context.Context, name string) (api.MessageAnswer, error) {
+					return c.RemoveUserGivingTo(ctx, name, recipient)
+				}
+			}
+			m, err := remove(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			return env.DoneLines(m, strings.ReplaceAll(m.Message, "; ", "\n"))
 		}),
 	}
+	c.Flags().StringVar(&recipient, "give-to", "", "transfer their private projects, datasets and environments to this user")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dry, "dry-run", false, "show what would happen without removing the user")
 	return c
 }
 
-func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name string) error {
+func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, recipient string) error {
 	removal, err := c.PreviewUserRemoval(ctx, name)
 	switch {
 	case err != nil:
@@ -57,11 +68,11 @@ func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name st
 	case ios.JSON:
 		return ios.PrintJSON(removal)
 	}
-	printRemoval(ios.Stdout, name, removal)
+	printRemoval(ios.Stdout, name, recipient, removal)
 	return nil
 }
 
-func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name string) error {
+func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, recipient string) error {
 	removal, err := c.PreviewUserRemoval(ctx, name)
 	// A node of an older release has no preview, and responds with 404 for a user who exists.
 	if e, is := errors.AsType[*api.Error](err); is && e.Status == http.StatusNotFound {
@@ -69,7 +80,7 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name st
 	} else if err != nil {
 		return err
 	} else {
-		printRemoval(ios.Stderr, name, removal)
+		printRemoval(ios.Stderr, name, recipient, removal)
 	}
 	agreed, err := ios.Confirm(ctx, "Remove "+term.Plain(name)+"?")
 	if err == nil && !agreed {
@@ -79,8 +90,12 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name st
 }
 
 // printRemoval lists the effects that removing a user will have.
-func printRemoval(w io.Writer, name string, x api.UserRemoval) {
+func printRemoval(w io.Writer, name, recipient string, x api.UserRemoval) {
 	term.PrintText(w, "", "Removing "+name+" will:")
+	owned, fate := cmp.Or(x.Owned, &api.Owned{}), "keep, until --give-to transfers them, their "
+	if recipient != "" {
+		fate = "give " + recipient + " their "
+	}
 	for _, effect := range []struct {
 		applies bool
 		text    string
@@ -94,6 +109,10 @@ func printRemoval(w io.Writer, name string, x api.UserRemoval) {
 		{len(x.Held) > 0, "hold their pending experiments: " + display.Ranges(x.Held)},
 		{len(x.Running) > 0, "let their running experiments continue: " + display.Ranges(x.Running)},
 		{len(x.Machines) > 0, "leave them an administrator, because their account runs the node of " + strings.Join(x.Machines, ", ")},
+		{len(owned.PublicProjects) > 0, "keep their runs in the public projects: " + strings.Join(owned.PublicProjects, ", ")},
+		{len(owned.PrivateProjects) > 0, fate + "private projects: " + strings.Join(owned.PrivateProjects, ", ")},
+		{len(owned.Datasets) > 0, fate + "datasets: " + strings.Join(owned.Datasets, ", ")},
+		{len(owned.Environments) > 0, fate + "environments: " + strings.Join(owned.Environments, ", ")},
 		{true, "keep their results, files, datasets and reports"},
 	} {
 		if effect.applies {

@@ -291,23 +291,6 @@ func resumeCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-func removeCommand(env *cli.Env) *cobra.Command {
-	var off bool
-	c := &cobra.Command{
-		Use:   "remove NODE",
-		Short: "Remove a machine from the cluster permanently",
-		Args:  cli.ExactArgs(1, "node name or ID"),
-		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
-			if err := c.RemoveNode(ctx, args[0], off); err != nil {
-				return err
-			}
-			return env.Done(map[string]any{"node": args[0], "removed": true}, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", args[0])
-		}),
-	}
-	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its experiments can run elsewhere")
-	return c
-}
-
 func raiseCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "raise",

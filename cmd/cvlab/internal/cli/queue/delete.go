@@ -22,21 +22,26 @@ import (
 func deleteCommand(env *cli.Env) *cobra.Command {
 	var s selection
 	var older spec.Duration
-	var yes, dry bool
+	var user string
+	var yes, dry, spare bool
 	c := s.flags(&cobra.Command{
-		Use:   "delete ID… | delete --project P --status S --older-than 90d",
+		Use:   "delete ID… | delete --project P --user U --status S --older-than 90d",
 		Short: "Delete the files of finished runs from all machines",
 		Long: `Delete the output, metrics, checkpoints and all other files of finished runs, including their
 copies. Offline machines delete theirs when they are back. The record of each run (ID, config,
 results and cost) is kept, so it can still be rerun or cloned.
 
 Environment snapshots, and shipped code larger than 2 MiB, are deleted with the last run that uses
-them. Rerunning such a run then needs --code or --environment.`,
+them. Rerunning such a run then needs --code or --environment.
+
+The command names the selected runs that are tagged keep or are the best of their project, and asks
+about them separately. With --yes they are deleted too, unless you add --spare-kept.`,
 		Example: `  cvlab delete 17 20-25                           # specific runs
   cvlab delete --project digits --status failed   # all failed runs of a project
-  cvlab delete --older-than 90d --dry-run         # only show what would be deleted`,
+  cvlab delete --older-than 90d --dry-run         # only show what would be deleted
+  cvlab delete --user kim --spare-kept            # all but the best and kept runs of a user`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			q := api.DeleteRequest{}
+			q := api.DeleteRequest{SpareKept: spare}
 			var err error
 			if q.IDs, err = env.ExperimentIDs(cmd.Context(), args); err != nil {
 				return err
@@ -45,12 +50,12 @@ them. Rerunning such a run then needs --code or --environment.`,
 			if err != nil {
 				return err
 			}
-			some := s.project != "" || len(selected) > 0 || older > 0
+			some := s.project != "" || user != "" || len(selected) > 0 || older > 0
 			switch {
 			case some && len(q.IDs) > 0:
-				return exitcode.Usagef("Specify either experiment IDs or --project, --status and --older-than, not both")
+				return exitcode.Usagef("Specify either experiment IDs or --project, --user, --status and --older-than, not both")
 			case some:
-				q.Select = &api.BulkSelect{Project: s.project, Status: selected, OlderThan: older}
+				q.Select = &api.BulkSelect{Project: s.project, User: user, Status: selected, OlderThan: older}
 			case len(q.IDs) == 0:
 				return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
 			}
@@ -60,6 +65,8 @@ them. Rerunning such a run then needs --code or --environment.`,
 		},
 	})
 	c.Flags().Var(&older, "older-than", "select runs that finished more than this long ago, such as 90d")
+	c.Flags().StringVar(&user, "user", "", "select all runs of this user")
+	c.Flags().BoolVar(&spare, "spare-kept", false, "spare the runs that are tagged keep or are the best of their project")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dry, "dry-run", false, "show what would be deleted without deleting it")
 	return c
@@ -79,12 +86,21 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 		if would.Message != "" {
 			fmt.Fprintln(ios.Stderr, term.Plain(would.Message))
 		}
+		kept := describeKept(would, q.SpareKept)
+		fmt.Fprint(ios.Stderr, kept)
 		if dry {
 			fmt.Fprintln(ios.Stdout, "Would delete "+said)
 			return nil
 		}
 		if !term.IsTerminal(ios.Stdin) {
 			return exitcode.Usagef("This would delete %s. Pass --yes to confirm", said)
+		}
+		if kept != "" && !q.SpareKept && len(would.Experiments) > 1 {
+			if also, err := ios.Confirm(ctx, "Delete the files of those runs too?"); err != nil {
+				return err
+			} else if !also {
+				return deleteFiles(ctx, ios, c, api.DeleteRequest{IDs: would.Experiments, SpareKept: true}, false, false)
+			}
 		}
 		agreed, err := ios.Confirm(ctx, "Delete "+said+"? This cannot be undone.")
 		if err != nil {
@@ -105,8 +121,23 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	if done.Message != "" {
 		fmt.Fprintln(ios.Stderr, term.Plain(done.Message))
 	}
+	if yes {
+		fmt.Fprint(ios.Stderr, describeKept(done, q.SpareKept))
+	}
 	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s%s\n", term.Size(done.Bytes), display.Ranges(done.Experiments), including(done))
 	return nil
+}
+
+// describeKept returns a line for the selected runs that are tagged keep, and one for the best runs.
+func describeKept(d api.Deleted, spared bool) (text string) {
+	verb := map[bool]string{true: "Spared", false: "Included"}[spared]
+	if len(d.Keep) > 0 {
+		text += fmt.Sprintf("%s, tagged keep: %s\n", verb, display.Ranges(d.Keep))
+	}
+	if len(d.Best) > 0 {
+		text += fmt.Sprintf("%s, best of their project: %s\n", verb, display.Ranges(d.Best))
+	}
+	return text
 }
 
 // including names the parts of a deletion that are not run files. Small code is retained.

@@ -12,7 +12,7 @@ func Commands(env *cli.Env) []*cobra.Command {
 	return []*cobra.Command{
 		logsCommand(env), metricsCommand(env), filesCommand(env),
 		getCommand(env), mediaCommand(env), diffCommand(env), sweepCommand(env),
-		tableCommand(env), searchCommand(env), projectsCommand(env), importCommand(env), reportCommand(env),
+		tableCommand(env), searchCommand(env), projectsCommand(env), importCommand(env), exportCommand(env), reportCommand(env),
 		savedViewCommand(env),
 	}
 }

@@ -12,14 +12,12 @@ import (
 	"net/http"
 	"os"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
@@ -204,9 +202,7 @@ func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 	if !fs.ValidPath(name) {
 		return errors.New("the server returned a path outside the destination directory")
 	}
-	if runtime.GOOS == "linux" { // other systems refuse such names, or take them for paths
-		name = runs.UnescapePath(name)
-	}
+	name = localName(name)
 	if same, err := g.sameAs(ctx, f, name); same || err != nil {
 		g.had++
 		g.bar.Skip(f.Size)
@@ -216,7 +212,7 @@ func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 		return err
 	}
 	hash := sha256.Sum256([]byte(fmt.Sprint(g.query.ID, " ", g.query.Attempt, " ", g.query.Rank, " ", f.Path)))
-	part := path.Join(path.Dir(name), ".cvlab-part-"+hex.EncodeToString(hash[:8]))
+	part := path.Join(path.Dir(name), api.PartialPrefix+hex.EncodeToString(hash[:8]))
 	out, err := g.into.OpenFile(part, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return err

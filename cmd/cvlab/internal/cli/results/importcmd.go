@@ -3,6 +3,7 @@ package results
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,17 +17,19 @@ func importCommand(env *cli.Env) *cobra.Command {
 	var q api.ImportRequest
 	c := &cobra.Command{
 		Use:   "import DIR",
-		Short: "Import past runs of W&B or a standalone cvlab-kit",
-		Long: `Import each run in a cvlab-kit logs/ directory or a wandb/ directory as a finished experiment. Its
-config, metrics, files, times and outcome are displayed, compared and replicated like those of any
-other run. For W&B, DIR may also be a single run's directory, or have wandb/ directories below it.
+		Short: "Import an export, or past runs of W&B or a standalone cvlab-kit",
+		Long: `Import each run in an export, a cvlab-kit logs/ directory or a wandb/ directory as a finished
+experiment. Its config, metrics, files, times and outcome are displayed, compared and replicated like
+those of any other run. An exported run that the cluster still knows only gets back the files that
+it has lost. DIR may also be one project's or one run's directory, or have wandb/ directories below it.
 
 DIR is a path on the server, which is this machine by default. Its files are not modified.
 Importing the same directory again adds only new runs.`,
-		Example: `  cvlab project import ~/cvlab-kit/logs --dry-run
+		Example: `  cvlab project import /mnt/nas/cvlab
+  cvlab project import ~/cvlab-kit/logs --dry-run
   cvlab project import ~/cvlab-kit/logs
   cvlab project import ~/vision/wandb --project vision`,
-		Args: cli.ExactArgs(1, "cvlab-kit logs or wandb directory"),
+		Args: cli.ExactArgs(1, "export, cvlab-kit logs or wandb directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if q.Dir, err = filepath.Abs(args[0]); err != nil {
@@ -70,7 +73,7 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 		return err
 	}
 	if len(lines) == 0 {
-		fmt.Fprintf(ios.Stdout, "No cvlab-kit runs (PROJECT/RUN.csv) or W&B runs (run-ID.wandb) found in %s\n", q.Dir)
+		fmt.Fprintf(ios.Stdout, "No exported runs (run.json), cvlab-kit runs (PROJECT/RUN.csv) or W&B runs (run-ID.wandb) found in %s\n", q.Dir)
 		return nil
 	}
 	fmt.Fprintf(ios.Stdout, "\n%d imported, %d already imported, %d skipped", count[api.ImportNew], count[api.ImportKnown], count[api.ImportLeftOut])
@@ -88,7 +91,7 @@ func importWords(x api.Imported) string {
 	what := fmt.Sprintf("%s (project %s, %s, %d files, %s)", x.Run, x.Project, x.Outcome, x.Files, term.Size(x.Bytes))
 	switch x.State {
 	case api.ImportNew:
-		return fmt.Sprintf("%s imported as experiment %d", what, x.Experiment)
+		return strings.TrimSuffix(fmt.Sprintf("%s imported as experiment %d; %s", what, x.Experiment, x.Warning), "; ")
 	case api.ImportKnown:
 		return fmt.Sprintf("%s already imported as experiment %d", x.Run, x.Experiment)
 	case api.ImportLeftOut:

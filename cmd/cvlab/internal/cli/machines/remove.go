@@ -1,0 +1,141 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func removeCommand(env *cli.Env) *cobra.Command {
+	var d Departure
+	var off bool
+	c := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Remove a machine from the cluster permanently",
+		Long: `Remove a machine from the cluster. If it is reachable, it is drained and first copies whatever only
+it has to the other machines. If they have no room, the command lists that and refuses. An offline
+machine is removed at once, and the command lists what was lost with it.`,
+		Example: "  cvlab node remove gpu2 --dry-run\n  cvlab node remove gpu2\n  cvlab node remove gpu3 --it-is-off",
+		Args:    cli.ExactArgs(1, "node name or ID"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			node := args[0]
+			if d.DryRun {
+				return d.Preview(ctx, env.IO, c, node)
+			}
+			// The removal itself reports an unknown name, and experiments that may still run.
+			if found, err := device(ctx, c, node); err == nil && found.State != "lost" && len(found.Running) == 0 && !off {
+				if err := d.HandOver(ctx, env.IO, c, node); err != nil {
+					return err
+				}
+			}
+			done, err := c.RemoveMachine(ctx, node, api.Departure{Off: off, AcceptLoss: d.AcceptLoss})
+			if err != nil {
+				return err
+			}
+			answer := map[string]any{"node": node, "removed": true}
+			ReportLoss(env.IO, answer, done.Lost)
+			return env.Done(answer, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", node)
+		}),
+	}
+	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its experiments can run elsewhere")
+	d.Define(c.Flags())
+	return c
+}
+
+// Departure holds the flags that removing a machine and leaving have in common.
+type Departure struct{ DryRun, AcceptLoss bool }
+
+// Define adds the flags.
+func (d *Departure) Define(f *pflag.FlagSet) {
+	f.BoolVar(&d.DryRun, "dry-run", false, "list what only this machine has, and change nothing")
+	f.BoolVar(&d.AcceptLoss, "accept-loss", false, "skip the handover, and lose what only this machine has")
+}
+
+// Preview prints what only a machine has.
+func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, node string) error {
+	s, err := c.Storage(ctx, node)
+	for err == nil && s.Machines[0].AtRisk.Unchecked > 0 && s.Machines[0].Disk != nil && backoff.Sleep(ctx, lookHandover) == nil {
+		before := s.Machines[0].AtRisk.Unchecked
+		if s, err = c.Storage(ctx, node); err == nil && s.Machines[0].AtRisk.Unchecked >= before {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	m := s.Machines[0]
+	text := fmt.Sprintf("%s would first hand over: %s", m.Node, m.AtRisk.Summary)
+	switch {
+	case ios.JSON:
+		return ios.PrintJSON(m)
+	case m.AtRisk.Summary == "":
+		text = "Nothing exists only on " + m.Node
+	case m.Disk == nil:
+		text = fmt.Sprintf("%s is offline, so this would be lost: %s", m.Node, m.AtRisk.Summary)
+	}
+	term.PrintText(ios.Stdout, "", text)
+	printAtRisk(ios.Stdout, m.AtRisk, true)
+	if len(m.AtRisk.Running) > 0 {
+		fmt.Fprintf(ios.Stdout, "Still running there: %s\n", display.Ranges(m.AtRisk.Running))
+	}
+	return nil
+}
+
+// lookHandover is how often the progress of a handover is requested.
+const lookHandover = 300 * time.Millisecond
+
+// HandOver waits until a machine has copied what only it has, unless the loss is accepted.
+func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client, node string) error {
+	bar := term.NewTransfer(ios.Stderr, "Handing over", 0)
+	defer bar.Clear()
+	for announced := false; !d.AcceptLoss; {
+		h, err := c.HandOver(ctx, node)
+		if no, ok := errors.AsType[*api.Error](err); ok && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
+			return nil // an older release has no handover
+		}
+		if err != nil || h.State == api.HandoverDone || h.State == api.HandoverUnavailable {
+			return err
+		}
+		if h.State == api.HandoverStuck {
+			var list strings.Builder
+			printAtRisk(&list, h.Left, true)
+			return fmt.Errorf("the machine stays in the cluster, because no other one takes what only it has: %s\n%s"+
+				"Free space on another machine (cvlab storage) and repeat the command, or add --accept-loss\n"+
+				"To use the machine again: cvlab node resume %s", cmp.Or(h.Left.Summary, "runs whose copies cannot be counted"), list.String(), node)
+		}
+		if !announced && h.Left.Summary != "" {
+			announced = true
+			term.PrintText(ios.Stderr, "", "Copying to the other machines: "+h.Left.Summary)
+		}
+		bar.Set(h.Done, h.Total)
+		if err := backoff.Sleep(ctx, lookHandover); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReportLoss lists what was lost with a machine, and adds it to the command's JSON.
+func ReportLoss(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
+	if lost == nil {
+		return
+	}
+	if answer["lost"] = lost; !ios.JSON {
+		term.PrintText(ios.Stderr, "", "Lost with the machine: "+lost.Summary)
+		printAtRisk(ios.Stderr, *lost, true)
+	}
+}

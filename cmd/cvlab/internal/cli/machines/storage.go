@@ -1,0 +1,118 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+func storageCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "storage [NODE]",
+		Short: "Show disk use, and what would be lost with each machine",
+		Long: `Show for each machine what fills the disk of its data directory, and what would be lost if it died
+now. RUNS are the files of its own runs. COPIES, DATASETS and ENVS are cvlab's copies, which give way
+when the disk runs short, unless they are the last ones. OTHER is everything else on that disk.
+
+With a machine's name, list what only that machine has, and whose runs fill it.`,
+		Example: "  cvlab storage\n  cvlab storage gpu2",
+		Args:    cli.RangeArgs(0, 1, "node name or ID"),
+		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+			s, err := c.Storage(ctx, strings.Join(args, ""))
+			switch {
+			case err != nil:
+				return err
+			case env.JSON:
+				return env.PrintJSON(s)
+			}
+			return printStorage(env.IO, s, len(args) > 0)
+		}),
+	}
+}
+
+func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
+	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "COPIES", "DATASETS", "ENVS", "OTHER", "FREE", "DISK", "AT RISK")
+	for _, m := range s.Machines {
+		row := []string{m.Node, "-", "-", "-", "-", "-", "-", "offline", "-"}
+		if d := m.Disk; d != nil {
+			row = []string{m.Node, size(d.RunFiles), size(d.Copies), size(d.Datasets), size(d.Environments), size(d.Other), size(d.Free), d.State, "-"}
+		}
+		if m.AtRisk.Summary != "" {
+			row[8] = size(m.AtRisk.Bytes)
+		}
+		t.Row(row...)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(ios.Stdout)
+	printOwners(ios.Stdout, "users", s.Users)
+	printOwners(ios.Stdout, "projects", s.Projects)
+	safe := true
+	for _, m := range s.Machines {
+		if d := m.Disk; d != nil && d.State != "ok" {
+			term.PrintText(ios.Stdout, "", fmt.Sprintf("%s accepts no runs: its disk is below the floor of %s. Free space with: cvlab delete", m.Node, size(d.Floor)))
+		}
+		x := m.AtRisk
+		if x.Summary != "" {
+			term.PrintText(ios.Stdout, "", fmt.Sprintf("Would be lost with %s: %s", m.Node, x.Summary))
+			printAtRisk(ios.Stdout, x, detailed)
+		}
+		if len(x.Running) > 0 && detailed {
+			fmt.Fprintf(ios.Stdout, "Running there, and would lose what they wrote since their last copy: %s\n", display.Ranges(x.Running))
+		}
+		if x.Unchecked > 0 {
+			term.PrintText(ios.Stdout, "", fmt.Sprintf("%s is still counting the copies of %s; ask again in a moment", m.Node, term.Count(x.Unchecked, "run")))
+		}
+		safe = safe && x.Summary == "" && x.Unchecked == 0
+	}
+	if safe {
+		fmt.Fprintf(ios.Stdout, "Nothing that has finished would be lost with %s\n", map[bool]string{true: "this machine", false: "any one machine"}[detailed])
+	} else if !detailed {
+		ios.Hint("For details: cvlab storage NODE")
+	}
+	return nil
+}
+
+func size(bytes int64) string { return term.Size(uint64(max(0, bytes))) }
+
+func printOwners(w io.Writer, what string, owners []api.DiskOwner) {
+	var words []string
+	for _, o := range owners {
+		words = append(words, o.Name+" "+term.Size(o.Bytes))
+	}
+	if len(words) > 0 {
+		term.PrintText(w, "", "Largest "+what+": "+strings.Join(words, ", "))
+	}
+}
+
+// printAtRisk lists what only one machine has. With detailed, each of the largest runs has a line.
+func printAtRisk(w io.Writer, x api.AtRisk, detailed bool) {
+	if len(x.Experiments) > 0 && (!detailed || len(x.Largest) < len(x.Experiments)) {
+		fmt.Fprintf(w, "  experiments %s\n", display.Ranges(x.Experiments))
+	}
+	for i := 0; detailed && i < len(x.Largest); i++ {
+		run := x.Largest[i]
+		term.PrintText(w, "  ", fmt.Sprintf("experiment %d %s (%s, project %s): %s", run.ID, run.Name, run.User, run.Project, size(run.Bytes)))
+	}
+	for _, t := range x.Trees {
+		text := fmt.Sprintf("%s %s (%s): %s", t.Kind, cmp.Or(t.Name, "of another user"), t.User, size(t.Bytes))
+		if t.Original {
+			text += ", the user's own directory"
+		}
+		term.PrintText(w, "  ", text)
+	}
+	if x.NoRoom {
+		fmt.Fprintln(w, "  No other machine has room for a copy")
+	}
+}

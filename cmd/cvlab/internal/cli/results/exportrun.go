@@ -1,0 +1,309 @@
+package results
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
+)
+
+// exporter writes runs into the directory of an export.
+type exporter struct {
+	client *client.Client
+	root   *os.Root
+	bar    *term.Transfer
+	bytes  int64             // downloaded
+	code   map[string]string // the directory of a run with each code, by digest
+}
+
+// stamp records what the last export of a run wrote, so that the next one need not ask again.
+type stamp struct {
+	Index uint64 `json:"index"` // of the run's last change
+	// Attempt is the attempt up to which there is nothing more to get, or 0.
+	Attempt int `json:"attempt"`
+	// Sizes holds the files by their escaped paths.
+	Sizes map[string]int64 `json:"sizes"`
+}
+
+// exporting is the export of one run.
+type exporting struct {
+	*exporter
+	record  api.ExportedRun
+	dir     string
+	sizes   map[string]int64
+	missing []string // the lines of api.ExportProblems
+}
+
+// run brings the directory of a run up to date. If files are missing that a user has not been told
+// about, or that may still come, it returns the path of their list.
+func (x *exporter) run(ctx context.Context, e api.Experiment) (changed bool, missing string, err error) {
+	name := fmt.Sprintf(".cvlab-export/%d/%d-%d.json", e.ID/1000, e.ID, e.CreatedAt.UnixNano())
+	var last stamp
+	if text, err := x.root.ReadFile(name); err != nil || json.Unmarshal(text, &last) != nil || !x.intact(last) {
+		last = stamp{}
+	}
+	if last.Attempt > 0 && last.Index == e.Index {
+		return false, "", nil
+	}
+	r := &exporting{exporter: x, sizes: map[string]int64{}}
+	if err := r.fetch(ctx, e.ID, last); err != nil {
+		return false, "", err
+	}
+	next := stamp{Index: r.record.Run.Index, Attempt: r.record.Run.Attempt, Sizes: r.sizes}
+	for _, line := range r.missing {
+		if !strings.HasPrefix(line, api.ExportWithheld) {
+			missing = path.Join(r.dir, api.ExportProblems)
+		}
+		if strings.HasPrefix(line, api.ExportUnavailable) {
+			next.Attempt = 0
+		}
+	}
+	text, _ := json.Marshal(next) // it has only numbers and strings
+	return true, missing, x.write(name, 0o600, bytes.NewReader(text))
+}
+
+// intact reports whether the files of a stamp still have their sizes.
+func (x *exporter) intact(s stamp) bool {
+	for name, size := range s.Sizes {
+		if info, err := x.root.Lstat(localName(name)); err != nil || info.Size() != size {
+			return false
+		}
+	}
+	return true
+}
+
+// localName returns the path under which the getter stores a listed one.
+func localName(name string) string {
+	if runtime.GOOS == "linux" { // other systems refuse such names, or take them for paths
+		return runs.UnescapePath(name)
+	}
+	return name
+}
+
+// fetch writes a run's directory. Its record comes last, because that makes it a run for an import.
+func (r *exporting) fetch(ctx context.Context, id uint64, last stamp) error {
+	body, err := r.client.Export(ctx, id, "files")
+	if no, ok := errors.AsType[*api.Error](err); ok && no.Status == http.StatusConflict {
+		return nil // it was retried just now; the empty stamp leaves it for the next export
+	} else if err != nil {
+		return err
+	}
+	defer body.Close()
+	in := tar.NewReader(body)
+	record, err := r.readRecord(in)
+	if err != nil {
+		return err
+	}
+	var old api.ExportedRun
+	if text, err := r.root.ReadFile(path.Join(r.dir, api.ExportRecord)); err == nil && json.Unmarshal(text, &old) == nil {
+		if !old.Run.CreatedAt.Equal(r.record.Run.CreatedAt) && r.record.Run.Attempt == 1 {
+			r.sizes[path.Join(r.dir, api.ExportRecord)] = int64(len(text))
+			return nil // it was imported from this directory, which knows more about it
+		}
+	}
+	if last.Attempt == r.record.Run.Attempt {
+		r.sizes = last.Sizes // only its record has changed
+	} else if err := r.fetchContent(ctx, in, old); err != nil {
+		return err
+	}
+	return r.add(api.ExportRecord, 0o644, bytes.NewReader(record))
+}
+
+// readRecord reads the first entry of a run's archive, and creates the directory that it names.
+func (r *exporting) readRecord(in *tar.Reader) ([]byte, error) {
+	h, err := in.Next()
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(in)
+	if err == nil {
+		err = json.Unmarshal(text, &r.record)
+	}
+	if r.dir = path.Dir(h.Name); err == nil {
+		err = r.root.MkdirAll(r.dir, 0o755)
+	}
+	if err == nil && r.record.Project.Private {
+		_ = r.root.Chmod(path.Dir(r.dir), 0o700) // a NAS may have permissions of its own
+	}
+	return text, err
+}
+
+func (r *exporting) fetchContent(ctx context.Context, in *tar.Reader, old api.ExportedRun) error {
+	if err := r.moveAside(old); err != nil {
+		return err
+	}
+	if err := r.extract(in); err != nil {
+		return err
+	}
+	seen := map[api.RunFile]string{}
+	for _, p := range r.record.Parts {
+		if err := r.fetchPart(ctx, p, seen); err != nil {
+			return err
+		}
+	}
+	if len(r.missing) == 0 {
+		return r.root.RemoveAll(path.Join(r.dir, api.ExportProblems))
+	}
+	return r.add(api.ExportProblems, 0o644, strings.NewReader(strings.Join(r.missing, "\n")+"\n"))
+}
+
+// moveAside moves the attempt that was the last one of a retried run to its own directory. Where
+// that exists, an interrupted export has done so.
+func (r *exporting) moveAside(old api.ExportedRun) error {
+	i := slices.IndexFunc(old.Parts, func(p api.ExportedPart) bool { return p.Dir == "." })
+	for _, p := range r.record.Parts {
+		if i < 0 || p.Attempt != old.Parts[i].Attempt || p.Rank > 0 || p.Dir == "." {
+			continue
+		}
+		if err := r.root.MkdirAll(path.Join(r.dir, p.Dir), 0o755); err != nil {
+			return err
+		}
+		for _, name := range []string{api.ExportFiles, api.ExportLog} {
+			to := path.Join(r.dir, p.Dir, name)
+			if _, err := r.root.Lstat(to); err == nil {
+				continue
+			}
+			if err := r.root.Rename(path.Join(r.dir, name), to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// extract writes the remaining entries of a run's archive. Runs with the same code share its files.
+func (r *exporting) extract(in *tar.Reader) error {
+	twin := r.code[r.record.Run.Spec.Code]
+	for {
+		h, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			r.code[r.record.Run.Spec.Code] = r.dir
+			return nil
+		} else if err != nil {
+			return err
+		}
+		name := strings.TrimPrefix(h.Name, r.dir+"/")
+		switch {
+		case name == api.ExportProblems:
+			var text []byte
+			text, err = io.ReadAll(in)
+			r.missing = strings.Split(strings.TrimSpace(string(text)), "\n")
+		case h.Typeflag == tar.TypeSymlink: // code.json has it too, for file systems without links
+			_, _ = r.root.MkdirAll(path.Dir(h.Name), 0o755), r.root.Symlink(h.Linkname, h.Name)
+		case twin != "" && strings.HasPrefix(name, api.ExportCode+"/") && r.link(path.Join(twin, name), h.Name):
+			r.sizes[runs.EscapePath(h.Name)] = h.Size
+		default:
+			r.bytes += h.Size
+			err = r.add(name, h.FileInfo().Mode().Perm(), in)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// fetchPart downloads the log and the files of a part. seen holds the paths of the run's files so
+// far: an attempt starts with the files of the one before, which need not take space again.
+func (r *exporting) fetchPart(ctx context.Context, p api.ExportedPart, seen map[api.RunFile]string) error {
+	q := client.FilesQuery{ID: r.record.Run.ID, Attempt: p.Attempt, Rank: p.Rank}
+	g := &getter{client: r.client, query: q, into: r.root, bar: r.bar}
+	defer func() { r.bytes += g.bytes }()
+	for more := true; more; more = q.Cursor != "" {
+		page, err := r.client.Files(ctx, q)
+		if err != nil {
+			return r.note(p.Path("."), err)
+		}
+		for _, f := range slices.DeleteFunc(page.Files, func(f api.RunFile) bool { return f.Input }) {
+			name, content := path.Join(r.dir, p.Path(f.Path)), api.RunFile{Path: cmp.Or(f.Link, f.Path), Size: f.Size, ModifiedAt: f.ModifiedAt.UTC()}
+			if twin := seen[content]; twin != "" {
+				r.link(localName(twin), localName(name)) // the getter verifies it
+			}
+			r.bar.Expect(f.Size)
+			if err := g.file(ctx, f, name); err == nil {
+				seen[content], r.sizes[name] = name, f.Size
+			} else if err := r.note(p.Path(f.Path), err); err != nil {
+				return fmt.Errorf("%s: %w", term.Plain(f.Path), err)
+			}
+		}
+		for _, f := range page.Missing {
+			_ = r.note(p.Path(f.Path), &api.Error{Status: map[bool]int{true: http.StatusGone, false: http.StatusServiceUnavailable}[page.Lost]})
+		}
+		// Without a copy, the listing of an offline machine's run is empty but for a note.
+		if page.Codes.Of("note", page.Note).Code() == "api.files_not_copied" {
+			_ = r.note(p.Path("."), &api.Error{Status: http.StatusServiceUnavailable})
+		}
+		q.Cursor = page.Next
+	}
+	return nil
+}
+
+// note records that the cluster cannot provide something, unless an earlier export got it. It
+// returns other errors, which end the export.
+func (r *exporting) note(name string, err error) error {
+	no, ok := errors.AsType[*api.Error](err)
+	if !ok {
+		return err
+	}
+	reason := map[int]string{
+		http.StatusForbidden: api.ExportWithheld, http.StatusNotFound: api.ExportLost, http.StatusGone: api.ExportLost,
+		http.StatusConflict: api.ExportUnavailable, http.StatusServiceUnavailable: api.ExportUnavailable,
+	}[no.Status]
+	if reason == "" {
+		return err
+	}
+	if info, err := r.root.Lstat(localName(path.Join(r.dir, name))); err != nil || info.IsDir() {
+		r.missing = append(r.missing, fmt.Sprintf("%s: %q", reason, name))
+	}
+	return nil
+}
+
+// link creates a hard link, and reports whether that was possible.
+func (x *exporter) link(from, to string) bool {
+	return x.root.MkdirAll(path.Dir(to), 0o755) == nil && x.root.Link(from, to) == nil
+}
+
+// add writes a file of the run, and records its size.
+func (r *exporting) add(name string, mode fs.FileMode, content io.Reader) error {
+	name = path.Join(r.dir, name)
+	if err := r.write(name, mode, content); err != nil {
+		return err
+	}
+	info, err := r.root.Lstat(name)
+	if err == nil {
+		r.sizes[runs.EscapePath(name)] = info.Size()
+	}
+	return err
+}
+
+// write replaces a file, which appears only when it is complete.
+func (x *exporter) write(name string, mode fs.FileMode, content io.Reader) error {
+	partial := path.Join(path.Dir(name), api.PartialPrefix+"export")
+	if err := errors.Join(x.root.MkdirAll(path.Dir(name), 0o755), x.root.RemoveAll(partial)); err != nil {
+		return err
+	}
+	f, err := x.root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return x.root.Rename(partial, name)
+}
