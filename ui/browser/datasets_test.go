@@ -117,7 +117,6 @@ func TestDatasetsPage(t *testing.T) {
 	x.read("40% · 32 MiB/s · 3m left", "[data-holder=gpu-2]")
 	x.read("filled up during the copy", "[data-holder=gpu-4]")
 	x.read("/home/minji/envs/vision", "#environments")
-	x.read("300 GiB / 1,000 GiB", "#caches")
 	x.click("[data-dataset] [data-holder=gpu-3] button")
 	x.click(".menu button", "Pin")
 	x.read("Copy Pinned", "[data-holder=gpu-3]")

@@ -106,7 +106,7 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	l.now = since
 	var err error
 	l.srv, err = server.New(server.Options{
-		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Check: simulatedCheck, Imports: importsOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
+		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Check: simulatedCheck, Imports: importsOf{}, Storage: &storageOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
 		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
 		Secrets: sealer{machines[0].ID}, Trees: treesOf{l},
 		Bootstrap: &server.Bootstrap{Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {

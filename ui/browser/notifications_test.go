@@ -21,7 +21,7 @@ func TestNotificationsOnAPage(t *testing.T) {
 	x.picture("notifications-add")
 	x.click("dialog[open] button", "Add destination")
 	x.read("ana@uni.example", "td")
-	x.read("experiment failed, GPUs idle, stalled, machine offline", "td")
+	x.read("experiment failed, GPUs idle, stalled, machine offline, storage problem", "td")
 	x.picture("notifications")
 
 	// Browser notifications are simulated, since a test has no desktop to show them on.

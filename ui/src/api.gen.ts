@@ -105,6 +105,19 @@ export interface Astray {
   holder?: number;
 }
 
+export interface AtRisk {
+  bytes: number;
+  code: number;
+  codes?: Codes;
+  experiments: Array<number> | null;
+  largest: Array<RunAtRisk> | null;
+  no_room: boolean;
+  running: Array<number> | null;
+  summary: string;
+  trees: Array<TreeAtRisk> | null;
+  unchecked: number;
+}
+
 export interface Attempt {
   anew?: string;
   assigned_at: string;
@@ -501,14 +514,17 @@ export interface DeleteRequest {
   dry_run?: boolean;
   ids?: Array<number> | null;
   select?: BulkSelect | null;
+  spare_kept?: boolean;
 }
 
 export interface Deleted {
+  best?: Array<number> | null;
   bytes: number;
   code_bytes?: number;
   codes?: Codes;
   environment_bytes?: number;
   experiments: Array<number> | null;
+  keep?: Array<number> | null;
   message: string;
   unchanged: Array<Unchanged> | null;
   warnings?: Array<Problem> | null;
@@ -652,11 +668,28 @@ export interface Different {
   values: Record<string, unknown>;
 }
 
+export interface DiskOwner {
+  bytes: number;
+  name: string;
+}
+
 export interface DiskParts {
   code: number;
   datasets: number;
   environments: number;
   runs: number;
+}
+
+export interface DiskUse {
+  copies: number;
+  datasets: number;
+  environments: number;
+  floor: number;
+  free: number;
+  other: number;
+  run_files: number;
+  state: string;
+  total: number;
 }
 
 export interface Draft {
@@ -966,6 +999,14 @@ export interface GPUTimeline {
   state: string;
 }
 
+export interface Handover {
+  done: number;
+  left: AtRisk;
+  open: number;
+  state: string;
+  total: number;
+}
+
 export interface Hello {
   answering: number;
   health: string;
@@ -1024,6 +1065,7 @@ export interface Imported {
   project: string;
   run: string;
   state: string;
+  warning?: string;
 }
 
 export interface Incoming {
@@ -1217,6 +1259,13 @@ export interface MachineCache {
   used: number;
 }
 
+export interface MachineStorage {
+  at_risk: AtRisk;
+  disk: DiskUse | null;
+  node: string;
+  node_id: string;
+}
+
 export interface Me {
   experiment?: number;
   expires: string | null;
@@ -1283,6 +1332,7 @@ export type Message = string | { args?: Record<string, unknown>; code: string; }
 
 export interface MessageAnswer {
   codes?: Codes;
+  lost?: AtRisk | null;
   message: string;
   removal?: UserRemoval | null;
 }
@@ -1400,6 +1450,13 @@ export interface Outcomes {
   left_out: number;
   open: number;
   stopped: number;
+}
+
+export interface Owned {
+  datasets: Array<string> | null;
+  environments: Array<string> | null;
+  private_projects: Array<string> | null;
+  public_projects: Array<string> | null;
 }
 
 export interface PRCurve {
@@ -1973,6 +2030,15 @@ export interface RolePatch {
   subject?: string | null;
 }
 
+export interface RunAtRisk {
+  bytes: number;
+  files: number;
+  id: number;
+  name: string;
+  project: string;
+  user: string;
+}
+
 export interface RunFile {
   attempt: number;
   input?: boolean;
@@ -2295,6 +2361,12 @@ export interface StateVersion {
   version: number;
 }
 
+export interface Storage {
+  machines: Array<MachineStorage> | null;
+  projects: Array<DiskOwner> | null;
+  users: Array<DiskOwner> | null;
+}
+
 export interface Stray {
   codes?: Codes;
   experiment: number;
@@ -2427,6 +2499,14 @@ export interface Transfer {
   rate: number;
   total: number;
   what: string;
+}
+
+export interface TreeAtRisk {
+  bytes: number;
+  kind: string;
+  name: string;
+  original: boolean;
+  user: string;
 }
 
 export interface TreeHolder {
@@ -2632,6 +2712,7 @@ export interface UserRemoval {
   cancel_command: string;
   held: Array<number> | null;
   machines?: Array<string> | null;
+  owned?: Owned | null;
   reservations: Array<number> | null;
   running: Array<number> | null;
   secrets: number;

@@ -3,8 +3,9 @@ import type { Page } from "./app/frame";
 /** All pages, the only table of them, in the order of the navigation. */
 export const pages: readonly Page[] = [
   { path: /^\/home$/, first: true, load: () => import("./pages/home/home"), nav: { href: "/home", within: /^\/home$/, text: "nav.home", icon: "home", key: "m" } },
-  { path: /^\/$/, first: true, load: () => import("./pages/cluster/cluster"), nav: { href: "/", within: /^\/(timeline)?$/, text: "nav.cluster", icon: "cluster", key: "c" } },
+  { path: /^\/$/, first: true, load: () => import("./pages/cluster/cluster"), nav: { href: "/", within: /^\/(timeline|storage)?$/, text: "nav.cluster", icon: "cluster", key: "c" } },
   { path: /^\/timeline$/, load: () => import("./pages/timeline/timeline") },
+  { path: /^\/storage$/, load: () => import("./pages/storage/storage") },
   { path: /^\/queue$/, load: () => import("./pages/queue/queue"), nav: { href: "/queue", within: /^\/(queue|runs)/, text: "nav.queue", icon: "queue", key: "q" } },
   { path: /^\/execute$/, load: () => import("./pages/execute/execute"), nav: { href: "/execute", within: /^\/execute/, text: "nav.execute", icon: "execute", key: "e" } },
   { path: /^\/runs\/(\d+)$/, load: () => import("./pages/run/run") },

@@ -107,11 +107,18 @@ const smallCode = 2 << 20;
 /** Deletes the files of runs on all machines, after a question that says how much goes. */
 export async function deleteFiles(list: readonly Experiment[]): Promise<void> {
   const path = "/api/queue/delete";
-  const would = await change<Deleted>("POST", path, { ids: ids(list), dry_run: true });
+  let would = await change<Deleted>("POST", path, { ids: ids(list), dry_run: true });
   if (!would) return;
+  const numbers = (some: number[]): string => some.map((id) => `#${id}`).join(", ");
+  let kept = [would.keep && t("files.delete.keep", { ids: numbers(would.keep) }), would.best && t("files.delete.best", { ids: numbers(would.best) })].filter(Boolean).join(" ");
+  const others = would.experiments!.length > new Set([...would.keep ?? [], ...would.best ?? []]).size;
+  if (kept && others && !(await ask({ title: t("files.delete.kept"), text: `${kept} ${t("files.delete.spare")}`, yes: t("files.delete.too"), bad: true }))) {
+    [would, kept] = [await change<Deleted>("POST", path, { ids: ids(list), dry_run: true, spare_kept: true }), ""];
+    if (!would) return;
+  }
   const code = would.code_bytes ?? 0;
   const shared = (code > smallCode ? code : 0) + (would.environment_bytes ?? 0);
-  const text = [t("files.delete.text", { n: number(would.experiments!.length), size: bytes(would.bytes) }), shared > 0 && t("files.delete.shared", { size: bytes(shared) }), said(would, "message")].filter(Boolean).join(" ");
+  const text = [t("files.delete.text", { n: number(would.experiments!.length), size: bytes(would.bytes) }), shared > 0 && t("files.delete.shared", { size: bytes(shared) }), kept, said(would, "message")].filter(Boolean).join(" ");
   if (!(await ask({ title: t("files.delete.sure"), text, yes: t("files.delete.yes"), bad: true }))) return;
   const done = await change<Deleted>("POST", path, { ids: would.experiments });
   if (done) toast(t("files.deleted", { n: number(done.experiments!.length), size: bytes(done.bytes) }));

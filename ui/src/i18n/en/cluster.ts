@@ -40,9 +40,6 @@ export const cluster = {
   "cluster.resume": "Resume",
   "cluster.resumed": "Resumed scheduling on {node}",
   "cluster.remove": "Remove from cluster…",
-  "cluster.remove.text": "This permanently removes {node}. To use it again, you must rejoin it to the cluster.",
-  "cluster.remove.yes": "Remove {node}",
-  "cluster.removed": "Removed {node}",
   "cluster.admin": "Requires the Administrator role",
   "cluster.away": "Unreachable for {age}, last seen {time}",
   "cluster.never": "No response yet",
@@ -82,4 +79,5 @@ export const cluster = {
   "cluster.first.invite": "Invite users",
   "cluster.first.invite.text": "Send each user a sign-in link.",
   "cluster.first.invite.go": "Open People",
+  "storage": "Storage",
 };

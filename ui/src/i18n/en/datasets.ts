@@ -53,8 +53,6 @@ export const datasets = {
   "environments": "Environments",
   "environments.what": "Snapshots of the conda environments and venvs that were active at submission.",
   "environment": "Environment snapshot",
-  "caches": "Cache use",
-  "caches.what": "A full cache evicts the least recently used copy, but never a pinned one, one in use or the last one.",
   "local": "Local data",
   "pick.manage": "Manage datasets",
 };

@@ -18,4 +18,10 @@ export const files = {
   "files.kept.best": "retained (best in project)",
   "files.kept.tag": "retained (tagged “keep”)",
   "files.kept.imported": "retained (imported)",
+  "files.delete.kept": "Delete the files of kept and best runs too?",
+  "files.delete.keep": "Tagged keep: {ids}.",
+  "files.delete.best": "Best of their project: {ids}.",
+  "files.delete.spare": "If you cancel, they are spared, and you are asked about the others.",
+  "files.delete.too": "Include them",
+  "files.export": "Export finished runs (.tar)",
 };

@@ -42,9 +42,6 @@ export const cluster = {
   "cluster.resume": "배정 재개",
   "cluster.resumed": "{node}: 다시 작업을 받습니다",
   "cluster.remove": "클러스터에서 제거…",
-  "cluster.remove.text": "{node} 정보를 완전히 지웁니다. 다시 쓰려면 새로 참여해야 합니다.",
-  "cluster.remove.yes": "{node} 제거",
-  "cluster.removed": "{node} 제거됨",
   "cluster.admin": "관리자만 할 수 있습니다",
   "cluster.away": "{age} 동안 응답 없음, 마지막 응답 {time}",
   "cluster.never": "아직 응답 없음",
@@ -84,4 +81,5 @@ export const cluster = {
   "cluster.first.invite": "동료 초대하기",
   "cluster.first.invite.text": "사용자마다 로그인 링크를 보냅니다.",
   "cluster.first.invite.go": "사용자 관리 열기",
+  "storage": "저장 공간",
 } satisfies Record<keyof typeof en, string>;

@@ -55,8 +55,6 @@ export const datasets = {
   "environments": "Python 환경",
   "environments.what": "제출할 때 활성화되어 있던 conda 환경과 venv의 스냅샷입니다.",
   "environment": "환경 스냅샷",
-  "caches": "캐시 사용량",
-  "caches.what": "캐시가 가득 차면 가장 오래 쓰지 않은 사본부터 지웁니다. 고정했거나 사용 중이거나 마지막 하나인 사본은 지우지 않습니다.",
   "local": "로컬 데이터",
   "pick.manage": "데이터셋 관리",
 } satisfies Record<keyof typeof english, string>;

@@ -20,4 +20,10 @@ export const files = {
   "files.kept.best": "프로젝트 최고 기록이라 보관",
   "files.kept.tag": "태그가 있어 보관",
   "files.kept.imported": "가져온 실험이라 보관",
+  "files.delete.kept": "보관 중이거나 최고인 실험의 파일도 삭제할까요?",
+  "files.delete.keep": "keep 태그: {ids}.",
+  "files.delete.best": "프로젝트의 최고 실험: {ids}.",
+  "files.delete.spare": "취소하면 이 실험들은 남기고 나머지에 대해 다시 묻습니다.",
+  "files.delete.too": "포함",
+  "files.export": "끝난 실험 내보내기(.tar)",
 } satisfies Record<keyof typeof en, string>;

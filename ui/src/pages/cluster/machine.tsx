@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import type { ClusterNode, Device, MessageAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { age, number, percent, when } from "../../lib/format";
+import { go } from "../../lib/router";
 import { change } from "../../actions/change";
 import { cluster, heardAt, me } from "../../live/live";
 import { Act } from "../../parts/act";
@@ -20,11 +21,6 @@ async function drain(d: Device, on: boolean, now = false): Promise<void> {
   if (lost.length && !(await ask({ title: t("cluster.drain.now"), text: t("cluster.unsaved", { list: names }), yes: t("cluster.unsaved.yes"), bad: true }))) return;
   const done = await change<MessageAnswer>("POST", `/api/devices/${encodeURIComponent(d.id)}/${on ? "drain" : "resume"}`, on ? { now } : undefined);
   if (done) toast(t(on ? "cluster.drained" : "cluster.resumed", { node: d.name }), { undo: () => drain(d, !on) });
-}
-
-async function remove(d: Device): Promise<void> {
-  if (!(await ask({ title: t("cluster.remove.yes", { node: d.name }), text: t("cluster.remove.text", { node: d.name }), yes: t("cluster.remove.yes", { node: d.name }), bad: true }))) return;
-  if (await change<MessageAnswer>("DELETE", `/api/devices/${encodeURIComponent(d.id)}`)) toast(t("cluster.removed", { node: d.name }));
 }
 
 /** A machine with its cards. One that is not heard is dashed and says since when, and what that means for its experiments. */
@@ -54,7 +50,7 @@ export function Machine({ device: d, node, shared, children }: { device: Device;
         </span>
         <MenuButton label={t("table.actions", { row: d.name })} items={() => [
           !d.draining && { text: t("cluster.drain.now"), off, run: () => drain(d, true, true) },
-          { text: t("cluster.remove"), off, bad: true, run: () => remove(d) },
+          { text: t("cluster.remove"), off, bad: true, run: () => go(`/storage?remove=${encodeURIComponent(d.id)}`) },
         ]} />
       </header>
       {away && d.state !== "unreachable" && (

@@ -1,7 +1,7 @@
 import "../../base";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { DatasetsAnswer, EnvironmentSnapshot, MachineCache, TreeHolder } from "../../api.gen";
+import type { DatasetsAnswer, EnvironmentSnapshot, TreeHolder } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { dt } from "../../i18n/datasets";
 import { t } from "../../i18n/i18n";
@@ -14,7 +14,6 @@ import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
-import { Bar } from "../../parts/spark";
 import { Card } from "./card";
 import { changes } from "./changes";
 import { SourceForm } from "./forms";
@@ -45,6 +44,7 @@ export default function Datasets(): JSX.Element {
   return (
     <>
       <Head title={t("nav.datasets")} help="data">
+        <a class="button" href="/storage">{t("storage")}</a>
         {mayWrite && answer && <Act class="main" run={() => setAdding(true)}>{dt("add")}</Act>}
       </Head>
       <div class="body settings datasets">
@@ -58,7 +58,6 @@ export default function Datasets(): JSX.Element {
             {all.length > 0 && datasets.length + environments.length === 0 && <p class="muted">{dt("unmatched")}</p>}
             {datasets.map((d) => <Card key={`${d.owner}/${d.name}`} dataset={d} machines={machines} mayWrite={mayWrite} />)}
             {environments.length > 0 && <Environments list={environments} />}
-            <Caches machines={machines} />
           </>
         )}
       </div>
@@ -78,23 +77,6 @@ function Environments({ list }: { list: readonly EnvironmentSnapshot[] }): JSX.E
           <Holders list={e.holders} size={e.bytes} />
         </article>
       ))}
-    </section>
-  );
-}
-
-function Caches({ machines }: { machines: readonly MachineCache[] }): JSX.Element {
-  return (
-    <section class="box" id="caches">
-      <h2>{dt("caches")}</h2>
-      <p class="muted small">{dt("caches.what")}</p>
-      <ul class="holders">
-        {machines.map((m) => (
-          <li key={m.node} class="row">
-            <b>{m.node}</b>
-            {!m.online ? <span class="tag">{dt("offline")}</span> : m.limit > 0 ? <><Bar share={m.used / m.limit} />{bytes(m.used)} / {bytes(m.limit)}</> : bytes(m.used)}
-          </li>
-        ))}
-      </ul>
     </section>
   );
 }

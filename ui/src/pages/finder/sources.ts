@@ -35,7 +35,7 @@ function pagesOf(pages: readonly Page[]): Found[] {
   const page = (href: string, name: string, more: Partial<Found> = {}) => link("page", href, name, { also: href === "/" ? "cluster gpus" : href, ...more });
   return [
     ...pages.flatMap((p) => (p.nav ? page(p.nav.href, t(p.nav.text), { keys: `g ${p.nav.key}` }) : [])),
-    page("/queue?mine=1", t("find.mine")), page("/queue?state=failed", t("find.failed")), page("/timeline", t("timeline")),
+    page("/queue?mine=1", t("find.mine")), page("/queue?state=failed", t("find.failed")), page("/timeline", t("timeline")), page("/storage", t("storage")),
     ...Object.entries(sections).filter(([id]) => (id !== "tokens" && id !== "signin") || me.value?.role === "admin").map(([id, text]) => page(`/settings/${id}`, `${t("nav.settings")}: ${t(text)}`)),
   ];
 }

@@ -163,6 +163,7 @@ function Project({ name }: { name: string }) {
             <span class="space" />
             <MenuButton label={t("more")} items={() => [
               { text: t("projects.csv"), run: () => saveRuns(name, sorted, exported()) },
+              { text: t("files.export"), run: () => location.assign(`/api/export?project=${encodeURIComponent(name)}`) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>

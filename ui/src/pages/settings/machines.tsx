@@ -2,6 +2,7 @@ import type { ClusterNode } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
 import { duration, number, when } from "../../lib/format";
+import { go } from "../../lib/router";
 import { change } from "../../actions/change";
 import { cluster, devices, me } from "../../live/live";
 import { Copy } from "../../parts/copy";
@@ -71,17 +72,12 @@ export function Machines() {
 function actions(n: ClusterNode): Item[] {
   const at = `/api/devices/${encodeURIComponent(n.id)}`;
   const say = (done: { message: string } | undefined) => done && toast(said(done, "message"));
-  const remove = async () => {
-    const dead = n.state !== "alive";
-    if (!(await ask({ title: sp("machines.remove.of", { name: n.name }), text: sp(dead ? "machines.remove.dead" : "machines.remove.alive"), yes: sp("machines.remove"), bad: true }))) return;
-    say(await change("DELETE", `${at}${dead ? "?off=true" : ""}`));
-  };
   return [
     n.draining ? { text: t("cluster.resume"), run: async () => say(await change("POST", `${at}/resume`)) } : { text: t("cluster.drain"), run: async () => say(await change("POST", `${at}/drain`, {})) },
     { text: t("cluster.drain.now"), run: async () => {
       if (await ask({ title: t("cluster.drain.now"), text: sp("machines.drainnow.what", { name: n.name }), yes: t("cluster.drain.now") })) say(await change("POST", `${at}/drain`, { now: true }));
     } },
     "-",
-    { text: sp("machines.remove"), bad: true, run: remove },
+    { text: sp("machines.remove"), bad: true, run: () => go(`/storage?remove=${encodeURIComponent(n.id)}`) },
   ];
 }

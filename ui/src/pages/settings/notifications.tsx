@@ -12,7 +12,7 @@ import { Dialog, ask } from "../../parts/dialog";
 import { toast, wrong } from "../../parts/toast";
 import { Loading, Records } from "./parts";
 
-const events = ["ended", "failed", "idle", "stalled", "lost"] as const;
+const events = ["ended", "failed", "idle", "stalled", "lost", "storage"] as const;
 const word = (event: string) => sp(`notify.${event}` as Label);
 
 /** The destinations of notifications about finished runs, idle GPUs and offline machines. */

@@ -48,7 +48,7 @@ export function People(): JSX.Element {
     identityOf(user) ? { text: sp("people.unbind"), run: () => unbind(user) } : { text: sp("people.bind.menu"), run: () => open({ kind: "bind", user }) },
     user.blocked && { text: sp("people.unblock"), run: () => patchUser(user, { blocked: false }).then(changed) },
     "-",
-    !user.removed && { text: sp("people.remove"), bad: true, run: () => open({ kind: "remove", user }) },
+    { text: sp(user.removed ? "people.transfer" : "people.remove"), bad: !user.removed, run: () => open({ kind: "remove", user }) },
   ];
 
   return (

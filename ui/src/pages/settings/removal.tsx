@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { MessageAnswer, UserRemoval } from "../../api.gen";
+import type { MessageAnswer, UserRemoval, UsersAnswer } from "../../api.gen";
 import { said } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
 import { change } from "../../actions/change";
@@ -24,6 +24,7 @@ function effects(x: UserRemoval): string[] {
     x.blocked ? sp("removal.blocked") : "",
     ...Object.entries(counts).map(([what, n]) => (n ? sp(`removal.${what as keyof typeof counts}`, { n }) : "")),
     sp("removal.kept"),
+    ...(["public_projects", "private_projects", "datasets", "environments"] as const).map((what) => (x.owned?.[what]?.length ? sp(`removal.${what}`, { names: x.owned[what].join(", ") }) : "")),
   ].filter(Boolean);
 }
 
@@ -31,9 +32,12 @@ function effects(x: UserRemoval): string[] {
 export function Removal({ user, close, changed }: UserDialogProps): JSX.Element {
   const { answer: preview, error } = useRead<UserRemoval>(`${userPath(user)}/removal`, 0);
   const [result, show] = useState<MessageAnswer | null>(null);
+  const { answer: lab } = useRead<UsersAnswer>("/api/users", 0);
+  const [recipient, giveTo] = useState("");
+  const owned = preview?.owned;
   const own = user.name === me.value?.user;
   const remove = async (): Promise<void> => {
-    const done = await change<MessageAnswer>("DELETE", userPath(user));
+    const done = await change<MessageAnswer>("DELETE", userPath(user) + (recipient && `?give_to=${encodeURIComponent(recipient)}`));
     if (!done) return;
     if (own) return location.assign("/login");
     changed();
@@ -53,13 +57,24 @@ export function Removal({ user, close, changed }: UserDialogProps): JSX.Element 
     );
   }
   return (
-    <Dialog key="preview" title={sp("removal.title", { user: user.name })} close={close}>
+    <Dialog key="preview" title={user.removed ? sp("people.transfer") : sp("removal.title", { user: user.name })} close={close}>
       {preview ? <ul class="findings">{effects(preview).map((text) => <li key={text}>{text}</li>)}</ul> : <Loading error={error} />}
+      {!!(owned?.private_projects?.length || owned?.datasets?.length || owned?.environments?.length) && (
+        <div class="fields">
+          <label>
+            {sp("removal.give")}
+            <select value={recipient} onChange={(e) => giveTo(e.currentTarget.value)}>
+              <option value="">{sp("removal.nobody")}</option>
+              {lab?.users?.filter((u) => !u.removed && u.name !== user.name).map((u) => <option key={u.name} value={u.name}>{u.name}</option>)}
+            </select>
+          </label>
+        </div>
+      )}
       {!!preview?.machines?.length && <p class="warn">{sp("removal.machines", { machines: preview.machines.join(", ") })}</p>}
       {preview && own && <p class="warn">{sp("removal.own")}</p>}
       <div class="ends">
         <button type="button" onClick={close}>{sp("cancel")}</button>
-        {preview && <Act class="bad" run={remove}>{sp("people.remove")}</Act>}
+        {preview && (!user.removed || recipient) && <Act class="bad" run={remove}>{sp(user.removed ? "people.transfer" : "people.remove")}</Act>}
       </div>
     </Dialog>
   );
