@@ -19,7 +19,7 @@ func TestEachChangeOfANodeIsAnnounced(t *testing.T) {
 	if !sameNode(old, fsm.Node{ID: "id", Name: "gpu1"}) {
 		t.Error("what the registry keeps beside the description counts as a change")
 	}
-	registry := map[string]bool{"ID": true, "Draining": true, "Removed": true, "JoinedAt": true, "Strikes": true, "LostAt": true, "ReportedLost": true, "Former": true}
+	registry := map[string]bool{"ID": true, "Draining": true, "Removed": true, "JoinedAt": true, "Strikes": true, "LostAt": true, "ReportedLost": true, "Former": true, "StorageProblems": true}
 	fields := reflect.TypeFor[fsm.Node]()
 	for i := range fields.NumField() {
 		name := fields.Field(i).Name

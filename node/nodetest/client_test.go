@@ -356,6 +356,8 @@ func (c calls) users(x *client.Client) {
 	c.check("PreviewUserRemoval", removal, err, removal.Tokens == 2)
 	said, err = x.RemoveUser(ctx, name)
 	c.check("RemoveUser", said, err, said.Removal != nil)
+	said, err = x.RemoveUserGivingTo(ctx, name, "boss")
+	c.check("RemoveUserGivingTo", said, err, said.Removal != nil)
 	accounts, err := x.SetAccounts(ctx, api.AccountsPatch{Rule: fsm.AccountOfNode, FirstID: 2_100_001_000, LastID: 2_100_003_000})
 	c.check("SetAccounts", accounts, err, accounts.FirstID == 2_100_001_000)
 
@@ -491,7 +493,18 @@ func (c calls) cluster(lab *nodetest.Lab, x *client.Client) {
 	c.refused("JoinOther", x.JoinOther(ctx, other.Client().URL(), "no token"), "not a join token")
 	c.refused("KillOrphan", x.KillOrphan(ctx, m.Name(), "1-999999"), "no orphaned attempt 1-999999")
 
+	storage, err := x.Storage(ctx, other.Name())
+	c.check("Storage", storage, err, len(storage.Machines) == 1 && storage.Machines[0].Disk.Total > 0)
+	exported, err := readAll(x.Export(ctx, 1, "files"))
+	c.check("Export", exported, err, strings.Contains(exported, `"cvlab_export": 1`))
+	handover, err := x.HandOver(ctx, other.Name())
+	c.check("HandOver", handover, err, handover.State != api.HandoverUnavailable)
+	_, err = x.RemoveMachine(ctx, "nothing", api.Departure{})
+	c.refused("RemoveMachine", err, "matches no machine")
+
 	other.Stop()
 	c.check("RemoveNode", nil, x.RemoveNode(ctx, other.Name(), true), m.View().Node(other.ID()).Removed)
 	c.refused("Leave", x.Leave(ctx), "the only machine")
+	_, err = x.LeaveCluster(ctx, true)
+	c.refused("LeaveCluster", err, "the only machine")
 }

@@ -32,6 +32,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/queue/{id}/sandbox/{path}": {"/api/queue/{id}/sandbox/page.html"},
 		"GET /api/sandbox/{ticket}/{path}":   nil,
 
+		"GET /api/export":                      {"/api/export?id={id}", "/api/export"},
 		"GET /api/metrics":                     {"/api/metrics?id={id}"},
 		"GET /api/media":                       {"/api/media?id={id}"},
 		"GET /api/differences":                 {"/api/differences?id={id}&id={other}"},
@@ -68,7 +69,7 @@ func routesWithRunBytes() map[string][]string {
 	for _, path := range strings.Fields(`
 		/api/queue /api/queue/{id} /api/queue/{id}/why /api/queue/{id}/logs/lines /api/queue/{id}/metrics /api/queue/{id}/system
 		/api/queue/{id}/checkpoints /api/queue/{id}/draft /api/queue/{id}/search /api/queue/{id}/media /api/queue/{id}/zip /api/queue/{id}/stacks
-		/api/queue/{id}/logs/times /api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /metrics`) {
+		/api/queue/{id}/logs/times /api/queue/list /api/sweeps /api/sweeps/{id} /api/projects /api/devices /api/timeline /api/resumable /api/audit /api/notifications /api/storage /metrics`) {
 		routes["GET "+path] = []string{path}
 	}
 	return routes
@@ -87,7 +88,7 @@ const routesWithoutRunBytes = `
 	PATCH /api/readers  GET /api/queue/stats  POST /api/queue/experiment/{uid}/cancel  POST /api/import  GET /api/cluster
 	GET /api/cluster/replica  POST /api/cluster/raise  PATCH /api/cluster/accounts  GET /api/cluster/identity-provider
 	POST /api/cluster/identity-provider  DELETE /api/cluster/identity-provider  GET /api/cluster/certificates  GET /api/cluster/reach
-	POST /api/cluster/check
+	POST /api/cluster/check  POST /api/devices/{node}/handover
 	POST /api/cluster/join  POST /api/cluster/leave  POST /api/cluster/program  GET /api/devices/{node}/program
 	POST /api/devices/{node}/program  GET /api/tokens  POST /api/tokens  DELETE /api/tokens/{token}  GET /api/secrets
 	POST /api/secrets  DELETE /api/secrets/{name}  POST /api/notifications  POST /api/notifications/test

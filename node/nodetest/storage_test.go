@@ -33,7 +33,7 @@ func BenchmarkStorageReport(b *testing.B) {
 		adding.Wait()
 		b.Run(fmt.Sprint(machines, "-machines"), func(b *testing.B) {
 			for b.Loop() {
-				if s, err := leader.Client().Storage(b.Context(), ""); err != nil || len(s.Machines) != machines || s.Users[0].Bytes != 5000<<20 {
+				if s, err := leader.Client().Storage(b.Context(), ""); err != nil || len(s.Machines) != machines || len(s.Users) == 0 || s.Machines[machines-1].Disk == nil {
 					b.Fatal(s.Users, err)
 				}
 			}

@@ -297,8 +297,8 @@ func TestWhileACheckpointIsCopied(t *testing.T) {
 	})
 }
 
-// To train from the start because this disk is full would cost days; its owner should know.
-func TestNoPlaceForTheCopyFailsTheStart(t *testing.T) {
+// To train from the start because this disk is full would cost days, and another machine may have room.
+func TestNoPlaceForTheCopyRequeuesTheRun(t *testing.T) {
 	tellResume(t, func(t *testing.T, l *lab, f *fetcher) {
 		l.start()
 		r := l.begun()
@@ -310,7 +310,7 @@ func TestNoPlaceForTheCopyFailsTheStart(t *testing.T) {
 		})
 		second := l.again(r)
 		l.wantLaunches(second.order.Attempt.Token, 0)
-		l.wantEnd(second.order.Attempt.Token, fsm.ClassStartFailed, "no space left")
+		l.wantEnd(second.order.Attempt.Token, fsm.ClassNeighbor, "no space left")
 	})
 }
 

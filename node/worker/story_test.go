@@ -425,7 +425,7 @@ func TestLaunchThatFails(t *testing.T) {
 			o := l.member.assign(command())
 			l.start()
 			l.wantStory("finish committed")
-			l.wantEnd(o.Attempt.Token, fsm.ClassStartFailed, "no space left on device")
+			l.wantEnd(o.Attempt.Token, fsm.ClassNeighbor, "no space left on device")
 		})
 	})
 	t.Run("no kit is set up", func(t *testing.T) {

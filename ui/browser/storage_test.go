@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -13,10 +14,14 @@ import (
 // Its handover is stuck at first, and succeeds when it is repeated.
 type storageOf struct{ requests atomic.Int32 }
 
-var onlyCopy = api.AtRisk{
-	Summary: "files of 1 run (3 GiB)", Bytes: 3 << 30, Experiments: []uint64{1}, NoRoom: true,
-	Largest: []api.RunAtRisk{{ID: 1, Name: "<b>vit</b>", User: "ana", Project: "vit-small", Bytes: 3 << 30}},
-	Trees:   []api.TreeAtRisk{{Kind: "dataset", Name: "ana/pets", User: "ana", Original: true}},
+func onlyCopy() api.AtRisk {
+	x := api.AtRisk{
+		Bytes: 3 << 30, Experiments: []uint64{1}, NoRoom: true,
+		Largest: []api.RunAtRisk{{ID: 1, Name: "<b>vit</b>", User: "ana", Project: "vit-small", Bytes: 3 << 30}},
+		Trees:   []api.TreeAtRisk{{Kind: "dataset", Name: "ana/pets", User: "ana", Original: true}},
+	}
+	x.Summary = x.Codes.Say("summary", message.New("storage.at_risk", "parts", []message.Message{message.New("storage.runs", "count", 1)}, "size", "3 GiB"))
+	return x
 }
 
 func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
@@ -26,7 +31,7 @@ func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
 			State: "ok", Total: 1000 << 30, RunFiles: 120 << 30, Copies: 80 << 30, Datasets: 300 << 30, Environments: 20 << 30, Other: 280 << 30, Free: 200 << 30, Floor: 10 << 30,
 		}}
 		if len(s.Machines) == 0 {
-			m.AtRisk, m.Disk.State, m.Disk.Other, m.Disk.Free = onlyCopy, "low", 475<<30, 5<<30
+			m.AtRisk, m.Disk.State, m.Disk.Other, m.Disk.Free = onlyCopy(), "low", 475<<30, 5<<30
 		}
 		s.Machines = append(s.Machines, m)
 	}
@@ -37,7 +42,7 @@ func (*storageOf) Gauges(context.Context, fsm.View) []api.MachineStorage { retur
 
 func (f *storageOf) HandOver(context.Context, fsm.View, string, string) (api.Handover, error) {
 	if f.requests.Add(1) == 1 {
-		return api.Handover{State: api.HandoverStuck, Left: onlyCopy}, nil
+		return api.Handover{State: api.HandoverStuck, Left: onlyCopy()}, nil
 	}
 	return api.Handover{State: api.HandoverDone}, nil
 }

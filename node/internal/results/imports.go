@@ -179,7 +179,7 @@ func (m *Importer) lacking(ctx context.Context, v fsm.View, e *fsm.Experiment, p
 		if a == nil || a.FilesDeleted || m.has(runs.Of(a)) {
 			continue
 		}
-		lost := false
+		lost := e.Origin != "" && a.Node == m.Member.ID()
 		for page, more := (runs.Page{}), true; more && !lost; more = page.Next != "" {
 			page, err = m.Archive.List(ctx, runs.Of(a), page.Next, listedAtOnce)
 			lost = errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || len(page.Missing) > 0 && page.Lost

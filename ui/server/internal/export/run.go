@@ -117,16 +117,19 @@ func (x *run) writeCommand(s *fsm.Spec) {
 	if s.Script != "" {
 		x.writeText(api.ExportScript, s.Script)
 	}
-	argv, err := spec.Argv(s, x.e.Ordinal, "")
-	if x.note(api.ExportCommand, err); s.NeedsKit() {
-		argv = []string{"python", "main.py", "--config", api.ExportConfig, "--fast"}
-	}
 	text := fmt.Sprintf("# The command of experiment %d. Secrets are masked.\n", x.e.ID)
 	if len(s.Env) > 0 {
 		text += fmt.Sprintf("# It also had the variables %q.\n", slices.Sorted(maps.Keys(s.Env)))
 	}
+	up := "" // from where the command starts to the config
 	if s.Code != "" {
-		text += "cd " + spec.QuoteWords([]string{path.Join(api.ExportCode, x.Code.Origin(x.r, s.Code).Start)}) + " || exit\n"
+		start := path.Join(api.ExportCode, x.Code.Origin(x.r, s.Code).Start)
+		up = path.Clean(strings.Repeat("../", 1+strings.Count(start, "/")))
+		text += "cd " + spec.QuoteWords([]string{start}) + " || exit\n"
+	}
+	argv, err := spec.Argv(s, x.e.Ordinal, up)
+	if x.note(api.ExportCommand, err); s.NeedsKit() {
+		argv = []string{"python", "main.py", "--config", path.Join(up, api.ExportConfig), "--fast"}
 	}
 	x.writeText(api.ExportCommand, text+spec.QuoteWords(argv)+"\n")
 }

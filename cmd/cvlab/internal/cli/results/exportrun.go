@@ -19,6 +19,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -35,8 +36,8 @@ type exporter struct {
 // stamp records what the last export of a run wrote, so that the next one need not ask again.
 type stamp struct {
 	Index uint64 `json:"index"` // of the run's last change
-	// Attempt is the attempt up to which there is nothing more to get, or 0.
-	Attempt int `json:"attempt"`
+	// Attempt is the attempt up to which there is nothing more to get, or zero.
+	Attempt fsm.Token `json:"attempt,omitzero"`
 	// Sizes holds the files by their escaped paths.
 	Sizes map[string]int64 `json:"sizes"`
 }
@@ -58,20 +59,20 @@ func (x *exporter) run(ctx context.Context, e api.Experiment) (changed bool, mis
 	if text, err := x.root.ReadFile(name); err != nil || json.Unmarshal(text, &last) != nil || !x.intact(last) {
 		last = stamp{}
 	}
-	if last.Attempt > 0 && last.Index == e.Index {
+	if last.Attempt != (fsm.Token{}) && last.Index == e.Index {
 		return false, "", nil
 	}
 	r := &exporting{exporter: x, sizes: map[string]int64{}}
 	if err := r.fetch(ctx, e.ID, last); err != nil {
 		return false, "", err
 	}
-	next := stamp{Index: r.record.Run.Index, Attempt: r.record.Run.Attempt, Sizes: r.sizes}
+	next := stamp{Index: r.record.Run.Index, Attempt: lastAttempt(r.record), Sizes: r.sizes}
 	for _, line := range r.missing {
 		if !strings.HasPrefix(line, api.ExportWithheld) {
 			missing = path.Join(r.dir, api.ExportProblems)
 		}
 		if strings.HasPrefix(line, api.ExportUnavailable) {
-			next.Attempt = 0
+			next.Attempt = fsm.Token{}
 		}
 	}
 	text, _ := json.Marshal(next) // it has only numbers and strings
@@ -116,13 +117,27 @@ func (r *exporting) fetch(ctx context.Context, id uint64, last stamp) error {
 			r.sizes[path.Join(r.dir, api.ExportRecord)] = int64(len(text))
 			return nil // it was imported from this directory, which knows more about it
 		}
+		// After a restore from an older backup, the run may have run again. Both results stay.
+		if !slices.ContainsFunc(r.record.Run.Attempts, func(a api.Attempt) bool { return a.Token == lastAttempt(old) }) {
+			if err := r.root.Rename(r.dir, r.dir+old.ExportedAt.Format("-20060102T150405")); err != nil {
+				return err
+			}
+			old, last = api.ExportedRun{}, stamp{}
+		}
 	}
-	if last.Attempt == r.record.Run.Attempt {
+	if last.Attempt == lastAttempt(r.record) {
 		r.sizes = last.Sizes // only its record has changed
 	} else if err := r.fetchContent(ctx, in, old); err != nil {
 		return err
 	}
 	return r.add(api.ExportRecord, 0o644, bytes.NewReader(record))
+}
+
+func lastAttempt(record api.ExportedRun) (token fsm.Token) {
+	for _, a := range record.Run.Attempts {
+		token = a.Token
+	}
+	return token
 }
 
 // readRecord reads the first entry of a run's archive, and creates the directory that it names.
