@@ -96,7 +96,7 @@ func (m *machine) refused(limit time.Duration) *api.Error {
 	var e *api.Error
 	m.lab.eventually(limit, "a submission to be refused", func() bool {
 		_, err := m.hasty().Add(m.lab.t.Context(), api.AddRequest{Command: []string{"true"}, Device: "cpu", Hold: true})
-		return errors.As(err, &e)
+		return errors.As(err, &e) && e.Status != http.StatusServiceUnavailable // a full leader hands over
 	})
 	return e
 }

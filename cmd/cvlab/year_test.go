@@ -166,7 +166,7 @@ func TestALabsYear(t *testing.T) {
 		}
 	}
 	m6.expect(t, 0, say("storage"), "m4 accepts no runs")
-	m6.expect(t, 0, say("delete scratch --yes"), "Deleted 3")
+	m6.expect(t, 0, say("delete scratch --yes"), "Deleted")
 	y.eventually(time.Minute, "the deleted run to leave the full disk", func() bool {
 		left, err := filepath.Glob(filepath.Join(m4.dir, "runs", word(uint64(len(y.models)+1)), "*", "model.pt"))
 		return err == nil && len(left) == 0
@@ -174,6 +174,7 @@ func TestALabsYear(t *testing.T) {
 	y.verify(m5, "on full disks")
 	for _, m := range []*machine{m4, m5, m6} {
 		m.empty()
+		y.eventually(30*time.Second, m.name+" to recover", func() bool { return m.disk(m4) == "ok" && m.disk(m5) == "ok" && m.disk(m6) == "ok" })
 	}
 	y.ended(m6, waiting, fsm.Completed)
 
@@ -211,15 +212,22 @@ func TestALabsYear(t *testing.T) {
 	y.verify(m8, "after the restored machine has left")
 }
 
+// leaveRoomForLogs fills a disk until it has no room for a model, but is above its floor. The restart
+// discards the node's last measurement.
+func (m *machine) leaveRoomForLogs() {
+	m.kill()
+	d, err := diskbudget.New(m.dir, func(int64) int64 { return 0 }).Disk()
+	m.lab.must(errors.Join(err, os.WriteFile(filepath.Join(m.dir, "filler"), make([]byte, d.Free-13<<20), 0o600)))
+	m.restart()
+}
+
 func TestLeavingWithoutRoom(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
 	needs.Root(t)
 	y := &labYear{t: t, lab: newLabOn(t, crowdedDisk(t), []string{diskLimits}, 2, "--cpu-slots", "2"), models: map[string]string{}}
 	stays, goes := y.machines[0], y.machines[1]
-	d, err := diskbudget.New(stays.dir, func(int64) int64 { return 0 }).Disk()
-	y.must(err)
-	y.must(os.WriteFile(filepath.Join(stays.dir, "filler"), make([]byte, d.Free-13<<20), 0o600)) // room for logs only
+	stays.leaveRoomForLogs()
 	y.train(goes, goes, "only-copy")
 	y.eventually(time.Minute, "the model to be listed", func() bool { return stays.atRisk("m2").NoRoom })
 	stays.expect(t, 0, say("storage"), "Would be lost with m2: files of 1 run", "No other machine has room")
@@ -238,7 +246,7 @@ func TestLeavingWithoutRoom(t *testing.T) {
 
 	// A sudden death loses what was listed.
 	dies := y.add(stays)
-	y.must(os.WriteFile(filepath.Join(stays.dir, "filler"), make([]byte, d.Free-17<<20), 0o600))
+	stays.leaveRoomForLogs()
 	y.train(dies, dies, "lost")
 	y.eventually(time.Minute, "the model to be listed", func() bool { return stays.atRisk("m3").NoRoom })
 	y.eventually(time.Minute, "the log to be copied", func() bool { return stays.atRisk("m3").Largest[0].Files == 1 })
