@@ -149,7 +149,10 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	s.keys = keyboard(env.IO, func() { leave(errLeft) })
 	exit, err := s.run(ctx, conn)
 	restore()
+	_, over := errors.AsType[*exitcode.Error](err)
 	switch {
+	case over && s.from == 0: // it exited while its terminal was being opened
+		return results.Follow(ctx, env.IO, c, id, client.LogOptions{}, true)
 	case errors.Is(err, errLeft), err != nil && ctx.Err() != nil:
 		fmt.Fprintf(env.Stderr, "\nDetached. Experiment %d is still running\nReattach: cvlab shell %d\nCancel: cvlab cancel %d\n", id, id, id)
 		if errors.Is(err, errLeft) {
