@@ -13,8 +13,8 @@ import (
 )
 
 // match returns the experiment that a run already is, or nil, and its parts as that has them. With
-// anew, an exported run whose files were deleted here gets another experiment.
-func (r *pastRun) match(v fsm.View, anew bool) (*fsm.Experiment, []pastPart) {
+// asNew, an exported run whose files were deleted here gets another experiment.
+func (r *pastRun) match(v fsm.View, asNew bool) (*fsm.Experiment, []pastPart) {
 	e, parts := v.ByOrigin(r.origin), r.parts
 	x := r.export
 	if x == nil {
@@ -25,7 +25,7 @@ func (r *pastRun) match(v fsm.View, anew bool) (*fsm.Experiment, []pastPart) {
 	if a := v.Attempt(last.Token); a != nil && a.Class == last.Class && api.ExportKey(v.Experiment(a.Experiment)) == x.Key {
 		e, parts = v.Experiment(a.Experiment), x.attempts
 	}
-	if e != nil && e.FilesDeleted != nil && anew {
+	if e != nil && e.FilesDeleted != nil && asNew {
 		r.origin = "restored:" + x.Key
 		return v.ByOrigin(r.origin), r.parts
 	}

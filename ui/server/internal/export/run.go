@@ -250,7 +250,7 @@ func (x *run) write(h *tar.Header, content io.Reader) {
 	}
 }
 
-// note records why something is missing, unless err is nil. It says whether that is permanent.
+// note records why something is missing, unless err is nil.
 func (x *run) note(name string, err error) {
 	if err == nil {
 		return
