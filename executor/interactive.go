@@ -66,7 +66,7 @@ func (r *Runner) DialPort(ctx context.Context, token string, port uint16) (net.C
 // other attempts.
 func (r *Runner) Use(ctx context.Context, token string) error {
 	a, err := r.running(token)
-	if err != nil || a.rec.Terminal == nil {
+	if err != nil || !a.rec.Terminal.Interactive() {
 		return err
 	}
 	if _, err := supervisor.Ask(ctx, a.dir, a.rec.Nonce, supervisor.Request{Op: supervisor.OpUse}); err != nil {
@@ -81,7 +81,7 @@ func (r *Runner) Interactive() map[string][]string {
 	defer r.mu.Unlock()
 	found := map[string][]string{}
 	for token, a := range r.attempts {
-		if a.state == Running && a.rec.Terminal != nil {
+		if a.state == Running && a.rec.Terminal.Interactive() {
 			found[token] = a.rec.GPUs
 		}
 	}

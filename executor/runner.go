@@ -69,7 +69,10 @@ type Job struct {
 	ContactLoss string
 	// GPUs are the UUIDs of the cards it holds; they are only remembered here.
 	GPUs []string
-	// Terminal is for a job in which a person works; nil for others.
+	// Spent and Notice are as in supervisor.Limits.
+	Spent  time.Duration
+	Notice *supervisor.Notice
+	// Terminal is nil for a job that has none.
 	Terminal *supervisor.Terminal
 	// Account is under which it runs; nil: this process's own.
 	Account *account.Account
@@ -242,7 +245,7 @@ func (r *Runner) record(job Job) supervisor.Record {
 	return supervisor.Record{
 		Version: supervisor.Version, Token: job.Token, Nonce: rand.Text(), Experiment: job.Experiment, Attempt: job.Attempt,
 		BootID: r.opts.BootID, Argv: slices.Clone(job.Argv), Env: slices.Clone(job.Env), Dir: job.Dir,
-		Limits:    supervisor.Limits{Grace: grace, TimeLimit: job.TimeLimit, Lease: job.Lease, Linger: r.opts.Linger},
+		Limits:    supervisor.Limits{Grace: grace, TimeLimit: job.TimeLimit, Lease: job.Lease, Linger: r.opts.Linger, Spent: job.Spent, Notice: job.Notice},
 		CreatedAt: time.Now().UTC(), LeaseStart: leaseStart, ContactLoss: job.ContactLoss,
 		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Mounts: slices.Clone(job.Mounts), Container: job.Container,
 	}

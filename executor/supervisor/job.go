@@ -67,6 +67,8 @@ type job struct {
 	limit    LimitChange      // the current time limit
 	spent    <-chan time.Time // its time limit
 	warning  <-chan time.Time // a little before that
+	notice   <-chan time.Time // when the job has asked to be told
+	noticed  bool             // it has been told
 }
 
 func newJob(rec Record, main Proc, group *cgroup.Group, a *alarm, log *slog.Logger) *job {
@@ -107,6 +109,8 @@ func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
 			}
 		case <-j.warning:
 			j.warnLimit()
+		case <-j.notice:
+			j.noticed = j.giveNotice(request{reason: ReasonTimeLimit, message: j.limitReached()}) > 0
 		case <-j.spent:
 			j.stop(ReasonTimeLimit, j.limitReached(), j.rec.Limits.Grace)
 		case <-j.idleLook:
@@ -172,7 +176,12 @@ func (j *job) opSignal(r Request) Answer {
 	if sig == 0 {
 		return Answer{Error: fmt.Sprintf("unknown signal %q, use a name like SIGUSR1", r.Signal)}
 	}
-	return Answer{OK: true, Reached: j.hand(sig, request{reason: ReasonStopped, message: LeftOnRequest().Encode()})}
+	why := request{reason: ReasonStopped, message: LeftOnRequest().Encode()}
+	reached := j.hand(sig, why)
+	if reached == 0 && sig == unix.SIGUSR1 {
+		reached = j.giveNotice(why)
+	}
+	return Answer{OK: true, Reached: reached}
 }
 
 // LeftOnRequest returns the exit message of a job that ended after OpSignal asked for a checkpoint.

@@ -17,9 +17,19 @@ type LimitChange struct {
 	Index uint64 `json:"index"`
 }
 
+// Notice is a signal that a job gets some time before its limit, as with Slurm's --signal.
+type Notice struct {
+	Signal string        `json:"signal"` // such as SIGUSR1
+	Before time.Duration `json:"before_ns"`
+	Main   bool          `json:"main,omitempty"` // only the job's main process gets it
+}
+
 func (c LimitChange) after(o LimitChange) bool {
 	return cmp.Or(cmp.Compare(c.Epoch, o.Epoch), cmp.Compare(c.Index, o.Index)) > 0
 }
+
+// noticeDelay gives a job whose notice is due at once the time to set its trap.
+const noticeDelay = 10 * time.Second
 
 // limitWarning returns how long before its time limit a job is asked for a checkpoint: enough to
 // write a few GB, and little compared with the limit.
@@ -28,11 +38,14 @@ func limitWarning(limit time.Duration) time.Duration { return min(longestWarning
 // armLimit sets the timers of the time limit. A job that is already past a lowered limit still gets
 // the time for a checkpoint.
 func (j *job) armLimit() {
-	j.spent, j.warning = nil, nil
+	j.spent, j.warning, j.notice = nil, nil, nil
 	if limit := j.limit.Limit; limit > 0 {
 		notice := limitWarning(limit)
 		left := max(notice, limit-time.Since(j.begun))
 		j.spent, j.warning = time.After(left), time.After(left-notice)
+		if n := j.rec.Limits.Notice; n != nil {
+			j.notice = time.After(max(left-n.Before, min(noticeDelay, left/2)))
+		}
 	}
 }
 
@@ -51,6 +64,7 @@ func (j *job) opLimit(c *LimitChange) Answer {
 	if j.request.reason == ReasonTimeLimit && (c.Limit == 0 || c.Limit > old) {
 		j.withdrawRequest(message.New("exit.left_before_extension"), 2*limitWarning(old))
 	}
+	j.noticed = false
 	j.armLimit()
 	return Answer{OK: true}
 }
@@ -63,10 +77,31 @@ func (j *job) warnLimit() {
 	if j.term != nil {
 		j.say(message.New("job.time_limit_near", "limit", limit, "left", limitWarning(limit)).String())
 	}
+	if j.noticed { // a second request may interrupt the save
+		return
+	}
 	n := j.hand(unix.SIGUSR1, request{reason: ReasonTimeLimit, message: j.limitReached()})
 	j.log.Info("time limit is near; requesting a checkpoint", "limit", limit, "reached", n)
 }
 
+// giveNotice sends the signal that the job has declared, and returns how many processes got it.
+func (j *job) giveNotice(why request) (n int) {
+	notice := j.rec.Limits.Notice
+	if notice == nil || j.phase > draining || j.ice != nil {
+		return 0
+	}
+	sig := unix.SignalNum(notice.Signal)
+	if !notice.Main {
+		n = j.hand(sig, why)
+	} else if caught, _ := handlers(j.main.PID); j.status == nil && caught.has(sig) && j.tell(j.main, sig) {
+		n = 1
+	}
+	if n > 0 {
+		j.request = why
+	}
+	return n
+}
+
 func (j *job) limitReached() string {
-	return message.New("job.time_limit", "limit", j.limit.Limit).Encode()
+	return message.New("job.time_limit", "limit", (j.limit.Limit + j.rec.Limits.Spent).Round(time.Millisecond)).Encode()
 }

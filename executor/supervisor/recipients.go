@@ -14,7 +14,7 @@ type process struct {
 	stat
 	caught  sigset // signals that it has a handler for
 	immune  sigset // signals that are caught, ignored or blocked
-	gpu     bool   // it computes on a GPU
+	gpu     bool   // it has initialized a GPU
 	large   bool   // it has allocated more memory than a shell utility does
 	waiting bool   // it is waiting for a child to exit
 	worker  bool   // a Python multiprocessing worker of its parent
@@ -76,10 +76,11 @@ func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) 
 			// Skip a data loader that inherited the handler.
 		case p.caught.has(sig) && !p.diesInOrder() && !p.startsElsewhere():
 			if atRisk := mortal(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
-				found = append(found, p)
-				continue
+				if found = append(found, p); !t.startedRanks(p) {
+					continue
+				}
 			}
-		case p.doesTheWorkOf(below): // its helpers may have handlers but save nothing
+		case p.doesTheWorkOf(below) && !t.startedRanks(p): // its helpers may have handlers but save nothing
 			continue
 		}
 		found = append(found, t.ask(p.PID, p, sig)...)
@@ -97,7 +98,7 @@ func (t tree) endFirst() (first, hold []*process) { return t.saving(t.root, nil)
 
 func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 	for _, p := range t.children[pid] {
-		if parent != nil && parent.caught.has(unix.SIGTERM) && (p.forkedBy(parent) || p.worker) {
+		if parent != nil && parent.caught.has(unix.SIGTERM) && (p.forkedBy(parent) || p.worker && !p.isRank(parent)) {
 			continue // PyTorch's data loaders also have a handler
 		}
 		below := t.below(p.PID)
@@ -106,6 +107,11 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 		case p.isShell() && len(inner) > 0:
 			hold = append(append(hold, p), held...)
 		case p.isShell():
+		case t.startedRanks(p) && len(inner) > 0:
+			// It may be rank 0 itself. Launchers also handle SIGHUP.
+			if hold = append(hold, held...); p.caught.has(unix.SIGTERM) && !p.caught.has(unix.SIGHUP) {
+				inner = append(inner, p)
+			}
 		case p.caught.has(unix.SIGTERM) && (len(inner) == 0 || !p.onlyLaunched(below)):
 			inner = []*process{p}
 		case !p.caught.has(unix.SIGTERM) && p.doesTheWorkOf(below):
@@ -116,6 +122,19 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 		first = append(first, inner...)
 	}
 	return first, hold
+}
+
+// startedRanks reports whether a process that has the GPU open has started other programs that have
+// it open too. Asking whether CUDA is available opens it, so the process may be a mere launcher.
+func (t tree) startedRanks(p *process) bool {
+	return p.gpu && slices.ContainsFunc(t.below(p.PID), func(q *process) bool { return q.isRank(p) })
+}
+
+// isRank reports whether a descendant of parent may train on a GPU by itself. PyTorch's data
+// loaders handle SIGBUS, as faulthandler does, but not SIGABRT.
+func (p *process) isRank(parent *process) bool {
+	loadsData := p.caught.has(unix.SIGBUS) && !p.caught.has(unix.SIGABRT)
+	return p.gpu && !p.forkedBy(parent) && !loadsData
 }
 
 // forkedBy reports whether a process was forked from its parent without a later exec.

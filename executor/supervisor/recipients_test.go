@@ -99,6 +99,9 @@ func TestWhoIsAskedForACheckpoint(t *testing.T) {
 		{"a training that starts helpers", "python - USR1 100\ngit python - 0\nffmpeg python - 20", "python"},
 		{"a monitor that catches everything helps the training", "python - INT 100 gpu\nwandb-core python all 3", ""},
 		{"torchrun with ranks that have a handler", "torchrun - TERM,INT,HUP,QUIT 5\npython1 torchrun USR1 100 gpu\npython2 torchrun USR1 100 gpu", "python1 python2"},
+		{"a launcher that has only initialized CUDA", "python1 - INT 90 gpu\npython2 python1 USR1 100 gpu\npython3 python1 USR1 100 gpu", "python2 python3"},
+		{"rank 0, which has spawned rank 1", "python1 - USR1 100 gpu\npython2 python1 USR1 100 gpu worker", "python1 python2"},
+		{"a spawned data loader on the GPU is no rank", "python1 - USR1 100 gpu\npython2 python1 USR1,BUS 100 gpu worker", "python1"},
 		{"a launcher without a GPU", "python1 - USR1 90\npython2 python1 - 100 gpu", ""},
 		{"ranks that were forked and have their own", "python1 - - 3 waits\npython2 python1 USR1 100 forked\npython3 python1 USR1 100 forked", "python2 python3"},
 	} {
@@ -120,6 +123,7 @@ func TestWhoEndsFirst(t *testing.T) {
 		{"the rest of a pipeline is last, and the shell starts nothing more", "sh - - 0 waits\npython sh TERM 100\ntee sh - 0", "python", "sh"},
 		{"a shell with a trap gets it with its children", "bash - TERM 0 waits\npython bash INT 100", "", ""},
 		{"a shell with a trap waits for who saves", "bash - TERM 0 waits\npython bash TERM 100", "python", "bash"},
+		{"ranks end before a launcher that has initialized CUDA", "python1 - TERM,HUP 90 gpu\npython2 python1 TERM 100 gpu", "python2", ""},
 		{"uv run", "uv - TERM,USR1,USR2 2\npython uv INT 100", "uv", ""},
 		{"uv run of a script with a handler", "uv - TERM,USR1,USR2 2\npython uv TERM 900\nffmpeg python - 3", "python", ""},
 		{"timeout tells its whole group", "sh - - 0\ntimeout sh TERM,ALRM,INT,HUP 0 waits\npython timeout TERM 100\ntee sh - 0", "python", "sh"},

@@ -53,7 +53,7 @@ type Record struct {
 	ContactLoss string `json:"on_contact_loss,omitempty"`
 	// GPUs are the UUIDs of the cards it holds, so that a state that has forgotten it can be told again.
 	GPUs []string `json:"gpus,omitempty"`
-	// Terminal is set for a job in which a person works; others read nothing and write into their output file.
+	// Terminal is set for a job that has one; others read nothing and write into their output file.
 	Terminal *Terminal `json:"terminal,omitempty"`
 	// Account is under which the program runs; nil for the supervisor's own.
 	Account *account.Account `json:"account,omitempty"`
@@ -70,6 +70,10 @@ type Limits struct {
 	// Lease is how long it may execute without a word from the cluster; 0 means for ever.
 	Lease  time.Duration `json:"lease_ns,omitempty"`
 	Linger time.Duration `json:"linger_ns"` // what processes left behind by a finished job get between SIGTERM and SIGKILL
+	// Spent is the part of the user's time limit that earlier attempts have used.
+	Spent time.Duration `json:"spent_ns,omitempty"`
+	// Notice is nil unless the job has declared how it is to be warned.
+	Notice *Notice `json:"notice,omitempty"`
 }
 
 // Reasons an attempt ended.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/internal/pty"
 	"github.com/deveronica/cvlab/executor/internal/session"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -238,7 +239,11 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		defer term.farewell()
 		stdio = term.slave
 		term.start()
-		work.Go(func() { s.serveTerminal(serving, term) })
+		if s.rec.Terminal.Interactive() {
+			work.Go(func() { s.serveTerminal(serving, term) })
+		} else if err := pty.Detach(term.master); err != nil {
+			return s.startFailed(ctx, ready, out, begun, fmt.Errorf("set up the terminal: %w", err))
+		}
 	}
 	work.Go(func() { reap(launcherOf(s.rec), s.group, stdio, s.log, births, deaths) })
 	work.Go(func() {
@@ -255,7 +260,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	noCore(s.log)
 	j := newJob(s.rec, b.main, s.group, bell, s.log)
 	j.lease, j.out = lease, out
-	if term != nil {
+	if s.rec.Terminal.Interactive() {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}
 	j.loop(ctx, ctl.questions(), deaths)

@@ -16,11 +16,16 @@ import (
 	conversation "github.com/deveronica/cvlab/executor/terminal"
 )
 
-// Terminal configures the terminal of an interactive attempt.
+// Terminal configures the terminal of an attempt.
 type Terminal struct {
+	// Batch is set if nobody works at it, and it only exists for a program that needs one.
+	Batch bool `json:"batch,omitempty"`
 	// IdleLimit is how long the attempt may be idle before it is stopped. 0 means no limit.
 	IdleLimit time.Duration `json:"idle_limit_ns,omitempty"`
 }
+
+// Interactive reports whether a user works at the terminal. t may be nil.
+func (t *Terminal) Interactive() bool { return t != nil && !t.Batch }
 
 // terminal is the master side of a job's pseudo-terminal. The job's screen output goes to its
 // output file, and viewers read it from there, so none of it is held in memory and a reconnecting

@@ -42,6 +42,21 @@ func Resize(master *os.File, rows, columns uint16) error {
 	})
 }
 
+// Detach sets up a terminal at which nobody works. It is wide, does not change line endings, and
+// its input is always at its end, so that a prompt fails instead of waiting.
+func Detach(master *os.File) error {
+	return errors.Join(Resize(master, 40, 120), control(master, func(fd int) error {
+		modes, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+		if err != nil {
+			return err
+		}
+		modes.Oflag &^= unix.OPOST
+		modes.Lflag &^= unix.ICANON
+		modes.Cc[unix.VMIN], modes.Cc[unix.VTIME] = 0, 0
+		return unix.IoctlSetTermios(fd, unix.TCSETS, modes)
+	}))
+}
+
 // ReadBuffered reads output that the terminal already holds. It never blocks, and ignores deadlines.
 func ReadBuffered(master *os.File, p []byte) (n int, err error) {
 	err = control(master, func(fd int) (err error) {

@@ -1,0 +1,52 @@
+package localdata
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Shared reports whether an absolute path is on a file server, so that other machines see it too.
+// The path need not exist. Shared never accesses the server, which may hang.
+func Shared(name string) bool {
+	table, _ := os.ReadFile("/proc/self/mounts") // without it, nothing is known to be shared
+	return sharedIn(string(table), name)
+}
+
+func sharedIn(table, name string) bool {
+	kinds := map[string]string{}
+	for line := range strings.Lines(table) {
+		if f := strings.Fields(line); len(f) > 2 {
+			kinds[strings.ReplaceAll(f[1], `\040`, " ")] = f[2]
+		}
+	}
+	const maxLinks = 40
+	at, rest := "/", strings.Split(name, "/")
+	for links := 0; !isNetwork(kinds[at]); {
+		if len(rest) == 0 || links > maxLinks {
+			return false
+		}
+		next := path.Join(at, rest[0])
+		if rest = rest[1:]; isNetwork(kinds[next]) {
+			break
+		}
+		target, err := os.Readlink(next)
+		if err != nil {
+			at = next
+			continue
+		}
+		if links++; path.IsAbs(target) {
+			at = "/"
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return true
+}
+
+func isNetwork(kind string) bool {
+	return slices.Contains([]string{
+		"nfs", "nfs4", "autofs", "cifs", "smb3", "lustre", "gpfs", "beegfs", "ceph", "afs", "9p", "virtiofs", "wekafs",
+		"glusterfs", "sshfs", "ceph-fuse", "juicefs", "mfs",
+	}, strings.TrimPrefix(kind, "fuse."))
+}
