@@ -99,6 +99,10 @@ type Retry struct {
 	Resume string `json:"resume,omitempty" since:"13"`
 	// TimeLimit replaces their time limit; 0 removes it.
 	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
+	// OnResume replaces their on_resume option, unless it is empty.
+	OnResume string `json:"on_resume,omitempty" since:"18"`
+	// Needs replaces the resources of the experiments, by ID.
+	Needs map[uint64]Needs `json:"needs,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -109,6 +113,12 @@ func (c *Retry) apply(t *tx) Result {
 		if e.Status != Failed && e.Status != Cancelled {
 			return message.New("state.cannot_retry", "experiment", e.ID, "status", message.Word(e.Status))
 		}
+		if needs, changed := c.Needs[e.ID]; changed {
+			e.Needs = &needs
+			if _, why := (&Submit{Spec: *t.view().Spec(e)}).count(); !why.IsZero() {
+				return why
+			}
+		}
 		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {
 			return why
 		}
@@ -118,7 +128,7 @@ func (c *Retry) apply(t *tx) Result {
 			}
 		}
 		e.sendBack()
-		e.Resume = cmp.Or(c.Resume, e.Resume)
+		e.Resume, e.OnResume = cmp.Or(c.Resume, e.Resume), cmp.Or(c.OnResume, e.OnResume)
 		if c.Hold {
 			e.Status, e.Message = Held, cmp.Or(c.Reason, message.New("state.held_by", "user", t.by))
 		}
@@ -172,6 +182,8 @@ type Annotate struct {
 	Overrule  bool      `json:"overrule,omitempty" since:"13"`
 	// Resumable changes their resumable option, unless it is empty.
 	Resumable ResumableChoice `json:"resumable,omitempty" since:"17"`
+	// OnResume replaces their on_resume option, unless it is empty.
+	OnResume string `json:"on_resume,omitempty" since:"18"`
 }
 
 // maxPlace is how far from 0 a place may be that somebody names: numbers in JSON are exact up to here, and there is room beyond.
@@ -207,6 +219,7 @@ func (c *Annotate) apply(t *tx) Result {
 				return why
 			}
 		}
+		e.OnResume = cmp.Or(c.OnResume, e.OnResume)
 		if c.Resumable != "" {
 			if why := t.setResumable(e, c.Resumable); !why.IsZero() {
 				return why
@@ -242,7 +255,7 @@ func (c *Annotate) apply(t *tx) Result {
 		}
 		return message.Message{}
 	})
-	if c.Resumable != "" {
+	if c.Resumable != "" || c.OnResume != "" {
 		t.reviewPauses()
 	}
 	return r

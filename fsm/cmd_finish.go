@@ -46,7 +46,7 @@ func (c *Finish) apply(t *tx) Result {
 	}
 	p := a.On(c.Node)
 	switch {
-	case !p.Open() && a.endsAs(p.Class) != a.endsAs(c.Class):
+	case !p.Open() && a.endsAs(p.Class) != a.endsAs(c.Class) && a.Rejected.IsZero():
 		return refuse(Conflict, message.New("state.attempt_ended_as", "attempt", a.Token, "class", message.Word(p.Class)))
 	case !p.Open():
 		return ok() // repeated
@@ -85,6 +85,9 @@ const (
 
 // closeAttempt ends an open attempt, frees what it held, and moves its experiment on.
 func (t *tx) closeAttempt(a *Attempt, class Class, why message.Message) {
+	if !a.Rejected.IsZero() && (class == ClassCompleted || class == ClassUserError) {
+		class = ClassPreempted // neither a result nor a failure of the user's command
+	}
 	t.endAttempt(a, a.endsAs(class), why)
 	e := t.experiment(a.Experiment)
 	if e.Token == a.Token {
@@ -130,6 +133,8 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		e.Message = a.Message // else the reason of the cancel stays; the attempt keeps how it ended
 	}
 	switch {
+	case !a.Rejected.IsZero() && !e.Cancelling && a.Class != ClassCancelled:
+		e.Status, e.AvoidNode, e.Message = Pending, "", a.Rejected
 	case a.Class == ClassCompleted:
 		t.end(e, Completed)
 	case a.Class == ClassCancelled || e.Cancelling:

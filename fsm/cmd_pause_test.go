@@ -24,7 +24,7 @@ func slicingScenarios() []slicingScenario {
 		{"growth", pausesAreBounded}, {"checkpoints", pauseCheckpointsAreKept}, {"terms", termsAreFixed},
 		{"borrowing", borrowedGPUsReturn}, {"learning", programsAreLearned}, {"records", recordsAreBounded},
 		{"charges", chargesFollowTerms}, {"high", highCanBeRestricted}, {"privacy", pausesKeepPrivacy},
-		{"raise", raiseDropsEvidenceByName},
+		{"raise", raiseDropsEvidenceByName}, {"additions", additionsAreRejected}, {"fingerprints", proofFollowsTheFingerprint},
 	}
 }
 

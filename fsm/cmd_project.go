@@ -12,6 +12,8 @@ type Project struct {
 	Goal   Goal     `json:"goal,omitempty"`
 	Tags   []string `json:"tags,omitempty"`
 	Notes  string   `json:"notes,omitempty"`
+	// OnResume holds each user's default of the on_resume option.
+	OnResume map[string]string `json:"on_resume,omitempty"`
 	Keeping
 	Privacy
 }
@@ -33,6 +35,8 @@ type SetProject struct {
 	Tags   *[]string `json:"tags,omitempty"`
 	Notes  *string   `json:"notes,omitempty"`
 	Keep   *Keep     `json:"keep,omitempty" since:"6"`
+	// OnResume changes the default of the user who sends the command. "" removes it.
+	OnResume *string `json:"on_resume,omitempty" since:"18"`
 	// AddTags, RemoveTags and Seen are as in Annotate.
 	AddTags    []string `json:"add_tags,omitempty" since:"6"`
 	RemoveTags []string `json:"remove_tags,omitempty" since:"6"`
@@ -55,6 +59,9 @@ func (c *SetProject) apply(t *tx) Result {
 			return refuse(Invalid, why)
 		}
 		p.Keep = *c.Keep
+	}
+	if c.OnResume != nil {
+		p.setOnResume(t.by, *c.OnResume)
 	}
 	if c.Metric != nil {
 		p.Metric = *c.Metric

@@ -16,7 +16,7 @@ type Resumability string
 // Values of Resumability. Only the first three allow a pause.
 const (
 	ResumableDeclared Resumability = "declared" // its owner says so
-	ResumableObserved Resumability = "observed" // it or its sweep has been seen to resume
+	ResumableObserved Resumability = "observed" // the same program has been seen to resume
 	ResumableRetained Resumability = "retained" // its owner opted out after it got its GPUs
 
 	ResumableUnknown     Resumability = "unknown" // neither declared nor observed
@@ -95,7 +95,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 		return ResumableClean
 	}
 	var seen Verdict
-	if p := v.programs.get(ProgramName{e.User, b.ResumeProgram}); p != nil {
+	if p := v.programs.get(ProgramName{e.User, b.For(e).ResumeKey}); p != nil {
 		seen = p.Verdict
 	}
 	switch option := e.ResumableOption(&b.Spec); {
@@ -103,7 +103,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 		return ResumableStartedOver
 	case option == ResumableYes:
 		return ResumableDeclared
-	case option == ResumableAuto && seen == VerdictResumed && v.batchResumed(e):
+	case option == ResumableAuto && seen == VerdictResumed && (b.Spec.Fingerprint != "" || v.batchResumed(e)):
 		return ResumableObserved
 	case e.StaysResumable:
 		return ResumableRetained
@@ -115,7 +115,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 
 // programOf returns the name under which the state records whether e's program resumes.
 func (v View) programOf(e *Experiment) ProgramName {
-	return ProgramName{e.User, v.batches.get(e.Batch).ResumeProgram}
+	return ProgramName{e.User, v.batches.get(e.Batch).For(e).ResumeKey}
 }
 
 // verdictOn returns the recorded verdict on e's program.
@@ -153,7 +153,7 @@ const (
 	VerdictStartedOver Verdict = "started-over"
 )
 
-// ProgramName identifies a user's program. Program is as in Spec.ResumeProgram.
+// ProgramName identifies a user's program. Program is as in Batch.ResumeKey.
 type ProgramName struct {
 	User    string `json:"user"`
 	Program string `json:"program"`
@@ -175,7 +175,7 @@ type ResumeRecord struct {
 // MaxResumeRecords is the number of programs that the state remembers per user.
 const MaxResumeRecords = 200
 
-// ResumeRecord returns the record of a user's program, as in Batch.ResumeProgram, or nil if there
+// ResumeRecord returns the record of a user's program, as in Batch.ResumeKey, or nil if there
 // is none or it is hidden.
 func (v View) ResumeRecord(user, program string) *ResumeRecord {
 	if r := v.programs.get(ProgramName{user, program}); r != nil && !v.Hides(r.Experiment) {
@@ -221,7 +221,7 @@ func (c *ReportResume) apply(t *tx) Result {
 		return refused
 	case a.Rank(c.Node) > 0:
 		return refuse(Forbidden, message.New("state.results_not_of_rank_0", "attempt", a.Token))
-	case a.StartedAt.IsZero() || !a.Continues():
+	case a.StartedAt.IsZero() || !a.Continues() && t.view().Predecessor(a) == nil:
 		return refuse(Conflict, message.New("state.attempt_not_continued", "attempt", a.Token))
 	case a.Verdict == c.Verdict || a.Verdict == VerdictStartedOver:
 		return ok() // a duplicate, which must not restore a record that its owner has cleared
@@ -243,11 +243,11 @@ func (c *ReportResume) apply(t *tx) Result {
 	return ok()
 }
 
-// tellStartedOver notifies the owner of an attempt that started over, if a pause caused that or if
-// the program could have been paused until now. It must be called before the verdict is recorded.
+// tellStartedOver notifies the owner of an attempt that started over. Before VersionOfAdditions it
+// does so only if pauses are concerned. It must be called before the verdict is recorded.
 func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
 	v := t.view()
-	if !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
+	if v.Version() < VersionOfAdditions && !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
 		return
 	}
 	// Following a run in the terminal does not show this, so its owner never counts as watching.
@@ -258,8 +258,19 @@ func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
 	}
 }
 
-// dropResumeRecordsOf drops a removed user's records, which the next user of that name would get.
+// dropResumeRecordsOf drops a removed user's records and defaults, which the next user of that name
+// would get.
 func (t *tx) dropResumeRecordsOf(user string) {
+	var projects []Project
+	for _, p := range t.projects.all() {
+		if p.OnResume[user] != "" {
+			projects = append(projects, *p)
+		}
+	}
+	for _, p := range projects {
+		p.setOnResume(user, "")
+		t.put(&p)
+	}
 	for _, r := range slices.Collect(t.view().ResumeRecords(user)) {
 		if r.User == user {
 			t.drop(r)
@@ -308,6 +319,11 @@ func (c *ForgetResume) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Experiment))
 	}
 	record := t.programs.get(t.view().programOf(e))
+	for other := range t.view().ResumeRecords(e.User) { // from before a change of on_resume
+		if record == nil && other.Experiment == e.ID {
+			record = other
+		}
+	}
 	if record == nil {
 		return refuse(NotFound, message.New("state.resume_record_not_found", "experiment", e.ID))
 	}

@@ -68,11 +68,11 @@ func programsAreLearned(t *testing.T) *lab {
 	l.observe(l.submitWith(undeclared), fsm.VerdictResumed)
 	l.wantResumable(t, id, fsm.ResumableUnknown)
 
-	// Nobody is notified about a program that was never going to be paused.
+	// The owner is also notified about a program that was never going to be paused.
 	l.sent()
 	last := l.submitWith(undeclared)
 	l.observe(last, fsm.VerdictStartedOver)
-	l.wantOutbox(t, fmt.Sprintf("1-3 s: ended %d\n", last))
+	l.wantOutbox(t, fmt.Sprintf("1-3 s: ended %d started-over %[1]d a\n", last))
 	return l
 }
 

@@ -29,6 +29,8 @@ type Start struct {
 	// Restored and Clean are as in Attempt.
 	Restored *Restored       `json:"restored,omitempty" since:"13"`
 	Clean    message.Message `json:"clean,omitzero" since:"13"`
+	// Addition is as in Attempt.
+	Addition *Addition `json:"addition,omitempty" since:"18"`
 }
 
 // Resumed names a published checkpoint of an earlier attempt of the same experiment.

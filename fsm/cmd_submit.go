@@ -127,7 +127,7 @@ func (c *Submit) count() (int, message.Message) {
 
 // NextBatch is what a submission would become now.
 func (v View) NextBatch(user string, s *Spec, count int) *Batch {
-	b := &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program(), ResumeProgram: s.ResumeProgram()}
+	b := &Batch{ID: v.meta.Experiments + 1, Count: count, User: user, Spec: *s, Program: s.Program(), ResumeKey: s.resumeKey()}
 	b.Spec.Search = s.Search.seeded(b.ID)
 	return b
 }

@@ -155,6 +155,10 @@ func newCommand(kind string) Command {
 		return new(ConfirmPause)
 	case "report-resume":
 		return new(ReportResume)
+	case "observe":
+		return new(Observe)
+	case "copy-kit":
+		return new(CopyKit)
 	case "forget-resume":
 		return new(ForgetResume)
 	case "reserve":

@@ -219,6 +219,7 @@ func TestWire(t *testing.T) {
 	commands := grownCommands()
 	maps.Copy(commands, treeCommands())
 	maps.Copy(commands, slicingCommands())
+	maps.Copy(commands, additionCommands())
 	for _, c := range everyCommand() {
 		commands[c.Kind()] = c
 	}

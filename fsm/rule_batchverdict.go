@@ -2,8 +2,8 @@ package fsm
 
 import "slices"
 
-// A ResumeRecord covers all scripts of one name, such as train.py. That is reason enough not to
-// pause a run, but a pause needs evidence from the same code and command: from the run's own batch.
+// Without a Spec.Fingerprint, a ResumeRecord covers all scripts of one name, such as train.py. That
+// is reason enough not to pause a run, but a pause then needs evidence from the run's own batch.
 
 // versionOfBatchVerdicts is the state version from which a batch records whether it resumes.
 const versionOfBatchVerdicts = 18

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -19,7 +20,7 @@ const MaxTags = 50
 const VersionOfEdits = 6
 
 // EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
-// notes, priority, time limit or resumable option, and with nothing else.
+// notes, priority, time limit, resumable or on_resume option, and with nothing else.
 func (e *Experiment) EditTag() string {
 	fields := []string{e.Name, e.Notes, e.Priority.String()}
 	if e.TimeLimit != nil {
@@ -27,6 +28,9 @@ func (e *Experiment) EditTag() string {
 	}
 	if e.Resumable != "" {
 		fields = append(fields, "resumable "+string(e.Resumable))
+	}
+	if e.OnResume != "" {
+		fields = append(fields, "on_resume "+e.OnResume)
 	}
 	return editTag(e.Tags, fields...)
 }
@@ -59,4 +63,47 @@ func outdated(seen, now string) (Result, bool) {
 		return Result{}, false
 	}
 	return refuse(Outdated, message.New("state.changed_meanwhile")), true
+}
+
+// Needs are the resources that replace the submitted ones for a single experiment.
+type Needs struct {
+	Device   Device            `json:"device"`
+	CPUs     int               `json:"cpus,omitempty"`
+	Memory   uint64            `json:"memory,omitempty"`
+	Where    map[string]string `json:"where,omitempty"`
+	Launcher string            `json:"launcher,omitempty"`
+}
+
+// Needs returns the resources of a spec.
+func (s *Spec) Needs() Needs { return Needs{s.Device, s.CPUs, s.Memory, s.Where, s.Launcher} }
+
+// Apply replaces the options of a spec that were changed for the experiment.
+func (e *Experiment) Apply(s *Spec) {
+	if e.TimeLimit != nil {
+		s.TimeLimit = e.TimeLimit.Limit
+	}
+	if n := e.Needs; n != nil {
+		s.Device, s.CPUs, s.Memory, s.Where, s.Launcher = n.Device, n.CPUs, n.Memory, n.Where, n.Launcher
+	}
+	if s.OnResume = cmp.Or(e.OnResume, s.OnResume); s.OnResume == OnResumeAuto {
+		s.OnResume = ""
+	}
+}
+
+// Edited reports whether the experiment has options of its own, and not only those of its batch.
+func (e *Experiment) Edited() bool {
+	return e.TimeLimit != nil || e.Resumable != "" || e.Needs != nil || e.OnResume != ""
+}
+
+// For returns the batch as it applies to one of its experiments: a copy with the experiment's own
+// options if it has any, and otherwise b itself.
+func (b *Batch) For(e *Experiment) *Batch {
+	if b == nil || e.TimeLimit == nil && e.Needs == nil && e.OnResume == "" {
+		return b
+	}
+	own := *b
+	if e.Apply(&own.Spec); e.OnResume != "" {
+		own.ResumeKey = own.Spec.resumeKey()
+	}
+	return &own
 }

@@ -20,7 +20,7 @@ type Lack struct {
 }
 
 // goElsewhere requeues an experiment whose machine lacks a prerequisite. This uses no retry budget,
-// since nothing has run.
+// since no work was done.
 func (t *tx) goElsewhere(e *Experiment, a *Attempt) {
 	t.lacks(e, a.Node, a.Message)
 	e.Status = Pending

@@ -16,10 +16,17 @@ const AnonymousScript = "script"
 // maxProgramText is how much of a command line is searched for its programs.
 const maxProgramText = 4 << 10
 
-// ResumeProgram returns the name under which the state records whether a program resumes: the
-// script or Python module of each command, such as "train.py". Program does not suffice, because it
-// is the same for all scripts that ".venv/bin/python" or "python -m torch.distributed.run" starts,
-// and mistaking one for another would pause a program that cannot resume.
+// resumeKey returns the name under which the state records whether a program resumes.
+func (s *Spec) resumeKey() string {
+	onResume := strings.TrimPrefix(s.OnResume, OnResumeAuto)
+	if s.Fingerprint == "" && onResume == "" {
+		return s.ResumeProgram()
+	}
+	return fmt.Sprintf("%s#%.8x", s.ResumeProgram(), sha256.Sum256([]byte(s.Fingerprint+" "+onResume)))
+}
+
+// ResumeProgram returns the script or Python module of each command, such as "train.py". Program is
+// the same for all scripts that ".venv/bin/python" or "python -m torch.distributed.run" starts.
 func (s *Spec) ResumeProgram() string {
 	if s.Script != "" && len(s.Command) > 0 && s.Command[0] == AnonymousScript {
 		return fmt.Sprintf("%s %.4x", AnonymousScript, sha256.Sum256([]byte(s.Script)))

@@ -29,12 +29,29 @@ func (e *Experiment) ResumeMode(s *Spec) string { return cmp.Or(e.Resume, s.Resu
 // Continues reports whether an attempt started with a checkpoint or the files of an earlier one.
 func (a *Attempt) Continues() bool { return a.Resumed != nil || a.Restored != nil }
 
+// Predecessor returns the attempt whose work a can continue: the one whose checkpoint or files it
+// started with, or the last one if that has saved elsewhere on the same machine. It may return nil.
+func (v View) Predecessor(a *Attempt) *Attempt {
+	switch {
+	case a.Resumed != nil:
+		return v.Attempt(a.Resumed.Token)
+	case a.Restored != nil:
+		return v.Attempt(a.Restored.Token)
+	case a.Number == 1 || !a.Clean.IsZero():
+		return nil
+	}
+	if all := v.Ancestors(a); len(all) > 0 && all[0].SavesElsewhere() && all[0].Node == a.Node {
+		return all[0]
+	}
+	return nil
+}
+
 // Ancestors returns the attempts from which a can inherit files, newest first. They end with the
-// last clean start. Attempts that never started or that refused to run have nothing to pass on.
+// last clean start. Attempts that never started, refused to run or were rejected pass nothing on.
 func (v View) Ancestors(a *Attempt) []*Attempt {
 	var list []*Attempt
 	for _, old := range slices.Backward(slices.Collect(v.Attempts(a.Experiment))) {
-		if old.Number >= a.Number || old.StartedAt.IsZero() || old.Refused {
+		if old.Number >= a.Number || old.StartedAt.IsZero() || old.Refused || !old.Rejected.IsZero() {
 			continue
 		}
 		if list = append(list, old); !old.Clean.IsZero() {
@@ -61,7 +78,7 @@ func (v View) Refusal(a *Attempt) *Attempt {
 // earnsCleanStart reports whether an attempt is followed by a clean start that uses no retry. Once
 // a clean start has failed in the same way, the restored files are known not to be the cause.
 func (v View) earnsCleanStart(a *Attempt) bool {
-	if !a.Refused || a.Restored == nil || a.Class != ClassUserError {
+	if !a.Refused || !a.Rejected.IsZero() || a.Restored == nil || a.Class != ClassUserError {
 		return false
 	}
 	for old := range v.Attempts(a.Experiment) {
@@ -81,7 +98,7 @@ func (t *tx) noteFiles(a *Attempt, c *Start) Result {
 		}
 	}
 	if a.Rank(c.Node) == 0 {
-		a.Restored, a.Clean = c.Restored, c.Clean
+		a.Restored, a.Clean, a.Addition = c.Restored, c.Clean, c.Addition
 	}
 	return ok()
 }

@@ -15,17 +15,6 @@ type ChangedLimit struct {
 	Made Token `json:"made"`
 }
 
-// For returns the batch as it applies to one of its experiments: a copy with the experiment's time
-// limit if that was changed, and otherwise b itself.
-func (b *Batch) For(e *Experiment) *Batch {
-	if b == nil || e.TimeLimit == nil {
-		return b
-	}
-	own := *b
-	own.Spec.TimeLimit = e.TimeLimit.Limit
-	return &own
-}
-
 // position returns the log position of the entry that is being applied.
 func (t *tx) position() Token { return Token{RecoveryEpoch: t.meta.Epoch, Index: t.index} }
 

@@ -203,7 +203,7 @@ func (c *Annotate) fields() []message.Word {
 	for _, f := range []struct {
 		name message.Word
 		set  bool
-	}{{"priority", c.Priority != nil}, {"name", c.Name != nil}, {"tags", c.Tags != nil}, {"notes", c.Notes != nil}, {"resumable", c.Resumable != ""}} {
+	}{{"priority", c.Priority != nil}, {"name", c.Name != nil}, {"tags", c.Tags != nil}, {"notes", c.Notes != nil}, {"resumable", c.Resumable != ""}, {"on_resume", c.OnResume != ""}} {
 		if f.set {
 			words = append(words, f.name)
 		}

@@ -86,8 +86,8 @@ type Batch struct {
 	Extensions []Extension `json:"extensions,omitempty"`
 	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.
 	Program string `json:"-"`
-	// ResumeProgram is Spec.ResumeProgram. No snapshot has it.
-	ResumeProgram string `json:"-"`
+	// ResumeKey is the name of its program in a ResumeRecord. No snapshot has it.
+	ResumeKey string `json:"-"`
 	// Resumed is set if the latest verdict on an attempt of its experiments is VerdictResumed.
 	Resumed bool `json:"resumed,omitempty"`
 	// FailureToldAt is when people were last told that some of a sweep fail.
@@ -133,6 +133,10 @@ type Experiment struct {
 	AvoidNode string    `json:"avoid_node,omitempty"`
 	// Resume overrides Spec.Resume after a retry that set it.
 	Resume string `json:"resume,omitempty"`
+	// OnResume overrides Spec.OnResume after an edit, and Needs the resources after a retry.
+	// View.Spec applies both.
+	OnResume string `json:"on_resume,omitempty"`
+	Needs    *Needs `json:"needs,omitempty"`
 	// Resumable overrides Spec.Resumable after an edit.
 	Resumable ResumableChoice `json:"resumable,omitempty"`
 	// StaysResumable is set while it has an open attempt that it got by being resumable.
@@ -241,6 +245,15 @@ type Attempt struct {
 	Restored *Restored `json:"restored,omitempty"`
 	// Clean explains why it was deliberately started without those files.
 	Clean message.Message `json:"clean,omitzero"`
+	// Addition is nil if there is nothing to say about additional arguments.
+	Addition *Addition `json:"addition,omitempty"`
+	// Rejected and Caveats are as in Observe.
+	Rejected message.Message   `json:"rejected,omitzero"`
+	Caveats  []message.Message `json:"caveats,omitempty"`
+	// Outside lists the paths on its machine's own disks, outside its run directory, that it has
+	// written to. Unsaved is set if it answered a request for a checkpoint without a visible one.
+	Outside []string `json:"outside,omitempty"`
+	Unsaved bool     `json:"unsaved,omitempty"`
 	// Refused is as in Finish.
 	Refused bool `json:"refused,omitempty"`
 	// Displaced explains why it, or one of its ranks, ran at another path than Experiment.WorkDir.

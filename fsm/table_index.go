@@ -43,8 +43,8 @@ func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 	s := &b.Spec
 	return queueEntry{
 		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Add(time.Duration(e.Served)).Unix(), timeLimit: s.TimeLimit,
-		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.TimeLimit != nil || e.Resumable != "", inSweep: b.Count > 1,
-		ordinary: s.Device.Kind != DeviceCPU && e.TimeLimit == nil && e.Resumable == "" && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
+		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.Edited(), inSweep: b.Count > 1,
+		ordinary: s.Device.Kind != DeviceCPU && !e.Edited() && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
 	}
 }
 
@@ -111,7 +111,7 @@ type Queued struct {
 	Priority  Priority
 	Moved     Moved
 	// Ordinary is set if the experiment requests GPUs, has had no attempt, and has neither
-	// dependencies nor its own time limit or resumable option.
+	// dependencies nor options of its own.
 	Ordinary bool
 	// Slots is the number of GPUs or CPU slots that the experiment needs simultaneously.
 	Slots    int64

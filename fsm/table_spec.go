@@ -55,8 +55,17 @@ type Spec struct {
 	Preemptible bool `json:"preemptible,omitempty" since:"7"`
 	// Resume is ResumeInPlace, ResumeClean, or "" for the default.
 	Resume string `json:"resume,omitempty" since:"13"`
+	// OnResume holds the arguments that later attempts get, quoted as in a shell, or OnResumeNone.
+	OnResume string `json:"on_resume,omitempty" since:"18"`
+	// Fingerprint is equal for submissions with the same project, script content and option names.
+	// It is empty if the content is unknown.
+	Fingerprint string `json:"fingerprint,omitempty" since:"18"`
+	// TTY gives a batch run a terminal.
+	TTY bool `json:"tty,omitempty" since:"18"`
+	// KitCopy is set if Code and Environment come from CopyKit.
+	KitCopy bool `json:"kit_copy,omitempty" since:"18"`
 	// Resumable specifies whether it may be paused after a checkpoint. If it is nil, that depends on
-	// whether it or its sweep has been seen to resume.
+	// whether its program has been seen to resume.
 	Resumable *bool `json:"resumable,omitempty" since:"17"`
 	// OnStall is StallRestart, or "" to only report a stall.
 	OnStall string `json:"on_stall,omitempty" since:"16"`
@@ -104,6 +113,8 @@ type EarlierFile struct {
 	Name       string `json:"name"`
 	Experiment uint64 `json:"experiment"`
 	Path       string `json:"path"` // below that run's directory
+	// Attempt is the number of the attempt whose version is meant, or 0 for the newest.
+	Attempt int `json:"attempt,omitempty" since:"18"`
 	// Reason explains how Experiment and Path were chosen, unless the user spelled them out.
 	Reason message.Message `json:"reason,omitzero" since:"14"`
 

@@ -29,10 +29,10 @@ func (m texts) ofBatch(b *Batch) {
 	if b.Program == "" {
 		b.Program = b.Spec.Program()
 	}
-	if b.ResumeProgram == "" {
-		b.ResumeProgram = b.Spec.ResumeProgram()
+	if b.ResumeKey == "" {
+		b.ResumeKey = b.Spec.resumeKey()
 	}
-	for _, s := range []*string{&b.User, &b.Program, &b.ResumeProgram, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
+	for _, s := range []*string{&b.User, &b.Program, &b.ResumeKey, &b.Spec.Project, (*string)(&b.Spec.Device.Kind)} {
 		m.share(s)
 	}
 }

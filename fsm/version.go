@@ -63,10 +63,12 @@ import (
 //	17 resumable experiments are paused for others, and the state records which programs resume;
 //	   fair share charges them less, and the priority high more; high can be restricted;
 //	   an attempt keeps the preemptibility with which it was assigned
-//	18 an undeclared experiment is resumable only after it or its sweep has resumed;
+//	18 an undeclared experiment is resumable only after the same program has resumed;
 //	   large files of earlier attempts are staged before GPUs are assigned;
 //	   administrators are notified of storage problems; a user's data can be transferred;
-//	   an imported run keeps its user, tags and notes
+//	   an imported run keeps its user, tags and notes;
+//	   later attempts get additional arguments, and stay with output outside the run directory;
+//	   a retry may change resources; cvlab-kit is copied to machines without a checkout
 const (
 	Oldest = 1
 	Newest = 18 + testVersions

@@ -530,24 +530,6 @@ func (n *Node) self() fsm.Node {
 	return self
 }
 
-// watchKit begins once the state is current: the cluster's rule says with whose rights the kit is tried, and a node that founds, joins or replays
-// its log does not know it yet.
-func (n *Node) watchKit(ctx context.Context) error {
-	for {
-		now, changed := n.member.Freshness()
-		state := n.member.State().Changed()
-		if now == cluster.Fresh && n.member.State().View().Node(n.member.ID()) != nil {
-			return n.kit.Run(ctx)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-changed:
-		case <-state:
-		}
-	}
-}
-
 // shareData opens the way to the data sets. Without them the node works all the same.
 func (n *Node) shareData(ctx context.Context) error {
 	if n.o.NoExec {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -296,7 +297,8 @@ func (a *Archive) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 
 // Shed marks the large files of a paused run of this machine that the attempt next has inherited,
 // and returns their number. Each version is then retained only while a later attempt has it. The
-// caller ensures that the experiment has passed the pause.
+// caller ensures that the experiment has passed the pause. Best checkpoints stay, since a later
+// attempt may replace them with worse ones.
 func (a *Archive) Shed(ctx context.Context, run, next runs.Ref) (int, error) {
 	f, err := a.Open(ctx, next, runs.InputsFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -310,6 +312,7 @@ func (a *Archive) Shed(ctx context.Context, run, next runs.Ref) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	maps.DeleteFunc(inputs.Files, func(name string, _ runs.Input) bool { return a.catalog.Classifier.Traits(name).Occasional })
 	defer a.service.Queue.Add(catalog.Scope{Experiment: run.Experiment}, 0)
 	return a.service.Archiver.HandOn(ctx, run, next, inputs)
 }

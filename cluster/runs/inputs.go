@@ -172,3 +172,6 @@ func IsAnnouncement(name string) bool {
 	random, found := strings.CutPrefix(path.Base(name), Announcement)
 	return found && len(random) >= 26 && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }
+
+// FactsFile is the file in a run's directory in which the Python hooks report what they observe.
+const FactsFile = InputsFile + "-facts"

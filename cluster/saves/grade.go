@@ -1,6 +1,7 @@
 package saves
 
 import (
+	"cmp"
 	"path"
 	"strings"
 )
@@ -102,3 +103,21 @@ func Model(name string) (stem string, ok bool) {
 	stem, holds := splitExt(name)
 	return stem, holds >= arrays && stem != "training_args"
 }
+
+// IsBest reports whether a file, or its directory, is named like the best checkpoint of a run.
+func IsBest(name string) bool {
+	dir := path.Dir(name)
+	return IsCheckpoint(name) && (mentions(path.Base(name), "best") || IsModelDir(dir) && mentions(path.Base(dir), "best"))
+}
+
+// ResumeRank orders files by how likely a program resumes from them, judging by their names. It is
+// 0 for a file that is no checkpoint.
+func ResumeRank(name string) int {
+	if g := gradeOf(name); g > export || g == export && IsBest(name) {
+		return int(g)
+	}
+	return 0
+}
+
+// WholeSave returns the directory of the save that contains a file, or else the file's own name.
+func WholeSave(name string) string { return cmp.Or(saveDir(name), name) }

@@ -28,7 +28,7 @@ func TestTimeSlicingCommands(t *testing.T) {
 		{"run --resumable=false --hold -- true", "", 0},
 		{"show 2", "resumable no: its owner opted out", 0},
 		{"resumable 2 auto", "resumable now auto: 2", 0},
-		{"resumable 2", "no: its program has not been seen to resume", 0},
+		{"resumable 2", "no: its script has not been seen to resume", 0},
 		{"resumable 2 1", "Missing yes, no or auto", exitUsage},
 		{"resumable 2 perhaps", `Invalid value "perhaps"`, exitUsage},
 		{"resumable", "No program has been seen", 0},

@@ -11,8 +11,8 @@ func TestResumeInPlaceFromATerminal(t *testing.T) {
 put tools/train.sh 'if [ ! -d out ]; then mkdir out; echo best > out/best.pt; cp -p same out/copy; echo changed > changed; exit 1; fi
 cat changed same out/copy $CVLAB_PREVIOUS_DIR/out/best.pt'
 commit; cd tools; id=$(hold --retries 1 -- sh train.sh); cvlab release $id >&2; cvlab wait $id >&2; cvlab logs $id
-cvlab show $id | grep -o 'resumed with the files of attempt 1, as of'; cvlab files $id | grep -o 'out/best.pt'`,
-		want: "changed\nshipped\nshipped\nbest\nresumed with the files of attempt 1, as of\nout/best.pt\n",
+cvlab show $id | grep -o 'restarted with the files of attempt 1, as of'; cvlab files $id | grep -o 'out/best.pt'`,
+		want: "changed\nshipped\nshipped\nbest\nrestarted with the files of attempt 1, as of\nout/best.pt\n",
 	}, {
 		name: "shipped links and directories stay as the job left them",
 		script: `mkdir -p links/empty; cd links; put a a; put b b; ln -s a latest; ln -s a gone; ln -s a same

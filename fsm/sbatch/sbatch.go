@@ -37,8 +37,18 @@ type Job struct {
 	// Resumable is false after --no-requeue, and true after --comment=resumable.
 	Resumable *bool
 
+	// Signal is nil without --signal.
+	Signal *Signal
+
 	// Ignored lists the options that have no effect, and Errors those that are invalid.
 	Ignored, Errors []Note
+}
+
+// Signal is the signal that a job wants to get some time before its time limit.
+type Signal struct {
+	Name   string // such as SIGUSR1
+	Before time.Duration
+	Batch  bool // only the batch shell gets it
 }
 
 // Note is a remark on one option.

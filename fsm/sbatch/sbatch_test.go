@@ -16,6 +16,8 @@ func TestOptions(t *testing.T) {
 		"--tasks-per-node=4\t-c 8":              {TasksPerNode: 4, CPUsPerTask: 8},
 		"--cpus-per-gpu 4 --mem=32gb":           {CPUsPerGPU: 4, Memory: 32 << 30},
 		"--mem=1T --mem-per-cpu=500":            {MemoryPerCPU: 500 << 20},
+		"--signal=B:usr1@90":                    {Signal: &Signal{Name: "SIGUSR1", Before: 90 * time.Second, Batch: true}},
+		"--signal 15":                           {Signal: &Signal{Name: "SIGTERM", Before: time.Minute}},
 		"--mem-per-gpu 16G":                     {MemoryPerGPU: 16 << 30},
 		"--gres=gpu":                            {HasGPUs: true, GPUsPerNode: 1},
 		"--gres gpu:a100:4":                     {HasGPUs: true, GPUsPerNode: 4, GPUType: "a100"},

@@ -1,6 +1,7 @@
 package sbatch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -99,9 +100,29 @@ func (j *Job) set(name, value string) result {
 	case "output", "error":
 		return result{ignored: true, hint: message.New("sbatch.hint_output")}
 	case "signal":
-		return result{ignored: true, hint: message.New("sbatch.hint_signal")}
+		return j.setSignal(value)
 	}
 	return result{ignored: true}
+}
+
+// setSignal parses [R][B]:SIGNAL[@SECONDS]. R concerns reservations, and has no effect.
+func (j *Job) setSignal(value string) result {
+	flags, rest, flagged := strings.Cut(strings.ToUpper(value), ":")
+	if !flagged {
+		flags, rest = "", flags
+	}
+	name, seconds, timed := strings.Cut(rest, "@")
+	before, ok := 60, true
+	if timed {
+		before, ok = number(seconds, 65535)
+	}
+	numbers := map[string]string{"1": "HUP", "2": "INT", "3": "QUIT", "10": "USR1", "12": "USR2", "14": "ALRM", "15": "TERM", "18": "CONT", "23": "URG", "24": "XCPU"}
+	name = cmp.Or(numbers[name], strings.TrimPrefix(name, "SIG"))
+	if !ok || strings.Trim(flags, "RB") != "" || !slices.Contains(slices.Sorted(maps.Values(numbers)), name) {
+		return result{ignored: true, hint: message.New("sbatch.hint_signal")}
+	}
+	j.Signal = &Signal{Name: "SIG" + name, Before: time.Duration(before) * time.Second, Batch: strings.Contains(flags, "B")}
+	return result{}
 }
 
 // number parses an unsigned decimal number up to limit.

@@ -64,14 +64,18 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	if d.reserver.slicer.heirs[q.ID] != nil {
 		heir = q.ID
 	}
-	if (q.Ordinary || e.Attempts == 0) && b.need != nil && b.need.entries == entries && b.need.heir == heir {
+	spec, typical := b.spec, q.Ordinary || e.Attempts == 0 && e.Needs == nil
+	if typical && b.need != nil && b.need.entries == entries && b.need.heir == heir {
 		return b.need
 	}
-	k := d.s.keyOf(b.spec)
+	if e.Needs != nil {
+		spec = &q.Submission.Spec
+	}
+	k := d.s.keyOf(spec)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
 	k.inputText, k.heir = inputText(b.user, b.spec), heir
-	if e.Attempts == 0 {
-		b.need = d.intern(k, b, nil)
+	if typical {
+		b.need = d.intern(k, b, spec, nil)
 		return b.need
 	}
 	last := d.s.view.Attempt(e.Token)
@@ -98,11 +102,17 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		}
 		k.home = strings.Join(slices.DeleteFunc(home, func(id string) bool { return id == k.avoid }), " ")
 	}
+	if holder := d.s.view.OutputHolder(e); holder != nil {
+		k.home, k.stays = holder.Node, true
+		if k.avoid == k.home {
+			k.avoid = ""
+		}
+	}
 	lacks := d.lacksOf(e)
 	for _, id := range sortedKeys(lacks) {
 		k.lackText += id + lacks[id].Reason.Encode()
 	}
-	return d.intern(k, b, lacks)
+	return d.intern(k, b, spec, lacks)
 }
 
 // lacksOf returns the machines that recently lacked a prerequisite of e. They are retried later,
@@ -118,14 +128,14 @@ func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 	return lacks
 }
 
-func (d *demand) intern(k needKey, b *batch, lacks map[string]fsm.Lack) *need {
+func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fsm.Lack) *need {
 	k.faultText = faultText(b.faults)
 	if d.lastNeed != nil && d.lastNeed.needKey == k {
 		return d.lastNeed
 	}
 	n := d.needs[k]
 	if n == nil {
-		n = newNeed(d.s.view, k, b.spec)
+		n = newNeed(d.s.view, k, spec)
 		n.faults, n.lacks = b.faults, lacks
 		if k.inputText != "" {
 			d.s.require(n, b.user, b.spec)
@@ -164,6 +174,9 @@ func (d *demand) batchOf(stored *fsm.Batch) *batch {
 
 func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	id, spec := stored.ID, &stored.Spec
+	if shared := d.s.view.Batch(id); stored.Count > 1 && shared != nil { // stored may be an edited copy
+		spec = &shared.Spec
+	}
 	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })

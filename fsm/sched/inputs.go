@@ -118,7 +118,7 @@ const (
 // shortageOf returns how a machine lacks the inputs of a need, and the message that says so.
 func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
 	for _, in := range n.inputs.trees {
-		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
+		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() && n.uses(in, m) {
 			return unable, why
 		}
 	}
@@ -189,7 +189,7 @@ func (s *survey) missingOn(n *need, m *machine) (missing []input) {
 		return nil
 	}
 	for _, in := range n.inputs.trees {
-		if !s.holds(m, in.stock) {
+		if !s.holds(m, in.stock) && n.uses(in, m) {
 			missing = append(missing, in)
 		}
 	}
@@ -220,4 +220,9 @@ func namesOfInputs(list []input) any {
 		names[i] = in.name
 	}
 	return few(names)
+}
+
+// uses reports whether the need uses an input on a machine; see fsm.Spec.On.
+func (n *need) uses(in input, m *machine) bool {
+	return !n.kitCopy || !m.Kit || in.Kind != fsm.TreeEnvironment
 }

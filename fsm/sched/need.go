@@ -58,10 +58,14 @@ type needKey struct {
 	// home has the IDs of the machines to prefer, because they have the files of the last attempt,
 	// separated by spaces.
 	home string
+	// stays is set if it takes no other machine while its home can serve.
+	stays bool
 	// heir is the experiment's ID if pauses free GPUs for it.
 	heir uint64
 	// kit is set when cvlab-kit runs it.
 	kit bool
+	// kitCopy is as in fsm.Spec.
+	kitCopy bool
 	// faultText has the keys of the need's faults, and lackText the machines that lacked something lately.
 	faultText, lackText string
 	// inputText identifies its inputs.
@@ -70,8 +74,8 @@ type needKey struct {
 
 func (s *survey) keyOf(spec *fsm.Spec) needKey {
 	d := spec.Device
-	k := needKey{nodes: max(1, d.Nodes), node: d.Node, memory: d.Memory, whereText: whereText(spec.Where), kit: spec.NeedsKit() && spec.Code == ""}
-	k.resources = spec.Resources()
+	k := needKey{nodes: max(1, d.Nodes), node: d.Node, memory: d.Memory, whereText: whereText(spec.Where), kit: spec.UsesMachineKit()}
+	k.resources, k.kitCopy = spec.Resources(), spec.KitCopy
 	switch {
 	case d.Kind == fsm.DeviceGPU:
 		k.gpus = max(1, d.Count)

@@ -147,7 +147,7 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 
 // isTypical reports whether an experiment still needs what its batch was submitted with.
 func (b *batch) isTypical(q *fsm.Queued) bool {
-	return (q.Ordinary || q.Attempts == 0 && q.TimeLimit == nil && q.Resumable == "") && q.Priority == b.spec.Priority
+	return (q.Ordinary || q.Attempts == 0 && !q.Edited()) && q.Priority == b.spec.Priority
 }
 
 // excuse puts back what machines have failed that are taken for broken.

@@ -96,7 +96,7 @@ func (s *survey) judgeAll(n *need) []verdict {
 		}
 		verdicts = append(verdicts, v)
 	}
-	if others < n.nodes {
+	if others < n.nodes || n.stayHome(verdicts) {
 		return verdicts
 	}
 	for i := range verdicts {
@@ -119,6 +119,20 @@ func (s *survey) judgeAll(n *need) []verdict {
 		}
 	}
 	return verdicts
+}
+
+// stayHome rules out the other machines if the need stays on its home and that can serve.
+func (n *need) stayHome(verdicts []verdict) bool {
+	home := slices.IndexFunc(verdicts, func(v verdict) bool { return n.stays && v.ID == n.home })
+	if home < 0 || !verdicts[home].eligible() || n.faults[n.home] != nil {
+		return false
+	}
+	for i := range verdicts {
+		if v := &verdicts[i]; i != home && v.eligible() {
+			v.unfit, v.lacking = message.New("plan.node_lacks_output", "node", verdicts[home].Name), noShortage
+		}
+	}
+	return true
 }
 
 // shortlist is among how many of the best machines, beyond those that it needs, an experiment chooses by its run time.

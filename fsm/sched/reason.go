@@ -159,6 +159,9 @@ func (ex *explainer) noSlot(n *need) said {
 	verdicts, idle := ex.s.judgeForReasons(n)
 	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
 	request := n.request(ex.s)
+	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.unfit.Code() == "plan.node_lacks_output" }); i >= 0 {
+		request = message.New("plan.staying_on_node", "request", request, "node", verdicts[i].unfit.Text("node"))
+	}
 	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.avoided }); i >= 0 {
 		request = message.New("plan.avoiding_node", "request", request, "node", verdicts[i].Name)
 	}

@@ -42,17 +42,10 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 		}
 	}
 	m := maker{request: &r, spec: merged(old, &before.Spec, &made.Spec)}
-	if strings.EqualFold(r.Device, "any") { // the way off a machine that is gone
-		m.spec.Device.Node, m.spec.Device.Indexes = "", nil
-	}
 	if old.Like != 0 { // its config may hold the command of its original
 		m.spec.Command, m.spec.Shell = old.Command, ""
 	}
-	if m.spec.Launcher == usualLauncher(&m.spec) {
-		m.spec.Launcher = "" // it follows the number of GPUs
-	}
-	m.ask()
-	m.complete(nil)
+	m.askAgain()
 	for _, w := range m.finish() {
 		if !slices.Contains(made.Warnings, w) {
 			made.Warnings = append(made.Warnings, w)
@@ -60,6 +53,25 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 	}
 	made.Spec = m.spec
 	return made, m.err()
+}
+
+// askAgain lays the request over a spec that is already complete.
+func (m *maker) askAgain() {
+	if strings.EqualFold(m.request.Device, "any") { // the way off a machine that is gone
+		m.spec.Device.Node, m.spec.Device.Indexes = "", nil
+	}
+	if m.spec.Launcher == usualLauncher(&m.spec) {
+		m.spec.Launcher = "" // it follows the number of GPUs
+	}
+	m.ask()
+	m.complete(nil)
+}
+
+// Resize returns the resources of a spec after the changes of a request. The error is an *Error.
+func Resize(old *fsm.Spec, r Request) (fsm.Needs, error) {
+	m := maker{request: &r, spec: *old}
+	m.askAgain()
+	return m.spec.Needs(), m.err()
 }
 
 // alone gives the text of a config with one combination of its sweep. Lists that are left in it are data.

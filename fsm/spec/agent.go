@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"path"
 	"slices"
 	"strings"
 )
@@ -15,6 +16,38 @@ type Inventory struct {
 	// Files lists the slash-separated paths of files other than the code and the data. Runs do not
 	// see them.
 	Files []string `json:"files,omitempty"`
+}
+
+// ResumingAgents returns the agents whose state the Python hooks save and restore.
+func ResumingAgents() []string { return []string{"supervised", "fixmatch"} }
+
+// ReadInventory returns the agents and components of a checkout, given its slash-separated paths.
+// read returns the text of an agent, or "". The result is nil without agents.
+func ReadInventory(paths []string, read func(path string) string) *Inventory {
+	i := &Inventory{Agents: map[string]Agent{}, Components: map[string][]string{}}
+	for _, p := range paths {
+		// The kit imports a package like a module.
+		module, isPackage := strings.CutSuffix(p, "/__init__.py")
+		module, isFile := strings.CutSuffix(module, ".py")
+		dir, name := path.Split(module)
+		category, isComponent := strings.CutPrefix(path.Clean(dir), "cvlabkit/component/")
+		switch {
+		case !isPackage && !isFile, strings.HasPrefix(name, "_"):
+		case dir == "cvlabkit/agent/" && isPackage:
+			i.Agents[name] = Agent{}
+		case dir == "cvlabkit/agent/":
+			i.Agents[name] = ReadAgent(read(p))
+		case isComponent && category != "base" && !strings.Contains(category, "/"):
+			i.Components[category] = append(i.Components[category], name)
+		}
+	}
+	for _, names := range i.Components { // any order is fine, since each is sorted by itself
+		slices.Sort(names)
+	}
+	if len(i.Agents) == 0 {
+		return nil
+	}
+	return i
 }
 
 // Agent describes one agent's config requirements.

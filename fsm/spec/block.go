@@ -388,7 +388,7 @@ func checkEnv(env map[string]string) error {
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00") || hasControl(name):
 			return message.Err("config.invalid_env_name", "name", quote(name))
-		case strings.HasPrefix(name, "CVLAB_"):
+		case strings.HasPrefix(name, "CVLAB_") && name != "CVLAB_HOOKS":
 			return message.Err("config.reserved_env_name", "name", message.Clip(name, 60))
 		case strings.IndexByte(env[name], 0) >= 0:
 			return message.Err("config.env_value_nul", "name", message.Clip(name, 60))

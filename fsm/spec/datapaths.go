@@ -147,3 +147,31 @@ func ReplaceDirectory(text, from, to string) string {
 		}
 	}
 }
+
+// Outputs returns the absolute paths to which a spec probably writes its results. It is narrower
+// than IsOutput, which also covers caches and checkpoints that may only be read.
+func Outputs(s *fsm.Spec) (paths []string) {
+	for _, m := range PathsOf(s) {
+		key := m.Key[max(0, len(m.Key)-maxContext):]
+		longer := slices.ContainsFunc(paths, func(p string) bool { return m.Path == p || strings.HasPrefix(m.Path, p+" ") })
+		if resultsFollow().MatchString(key) && !longer && !Within(m.Path, "/dev") && !Within(m.Path, "/proc") {
+			paths = append(paths, m.Path)
+		}
+	}
+	return paths
+}
+
+var resultsFollow = pattern(`(?i)(^|[^a-z])(outf?|outputs?|project|(out|outputs?|save|logs?|logging|results?|work|exp|run|ckpts?|checkpoints?)[-_.]?(dir|folder|root)|` +
+	`(out|outputs?|save)[-_.]?(path|to)|default[-_]root[-_]dir)[\s=:"']+$`)
+
+// OutputsOf is like Outputs for one experiment, with its values in place of their placeholders.
+func OutputsOf(s *fsm.Spec, ordinal int) []string {
+	own := *s
+	if argv, err := Argv(s, ordinal, ""); err == nil && len(argv) > 0 {
+		own.Command, own.Shell = argv, ""
+		if len(s.Axes) > 0 || s.Search != nil { // the config also has the paths of the others
+			own.Config = ""
+		}
+	}
+	return Outputs(&own)
+}

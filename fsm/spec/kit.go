@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -21,6 +22,8 @@ type kitCheck struct {
 type kitFindings struct {
 	supplied []string  // see Result.Supplied
 	fatal    []Problem // see Result.Unknown
+	// restarting is as in Result.
+	restarting []string
 }
 
 // chosen returns the agents that the config names. There are several if it sweeps over them.
@@ -102,6 +105,9 @@ func (c kitCheck) check(found *kitFindings) (logger bool) {
 	for _, name := range agents {
 		agent := c.kit.Agents[name]
 		logger = logger || agent.asks("logger") && !agent.Writes
+		if !slices.Contains(ResumingAgents(), name) {
+			found.restarting = append(found.restarting, name)
+		}
 		if missing := c.missing(agent); len(missing) > 0 {
 			c.r.warn(at(keyOr(c.root.get("agent"), c.root), Problem{Key: "agent", Message: message.New("kit.missing", "agent", name, "parts", missing), Hint: message.New("kit.fill")}))
 		}
@@ -254,4 +260,21 @@ func refusedByKit(warnings []Problem) Problem {
 		}
 	}
 	return Problem{}
+}
+
+// ReadsKitData reports whether a config may depend on the entries of a checkout's data directory:
+// it names one, or has a dataset that does not download itself.
+func ReadsKitData(s *fsm.Spec, entries []string) bool {
+	root, err := load(s.Config)
+	if err != nil || len(entries) == 0 || len(s.Inputs)+len(s.LocalData) > 0 {
+		return err != nil
+	}
+	local := slices.ContainsFunc(entries, func(name string) bool { return strings.Contains(s.Config, "data/"+name) })
+	flatten(root, "", func(key string, v *value) {
+		for _, choice := range choices(v) {
+			downloads := libraryOf("dataset").has(componentName(choice.text)) || strings.Contains(strings.ToLower(choice.text), "download=true")
+			local = local || strings.HasPrefix(key+".", "dataset.") && componentName(choice.text) != "" && !downloads
+		}
+	})
+	return local
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // library is a set of components that a run takes from PyTorch or torchvision if the kit has none
-// of that name. The worker's cvlab_components.py loads them.
+// of that name. The worker's cvlab_hooks/components.py loads them.
 type library struct {
 	source string
 	names  []string

@@ -58,11 +58,13 @@ type Request struct {
 	Resumable     *bool             `json:"resumable,omitempty"`
 	Retries       *int              `json:"retries,omitempty"`
 	Resume        string            `json:"resume,omitempty"`
+	OnResume      string            `json:"on_resume,omitempty"`
 	MaxParallel   int               `json:"max_parallel,omitempty"`
 	Environment   string            `json:"environment,omitempty"`
 	Image         string            `json:"image,omitempty"`
 	Launcher      string            `json:"launcher,omitempty"`
 	Interactive   bool              `json:"interactive,omitempty"`
+	TTY           bool              `json:"tty,omitempty"`
 	IdleLimit     Duration          `json:"idle_limit,omitempty"`
 	OnContactLoss string            `json:"on_contact_loss,omitempty"`
 	OnStall       string            `json:"on_stall,omitempty"`
@@ -125,6 +127,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("resumable", func(s *fsm.Spec) **bool { return &s.Resumable }, readResumable, message.New("config.hint_resumable")),
 		number("retries", func(s *fsm.Spec) *int { return &s.Retries }, 0, MaxRetries),
 		stored("resume", func(s *fsm.Spec) *string { return &s.Resume }, oneOf(fsm.ResumeInPlace, fsm.ResumeClean), message.New("resume.hint_option")),
+		stored("on_resume", func(s *fsm.Spec) *string { return &s.OnResume }, readOnResume, message.New("resume.hint_on_resume", "example", fsm.UsualOnResume)),
 		number("max_parallel", func(s *fsm.Spec) *int { return &s.MaxParallel }, 1, MaxSweep),
 		stored("after", func(s *fsm.Spec) *[]uint64 { return &s.After }, readAfter, message.New("config.hint_after")),
 		stored("after_any", func(s *fsm.Spec) *[]uint64 { return &s.AfterAny }, readAfter, message.New("config.hint_after")),
@@ -141,6 +144,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("image", func(s *fsm.Spec) *string { return &s.Image }, readWord, message.New("config.hint_image")),
 		stored("launcher", func(s *fsm.Spec) *string { return &s.Launcher }, oneOf("none", "torchrun"), message.New("config.hint_launcher")),
 		stored("interactive", func(s *fsm.Spec) *bool { return &s.Interactive }, readBool, message.New("config.hint_sweep")),
+		stored("tty", func(s *fsm.Spec) *bool { return &s.TTY }, readBool, message.New("config.hint_sweep")),
 		option("idle_limit", readIdleLimit, askedIdleLimit, message.New("config.hint_time_limit")),
 		stored("on_contact_loss", func(s *fsm.Spec) *string { return &s.OnContactLoss }, oneOf("freeze", "kill", "keep"), message.New("config.hint_on_contact_loss")),
 		stored("on_stall", func(s *fsm.Spec) *string { return &s.OnStall }, readOnStall, message.New("config.hint_on_stall")),

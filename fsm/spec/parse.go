@@ -33,6 +33,8 @@ type Result struct {
 	Supplied []string
 	// Unknown holds the warnings about unknown names that keep every experiment from starting.
 	Unknown []Problem
+	// Restarting lists the config's agents that start over after an interruption.
+	Restarting []string
 
 	// scripted is the part of the spec's reservation that comes from #SBATCH lines.
 	scripted fsm.Resources
@@ -172,7 +174,7 @@ func (m *maker) make() (*Result, error) {
 	if err := m.tryOut(); err != nil {
 		return nil, err
 	}
-	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal, scripted: m.scripted}
+	made := &Result{Spec: m.spec, Warnings: m.finish(), Count: m.spec.Count(), Lists: m.lists, Supplied: found.supplied, Unknown: found.fatal, Restarting: found.restarting, scripted: m.scripted}
 	if m.spec.NeedsKit() {
 		made.Mistake = mistake(m.root)
 	}
@@ -326,8 +328,8 @@ func (m *maker) complete(places map[string]*yaml.Node) {
 	if s.OnContactLoss == "keep" && s.Lease != "" && s.Lease != fsm.LeaseHold {
 		m.add(at(places["lease"], Problem{Key: blockKey + ".lease", Message: message.New("config.lease_with_keep"), Hint: message.New("config.hint_lease_with_keep")}))
 	}
-	for _, x := range []struct{ key, word string }{{"environment", s.Environment}, {"image", s.Image}} {
-		if x.word != "" && s.NeedsKit() { // cvlab-kit has an environment of its own on each machine
+	for _, x := range []struct{ key, word string }{{"on_resume", s.OnResume}, {"image", s.Image}} {
+		if x.word != "" && s.NeedsKit() {
 			m.add(at(places[x.key], Problem{Key: blockKey + "." + x.key, Message: message.New("config.only_for_commands", "key", x.key), Hint: message.New("config.hint_only_for_commands")}))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Each script is asked to pause as epoch 3 begins, and waits at epoch 4. It must be paused there,
@@ -62,5 +63,18 @@ func TestRealFrameworksPause(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestRealFrameworksContinue runs the programs with the newest PyTorch, and with real frameworks.
+func TestRealFrameworksContinue(t *testing.T) {
+	python := filepath.Join(needs.Frameworks(t), "bin", "python")
+	t.Run("programs", func(t *testing.T) { programsContinue(t, python) })
+	lab := programLab{newSharedLab(t, 24), python}
+	for framework, added := range map[string]string{"lightning": `epoch=2-step=6.ckpt`, "transformers": `out/checkpoint-3 `, "accelerate": `out/3,`} {
+		t.Run(framework, func(t *testing.T) {
+			l, command := lab.in(t), "real.py --use "+framework
+			l.want(continuation{command, "", added, api.Resumed, eachOnce, 0}, l.undisturbed(command))
+		})
 	}
 }

@@ -111,9 +111,7 @@ func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, re
 		start.Anew = res.Anew
 	}
 	if w.replica.View().Version() >= fsm.VersionOfResume {
-		start.Restored, start.Clean = res.Restored, res.Clean
-	}
-	if w.replica.View().Version() >= fsm.VersionOfResume {
+		start.Restored, start.Clean, start.Addition = res.Restored, res.Clean, res.Addition
 		start.WorkDir, start.Displaced = res.WorkDir, res.Displaced
 	}
 	r, err := w.replica.Propose(ctx, start)
@@ -254,6 +252,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
 	how = w.orRefusal(ctx, token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
+	how = w.judgeRestart(ctx, token, t, exit, how)
 	w.report(ctx, token, how)
 }
 
@@ -266,7 +265,11 @@ var notImported = sync.OnceValue(func() *regexp.Regexp {
 // elsewhere, and costs no retry.
 func (w *Worker) orBrokenKit(ctx context.Context, token fsm.Token, o outcome.Outcome, tail []byte) outcome.Outcome {
 	a, s := w.replica.SpecOf(token)
-	if o.Class != fsm.ClassUserError || o.Ran > fsm.SoonFailed || a == nil || !notImported().Match(tail) || !prepare.RunsKit(s) {
+	if o.Class != fsm.ClassUserError || o.Ran > fsm.SoonFailed || a == nil || !notImported().Match(tail) || !s.UsesMachineKit() && !s.KitCopy {
+		return o
+	}
+	if s.KitCopy { // a machine with the checkout decides whether the config is at fault
+		o.Class, o.Lacks, o.Message = fsm.ClassPreempted, true, message.New("kit.copy_unusable", "error", o.Message)
 		return o
 	}
 	problem := w.preparer.TryKit(ctx)

@@ -15,6 +15,7 @@ import (
 type stopper struct {
 	replica   *replica.Replica
 	processes Processes
+	pauser    *pauser // decides whether an attempt has saved
 	logger    *slog.Logger
 }
 
@@ -64,13 +65,13 @@ func (s *stopper) insist(ctx context.Context, token fsm.Token, request func() er
 // some tens of GB to a local disk, and no more than a person with a hand on the plug waits for.
 const preemptWait = 60 * time.Second
 
-// untilCheckpoint asks the attempt for a checkpoint and waits until one that is newer is published, until preemptWait is
-// over, or until a cancel asks for less. It says in words what became of it.
+// untilCheckpoint requests a checkpoint and describes the outcome. It waits until the attempt has
+// saved one, as for a pause, until preemptWait has passed, or until a cancellation shortens that.
 func (s *stopper) untilCheckpoint(ctx context.Context, token fsm.Token, t *task) message.Message {
 	s.logger.InfoContext(ctx, "preempted; requesting a checkpoint", "token", token.String(), "why", t.why)
 	limit := time.NewTimer(preemptWait)
 	defer limit.Stop()
-	before := s.replica.LastPublished(token, t.about.experiment)
+	wait := &pauseWait{since: mark{time.Now(), s.replica.LastPublished(token, t.about.experiment)}}
 	for {
 		reached, err := s.processes.Signal(ctx, token.String(), "SIGUSR1")
 		if err == nil && reached == 0 && !s.follows(token) {
@@ -93,8 +94,8 @@ func (s *stopper) untilCheckpoint(ctx context.Context, token fsm.Token, t *task)
 	}
 	for {
 		changed := s.replica.State().Changed()
-		switch {
-		case s.replica.LastPublished(token, t.about.experiment) > before:
+		switch a := s.replica.View().Attempt(token); {
+		case s.replica.LastPublished(token, t.about.experiment) > wait.since.published, a != nil && !s.follows(token) && s.pauser.ready(a, wait):
 			return message.New("job.checkpoint_written")
 		case s.follows(token) && s.rank0Ended(token):
 			return message.New("job.rank_0_ended")
@@ -107,6 +108,7 @@ func (s *stopper) untilCheckpoint(ctx context.Context, token fsm.Token, t *task)
 		case <-limit.C:
 			return message.New("job.no_checkpoint_in_time", "limit", preemptWait)
 		case <-changed:
+		case <-time.After(pausePoll):
 		}
 	}
 }

@@ -56,7 +56,9 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 	default:
 		o.Refused = true
 	}
-	w.pauser.reportRefusal(ctx, token)
+	if !a.Addition.IsAutomatic() { // or it may be the addition that the program refuses
+		w.pauser.reportRefusal(ctx, token)
+	}
 	return o
 }
 

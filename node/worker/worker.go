@@ -145,6 +145,7 @@ func New(o Options) *Worker {
 	orphans := &orphanHandler{tasks: tasks, replica: r, fences: o.Fences, logger: o.Logger}
 	preparer := prepare.New(o.Jobs, r, o.Checkpoints, o.BootID, o.Logger)
 	logPath := func(token string) string { return o.Records.LogPath(token) }
+	pauses := &pauser{replica: r, processes: o.Processes, saved: o.Saved, progress: o.Progress, logger: o.Logger}
 	w := &Worker{
 		o: o, logger: o.Logger, replica: r, tasks: tasks, preparer: preparer,
 		checkpoints: checkpoint.NewWatcher(checkpoint.Options{
@@ -155,8 +156,8 @@ func New(o Options) *Worker {
 			boottime: o.Boottime, logger: o.Logger, heard: make(chan struct{}),
 		},
 		gangs:   &gangs{tasks: tasks, replica: r, bootID: o.BootID},
-		stopper: &stopper{replica: r, processes: o.Processes, logger: o.Logger},
-		pauser:  &pauser{replica: r, processes: o.Processes, saved: o.Saved, progress: o.Progress, logger: o.Logger},
+		stopper: &stopper{replica: r, processes: o.Processes, pauser: pauses, logger: o.Logger},
+		pauser:  pauses,
 		reporter: &reporter{
 			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Jobs.Secrets), logPath: logPath,
 			metrics: o.Results, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,

@@ -267,6 +267,8 @@ type Project struct {
 	Private bool     `json:"private"`
 	Readers []string `json:"readers"`
 	Owner   string   `json:"owner"`
+	// OnResume is the caller's own default of on_resume.
+	OnResume string `json:"on_resume,omitempty"`
 }
 
 // Reindexed is what a node found in the files of the runs that it has.
@@ -325,6 +327,8 @@ type ProjectPatch struct {
 	// AddTags and RemoveTags are as in Patch.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
+	// OnResume is the caller's own default of on_resume for later submissions. auto removes it.
+	OnResume *string `json:"on_resume,omitempty"`
 }
 
 // ReindexAnswer is the answer of a reindex.

@@ -20,6 +20,7 @@ type ActionBody struct {
 	Reason    string    `json:"reason,omitempty"`
 	// Resume is as in BulkRequest.
 	Resume string `json:"resume,omitempty"`
+	RetryOptions
 }
 
 // RerunRequest resubmits an experiment with different options or config values (Set). Config and
@@ -96,6 +97,8 @@ type Patch struct {
 	TimeLimit *Duration `json:"time_limit,omitempty"`
 	// Resumable replaces the resumable option of an unfinished experiment: yes, no or auto.
 	Resumable *Choice `json:"resumable,omitempty"`
+	// OnResume replaces the arguments that later attempts get. It may also be none or auto.
+	OnResume *string `json:"on_resume,omitempty"`
 }
 
 // BulkRequest applies one action to many experiments: those listed in IDs, or else those that match
@@ -117,6 +120,7 @@ type BulkRequest struct {
 	Hold bool `json:"hold,omitempty"`
 	// Resume makes a retry change the resume option to in-place or clean.
 	Resume string `json:"resume,omitempty"`
+	RetryOptions
 }
 
 // BulkSelect selects experiments. At least one field must be set.

@@ -83,6 +83,9 @@ type RunFiles struct {
 	// Note explains in one sentence why there are no files. It is empty if there are files.
 	Note  string `json:"note"`
 	Codes Codes  `json:"codes,omitzero"`
+	// Outside lists the places outside the run directory that attempts have written to, as
+	// MACHINE:PATH. Their files are not listed.
+	Outside []string `json:"outside,omitempty"`
 }
 
 // FileSum is the checksum of a part of a file.

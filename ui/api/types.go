@@ -96,6 +96,8 @@ type Experiment struct {
 	// Index is the log index of its last change; it only grows.
 	Index uint64 `json:"index"`
 	Codes Codes  `json:"codes,omitzero"`
+	// Restart is nil unless its newest attempt follows one that had work to continue.
+	Restart *Restart `json:"restart,omitempty"`
 }
 
 // Stalled reports whether the experiment is running without making progress.
@@ -235,6 +237,10 @@ type Attempt struct {
 	// Stalled reports that the attempt stalled at some time, and so may have saved stacks.
 	Stalled bool  `json:"stalled,omitempty"`
 	Codes   Codes `json:"codes,omitzero"`
+	// Added states what was added to its command so that it resumes, or why nothing was.
+	Added string `json:"added,omitempty"`
+	// Outside lists the places outside its run directory that it has written to, as MACHINE:PATH.
+	Outside []string `json:"outside,omitempty"`
 }
 
 // Part is what one machine does of an attempt that several run together.

@@ -46,6 +46,9 @@ func (c Course) End() float64 {
 	return c.last
 }
 
+// Total returns the length that the program has stated, or 0.
+func (c Course) Total() int { return int(c.total) }
+
 // Start returns the lowest position.
 func (c Course) Start() float64 { return c.lowest[0] }
 

@@ -38,6 +38,7 @@ func TestProgress(t *testing.T) {
 		{tail: "\rEpoch 0:  40%|████      | 2/5 [00:00<00:00, 38.2it/s, v_num=0]", epochs: 10, want: Progress{Epoch: 1, Epochs: 10, Fraction: 0.04}},
 		{tail: "Epoch 4/9 ━━━━━━━━━━━━━━━━ 2/5 0:00:01 • 0:00:02 51.2it/s v_num: 0", epochs: 10, want: Progress{Epoch: 5, Epochs: 10, Fraction: 0.44}},
 		{tail: "Epoch 1/39  ━━━━━━━━━━━━━━━━ 5/5 0:00:01 • 0:00:00 51.2it/s\n", want: Progress{Epoch: 2, Epochs: 40, Fraction: 0.05}},
+		{tail: "Epoch 5/10\nLoading checkpoint: out/checkpoint-epoch1.pth\n", want: Progress{Epoch: 5, Epochs: 10, Fraction: 0.4}},
 		{tail: "cvlab: Lightning is training for up to 10 epochs\n\rEpoch 0:  40%|████      | 2/5 [00:00<00:00]", want: Progress{Epoch: 1, Epochs: 10, Fraction: 0.04}},
 		// timm, whose schedule may be longer than the config says, and Swin
 		{tail: "Scheduled epochs: 20 (epochs + cooldown_epochs).\nTrain: 3 [  50/100 ( 51%)]  Loss: 2.1 (2.2)\n", epochs: 10, want: Progress{Epoch: 4, Epochs: 20, Fraction: 0.175}},

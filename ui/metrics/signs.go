@@ -82,6 +82,11 @@ var (
 		return regexp.MustCompile(`(?i)(?:\b(?:step|batch|iter|iteration)s?\s*:?\s*\[?|\[)\s*(\d{1,12})\s*/\s*(\d{1,12})\b`)
 	})
 
+	// Loading checkpoint-epoch1.pth, where the epoch is no position of this attempt
+	loadsFile = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)\b(?:load|resum|restor).*epoch\S*\.(?:pth?|ckpt|tar|safetensors)\b`)
+	})
+
 	escapes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]|\x08") })
 	// Download and data preparation bars, recognized by their units, their labels, or rates too
 	// high for training.
@@ -105,7 +110,7 @@ func readSign(line []byte) (s sign, ok bool) {
 	if m := plannedEpochs().FindSubmatch(line); m != nil {
 		return sign{epochs: number(m[1]) + number(m[2]), planned: true}, true
 	}
-	if bytes.HasPrefix(line, []byte("cvlab: ")) { // a note may name a file such as epoch=4.ckpt
+	if bytes.HasPrefix(line, []byte("cvlab: ")) || containsEpoch(line) && loadsFile().Match(line) {
 		return s, false
 	}
 	if m := epochTrain().FindSubmatch(line); m != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // wandbHistory turns W&B's rows into points. Its input is either a .wandb file or the journal that
-// cvlab_wandb.py writes, and both give the same series.
+// cvlab_hooks/wandb.py writes, and both give the same series.
 type wandbHistory struct {
 	keys keySet
 	rows int
@@ -184,8 +184,8 @@ func (h *wandbHistory) emitSummaries(sink Sink) {
 	h.summaries = h.summaries[:0]
 }
 
-// wandbJournal reads the calls that cvlab_wandb.py has recorded, and groups them into rows as W&B
-// does.
+// wandbJournal reads the calls that cvlab_hooks/wandb.py has recorded, and groups them into rows as
+// W&B does.
 type wandbJournal struct {
 	wandbHistory
 	lines lines

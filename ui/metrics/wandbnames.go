@@ -10,7 +10,8 @@ import (
 	"sync"
 )
 
-// journalName matches the journals of cvlab_wandb.py: the rank, a time, and W&B's run directory.
+// journalName matches the journals of cvlab_hooks/wandb.py: the rank, a time, and W&B's run
+// directory.
 var journalName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^wandb/cvlab-(\d{1,9})-\d+-([^/]+)\.jsonl$`) })
 
 // wandbOwn matches the logs, media and metadata that W&B keeps in a run's directory or beside it.

@@ -133,6 +133,9 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	x.Evidence = x.Codes.Say("evidence", a.Evidence)
 	x.Anew = x.Codes.Say("anew", a.Anew)
 	x.Restored, x.Clean, x.Origin = s.restored(a.Restored), x.Codes.Say("clean", a.Clean), x.Codes.Say("origin", s.Origin(a))
+	if x.Outside = s.Outside(a); a.Addition != nil {
+		x.Added = x.Codes.Say("added", a.Addition.Note)
+	}
 	x.Displaced = x.Codes.Say("displaced", a.Displaced)
 	return x
 }
@@ -176,6 +179,9 @@ func (s *Presenter) Outcome(a *fsm.Attempt) message.Message {
 	m := ending(a, nodes)
 	if !a.StartedAt.IsZero() && a.Class != fsm.ClassStartFailed {
 		m = message.New("api.ended_after", "outcome", m, "duration", api.DurationText(a.EndedAt.Sub(a.StartedAt)))
+	}
+	if !a.Rejected.IsZero() {
+		return Because(m, a.Rejected)
 	}
 	switch a.Class {
 	case fsm.ClassPreempted:

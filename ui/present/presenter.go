@@ -95,13 +95,11 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 		shown = spec.Hidden(&s.batch(e.Batch).Spec, e.Batch)
 		s.specs[e.Batch] = shown
 	}
-	if e.TimeLimit == nil && e.Resumable == "" {
+	if !e.Edited() {
 		return shown
 	}
 	own := *shown
-	if e.TimeLimit != nil {
-		own.TimeLimit = e.TimeLimit.Limit
-	}
+	e.Apply(&own)
 	if own.Resumable = nil; e.ResumableOption(shown) != fsm.ResumableAuto {
 		own.Resumable = new(e.ResumableOption(shown) == fsm.ResumableYes)
 	}
@@ -146,7 +144,9 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		x.Position = s.View.Position(e.ID)
 	}
 	x.Paused, x.Pausing = s.Pauses(e)
-	x.Pauses, x.GPUCount = e.Pauses, b.Spec.Device.Count*max(1, b.Spec.Device.Nodes)
+	device := b.For(e).Spec.Device
+	x.Pauses, x.GPUCount = e.Pauses, device.Count*max(1, device.Nodes)
+	x.Restart = s.Restart(e)
 	x.Requeued = x.Codes.Say("requeued", s.Requeued(e))
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message

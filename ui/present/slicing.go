@@ -42,8 +42,8 @@ func (s *Presenter) Requeued(e *fsm.Experiment) message.Message {
 	switch {
 	case a.Class == fsm.ClassNodeLost && !a.StartedAt.IsZero():
 		why = message.New("api.went_offline", "nodes", s.place(a))
-	case a.Class == fsm.ClassPreempted && !a.Message.IsZero():
-		why = a.Message
+	case a.Class == fsm.ClassPreempted && !a.Message.IsZero() || !a.Rejected.IsZero():
+		why = cmp.Or(a.Rejected, a.Message)
 	}
 	return message.New("api.requeued", "reason", why)
 }
@@ -57,7 +57,7 @@ func (s *Presenter) resumable(e *fsm.Experiment) api.Resumable {
 	case fsm.ResumableNo:
 		x.Option = api.No
 	}
-	if record := s.View.ResumeRecord(e.User, b.ResumeProgram); record != nil && !e.Hidden {
+	if record := s.View.ResumeRecord(e.User, b.For(e).ResumeKey); record != nil && !e.Hidden {
 		x.Record = verdict(record.Verdict)
 	}
 	x.Reason = x.Codes.Say("reason", r.Message())

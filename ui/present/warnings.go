@@ -41,7 +41,7 @@ func UsualKit(v fsm.View) string {
 
 // WarnKits warns the submitter of a config if its result may depend on the machine that runs it.
 func WarnKits(v fsm.View, s *fsm.Spec) []api.Problem {
-	if !s.NeedsKit() || s.Code != "" {
+	if !s.UsesMachineKit() {
 		return nil
 	}
 	var told []string

@@ -46,7 +46,7 @@ func TestCheckpointsAndWhatWentOnFromThem(t *testing.T) {
 	if diff := cmp.Diff(&api.CheckpointRef{Attempt: 1, Token: first, Seq: 2}, d.Attempts[1].Resumed); diff != "" {
 		t.Errorf("the second attempt (-want +got):\n%s", diff)
 	}
-	if last := d.Timeline[len(d.Timeline)-1]; last.What != "attempt 2 started on gpu1, resuming from checkpoint 2 of attempt 1" {
+	if last := d.Timeline[len(d.Timeline)-1]; last.What != "attempt 2 started on gpu1, with checkpoint 2 of attempt 1" {
 		t.Errorf("the timeline ends with %q", last.What)
 	}
 	if w := l.ask("GET", "/api/queue/99/checkpoints", tokenViewer, ""); w.Code != 404 {

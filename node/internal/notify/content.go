@@ -190,11 +190,9 @@ func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 // startedOver describes a run that lost its progress when it was resumed.
 func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []string {
 	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", x.Name)
-	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Batch(e.Batch).ResumeProgram)
+	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Spec(e).ResumeProgram())
 	lines := []string{x.Reason}
-	if !a.Evidence.IsZero() {
-		lines = append(lines, a.Evidence.In(w.language))
-	}
+	lines = append(lines, w.restart(e)...)
 	if paused := w.view.Ancestors(a); len(paused) > 0 && paused[0].Class == fsm.ClassPaused {
 		lines = append(lines, w.say("notify.started_over_kept", "attempt", paused[0].Number))
 	}
@@ -202,6 +200,14 @@ func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []strin
 		lines = append(lines, w.say("notify.started_over_limit"))
 	}
 	return append(lines, w.say("notify.started_over_fix", "experiment", e.ID))
+}
+
+// restart describes an experiment's restart, unless it has resumed without a doubt.
+func (w writer) restart(e *fsm.Experiment) []string {
+	if r := present.New(w.view).Restart(e); r != nil && r.Doubtful {
+		return []string{r.Codes.Of("sentence", r.Sentence).In(w.language)}
+	}
+	return nil
 }
 
 // storage describes a machine's storage problem.
@@ -273,7 +279,7 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if x.Reason != "" {
 		lines = append(lines, x.Reason)
 	}
-	return slices.Concat(lines, w.result(x.Result, e), w.metrics(x, e))
+	return slices.Concat(lines, w.restart(e), w.result(x.Result, e), w.metrics(x, e))
 }
 
 // maxMetrics is the maximum number of metrics that the text lists.

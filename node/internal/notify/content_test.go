@@ -178,7 +178,7 @@ func TestPausesInTheText(t *testing.T) {
 	r.do("n1", &fsm.ConfirmPause{Token: first, Node: "n1"})
 	r.do("n1", &fsm.Finish{Token: first, Node: "n1", Class: fsm.ClassPaused})
 	second := start(&fsm.Restored{Token: first})
-	r.do("n1", &fsm.ReportResume{Token: second, Node: "n1", Verdict: fsm.VerdictStartedOver, Evidence: message.Plain("It is back at epoch 1.")})
+	r.do("n1", &fsm.ReportResume{Token: second, Node: "n1", Verdict: fsm.VerdictStartedOver, Evidence: message.Plain("it is back at epoch 1")})
 	r.do("n1", &fsm.Finish{Token: second, Node: "n1", Class: fsm.ClassCompleted})
 
 	var got []string
@@ -188,15 +188,18 @@ func TestPausesInTheText(t *testing.T) {
 			got = append(got, x.Event+": "+x.Title+"\n"+x.Text)
 		}
 	}
+	const restart = "started over: it is back at epoch 1; fetch the earlier checkpoint with: cvlab get 5 --attempt 1; " +
+		"to make later attempts continue, try: cvlab resumable 5 --on-resume '--resume {checkpoint}'"
 	want := []string{`started-over: Experiment 5 started over: resnet
 Project cats, submitted by ana
 Attempt 2 started from scratch instead of resuming, so your runs of train.py are no longer paused.
-It is back at epoch 1.
+` + restart + `
 The checkpoint from before the pause is kept among the files of attempt 1.
 Once the program loads its checkpoint, allow pauses again with: cvlab resumable clear 5`, `ended: Experiment 5 completed: resnet
 Project cats, submitted by ana
 Ran for 1h30m on gpu1
-Paused 1 time; all attempts together ran for 3h0m`}
+Paused 1 time; all attempts together ran for 3h0m
+` + restart}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

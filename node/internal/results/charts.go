@@ -74,6 +74,7 @@ type opened struct {
 	used  time.Time
 
 	continuation continuation
+	observation  observation
 }
 
 const (
@@ -135,7 +136,7 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 			}
 		}
 		p, own := c.progressOf(ctx, v, a, o)
-		c.observe(ctx, v, a, o)
+		c.observe(ctx, v, a, o, false)
 		if p.Epoch > 0 || p.Fraction > 0 {
 			if own {
 				p.Speed = o.pace.Measure(time.Now(), p)

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
@@ -32,12 +33,10 @@ const (
 
 // continuation relates a running attempt to the attempts that it continues.
 type continuation struct {
-	mu       sync.Mutex
-	past     *past // nil until it has been read
-	retryAt  time.Time
-	backoff  time.Duration
-	verdict  *fsm.ReportResume // nil while undecided
-	reported bool
+	mu      sync.Mutex
+	past    *past // nil until it has been read
+	retryAt time.Time
+	backoff time.Duration
 }
 
 // past is what the earlier attempts have reported.
@@ -55,23 +54,12 @@ type recording struct {
 	logged  curves.Curves
 }
 
-// continued returns the attempt whose checkpoint or files a started with, or nil.
-func continued(v fsm.View, a *fsm.Attempt) *fsm.Attempt {
-	switch {
-	case a.Resumed != nil:
-		return v.Attempt(a.Resumed.Token)
-	case a.Restored != nil:
-		return v.Attempt(a.Restored.Token)
-	}
-	return nil
-}
-
 // pastOf returns the past of an attempt, or nil if it has none or that cannot be read now.
 func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) *past {
 	k := &o.continuation
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.past != nil || continued(v, a) == nil || time.Now().Before(k.retryAt) {
+	if k.past != nil || v.Predecessor(a) == nil || time.Now().Before(k.retryAt) {
 		return k.past
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
@@ -90,7 +78,7 @@ func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *open
 
 func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epochs int) (*past, error) {
 	chain := []*fsm.Attempt{a} // newest first
-	for old := continued(v, a); old != nil; old = continued(v, old) {
+	for old := v.Predecessor(a); old != nil; old = v.Predecessor(old) {
 		chain = append(chain, old)
 	}
 	first, err := c.record(ctx, chain[len(chain)-1], epochs, metrics.Tracker{})
@@ -132,6 +120,9 @@ func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker
 
 // savedLate reports whether an attempt has left a checkpoint from the second half of its run time.
 func (c *Charts) savedLate(ctx context.Context, a *fsm.Attempt) (bool, error) {
+	if a.SavesElsewhere() {
+		return a.Node == c.Self, nil
+	}
 	half := a.StartedAt.Add(a.EndedAt.Sub(a.StartedAt) / 2)
 	for after, more := "", true; more; more = after != "" {
 		page, err := c.Files.List(ctx, runs.Of(a), after, 10_000)
@@ -163,30 +154,21 @@ func (p *past) progress(epochs int) metrics.Progress {
 	return fromMetrics(series, p.last.output.Planned(), epochs)
 }
 
-// observe commits the verdict on an attempt that continues others, once there is one.
-func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
+// compare returns what the output and the metrics of an attempt show about its continuation.
+func (o *opened) compare(ctx context.Context, a *fsm.Attempt) resume.Progress {
 	k := &o.continuation
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.past == nil || k.reported || a.Verdict != "" || a.Node != c.Self || v.Version() < fsm.VersionOfSlicing {
-		return
+	if k.past == nil || a.Verdict != "" {
+		return resume.Progress{}
 	}
-	if k.verdict == nil {
-		inherited := func(file string) bool { return o.files.Inputs(ctx)[file].Origin == runs.FromAttempt }
-		verdict, evidence := k.past.judge(o.said.courses(), seriesOf(o.run), inherited, time.Since(a.StartedAt))
-		if verdict == "" {
-			return
-		}
-		k.verdict, k.retryAt = &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: verdict, Evidence: evidence}, time.Time{}
+	inherited := func(file string) bool { return o.files.Inputs(ctx)[file].Origin == runs.FromAttempt }
+	own := o.said.courses()
+	verdict, evidence := k.past.judge(own, seriesOf(o.run), inherited, time.Since(a.StartedAt))
+	if total, before := own.Epochs.Total(), k.past.first.output.Courses().Epochs.Total(); verdict == fsm.VerdictResumed && before > 0 && total > before {
+		return resume.Progress{Longer: true, Evidence: message.New("resume.longer", "total", total, "before", before)}
 	}
-	if time.Now().Before(k.retryAt) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
-	defer cancel()
-	r, err := c.Commit(ctx, fsm.Entry{By: c.Self, At: time.Now().UTC(), Command: k.verdict})
-	k.reported, k.retryAt = err == nil, time.Now().Add(pastRetry)
-	c.Logger.InfoContext(ctx, "observed how an attempt resumes", "token", a.Token.String(), "verdict", k.verdict.Verdict, "refused", r.Message, "error", err)
+	return resume.Progress{Verdict: verdict, Evidence: evidence}
 }
 
 // scale is one measure of progress in the earlier attempts and in the current one.

@@ -29,8 +29,14 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 // progressOf is like progressNow, and also reports whether the progress is the attempt's own.
 func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p metrics.Progress, own bool) {
 	epochs, past := configuredEpochs(v, a), c.pastOf(ctx, v, a, o)
+	observed, known := o.observation.progress()
+	if known {
+		epochs = observed.Epochs
+	}
 	p, own = o.said.progress(ctx, o.files, epochs)
-	if !own {
+	if known && (!own || p.Epoch != observed.Epoch) { // the output only adds the position in the epoch
+		p = observed
+	} else if !own {
 		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
 	}
 	if past != nil && p == (metrics.Progress{}) {

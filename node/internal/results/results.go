@@ -31,7 +31,8 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	}
 	// Reading earlier attempts and committing a verdict have their own timeouts.
 	c.pastOf(ctx, v, a, o)
-	defer c.observe(ctx, v, a, o)
+	defer c.noteReplacedBest(ctx, v, a, o)
+	defer c.observe(ctx, v, a, o, true)
 	limited, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
 	if _, err := o.run.Update(limited, time.Now(), true); err != nil {

@@ -25,7 +25,7 @@ const maxDump = 1 << 20
 var errNoHandler = errors.New("the process has no handler for stack dumps")
 
 // isDumpFile reports whether target, the link of a descriptor in /proc, is the file that
-// cvlab_stacks.py created for that descriptor.
+// cvlab_hooks/stacks.py created for that descriptor.
 func isDumpFile(target, fd string) bool {
 	return target == "/memfd:cvlab-stack-"+fd+" (deleted)" ||
 		strings.HasPrefix(target, "/dev/shm/cvlab-stack-"+fd+".") && strings.HasSuffix(target, " (deleted)")

@@ -44,6 +44,16 @@ func (s *Service) register(ctx context.Context, order server.ScanOrder, progress
 	return s.registerDataset(ctx, order, header, progress)
 }
 
+// SnapshotFor takes a user's snapshot of the environment of a program in dir, which they must be
+// able to read, and returns its tree. Without an environment it only checks dir.
+func (s *Service) SnapshotFor(ctx context.Context, user, dir, environment string) (string, error) {
+	if err := s.probe(ctx, user, dir); err != nil || environment == "" {
+		return "", err
+	}
+	r, err := s.register(ctx, server.ScanOrder{User: user, Path: environment}, func(trees.Progress) {})
+	return r.ID.String(), err
+}
+
 func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
 	var result trees.Result
 	var hub string

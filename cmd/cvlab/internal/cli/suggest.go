@@ -95,6 +95,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return UnknownCommand(cmd, args[0])
 	}
 	word := strings.ToLower(unknown.GetSpecifiedName())
+	if instead := kitFlags[word]; instead != "" && (!cmd.HasParent() || cmd.Flags().Lookup("client-only") != nil) {
+		return exitcode.Usagef("--%s is a flag of cvlab-kit's app.py. %s\nLearn more: cvlab help from-cvlab-kit", word, instead)
+	}
 	var typos, longer []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		switch {
@@ -109,4 +112,12 @@ func FlagError(cmd *cobra.Command, err error) error {
 		return exitcode.Usagef("%w. Did you mean %s? See %s --help", err, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "), cmd.CommandPath())
 	}
 	return exitcode.Usagef("%w. See %s --help", err, cmd.CommandPath())
+}
+
+// kitFlags holds what replaces each flag of cvlab-kit's tutorial that cvlab does not have.
+var kitFlags = map[string]string{
+	"url":  "To add this machine to a cluster, run: cvlab join SERVER --token TOKEN. Create TOKEN on SERVER with: cvlab token create --join",
+	"host": "Give the address together with the port: cvlab up --server-only --http 0.0.0.0:8000",
+	"port": "Give the port together with the address: cvlab up --server-only --http 0.0.0.0:8000",
+	"full": "Leave it out: every machine runs experiments and shares its logs. For one that runs none: cvlab up --server-only",
 }

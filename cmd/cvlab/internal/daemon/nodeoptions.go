@@ -21,7 +21,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node"
@@ -123,7 +122,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 			return o, exitcode.Usagef("Invalid --kit-dir %s: main.py not found. Clone cvlab-kit into this directory first", o.Kit.Dir)
 		}
 	}
-	if o.Kit.Command, err = term.SplitWords(f.KitCommand); err != nil {
+	if o.Kit.Command, err = spec.SplitWords(f.KitCommand); err != nil {
 		return o, exitcode.Usagef("--kit-command: %w", err)
 	}
 	if len(o.Kit.Command) > 0 && o.Kit.Command[0] == "cvlab" {

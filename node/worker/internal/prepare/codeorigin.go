@@ -35,7 +35,7 @@ func enterCopy(o Request, job *executor.Job, origin spec.Origin, into string) er
 		}
 	}
 	if len(origin.Roots) > 0 {
-		env["CVLAB_CODE_ORIGIN"] = strings.Join(origin.Roots, "\n") // for cvlab_imports.py
+		env["CVLAB_CODE_ORIGIN"] = strings.Join(origin.Roots, "\n") // for cvlab_hooks/imports.py
 	}
 	env[codeRootVariable], env["CVLAB_CODE_DIR"] = into, into
 	if !o.Spec.NeedsKit() {

@@ -62,6 +62,9 @@ func (e *earlierFiles) bringEarlier(ctx context.Context, o Request, res *Result)
 func (e *earlierFiles) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
 	attempts := slices.Collect(e.replica.View().Attempts(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
+		if f.Attempt != 0 && a.Number != f.Attempt {
+			continue
+		}
 		err := e.source.Bring(ctx, user, a, f.Path, root, f.Name)
 		// The path may be relative to the directory in which shipped code started. Hidden names are
 		// excluded, because runaccess protects copies of code/.git only by that full path.

@@ -53,7 +53,7 @@ func (p *Preparer) environment(ctx context.Context, o Request, dir string, meeti
 	show(env, p.gpus(), o.Attempt.GPUs, p.naming(o.Spec.Env[visibleDevices]))
 	meeting.tell(env, len(o.Attempt.GPUs))
 	groupReports(env, o)
-	if o.Spec.Interactive {
+	if o.Spec.Interactive || o.Spec.TTY {
 		describeTerminal(env, o.Spec.Env)
 	}
 	if o.Spec.Config != "" {
@@ -125,13 +125,12 @@ func daemonsOwn(name string) bool {
 	return strings.HasPrefix(name, "CVLAB_")
 }
 
-// terminalOf returns the terminal settings of an interactive experiment, and nil for other
-// experiments.
+// terminalOf returns the terminal settings of an experiment, or nil if it has no terminal.
 func terminalOf(s *fsm.Spec) *supervisor.Terminal {
-	if !s.Interactive {
+	if !s.Interactive && !s.TTY {
 		return nil
 	}
-	return &supervisor.Terminal{IdleLimit: time.Duration(s.IdleLimit)}
+	return &supervisor.Terminal{IdleLimit: time.Duration(s.IdleLimit), Batch: !s.Interactive}
 }
 
 // describeTerminal sets defaults for a terminal with color and UTF-8 support, which a service's

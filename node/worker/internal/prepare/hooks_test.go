@@ -1,7 +1,10 @@
 package prepare
 
 import (
+	"encoding/json"
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -70,5 +73,83 @@ assert (a.num_machines, a.num_processes, a.machine_rank, a.main_process_port, a.
 `, nil)
 	if err != nil || !strings.Contains(out, "submitit requests 3 GPUs, but this run has 2") {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// The simulated torch.load has the default of PyTorch 2.6.
+func TestWeightsOnlyIsRelaxedForOwnContent(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "torch/__init__.py"), `
+import types
+class Tensor: pass
+ByteTensor = Other = type("Other", (), {})
+nn, optim = types.SimpleNamespace(Module=Other), types.SimpleNamespace(Optimizer=Other)
+from .serialization import load, save
+`)
+	write(t, filepath.Join(dir, "torch/serialization.py"), `
+import pathlib, pickle
+def save(obj, f):
+    pathlib.Path(f).write_bytes(pickle.dumps(obj))
+def load(f, weights_only=None):
+    if weights_only is not False:
+        raise pickle.UnpicklingError("Weights only load failed; see weights_only")
+    return pickle.loads(pathlib.Path(f).read_bytes())
+`)
+	out, err := pythonOfARun(t, barePreparer(t, Kit{}), needs.Python(t, "sys"), dir, `
+import os, pickle, torch
+from cvlab_hooks import checkpoints, process
+
+def loads(name, **options):
+    try:
+        return torch.load(name, **options)["epoch"]
+    except pickle.UnpicklingError:
+        return "refused"
+
+process.facts_path = os.path.abspath("facts")
+state = {"optimizer": {"state": {}, "param_groups": []}}
+torch.save({**state, "epoch": 1}, "copied")  # before any training, as a download would be
+checkpoints.files.trained = True
+torch.save({**state, "epoch": 2}, "own")
+os.rename("own", "renamed")
+open("own", "wb").write(pickle.dumps({**state, "epoch": 3}))
+print(loads("renamed"), loads("renamed", weights_only=True), loads("own"), loads("copied"))
+
+process.facts_path = "/nonexistent/facts"
+torch.save(state, "saved")
+print(os.path.exists("saved"))
+`, nil)
+	if err != nil || !strings.Contains(out, "2 refused refused refused\n") || !strings.Contains(out, "cannot record a checkpoint") || !strings.HasSuffix(out, "True\n") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// BenchmarkHooks reports what the hooks add to the start of a training, to each of its steps and to
+// a checkpoint. It uses the Python of CVLAB_FRAMEWORKS if that is set.
+func BenchmarkHooks(b *testing.B) {
+	python := needs.Python(b, "torch")
+	if dir := os.Getenv("CVLAB_FRAMEWORKS"); dir != "" {
+		python = filepath.Join(dir, "bin", "python")
+	}
+	hooks, err := (&pythonHooks{dir: b.TempDir()}).writePython()
+	if err != nil {
+		b.Fatal(err)
+	}
+	script, err := filepath.Abs("testdata/overhead.py")
+	if err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		dir := b.TempDir()
+		cmd := exec.CommandContext(b.Context(), python, "-B", script, hooks)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "OMP_NUM_THREADS=1", "CVLAB_FACTS="+filepath.Join(dir, "facts"))
+		out, err := cmd.Output()
+		var figures map[string]float64
+		if err := errors.Join(err, json.Unmarshal(out, &figures)); err != nil {
+			b.Fatal(err)
+		}
+		for unit, value := range figures {
+			b.ReportMetric(value, unit)
+		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -72,6 +73,7 @@ type inherited struct {
 	deleted []string // inputs that earlier attempts deleted
 	omitted []omission
 	shared  map[string]bool // paths that came from rank 0, on other ranks
+	facts   resume.Facts    // of from
 }
 
 // gather decides how an attempt starts, and collects the files of its ancestors in gatheredDir.
@@ -148,6 +150,7 @@ func (h *inheritor) collect(ctx context.Context, o Request, ancestors []*fsm.Att
 	if err := h.collectRank(ctx, o, ancestors, 0, x); err != nil {
 		return err
 	}
+	x.facts.AddSaves(&ofRank.facts)
 	if x.inPlace && len(ancestors) > 0 && x.from != ancestors[0] {
 		return notHere{message.Err("resume.rank_lacks_files", "attempt", ancestors[0].Number)}
 	}
@@ -222,7 +225,7 @@ func (h *inheritor) nodeName(a *fsm.Attempt) string {
 // isOwn reports whether a path of an earlier attempt is cvlab's own, or a cache, and not inherited.
 func isOwn(path string, s *fsm.Spec) bool {
 	switch {
-	case path == runs.InputsFile, path == runs.InheritedFile: // read by dropShared
+	case path == runs.InputsFile, path == runs.InheritedFile, path == runs.FactsFile: // read and removed
 		return false
 	case s.Code != "" && spec.Within(path, codeDir+"/.git"):
 		return true

@@ -55,7 +55,11 @@ func (h *inheritor) collectRank(ctx context.Context, o Request, ancestors []*fsm
 			return err
 		}
 		partial := s.partial()
-		if err := errors.Join(dropShared(s.dir), moveInto(s.dir, h.path(o, gatheredDir))); err != nil {
+		facts, err := takeFacts(s.dir)
+		if x.from == nil {
+			x.facts = facts
+		}
+		if err := errors.Join(err, dropShared(s.dir), moveInto(s.dir, h.path(o, gatheredDir))); err != nil {
 			return fmt.Errorf("restore the files of attempt %d: %w", s.attempt.Number, err)
 		}
 		x.intact = s.Intact && x.from == nil

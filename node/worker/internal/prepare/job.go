@@ -52,12 +52,13 @@ func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (exe
 	if err := p.giveAccess(o.Attempt.Token, dir, env); err != nil {
 		return executor.Job{}, err
 	}
-	p.python.guideDownloads(ctx, env)
+	p.python.enable(ctx, env)
 	limits := p.applyShare(env, o)
 	return executor.Job{
 		Token: o.Attempt.Token.String(), Experiment: o.Attempt.Experiment, Attempt: o.Attempt.Number,
 		BootID: p.bootID, Argv: argv, Env: asList(env), Dir: dir,
 		Grace: stopGrace, TimeLimit: time.Duration(o.Attempt.LimitLeft(o.Spec.TimeLimit)),
+		Spent: time.Duration(o.Attempt.Spent), Notice: noticeOf(&o.Spec),
 		Lease: time.Duration(o.Attempt.Lease), ContactLoss: o.Spec.OnContactLoss,
 		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person), Resources: limits,
 	}, nil
@@ -117,11 +118,11 @@ func (p *Preparer) argv(o Request, dir string) ([]string, error) {
 		}
 		return argv, nil
 	}
-	kit := p.cfg.Kit
-	if s.Code != "" {
-		kit = kit.shipped(filepath.Join(dir, codeDir)) // its data is linked when it is there
-	} else if err := p.dirs.linkData(rightsOf(o.person), dir, kit); err != nil {
-		return nil, err
+	kit := p.cfg.Kit.forSpec(s, filepath.Join(dir, codeDir))
+	if s.Code == "" { // the data of shipped code is linked when it is there
+		if err := p.dirs.linkData(rightsOf(o.person), dir, kit); err != nil {
+			return nil, err
+		}
 	}
 	argv, err := kit.argv(filepath.Join(dir, spec.ConfigFile))
 	if err == nil && s.Launcher == torchrun {

@@ -54,6 +54,21 @@ func (k Kit) shipped(dir string) Kit {
 	return own
 }
 
+// forSpec returns the kit that runs a spec, whose shipped code is in dir.
+func (k Kit) forSpec(s *fsm.Spec, dir string) Kit {
+	if s.Code != "" {
+		k = k.shipped(dir)
+	}
+	if hasEnvironment(s) || s.KitCopy {
+		k.Command = []string{"python3", "{kit}/main.py"} // the environment comes first in PATH
+	}
+	return k
+}
+
+func hasEnvironment(s *fsm.Spec) bool {
+	return s.Environment != "" && s.Environment != fsm.EnvironmentNone
+}
+
 // argv is the command that trains by a config. Without --fast, cvlab-kit only makes a dry run and exits 0.
 func (k Kit) argv(config string) ([]string, error) {
 	if !k.Ready() {
@@ -106,7 +121,7 @@ func (l *Layout) linkData(as *account.Account, dir string, kits ...Kit) error {
 
 // mayRunKit says why a person's experiments cannot run the machine's kit.
 func (p *Preparer) mayRunKit(person *account.Person, s *fsm.Spec) error {
-	if person == nil || !RunsKit(s) || p.cfg.Kit.Dir == "" {
+	if person == nil || !s.UsesMachineKit() || p.cfg.Kit.Dir == "" {
 		return nil
 	}
 	err := asPerson(&person.Account, func() error { _, err := os.ReadDir(p.cfg.Kit.Dir); return err })

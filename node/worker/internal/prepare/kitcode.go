@@ -105,11 +105,8 @@ func (p *Preparer) KitCode(ctx context.Context) string { return p.cfg.Kit.Code(c
 
 // kitCodeOf is Kit.Code for an attempt that another daemon has prepared.
 func (p *Preparer) kitCodeOf(ctx context.Context, token fsm.Token) string {
-	if a, s := p.replica.SpecOf(token); a == nil || !RunsKit(s) {
+	if a, s := p.replica.SpecOf(token); a == nil || !s.UsesMachineKit() {
 		return ""
 	}
 	return p.KitCode(ctx)
 }
-
-// RunsKit says whether an experiment runs the node's own checkout.
-func RunsKit(s *fsm.Spec) bool { return s.NeedsKit() && s.Code == "" }

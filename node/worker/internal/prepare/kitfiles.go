@@ -12,9 +12,8 @@ import (
 
 // Limits on how much of a checkout is read for its inventory.
 const (
-	maxKitSources = 5000    // for agents and for components
-	maxKitSource  = 1 << 20 // bytes per agent
-	maxKitFiles   = 5000    // non-code files
+	maxKitSource = 1 << 20 // bytes per agent
+	maxKitFiles  = 5000    // for code, and for other files
 )
 
 // Inventory reads the agents, components and files that the checkout offers to configs. It returns
@@ -23,56 +22,39 @@ func (k Kit) Inventory() *spec.Inventory {
 	if k.Dir == "" {
 		return nil
 	}
-	i := &spec.Inventory{Agents: map[string]spec.Agent{}, Components: map[string][]string{}}
-	for _, file := range sources(filepath.Join(k.Dir, "cvlabkit", "agent", "*.py")) {
-		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-			continue
-		} else if info.Size() > maxKitSource {
-			i.Agents[moduleOf(file)] = spec.Agent{}
-			continue
+	var paths []string
+	for _, pattern := range []string{"agent/*.py", "agent/*/__init__.py", "component/*/*.py", "component/*/*/__init__.py"} {
+		found, _ := fs.Glob(os.DirFS(k.Dir), "cvlabkit/"+pattern) // the pattern is valid
+		paths = append(paths, found[:min(len(found), maxKitFiles)]...)
+	}
+	i := spec.ReadInventory(paths, func(name string) string {
+		if info, err := os.Stat(filepath.Join(k.Dir, name)); err != nil || !info.Mode().IsRegular() || info.Size() > maxKitSource {
+			return ""
 		}
-		if text, err := os.ReadFile(file); err == nil {
-			i.Agents[moduleOf(file)] = spec.ReadAgent(string(text))
-		}
+		text, _ := os.ReadFile(filepath.Join(k.Dir, name)) // nothing is known of an unreadable agent
+		return string(text)
+	})
+	if i != nil {
+		i.Files = k.looseFiles()
 	}
-	for _, dir := range packages(filepath.Join(k.Dir, "cvlabkit", "agent")) {
-		i.Agents[filepath.Base(dir)] = spec.Agent{}
-	}
-	if len(i.Agents) == 0 {
-		return nil
-	}
-	for _, file := range sources(filepath.Join(k.Dir, "cvlabkit", "component", "*", "*.py")) {
-		if category := filepath.Base(filepath.Dir(file)); category != "base" {
-			i.Components[category] = append(i.Components[category], moduleOf(file))
-		}
-	}
-	for _, file := range packages(filepath.Join(k.Dir, "cvlabkit", "component", "*")) {
-		category := filepath.Base(filepath.Dir(file))
-		i.Components[category] = append(i.Components[category], filepath.Base(file))
-		slices.Sort(i.Components[category])
-	}
-	i.Files = k.looseFiles()
 	return i
 }
 
-// sources returns the sorted module files that match a pattern.
-func sources(pattern string) []string {
-	files, _ := filepath.Glob(pattern) // the pattern is valid
-	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasPrefix(filepath.Base(f), "_") })
-	return files[:min(len(files), maxKitSources)]
-}
-
-// packages returns the Python packages in the directories that match a pattern. The kit imports
-// them like modules.
-func packages(pattern string) []string {
-	files, _ := filepath.Glob(filepath.Join(pattern, "*", "__init__.py")) // the pattern is valid
-	for i, file := range files {
-		files[i] = filepath.Dir(file)
+// Portable reports whether a copy of the checkout can run on other machines, and returns the
+// directory of its environment. That is "" if it uses the system's Python.
+func (k Kit) Portable() (environment string, ok bool) {
+	environment = filepath.Join(k.Dir, projectVenv)
+	if len(k.Command) > 0 {
+		if len(k.Command) < 2 || !strings.HasPrefix(filepath.Base(k.Command[0]), "python") || filepath.Base(k.Command[1]) != "main.py" {
+			return "", false
+		}
+		environment = filepath.Dir(filepath.Dir(strings.ReplaceAll(k.Command[0], "{kit}", k.Dir)))
 	}
-	return files[:min(len(files), maxKitSources)]
+	if _, err := openEnvironment(environment); err != nil || !filepath.IsAbs(environment) {
+		environment = ""
+	}
+	return environment, k.Dir != "" && isDir(filepath.Join(k.Dir, "cvlabkit"))
 }
-
-func moduleOf(file string) string { return strings.TrimSuffix(filepath.Base(file), ".py") }
 
 // looseFiles returns the checkout's files other than code and data, as relative paths. A config
 // that refers to one works in the checkout but not in a run.

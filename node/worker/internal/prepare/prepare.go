@@ -93,9 +93,10 @@ type Result struct {
 
 	WorkDir   string          // this machine's path for the running attempt
 	Displaced message.Message // why the job does not get the path of the first attempt
-	// Restored and Clean are as in fsm.Attempt.
+	// Restored, Clean and Addition are as in fsm.Attempt.
 	Restored *fsm.Restored
 	Clean    message.Message
+	Addition *fsm.Addition
 
 	inherited  inherited
 	recalled   recalled
@@ -152,6 +153,9 @@ func (p *Preparer) Dirs() *Layout { return p.dirs }
 // replica.ErrClosed if the attempt was closed in the meantime. Call Release afterwards in any case.
 func (p *Preparer) Prepare(ctx context.Context, o Request) (res Result, err error) {
 	archive.Progress(ctx, 0)
+	if o.Spec.KitCopy {
+		o.Spec = *o.Spec.On(p.replica.View().Node(p.replica.ID()))
+	}
 	if o.person, err = p.accounts.personOf(ctx, o); err != nil {
 		return res, err
 	}
@@ -187,7 +191,7 @@ func (p *Preparer) prepare(ctx context.Context, o Request) (res Result, err erro
 	if o.place, err = p.place(ctx, o, &res); err != nil {
 		return res, err
 	}
-	if RunsKit(&o.Spec) {
+	if o.Spec.UsesMachineKit() {
 		res.KitCode = p.KitCode(ctx)
 	}
 	for _, step := range []func(context.Context, Request, *Result) error{
@@ -195,7 +199,7 @@ func (p *Preparer) prepare(ctx context.Context, o Request) (res Result, err erro
 		p.inheritor.gather, p.resumer.resume, p.recallCommand, p.code.bringCode, p.announceCommand, p.earlier.bringEarlier,
 		p.listSupplied, p.inheritor.place, p.bringOriginal, p.dirs.noteOrigin, p.noteForOlderNodes, p.transferOwnership,
 		// The user could now plant links in it, so these steps act with the user's permissions.
-		refreshGit, p.provideDatasets, p.addScript(meeting), p.wrapCommand, sealInputs, announce,
+		refreshGit, p.addArguments, p.provideDatasets, p.addScript(meeting), p.wrapCommand, sealInputs, announce,
 	} {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &res); err != nil {

@@ -18,10 +18,9 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 )
 
-// pythonFiles are loaded by every Python process of a run at startup. They make editable installs
-// import the shipped code, and adapt some libraries; see sitecustomize.py.
+// pythonFiles are the hooks that every Python process of a run loads; see cvlab_hooks/__init__.py.
 //
-//go:embed python/*.py
+//go:embed python/*.py python/cvlab_hooks/*.py
 var pythonFiles embed.FS
 
 // pythonHooks maintains the on-disk copy of pythonFiles.
@@ -39,23 +38,22 @@ func (h *pythonHooks) writePython() (string, error) {
 	h.mu.Lock() // runs of a sweep start concurrently
 	defer h.mu.Unlock()
 	dir := h.dir
-	entries, err := pythonFiles.ReadDir("python")
-	if err != nil {
-		return "", err
-	}
-	if h.seen != nil && slices.Equal(h.seen, stampsOf(dir, entries)) {
+	top, _ := fs.Glob(pythonFiles, "python/*.py") // both patterns are valid
+	names, _ := fs.Glob(pythonFiles, "python/*/*.py")
+	names = append(names, top...) // sitecustomize.py is written last, since it imports the others
+	if h.seen != nil && slices.Equal(h.seen, stampsOf(dir, names)) {
 		return dir, nil
 	}
-	// Readable by all users' runs.
-	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
-		return "", fmt.Errorf("create the directory for Python helpers: %w", err)
-	}
-	for _, e := range entries {
-		text, err := pythonFiles.ReadFile("python/" + e.Name())
+	for _, name := range names {
+		text, err := pythonFiles.ReadFile(name)
 		if err != nil {
 			return "", err
 		}
-		path := filepath.Join(dir, e.Name())
+		path := filepath.Join(dir, strings.TrimPrefix(name, "python/"))
+		// Readable by all users' runs.
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.Chmod(filepath.Dir(path), 0o755)); err != nil {
+			return "", fmt.Errorf("create the directory for Python helpers: %w", err)
+		}
 		info, err := os.Stat(path)
 		if old, readErr := os.ReadFile(path); err == nil && readErr == nil && bytes.Equal(old, text) && info.Mode().Perm() == 0o644 {
 			continue
@@ -64,19 +62,15 @@ func (h *pythonHooks) writePython() (string, error) {
 			return "", err
 		}
 	}
-	h.seen = stampsOf(dir, entries)
+	h.seen = stampsOf(dir, names)
 	return dir, nil
 }
 
-// stampsOf returns stamps that change whenever a directory or the named files are modified. It
-// returns nil if one is missing.
-func stampsOf(dir string, files []fs.DirEntry) (stamps []archive.Stamp) {
-	paths := []string{dir}
-	for _, f := range files {
-		paths = append(paths, filepath.Join(dir, f.Name()))
-	}
-	for _, path := range paths {
-		info, err := os.Stat(path)
+// stampsOf returns stamps that change whenever a directory or the named files of pythonFiles in it
+// are modified. It returns nil if one is missing.
+func stampsOf(dir string, names []string) (stamps []archive.Stamp) {
+	for _, name := range append([]string{"python/"}, names...) {
+		info, err := os.Stat(filepath.Join(dir, strings.TrimPrefix(name, "python/")))
 		if err != nil {
 			return nil
 		}
@@ -88,9 +82,8 @@ func stampsOf(dir string, files []fs.DirEntry) (stamps []archive.Stamp) {
 // PythonDir is the subdirectory of the data directory that holds pythonFiles.
 const PythonDir = "python"
 
-// guideDownloads makes the Python programs of a run serialize their downloads. If that cannot be
-// set up, the run proceeds without it.
-func (h *pythonHooks) guideDownloads(ctx context.Context, env map[string]string) {
+// enable makes the Python programs of a run load the hooks. If that fails, it runs without them.
+func (h *pythonHooks) enable(ctx context.Context, env map[string]string) {
 	dir, err := h.writePython()
 	if err != nil {
 		h.logger.WarnContext(ctx, "failed to install the Python hooks; editable installs will not use shipped code", "error", err)

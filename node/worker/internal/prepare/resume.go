@@ -112,7 +112,7 @@ func (r *resumer) origins(ctx context.Context, o Request) (list []*fsm.Checkpoin
 		}
 	}
 	for _, k := range v.Checkpoints(o.Experiment.ID) {
-		if k.Token.Less(token) && (must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}) {
+		if k.Token.Less(token) && v.Attempt(k.Token).Rejected.IsZero() && (must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}) {
 			list = append(list, k)
 		}
 	}
@@ -162,11 +162,12 @@ type origin struct {
 	fsm.Resumed
 	Restored *fsm.Restored   `json:"restored,omitempty"`
 	Clean    message.Message `json:"clean,omitzero"`
+	Addition *fsm.Addition   `json:"addition,omitempty"`
 }
 
 // noteOrigin records what an attempt starts with, for a daemon that finds it already prepared.
 func (l *Layout) noteOrigin(_ context.Context, o Request, res *Result) error {
-	note := origin{Restored: res.Restored, Clean: res.Clean}
+	note := origin{Restored: res.Restored, Clean: res.Clean, Addition: res.Addition}
 	if res.Resumed != nil {
 		note.Resumed = *res.Resumed
 	}
@@ -182,7 +183,7 @@ func (l *Layout) readOrigin(experiment uint64, attempt int) Result {
 	if !l.readNote(experiment, attempt, resumeFile, &note) {
 		return Result{}
 	}
-	res := Result{Restored: note.Restored, Clean: note.Clean}
+	res := Result{Restored: note.Restored, Clean: note.Clean, Addition: note.Addition}
 	if note.Seq != 0 && !note.Token.IsZero() {
 		res.Resumed = &note.Resumed
 	}

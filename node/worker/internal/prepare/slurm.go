@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -37,6 +38,14 @@ const requeueFile = "requeue"
 func (p *Preparer) Requeued(experiment uint64, attempt int) bool {
 	_, err := os.Lstat(filepath.Join(p.dirs.scriptDir(experiment, attempt), requeueFile))
 	return err == nil
+}
+
+// noticeOf returns the signal that a job script requests with --signal, or nil.
+func noticeOf(s *fsm.Spec) *supervisor.Notice {
+	if signal := sbatch.Parse(s.Script).Signal; s.Sbatch && signal != nil {
+		return &supervisor.Notice{Signal: signal.Name, Before: signal.Before, Main: signal.Batch}
+	}
+	return nil
 }
 
 // addSlurm provides a job with srun, scontrol and the variables of a Slurm batch job.

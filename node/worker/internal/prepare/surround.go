@@ -20,7 +20,7 @@ const DefaultEnvironment = "default"
 // surround wraps an experiment's command in its Python environment. It runs last, when the
 // directory and variables are known.
 func (p *Preparer) surround(s *fsm.Spec, job *executor.Job, copies snapshots) error {
-	if s.NeedsKit() {
+	if s.NeedsKit() && !hasEnvironment(s) {
 		return nil
 	}
 	env := asMap(job.Env)

@@ -82,7 +82,7 @@ func (r *Replica) SpecOf(token fsm.Token) (*fsm.Attempt, *fsm.Spec) {
 	v := r.View()
 	if a := v.Attempt(token); a != nil {
 		if e := v.Experiment(a.Experiment); e != nil {
-			return a, v.Spec(e)
+			return a, v.Spec(e).On(v.Node(r.ID()))
 		}
 	}
 	return nil, nil

@@ -35,7 +35,7 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 			var body api.ActionBody
 			err = handler.ReadBody(r, &body, true)
 			b.Reason, b.Resume = message.Plain(body.Reason), body.Resume
-			b.TimeLimit = body.TimeLimit
+			b.TimeLimit, b.RetryOptions = body.TimeLimit, body.RetryOptions
 		}
 		if err != nil {
 			return err
@@ -135,7 +135,8 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 		if err != nil {
 			return nil, err
 		}
-		return &fsm.Retry{Experiments: ids, TimeLimit: limit, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}, nil
+		c := &fsm.Retry{Experiments: ids, TimeLimit: limit, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}
+		return c, addRetryOptions(s.Cluster.State().View(), c, b.RetryOptions)
 	case "hold":
 		return &fsm.Hold{Experiments: ids, Reason: b.Reason}, nil
 	case "release":

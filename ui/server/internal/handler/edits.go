@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -91,6 +92,15 @@ func ParseTimeLimit(given *api.Duration) (*fsm.Duration, error) {
 	return new(fsm.Duration(*given)), nil
 }
 
+// ParseOnResume validates a new value of the on_resume option. An empty one means auto.
+func ParseOnResume(given string) (string, error) {
+	text, err := spec.CheckOnResume(cmp.Or(strings.TrimSpace(given), fsm.OnResumeAuto))
+	if err != nil {
+		return "", api.NewError(http.StatusUnprocessableEntity, message.Of(err), message.New("resume.hint_on_resume", "example", fsm.UsualOnResume))
+	}
+	return text, nil
+}
+
 func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 	if p == nil || *p == (api.Patch{}) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.experiment_fields"))
@@ -124,6 +134,11 @@ func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 			return nil, api.NewError(http.StatusBadRequest, message.New("api.bad_choice", "value", ""))
 		}
 		c.Resumable = map[api.Choice]fsm.ResumableChoice{api.Yes: fsm.ResumableYes, api.No: fsm.ResumableNo, api.Auto: fsm.ResumableAuto}[*p.Resumable]
+	}
+	if p.OnResume != nil {
+		if c.OnResume, err = ParseOnResume(*p.OnResume); err != nil {
+			return nil, err
+		}
 	}
 	if p.Order != nil {
 		c.Places = *p.Order

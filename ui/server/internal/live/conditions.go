@@ -92,6 +92,10 @@ func (s *Status) Condition(ctx context.Context, presenter *present.Presenter, e 
 			return present.Standing(presenter.Outcome(a), why, false)
 		}
 	}
+	if r := presenter.Restart(e); r != nil && r.Doubtful && (a.Verdict != "" || a.Continues()) {
+		parts := []message.Message{presenter.Outcome(a), presenter.Origin(a), r.Codes.Of("sentence", r.Sentence)}
+		return message.All(slices.DeleteFunc(parts, message.Message.IsZero))
+	}
 	if origin := presenter.Origin(a); !origin.IsZero() {
 		return message.All([]message.Message{presenter.Outcome(a), origin})
 	}

@@ -10,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -126,6 +127,10 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		out.Note = out.Codes.Say("note", message.New("api.not_started", "experiment", q.e.ID))
 		return handler.Answer(w, http.StatusOK, out)
 	}
+	for a := range s.View(r).Attempts(q.e.ID) {
+		out.Outside = append(out.Outside, present.New(s.View(r)).Outside(a)...)
+	}
+	out.Outside = slices.Compact(slices.Sorted(slices.Values(out.Outside)))
 	id, name := q.node()
 	page, err := s.files(r.Context()).List(r.Context(), q.run(), cursor, limit)
 	switch {

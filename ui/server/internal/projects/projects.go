@@ -61,13 +61,16 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	if err := inferMetric(c, found[0].Ranking); err != nil {
 		return err
 	}
-	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags}
+	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags, OnResume: p.OnResume}
 	if said != (api.Patch{}) {
 		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
 		if err != nil {
 			return err
 		}
 		c.Tags, c.AddTags, c.RemoveTags = edit.Tags, edit.AddTags, edit.RemoveTags
+		if p.OnResume != nil {
+			c.OnResume = &edit.OnResume
+		}
 	}
 	var err error
 	if c.Seen, err = handler.SeenTag(r); err != nil {
@@ -131,8 +134,11 @@ type summary struct {
 func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
 	v := s.View(r)
 	all := projects(v, only, s.Cluster.Now())
-	for _, p := range all {
+	for i, p := range all {
 		s.Live.FillSweep(r.Context(), v, p.Sweep)
+		if said := v.Project(p.Name); said != nil {
+			all[i].OnResume = said.OnResume[handler.CallerOf(r).User]
+		}
 	}
 	return all
 }

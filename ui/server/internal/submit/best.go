@@ -11,6 +11,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
@@ -50,20 +51,41 @@ func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message
 	return best, why, nil
 }
 
-// bestCheckpoint returns the path of a finished run's best checkpoint, with the reasons for the
-// choice.
-func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
+// bestCheckpoint returns a finished run's best checkpoint, with the reasons for the choice. attempt
+// is 0 if the newest version of the file is meant.
+func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (name string, attempt int, why []message.Message, err error) {
+	// A later attempt may have replaced the best checkpoint with a worse one, or saved another.
+	if r, last := c.ranking(e), c.view.Attempt(e.Token); r != nil && e.Attempts > 1 && c.view.Version() >= fsm.VersionOfAdditions {
+		a, value := curves.BestAttempt(ctx, c.charts, c.view, last, curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
+		if own := (listing{}); a != nil && own.add(ctx, c.files, a, a.StartedAt) == nil {
+			name, why, _ = c.bestAmong(ctx, e, []*fsm.Attempt{a}, own, value) // without a name, all attempts are searched
+		}
+		switch {
+		case name == "":
+		case a == last:
+			return name, 0, why, nil
+		default:
+			return name, a.Number, append(why, message.New("pick.of_attempt", "attempt", a.Number, "metric", r.Metric, "value", figure(value))), nil
+		}
+	}
 	// An attempt that started from scratch is another training than those before it.
 	var attempts []*fsm.Attempt
 	files := listing{}
 	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
-		if err := files.add(ctx, c.files, a); err != nil {
-			return "", nil, c.unreadable(ctx, e, err)
+		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
+			return "", 0, nil, c.unreadable(ctx, e, err)
 		}
 		if attempts = append(attempts, a); !a.StartedAt.IsZero() && a.Resumed == nil {
 			break
 		}
 	}
+	name, why, err = c.bestAmong(ctx, e, attempts, files, math.NaN())
+	return name, 0, why, err
+}
+
+// bestAmong picks from the files of some attempts. value is their best result, or NaN if it is that
+// of the experiment.
+func (c *chooser) bestAmong(ctx context.Context, e *fsm.Experiment, attempts []*fsm.Attempt, files listing, value float64) (string, []message.Message, error) {
 	var published []string
 	for _, k := range c.view.Checkpoints(e.ID) {
 		published = append(published, k.Path)
@@ -80,6 +102,9 @@ func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (string
 	p, err := c.peak(ctx, e, r)
 	if err != nil {
 		return "", nil, c.unreadable(ctx, e, err)
+	}
+	if p != nil && !math.IsNaN(value) && figure(p.value) != figure(value) {
+		p = nil // the peak is that of a training which started over
 	}
 	name, reason := names.pick(all, trainer, p)
 	if name == "" {

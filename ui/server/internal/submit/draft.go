@@ -111,7 +111,7 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 		q.Env = env
 	}
 	var lacks []api.Problem
-	made, err := parseAdd(s.View(r), q, s.kitFor(r.Context(), q))
+	made, err := parseAdd(s.View(r), q, s.kitFor(r, q))
 	if err == nil {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}

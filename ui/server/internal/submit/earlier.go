@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -89,7 +90,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 			return f, err
 		}
 	}
-	name := f.Path
+	name, attempt := f.Path, 0
 	switch {
 	case !e.Status.Ended():
 		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
@@ -97,7 +98,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	case e.FilesDeleted != nil:
 		err = api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 	case f.BestCheckpoint:
-		if name, more, err = c.bestCheckpoint(ctx, e); !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
+		if name, attempt, more, err = c.bestCheckpoint(ctx, e); !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
 			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
 		}
 	default:
@@ -108,7 +109,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	if err == nil && name != f.Path {
 		_, err = mayHave(ctx, c.forJob, c.view, e.ID, name)
 	}
-	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Reason: message.All(append(why, more...))}, err
+	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Attempt: attempt, Reason: message.All(append(why, more...))}, err
 }
 
 // find returns the path of the file or directory of a finished run that a path or pattern names.
@@ -128,7 +129,7 @@ func (c *chooser) find(ctx context.Context, e *fsm.Experiment, pattern string) (
 	all := listing{}
 	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
 		files := listing{}
-		if err := files.add(ctx, c.files, a); err != nil {
+		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
 			return "", c.unreadable(ctx, e, err)
 		}
 		for _, name := range spellings {

@@ -29,26 +29,6 @@ func lowerPriority(v fsm.View, r *http.Request, s *fsm.Spec) []api.Problem {
 	return nil
 }
 
-// warnNotResumable warns if a submission is declared resumable but will never be paused.
-func warnNotResumable(v fsm.View, user string, s *fsm.Spec) []api.Problem {
-	if s.Resumable == nil || !*s.Resumable || v.Version() < fsm.VersionOfSlicing {
-		return nil
-	}
-	b := v.NextBatch(user, s, 1)
-	r := v.ResumableIn(&fsm.Experiment{ID: b.ID, Batch: b.ID, User: user}, b)
-	switch {
-	case !r.OK():
-		why := message.New("api.not_resumable", "reason", r.Message())
-		if record := v.ResumeRecord(user, b.ResumeProgram); record != nil && r == fsm.ResumableStartedOver {
-			return []api.Problem{api.NewProblem("resumable", why, message.New("api.clear_resume_record", "experiment", record.Experiment))}
-		}
-		return []api.Problem{api.NewProblem("resumable", why)}
-	case !v.Scheduling().TimeSlicing:
-		return []api.Problem{api.NewProblem("resumable", message.New("api.slicing_off"), message.New("api.enable_slicing"))}
-	}
-	return nil
-}
-
 // warnOverLimit warns in a preview if the submission would currently be rejected.
 func warnOverLimit(v fsm.View, r *http.Request, s *fsm.Spec, count int) []api.Problem {
 	if over := v.OverLimit(handler.CallerOf(r).User, s, count); !over.IsZero() {

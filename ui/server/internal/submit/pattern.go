@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -27,7 +28,8 @@ var errTooManyFiles = errors.New("too many files")
 type listing map[string]string
 
 // add adds the files of an attempt, except for cvlab's own records and unchanged shipped code.
-func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt) error {
+// It leaves out those that were written before since.
+func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt, since time.Time) error {
 	for cursor := ""; ; {
 		page, err := files.List(ctx, runs.Of(a), cursor, output.MaxFiles)
 		if errors.Is(err, fs.ErrNotExist) && a.StartedAt.IsZero() {
@@ -37,7 +39,7 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt)
 			return fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
 		for _, f := range slices.Concat(page.Files, page.Missing) { // or another file would be chosen
-			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Input {
+			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Input && !f.Modified.Before(since) {
 				l[f.Path] = ""
 			}
 		}

@@ -51,7 +51,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var lacks []api.Problem
-	made, err := parseAdd(s.View(r), q, s.kitFor(r.Context(), q))
+	made, err := parseAdd(s.View(r), q, s.kitFor(r, q))
 	if err == nil {
 		made.Spec.Code, lacks, err = s.Code.ToRun(r, q.Code)
 	}
@@ -74,7 +74,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 // addedOf begins the response to a submission. Filled settings are also a warning, which is all that
 // older clients show.
 func addedOf(made *spec.Result, more []api.Problem) api.Added {
-	out := api.Added{Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec))}
+	out := api.Added{Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec), warnRestarting(made))}
 	if len(made.Filled) > 0 {
 		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("kit.filled", "settings", made.Filled)))
 	}
@@ -102,7 +102,11 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
 	lowered := lowerPriority(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec, false)...)
-	out.Warnings = append(out.Warnings, warnNotResumable(view, user, &c.Spec)...)
+	later, err := s.prepareResume(r, &c.Spec)
+	if err != nil {
+		return err
+	}
+	out.Warnings = append(out.Warnings, later...)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
@@ -146,7 +150,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	kit := s.kitFor(r.Context(), q)
+	kit := s.kitFor(r, q)
 	made, err := parseAdd(s.View(r), q, kit)
 	if err == nil && q.Code != "" {
 		_, err = s.Code.Snapshot(r, q.Code)
@@ -164,8 +168,11 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count),
-		warnNotResumable(s.View(r), handler.CallerOf(r).User, &made.Spec))
+	later, err := s.prepareResume(r, &made.Spec)
+	if err != nil {
+		return err
+	}
+	limited := slices.Concat(restricted, lowerPriority(s.View(r), r, &made.Spec), warnOverLimit(s.View(r), r, &made.Spec, made.Count), later, warnRestarting(made))
 	shown := spec.Hidden(&made.Spec, 0)
 	out := api.Preview{
 		Count: made.Count, Name: made.Spec.Name, Project: made.Spec.Project, Spec: present.Spec(shown), Search: present.SearchPlan(shown),
@@ -203,13 +210,16 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, out)
 }
 
-// kitFor returns the inventory of the kit that will read a config. It returns nil for a command,
-// and for shipped code, which may include its own kit.
-func (s *Handlers) kitFor(ctx context.Context, q api.AddRequest) *spec.Inventory {
-	if s.Kit == nil || q.Config == "" || q.Code != "" {
-		return nil
+// kitFor returns the inventory of the kit that will read a config: the shipped one, or else that of
+// the machines. It returns nil for a command, and if the kit is unknown.
+func (s *Handlers) kitFor(r *http.Request, q api.AddRequest) *spec.Inventory {
+	switch {
+	case q.Config != "" && q.Code != "":
+		return s.Code.Inventory(r, q.Code)
+	case q.Config != "" && s.Kit != nil:
+		return s.Kit(r.Context())
 	}
-	return s.Kit(ctx)
+	return nil
 }
 
 // readAdd parses a submission and its idempotency key.
@@ -275,7 +285,7 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, 
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
 	}
 	made.FitVersion(v.Version())
-	if len(made.Unknown) > 0 && !q.Hold && sameKitEverywhere(v, len(made.Filled) > 0) {
+	if len(made.Unknown) > 0 && !q.Hold && (q.Code != "" || sameKitEverywhere(v, len(made.Filled) > 0)) {
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
 	}
 	return made, nil
@@ -329,7 +339,7 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 	if err != nil {
 		return nil, nil, err
 	}
-	old := v.Spec(e)
+	old := v.Spec(e).WithoutKitCopy()
 	if err := mayRepeat(r, e, old); err != nil {
 		return nil, nil, err
 	}
@@ -343,7 +353,7 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 // returns all warnings.
 func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) ([]api.Problem, error) {
 	v, user := s.View(r), handler.CallerOf(r).User
-	old := v.Spec(e)
+	old := v.Spec(e).WithoutKitCopy()
 	if err := givesOwnSecrets(r, e, old, &made.Spec); err != nil {
 		return nil, err
 	}

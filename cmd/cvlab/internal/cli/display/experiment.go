@@ -4,6 +4,7 @@ package display
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,6 +81,29 @@ func Since(e api.Experiment, now time.Time) string {
 
 // Note returns an experiment's wait reason, progress or final message.
 func Note(e api.Experiment) string {
+	if e.Status != fsm.Running && e.Status != fsm.Completed {
+		return note(e)
+	}
+	return WithRestart(e, note(e))
+}
+
+// WithRestart surrounds a text about an experiment with the state of its restart and the command
+// that fetches its earlier checkpoint, unless it has resumed without a doubt.
+func WithRestart(e api.Experiment, text string) string {
+	r := e.Restart
+	if r == nil || !r.Doubtful {
+		return text
+	}
+	parts := []string{strings.ReplaceAll(r.State, "_", " "), text, ""}
+	if r.Fetch != "" {
+		parts[2] = "earlier checkpoint: " + r.Fetch
+	} else if r.State == api.Resumed {
+		parts[0] = fmt.Sprintf("resumed with a warning, see cvlab show %d", e.ID)
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
+}
+
+func note(e api.Experiment) string {
 	switch {
 	case e.Paused != nil:
 		return e.Paused.Reason

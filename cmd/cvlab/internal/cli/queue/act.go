@@ -1,18 +1,23 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -50,10 +55,36 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 		if a.verb == "retry" {
 			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
 			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
+			retryFlags(c.Flags(), &request.RetryOptions)
 		}
 		list = append(list, c)
 	}
 	return append(list, priorityCommand(env), tagCommand(env))
+}
+
+// retryFlags defines the flags for the options of a submission that a retry can change.
+func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
+	help := func(key string) string { return message.New("option." + key).String() }
+	number := func(name string, to **int) {
+		flags.Func(name, help(name), func(text string) error {
+			n, err := strconv.Atoi(text)
+			*to = &n
+			return err
+		})
+	}
+	flags.StringVar(&o.OnResume, "on-resume", "", help("on_resume"))
+	flags.StringVar(&o.Device, "device", "", help("device"))
+	flags.StringVar(&o.GPUMemory, "gpu-memory", "", help("gpu_memory"))
+	flags.StringVar(&o.Memory, "memory", "", help("memory"))
+	flags.IntVar(&o.Nodes, "nodes", 0, help("nodes"))
+	number("gpus", &o.GPUs)
+	number("cpus", &o.CPUs)
+	flags.Func("where", help("where")+" (repeatable)", func(text string) error {
+		more, err := cli.ParsePairs("where", []string{text})
+		o.Where = cmp.Or(o.Where, &map[string]string{})
+		maps.Copy(*o.Where, more)
+		return err
+	})
 }
 
 func tagCommand(env *cli.Env) *cobra.Command {

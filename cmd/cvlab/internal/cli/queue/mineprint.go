@@ -108,6 +108,8 @@ func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
 		result = strings.TrimPrefix(fmt.Sprintf("%s; %d failed: %s", result, line[i].ID, display.Note(line[i])), "; ")
 	} else if e.Sweep == nil && (e.Status != fsm.Completed || e.Warning != "") {
 		result = display.Note(e)
+	} else if e.Sweep == nil {
+		result = display.WithRestart(e, result)
 	}
 	return []string{statesOf(line), display.Since(e, now), result}
 }
@@ -123,6 +125,9 @@ func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
 	note := e.Reason
 	if note == "" && e.Pausing != nil {
 		note = e.Pausing.Reason
+	}
+	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Restart != nil && e.Restart.Doubtful }); i >= 0 {
+		note = display.WithRestart(line[i], note)
 	}
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Stalled() }); i >= 0 {
 		left, note = "unknown", fmt.Sprintf("%s (cvlab why %d)", line[i].Progress.Stall.Sentence, line[i].ID)

@@ -16,24 +16,31 @@ import (
 
 func resumableCommand(env *cli.Env) *cobra.Command {
 	var s selection
-	var user string
+	var user, onResume string
 	c := s.flags(&cobra.Command{
 		Use:   "resumable [ID | ID… yes|no|auto]",
-		Short: "Show or change which experiments time-slicing may pause",
+		Short: "Show or change how experiments resume, and which may be paused",
 		Long: `Show or change whether experiments are resumable. Time-slicing may pause a resumable run right
 after a checkpoint to let a shorter one start. With auto, a run is resumable once cvlab has seen
-it or another run of its sweep continue from a checkpoint. Without arguments, list what was seen
-of each program. Learn more: cvlab help time-slicing
+the same script with the same options resume. Without arguments, list what was seen of each
+program. Learn more: cvlab help resuming, cvlab help time-slicing
 
   cvlab resumable                 # programs that resumed or started over
   cvlab resumable 17              # whether experiment 17 is resumable, and why
   cvlab resumable 17 20-25 yes
   cvlab resumable 17 no           # never pause it
+  cvlab resumable 17 --on-resume '--resume {checkpoint}'   # arguments for its later attempts
   cvlab resumable clear 17        # after fixing a program that started over`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			selected := s.project != "" || len(s.status) > 0
 			switch {
+			case cmd.Flags().Changed("on-resume"):
+				r := api.BulkRequest{Action: "patch", Patch: &api.Patch{OnResume: &onResume}}
+				if n := len(args) - 1; n >= 0 && slices.Contains([]api.Choice{api.Yes, api.No, api.Auto}, api.Choice(args[n])) {
+					r.Patch.Resumable, args = new(api.Choice(args[n])), args[:n]
+				}
+				return bulk(env, cmd, r, args, s, "on-resume set:", "Details: cvlab show %s")
 			case len(args) == 0 && !selected:
 				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ResumeRecords, error) {
 					return c.ResumeRecords(ctx, user)
@@ -65,6 +72,7 @@ of each program. Learn more: cvlab help time-slicing
 		},
 	})
 	c.Flags().StringVar(&user, "user", "", "list only this user's programs; use me for yourself")
+	c.Flags().StringVar(&onResume, "on-resume", "", "set the arguments that later attempts get, or none, or auto")
 	c.AddCommand(cli.ExperimentCommand(env, "clear", "Forget whether an experiment's program resumed or started over",
 		func(ctx context.Context, c *client.Client, id uint64) (api.MessageAnswer, error) {
 			return c.ClearResumeRecord(ctx, id)

@@ -43,7 +43,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case value == "":
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
-		case key == "command" || key == "directory": // unfolded, so that they can be copied
+		case slices.Contains([]string{"command", "directory", "added", "restart", "outside"}, key): // unfolded, so that they can be copied
 			fmt.Fprintln(out, prefix+term.Plain(value))
 		default:
 			term.PrintText(out, prefix, value)
@@ -58,7 +58,10 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	}
 	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
 	line("status", status)
+	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
+	d.Restart = nil // it has a line of its own
 	line("why", display.Note(d.Experiment))
+	line("restart", restart)
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
 	line("project", d.Project)
@@ -115,6 +118,12 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	}
 	line("directory", d.WorkDir)
 	for _, a := range d.Attempts {
+		if a.Added != "" {
+			line("added", fmt.Sprintf("attempt %d: %s", a.Number, a.Added))
+		}
+		if len(a.Outside) > 0 {
+			line("outside", fmt.Sprintf("attempt %d wrote to %s, which is not among its files", a.Number, strings.Join(a.Outside, ", ")))
+		}
 		if a.Displaced != "" {
 			line("warning", fmt.Sprintf("attempt %d: %s", a.Number, a.Displaced))
 		}
@@ -288,10 +297,16 @@ func origin(a api.Attempt, checkpoint string) string {
 	switch {
 	case a.Verdict == api.StartedOver:
 		return files + strings.TrimSuffix("started over instead of resuming: "+a.Evidence, ": ") + "; "
-	case a.Resumed != nil:
+	case a.Resumed != nil && a.Verdict == api.Resumed:
 		return files + "resumed from " + checkpoint + "; "
+	case a.Resumed != nil:
+		return files + "restarted with " + checkpoint + "; "
 	case files != "":
 		return files
+	case a.Verdict == api.Resumed:
+		return "resumed from its output outside the run directory; "
+	case len(a.Outside) > 0 && a.Number > 1:
+		return "restarted; "
 	case a.Anew != "":
 		return fmt.Sprintf("restarted from the beginning: %s; ", a.Anew)
 	case a.Number > 1 && a.StartedAt != nil:

@@ -22,7 +22,7 @@ func TestShowOnTerminalAndInPipe(t *testing.T) {
 	d.Checkpoints = []api.Checkpoint{{Attempt: 1, Seq: 66, Token: token, Path: "checkpoints/last.pt"}}
 	d.Attempts = []api.Attempt{
 		{Number: 1, GPUs: []string{"GPU-b"}, Sentence: "failed on m1: " + cause},
-		{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
+		{Number: 2, GPUs: []string{"GPU-a", "GPU-b"}, Sentence: "failed on m1: " + cause, Verdict: api.Resumed, Resumed: &api.CheckpointRef{Attempt: 1, Seq: 66, Token: token}},
 	}
 	wantPrinted(t, func(ios *term.IO) error { return printDetail(ios, 7, shown{Detail: d.Detail}) },
 		"GPU-a GPU-b - - resumed from checkpoint 66 of attempt 1; failed on m1: "+cause)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,6 +62,9 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
 			break
 		}
+	}
+	if len(all.Outside) > 0 && !ios.JSON {
+		defer fmt.Fprintf(ios.Stderr, "note: it has also written to %s, outside its run directory; cvlab neither lists nor copies those files\n", term.Plain(strings.Join(all.Outside, ", ")))
 	}
 	switch {
 	case ios.JSON:

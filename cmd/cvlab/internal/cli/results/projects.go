@@ -22,7 +22,7 @@ import (
 )
 
 func projectsCommand(env *cli.Env) *cobra.Command {
-	var metric, goal, keep string
+	var metric, goal, keep, onResume string
 	c := &cobra.Command{
 		Use:   "projects [NAME]",
 		Short: "List projects, or show or configure one",
@@ -38,7 +38,13 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				if metric != "" && goal == "" && fsm.GuessGoal(metric) == "" {
 					fmt.Fprintf(env.Stderr, "Assuming that higher %s is better. If lower is better, add --goal min.\n", term.Plain(metric))
 				}
-				return showProject(env, cmd, args[0], patchOf(metric, goal, keep))
+				patch := patchOf(metric, goal, keep)
+				if cmd.Flags().Changed("on-resume") {
+					patch.OnResume = &onResume
+				}
+				return showProject(env, cmd, args[0], patch)
+			case cmd.Flags().Changed("on-resume"):
+				return cli.UsageError(cmd, "Missing project name for --on-resume")
 			case metric != "":
 				return cli.UsageError(cmd, "Missing project name for --metric")
 			case goal != "":
@@ -59,6 +65,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
 	c.Flags().StringVar(&goal, "goal", "", "whether higher or lower values are better: max or min; by default it follows from the metric's name, or else is max")
+	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	c.AddCommand(&cobra.Command{
 		Use:   "reindex",
@@ -122,7 +129,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
-		{"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
+		{"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
 	} {
 		if line.text != "" && line.text != "-" {
 			display.PrintField(env.IO, line.name, line.text)

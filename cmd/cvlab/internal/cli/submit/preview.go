@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -17,9 +18,13 @@ import (
 
 // preview says what a submission would make, and makes nothing.
 func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, u upload) error {
-	s, code, err := u.take(ctx, ios)
-	if err != nil {
-		return err
+	var s *ship.Snapshot
+	var code string
+	if r.Code == "" {
+		var err error
+		if s, code, err = u.take(ctx, ios); err != nil {
+			return err
+		}
 	}
 	if s != nil {
 		defer s.Close()

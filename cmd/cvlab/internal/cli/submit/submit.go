@@ -87,27 +87,33 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 	}
 	explanations := inPlace{}
 	passEnvironments(ctx, env, c, &request, at, explanations)
-	environments := environmentsToSnapshot(f, request, at)
+	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(ctx, c, f, at, code)...)
 	suggestSbatch(env.IO, &request, at)
 	u := newUpload(ctx, c, f, request, at, code)
+	u.data = newDataSearch(ctx, env, c, request)
+	var shipped *ship.Snapshot
+	// The server checks and completes a config by the kit that will read it, also for a preview.
+	if !f.dryRun || at.kit && code != "" {
+		if request.Code, shipped, err = shipDir(ctx, env.IO, c, u); err != nil {
+			return added, "", err
+		}
+	}
 	if f.fill {
 		if err := fill(ctx, env.IO, c, &request); err != nil {
 			return added, "", err
 		}
 	}
-	u.data = newDataSearch(ctx, env, c, request)
 	if f.dryRun {
 		explanations.print(env.IO, previewSnapshots(ctx, env, c, environments))
 		return added, "", preview(ctx, env.IO, c, request, u)
-	}
-	var shipped *ship.Snapshot
-	if request.Code, shipped, err = shipDir(ctx, env.IO, c, u); err != nil {
-		return added, "", err
 	}
 	u.data.complete(&request)
 	covered, err := snapshotEnvironments(ctx, env, c, &request, environments, shipped)
 	if err != nil {
 		return added, "", err
+	}
+	if at.kit && len(covered) > 0 { // without a snapshot, machines run it in their own environment
+		request.Environment = covered[0]
 	}
 	explanations.print(env.IO, covered)
 	request.Followed = f.follow

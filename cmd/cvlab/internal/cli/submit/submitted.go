@@ -105,8 +105,11 @@ func isFile(name string) bool {
 // a file in it. This matches batch queues, which run a command in the directory it was submitted
 // from.
 func codeDir(f *submitFlags, h submittedCommand) (string, error) {
-	if f.request.Code != "" || f.noCode || h.kit {
+	if f.request.Code != "" || f.noCode {
 		return f.request.Code, nil
+	}
+	if h.kit {
+		return kitCheckout(), nil
 	}
 	file := h.namedFile()
 	switch {

@@ -6,6 +6,7 @@ import torch
 class Supervised:
     def __init__(self, cfg, create):
         self.cfg, self.create = cfg, create
+        self.current_epoch = 0
         self.setup()
 
     def setup(self):
@@ -17,12 +18,13 @@ class Supervised:
         data = self.create.dataset.train(transform=self.create.transform.train())
         classes = [[i for i, t in enumerate(data.targets) if t == c] for c in sorted(set(data.targets))]
         even = [i for c in classes for i in c[: min(map(len, classes))]]
-        self.train = self.create.dataloader.train(dataset=data, sampler=self.create.sampler(indices=even))
+        self.train_loader = self.create.dataloader.train(dataset=data, sampler=self.create.sampler(indices=even))
         self.val = self.create.dataloader.val(dataset=self.create.dataset.val(transform=self.create.transform.val()))
 
     def fit(self):
-        for epoch in range(1, self.cfg["epochs"] + 1):
-            losses = [self.step(points, targets) for points, targets in self.train]
+        target = self.current_epoch + self.cfg["epochs"]
+        while self.current_epoch < target:
+            losses, epoch = self.train_epoch(), self.current_epoch + 1
             self.model.eval()
             with torch.no_grad():
                 right = [self.metric(self.model(points), targets) for points, targets in self.val]
@@ -30,8 +32,12 @@ class Supervised:
             print(f"Epoch {epoch} Validation: {row}", flush=True)
             if self.logger:
                 self.logger.write(row)
+            self.current_epoch += 1
 
-    def step(self, points, targets):
+    def train_epoch(self):
+        return [self.train_step(points, targets) for points, targets in self.train_loader]
+
+    def train_step(self, points, targets):
         self.model.train()
         loss = self.loss(self.model(points), targets)
         self.optimizer.zero_grad()

@@ -52,7 +52,9 @@ class _AgentLoader:
         self.cfg = cfg
 
     def __call__(self) -> Any:
-        return importlib.import_module(f"cvlabkit.agent.{self.cfg['agent']}").Supervised(self.cfg, Components(self.cfg))
+        name = self.cfg["agent"]
+        agent = getattr(importlib.import_module(f"cvlabkit.agent.{name}"), name.capitalize())
+        return agent(self.cfg, Components(self.cfg))
 
 
 class Creator:

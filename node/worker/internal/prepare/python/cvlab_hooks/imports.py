@@ -9,6 +9,10 @@ import site
 import sys
 from importlib.machinery import FileFinder
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
 
 class Copy:
     """Maps paths in the original tree to the run's copy."""
@@ -44,7 +48,7 @@ class Copy:
         except OSError:
             return os.path.isfile(path)
 
-    def path_hook(self, path: str) -> object:
+    def path_hook(self, path: str) -> "Any":
         """Serves entries that are added to sys.path or a package's __path__ later."""
         moved = self.find(path)
         if moved is not None:
@@ -120,6 +124,6 @@ def redirect(origins: "list[str]", root: str) -> None:
                 copy.rewrite(table)
 
     sys.path_hooks.insert(0, copy.path_hook)
-    for path, finder in list(sys.path_importer_cache.items()):
-        if (finder is None or isinstance(finder, FileFinder)) and copy.find(path) is not None:
+    for path, cached in list(sys.path_importer_cache.items()):
+        if (cached is None or isinstance(cached, FileFinder)) and copy.find(path) is not None:
             del sys.path_importer_cache[path]

@@ -9,14 +9,10 @@ from __future__ import annotations
 import functools
 import inspect
 import os
-import sys
 from argparse import Namespace
-from types import ModuleType
 from typing import Any
 
-
-def note(text: str) -> None:
-    print(f"cvlab: {text}", file=sys.stderr, flush=True)
+from . import note
 
 
 def items(text: object) -> list[str]:
@@ -36,14 +32,13 @@ def among(wanted: list[str], visible: list[str]) -> list[str]:
     return wanted if set(wanted) <= set(visible) else visible[: len(wanted)]
 
 
-def guide_submitit(local: ModuleType) -> None:
+def guide_submitit(local: Any) -> None:
     """Run the tasks of submitit's local executor, which counts GPUs from 0, on the run's GPUs."""
     if hasattr(local, "cvlab_guided"):  # a run submitted by another run may load this module twice
         return
     local.cvlab_guided = True
     plain = local.start_controller
     signature = inspect.signature(plain)
-    note_once = functools.lru_cache(maxsize=None)(note)
 
     @functools.wraps(plain)
     def start_controller(*args: Any, **kwargs: Any) -> Any:
@@ -53,14 +48,14 @@ def guide_submitit(local: ModuleType) -> None:
             gpus = among(wanted, visible_gpus())
             call.arguments["cuda_devices"] = ",".join(gpus)
             if len(gpus) < len(wanted):
-                note_once(f"submitit requests {len(wanted)} GPUs, but this run has {len(gpus)}; submit it with --gpus {len(wanted)}")
-        note_once("submitit runs its jobs on this machine, on this run's GPUs; a failed job fails the run only if the script calls job.result()")
+                note(f"submitit requests {len(wanted)} GPUs, but this run has {len(gpus)}; submit it with --gpus {len(wanted)}")
+        note("submitit runs its jobs on this machine, on this run's GPUs; a failed job fails the run only if the script calls job.result()")
         return plain(*call.args, **call.kwargs)
 
     local.start_controller = start_controller
 
 
-def guide_accelerate(launch: ModuleType) -> None:
+def guide_accelerate(launch: Any) -> None:
     """Adjust the arguments of the accelerate and accelerate-launch programs."""
     plain = launch.launch_command
 
@@ -71,7 +66,7 @@ def guide_accelerate(launch: ModuleType) -> None:
     launch.launch_command = launch_command
 
 
-def guide_accelerate_parser(utils: ModuleType) -> None:
+def guide_accelerate_parser(utils: Any) -> None:
     """Adjust the arguments of python -m accelerate.commands.launch, which is run, not imported."""
     parser = getattr(utils, "CustomArgumentParser", None)  # since accelerate 0.28
     if parser is None:

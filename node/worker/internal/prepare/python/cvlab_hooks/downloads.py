@@ -10,11 +10,12 @@ import fcntl
 import functools
 import inspect
 import os
-import sys
 import tarfile
 import threading
 import zipfile
 from typing import Any, Callable, Iterator, Optional
+
+from . import note
 
 mine = threading.local()  # has the attribute "turn" while this thread may download
 
@@ -28,14 +29,14 @@ def take_turns(datasets: Any) -> None:
         return
     datasets.cvlab_takes_turns = True
     datasets.utils.extract_archive = once(datasets.utils.extract_archive)
-    public = [kind for kind in vars(datasets).values() if isinstance(kind, type)]
-    for kind in {base for kind in public for base in kind.__mro__ if base.__module__.startswith(datasets.__name__)}:
+    public: "list[Any]" = [kind for kind in vars(datasets).values() if isinstance(kind, type)]
+    for kind in {base for child in public for base in child.__mro__ if base.__module__.startswith(datasets.__name__)}:
         for name in METHODS:
             if name in vars(kind):
                 setattr(kind, name, method_in_turn(vars(kind)[name]))
     for kind in public:
         if not any(hasattr(kind, name) for name in METHODS) and "download" in inspect.signature(kind.__init__).parameters:
-            kind.__init__ = making_in_turn(kind.__init__)  # type: ignore[misc]
+            kind.__init__ = making_in_turn(kind.__init__)
 
 
 def method_in_turn(plain: Callable[..., Any]) -> Callable[..., Any]:
@@ -93,7 +94,7 @@ def lock(directory: str) -> Optional[int]:
         try:
             fcntl.flock(place, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            print(f"cvlab: waiting for another process to finish downloading into {directory}", file=sys.stderr, flush=True)
+            note(f"waiting for another process to finish downloading into {directory}")
             fcntl.flock(place, fcntl.LOCK_EX)
         return place
     except OSError:

@@ -11,7 +11,6 @@ import importlib
 import inspect
 import sys
 from importlib.machinery import ModuleSpec
-from types import ModuleType
 from typing import Any
 
 PACKAGE = "cvlabkit.component"
@@ -20,7 +19,7 @@ DATASETS = ("CIFAR10", "CIFAR100", "MNIST", "FashionMNIST", "KMNIST", "SVHN", "S
 SHARED = ("lr", "momentum", "weight_decay", "betas", "eps", "reduction", "label_smoothing")
 
 
-def install(_creator: ModuleType) -> None:
+def install() -> None:
     """Make the supplied components importable."""
     sys.meta_path.append(Supplier())
 
@@ -37,16 +36,16 @@ class Supplier:
             origin = CATEGORIES[category][0](component)
         except ImportError:  # cvlab-kit reports the component as missing
             return None
-        return origin and ModuleSpec(name, self, loader_state=(category, component, origin))
+        return origin and ModuleSpec(name, self, loader_state=(category, component, origin))  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
-    def exec_module(self, module: ModuleType) -> None:
+    def exec_module(self, module: Any) -> None:
         category, name, origin = module.__spec__.loader_state
         made = CATEGORIES[category][1](name, origin)
         made.__module__, made.__name__, made.__qualname__ = module.__name__, origin.__name__, origin.__name__
-        base = getattr(importlib.import_module(f"{PACKAGE}.base"), category.capitalize(), None)
+        base: Any = getattr(importlib.import_module(f"{PACKAGE}.base"), category.capitalize(), None)
         if hasattr(base, "register"):
             base.register(made)
         setattr(module, made.__name__, made)

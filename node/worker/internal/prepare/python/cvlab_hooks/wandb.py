@@ -16,8 +16,10 @@ import shutil
 import sys
 import threading
 import time
-from types import ModuleType
 from typing import Any, Callable
+
+from . import note
+from .process import rank
 
 OFFLINE = (
     "no W&B API key was found, so W&B runs offline. cvlab still shows the curves and images. "
@@ -28,16 +30,7 @@ OFFLINE = (
 current = threading.local()
 
 
-@functools.lru_cache(maxsize=None)
-def note(text: str) -> None:
-    """Print a message once."""
-    try:
-        print(f"cvlab: {text}", file=sys.stderr, flush=True)
-    except (OSError, ValueError):  # the script closed stderr
-        pass
-
-
-def install(wandb: ModuleType) -> None:
+def install(wandb: Any) -> None:
     """Patch the wandb package."""
     # Without the package, a wandb/ directory of logs is imported as an empty namespace.
     if not hasattr(wandb, "init") or hasattr(wandb, "cvlab_guided"):
@@ -52,9 +45,9 @@ class NoKey(BaseException):
     """Replaces the prompt for a key. It is no Exception, which W&B would report as a crash."""
 
 
-def allow_offline(wandb: ModuleType) -> None:
+def allow_offline(wandb: Any) -> None:
     """Continue offline where W&B would ask for a key. The search for one remains W&B's own."""
-    prompt = sys.modules.get("wandb.sdk.lib.wbauth.prompt")
+    prompt: Any = sys.modules.get("wandb.sdk.lib.wbauth.prompt")
     ask = getattr(prompt, "prompt_and_save_api_key", None)
     if ask is not None:
 
@@ -92,17 +85,6 @@ def allow_offline(wandb: ModuleType) -> None:
 
     patch("init", lambda init, *args, **kwargs: init(*args, **{**kwargs, "mode": "offline"}))
     patch("login", lambda *args, **kwargs: False)
-
-
-def rank() -> int:
-    """Return the rank of this process in a distributed training, or 0."""
-    distributed = sys.modules.get("torch.distributed")
-    if distributed is not None and distributed.is_available() and distributed.is_initialized():
-        return distributed.get_rank()
-    for name in ("RANK", "SLURM_PROCID", "OMPI_COMM_WORLD_RANK", "LOCAL_RANK"):
-        if os.environ.get(name, "").isdigit():
-            return int(os.environ[name])
-    return 0
 
 
 def useful(value: str) -> bool:
@@ -177,13 +159,14 @@ def keep_journals(root: str) -> None:
     journals: dict[str, Journal | None] = {}  # by directory; None after a failure
 
     def record(run: Any, action: Callable[[Journal, Any], None], argument: Any) -> None:
-        key = None
+        key = ""
         try:
             key = run._settings.files_dir
             if key not in journals:
                 journals[key] = Journal(root, run)
-            if journals[key] is not None:
-                action(journals[key], argument)
+            journal = journals[key]
+            if journal is not None:
+                action(journal, argument)
         except Exception as error:  # this hook must never fail a run
             journal, journals[key] = journals.get(key), None
             note(f"cannot record W&B's values live ({error!r}); they are read from its .wandb file if that is in the run directory")

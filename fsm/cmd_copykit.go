@@ -1,0 +1,78 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfKitCopies is the state version from which cvlab-kit runs in a named environment, and
+// follows its configs to machines that have no checkout.
+const VersionOfKitCopies = 18
+
+// CopyKit gives a batch of cvlab-kit configs a snapshot of one machine's checkout, with which the
+// machines that have none can run it.
+type CopyKit struct {
+	Batch uint64 `json:"batch"`
+	Code  string `json:"code"`
+	// Tree is the owner's snapshot of the checkout's environment, or "" if it uses the system's.
+	Tree string `json:"tree,omitempty"`
+}
+
+// Kind implements Command.
+func (*CopyKit) Kind() string { return "copy-kit" }
+
+func (*CopyKit) since() int { return VersionOfKitCopies }
+
+func (c *CopyKit) apply(t *tx) Result {
+	old, tree := t.batches.get(c.Batch), t.tree(c.Tree)
+	switch {
+	case old == nil:
+		return refuse(NotFound, message.New("state.experiment_not_found", "experiment", c.Batch))
+	case !old.Spec.UsesMachineKit() || old.Spec.Environment != "":
+		return ok() // another machine was faster
+	case c.Code == "" || c.Tree != "" && (tree == nil || tree.Kind != TreeEnvironment):
+		return refuse(Invalid, message.New("state.tree_differs"))
+	}
+	b := *old
+	b.Spec.Code, b.Spec.KitCopy = c.Code, true
+	if tree != nil {
+		b.Spec.Environment = tree.Path
+		b.Spec.Inputs = append(slices.Clip(b.Spec.Inputs), Input{Tree: c.Tree, Kind: tree.Kind, Path: tree.Path, Optional: true})
+	}
+	by := t.by
+	t.by = b.User
+	r := t.claimInputs(&b.Spec)
+	if t.by = by; r.Refused() {
+		return r
+	}
+	t.put(&b)
+	for ordinal := range b.Count { // the indexes hold the batch
+		if e := t.experiment(b.Member(ordinal)); !e.Status.Ended() {
+			t.storeExperiment(e)
+		}
+	}
+	return ok()
+}
+
+// UsesMachineKit reports whether a spec runs the checkout of cvlab-kit that its machine has.
+func (s *Spec) UsesMachineKit() bool { return s.NeedsKit() && s.Code == "" }
+
+// WithoutKitCopy returns the spec as it was before CopyKit.
+func (s *Spec) WithoutKitCopy() *Spec {
+	if !s.KitCopy {
+		return s
+	}
+	own := *s
+	own.Code, own.Environment, own.KitCopy = "", "", false
+	own.Inputs = slices.DeleteFunc(slices.Clone(s.Inputs), func(in Input) bool { return in.Kind == TreeEnvironment })
+	return &own
+}
+
+// On returns the spec as a machine runs it: one with its own checkout needs no copy. n may be nil.
+func (s *Spec) On(n *Node) *Spec {
+	if n != nil && n.Kit {
+		return s.WithoutKitCopy()
+	}
+	return s
+}

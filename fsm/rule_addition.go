@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfAdditions is the state version from which later attempts get additional arguments.
+const VersionOfAdditions = 18
+
+// The values of the on_resume option that are no arguments.
+const (
+	OnResumeAuto = "auto" // use the program's own option, if it was observed; the default
+	OnResumeNone = "none" // add nothing
+)
+
+// UsualOnResume is suggested for a program whose options are unknown.
+const UsualOnResume = "--resume {checkpoint}"
+
+// Addition describes what is added to the command of a later attempt, so that it continues. The
+// Python hooks read it as JSON.
+type Addition struct {
+	// Via is ViaCommand, ViaOption, or the name of a framework. It is empty if nothing is added.
+	Via  string   `json:"via,omitempty"`
+	Args []string `json:"args,omitempty"`
+	// Checkpoint is the path that a framework gets.
+	Checkpoint string `json:"checkpoint,omitempty"`
+	// Program identifies the Python process that has trained, if one was observed.
+	Program string `json:"program,omitempty"`
+	// Automatic is set if cvlab has chosen the addition. Tentative is set then, and also if the
+	// user's arguments are added although no checkpoint was found.
+	Automatic bool `json:"automatic,omitempty"`
+	Tentative bool `json:"tentative,omitempty"`
+	// Note states what is added, or why nothing is.
+	Note message.Message `json:"note,omitzero"`
+	// Try is a value of on_resume that may work, or "".
+	Try string `json:"try,omitempty"`
+}
+
+// The ways to add arguments, besides a framework's.
+const (
+	ViaCommand = "command" // at the end of the command line
+	ViaOption  = "option"  // in the program's argument parser
+)
+
+// IsAutomatic reports whether cvlab has chosen to add something. x may be nil.
+func (x *Addition) IsAutomatic() bool { return x != nil && x.Automatic }
+
+// FallsBack returns the attempt whose rejected addition a must do without, or nil.
+func (v View) FallsBack(a *Attempt) *Attempt {
+	for old := v.Attempt(a.Previous); old != nil; old = v.Attempt(old.Previous) {
+		if !old.Rejected.IsZero() {
+			return old
+		}
+		if !old.StartedAt.IsZero() {
+			break
+		}
+	}
+	return nil
+}
+
+// SavesElsewhere reports whether an attempt's checkpoints may be on its machine only.
+func (a *Attempt) SavesElsewhere() bool { return len(a.Outside) > 0 || a.Unsaved }
+
+// OutputHolder returns the attempt on whose machine an experiment should continue, because it has
+// written outside its run directory there. It returns nil if there is none.
+func (v View) OutputHolder(e *Experiment) *Attempt {
+	for a := v.Attempt(e.Token); a != nil && len(a.Gang) == 0; a = v.Attempt(a.Previous) {
+		if a.SavesElsewhere() && e.ResumeMode(v.Spec(e)) != ResumeClean {
+			return a
+		}
+	}
+	return nil
+}
+
+// MaxOutside is the number of paths that an attempt records.
+const MaxOutside = 5
+
+// Observe records what a machine has observed of an attempt. Empty fields change nothing.
+type Observe struct {
+	Token Token  `json:"token"`
+	Node  string `json:"node"`
+	// Rejected explains why the attempt's tentative addition did not work. The attempt is stopped,
+	// and the next one starts from the same files, without the addition and without using a retry.
+	Rejected message.Message `json:"rejected,omitzero"`
+	// Caveat is a doubt about how the attempt has continued. It is added to the earlier ones.
+	Caveat message.Message `json:"caveat,omitzero"`
+	// Outside and Unsaved are as in Attempt.
+	Outside []string `json:"outside,omitempty"`
+	Unsaved bool     `json:"unsaved,omitempty"`
+}
+
+// Kind implements Command.
+func (*Observe) Kind() string { return "observe" }
+
+func (*Observe) since() int { return VersionOfAdditions }
+
+func (c *Observe) apply(t *tx) Result {
+	a, refused := t.attemptOf(c.Token, c.Node)
+	switch {
+	case a == nil:
+		return refused
+	case !a.Open():
+		return refuse(Conflict, message.New("state.attempt_ended", "attempt", a.Token))
+	case a.State != AttemptStarted:
+		return refuse(Conflict, message.New("state.attempt_not_started", "attempt", a.Token))
+	}
+	a.Unsaved = a.Unsaved || c.Unsaved
+	for _, path := range c.Outside {
+		if len(a.Outside) < MaxOutside && !slices.Contains(a.Outside, path) {
+			a.Outside = append(slices.Clip(a.Outside), path)
+		}
+	}
+	known := func(m message.Message) bool { return m.Code() == c.Caveat.Code() }
+	if !c.Caveat.IsZero() && !slices.ContainsFunc(a.Caveats, known) {
+		a.Caveats = append(slices.Clip(a.Caveats), c.Caveat)
+	}
+	if !c.Rejected.IsZero() && a.Rejected.IsZero() && a.Addition != nil && a.Addition.Tentative {
+		if a.Rejected = c.Rejected; a.Preempting.IsZero() {
+			t.preemptAttempt(a, c.Node, message.New("resume.stopping_to_fall_back"))
+			return ok()
+		}
+	}
+	t.putOpenAttempt(a)
+	return ok()
+}
+
+// setOnResume records the on_resume option of a user's runs in a project.
+func (p *Project) setOnResume(user, args string) {
+	p.OnResume = maps.Clone(p.OnResume)
+	if delete(p.OnResume, user); args == "" || args == OnResumeAuto {
+		return
+	}
+	if p.OnResume == nil {
+		p.OnResume = map[string]string{}
+	}
+	p.OnResume[user] = args
+}

@@ -1,0 +1,163 @@
+package results
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/internal/resume"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// observation holds what the Python hooks of a running attempt have reported.
+type observation struct {
+	mu    sync.Mutex
+	facts resume.Facts
+	// sent holds the commands that are committed, although the replica may not show them yet.
+	sent    map[string]bool
+	retryAt time.Time
+	// declared holds the outputs in the command, and outputsAt is when they are checked next.
+	declared  []string
+	outputsAt time.Time
+}
+
+// outputsEvery is the interval between checks of whether an attempt writes outside its directory.
+const outputsEvery = 5 * time.Second
+
+// read adds the new facts. The caller holds mu.
+func (x *observation) read(ctx context.Context, files metrics.Files) {
+	if f, err := files.Open(ctx, runs.FactsFile); err == nil { // most programs report none
+		x.facts.Read(f, f.Size)
+		f.Close()
+	}
+}
+
+// progress returns the epoch that a framework has reported, if it has a total.
+func (x *observation) progress() (metrics.Progress, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	epoch, epochs := x.facts.Epoch()
+	return metrics.Progress{Epoch: epoch, Epochs: epochs, Fraction: float64(epoch-1) / float64(max(1, epochs))}, epoch > 0 && epoch <= epochs
+}
+
+// observe commits what is new about an attempt of this machine: whether it has resumed, and where
+// else it writes. final is set after its exit.
+func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, final bool) {
+	if a.Node != c.Self || v.Version() < fsm.VersionOfSlicing {
+		return
+	}
+	x := &o.observation
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.read(ctx, o.files)
+	var found resume.Finding
+	if v.Predecessor(a) != nil && a.Rejected.IsZero() {
+		found = x.facts.Judge(a, o.compare(ctx, a))
+	}
+	if final || time.Now().After(x.retryAt) {
+		if found.Verdict != "" && a.Verdict == "" {
+			c.commitOnce(ctx, x, &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: found.Verdict, Evidence: found.Evidence})
+		}
+		seen := &fsm.Observe{Token: a.Token, Node: c.Self, Rejected: found.Rejected, Caveat: found.Caveat, Outside: x.outside(v, a, final)}
+		if v.Version() >= fsm.VersionOfAdditions && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
+			c.commitOnce(ctx, x, seen)
+		}
+	}
+}
+
+// commitOnce commits a command unless it has done so before. The caller holds x.mu.
+func (c *Charts) commitOnce(ctx context.Context, x *observation, command fsm.Command) {
+	text, err := json.Marshal(command)
+	if err != nil || x.sent[string(text)] {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
+	defer cancel()
+	r, err := c.Commit(ctx, fsm.Entry{By: c.Self, At: time.Now().UTC(), Command: command})
+	c.Logger.InfoContext(ctx, "observed an attempt", "observation", string(text), "refused", r.Message, "error", err)
+	if err != nil {
+		x.retryAt = time.Now().Add(pastRetry)
+		return
+	}
+	if x.sent == nil {
+		x.sent = map[string]bool{}
+	}
+	x.sent[string(text)] = true
+}
+
+// outside returns the paths on this machine's own disks that an attempt has newly been seen to
+// write to: those of its checkpoints, and the outputs in its command once they have changed.
+func (x *observation) outside(v fsm.View, a *fsm.Attempt, final bool) (paths []string) {
+	if !final && time.Now().Before(x.outputsAt) || len(a.Outside) >= fsm.MaxOutside {
+		return nil
+	}
+	x.outputsAt = time.Now().Add(outputsEvery)
+	e := v.Experiment(a.Experiment)
+	if x.declared == nil {
+		x.declared = append([]string{}, spec.OutputsOf(v.Spec(e), e.Ordinal)...)
+	}
+	declared := x.declared
+	for i, name := range slices.Concat(declared, x.facts.Outputs()) {
+		known := slices.ContainsFunc(slices.Concat(a.Outside, paths), func(dir string) bool { return spec.Within(name, dir) })
+		if !known && path.IsAbs(name) && !spec.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (i >= len(declared) || changedSince(name, a.StartedAt)) {
+			paths = append(paths, message.Clip(name, 1000))
+		}
+	}
+	return paths[:min(len(paths), fsm.MaxOutside)]
+}
+
+// changedSince reports whether a file, a directory or one of its first entries is newer than t.
+func changedSince(name string, t time.Time) bool {
+	newer := func(info fs.FileInfo) bool { return info.ModTime().After(t.Add(-time.Second)) }
+	if info, err := os.Stat(name); err != nil || newer(info) || !info.IsDir() {
+		return err == nil && newer(info)
+	}
+	dir, err := os.Open(name + "/.")
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	entries, _ := dir.Readdir(1000) // those that could be read
+	return slices.ContainsFunc(entries, newer)
+}
+
+// noteReplacedBest records if an attempt has saved a best checkpoint without beating an earlier
+// attempt, as programs do that forget their best score when they resume.
+func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
+	if a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.VersionOfAdditions {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
+	defer cancel()
+	page, err := c.Files.List(ctx, runs.Of(a), "", 10_000)
+	x := &o.observation
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	i := slices.IndexFunc(page.Files, func(f runs.File) bool { return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt) })
+	if err != nil || i < 0 {
+		return
+	}
+	own := seriesOf(o.run).Series
+	_, goals := summary(own, metrics.Progress{}, v.Version(), goalsOf(v, v.Spec(v.Experiment(a.Experiment))))
+	if len(goals) == 0 {
+		return
+	}
+	if best, value := curves.BestAttempt(ctx, c, v, a, goals[0]); best != nil && best.Token != a.Token {
+		caveat := message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, 200), "metric", goals[0].Metric,
+			"value", strconv.FormatFloat(value, 'g', 5, 64), "attempt", best.Number, "experiment", a.Experiment)
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: caveat})
+	}
+}

@@ -1,0 +1,138 @@
+"""The hooks that cvlab loads into every Python process of a run.
+
+They observe a training (see facts), apply the node's decision on how it continues (see resume), and
+adapt some libraries to a shared machine. They start no threads, use no network, and draw no random
+numbers. An error in a hook is printed once and is otherwise ignored.
+
+This module, imports, stacks and process load at startup, so they import only what Python has
+already loaded. The others load together with the library that they patch.
+"""
+
+import os
+import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from importlib.machinery import ModuleSpec
+    from types import ModuleType
+
+# For each patched module: the module of this package and its function that receives it.
+PATCHES = {
+    "accelerate.commands.launch": ("launchers", "guide_accelerate"),
+    "accelerate.commands.utils": ("launchers", "guide_accelerate_parser"),
+    "argparse": ("options", "install"),
+    "cvlabkit.core.creator": ("kit", "install"),
+    "lightning.pytorch.trainer.trainer": ("frameworks", "adapt_lightning"),
+    "pytorch_lightning.trainer.trainer": ("frameworks", "adapt_lightning"),
+    "submitit.local.local": ("launchers", "guide_submitit"),
+    "torch.optim.optimizer": ("optimizers", "install"),
+    "torch.serialization": ("checkpoints", "install"),
+    "torchvision.datasets": ("downloads", "take_turns"),
+    "transformers.trainer": ("frameworks", "adapt_transformers"),
+    "ultralytics.engine.trainer": ("frameworks", "adapt_ultralytics"),
+    "wandb": ("wandb", "install"),
+}
+
+printed: "set[str]" = set()
+
+
+def note(text: str) -> None:
+    """Print a message to the run's log, once."""
+    if text in printed:
+        return
+    printed.add(text)
+    try:
+        sys.stderr.write(f"cvlab: {text}\n")
+        sys.stderr.flush()
+    except (AttributeError, OSError, ValueError):  # the program has closed stderr
+        pass
+
+
+class Guard:
+    """A context that turns an error into a note about what a hook could not do."""
+
+    def __init__(self, task: str) -> None:
+        self.task = task
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: object, traceback: object) -> bool:
+        if isinstance(error, Exception):
+            note(f"cannot {self.task}: {error!r}")
+        return isinstance(error, Exception)
+
+
+def patch(name: str, module: "ModuleType") -> None:
+    file, function = PATCHES[name]
+    with Guard(f"adapt {name}"):
+        getattr(__import__(f"{__name__}.{file}", fromlist=[function]), function)(module)
+
+
+class Finder:
+    """Patches the modules in PATCHES after a normal import. Other programs pay no cost."""
+
+    searching = False
+
+    def find_spec(
+        self, name: str, path: "Sequence[str] | None" = None, target: "ModuleType | None" = None
+    ) -> "ModuleSpec | None":
+        if name not in PATCHES or self.searching:
+            return None
+        from importlib import util
+
+        self.searching = True
+        try:
+            spec = util.find_spec(name)
+        finally:
+            self.searching = False
+        # A loader without a name, such as that of an archive, is shared with other modules.
+        if spec is None or spec.loader is None or getattr(spec.loader, "name", None) != name:
+            return spec
+        plain = spec.loader.exec_module
+
+        def execute(module: "ModuleType") -> None:
+            plain(module)
+            patch(name, module)
+
+        spec.loader.exec_module = execute  # type: ignore[method-assign]
+        return spec
+
+
+installed = False
+
+
+def install() -> None:
+    """Install the hooks. A run that another run has submitted may call this twice."""
+    global installed
+    if installed:
+        return
+    installed = True
+    origin, root = os.environ.get("CVLAB_CODE_ORIGIN"), os.environ.get("CVLAB_CODE_ROOT")
+    if origin and root:
+        with Guard("point editable installs at the uploaded code"):
+            from . import imports
+
+            imports.redirect(origin.split("\n"), root)
+    if sys.version_info < (3, 7):
+        return
+    from . import process
+
+    if process.PLAN_VARIABLE in os.environ:
+        with Guard("add the arguments of --on-resume"):
+            from . import resume
+
+            resume.extend_arguments()
+    sys.meta_path.insert(0, Finder())
+    for name in PATCHES.keys() & sys.modules.keys():  # imported by a .pth file
+        patch(name, sys.modules[name])
+    had_faulthandler = "faulthandler" in sys.modules
+    try:
+        from . import stacks
+
+        stacks.install()
+    except Exception:  # "cvlab stack" reports the missing handler
+        pass
+    if not had_faulthandler:  # programs start with the same modules as without cvlab
+        sys.modules.pop("faulthandler", None)

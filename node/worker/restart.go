@@ -1,0 +1,58 @@
+package worker
+
+import (
+	"context"
+	"slices"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/resume"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+)
+
+// judgeRestart records what the exit of an attempt shows about its restart and its checkpoints, and
+// returns its outcome with a warning if it has completed without proof of its work.
+func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
+	v := w.replica.View()
+	a := v.Attempt(token)
+	if a == nil || !a.Open() || v.Version() < fsm.VersionOfAdditions {
+		return o
+	}
+	saved := func() bool {
+		return w.replica.LastPublished(token, a.Experiment) > 0 || w.preparer.Dirs().WrittenSince(a.Experiment, a.Number, exit.StartedAt) == prepare.WroteState
+	}
+	seen := &fsm.Observe{Token: token, Node: w.replica.ID()}
+	switch ancestors := v.Ancestors(a); {
+	case o.Class == fsm.ClassPaused || o.Class == fsm.ClassPreempted:
+		// A program that handles the request has probably saved somewhere.
+		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
+	case o.Class != fsm.ClassCompleted && o.Class != fsm.ClassUserError, len(ancestors) == 0, !a.Clean.IsZero():
+	case a.Node != w.replica.ID(): // only rank 0 has the facts, but it is stopped if another rank fails
+		if o.Class == fsm.ClassUserError && a.Addition.IsAutomatic() && a.Verdict == "" && o.Ran <= refusalTime {
+			seen.Rejected = message.New("resume.rejected_failed")
+		}
+	default:
+		x := resume.Exit{Failed: o.Class == fsm.ClassUserError, Saved: saved(), Repeated: ancestors[0].Class == fsm.ClassUserError}
+		if w.o.Results != nil && a.Addition.IsAutomatic() {
+			if r := w.o.Results(ctx, token); r != nil {
+				x.Epoch = r.Epoch
+			}
+		}
+		facts := w.preparer.Dirs().Facts(a.Experiment, a.Number)
+		rejected, warning := facts.JudgeExit(w.replica.View().Attempt(token), x)
+		if seen.Rejected = rejected; !rejected.IsZero() && x.Failed && !o.Message.IsZero() {
+			seen.Rejected = message.New("api.ended_because", "outcome", rejected, "reason", o.Message)
+		}
+		if !warning.IsZero() && !fsm.IsWarning(o.Message) {
+			o.Message = fsm.NewWarning(message.All(slices.DeleteFunc([]message.Message{warning, o.Message}, message.Message.IsZero)))
+		}
+	}
+	if seen.Unsaved || !seen.Rejected.IsZero() {
+		if _, err := w.replica.Propose(ctx, seen); err != nil && ctx.Err() == nil {
+			w.logger.InfoContext(ctx, "failed to report how an attempt has ended", "token", token.String(), "error", err)
+		}
+	}
+	return o
+}

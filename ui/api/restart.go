@@ -1,0 +1,31 @@
+package api
+
+// Restarted is the state of a Restart without a verdict.
+const Restarted = "restarted"
+
+// Restart describes how an experiment's newest attempt relates to the work of earlier ones.
+type Restart struct {
+	// State is resumed after proof, started_over, or else restarted.
+	State string `json:"state"`
+	// Sentence explains State, with any doubts and what to do about them.
+	Sentence string `json:"sentence"`
+	// Doubtful is set unless it has resumed without a doubt.
+	Doubtful bool `json:"doubtful"`
+	// Fetch is the command that downloads the earlier attempt's files. It is empty if it has
+	// resumed, or if there are none.
+	Fetch string `json:"fetch,omitempty"`
+	Codes Codes  `json:"codes,omitzero"`
+}
+
+// RetryOptions are the options of a submission that a retry can change. Empty ones stay as they
+// are.
+type RetryOptions struct {
+	OnResume  string             `json:"on_resume,omitempty"`
+	Device    string             `json:"device,omitempty"`
+	GPUs      *int               `json:"gpus,omitempty"`
+	GPUMemory string             `json:"gpu_memory,omitempty"`
+	CPUs      *int               `json:"cpus,omitempty"`
+	Memory    string             `json:"memory,omitempty"`
+	Nodes     int                `json:"nodes,omitempty"`
+	Where     *map[string]string `json:"where,omitempty"`
+}
