@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -22,6 +23,7 @@ func busy(t *testing.T) (*lab, uint64) {
 	l.finish(lost, fsm.ClassNodeLost, 255, "")
 	second := l.apply("planner", &fsm.Assign{Experiment: lost, Node: first.Node, GPUs: first.GPUs}).Token
 	l.apply("machinery", &fsm.Start{Token: second, Node: first.Node, BootID: "boot", Resumed: &fsm.Resumed{Token: first.Token, Seq: 29}})
+	l.apply(first.Node, &fsm.ReportResume{Token: second, Node: first.Node, Verdict: fsm.VerdictResumed, Evidence: message.New("resume.proof_framework")})
 	l.work(first.Node, first.GPUs)
 	l.reach(lost, 0.412, 0.861)
 	for i, id := range running {

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -234,6 +235,7 @@ func story(t *testing.T) (*lab, uint64) {
 	node := l.state.View().FindNode("gpu-2").ID
 	second := l.apply("planner", &fsm.Assign{Experiment: id, Node: node, GPUs: []string{"GPU-gpu-2-1"}}).Token
 	l.apply("machinery", &fsm.Start{Token: second, Node: node, BootID: "boot", Resumed: &fsm.Resumed{Token: first, Seq: 29}})
+	l.apply(node, &fsm.ReportResume{Token: second, Node: node, Verdict: fsm.VerdictResumed, Evidence: message.New("resume.proof_framework")})
 	begun := l.now
 	l.now = time.Time{}
 	l.apply("minji", &fsm.Annotate{Experiments: []uint64{id}, Notes: new("Baseline of the paper's table 2. Warm-up is shorter than in the reference."), Tags: &[]string{"baseline", "paper"}})

@@ -18,9 +18,17 @@ export interface AccountsPatch {
 }
 
 export interface ActionBody {
+  cpus?: number | null;
+  device?: string;
+  gpu_memory?: string;
+  gpus?: number | null;
+  memory?: string;
+  nodes?: number;
+  on_resume?: string;
   reason?: string;
   resume?: string;
   time_limit?: number | string | null;
+  where?: Record<string, string> | null;
 }
 
 export interface AddRequest {
@@ -56,6 +64,7 @@ export interface AddRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_resume?: string;
   on_stall?: string;
   preemptible?: boolean;
   priority?: string;
@@ -69,6 +78,7 @@ export interface AddRequest {
   set?: Array<string> | null;
   stdin?: string;
   time_limit?: number | string;
+  tty?: boolean;
   where?: Record<string, string>;
 }
 
@@ -119,6 +129,7 @@ export interface AtRisk {
 }
 
 export interface Attempt {
+  added?: string;
   anew?: string;
   assigned_at: string;
   backfill: string;
@@ -136,6 +147,7 @@ export interface Attempt {
   node_id: string;
   number: number;
   origin?: string;
+  outside?: Array<string> | null;
   parts: Array<Part> | null;
   resources?: Resources | null;
   restored?: Restored | null;
@@ -194,14 +206,22 @@ export interface BestTrial {
 
 export interface BulkRequest {
   action: string;
+  cpus?: number | null;
+  device?: string;
+  gpu_memory?: string;
+  gpus?: number | null;
   hold?: boolean;
   ids?: Array<number> | null;
+  memory?: string;
   move?: MoveRequest | null;
+  nodes?: number;
+  on_resume?: string;
   patch?: Patch | null;
   reason?: Message;
   resume?: string;
   select?: BulkSelect | null;
   time_limit?: number | string | null;
+  where?: Record<string, string> | null;
 }
 
 export interface BulkSelect {
@@ -314,6 +334,7 @@ export interface CloneRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_resume?: string;
   on_stall?: string;
   preemptible?: boolean;
   priority?: string;
@@ -327,6 +348,7 @@ export interface CloneRequest {
   set?: Array<string> | null;
   stdin?: string;
   time_limit?: number | string;
+  tty?: boolean;
   where?: Record<string, string>;
 }
 
@@ -588,6 +610,7 @@ export interface Detail {
   reason: string;
   requeued: string;
   rerun_of: number | null;
+  restart?: Restart | null;
   result: Result | null;
   resumable: Resumable;
   secrets: Array<ReceivedSecret> | null;
@@ -836,6 +859,7 @@ export interface Experiment {
   project: string;
   reason: string;
   requeued: string;
+  restart?: Restart | null;
   result: Result | null;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -1171,6 +1195,7 @@ export interface LikeRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_resume?: string;
   on_stall?: string;
   preemptible?: boolean;
   priority?: string;
@@ -1184,6 +1209,7 @@ export interface LikeRequest {
   set?: Array<string> | null;
   stdin?: string;
   time_limit?: number | string;
+  tty?: boolean;
   where?: Record<string, string>;
 }
 
@@ -1485,6 +1511,7 @@ export interface Patch {
   add_tags?: Array<string> | null | null;
   name?: string | null;
   notes?: string | null;
+  on_resume?: string | null;
   order?: Array<number> | null | null;
   priority?: string | null;
   remove_tags?: Array<string> | null | null;
@@ -1599,6 +1626,7 @@ export interface Project {
   metrics: Array<string> | null;
   name: string;
   notes: string;
+  on_resume?: string;
   owner: string;
   private: boolean;
   ranking: Ranking | null;
@@ -1616,6 +1644,7 @@ export interface ProjectPatch {
   keep?: string | null;
   metric?: string | null;
   notes?: string | null;
+  on_resume?: string | null;
   remove_tags?: Array<string> | null | null;
   tags?: Array<string> | null | null;
 }
@@ -1878,6 +1907,7 @@ export interface RerunRequest {
   notify?: Array<string> | null;
   notify_on?: Array<string> | null;
   on_contact_loss?: string;
+  on_resume?: string;
   on_stall?: string;
   preemptible?: boolean;
   priority?: string;
@@ -1891,6 +1921,7 @@ export interface RerunRequest {
   set?: Array<string> | null;
   stdin?: string;
   time_limit?: number | string;
+  tty?: boolean;
   where?: Record<string, string>;
 }
 
@@ -1946,6 +1977,14 @@ export interface Resources {
   peak_shm: number;
   read_bytes: number;
   written_bytes: number;
+}
+
+export interface Restart {
+  codes?: Codes;
+  doubtful: boolean;
+  fetch?: string;
+  sentence: string;
+  state: string;
 }
 
 export interface Restored {
@@ -2062,6 +2101,7 @@ export interface RunFiles {
   missing_note?: string;
   next: string;
   note: string;
+  outside?: Array<string> | null;
   passed: number;
   source: string;
 }

@@ -16,6 +16,7 @@ import "./parts/empty";
 import "./parts/estimate";
 import "./parts/forecast";
 import "./parts/gpus";
+import "./parts/restart";
 import "./parts/select";
 import "./parts/skeleton";
 import "./parts/spark";

@@ -87,7 +87,7 @@ export const isSlurmJob = (d: Draft): boolean => d.sbatch ?? directive.test(d.co
 function fieldsOf(options: Record<string, Value>): AddRequest {
   const typed = (key: string, v: Value): unknown => {
     if (["gpus", "cpus", "retries"].includes(key)) return /^\d+$/.test(`${v}`) ? Number(v) : v;
-    return ["preemptible", "resumable"].includes(key) ? v === "true" : v;
+    return ["preemptible", "resumable", "tty"].includes(key) ? v === "true" : v;
   };
   return Object.fromEntries(Object.entries(options).filter(([, v]) => v.length).map(([key, v]) => [key, typed(key, v)]));
 }

@@ -169,6 +169,8 @@ export function Form({ options: editable, blocked, pinned, spec, submit }: { opt
               <Select name="resumable" value={isTrue("resumable") ? "yes" : value("resumable") ? "no" : "auto"} options={choices.map((c) => [c, st(`resumable.${c}`)])}
                 onChange={(c) => options.set({ resumable: c === "auto" ? "" : `${c === "yes"}` })} />
             </Field>
+            <Field label={st("onresume")} hint={st("onresume.what")}>{text("on_resume", "--resume {checkpoint}")}</Field>
+            {check("tty", st("tty"), st("tty.what"), isTrue("tty"), "true", "false")}
             {check("preemptible", t("preemptible"), t("preemptible.what"), isTrue("preemptible"), "true", "false")}
             {check("resume", t("resume.clean"), t("resume.clean.what"), value("resume") === "clean", "clean", "in-place")}
             {check("on_stall", it("restart"), it("restart.what"), value("on_stall") === "restart", "restart", "report")}

@@ -9,6 +9,7 @@ import { Badge, shownStatus, stallOf, type Shown } from "../../parts/badge";
 import { Left, Start } from "../../parts/estimate";
 import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
+import { RestartState } from "../../parts/restart";
 import { Flag, Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar, Spark } from "../../parts/spark";
@@ -72,7 +73,7 @@ export function Running({ group }: { group: Group }) {
   const p = e.progress;
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));
   return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={<Left of={e.expected_end} />} figure={figure}
-    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip">{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : e.pausing ? <Said of={e.pausing} field="reason" /> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
+    below={<>{p && !stall && (p.epochs > 0 || p.epoch === 0) && <Bar share={p.fraction} high={2} />}<span class="clip"><RestartState of={e} />{e.reason ? <span class="warn"><Said of={e} field="reason" /></span> : stall ? <span class="warn"><Said of={stall} field="sentence" /></span> : e.pausing ? <Said of={e.pausing} field="reason" /> : [reached, places(e, devices.value)].filter(Boolean).join(" · ")}</span></>} />;
 }
 
 /** A finished experiment or sweep, with its best value or its error line. */
@@ -91,7 +92,7 @@ export function Result({ group }: { group: Group }) {
   const took = e.started_at && t("home.took", { time: duration((Date.parse(e.ended_at!) - Date.parse(e.started_at)) / 1000) });
   return <Line sign={shownStatus(e)} href={`/runs/${e.id}`} name={nameOf(e)} right={right} below={error ?? (e.status === "cancelled"
     ? <span class="clip"><Said of={e} field="message" /></span>
-    : <span class="clip">{metric && <><Headline of={e} metric={metric} /> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
+    : <span class="clip"><RestartState of={e} />{metric && <><Headline of={e} metric={metric} /> · </>}{[took, e.project].filter(Boolean).join(" · ")}</span>)} />;
 }
 
 /** A waiting experiment or sweep, with its queue position, expected start and wait reason. */

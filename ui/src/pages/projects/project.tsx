@@ -2,11 +2,13 @@ import "../../base";
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ProjectsAnswer, ResultRow, SweepsAnswer } from "../../api.gen";
+import { OnResume } from "../../actions/onresume";
 import { Head } from "../../app/frame";
 import { colorName } from "../../charts/colors";
 import { Parallel, within } from "../../charts/parallel";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
+import { st } from "../../i18n/slicing";
 import { bytes, number, value, when } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
 import { go, place, setQuery } from "../../lib/router";
@@ -14,6 +16,7 @@ import { zone } from "../../lib/search";
 import { anew } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Counts } from "../../parts/badge";
+import { Dialog } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
@@ -65,6 +68,7 @@ function Project({ name }: { name: string }) {
   const summary = projects.answer?.projects?.find((p) => p.name === name);
   const sweep = sweeps.answer?.sweeps?.find((s) => s.id === sweepID);
   const reload = () => [again, projects.again, sweeps.again].forEach((f) => f());
+  const [onResume, showOnResume] = useState(false);
   const [readers, showReaders] = useState(false);
   const [options, showOptions] = useState(false);
   const [noted, note] = useState<Noted | null>(null);
@@ -164,6 +168,7 @@ function Project({ name }: { name: string }) {
             <MenuButton label={t("more")} items={() => [
               { text: t("projects.csv"), run: () => saveRuns(name, sorted, exported()) },
               { text: t("files.export"), run: () => location.assign(`/api/export?project=${encodeURIComponent(name)}`) },
+              summary && { text: `${st("onresume.default")}…`, run: () => showOnResume(true) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>
@@ -184,6 +189,12 @@ function Project({ name }: { name: string }) {
         </div>
       )}
       {readers && summary && <Readers of={summary} done={reload} close={() => showReaders(false)} />}
+      {onResume && summary && (
+        <Dialog title={st("onresume.default")} close={() => showOnResume(false)}>
+          <p class="muted">{st("onresume.what")}</p>
+          <OnResume path={`/api/projects/${encodeURIComponent(name)}`} value={summary.on_resume ?? ""} label={st("onresume")} done={() => (reload(), showOnResume(false))} />
+        </Dialog>
+      )}
       {noted && <Notes of={noted} close={() => note(null)} />}
     </>
   );

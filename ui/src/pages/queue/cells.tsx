@@ -5,6 +5,7 @@ import { devices } from "../../live/live";
 import { Badge, shownStatus, stallOf } from "../../parts/badge";
 import { Left, Start } from "../../parts/estimate";
 import { places } from "../../parts/gpus";
+import { RestartState } from "../../parts/restart";
 import { Headline, mainMetric } from "../../parts/result";
 import { Ended, Said } from "../../parts/said";
 import { Bar } from "../../parts/spark";
@@ -52,14 +53,14 @@ export function Where({ experiment: e, why }: { experiment: Experiment; why: () 
   const trouble = stallOf(e) ?? e.progress?.slow;
   switch (e.status) {
     case "running":
-      return <span class="clip2">{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{shown}</span>;
+      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{shown}</span>;
     case "pending": case "held":
       return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2"><WaitReason experiment={e} /></span></button>;
     case "failed":
       return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
   }
   if (e.warning) return <a class="warn" href={`/runs/${e.id}`} title={said(e, "message")}><span class="clip2"><Said of={e} field="message" /></span></a>;
-  return <span class="muted clip2">{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
+  return <span class="muted clip2"><RestartState of={e} />{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 
 /** How long an experiment has been waiting or running, or how long ago it finished. */

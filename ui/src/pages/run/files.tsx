@@ -4,6 +4,7 @@ import type { Detail, RunFile, RunFiles } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { mt } from "../../i18n/media";
 import { rt } from "../../i18n/results";
+import { st } from "../../i18n/slicing";
 import { age, bytes, exactly, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { baseName, fileAddress } from "../../media/data";
@@ -132,6 +133,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
         keys={[{ keys: "ArrowRight", text: "open", run: (r) => flip(r, true) }, { keys: "ArrowLeft", text: "close", run: (r) => flip(r, false) }]}
         phone={{ high: 44, cell: (r) => <div class="row twig">{name(r)}<span class="muted small">{r.file ? "" : `${kind(r)} · `}{bytes(r.size)}</span></div> }}
         empty={<Empty title={found.error ? <Refusal error={found.error} silent={t("run.nofiles.now")} /> : found.last?.note ? <Said of={found.last} field="note" /> : t(files.length ? "run.files.nomatch" : "run.nofiles")} />} />
+      {!!found.last?.outside?.length && <p class="pane-note warn">{st("outside")} <code>{found.last.outside.join(", ")}</code></p>}
       {(more ? files.length >= limits.all : !!found.error && files.length > 0) && <p class="pane-note muted">{t("run.somefiles", { count: number(files.length) })}</p>}
       {at >= 0 && <Viewer key={opened} from={from} file={viewable[at]!} kind={viewOf(viewable[at]!)} at={at} count={viewable.length} go={(to) => turn(viewable[to]!.path)} close={() => turn("")} />}
     </>

@@ -89,7 +89,7 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
             {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
           </dl>
         </section>
-        {(!run.ended_at || run.resumable.record || run.pauses > 0) && <Resumability {...controls} />}
+        {(run.status !== "completed" || run.resumable.record || run.pauses > 0 || run.restart) && <Resumability {...controls} />}
         {run.status !== "pending" && <Waiting run={run} />}
       </div>
       {!stuck(run) && <Stacks run={run} />}
@@ -169,6 +169,8 @@ function Timeline({ run }: { run: Detail }) {
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
               {a.state === "ended" && (a !== all.at(-1) || !run.ended_at) && a.class !== "user error" && <p class="muted small"><Said of={a} field="sentence" how /></p>}
               {a.verdict && <p class={a.verdict === "resumed" ? "muted small" : "warn"}>{st(`verdict.${a.verdict as Verdict}`)}{a.evidence && <>: <Said of={a} field="evidence" /></>}</p>}
+              {a.added && <p class="muted small"><Said of={a} field="added" /></p>}
+              {!!a.outside?.length && <p class="warn">{st("outside")} <code>{a.outside.join(", ")}</code></p>}
               {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}
               <p class="muted small">
                 {waited >= 1 && <>{pausedBefore(run, a.number) ? st("paused.for", { time: duration(waited) }) : t("run.waited", { time: duration(waited) })} · </>}

@@ -6,6 +6,7 @@ import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
 import { t, type Text } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
+import { st } from "../../i18n/slicing";
 import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
@@ -34,6 +35,7 @@ import { Files } from "./files";
 import { Overview } from "./overview";
 import { MainValues, withLiveValues } from "./results";
 import { debug, mayNotSubmit, Shell } from "./shell";
+import { RetryWith } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
 import { runTime, sweepAddress, where } from "./words";
@@ -242,6 +244,7 @@ function Actions({ run }: { run: Detail }) {
   const path = `/api/queue/${run.id}`;
   const off = whyNotChange(run);
   const over = ["completed", "failed", "cancelled"].includes(run.status);
+  const [resizing, resize] = useState(false);
   const post = (what: string) => change<Changed>("POST", `${path}/${what}`, {});
   const cancel = async () => {
     const running = run.status === "running";
@@ -261,10 +264,12 @@ function Actions({ run }: { run: Detail }) {
         run.status === "held" && { text: t("release"), off, run: () => post("release") },
         !over && { text: `${t("queue.limit")}…`, off, run: () => changeTimeLimit([run]) },
         over && run.status !== "completed" && { text: `${t("queue.limit.retry")}…`, off, run: () => retryWithTimeLimit([run]) },
+        over && run.status !== "completed" && { text: st("retry.resources"), off, run: () => resize(true) },
         hasFiles(run) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles([run]) },
         !over && "-",
         ...(over ? [] : (["low", "normal", "high", "urgent"] as const).map((p) => ({ text: t(`queue.priority.${p}`), on: run.priority === p, off: off || reserved(p), run: () => change("PATCH", path, { priority: p }) }))),
       ]} />
+      {resizing && <RetryWith path={path} close={() => resize(false)} />}
     </div>
   );
 }

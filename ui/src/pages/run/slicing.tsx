@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { choices, clearRecord, setResumable, type Choice, type Verdict } from "../../actions/resumable";
 import type { Attempt, Detail, Pause, Scheduling } from "../../api.gen";
+import { OnResume } from "../../actions/onresume";
 import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
@@ -40,6 +41,7 @@ export function PauseNotices(controls: Controls) {
         </p>
       )}
       {run.pausing && <p class="why" id="run-pausing"><Icon name="paused" size={14} /><span><PauseReason of={run.pausing} /></span></p>}
+      {run.restart?.doubtful && <p class="why" id="run-restart"><Icon name="warning" size={14} /><span class="warn"><Said of={run.restart} field="sentence" /></span></p>}
       {startedOver && (
         <p class="why" id="run-started-over">
           <Icon name="warning" size={14} />
@@ -76,6 +78,7 @@ export function Resumability(controls: Controls) {
         )}
         {resumable.record && !off && <ClearRecord {...controls} />}
       </div>
+      {!!(run.spec.command?.length || run.spec.shell) && <OnResume path={`/api/queue/${run.id}`} value={`${run.spec.options.on_resume ?? ""}`} label={st("onresume")} off={off} done={controls.refresh} />}
     </section>
   );
 }

@@ -31,8 +31,9 @@ function checkpoint(a: Attempt, d: Detail): string {
   if (!r) return a.anew ? t("run.anew", { why: said(a, "anew") }) : "";
   const path = d.checkpoints?.find((c) => c.seq === r.seq && c.attempt === r.attempt)?.path;
   const epoch = /(?:epoch|ep)[_=-]?0*(\d+)/i.exec(path ?? "")?.[1];
-  if (epoch) return t("run.resumed.epoch", { epoch, attempt: r.attempt });
-  return t("run.resumed", { checkpoint: path?.split("/").pop() ?? r.seq, attempt: r.attempt });
+  const proven = a.verdict === "resumed";
+  if (epoch && proven) return t("run.resumed.epoch", { epoch, attempt: r.attempt });
+  return t(proven ? "run.resumed" : "run.restarted", { checkpoint: path?.split("/").pop() ?? r.seq, attempt: r.attempt });
 }
 
 /** The page of the sweep that a run is a part of. */

@@ -1,0 +1,56 @@
+package browser
+
+import (
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// Ana's run starts over. She gives it arguments, and retries it with more memory.
+func TestARunThatStartedOver(t *testing.T) {
+	l := newLab(t, machine("gpu-1", "RTX 4090", 1, 24*gib))
+	id := l.submit("ana", "project: cifar\ncvlab: {command: python train.py}", spec.Request{})[0]
+	l.plan()
+	l.finish(id, fsm.ClassNodeLost, 0, "")
+	token, node := l.resume(id), l.attempt(id).Node
+	l.apply(node, &fsm.Observe{Token: token, Node: node, Outside: []string{"/home/ana/exp"}})
+	x := l.openAs("ana", fsm.Member, "/queue")
+	x.read("restarted", ".table tbody")
+	l.apply(node, &fsm.ReportResume{Token: token, Node: node, Verdict: fsm.VerdictStartedOver, Evidence: message.New("resume.loaded_nothing")})
+	x.read("started over", ".table tbody")
+
+	x.walk("/runs/1")
+	x.read("cvlab get 1 --attempt 1", "#run-restart")
+	x.read("gpu-1:/home/ana/exp", ".timeline")
+	x.click("[name=on_resume]")
+	x.write("--from {checkpoint}")
+	x.press("Enter")
+	x.read("Arguments on resume saved", ".toasts")
+	x.submitUntouched("actions/onresume.tsx", "[name=on_resume]")
+	x.accessible()
+	x.pictures("started-over-run")
+
+	failAndRetry := func() {
+		l.finish(id, fsm.ClassUserError, 1, "")
+		x.read("Failed", ".about .badge")
+		x.click(".acts [aria-haspopup]")
+		x.click("[role=menu] button", "Retry with other resources")
+	}
+	failAndRetry()
+	x.click("#retry-resources [name=gpu_memory]")
+	x.write("20GiB")
+	x.press("Enter")
+	x.read("Pending", ".about .badge")
+	v := l.state.View()
+	if s := v.Spec(v.Experiment(id)); s.OnResume != "--from {checkpoint}" || s.Device.Memory != 20*gib {
+		t.Errorf("on_resume is %q, and the device %+v", s.OnResume, s.Device)
+	}
+
+	l.resume(id)
+	failAndRetry()
+	x.submitUntouched("pages/run/retry.tsx", "#retry-resources", "audit", "experiments.status", "experiments.class",
+		"experiments.end_index", "experiments.ended_at", "experiments.exit_code", "experiments.failures", "experiments.message",
+		"experiments.started_at", "experiments.queued_at")
+}
