@@ -10,8 +10,8 @@ import (
 // follows its configs to machines that have no checkout.
 const VersionOfKitCopies = 18
 
-// CopyKit gives a batch of cvlab-kit configs a snapshot of one machine's checkout, with which the
-// machines that have none can run it.
+// CopyKit attaches a snapshot of one machine's checkout to a batch of cvlab-kit configs, so that
+// machines without a checkout can run it.
 type CopyKit struct {
 	Batch uint64 `json:"batch"`
 	Code  string `json:"code"`

@@ -60,7 +60,7 @@ type Spec struct {
 	// Fingerprint is equal for submissions with the same project, script content and option names.
 	// It is empty if the content is unknown.
 	Fingerprint string `json:"fingerprint,omitempty" since:"18"`
-	// TTY gives a batch run a terminal.
+	// TTY is set if a batch run needs a terminal.
 	TTY bool `json:"tty,omitempty" since:"18"`
 	// KitCopy is set if Code and Environment come from CopyKit.
 	KitCopy bool `json:"kit_copy,omitempty" since:"18"`

@@ -28,7 +28,7 @@ func (c LimitChange) after(o LimitChange) bool {
 	return cmp.Or(cmp.Compare(c.Epoch, o.Epoch), cmp.Compare(c.Index, o.Index)) > 0
 }
 
-// noticeDelay gives a job whose notice is due at once the time to set its trap.
+// noticeDelay is the minimum time before a notice, so that the job can set its trap first.
 const noticeDelay = 10 * time.Second
 
 // limitWarning returns how long before its time limit a job is asked for a checkpoint: enough to

@@ -18,8 +18,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// Copier gives unfinished configs a snapshot of this machine's checkout and its environment, so
-// that machines without a checkout can run them too.
+// Copier attaches a snapshot of this machine's checkout and its environment to unfinished configs,
+// so that machines without a checkout can run them too.
 type Copier struct {
 	Kit   worker.Kit
 	Self  string

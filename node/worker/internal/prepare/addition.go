@@ -150,7 +150,8 @@ var leadsToOneCommand = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:(?:cd|source|\.|export|set|conda activate|module|mkdir) [^;&|#\n]*(?:&&|;|\n)\s*)*[^;&|#\n]*(?:2>&1)?$`)
 })
 
-// takeFacts returns the facts in the restored directory of an attempt, and removes their file.
+// takeFacts returns the facts in a restored copy of an attempt's directory, and removes their file
+// from that copy. The attempt keeps its own.
 func takeFacts(dir string) (facts resume.Facts, err error) {
 	facts = factsIn(dir)
 	return facts, os.RemoveAll(filepath.Join(dir, runs.FactsFile))
