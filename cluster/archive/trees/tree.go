@@ -106,6 +106,7 @@ type Summary struct {
 type Info struct {
 	Summary
 	Original string    // the user's directory, if it matched when it was last checked
+	Added    int       // entries beside the version in Original at that check, without locks and caches
 	Copy     bool      // a complete copy exists
 	Partial  bool      // an incomplete copy exists
 	InUse    bool      // a Lease is held
@@ -128,6 +129,8 @@ type Result struct {
 	// Omitted lists the first paths whose content is not in the tree; OmittedCount counts them all.
 	Omitted      []Omission
 	OmittedCount int
+	// NewBytes is the content that Snapshot stored, without what it shares with other copies.
+	NewBytes int64
 }
 
 // Omission is a path of the source whose content does not travel.
