@@ -348,7 +348,7 @@ func (n *Node) openHandlers(context.Context) error {
 		return err
 	}
 	n.storage = storage.New(storage.Options{
-		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.travel, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
+		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.travel.API, Cache: n.travel.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
 	})
 	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {
 		return n.storage.Report(ctx, n.member.State().View(), "").Machines
@@ -358,7 +358,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: logger.With("component", "import"),
 	}
 	n.api, err = server.New(server.Options{
-		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel, Stacks: n.stalls,
+		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel.API, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
@@ -408,7 +408,7 @@ func (n *Node) Run(ctx context.Context) error {
 		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel.Originals,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
@@ -423,7 +423,7 @@ func (n *Node) Run(ctx context.Context) error {
 	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel, n.stalls, n.doctor, n.storage} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel.API, n.stalls, n.doctor, n.storage} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -431,7 +431,7 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
-	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,

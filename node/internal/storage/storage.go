@@ -23,7 +23,8 @@ type Options struct {
 	Member  *cluster.Member
 	Peers   *peer.Client
 	Archive *archive.Archive
-	Trees   *travel.Service
+	Trees   *travel.API
+	Cache   *travel.Space
 	Budget  *diskbudget.Budget
 	// Health returns the machines' last reports.
 	Health func() map[string]sched.Health

@@ -83,7 +83,7 @@ func (s *Service) measure() (*api.DiskUse, error) {
 		}
 	}
 	var sameDisk bool
-	use.Datasets, use.Environments, sameDisk = s.Trees.Used(s.Budget)
+	use.Datasets, use.Environments, sameDisk = s.Cache.Used(s.Budget)
 	other := d.Total - d.Free - use.RunFiles - use.Copies
 	if sameDisk {
 		other -= use.Datasets + use.Environments

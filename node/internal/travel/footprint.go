@@ -8,7 +8,7 @@ import (
 )
 
 // describe returns the record of a scanned tree. A new tree is measured against its predecessor.
-func (s *Service) describe(ctx context.Context, r trees.Result, dir string) fsm.TreeInfo {
+func (s *Scans) describe(ctx context.Context, r trees.Result, dir string) fsm.TreeInfo {
 	v := s.view()
 	if known := v.Tree(r.ID.String()); known != nil {
 		return known.TreeInfo
@@ -22,7 +22,7 @@ func (s *Service) describe(ctx context.Context, r trees.Result, dir string) fsm.
 	}
 	bytes, shared, err := s.cache.Footprint(r.ID, base)
 	if err != nil {
-		s.o.Logger.InfoContext(ctx, "could not measure a tree; its disk usage is estimated", "tree", r.ID, "error", err)
+		s.opts.Logger.InfoContext(ctx, "could not measure a tree; its disk usage is estimated", "tree", r.ID, "error", err)
 		return info
 	}
 	info.DiskBytes, info.SharedBytes = bytes, shared

@@ -22,12 +22,12 @@ type verification struct {
 	Intact  bool `json:"intact,omitempty"`
 }
 
-func (s *Service) verifyOnRequest(ctx context.Context, tree string) (verification, error) {
+func (o *Originals) verifyOnRequest(ctx context.Context, tree string) (verification, error) {
 	id, err := trees.ParseID(tree)
 	if err != nil {
 		return verification{}, err
 	}
-	c := s.startCheck(id, false)
+	c := o.startCheck(id, false)
 	if !await(ctx, c.done, verifyWait) {
 		return verification{Pending: true}, nil
 	}
@@ -36,7 +36,7 @@ func (s *Service) verifyOnRequest(ctx context.Context, tree string) (verificatio
 
 // originalsReliedOn returns the machines with the originals on which a dataset may depend once self
 // has evicted its copy. Only a copy on a machine with a lower ID rules that out, since two machines
-// could otherwise each rely on the other's.
+// could otherwise each rely on the other'o.
 func originalsReliedOn(t *fsm.Tree, self string, online map[string]bool) (nodes []string) {
 	if t == nil || t.Kind != fsm.TreeDataset {
 		return nil
@@ -53,18 +53,18 @@ func originalsReliedOn(t *fsm.Tree, self string, online map[string]bool) (nodes 
 
 // confirmOriginal returns an error if evicting this machine's copy of a tree would rely on
 // originals of which none passes a check.
-func (s *Service) confirmOriginal(ctx context.Context, id trees.ID) error {
-	online := s.Online()
+func (o *Originals) confirmOriginal(ctx context.Context, id trees.ID) error {
+	online := o.Online()
 	reliedOn := func() ([]string, error) {
-		err := s.o.Member.Barrier(ctx)
-		return originalsReliedOn(s.view().Tree(id.String()), s.self, online), err
+		err := o.opts.Member.Barrier(ctx)
+		return originalsReliedOn(o.view().Tree(id.String()), o.self, online), err
 	}
 	nodes, err := reliedOn()
 	if err != nil || len(nodes) == 0 {
 		return err
 	}
 	for _, node := range nodes {
-		if online[node] && s.intactOn(ctx, node, id) {
+		if online[node] && o.intactOn(ctx, node, id) {
 			return nil
 		}
 	}
@@ -76,11 +76,11 @@ func (s *Service) confirmOriginal(ctx context.Context, id trees.ID) error {
 }
 
 // intactOn reports whether a machine confirms that its original of a tree is unchanged.
-func (s *Service) intactOn(ctx context.Context, node string, id trees.ID) bool {
+func (o *Originals) intactOn(ctx context.Context, node string, id trees.ID) bool {
 	for ctx.Err() == nil {
-		v, err := s.verifyOp().call(ctx, s, node, id.String())
+		v, err := o.verifyOp().call(ctx, o.machine, node, id.String())
 		if err != nil {
-			s.o.Logger.InfoContext(ctx, "could not check the original of a dataset", "tree", id, "node", node, "error", err)
+			o.opts.Logger.InfoContext(ctx, "could not check the original of a dataset", "tree", id, "node", node, "error", err)
 			return false
 		}
 		if !v.Pending {
@@ -88,4 +88,8 @@ func (s *Service) intactOn(ctx context.Context, node string, id trees.ID) bool {
 		}
 	}
 	return false
+}
+
+func (o *Originals) verifyOp() operation[string, verification] {
+	return operation[string, verification]{"/trees/verify", o.verifyOnRequest}
 }

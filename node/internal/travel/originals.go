@@ -2,13 +2,13 @@ package travel
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
+	"maps"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/archive/treesync"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -25,17 +25,54 @@ const (
 	checkWait = 300 * time.Millisecond
 )
 
-// probe returns an error unless a user can open a directory.
-func (s *Service) probe(ctx context.Context, user, dir string) error {
-	return s.watch.run(ctx, dir, probeTime, func(ctx context.Context, _ func()) error {
-		return s.asUser(ctx, user, func() error {
-			f, err := os.Open(dir + "/.") // without the period, opening a pipe would block
-			if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-				return &trees.Error{Err: trees.ErrUnreadable, Path: dir, Cause: pathErr.Err}
-			}
-			return errors.Join(err, f.Close())
-		})
-	})
+// Originals adopts and checks the users' directories that hold trees, and provides trees to runs.
+type Originals struct {
+	*machine
+	adopting chan struct{}
+
+	mu      sync.Mutex
+	records map[trees.ID]*original
+}
+
+// original is what is known about a tree's original, or the search for one.
+type original struct {
+	// lookedAt is the end of the last check or search, and took its duration.
+	lookedAt  time.Time
+	took      time.Duration
+	check     *check // the latest one
+	leased    string // the directory of the last lease
+	suspected bool   // a fault that a transfer found is being handled
+}
+
+// recordOf returns a tree's record. The caller must hold o.mu.
+func (o *Originals) recordOf(id trees.ID) *original {
+	if o.records[id] == nil {
+		o.records[id] = &original{}
+	}
+	return o.records[id]
+}
+
+// keepOnly forgets all other trees.
+func (o *Originals) keepOnly(ids map[trees.ID]bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.records, func(id trees.ID, _ *original) bool { return !ids[id] })
+}
+
+// looked records the end of a look at a tree's original that started at began.
+func (o *Originals) looked(id trees.ID, began time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r := o.recordOf(id)
+	r.lookedAt, r.took = time.Now(), min(time.Since(began), time.Minute)
+}
+
+// nextLook returns when the next look is due. neededAt is as in record.
+func (o *Originals) nextLook(id trees.ID, neededAt time.Time, lost bool) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r := o.recordOf(id)
+	return r.lookedAt.Add(lookAgain(r.took, lost || !neededAt.IsZero(), neededAt.After(r.lookedAt)))
 }
 
 // check is one verification of a tree's original.
@@ -49,10 +86,10 @@ type check struct {
 
 // startCheck returns the running check of a tree's original, or a new one. With reuse, it may also
 // return a recent successful one, so that a sweep does not check a large dataset for every run.
-func (s *Service) startCheck(id trees.ID, reuse bool) *check {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := s.recordOf(id)
+func (o *Originals) startCheck(id trees.ID, reuse bool) *check {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r := o.recordOf(id)
 	if c := r.check; c != nil {
 		select {
 		case <-c.done:
@@ -65,7 +102,7 @@ func (s *Service) startCheck(id trees.ID, reuse bool) *check {
 	}
 	c := &check{reached: make(chan struct{}), decided: make(chan struct{}), done: make(chan struct{})}
 	r.check = c
-	if s.background.start(func(ctx context.Context) { s.runCheck(ctx, id, c) }) == nil {
+	if o.background.start(func(ctx context.Context) { o.runCheck(ctx, id, c) }) == nil {
 		c.err = context.Canceled
 		close(c.decided)
 		close(c.done)
@@ -73,17 +110,17 @@ func (s *Service) startCheck(id trees.ID, reuse bool) *check {
 	return c
 }
 
-func (s *Service) runCheck(ctx context.Context, id trees.ID, c *check) {
+func (o *Originals) runCheck(ctx context.Context, id trees.ID, c *check) {
 	defer close(c.done)
 	began := time.Now()
-	defer s.looked(id, began)
-	info, _ := s.cache.Info(id)
+	defer o.looked(id, began)
+	info, _ := o.cache.Info(id)
 	if dir := directoryOf(info); dir == "" {
 		c.err = trees.ErrChanged
-	} else if c.err = s.probe(ctx, info.Owner, dir); c.err == nil {
+	} else if c.err = o.probe(ctx, info.Owner, dir); c.err == nil {
 		close(c.reached)
-		c.err = s.watch.run(ctx, dir, stallTime+time.Duration(info.Files)*checkTime, func(ctx context.Context, _ func()) error {
-			same, err := s.cache.Unchanged(ctx, id)
+		c.err = o.watch.run(ctx, dir, stallTime+time.Duration(info.Files)*checkTime, func(ctx context.Context, _ func()) error {
+			same, err := o.cache.Unchanged(ctx, id)
 			if err == nil && !same {
 				return trees.ErrChanged
 			}
@@ -95,92 +132,55 @@ func (s *Service) runCheck(ctx context.Context, id trees.ID, c *check) {
 	}
 	close(c.decided)
 	if c.err != nil && ctx.Err() == nil && !info.Copy {
-		s.giveUp(ctx, id, c.err)
+		o.giveUp(ctx, id, c.err)
 	}
 }
 
 // giveUp stops using a tree's original.
-func (s *Service) giveUp(ctx context.Context, id trees.ID, cause error) {
-	defer s.wakeup.send()
-	if err := s.withdraw(ctx, id, cause); err != nil {
-		s.o.Logger.InfoContext(ctx, "could not report a lost tree", "tree", id, "error", err)
+func (o *Originals) giveUp(ctx context.Context, id trees.ID, cause error) {
+	defer o.wakeup.send()
+	if err := o.withdraw(ctx, id, cause); err != nil {
+		o.opts.Logger.InfoContext(ctx, "could not report a lost tree", "tree", id, "error", err)
 	}
 	// A changed original is already forgotten, and its manifest stays for the next adoption.
-	if info, _ := s.cache.Info(id); info.Original != "" && !info.Copy {
-		if err := s.cache.Remove(id); err != nil {
-			s.o.Logger.InfoContext(ctx, "could not forget a lost tree", "tree", id, "error", err)
+	if info, _ := o.cache.Info(id); info.Original != "" && !info.Copy {
+		if err := o.cache.Remove(id); err != nil {
+			o.opts.Logger.InfoContext(ctx, "could not forget a lost tree", "tree", id, "error", err)
 		}
 	}
 }
 
-// suspect handles a fault that this machine has found while it served a tree.
-func (s *Service) suspect(id trees.ID, fault *treesync.SourceError) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := s.recordOf(id)
-	info, _ := s.cache.Info(id)
-	if info.Copy && errors.Is(fault, trees.ErrDamaged) {
-		r.damaged = true
-		s.wakeup.send()
+// withdraw reports that this machine no longer has a tree. If the machine is a dataset's source,
+// the failure stays in the state, so that the owner sees it. Any other can simply get a copy.
+func (o *Originals) withdraw(ctx context.Context, id trees.ID, cause error) error {
+	v, key := o.view(), id.String()
+	h := v.Tree(key).Holder(o.self)
+	if h == nil || h.State != fsm.HolderComplete {
+		return nil
 	}
-	if info.Copy || info.Original == "" || r.suspected {
+	o.opts.Logger.WarnContext(ctx, "this machine no longer has a tree", "tree", id, "original", h.Path, "error", cause)
+	for _, d := range v.DatasetsOf(key) {
+		if h.Original && d.Node == o.self && d.Current().Tree == key {
+			reason := message.New("cache.original_lost", "node", o.name(), "path", d.Path, "reason", sourceFailure(cause), "dataset", d.Name, "user", d.Owner)
+			return o.report(ctx, &fsm.FailTree{Tree: key, Node: o.self, Reason: reason})
+		}
+	}
+	return o.report(ctx, &fsm.DropTree{Tree: key, Node: o.self, Reason: fsm.DropLost})
+}
+
+// suspect gives up an original in which a transfer has found a fault.
+func (o *Originals) suspect(id trees.ID, fault *treesync.SourceError) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r := o.recordOf(id)
+	if r.suspected {
 		return
 	}
 	r.suspected = true
-	s.background.start(func(ctx context.Context) {
-		s.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
-		s.mu.Lock()
-		defer s.mu.Unlock()
+	o.background.start(func(ctx context.Context) {
+		o.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
+		o.mu.Lock()
+		defer o.mu.Unlock()
 		r.suspected = false
 	})
-}
-
-// Use implements the worker's source of trees. It examines no file of a copy. An environment whose
-// original is unchanged is provided as that original, so that the run needs no mount.
-func (s *Service) Use(ctx context.Context, tree string) (*trees.Lease, error) {
-	id, err := trees.ParseID(tree)
-	if err != nil {
-		return nil, err
-	}
-	info, _ := s.cache.Info(id)
-	intact := false
-	if info.Original != "" && (info.Kind == trees.Environment || !info.Copy) {
-		err := s.awaitCheck(ctx, id, info)
-		if intact = err == nil; !intact && (!info.Copy || ctx.Err() != nil) {
-			return nil, &message.Error{Message: sourceFailure(err)}
-		}
-	}
-	lease, err := s.cache.Use(id)
-	if err != nil {
-		s.wakeup.send()
-		return nil, message.Err("cache.not_here").Because(err)
-	}
-	if intact && !lease.Original {
-		lease.Dir, lease.Original = info.Original, true
-	}
-	return lease, nil
-}
-
-// awaitCheck returns an error if a tree's original is known to be unusable.
-func (s *Service) awaitCheck(ctx context.Context, id trees.ID, info trees.Info) error {
-	dataset := info.Kind == trees.Dataset
-	c := s.startCheck(id, dataset)
-	var enough <-chan time.Time
-	for reached := c.reached; ; {
-		select {
-		case <-reached:
-			if reached = nil; dataset {
-				enough = time.After(checkWait)
-			}
-		case <-enough:
-			return nil
-		case <-c.decided:
-			if c.err != nil { // otherwise the planner would assign the run here again
-				await(ctx, c.done, probeTime)
-			}
-			return c.err
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }

@@ -17,10 +17,10 @@ const maxDetail = 400
 
 func size(bytes int64) string { return present.SizeWords(uint64(max(bytes, 0))) }
 
-func (s *Service) name() string { return s.nameOf(s.self) }
+func (m *machine) name() string { return m.nameOf(m.self) }
 
-func (s *Service) nameOf(node string) string {
-	if n := s.view().Node(node); n != nil {
+func (m *machine) nameOf(node string) string {
+	if n := m.view().Node(node); n != nil {
 		return n.Name
 	}
 	return node
@@ -60,44 +60,44 @@ func plain(err error) message.Message {
 }
 
 // noSpace describes an error that wraps trees.ErrNoSpace.
-func (s *Service) noSpace(err error) message.Message {
+func (m *machine) noSpace(err error) message.Message {
 	if said, ok := errors.AsType[*message.Error](err); ok {
 		return said.Message
 	}
-	return message.New("cache.write_failed", "node", s.name())
+	return message.New("cache.write_failed", "node", m.name())
 }
 
 // fetchFailure describes why a tree could not be copied to this machine.
-func (s *Service) fetchFailure(t *fsm.Tree, err error) message.Message {
+func (m *machine) fetchFailure(t *fsm.Tree, err error) message.Message {
 	if errors.Is(err, trees.ErrNoSpace) {
-		return s.noSpace(err)
+		return m.noSpace(err)
 	}
 	if fault, ok := errors.AsType[*treesync.SourceError](err); ok {
 		why := sourceFailure(&trees.Error{Err: fault.Err, Path: fault.Path})
 		if t.Kind == fsm.TreeDataset {
-			return message.New("cache.dataset_source_failed", "node", s.nameOf(fault.Node), "reason", why, "user", t.Owner, "dataset", t.Lineage)
+			return message.New("cache.dataset_source_failed", "node", m.nameOf(fault.Node), "reason", why, "user", t.Owner, "dataset", t.Lineage)
 		}
-		return message.New("cache.environment_source_failed", "node", s.nameOf(fault.Node), "reason", why)
+		return message.New("cache.environment_source_failed", "node", m.nameOf(fault.Node), "reason", why)
 	}
-	if now := s.view().Tree(t.ID); errors.Is(err, treesync.ErrNoSource) && len(now.Sources()) == 0 {
+	if now := m.view().Tree(t.ID); errors.Is(err, treesync.ErrNoSource) && len(now.Sources()) == 0 {
 		return message.New("cache.no_source")
 	}
-	return message.New("cache.fetch_failed", "node", s.name(), "error", plain(err))
+	return message.New("cache.fetch_failed", "node", m.name(), "error", plain(err))
 }
 
 // scanFailure describes why a user's directory could not be scanned.
-func (s *Service) scanFailure(user, dir string, err error) message.Message {
+func (m *machine) scanFailure(user, dir string, err error) message.Message {
 	switch {
 	case errors.Is(err, trees.ErrNoSpace):
-		return s.noSpace(err)
+		return m.noSpace(err)
 	case errors.Is(err, trees.ErrForbidden):
 		return message.New("scan.forbidden", "path", dir)
 	case errors.Is(err, trees.ErrChanged):
 		return message.New("scan.changed", "path", dir, "reason", sourceFailure(err))
 	case errors.Is(err, fs.ErrPermission):
-		return message.New("scan.denied", "node", s.name(), "reason", sourceFailure(err), "user", user)
+		return message.New("scan.denied", "node", m.name(), "reason", sourceFailure(err), "user", user)
 	case errors.Is(err, trees.ErrUnreadable), errors.Is(err, errStalled):
-		return message.New("scan.unreadable", "node", s.name(), "path", dir, "reason", sourceFailure(err))
+		return message.New("scan.unreadable", "node", m.name(), "path", dir, "reason", sourceFailure(err))
 	}
 	return plain(err)
 }

@@ -2,12 +2,10 @@ package travel
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -25,7 +23,7 @@ type registered struct {
 }
 
 // register reads the directory of an order and commits the tree.
-func (s *Service) register(ctx context.Context, order server.ScanOrder, progress func(trees.Progress)) (registered, error) {
+func (s *Scans) register(ctx context.Context, order server.ScanOrder, progress func(trees.Progress)) (registered, error) {
 	header := trees.Header{Owner: order.User, Kind: trees.Dataset, Lineage: order.Dataset}
 	if order.Dataset == "" {
 		header.Kind, header.Lineage = trees.Environment, order.Path
@@ -46,7 +44,7 @@ func (s *Service) register(ctx context.Context, order server.ScanOrder, progress
 
 // SnapshotFor takes a user's snapshot of the environment of a program in dir, which they must be
 // able to read, and returns its tree. Without an environment it only checks dir.
-func (s *Service) SnapshotFor(ctx context.Context, user, dir, environment string) (string, error) {
+func (s *Scans) SnapshotFor(ctx context.Context, user, dir, environment string) (string, error) {
 	if err := s.probe(ctx, user, dir); err != nil || environment == "" {
 		return "", err
 	}
@@ -54,7 +52,7 @@ func (s *Service) SnapshotFor(ctx context.Context, user, dir, environment string
 	return r.ID.String(), err
 }
 
-func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
+func (s *Scans) registerDataset(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
 	var result trees.Result
 	var hub string
 	began := time.Now()
@@ -70,7 +68,7 @@ func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, h
 	if result.Files == 0 {
 		return registered{}, message.Err("scan.empty", "node", s.name(), "path", order.Path)
 	}
-	s.looked(result.ID, time.Now().Add(-min(time.Since(began), time.Second)))
+	s.originals.looked(result.ID, time.Now().Add(-min(time.Since(began), time.Second)))
 
 	r, name := registered{Result: result}, fsm.DatasetName{Owner: order.User, Name: order.Dataset}
 	info := s.describe(ctx, result, order.Path)
@@ -101,7 +99,7 @@ func (s *Service) registerDataset(ctx context.Context, order server.ScanOrder, h
 	return r, nil
 }
 
-func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
+func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {
 	// A known environment may be unchanged, and then needs no further space.
 	known := slices.ContainsFunc(s.cache.List(), func(i trees.Info) bool { return i.Copy && lineageOf(i.Header) == lineageOf(header) })
 	if why := s.view().SnapshotRefusal(order.User); !known && !why.IsZero() {
@@ -134,7 +132,7 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 	if t := s.view().Tree(info.ID); t != nil {
 		r.unchanged, info = true, t.TreeInfo
 	} else {
-		platform, err := envtree.PlatformOf(ctx, lease.Dir, order.Path, s.o.Glibc)
+		platform, err := envtree.PlatformOf(ctx, lease.Dir, order.Path, s.opts.Glibc)
 		if err != nil {
 			return r, err
 		}
@@ -145,23 +143,4 @@ func (s *Service) registerEnvironment(ctx context.Context, order server.ScanOrde
 	}
 	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self})
 	return r, err
-}
-
-// persistTime is how long the result of a scan waits for the cluster to accept changes again.
-const persistTime = 30 * time.Second
-
-// persist commits a command that is harmless to repeat, and waits until this replica has it.
-func (s *Service) persist(ctx context.Context, user string, c fsm.Command) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, persistTime)
-	defer cancel()
-	for {
-		index, err := s.commit(ctx, user, c)
-		if err == nil {
-			_ = s.o.Member.WaitIndex(ctx, index) // it is committed in any case
-			return index, nil
-		}
-		if errors.Is(err, errRefused) || backoff.Sleep(ctx, 250*time.Millisecond) != nil {
-			return 0, err
-		}
-	}
 }

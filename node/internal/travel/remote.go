@@ -10,13 +10,19 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
 )
 
-// This file implements server.Trees. A request for another machine is forwarded to it.
+// API implements server.Trees. It forwards a request to the machine that it concerns.
+type API struct {
+	*machine
+	scans     *Scans
+	originals *Originals
+	space     *Space
+	reporter  *Reporter
+}
 
 const (
 	// forwardTime limits a forwarded request, so that the API can still report a silent machine.
@@ -39,14 +45,14 @@ type operation[Q, T any] struct {
 	local func(context.Context, Q) (T, error)
 }
 
-func (op operation[Q, T]) call(ctx context.Context, s *Service, node string, q Q) (T, error) {
-	if node == s.self {
+func (op operation[Q, T]) call(ctx context.Context, m *machine, node string, q Q) (T, error) {
+	if node == m.self {
 		return op.local(ctx, q)
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTime)
 	defer cancel()
 	var r reply[T]
-	if err := s.o.Peers.PostJSON(ctx, node, op.path, q, &r); err != nil || r.Refusal == nil {
+	if err := m.opts.Peers.PostJSON(ctx, node, op.path, q, &r); err != nil || r.Refusal == nil {
 		return r.Result, err
 	}
 	return r.Result, r.Refusal
@@ -68,71 +74,49 @@ func (op operation[Q, T]) mount(mux *http.ServeMux) {
 	})
 }
 
-func (s *Service) startOp() operation[server.ScanOrder, api.Scan] {
-	return operation[server.ScanOrder, api.Scan]{"/trees/scan/start", s.startScan}
+func (a *API) startOp() operation[server.ScanOrder, api.Scan] {
+	return operation[server.ScanOrder, api.Scan]{"/trees/scan/start", a.scans.startScan}
 }
 
-func (s *Service) queryOp() operation[server.ScanQuery, api.Scan] {
-	return operation[server.ScanQuery, api.Scan]{"/trees/scan/query", s.queryScan}
+func (a *API) queryOp() operation[server.ScanQuery, api.Scan] {
+	return operation[server.ScanQuery, api.Scan]{"/trees/scan/query", a.scans.queryScan}
 }
 
-func (s *Service) evictOp() operation[string, struct{}] {
-	return operation[string, struct{}]{"/trees/evict", s.evictOnRequest}
+func (a *API) evictOp() operation[string, struct{}] {
+	return operation[string, struct{}]{"/trees/evict", a.space.evictOnRequest}
 }
 
-func (s *Service) verifyOp() operation[string, verification] {
-	return operation[string, verification]{"/trees/verify", s.verifyOnRequest}
-}
-
-func (s *Service) statusOp() operation[struct{}, server.CacheStatus] {
-	return operation[struct{}, server.CacheStatus]{"/trees/status", s.status}
+func (a *API) statusOp() operation[struct{}, server.CacheStatus] {
+	return operation[struct{}, server.CacheStatus]{"/trees/status", a.status}
 }
 
 // Mount registers the handlers for requests from other nodes.
-func (s *Service) Mount(mux *http.ServeMux) {
-	s.startOp().mount(mux)
-	s.queryOp().mount(mux)
-	s.evictOp().mount(mux)
-	s.verifyOp().mount(mux)
-	s.statusOp().mount(mux)
+func (a *API) Mount(mux *http.ServeMux) {
+	a.startOp().mount(mux)
+	a.queryOp().mount(mux)
+	a.evictOp().mount(mux)
+	a.originals.verifyOp().mount(mux)
+	a.statusOp().mount(mux)
 }
 
 // StartScan implements server.Trees.
-func (s *Service) StartScan(ctx context.Context, node string, order server.ScanOrder) (api.Scan, error) {
-	return s.startOp().call(ctx, s, node, order)
+func (a *API) StartScan(ctx context.Context, node string, order server.ScanOrder) (api.Scan, error) {
+	return a.startOp().call(ctx, a.machine, node, order)
 }
 
 // Scan implements server.Trees.
-func (s *Service) Scan(ctx context.Context, node string, query server.ScanQuery) (api.Scan, error) {
-	return s.queryOp().call(ctx, s, node, query)
+func (a *API) Scan(ctx context.Context, node string, query server.ScanQuery) (api.Scan, error) {
+	return a.queryOp().call(ctx, a.machine, node, query)
 }
 
 // Evict implements server.Trees.
-func (s *Service) Evict(ctx context.Context, node, tree string) error {
-	_, err := s.evictOp().call(ctx, s, node, tree)
+func (a *API) Evict(ctx context.Context, node, tree string) error {
+	_, err := a.evictOp().call(ctx, a.machine, node, tree)
 	return err
 }
 
-// evictOnRequest drops this machine's holder. The loop then stops its transfer and deletes the
-// copy, which may take longer than a request.
-func (s *Service) evictOnRequest(ctx context.Context, tree string) (struct{}, error) {
-	id, err := trees.ParseID(tree)
-	if err == nil {
-		// The state refuses once it knows that the original is lost. One that is offline or slow to
-		// check does not overrule the user.
-		limited, cancel := context.WithTimeout(ctx, verifyWait)
-		defer cancel()
-		_ = s.confirmOriginal(limited, id)
-		err = s.drop(ctx, id)
-	}
-	if errors.Is(err, errRefused) {
-		return struct{}{}, api.NewError(http.StatusConflict, plain(err))
-	}
-	return struct{}{}, err
-}
-
 // Caches implements server.Trees.
-func (s *Service) Caches(ctx context.Context, nodes []string) map[string]server.CacheStatus {
+func (a *API) Caches(ctx context.Context, nodes []string) map[string]server.CacheStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
 	var mu sync.Mutex
@@ -141,7 +125,7 @@ func (s *Service) Caches(ctx context.Context, nodes []string) map[string]server.
 	all := map[string]server.CacheStatus{}
 	for _, node := range nodes {
 		g.Go(func() error {
-			if status, err := s.statusOp().call(ctx, s, node, struct{}{}); err == nil {
+			if status, err := a.statusOp().call(ctx, a.machine, node, struct{}{}); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				all[node] = status
@@ -153,10 +137,10 @@ func (s *Service) Caches(ctx context.Context, nodes []string) map[string]server.
 	return all
 }
 
-func (s *Service) status(context.Context, struct{}) (server.CacheStatus, error) {
-	m := s.space.measured()
-	status := server.CacheStatus{Used: m.used, Limit: cmp.Or(s.o.Size, m.used+max(0, s.space.available(m, 0, s.space.yieldable())))}
-	for _, t := range s.Travel().Transfers {
+func (a *API) status(context.Context, struct{}) (server.CacheStatus, error) {
+	m := a.space.measured()
+	status := server.CacheStatus{Used: m.used, Limit: cmp.Or(a.opts.Size, m.used+max(0, a.space.available(m, 0, a.space.yieldable())))}
+	for _, t := range a.reporter.Travel().Transfers {
 		status.Incoming = append(status.Incoming, api.Incoming{Tree: t.Tree, TransferProgress: api.NewTransferProgress(t.Done, t.Total, t.Rate)})
 	}
 	return status, nil

@@ -27,9 +27,12 @@ const (
 	maxScans = 64
 )
 
-// scans holds this machine's running and recent scans. They do not survive a restart, but the
-// cache remembers the digests that they have computed.
-type scans struct {
+// Scans reads users' directories and registers them as trees. Scans do not survive a restart, but
+// the cache remembers the digests that they have computed.
+type Scans struct {
+	*machine
+	originals *Originals
+
 	mu   sync.Mutex
 	byID map[string]*scan
 }
@@ -66,7 +69,7 @@ func (c *scan) await(ctx context.Context) api.Scan {
 }
 
 // startScan starts a scan on this machine, or finds the one that the same order has started.
-func (s *Service) startScan(ctx context.Context, order server.ScanOrder) (api.Scan, error) {
+func (s *Scans) startScan(ctx context.Context, order server.ScanOrder) (api.Scan, error) {
 	if err := s.mayScan(ctx, order); err != nil {
 		return api.Scan{}, err
 	}
@@ -78,35 +81,35 @@ func (s *Service) startScan(ctx context.Context, order server.ScanOrder) (api.Sc
 }
 
 // mayScan refuses to read with the node's own account for a user who cannot run a job with it.
-func (s *Service) mayScan(ctx context.Context, order server.ScanOrder) error {
+func (s *Scans) mayScan(ctx context.Context, order server.ScanOrder) error {
 	// The user's account may just have been changed through another node.
-	if err := s.o.Member.Barrier(ctx); err != nil {
+	if err := s.opts.Member.Barrier(ctx); err != nil {
 		return err
 	}
 	a, err := s.accountOf(ctx, order.User)
 	if err != nil {
 		return api.NewError(http.StatusConflict, plain(err))
 	}
-	if a == nil && s.o.NoExec && !order.Admin && order.User != s.o.NodeUser {
-		return api.NewError(http.StatusForbidden, message.New("scan.node_account", "node", s.name(), "user", s.o.NodeUser))
+	if a == nil && s.opts.NoExec && !order.Admin && order.User != s.opts.NodeUser {
+		return api.NewError(http.StatusForbidden, message.New("scan.node_account", "node", s.name(), "user", s.opts.NodeUser))
 	}
 	return nil
 }
 
-func (s *Service) findOrStart(order server.ScanOrder) (*scan, error) {
+func (s *Scans) findOrStart(order server.ScanOrder) (*scan, error) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", order))
 	id := s.self + "." + hex.EncodeToString(sum[:12])
-	s.scans.mu.Lock()
-	defer s.scans.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	running := 0
-	maps.DeleteFunc(s.scans.byID, func(_ string, c *scan) bool {
+	maps.DeleteFunc(s.byID, func(_ string, c *scan) bool {
 		_, endedAt := c.snapshot()
 		if endedAt.IsZero() && c.user == order.User {
 			running++
 		}
 		return !endedAt.IsZero() && time.Since(endedAt) > keepScans
 	})
-	if c := s.scans.byID[id]; c != nil {
+	if c := s.byID[id]; c != nil {
 		return c, nil
 	}
 	if running >= maxScans {
@@ -118,14 +121,14 @@ func (s *Service) findOrStart(order server.ScanOrder) (*scan, error) {
 	if c.cancel = s.background.start(func(ctx context.Context) { s.runScan(ctx, c, order) }); c.cancel == nil {
 		return nil, context.Canceled
 	}
-	if s.scans.byID == nil {
-		s.scans.byID = map[string]*scan{}
+	if s.byID == nil {
+		s.byID = map[string]*scan{}
 	}
-	s.scans.byID[id] = c
+	s.byID[id] = c
 	return c, nil
 }
 
-func (s *Service) runScan(ctx context.Context, c *scan, order server.ScanOrder) {
+func (s *Scans) runScan(ctx context.Context, c *scan, order server.ScanOrder) {
 	defer close(c.done)
 	defer s.wakeup.send()
 	result, err := s.register(ctx, order, c.progress)
@@ -146,17 +149,17 @@ func (s *Service) runScan(ctx context.Context, c *scan, order server.ScanOrder) 
 		out.State = api.ScanCancelled
 		out.Error = out.Codes.Say("error", message.New("scan.cancelled"))
 	default:
-		s.o.Logger.InfoContext(ctx, "a scan failed", "user", order.User, "path", order.Path, "error", err)
+		s.opts.Logger.InfoContext(ctx, "a scan failed", "user", order.User, "path", order.Path, "error", err)
 		out.State = api.ScanFailed
 		out.Error = out.Codes.Say("error", s.scanFailure(order.User, order.Path, err))
 	}
 }
 
 // queryScan returns or cancels a scan of this machine.
-func (s *Service) queryScan(ctx context.Context, query server.ScanQuery) (api.Scan, error) {
-	s.scans.mu.Lock()
-	c := s.scans.byID[query.ID]
-	s.scans.mu.Unlock()
+func (s *Scans) queryScan(ctx context.Context, query server.ScanQuery) (api.Scan, error) {
+	s.mu.Lock()
+	c := s.byID[query.ID]
+	s.mu.Unlock()
 	if c == nil || c.user != query.User && !query.Admin {
 		return api.Scan{}, api.NewError(http.StatusNotFound, message.New("scan.not_found"))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 const (
@@ -28,8 +30,12 @@ const (
 // evicting marks a tree whose copy is being evicted. The loop does not decide it.
 const evicting action = "evict"
 
-// space applies the node's disk budget to the cache. Sizes are in bytes.
-type space struct {
+// Space applies the node's disk budget to the cache. Sizes are in bytes.
+type Space struct {
+	*machine
+	originals *Originals
+	claim     func(context.Context, trees.ID) (release func()) // see loop.claim
+
 	budget   *diskbudget.Budget
 	limit    int64
 	incoming *diskbudget.Demand
@@ -48,44 +54,47 @@ type measurement struct {
 	evictable     int64
 }
 
-func (p *space) init(o Options) {
-	p.budget, p.stale = o.Budget.For(filepath.Join(o.DataDir, trees.DirName)), newSignal()
-	p.limit, p.incoming = cmp.Or(o.Size, math.MaxInt64/2), p.budget.Demand(diskbudget.Input)
+func newSpace(m *machine, originals *Originals, claim func(context.Context, trees.ID) func()) *Space {
+	budget := m.opts.Budget.For(filepath.Join(m.opts.DataDir, trees.DirName))
+	return &Space{
+		machine: m, originals: originals, claim: claim, stale: newSignal(),
+		budget: budget, limit: cmp.Or(m.opts.Size, math.MaxInt64/2), incoming: budget.Demand(diskbudget.Input),
+	}
 }
 
 // available returns how much more the cache could take if it evicted some bytes, and copies of run
 // files yielded others.
-func (p *space) available(m measurement, evicted, yielded int64) int64 {
-	return min(p.limit-m.used, m.room+yielded) + evicted
+func (s *Space) available(m measurement, evicted, yielded int64) int64 {
+	return min(s.limit-m.used, m.room+yielded) + evicted
 }
 
 // yieldable returns the space that copies of run files could give back.
-func (p *space) yieldable() int64 { return p.budget.Offered(diskbudget.Spare, diskbudget.Copy) }
+func (s *Space) yieldable() int64 { return s.budget.Offered(diskbudget.Spare, diskbudget.Copy) }
 
-func (p *space) measured() measurement { return *cmp.Or(p.last.Load(), &measurement{}) }
+func (s *Space) measured() measurement { return *cmp.Or(s.last.Load(), &measurement{}) }
 
 // spare returns the room for copies that no run waits for. It leaves a tenth of a limited cache, so
 // that they are not evicted and fetched in turns.
-func (p *space) spare() int64 {
-	m := p.measured()
-	return min(p.limit-p.limit/10-m.used, m.room+p.budget.Offered(diskbudget.Spare))
+func (s *Space) spare() int64 {
+	m := s.measured()
+	return min(s.limit-s.limit/10-m.used, m.room+s.budget.Offered(diskbudget.Spare))
 }
 
 // Used returns the space that the copies of datasets and of environments take, and whether that is
 // on the disk of budget.
-func (s *Service) Used(budget *diskbudget.Budget) (datasets, environments int64, sameDisk bool) {
-	m := s.space.measured()
-	return max(0, m.used-m.pending-m.environments), m.environments, s.space.budget == budget
+func (s *Space) Used(budget *diskbudget.Budget) (datasets, environments int64, sameDisk bool) {
+	m := s.measured()
+	return max(0, m.used-m.pending-m.environments), m.environments, s.budget == budget
 }
 
 // tend keeps the measurement current, and evicts copies when the cache exceeds its budget.
-func (s *Service) tend(ctx context.Context) error {
+func (s *Space) tend(ctx context.Context) error {
 	for {
 		began := time.Now()
 		if err := s.shrink(ctx); err != nil && ctx.Err() == nil {
-			s.o.Logger.WarnContext(ctx, "could not measure the cache", "error", err)
+			s.opts.Logger.WarnContext(ctx, "could not measure the cache", "error", err)
 		}
-		room := s.space.budget.Room(diskbudget.Cache)
+		room := s.budget.Room(diskbudget.Cache)
 		if err := backoff.Sleep(ctx, min(max(20*time.Since(began), 100*time.Millisecond), measureEvery)); err != nil {
 			return ctx.Err()
 		}
@@ -93,10 +102,10 @@ func (s *Service) tend(ctx context.Context) error {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case <-s.space.stale:
+			case <-s.stale:
 				due = true
 			case <-time.After(budgetEvery):
-				now := s.space.budget.Room(diskbudget.Cache)
+				now := s.budget.Room(diskbudget.Cache)
 				due = time.Since(began) > measureEvery || now != room && min(now, room) < 0
 			}
 		}
@@ -105,16 +114,16 @@ func (s *Service) tend(ctx context.Context) error {
 
 // shrink evicts idle copies. The second copy of a tree without an original goes only when copies of
 // run files must yield too.
-func (s *Service) shrink(ctx context.Context) error {
-	s.space.mu.Lock()
-	defer s.space.mu.Unlock()
-	budget := s.space.budget
+func (s *Space) shrink(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	budget := s.budget
 	for tried := map[trees.ID]bool{}; ; {
 		m, victims, err := s.measure(ctx, trees.ID{})
-		if err != nil || m.used <= s.space.limit && budget.Room(diskbudget.Cache) >= 0 {
+		if err != nil || m.used <= s.limit && budget.Room(diskbudget.Cache) >= 0 {
 			return err
 		}
-		if m.used <= s.space.limit && budget.Room(diskbudget.Copy) >= 0 {
+		if m.used <= s.limit && budget.Room(diskbudget.Copy) >= 0 {
 			victims = slices.DeleteFunc(victims, s.isBackup)
 		}
 		if !s.evictOne(ctx, victims, tried) {
@@ -126,32 +135,31 @@ func (s *Service) shrink(ctx context.Context) error {
 
 // makeRoom implements trees.Config.MakeRoom. Spare copies of run files yield first, then idle trees,
 // and then second copies. Nothing yields for a copy that would not fit anyway.
-func (s *Service) makeRoom(ctx context.Context, tree trees.Summary, need int64) error {
-	p := &s.space
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (s *Space) makeRoom(ctx context.Context, tree trees.Summary, need int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for tried, claimed := map[trees.ID]bool{tree.ID: true}, false; ; {
 		m, victims, err := s.measure(ctx, tree.ID)
 		if err != nil {
 			return err
 		}
-		lack, withinLimit := need-p.available(m, 0, 0), need <= p.limit-m.used
-		spare := p.budget.Offered(diskbudget.Spare)
+		lack, withinLimit := need-s.available(m, 0, 0), need <= s.limit-m.used
+		spare := s.budget.Offered(diskbudget.Spare)
 		switch {
-		case need > p.available(m, m.evictable, p.yieldable()):
+		case need > s.available(m, m.evictable, s.yieldable()):
 		case lack > 0 && withinLimit && spare > 0 && !claimed:
 			claimed = true
-			p.budget.Claim(ctx, diskbudget.Input, m.pending+m.room+min(lack, spare))
+			s.budget.Claim(ctx, diskbudget.Input, m.pending+m.room+min(lack, spare))
 			continue
 		case lack > 0 && s.evictOne(ctx, victims, tried):
 			continue
-		case lack <= 0, withinLimit && p.budget.Claim(ctx, diskbudget.Input, m.pending+need) == 0:
-			p.incoming.Set(m.pending + need)
+		case lack <= 0, withinLimit && s.budget.Claim(ctx, diskbudget.Input, m.pending+need) == 0:
+			s.incoming.Set(m.pending + need)
 			return nil
 		}
 		refusal := message.Err("cache.disk_full", "node", s.name(), "needed", size(need), "missing", size(lack))
-		if p.limit-m.used < m.room {
-			refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(p.limit))
+		if s.limit-m.used < m.room {
+			refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(s.limit))
 		}
 		return refusal.Because(trees.ErrNoSpace)
 	}
@@ -159,7 +167,7 @@ func (s *Service) makeRoom(ctx context.Context, tree trees.Summary, need int64) 
 
 // measure measures the cache, and returns the copies that may be evicted in the order of eviction.
 // The tree that is asking for room, if any, has none yet.
-func (s *Service) measure(ctx context.Context, asking trees.ID) (m measurement, victims []trees.ID, err error) {
+func (s *Space) measure(ctx context.Context, asking trees.ID) (m measurement, victims []trees.ID, err error) {
 	usage, err := s.cache.Usage(ctx)
 	if err != nil {
 		return m, nil, err
@@ -171,21 +179,21 @@ func (s *Service) measure(ctx context.Context, asking trees.ID) (m measurement, 
 			m.environments += u.Share
 		}
 	}
-	m.used, m.room, victims = usage.Total, s.space.budget.Room(diskbudget.Input)-m.pending, s.victims()
+	m.used, m.room, victims = usage.Total, s.budget.Room(diskbudget.Input)-m.pending, s.victims()
 	var idle int64
 	for _, id := range victims {
 		if m.evictable += usage.Trees[id].Share; !s.isBackup(id) {
 			idle += usage.Trees[id].Share
 		}
 	}
-	s.space.budget.Offer(diskbudget.Cache, idle)
-	s.space.incoming.Set(m.pending)
-	s.space.last.Store(&m)
+	s.budget.Offer(diskbudget.Cache, idle)
+	s.incoming.Set(m.pending)
+	s.last.Store(&m)
 	return m, victims, nil
 }
 
 // isBackup reports whether a tree would need another copy if this machine evicted its own.
-func (s *Service) isBackup(id trees.ID) bool {
+func (s *Space) isBackup(id trees.ID) bool {
 	v := s.view()
 	t := v.Tree(id.String())
 	return t != nil && needsBackup(v, t, s.self)
@@ -193,7 +201,7 @@ func (s *Service) isBackup(id trees.ID) bool {
 
 // victims returns abandoned partial copies, then the evictable copies, least recently used first,
 // and then the backups among them.
-func (s *Service) victims() []trees.ID {
+func (s *Space) victims() []trees.ID {
 	v := s.view()
 	online := sync.OnceValue(s.Online)
 	awaited := sync.OnceValue(func() map[string]bool { return awaitedOn(v, s.self) })
@@ -269,13 +277,14 @@ func admits(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
 }
 
 // evictOne evicts the first victim that has not been tried and can be evicted.
-func (s *Service) evictOne(ctx context.Context, victims []trees.ID, tried map[trees.ID]bool) bool {
+func (s *Space) evictOne(ctx context.Context, victims []trees.ID, tried map[trees.ID]bool) bool {
 	for _, id := range victims {
 		if tried[id] {
 			continue
 		}
 		tried[id] = true
-		if !s.claim(id) {
+		release := s.claim(ctx, id)
+		if release == nil {
 			continue
 		}
 		var err error
@@ -284,34 +293,22 @@ func (s *Service) evictOne(ctx context.Context, victims []trees.ID, tried map[tr
 		} else { // a failed holder keeps its reason
 			err = s.cache.RemoveCopy(id)
 		}
-		s.finish(ctx, id, evicting, nil)
+		release()
 		if err == nil {
-			s.o.Logger.InfoContext(ctx, "evicted a copy to make room", "tree", id)
+			s.opts.Logger.InfoContext(ctx, "evicted a copy to make room", "tree", id)
 			return true
 		}
 		if !errors.Is(err, errRefused) && !errors.Is(err, errUnverified) && !errors.Is(err, trees.ErrInUse) {
-			s.o.Logger.InfoContext(ctx, "could not evict a copy", "tree", id, "error", err)
+			s.opts.Logger.InfoContext(ctx, "could not evict a copy", "tree", id, "error", err)
 			return false
 		}
 	}
 	return false
 }
 
-// claim keeps the loop from acting on a tree until finish is called, unless it already does.
-func (s *Service) claim(id trees.ID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := s.recordOf(id)
-	if r.doing != idle {
-		return false
-	}
-	r.doing, r.cancel = evicting, func() {}
-	return true
-}
-
 // evict deletes a copy once the state has agreed.
-func (s *Service) evict(ctx context.Context, id trees.ID) error {
-	if err := s.confirmOriginal(ctx, id); err != nil {
+func (s *Space) evict(ctx context.Context, id trees.ID) error {
+	if err := s.originals.confirmOriginal(ctx, id); err != nil {
 		return err
 	}
 	if err := s.drop(ctx, id); err != nil {
@@ -321,6 +318,24 @@ func (s *Service) evict(ctx context.Context, id trees.ID) error {
 }
 
 // drop removes this machine from a tree's holders, which the state refuses for a copy that must stay.
-func (s *Service) drop(ctx context.Context, id trees.ID) error {
+func (s *Space) drop(ctx context.Context, id trees.ID) error {
 	return s.report(ctx, &fsm.DropTree{Tree: id.String(), Node: s.self, Reason: fsm.DropEvicted})
+}
+
+// evictOnRequest drops this machine's holder. The loop then stops its transfer and deletes the
+// copy, which may take longer than a request.
+func (s *Space) evictOnRequest(ctx context.Context, tree string) (struct{}, error) {
+	id, err := trees.ParseID(tree)
+	if err == nil {
+		// The state refuses once it knows that the original is lost. One that is offline or slow to
+		// check does not overrule the user.
+		limited, cancel := context.WithTimeout(ctx, verifyWait)
+		defer cancel()
+		_ = s.originals.confirmOriginal(limited, id)
+		err = s.drop(ctx, id)
+	}
+	if errors.Is(err, errRefused) {
+		return struct{}{}, api.NewError(http.StatusConflict, plain(err))
+	}
+	return struct{}{}, err
 }

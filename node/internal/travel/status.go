@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/cluster/archive/treesync"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/sched"
 )
@@ -21,38 +24,42 @@ const (
 	maxProbes = 16
 )
 
+// Reporter tells the planner about this machine's room, transfers and data directories.
+type Reporter struct {
+	sync        *treesync.Syncer
+	space       *Space
+	directories *directories
+	incoming    func() []trees.ID
+	rate        atomic.Int64 // of the last sizable transfer
+}
+
 // Travel implements health.Traveler.
-func (s *Service) Travel() sched.Travel {
-	t := sched.Travel{Directories: s.directories.results()}
-	if m := s.space.last.Load(); m != nil {
-		t.Room, t.RoomKnown = max(0, s.space.available(*m, m.evictable, s.space.yieldable())+m.pending), true
+func (r *Reporter) Travel() sched.Travel {
+	t := sched.Travel{Directories: r.directories.results()}
+	if m := r.space.last.Load(); m != nil {
+		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for id, r := range s.records {
-		if r.doing != obtain {
-			continue
-		}
-		p, active := s.sync.Progress(id)
+	for _, id := range r.incoming() {
+		p, active := r.sync.Progress(id)
 		if !active || p.Total == 0 {
 			continue
 		}
 		t.Transfers = append(t.Transfers, sched.Transfer{Tree: id.String(), Done: p.Done, Total: p.Total, Rate: p.Rate})
 		if p.Rate > 0 && p.Received >= sizableTransfer && p.Done < p.Total {
-			s.rate = p.Rate
+			r.rate.Store(p.Rate)
 		}
 	}
 	if len(t.Transfers) > 0 { // the room shrinks as the bytes arrive
-		s.space.stale.send()
+		r.space.stale.send()
 	}
 	slices.SortFunc(t.Transfers, func(a, b sched.Transfer) int { return strings.Compare(a.Tree, b.Tree) })
-	t.Rate = s.rate
+	t.Rate = r.rate.Load()
 	return t
 }
 
 // TravelChanged implements health.Traveler.
-func (s *Service) TravelChanged() <-chan struct{} {
-	d := &s.directories
+func (r *Reporter) TravelChanged() <-chan struct{} {
+	d := r.directories
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.changed == nil {
@@ -63,6 +70,8 @@ func (s *Service) TravelChanged() <-chan struct{} {
 
 // directories tracks which of the runs' unregistered data directories this machine has.
 type directories struct {
+	*machine
+
 	mu      sync.Mutex
 	all     map[sched.Directory]*directory
 	probing int
@@ -93,9 +102,8 @@ func (d *directories) results() map[string]bool {
 	return results
 }
 
-// probeDirectories checks the needed directories that are new, or due, and forgets the others.
-func (s *Service) probeDirectories(needed map[sched.Directory]uint64, next *earliest) {
-	d := &s.directories
+// refresh checks the needed directories that are new, or due, and forgets the others.
+func (d *directories) refresh(needed map[sched.Directory]uint64, next *earliest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.all, func(name sched.Directory, _ *directory) bool { return needed[name] == 0 })
@@ -114,18 +122,18 @@ func (s *Service) probeDirectories(needed map[sched.Directory]uint64, next *earl
 		default:
 			dir.probing, dir.batch = true, batch
 			d.probing++
-			s.background.start(func(ctx context.Context) { s.probeDirectory(ctx, name, dir) })
+			d.background.start(func(ctx context.Context) { d.probeDirectory(ctx, name, dir) })
 		}
 	}
 }
 
-func (s *Service) probeDirectory(ctx context.Context, name sched.Directory, dir *directory) {
+func (d *directories) probeDirectory(ctx context.Context, name sched.Directory, dir *directory) {
 	holds := false
-	err := s.watch.run(ctx, name.Path, probeTime, func(ctx context.Context, _ func()) error {
-		return s.asUser(ctx, name.User, func() error { holds = localdata.Holds(name.Path); return nil })
+	err := d.watch.run(ctx, name.Path, probeTime, func(ctx context.Context, _ func()) error {
+		return d.asUser(ctx, name.User, func() error { holds = localdata.Holds(name.Path); return nil })
 	})
-	s.directories.set(dir, err == nil && holds)
-	s.wakeup.send()
+	d.set(dir, err == nil && holds)
+	d.wakeup.send()
 }
 
 // set records the result of a probe.

@@ -1,0 +1,87 @@
+package travel
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// adopt looks for a directory on this machine that is identical to a tree, at the paths that it has
+// elsewhere, and reports whether the tree now has an original.
+func (o *Originals) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
+	defer o.looked(id, time.Now())
+	for _, dir := range o.places(id, t) {
+		if o.probe(ctx, t.Owner, dir) != nil {
+			continue
+		}
+		same, err := o.compare(ctx, id, t, dir)
+		if same {
+			o.opts.Logger.InfoContext(ctx, "using an identical directory instead of a copy", "tree", id, "path", dir)
+			return true
+		}
+		o.opts.Logger.DebugContext(ctx, "a directory was not adopted", "tree", id, "path", dir, "error", err)
+	}
+	return false
+}
+
+// places returns the paths at which a tree's original may be found here.
+func (o *Originals) places(id trees.ID, t *fsm.Tree) (dirs []string) {
+	add := func(dir string) {
+		if dir != "" && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	info, _ := o.cache.Info(id)
+	add(directoryOf(info))
+	if h := t.Holder(o.self); h != nil {
+		add(h.Path)
+	}
+	for _, d := range o.view().DatasetsOf(t.ID) {
+		// On a machine without runs, only a scan may make the node read a new directory.
+		if d.Current().Tree == t.ID && (d.Node == o.self || !o.opts.NoExec) {
+			add(d.Path)
+		}
+	}
+	if !o.opts.NoExec {
+		add(t.Path)
+	}
+	return dirs
+}
+
+// compare records dir as a tree's original if it has the same content.
+func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir string) (bool, error) {
+	release, err := acquire(ctx, o.adopting)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	_, known := o.cache.Info(id)
+	if !known && o.anyOnline(o.otherSources(id)) {
+		if _, err := o.sync.FetchManifest(ctx, o.request(id)); err != nil {
+			return false, err
+		}
+		known = true
+	}
+	root := dir
+	if t.Kind == fsm.TreeEnvironment {
+		if root = "/"; !known {
+			return false, errSourcesOffline
+		}
+	}
+	same := false
+	err = o.watch.run(ctx, dir, stallTime, func(ctx context.Context, alive func()) (err error) {
+		progress := advancing(alive, func(trees.Progress) {})
+		if known {
+			same, err = o.cache.Adopt(ctx, id, root, progress)
+			return err
+		}
+		// Without a manifest, a scan decides: the same content has the same ID.
+		result, err := o.cache.Scan(ctx, dir, headerOf(t), progress)
+		same = result.ID == id
+		return err
+	})
+	return err == nil && same, err
+}
