@@ -203,3 +203,20 @@ func (a *Account) Run(c *exec.Cmd) error {
 	}
 	return c.Wait()
 }
+
+// Try is like Do for a function that can fail.
+func (a *Account) Try(f func() error) error {
+	var err error
+	if as := a.Do(func() { err = f() }); as != nil {
+		return fmt.Errorf("access files as the run's user: %w", as)
+	}
+	return err
+}
+
+// Rights returns the account of p, or nil if p is nil.
+func (p *Person) Rights() *Account {
+	if p == nil {
+		return nil
+	}
+	return &p.Account
+}

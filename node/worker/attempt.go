@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -32,7 +33,7 @@ func (w *Worker) begin(ctx context.Context, o Order, t *task) {
 	w.awaitEarlier(ctx, o)
 	res, err := w.preparer.Prepare(w.tasks.getsOn(ctx, token), prepare.Request{
 		Attempt: o.Attempt, Experiment: o.Experiment, Spec: o.Spec,
-		Meet:      func(ctx context.Context) (*prepare.Rendezvous, error) { return w.gangs.meet(ctx, o, t) },
+		Meet:      func(ctx context.Context) (*hook.Rendezvous, error) { return w.gangs.meet(ctx, o, t) },
 		HoldLease: func() { w.leases.hold(token, time.Duration(o.Attempt.Lease), w.o.Boottime()) },
 	})
 	if err == nil {
@@ -61,7 +62,7 @@ func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error)
 		}
 	}
 	how := outcome.NotStarted(why)
-	if how.Class == fsm.ClassStartFailed && errors.Is(why, prepare.ErrUnavailable) { // no fault of the experiment's; another machine may do better
+	if how.Class == fsm.ClassStartFailed && errors.Is(why, hook.ErrUnavailable) { // no fault of the experiment's; another machine may do better
 		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.VersionOfLacks
 	}
 	w.report(ctx, token, how)
@@ -253,6 +254,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	}
 	how = w.orRefusal(ctx, token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
 	how = w.judgeRestart(ctx, token, t, exit, how)
+	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk
 	w.report(ctx, token, how)
 }
 

@@ -9,6 +9,10 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // This file exposes the parts of the internal packages that the node and the command line need.
@@ -22,22 +26,22 @@ type (
 
 const (
 	// DefaultEnvironment names the Python environment of commands that specify none.
-	DefaultEnvironment = prepare.DefaultEnvironment
+	DefaultEnvironment = environment.DefaultEnvironment
 	// CodeList is the path of the file list in a shipped tree.
-	CodeList = prepare.CodeList
+	CodeList = code.CodeList
 	// RunsDir, PeopleDir and PythonDir are the parts of the data directory that users' runs access.
-	RunsDir, PeopleDir, PythonDir = prepare.RunsDir, prepare.PeopleDir, prepare.PythonDir
+	RunsDir, PeopleDir, PythonDir = layout.RunsDir, layout.PeopleDir, layout.PythonDir
 )
 
 // ModeOfRuns returns the mode for new directories below runs, the parent of all run directories.
-func ModeOfRuns(runs string) fs.FileMode { return prepare.ModeOfRuns(runs) }
+func ModeOfRuns(runs string) fs.FileMode { return layout.ModeOfRuns(runs) }
 
 // Login returns the daemon's environment, completed by the login environment of its account.
-func Login(ctx context.Context, log *slog.Logger) map[string]string { return prepare.Login(ctx, log) }
+func Login(ctx context.Context, log *slog.Logger) map[string]string { return accounts.Login(ctx, log) }
 
 // NewAccountFinder returns a function that finds the account under which a user's attempts run here.
-func NewAccountFinder(runsDir string, log *slog.Logger) prepare.AccountFinder {
-	return prepare.NewAccountFinder(runsDir, log)
+func NewAccountFinder(runsDir string, log *slog.Logger) accounts.Finder {
+	return accounts.NewFinder(runsDir, log)
 }
 
 // Announce notifies this machine's daemon that path, below runDir, is a complete checkpoint.

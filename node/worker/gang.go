@@ -10,7 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -37,17 +37,17 @@ type gangs struct {
 
 // meet says how the processes of an attempt come together. Rank 0 of several machines picks the port and tells it with its Start;
 // the others wait for that, since what they start has to know it.
-func (gs *gangs) meet(ctx context.Context, o Order, t *task) (*prepare.Rendezvous, error) {
+func (gs *gangs) meet(ctx context.Context, o Order, t *task) (*hook.Rendezvous, error) {
 	a, self := &o.Attempt, gs.replica.ID()
 	if len(a.Gang) == 0 {
-		g := &prepare.Rendezvous{Nodes: 1, Address: "127.0.0.1"}
+		g := &hook.Rendezvous{Nodes: 1, Address: "127.0.0.1"}
 		if port, err := gs.tasks.freePort(t); err == nil { // without one only those fail that need it
 			g.Port = port
 		}
 		return g, nil
 	}
 	t.gathers = true
-	g := &prepare.Rendezvous{Nodes: len(a.Gang), Rank: a.Rank(self)}
+	g := &hook.Rendezvous{Nodes: len(a.Gang), Rank: a.Rank(self)}
 	var err error
 	if g.Rank == 0 {
 		g.Port, err = gs.tasks.freePort(t)

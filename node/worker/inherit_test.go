@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// restoreFunc implements prepare.Restorer.
+// restoreFunc implements resume.Restorer.
 type restoreFunc func(attempt int, into string) (archive.Restored, error)
 
 func (f restoreFunc) Restore(_ context.Context, run runs.Ref, into string, _ func(string) bool) (archive.Restored, error) {

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 )
 
 // lab is one machine's worker over a pretended member and pretended processes. The daemon may be started again; what is on
@@ -28,9 +28,9 @@ type lab struct {
 	runs    string
 	kit     Kit
 	cluster *cluster
-	fetch   prepare.Checkpoints
+	fetch   resume.Checkpoints
 
-	restorer prepare.Restorer
+	restorer resume.Restorer
 	// adjust changes the worker's options; it may be nil.
 	adjust func(*Options)
 

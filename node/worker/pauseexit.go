@@ -75,5 +75,5 @@ func (w *Worker) wentOn(ctx context.Context, a *fsm.Attempt, signal asked, x exe
 	if !signal.answered.IsZero() {
 		return signal.answered.Before(recent)
 	}
-	return signal.at.Before(recent) && w.preparer.Dirs().WrittenSince(a.Experiment, a.Number, recent) < prepare.WroteState
+	return signal.at.Before(recent) && w.preparer.WrittenSince(a.Experiment, a.Number, recent) < prepare.WroteState
 }

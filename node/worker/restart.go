@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	resumehook "github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 )
 
 // judgeRestart records what the exit of an attempt shows about its restart and its checkpoints, and
@@ -21,7 +22,7 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		return o
 	}
 	saved := func() bool {
-		return w.replica.LastPublished(token, a.Experiment) > 0 || w.preparer.Dirs().WrittenSince(a.Experiment, a.Number, exit.StartedAt) == prepare.WroteState
+		return w.replica.LastPublished(token, a.Experiment) > 0 || w.preparer.WrittenSince(a.Experiment, a.Number, exit.StartedAt) == prepare.WroteState
 	}
 	seen := &fsm.Observe{Token: token, Node: w.replica.ID()}
 	switch ancestors := v.Ancestors(a); {
@@ -40,7 +41,7 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 				x.Epoch = r.Epoch
 			}
 		}
-		facts := w.preparer.Dirs().Facts(a.Experiment, a.Number)
+		facts := resumehook.Facts(w.preparer.Dirs.RunDir(a.Experiment, a.Number))
 		rejected, warning := facts.JudgeExit(w.replica.View().Attempt(token), x)
 		if seen.Rejected = rejected; !rejected.IsZero() && x.Failed && !o.Message.IsZero() {
 			seen.Rejected = message.New("api.ended_because", "outcome", rejected, "reason", o.Message)

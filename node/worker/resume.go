@@ -41,7 +41,7 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 	if e == nil || !outcome.RefusesOutput(tail, failed) {
 		return o
 	}
-	since := func(t time.Time) prepare.Written { return w.preparer.Dirs().WrittenSince(e.ID, a.Number, t) }
+	since := func(t time.Time) prepare.Written { return w.preparer.WrittenSince(e.ID, a.Number, t) }
 	switch wrote := since(exit.StartedAt); {
 	case wrote == prepare.WroteState, w.replica.LastPublished(token, e.ID) > 0, reportsEpoch(tail):
 		return o

@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // Programs of state version 4 read only the SHA-256 of a checkpoint's files. What was published for them stays usable when the cluster goes on.
@@ -269,7 +269,7 @@ func TestWhileACheckpointIsCopied(t *testing.T) {
 				o := begin(t, l, f)
 				l.member.must(end(o))
 				synctest.Wait()
-				if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, prepare.ResumeDir)); err == nil {
+				if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, layout.ResumeDir)); err == nil {
 					t.Error("half a checkpoint is left behind")
 				}
 				if held := l.worker.Held(); len(held) != 0 {

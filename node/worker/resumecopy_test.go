@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 func TestOnlyAnUnchangedResumeCopyIsRemoved(t *testing.T) {
@@ -39,7 +39,7 @@ func TestOnlyAnUnchangedResumeCopyIsRemoved(t *testing.T) {
 				l.failed(second)
 
 				var got []string
-				err := fs.WalkDir(os.DirFS(filepath.Join(second.dir, prepare.ResumeDir)), ".", func(name string, d fs.DirEntry, err error) error {
+				err := fs.WalkDir(os.DirFS(filepath.Join(second.dir, layout.ResumeDir)), ".", func(name string, d fs.DirEntry, err error) error {
 					if err == nil && !d.IsDir() {
 						got = append(got, name)
 					}

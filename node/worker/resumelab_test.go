@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // fetcher fetches checkpoints from the local disk, unless a test overrides that.
@@ -107,7 +107,7 @@ func (l *lab) wantResumed(o Order, from *run, seq uint64, text string) {
 	l.t.Helper()
 	path := l.resumesFrom(o)
 	got, err := os.ReadFile(path)
-	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, "../work", prepare.ResumeDir)+"/") {
+	if err != nil || string(got) != text || !strings.HasPrefix(path, filepath.Join(l.runOf(o).dir, "../work", layout.ResumeDir)+"/") {
 		l.t.Errorf("resumes from %s, %q, %v; want %q", path, got, err, text)
 	}
 	want := &fsm.Resumed{Token: from.order.Attempt.Token, Seq: seq}
@@ -124,7 +124,7 @@ func (l *lab) wantFresh(o Order) {
 	if r := l.member.order(o.Attempt.Token).Attempt.Resumed; r != nil {
 		l.t.Errorf("the state says that it resumes from %+v", r)
 	}
-	if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, prepare.ResumeDir)); err == nil {
+	if _, err := os.Lstat(filepath.Join(l.runOf(o).dir, layout.ResumeDir)); err == nil {
 		l.t.Error("half a checkpoint is left behind")
 	}
 }

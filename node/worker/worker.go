@@ -31,6 +31,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -85,7 +86,7 @@ type Options struct {
 	Renewals Renewals
 	Fences   Fences
 	// Checkpoints brings published ones here; without it every attempt begins anew.
-	Checkpoints prepare.Checkpoints
+	Checkpoints resume.Checkpoints
 	// Saved reports on the checkpoints in the directory of a running job. If nil, only published
 	// checkpoints allow a pause.
 	Saved func(runs.Ref) saves.Saved
@@ -149,7 +150,7 @@ func New(o Options) *Worker {
 	w := &Worker{
 		o: o, logger: o.Logger, replica: r, tasks: tasks, preparer: preparer,
 		checkpoints: checkpoint.NewWatcher(checkpoint.Options{
-			Replica: r, Dirs: preparer.Dirs(), Archive: o.Checkpoints, LogPath: logPath, Logger: o.Logger,
+			Replica: r, Dirs: preparer.Dirs, Archive: o.Checkpoints, LogPath: logPath, Logger: o.Logger,
 		}),
 		leases: &leaseKeeper{
 			tasks: tasks, replica: r, renewals: o.Renewals, fences: o.Fences, orphans: orphans,
@@ -280,7 +281,7 @@ func (w *Worker) take(ctx context.Context, g *errgroup.Group, o Order) {
 func (w *Worker) spawn(ctx context.Context, g *errgroup.Group, token fsm.Token, do func(context.Context)) {
 	g.Go(func() error {
 		if do(ctx); ctx.Err() == nil { // otherwise the job outlives the daemon
-			w.preparer.Release(token)
+			w.preparer.Release(ctx, token)
 		}
 		w.tasks.drop(token)
 		return nil

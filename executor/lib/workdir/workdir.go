@@ -43,6 +43,10 @@ func lock(dir string) (unlock func()) {
 // Of returns the shared path for the attempt directory dir.
 func Of(dir string) string { return filepath.Join(filepath.Dir(dir), Name) }
 
+// State returns the directory beside the attempt directory dir that holds what the attempt needs
+// only while it runs, such as its writable layers.
+func State(dir string) string { return filepath.Join(filepath.Dir(dir), "state-"+filepath.Base(dir)) }
+
 // Resolve returns the current real name of the attempt directory dir. It follows no other symlink.
 func Resolve(dir string) string {
 	if isClaim(dir) || !exists(dir) && isClaim(dir+swapSuffix) {

@@ -41,7 +41,7 @@ func (rf *Files) Delete(run runs.Ref) error {
 		return err
 	}
 	dir := filepath.Join(rf.RunsDir, filepath.FromSlash(dirOf(run)))
-	all := []string{dir}
+	all := []string{dir, workdir.State(dir)}
 	before, err := filepath.Glob(dir + ".before-*") // left by an interrupted start
 	all = append(all, before...)
 	err = errors.Join(err, workdir.Release(dir))

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -29,7 +30,7 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 		lease, err := (*trees.Lease)(nil), errors.ErrUnsupported
 		listed := false
 		if p.cfg.Trees != nil {
-			listed = p.replica.View().Tree(in.Tree).CompleteOn(p.replica.ID())
+			listed = p.Replica.View().Tree(in.Tree).CompleteOn(p.Replica.ID())
 			lease, err = p.cfg.Trees.Use(ctx, in.Tree)
 		}
 		switch {
@@ -39,9 +40,9 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 		case ctx.Err() != nil:
 			return held, context.Cause(ctx)
 		case listed && p.awaitUnlisted(ctx, in.Tree):
-			return held, outdated{notHere{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}}
+			return held, outdated{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}
 		case listed || !in.Optional:
-			return held, notHere{message.Err("input.not_here", "input", in.Name(), "error", message.Of(err))}
+			return held, hook.NotHere(message.Err("input.not_here", "input", in.Name(), "error", message.Of(err)))
 		}
 	}
 	return held, nil
@@ -51,17 +52,22 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 func (p *Preparer) awaitUnlisted(ctx context.Context, tree string) bool {
 	ctx, cancel := context.WithTimeout(ctx, replica.LagTimeout)
 	defer cancel()
-	return p.replica.Await(ctx, func(v fsm.View) bool { return !v.Tree(tree).CompleteOn(p.replica.ID()) })
+	return p.Replica.Await(ctx, func(v fsm.View) bool { return !v.Tree(tree).CompleteOn(p.Replica.ID()) })
 }
 
 // ErrOutdated means that an attempt was assigned for an input that this machine has just lost, such
 // as an original that has changed. The planner knows by now, and can order a copy.
 var ErrOutdated = errors.New("the assignment is outdated")
 
-type outdated struct{ notHere }
+type outdated struct{ error }
 
-// Is implements errors.Is for ErrOutdated and ErrUnavailable.
-func (e outdated) Is(target error) bool { return target == ErrOutdated || e.notHere.Is(target) }
+// Is implements errors.Is for ErrOutdated and hook.ErrUnavailable.
+func (e outdated) Is(target error) bool {
+	return target == ErrOutdated || target == hook.ErrUnavailable
+}
+
+// Said returns the message.
+func (e outdated) Said() message.Message { return message.Of(e.error) }
 
 func (h *heldTrees) add(token fsm.Token, lease *trees.Lease) {
 	h.mu.Lock()
@@ -75,7 +81,7 @@ func (h *heldTrees) add(token fsm.Token, lease *trees.Lease) {
 // Hold renews the leases on the inputs of an attempt that an earlier daemon prepared or launched,
 // and whose processes run as user.
 func (p *Preparer) Hold(ctx context.Context, token fsm.Token, user *account.Account) {
-	_, s := p.replica.SpecOf(token)
+	_, s := p.Replica.SpecOf(token)
 	if s == nil {
 		return // the open attempt protects its inputs once the replica has it
 	}
@@ -86,12 +92,16 @@ func (p *Preparer) Hold(ctx context.Context, token fsm.Token, user *account.Acco
 		}
 	}
 	if err != nil {
-		p.logger.InfoContext(ctx, "failed to hold the inputs of a recovered attempt", "token", token.String(), "error", err)
+		p.Logger.InfoContext(ctx, "failed to hold the inputs of a recovered attempt", "token", token.String(), "error", err)
 	}
 }
 
-// Release ends the leases on the inputs of an attempt that has ended or will not start.
-func (p *Preparer) Release(token fsm.Token) {
+// Release removes the state of an attempt that has ended or will not start, and ends the leases on
+// its inputs.
+func (p *Preparer) Release(ctx context.Context, token fsm.Token) {
+	if a, _ := p.Replica.SpecOf(token); a != nil {
+		p.DropState(ctx, a.Experiment, a.Number)
+	}
 	p.held.mu.Lock()
 	leases := p.held.leases[token]
 	delete(p.held.leases, token)
@@ -99,4 +109,10 @@ func (p *Preparer) Release(token fsm.Token) {
 	for _, lease := range leases {
 		lease.Release()
 	}
+}
+
+// Trees provides the datasets and environment snapshots that this machine holds.
+type Trees interface {
+	// Use returns a lease on a tree. An error means that this machine cannot provide it.
+	Use(ctx context.Context, tree string) (*trees.Lease, error)
 }

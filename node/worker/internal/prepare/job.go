@@ -13,6 +13,9 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/script"
 )
 
 // torchrun is the launcher that starts a process per GPU; the other is none.
@@ -22,21 +25,24 @@ const torchrun = "torchrun"
 const stopGrace = 30 * time.Second
 
 // job makes the attempt's run directory and says what to run in it; meeting says where its processes find each other.
-func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (executor.Job, error) {
-	if err := p.mayRunKit(o.person, &o.Spec); err != nil {
+func (p *Preparer) job(ctx context.Context, o hook.Request, meeting *hook.Rendezvous) (executor.Job, error) {
+	if err := p.mayRunKit(o.Person, &o.Spec); err != nil {
 		return executor.Job{}, err
 	}
-	if o.person != nil {
-		if err := p.dirs.makeOwnDir(&o.person.Account, o.person.Home); err != nil {
+	if o.Person != nil {
+		if err := p.Dirs.MakeOwnDir(&o.Person.Account, o.Person.Home); err != nil {
 			return executor.Job{}, err
 		}
 	}
-	dir, err := p.dirs.makeRunDir(o)
+	dir, err := p.Dirs.MakeRunDir(&o.Attempt, o.Person.Rights())
 	if err != nil {
 		return executor.Job{}, err
 	}
-	if err := meeting.write(dir); err != nil {
-		return executor.Job{}, err
+	// Rank 0 must report the port again if its daemon restarts before the report is acknowledged.
+	if meeting != nil && meeting.Nodes > 1 {
+		if err := p.Dirs.WriteNote(o.Attempt.Experiment, o.Attempt.Number, layout.GangNote, meeting); err != nil {
+			return executor.Job{}, err
+		}
 	}
 	argv, err := p.argv(o, dir)
 	if err != nil {
@@ -56,22 +62,22 @@ func (p *Preparer) job(ctx context.Context, o Request, meeting *Rendezvous) (exe
 	limits := p.applyShare(env, o)
 	return executor.Job{
 		Token: o.Attempt.Token.String(), Experiment: o.Attempt.Experiment, Attempt: o.Attempt.Number,
-		BootID: p.bootID, Argv: argv, Env: asList(env), Dir: dir,
+		BootID: p.BootID, Argv: argv, Env: hook.EnvList(env), Dir: dir,
 		Grace: stopGrace, TimeLimit: time.Duration(o.Attempt.LimitLeft(o.Spec.TimeLimit)),
-		Spent: time.Duration(o.Attempt.Spent), Notice: noticeOf(&o.Spec),
+		Spent: time.Duration(o.Attempt.Spent), Notice: script.NoticeOf(&o.Spec),
 		Lease: time.Duration(o.Attempt.Lease), ContactLoss: o.Spec.OnContactLoss,
-		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: rightsOf(o.person), Resources: limits,
+		GPUs: o.Attempt.GPUs, Terminal: terminalOf(&o.Spec), Account: o.Person.Rights(), Resources: limits,
 	}, nil
 }
 
 // addSecrets adds the secrets of the person and the project. What the submission says itself is stronger.
-func (p *Preparer) addSecrets(env map[string]string, o Request) error {
+func (p *Preparer) addSecrets(env map[string]string, o hook.Request) error {
 	if p.cfg.Secrets == nil {
 		return nil
 	}
 	secrets, err := p.cfg.Secrets(o.Experiment.User, o.Experiment.Project)
 	if err != nil {
-		return notHere{err}
+		return hook.NotHere(err)
 	}
 	for name, value := range secrets {
 		if _, said := o.Spec.Env[name]; !said {
@@ -82,7 +88,7 @@ func (p *Preparer) addSecrets(env map[string]string, o Request) error {
 }
 
 // config gives the text of an attempt's config. The next attempt is mostly of the same sweep, whose lists may have thousands of values.
-func (p *Preparer) config(o Request) (string, error) {
+func (p *Preparer) config(o hook.Request) (string, error) {
 	grid, kept := p.grids.Get().(*spec.Grid)
 	if !kept {
 		grid = new(spec.Grid)
@@ -91,7 +97,7 @@ func (p *Preparer) config(o Request) (string, error) {
 	return grid.Render(&o.Spec, o.Experiment.Ordinal, spec.Handed{CPU: len(o.Attempt.GPUs) == 0})
 }
 
-func (p *Preparer) argv(o Request, dir string) ([]string, error) {
+func (p *Preparer) argv(o hook.Request, dir string) ([]string, error) {
 	s := &o.Spec
 	if s.Config != "" {
 		text, err := p.config(o)
@@ -118,9 +124,9 @@ func (p *Preparer) argv(o Request, dir string) ([]string, error) {
 		}
 		return argv, nil
 	}
-	kit := p.cfg.Kit.forSpec(s, filepath.Join(dir, codeDir))
+	kit := p.cfg.Kit.forSpec(s, filepath.Join(dir, layout.CodeDir))
 	if s.Code == "" { // the data of shipped code is linked when it is there
-		if err := p.dirs.linkData(rightsOf(o.person), dir, kit); err != nil {
+		if err := p.Dirs.LinkData(o.Person.Rights(), dir, kit.Dir); err != nil {
 			return nil, err
 		}
 	}
@@ -153,6 +159,6 @@ func (p *Preparer) giveAccess(attempt fsm.Token, dir string, env map[string]stri
 func (p *Preparer) dropAccess(ctx context.Context, token fsm.Token, dir string) {
 	err := os.Remove(filepath.Join(dir, runs.TokenFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		p.logger.InfoContext(ctx, "failed to remove the token file", "token", token.String(), "error", err)
+		p.Logger.InfoContext(ctx, "failed to remove the token file", "token", token.String(), "error", err)
 	}
 }

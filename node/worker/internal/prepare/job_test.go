@@ -13,19 +13,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const here, boot = "NODEHERE", "boot-1"
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func TestKitArgv(t *testing.T) {
 	const config = "/runs/1/1/config.yaml"
@@ -70,8 +64,8 @@ func preparerIn(runs string, kit Kit) *Preparer {
 	return New(Config{RunsDir: runs, NodeName: "gpu1", Kit: kit}, &replica.Replica{}, nil, boot, slog.New(slog.DiscardHandler))
 }
 
-func order(s fsm.Spec, gpus ...string) Request {
-	return Request{
+func order(s fsm.Spec, gpus ...string) hook.Request {
+	return hook.Request{
 		Attempt:    fsm.Attempt{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Experiment: 7, Number: 2, Node: here, GPUs: gpus},
 		Experiment: fsm.Experiment{ID: 7, Project: "vision"}, Spec: s,
 	}
@@ -198,21 +192,21 @@ func TestKitStaysAsItIs(t *testing.T) {
 // What is told to programs depends on who starts a machine's processes, and what the user has set stays.
 func TestWhatRanksAreTold(t *testing.T) {
 	for name, c := range map[string]struct {
-		g    Rendezvous
+		g    hook.Rendezvous
 		gpus int
 		set  map[string]string
 		want map[string]string
 	}{
-		"one machine, four GPUs": {Rendezvous{Nodes: 1, Address: "127.0.0.1", Port: 20001}, 4, nil, map[string]string{
+		"one machine, four GPUs": {hook.Rendezvous{Nodes: 1, Address: "127.0.0.1", Port: 20001}, 4, nil, map[string]string{
 			"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "127.0.0.1", "PET_MASTER_PORT": "20001",
 			"PET_NNODES": "1", "PET_NODE_RANK": "0", "PET_NPROC_PER_NODE": "4",
 		}},
-		"two machines, four GPUs each: a program starts its own ranks": {Rendezvous{Nodes: 2, Rank: 1, Address: "fd00::2", Port: 20001, Device: "eth0"}, 4, nil, map[string]string{
+		"two machines, four GPUs each: a program starts its own ranks": {hook.Rendezvous{Nodes: 2, Rank: 1, Address: "fd00::2", Port: 20001, Device: "eth0"}, 4, nil, map[string]string{
 			"MASTER_ADDR": "fd00::2", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "[fd00::2]", "PET_MASTER_PORT": "20001",
 			"PET_NNODES": "2", "PET_NODE_RANK": "1", "PET_NPROC_PER_NODE": "4", "NNODES": "2", "NODE_RANK": "1",
 			"GLOO_SOCKET_IFNAME": "eth0", "NCCL_SOCKET_IFNAME": "=eth0",
 		}},
-		"two machines, a CPU slot each: the program is a rank": {Rendezvous{Nodes: 2, Rank: 1, Address: "10.0.0.2", Port: 20001}, 0, map[string]string{"PET_NPROC_PER_NODE": "3", "GLOO_SOCKET_IFNAME": "ib0"}, map[string]string{
+		"two machines, a CPU slot each: the program is a rank": {hook.Rendezvous{Nodes: 2, Rank: 1, Address: "10.0.0.2", Port: 20001}, 0, map[string]string{"PET_NPROC_PER_NODE": "3", "GLOO_SOCKET_IFNAME": "ib0"}, map[string]string{
 			"MASTER_ADDR": "10.0.0.2", "MASTER_PORT": "20001", "PET_MASTER_ADDR": "10.0.0.2", "PET_MASTER_PORT": "20001",
 			"PET_NNODES": "2", "PET_NODE_RANK": "1", "PET_NPROC_PER_NODE": "3", "NNODES": "2", "NODE_RANK": "1",
 			"RANK": "1", "WORLD_SIZE": "2", "LOCAL_RANK": "0", "GLOO_SOCKET_IFNAME": "ib0",
@@ -223,10 +217,50 @@ func TestWhatRanksAreTold(t *testing.T) {
 			if env == nil {
 				env = map[string]string{}
 			}
-			c.g.tell(env, c.gpus)
+			c.g.Tell(env, c.gpus)
 			if diff := cmp.Diff(c.want, env); diff != "" {
 				t.Errorf("environment (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A shipped kit takes the place of the machine's, and runs with what is installed there.
+func TestShippedKit(t *testing.T) {
+	kit, code := t.TempDir(), t.TempDir()
+	must(t, os.MkdirAll(filepath.Join(kit, ".venv/bin"), 0o755))
+	must(t, os.WriteFile(filepath.Join(kit, ".venv/bin/python"), nil, 0o755))
+	for name, c := range map[string]struct {
+		kit  Kit
+		want string
+	}{
+		"none here":             {Kit{}, "python3 CODE/main.py --config C --fast"},
+		"installed here":        {Kit{Dir: kit}, "KIT/.venv/bin/python CODE/main.py --config C --fast"},
+		"uv":                    {Kit{Dir: kit, UV: true}, "uv run --project CODE CODE/main.py --config C --fast"},
+		"a command for any":     {Kit{Command: []string{"conda", "run", "{kit}/go.py"}}, "conda run CODE/go.py --config C --fast"},
+		"a command for another": {Kit{Command: []string{"cvlab", "example"}}, "python3 CODE/main.py --config C --fast"},
+	} {
+		argv, err := c.kit.shipped(code).argv("C")
+		got := strings.NewReplacer(code, "CODE", kit, "KIT").Replace(strings.Join(argv, " "))
+		if got != c.want || err != nil {
+			t.Errorf("%s: %s, %v; want %s", name, got, err, c.want)
+		}
+	}
+	w := barePreparer(t, Kit{Dir: kit})
+	shared := filepath.Join(filepath.Dir(w.cfg.RunsDir), "data")
+	for _, want := range []string{shared, filepath.Join(kit, "data"), filepath.Join(code, "data")} {
+		must(t, os.MkdirAll(want, 0o755))
+		run := t.TempDir()
+		must(t, w.Dirs.LinkData(nil, run, code, kit))
+		if got, err := os.Readlink(filepath.Join(run, "data")); got != want || err != nil {
+			t.Errorf("data leads to %s, %v; want %s", got, err, want)
+		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
 // Kit says how this machine runs cvlab-kit configs.
@@ -59,14 +61,10 @@ func (k Kit) forSpec(s *fsm.Spec, dir string) Kit {
 	if s.Code != "" {
 		k = k.shipped(dir)
 	}
-	if hasEnvironment(s) || s.KitCopy {
+	if environment.Selected(s) || s.KitCopy {
 		k.Command = []string{"python3", "{kit}/main.py"} // the environment comes first in PATH
 	}
 	return k
-}
-
-func hasEnvironment(s *fsm.Spec) bool {
-	return s.Environment != "" && s.Environment != fsm.EnvironmentNone
 }
 
 // argv is the command that trains by a config. Without --fast, cvlab-kit only makes a dry run and exits 0.
@@ -91,42 +89,14 @@ func (k Kit) argv(config string) ([]string, error) {
 	return argv, nil
 }
 
-// linkData makes the data of a kit visible as ./data, where its datasets look for it and put what they download: the first kit's that has any.
-// One without gets nothing written into it: this machine's runs share a directory beside theirs then.
-func (l *Layout) linkData(as *account.Account, dir string, kits ...Kit) error {
-	there, data := false, filepath.Join(filepath.Dir(l.runs), "data")
-	for _, k := range kits {
-		if k.Dir == "" {
-			continue
-		}
-		there = true
-		if info, err := os.Stat(filepath.Join(k.Dir, "data")); err == nil && info.IsDir() {
-			data = filepath.Join(k.Dir, "data")
-			break
-		}
-	}
-	if !there {
-		return nil
-	}
-	data, err := l.dataFor(as, data)
-	if err != nil {
-		return err
-	}
-	err = os.Symlink(data, filepath.Join(dir, "data"))
-	if err != nil && !os.IsExist(err) {
-		return fmt.Errorf("link the kit's data: %w", err)
-	}
-	return nil
-}
-
 // mayRunKit says why a person's experiments cannot run the machine's kit.
 func (p *Preparer) mayRunKit(person *account.Person, s *fsm.Spec) error {
 	if person == nil || !s.UsesMachineKit() || p.cfg.Kit.Dir == "" {
 		return nil
 	}
-	err := asPerson(&person.Account, func() error { _, err := os.ReadDir(p.cfg.Kit.Dir); return err })
+	err := person.Try(func() error { _, err := os.ReadDir(p.cfg.Kit.Dir); return err })
 	if errors.Is(err, os.ErrPermission) || err != nil && person.Passage.Hides(p.cfg.Kit.Dir) {
-		return notHere{message.Err("job.kit_closed", "dir", p.cfg.Kit.Dir, "account", person.Name)}
+		return hook.NotHere(message.Err("job.kit_closed", "dir", p.cfg.Kit.Dir, "account", person.Name))
 	}
 	return nil
 }

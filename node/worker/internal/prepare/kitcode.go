@@ -50,7 +50,7 @@ func (k Kit) Code(ctx context.Context, as *account.Person) string {
 	}
 	sum := sha256.New()
 	sum.Write(changed)
-	err = rightsOf(as).Do(func() {
+	err = as.Rights().Do(func() {
 		left := int64(readWhole)
 		for path := range strings.SplitSeq(strings.TrimSuffix(string(added), "\x00"), "\x00") {
 			left = k.sumNew(sum, path, left)
@@ -94,7 +94,7 @@ func (k Kit) git(ctx context.Context, as *account.Person, args ...string) ([]byt
 	cmd.WaitDelay = time.Second
 	var out bytes.Buffer
 	cmd.Stdout = &out
-	if err := rightsOf(as).Run(cmd); err != nil {
+	if err := as.Rights().Run(cmd); err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
 	return out.Bytes(), nil
@@ -105,7 +105,7 @@ func (p *Preparer) KitCode(ctx context.Context) string { return p.cfg.Kit.Code(c
 
 // kitCodeOf is Kit.Code for an attempt that another daemon has prepared.
 func (p *Preparer) kitCodeOf(ctx context.Context, token fsm.Token) string {
-	if a, s := p.replica.SpecOf(token); a == nil || !s.UsesMachineKit() {
+	if a, s := p.Replica.SpecOf(token); a == nil || !s.UsesMachineKit() {
 		return ""
 	}
 	return p.KitCode(ctx)

@@ -20,16 +20,6 @@ func git(t *testing.T, dir string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Two machines have the same code exactly when the same text is told of both.
 func TestKitCode(t *testing.T) {
 	needs.Program(t, "git", "git")
@@ -70,5 +60,15 @@ func TestKitCode(t *testing.T) {
 	same("the new files are equal", true)
 	if got := code(t.TempDir()); got != "" {
 		t.Errorf("no checkout is %q", got)
+	}
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // Limits on how much of a checkout is read for its inventory.
@@ -42,18 +44,18 @@ func (k Kit) Inventory() *spec.Inventory {
 
 // Portable reports whether a copy of the checkout can run on other machines, and returns the
 // directory of its environment. That is "" if it uses the system's Python.
-func (k Kit) Portable() (environment string, ok bool) {
-	environment = filepath.Join(k.Dir, projectVenv)
+func (k Kit) Portable() (dir string, ok bool) {
+	dir = filepath.Join(k.Dir, ".venv")
 	if len(k.Command) > 0 {
 		if len(k.Command) < 2 || !strings.HasPrefix(filepath.Base(k.Command[0]), "python") || filepath.Base(k.Command[1]) != "main.py" {
 			return "", false
 		}
-		environment = filepath.Dir(filepath.Dir(strings.ReplaceAll(k.Command[0], "{kit}", k.Dir)))
+		dir = filepath.Dir(filepath.Dir(strings.ReplaceAll(k.Command[0], "{kit}", k.Dir)))
 	}
-	if _, err := openEnvironment(environment); err != nil || !filepath.IsAbs(environment) {
-		environment = ""
+	if !environment.Exists(dir) || !filepath.IsAbs(dir) {
+		dir = ""
 	}
-	return environment, k.Dir != "" && isDir(filepath.Join(k.Dir, "cvlabkit"))
+	return dir, k.Dir != "" && layout.IsDir(filepath.Join(k.Dir, "cvlabkit"))
 }
 
 // looseFiles returns the checkout's files other than code and data, as relative paths. A config

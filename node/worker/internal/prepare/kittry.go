@@ -7,7 +7,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
 // kitTry is a script that performs the same imports as a kit's program. It is passed as an
@@ -78,10 +78,10 @@ func (k Kit) Try(ctx context.Context, as *account.Account, env []string) message
 		}
 	}
 	// Python may import from its working directory.
-	argv, path, home := k.trial(), asMap(env)["PATH"], cmp.Or(k.Dir, "/")
+	argv, path, home := k.trial(), hook.EnvMap(env)["PATH"], cmp.Or(k.Dir, "/")
 	find := func(program string) (found string) {
 		// An unusable account finds nothing.
-		_ = as.Do(func() { found = findProgram(program, path, home) })
+		_ = as.Do(func() { found = hook.FindProgram(program, path, home) })
 		return found
 	}
 	if argv == nil {
@@ -130,28 +130,25 @@ func (p *Preparer) TryKit(ctx context.Context) message.Message {
 	person := p.kitAccount(ctx)
 	var env map[string]string
 	switch {
-	case person == nil:
-		env = maps.Clone(p.accounts.login(ctx))
-	case person.Home != "":
-		env = p.accounts.loginOf(ctx, person)
+	case person == nil || person.Home != "":
+		env = p.accounts.LoginOf(ctx, person)
 	default:
 		var err error
 		if person.Home, err = temporaryHome(&person.Account); err != nil {
 			return message.Of(err)
 		}
 		defer func() {
-			if err := asPerson(&person.Account, func() error { return os.RemoveAll(person.Home) }); err != nil {
-				p.logger.WarnContext(ctx, "failed to remove the temporary home used to test cvlab-kit", "error", err)
+			if err := person.Try(func() error { return os.RemoveAll(person.Home) }); err != nil {
+				p.Logger.WarnContext(ctx, "failed to remove the temporary home used to test cvlab-kit", "error", err)
 			}
 		}()
-		env = p.accounts.askLogin(ctx, person)
-		delete(env, umaskTold)
+		env = p.accounts.TemporaryLogin(ctx, person)
 	}
-	env[visibleDevices] = ""
+	env[hook.VisibleDevices] = ""
 	if !p.cfg.Kit.UV {
 		env[noBytecode] = "1"
 	}
-	return p.cfg.Kit.Try(ctx, rightsOf(person), asList(env))
+	return p.cfg.Kit.Try(ctx, person.Rights(), hook.EnvList(env))
 }
 
 // kitAccount returns the account under which the node runs the kit's code, or nil for the node's
@@ -161,7 +158,7 @@ func (p *Preparer) TryKit(ctx context.Context) message.Message {
 //
 // Home is empty for an account that does not belong to a user.
 func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
-	if os.Geteuid() != 0 || p.replica.View().Accounts().Rule != fsm.AccountOfPerson {
+	if os.Geteuid() != 0 || p.Replica.View().Accounts().Rule != fsm.AccountOfPerson {
 		return nil
 	}
 	person := &account.Person{Account: account.Account{UID: account.Nobody, GID: account.Nobody, Umask: 0o022}, Name: "nobody"}
@@ -181,7 +178,7 @@ func (p *Preparer) kitAccount(ctx context.Context) *account.Person {
 	defer cancel()
 	if name, err := account.HasID(ctx, person.UID); err == nil && name != "" {
 		person.Name = name
-		if found, err := p.accounts.find(ctx, name); err == nil && found.UID == person.UID {
+		if found, err := p.accounts.Find(ctx, name); err == nil && found.UID == person.UID {
 			*person = *found
 		}
 	}

@@ -79,9 +79,6 @@ func stampsOf(dir string, names []string) (stamps []archive.Stamp) {
 	return stamps
 }
 
-// PythonDir is the subdirectory of the data directory that holds pythonFiles.
-const PythonDir = "python"
-
 // enable makes the Python programs of a run load the hooks. If that fails, it runs without them.
 func (h *pythonHooks) enable(ctx context.Context, env map[string]string) {
 	dir, err := h.writePython()

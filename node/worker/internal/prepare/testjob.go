@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
 // testScript does what nearly every run does: it writes a checkpoint by its absolute path, and
@@ -41,18 +42,19 @@ func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err e
 	o := Request{
 		Attempt:   fsm.Attempt{Number: 1},
 		Spec:      fsm.Spec{Command: []string{"sh", "-c", testScript}},
-		Meet:      func(context.Context) (*Rendezvous, error) { return nil, nil },
+		Meet:      func(context.Context) (*hook.Rendezvous, error) { return nil, nil },
 		HoldLease: func() {},
 	}
-	if user = p.cfg.NodeUser; os.Geteuid() == 0 && p.replica.View().Accounts().Rule == fsm.AccountOfPerson {
-		o.person = p.accounts.generated("nobody", account.Nobody)
-		user = o.person.Name
+	var person *account.Person
+	if user = p.cfg.NodeUser; os.Geteuid() == 0 && p.Replica.View().Accounts().Rule == fsm.AccountOfPerson {
+		person = p.accounts.Generated("nobody", account.Nobody)
+		user = person.Name
 	}
-	if err := p.dirs.removeTestJob(); err != nil { // the node may have been killed during a test
+	if err := p.removeTestJob(); err != nil { // the node may have been killed during a test
 		return user, err
 	}
-	defer func() { err = cmp.Or(err, p.dirs.removeTestJob()) }()
-	res, err := p.prepare(ctx, o)
+	defer func() { err = cmp.Or(err, p.removeTestJob()) }()
+	res, err := p.prepare(ctx, o, person)
 	if err == nil {
 		err = p.Occupy(o.Attempt.Experiment, o.Attempt.Number)
 	}
@@ -73,7 +75,6 @@ func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err e
 }
 
 // removeTestJob removes the directories of the test job and of its account.
-func (l *Layout) removeTestJob() error {
-	own := l.ownDir(account.Nobody)
-	return errors.Join(os.RemoveAll(filepath.Dir(l.RunDir(0, 1))), os.RemoveAll(own), os.RemoveAll(own+etcSuffix))
+func (p *Preparer) removeTestJob() error {
+	return errors.Join(os.RemoveAll(filepath.Dir(p.Dirs.RunDir(0, 1))), p.accounts.Remove(account.Nobody))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
 // ompThreads sizes the thread pools of OpenMP, and of most libraries whose own variable is unset.
@@ -19,7 +20,7 @@ var ranksLauncher = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // applyShare sizes the job's thread pools for its share of the machine, and returns its limits.
-func (p *Preparer) applyShare(env map[string]string, o Request) cgroup.Limits {
+func (p *Preparer) applyShare(env map[string]string, o hook.Request) cgroup.Limits {
 	if p.cfg.Share == nil {
 		return cgroup.Limits{}
 	}

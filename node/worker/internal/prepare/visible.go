@@ -6,13 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
-)
-
-// visibleDevices is the variable that restricts the GPUs a CUDA or ROCm program may use. hipDevices
-// is ROCm's own variable, which takes precedence.
-const (
-	visibleDevices = "CUDA_VISIBLE_DEVICES"
-	hipDevices     = "HIP_VISIBLE_DEVICES"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
 // naming returns "uuid" if an index could select another experiment's GPU, and otherwise the naming
@@ -27,15 +21,15 @@ func (p *Preparer) naming(asked string) string {
 // show sets the variables in env that restrict a program to its assigned GPUs. given holds their
 // UUIDs, and known lists the machine's GPUs.
 func show(env map[string]string, known []fsm.GPU, given []string, asked string) {
-	env[visibleDevices] = visible(known, given, asked)
+	env[hook.VisibleDevices] = visible(known, given, asked)
 	if !slices.ContainsFunc(known, func(g fsm.GPU) bool { return strings.HasPrefix(g.UUID, "AMD-") }) {
 		return
 	}
-	env[hipDevices] = env[visibleDevices]
+	env[hook.HipDevices] = env[hook.VisibleDevices]
 	if len(given) == 0 {
-		env[hipDevices] = "-1" // an empty value hides nothing
+		env[hook.HipDevices] = "-1" // an empty value hides nothing
 	}
-	// These filters apply before or after hipDevices, so its indexes would refer to other GPUs, or
+	// These filters apply before or after hook.HipDevices, so its indexes would refer to other GPUs, or
 	// to none.
 	delete(env, "ROCR_VISIBLE_DEVICES")
 	delete(env, "GPU_DEVICE_ORDINAL")

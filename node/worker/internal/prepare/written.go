@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -26,16 +27,16 @@ const clockTick = 10 * time.Millisecond
 
 // WrittenSince reports what was written to the directory of an ended attempt after start. Restored
 // files have their original modification times.
-func (l *Layout) WrittenSince(experiment uint64, attempt int, start time.Time) Written {
-	root, err := os.OpenRoot(l.RunDir(experiment, attempt) + onlyDir)
+func (p *Preparer) WrittenSince(experiment uint64, attempt int, start time.Time) Written {
+	root, err := os.OpenRoot(p.Dirs.RunDir(experiment, attempt) + layout.OnlyDir)
 	if err != nil {
 		return WroteNothing
 	}
 	defer root.Close()
 	wrote := WroteNothing
 	// Unreadable entries are skipped, so the walk cannot fail.
-	_ = fs.WalkDir(anyNames{root}, ".", func(name string, d fs.DirEntry, err error) error {
-		own := strings.HasPrefix(name, ownPrefix) || name == ResumeDir || name == metrics.SystemFile
+	_ = fs.WalkDir(layout.AnyNames{Root: root}, ".", func(name string, d fs.DirEntry, err error) error {
+		own := strings.HasPrefix(name, layout.OwnPrefix) || name == layout.ResumeDir || name == metrics.SystemFile
 		switch {
 		case err != nil:
 			return nil //nolint:nilerr // see above

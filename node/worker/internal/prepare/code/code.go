@@ -1,0 +1,212 @@
+// Package code provides a run with its shipped code, and with the files of earlier runs.
+package code
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+)
+
+// Code brings shipped working trees to this machine.
+type Code interface {
+	// Unpack writes a tree into a new directory, which appears when all of it is there. If it exists, the error wraps fs.ErrExist.
+	Unpack(ctx context.Context, digest, dir string) error
+	// File opens one file of a tree.
+	File(ctx context.Context, digest, name string) (io.ReadCloser, error)
+}
+
+const (
+	// CodeList is the file of a shipped tree that lists the others, and says from which commit they come. Its files[].path and
+	// files[].link are read here: links that lead out of the tree are only there.
+	CodeList = ".cvlab/code.json"
+)
+
+// codeStore has each shipped tree that is needed here unpacked once. Runs get copies.
+type codeStore struct{ layout.Store }
+
+func (s *codeStore) path(digest string) string { return filepath.Join(s.Home(digest), "tree") }
+
+// checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours until one of them is written to.
+func (s *codeStore) checkOut(ctx context.Context, from Code, digest, into string, reach reach) error {
+	ctx, done := s.Together(ctx, digest)
+	defer done()
+	defer s.Lock(digest)()
+	if err := os.MkdirAll(s.Home(digest), 0o700); err != nil {
+		return fmt.Errorf("unpack the code: %w", err)
+	}
+	if err := from.Unpack(ctx, digest, s.path(digest)); err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("unpack the code: %w", err)
+	}
+	if err := os.RemoveAll(into); err != nil { // of a start that was broken off
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	if err := copyTree(ctx, s.path(digest), into); err != nil {
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	if err := complete(into, reach); err != nil {
+		return fmt.Errorf("copy the code: %w", err)
+	}
+	return nil
+}
+
+func copyTree(ctx context.Context, from, to string) error {
+	err := filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		into := filepath.Join(to, strings.TrimPrefix(name, from))
+		switch {
+		case d.IsDir():
+			return os.MkdirAll(into, 0o755)
+		case d.Type() == fs.ModeSymlink:
+			link, err := os.Readlink(name)
+			return errors.Join(err, os.Symlink(link, into))
+		}
+		if info, err := d.Info(); err == nil {
+			archive.Progress(ctx, archive.ReadingTime(info.Size()))
+		}
+		return copyFile(name, into)
+	})
+	if err != nil {
+		return err
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, info.Mode().Perm())
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in) // by copy_file_range, which shares blocks where that is possible
+	return errors.Join(err, out.Close(), os.Chtimes(to, fsm.CodeTime(), fsm.CodeTime()))
+}
+
+// Hook provides runs with the code that was shipped with their submission.
+type Hook struct {
+	*hook.Node
+	source Code
+	store  codeStore
+	kitDir string
+}
+
+// New returns a hook that unpacks code below dir. kitDir is the machine's cvlab-kit, or "".
+func New(n *hook.Node, source Code, dir, kitDir string) *Hook {
+	return &Hook{Node: n, source: source, store: codeStore{layout.Store{Dir: dir}}, kitDir: kitDir}
+}
+
+// Name implements hook.Hook.
+func (*Hook) Name() string { return "code" }
+
+// Unpacked returns the directory in which the node keeps a tree.
+func (c *Hook) Unpacked(digest string) string { return c.store.path(digest) }
+
+// Origin returns where an unpacked tree was submitted from.
+func (c *Hook) Origin(digest string) (spec.Origin, error) {
+	list, err := readCodeList(c.store.path(digest))
+	return list.origin(), err
+}
+
+// Populate implements hook.Populator.
+func (c *Hook) Populate(ctx context.Context, o hook.Request) (hook.Result, error) {
+	if o.Spec.Code == "" {
+		return hook.Result{}, nil
+	}
+	job := o.Draft()
+	err := c.bringCode(ctx, o, job)
+	return o.Changes(job), err
+}
+
+// Cleanup implements hook.Cleaner. The copy of the code goes with the run's other inputs.
+func (c *Hook) Cleanup(_ context.Context, e hook.Ended) error {
+	if e.Spec != nil && e.Spec.Code != "" {
+		c.releaseVenv(e.Spec.Code, e.Token)
+	}
+	return nil
+}
+
+// bringCode gives an attempt its copy of the shipped code. A command of the user's own runs in it; cvlab-kit in the run directory.
+func (c *Hook) bringCode(ctx context.Context, o hook.Request, job *executor.Job) error {
+	if c.source == nil {
+		return errors.New("this node cannot unpack shipped code")
+	}
+	digest, into := o.Spec.Code, filepath.Join(job.Dir, layout.CodeDir)
+	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
+		return c.store.checkOut(ctx, c.source, digest, into, c.reachAs(job.Account))
+	})
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(into))
+	}
+	list, err := readCodeList(into)
+	if err != nil {
+		return err
+	}
+	// Git queries must leave no trace among the results.
+	job.Env = append(job.Env, "CVLAB_GIT_COMMIT="+list.Commit, "GIT_OPTIONAL_LOCKS=0")
+	if err := c.provideVenv(o, job, into); err != nil {
+		return err
+	}
+	if err := enterCopy(o, job, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
+		return err
+	}
+	return c.Dirs.LinkData(job.Account, job.Dir, into, c.kitDir)
+}
+
+// StartOf returns the directory in which an attempt's command starts, relative to its run directory.
+func (c *Hook) StartOf(s *fsm.Spec) string {
+	if s.Code == "" || s.NeedsKit() {
+		return "."
+	}
+	origin, _ := c.Origin(s.Code) // unreadable only if the attempt never got its copy
+	return path.Join(layout.CodeDir, origin.Start)
+}
+
+// neededCode returns the code digests of unfinished experiments, and those that held returns.
+func (c *Hook) neededCode(held func() []string) map[string]bool {
+	needed := map[string]bool{}
+	v := c.Replica.View()
+	var batch uint64
+	for _, status := range []fsm.Status{fsm.Pending, fsm.Running, fsm.Held} {
+		for e := range v.ByStatus(status) {
+			if e.Batch != batch {
+				batch, needed[v.Spec(e).Code] = e.Batch, true
+			}
+		}
+	}
+	for _, digest := range held() {
+		needed[digest] = true // which this replica may not know yet
+	}
+	return needed
+}
+
+// Prune deletes unpacked code when the last experiment with it has ended. The attempt itself has.
+func (c *Hook) Prune(ctx context.Context, held func() []string) {
+	codes := sync.OnceValue(func() map[string]bool { return c.neededCode(held) }) // most machines have no code unpacked
+	needed := func(digest string) bool { return codes()[digest] }
+	if err := errors.Join(c.store.Drop(needed), c.dropInstalled(needed)); err != nil {
+		c.Logger.WarnContext(ctx, "failed to remove unused code", "error", err)
+	}
+}

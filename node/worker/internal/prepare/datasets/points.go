@@ -1,0 +1,251 @@
+package datasets
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+)
+
+// The functions in this file create the mount points and links of datasets with relative paths. They
+// run with the permissions of the job's account.
+
+// viewsDir, in an account's directory for downloads, holds directories that combine datasets with
+// other files. Runs share them, and what a run adds to one is kept for the next.
+const viewsDir = ".views"
+
+// point is a dataset and its path below some directory.
+type point struct {
+	*dataset
+	below string
+}
+
+// byEntry groups points by the first element of their path, which it removes.
+func byEntry(points []point) map[string][]point {
+	groups := map[string][]point{}
+	for _, pt := range points {
+		name, rest, _ := strings.Cut(pt.below, "/")
+		groups[name] = append(groups[name], point{pt.dataset, rest})
+	}
+	return groups
+}
+
+// placeRelative provides datasets whose paths are relative to the job's working directory.
+func (v *provision) placeRelative(all []*dataset) error {
+	start, err := filepath.Rel(v.o.Place.Real, v.job.Dir)
+	if err != nil {
+		return err
+	}
+	var points []point
+	for _, d := range all {
+		below := path.Join(start, d.Path)
+		if !filepath.IsLocal(below) || spec.Within(start, below) || below == "." {
+			return message.Err("input.outside_run", "path", d.Path)
+		}
+		points = append(points, point{d, below})
+	}
+	run := layout.RealPath(v.o.Place.Real)
+	if err := v.placeIn(run, run, points); err != nil {
+		return fmt.Errorf("provide the datasets: %w", err)
+	}
+	return nil
+}
+
+// placeIn places datasets below dir, a real directory in the run directory run.
+func (v *provision) placeIn(run, dir string, points []point) error {
+	groups := byEntry(points)
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		at, group := filepath.Join(dir, name), groups[name]
+		var err error
+		switch real := layout.RealPath(at); {
+		case group[0].below == "":
+			// This is the run's own copy of the code, which the dataset replaces.
+			if info, lerr := os.Lstat(at); lerr == nil && (!info.IsDir() || !v.mounted(group[0].dataset)) {
+				err = os.RemoveAll(at)
+			}
+			if err == nil {
+				err = v.attach(group[0].dataset, at, v.o.Place.Visible+at[len(run):])
+			}
+		case spec.Within(real, run):
+			if err = os.MkdirAll(real, 0o755); err == nil {
+				err = v.placeIn(run, real, group)
+			}
+		default:
+			err = v.placeBehind(at, real, group)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mounted reports whether a dataset is mounted at its relative path. A subdirectory is linked, so
+// that its own links to the rest of the dataset still work.
+func (v *provision) mounted(d *dataset) bool { return v.noMount == nil && d.Sub == "" }
+
+// attach makes at a mount point or a link. The job sees it at visible.
+func (v *provision) attach(d *dataset, at, visible string) error {
+	if !v.mounted(d) {
+		return unlessExists(os.Symlink(d.linkTarget(), at))
+	}
+	v.mounts = append(v.mounts, d.mounts(d.source, visible)...)
+	return unlessExists(os.Mkdir(at, 0o755))
+}
+
+// placeBehind places datasets below a link to dir, which is a user's or a shared directory, and is
+// not written to. Unless dir has room for them, the link is pointed at a view of it.
+func (v *provision) placeBehind(link, dir string, points []point) error {
+	there := func(pt point) string { return layout.RealPath(filepath.Join(dir, pt.below)) }
+	present := func(pt point) bool { return pt.reachable && there(pt) == pt.source }
+	lacksRoom := func(pt point) bool { return !present(pt) && (!v.mounted(pt.dataset) || !layout.IsDir(there(pt))) }
+	if !slices.ContainsFunc(points, lacksRoom) {
+		for _, pt := range points {
+			if !present(pt) {
+				v.mounts = append(v.mounts, pt.mounts(pt.source, there(pt))...)
+			}
+		}
+		return nil
+	}
+	key := []string{dir}
+	for _, pt := range points {
+		if key = append(key, pt.below); !v.mounted(pt.dataset) {
+			key = append(key, pt.linkTarget())
+		}
+	}
+	view := v.viewFor(filepath.Base(link), key)
+	if err := v.fillView(view, dir, points); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(link), os.Symlink(view, link))
+}
+
+// viewFor returns the path of the view that key identifies.
+func (v *provision) viewFor(name string, key []string) string {
+	base := v.h.Dirs.DataDir()
+	if as := v.job.Account; as != nil {
+		base = filepath.Join(v.h.Dirs.OwnDir(as.UID), "data")
+	}
+	sum := sha256.Sum256([]byte(strings.Join(key, "\x00")))
+	return filepath.Join(layout.RealPath(base), viewsDir, message.Clip(name, 40)+"-"+hex.EncodeToString(sum[:8]))
+}
+
+// fillView makes view show the datasets, and the other entries of dir as links.
+func (v *provision) fillView(view, dir string, points []point) error {
+	if err := os.MkdirAll(view, 0o755); err != nil {
+		return err
+	}
+	groups := byEntry(points)
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		at, group := filepath.Join(view, name), groups[name]
+		var err error
+		if group[0].below == "" {
+			err = v.attach(group[0].dataset, at, at)
+		} else {
+			err = v.fillView(at, filepath.Join(dir, name), group)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return linkEntries(view, dir)
+}
+
+// linkEntries adds links to the entries of dir that view lacks, and removes those to entries that
+// are gone. dir may be missing.
+func linkEntries(view, dir string) error {
+	entries, _ := os.ReadDir(dir) // the job could not read it either
+	missing := map[string]bool{}
+	for _, e := range entries {
+		missing[e.Name()] = e.Name() != viewsDir
+	}
+	have, err := os.ReadDir(view)
+	if err != nil {
+		return err
+	}
+	for _, e := range have {
+		at := filepath.Join(view, e.Name())
+		if !missing[e.Name()] && e.Type() == fs.ModeSymlink {
+			if to, _ := os.Readlink(at); to == filepath.Join(dir, e.Name()) {
+				_ = os.Remove(at) // another run may have been faster
+			}
+		}
+		delete(missing, e.Name())
+	}
+	for name, wanted := range missing {
+		if wanted {
+			err = errors.Join(err, unlessExists(os.Symlink(filepath.Join(dir, name), filepath.Join(view, name))))
+		}
+	}
+	return err
+}
+
+func unlessExists(err error) error {
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// readableBy reports whether a file's mode lets an account read it. A nil account is the node's.
+func readableBy(info fs.FileInfo, a *account.Account) bool {
+	s, want := info.Sys().(*syscall.Stat_t), fs.FileMode(0o4)
+	if info.IsDir() {
+		want |= 0o1
+	}
+	switch {
+	case a == nil:
+		return true
+	case s.Uid == a.UID:
+		want <<= 6
+	case s.Gid == a.GID || slices.Contains(a.Groups, s.Gid):
+		want <<= 3
+	}
+	return info.Mode()&want == want
+}
+
+// Cleanup removes the links and mount points of an attempt's datasets from its run directory, and
+// the directories that are empty without them.
+func (h *Hook) Cleanup(_ context.Context, e hook.Ended) error {
+	if e.Spec == nil || len(e.Spec.Inputs) == 0 {
+		return nil
+	}
+	root, err := os.OpenRoot(e.RunDir + layout.OnlyDir)
+	if err != nil {
+		return nil // the job has removed it
+	}
+	defer root.Close()
+	start := h.Code.StartOf(e.Spec)
+	for _, in := range e.Spec.Inputs {
+		if in.Kind == fsm.TreeDataset && !path.IsAbs(in.Path) {
+			removePoint(root, path.Join(start, in.Path))
+		}
+	}
+	return nil
+}
+
+// removePoint removes the links and empty directories on the way to name, from its end. A root does
+// not follow a link that leads out of it.
+func removePoint(root *os.Root, name string) {
+	for ; filepath.IsLocal(name) && name != "."; name = path.Dir(name) {
+		if info, err := root.Lstat(name); err == nil && (info.Mode().IsRegular() || root.Remove(name) != nil) {
+			return // the run has put something there
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package datasets
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+)
+
+// The libraries write lock files and further downloads into their cache, so a read-only dataset
+// cannot be that cache. A job gets a writable view instead, which has the dataset's directories with
+// links to its files, and links to the rest of the account's own cache.
+
+// maxBookkeeping is the maximum size of a file that a view gets a copy of.
+const maxBookkeeping = 64 << 10
+
+// cached is an entry of a view of weights: a directory, a link or a small file.
+type cached struct {
+	name string
+	link string
+	text []byte // nil unless it is a file
+}
+
+// provideWeights points the libraries at views of the datasets that are their caches.
+func (v *provision) provideWeights(all []*dataset) error {
+	for _, library := range []string{fsm.HubHuggingFace, fsm.HubTorch} {
+		caches := slices.DeleteFunc(slices.Clone(all), func(d *dataset) bool { return d.Hub != library || d.Sub != "" })
+		if len(caches) == 0 {
+			continue
+		}
+		var key []string
+		for _, d := range caches {
+			key = append(key, d.Tree, d.anchor)
+		}
+		view, env := v.viewFor(library, key), hook.EnvMap(v.job.Env)
+		if err := v.makeView(view, caches); err != nil {
+			return err
+		}
+		own, levels := localdata.CacheOf(library, func(name string) string { return env[name] }), []string{"."}
+		if library == fsm.HubTorch {
+			env["TORCH_HOME"], levels = view, []string{"hub/checkpoints", "hub", "."}
+		} else {
+			env["HF_HUB_CACHE"], env["HUGGINGFACE_HUB_CACHE"] = view, view
+			if env["TRANSFORMERS_CACHE"] != "" { // it takes precedence
+				env["TRANSFORMERS_CACHE"] = view
+			}
+		}
+		v.job.Env = hook.EnvList(env)
+		if err := v.job.Account.Try(func() error { return linkOwnCache(view, own, levels) }); err != nil {
+			return fmt.Errorf("prepare the cache of pretrained weights: %w", err)
+		}
+	}
+	return nil
+}
+
+// linkOwnCache adds the account's own downloads to a view.
+func linkOwnCache(view, own string, levels []string) error {
+	for _, level := range levels {
+		at, from := filepath.Join(view, level), filepath.Join(own, level)
+		if err := os.MkdirAll(at, 0o755); err != nil {
+			return err
+		}
+		if err := linkEntries(at, from); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeView creates a view of weights unless it exists. It appears complete or not at all.
+func (v *provision) makeView(view string, caches []*dataset) error {
+	if v.job.Account.Try(func() error { _, err := os.Stat(view); return err }) == nil {
+		return nil
+	}
+	var entries []cached
+	for _, d := range caches {
+		as := v.job.Account
+		if !d.reachable {
+			as = nil
+		}
+		if err := as.Try(func() (err error) { entries, err = v.appendCached(entries, d); return err }); err != nil {
+			return err
+		}
+	}
+	err := v.job.Account.Try(func() error {
+		if err := os.MkdirAll(filepath.Dir(view), 0o755); err != nil {
+			return err
+		}
+		temp, err := os.MkdirTemp(filepath.Dir(view), ".new-")
+		if err != nil {
+			return err
+		}
+		if err = writeCached(temp, entries); err == nil {
+			err = unlessExists(os.Rename(temp, view)) // another run may have been faster
+		}
+		return errors.Join(err, os.RemoveAll(temp))
+	})
+	if err != nil {
+		return fmt.Errorf("prepare the cache of pretrained weights: %w", err)
+	}
+	return nil
+}
+
+// appendCached appends the entries that a view needs for a dataset.
+func (v *provision) appendCached(entries []cached, d *dataset) ([]cached, error) {
+	original := d.root
+	if t := v.h.Replica.View().Tree(d.Tree); t != nil && t.Path != "" {
+		original = t.Path
+	}
+	hub := localdata.HubOf(d.root, original)
+	if hub.Library != d.Hub {
+		return entries, nil // it has no weights any more
+	}
+	root, err := os.OpenRoot(d.root)
+	if err != nil {
+		return nil, d.unreadable(d.root)
+	}
+	defer root.Close()
+	err = fs.WalkDir(root.FS(), hub.From, func(name string, e fs.DirEntry, err error) error {
+		if isScratch(path.Base(name)) || slices.Contains(d.lease.Withheld, name) {
+			if e != nil && e.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		var info fs.FileInfo
+		if err == nil {
+			info, err = e.Info()
+		}
+		if err != nil || !d.reachable && !readableBy(info, v.job.Account) {
+			return d.unreadable(filepath.Join(d.root, name))
+		}
+		below, _ := filepath.Rel(hub.From, name) // both are relative
+		c := cached{name: path.Join(hub.To, below), link: filepath.Join(d.anchor, name)}
+		switch {
+		case e.IsDir():
+			c.link = ""
+		case e.Type() == fs.ModeSymlink:
+			if to, err := root.Readlink(name); err == nil && !fsm.LeadsOut(below, to) {
+				c.link = to
+			}
+		case !e.Type().IsRegular():
+			return nil
+		case isBookkeeping(c.name) && info.Size() <= maxBookkeeping:
+			c.link = ""
+			c.text, err = root.ReadFile(name)
+		case d.reachable:
+			err = canOpen(root, name)
+		}
+		if entries = append(entries, c); err != nil {
+			return d.unreadable(filepath.Join(d.root, name))
+		}
+		return nil
+	})
+	return entries, err
+}
+
+// canOpen returns an error if a file cannot be opened.
+func canOpen(root *os.Root, name string) error {
+	f, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// isScratch reports whether a name in a cache belongs to a download in progress, or to Python.
+func isScratch(name string) bool {
+	return name == ".locks" || name == "__pycache__" || slices.Contains([]string{".lock", ".incomplete", ".partial"}, path.Ext(name))
+}
+
+// isBookkeeping reports whether the libraries rewrite a file of their cache in place.
+func isBookkeeping(name string) bool {
+	parts := strings.Split(name, "/")
+	return len(parts) == 1 || name == "hub/trusted_list" || len(parts) > 2 && (parts[1] == "refs" || parts[1] == ".no_exist")
+}
+
+// writeCached creates entries below dir. The first of several with one name wins.
+func writeCached(dir string, entries []cached) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, c := range entries {
+		if _, err := root.Lstat(c.name); err == nil {
+			continue
+		}
+		switch {
+		case c.link != "":
+			err = root.Symlink(c.link, c.name)
+		case c.text != nil:
+			err = root.WriteFile(c.name, c.text, 0o644)
+		default:
+			err = root.MkdirAll(c.name, 0o755)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

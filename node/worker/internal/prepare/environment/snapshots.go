@@ -1,0 +1,139 @@
+package environment
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/envtree"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+)
+
+// snapshots describes the environments that a job gets from this machine's copies. The node cannot
+// look at them by their paths, because only the job's mount namespace has those.
+type snapshots struct {
+	// known holds the environments by their original paths.
+	known map[string]pythonEnvironment
+	// conda is the path of a conda installation among them, or "".
+	conda string
+	// libraries are directories for LD_LIBRARY_PATH.
+	libraries []string
+	// notes are printed at the start of the job's output.
+	notes []message.Message
+}
+
+// copied is this machine's copy of an environment snapshot.
+type copied struct {
+	*envtree.Environment
+	input fsm.Input
+	dir   string
+}
+
+// provideSnapshots makes a job see the snapshots of its environments. An original that is still
+// unchanged needs nothing. Copies are mounted at their original paths, or else relocated.
+func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *executor.Job) (snapshots, error) {
+	s := snapshots{known: map[string]pythonEnvironment{}}
+	var copies []copied
+	for _, in := range o.Spec.Inputs {
+		switch held := o.Trees[in.Tree]; {
+		case in.Kind != fsm.TreeEnvironment || held != nil && held.Original:
+		case held == nil:
+			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
+		default:
+			e, err := envtree.Inspect(held.Dir, in.Path)
+			if err != nil {
+				return s, h.unusable(in, err)
+			}
+			copies = append(copies, copied{e, in, held.Dir})
+		}
+	}
+	if len(copies) == 0 {
+		return s, nil
+	}
+	moves, why := h.mountSnapshots(ctx, o, job, copies)
+	if ctx.Err() != nil {
+		return s, context.Cause(ctx)
+	}
+	for i, c := range copies {
+		if why != nil {
+			move, _, err := h.relocateSnapshot(ctx, o, c, true)
+			if err != nil {
+				return s, h.unusable(c.input, err)
+			}
+			if err := job.Account.Try(func() error { return followMove(job, move) }); err != nil {
+				return s, h.unusable(c.input, err)
+			}
+			moves = append(moves, move)
+			s.notes = append(s.notes, message.New("environment.relocated", "node", h.NodeName, "directory", c.input.Path,
+				"why", message.Clip(why.Error(), 300), "path", move.Path(c.Prefixes[0].Dir)))
+		}
+		s.add(c, moves[i])
+	}
+	return s, nil
+}
+
+func (h *Hook) unusable(in fsm.Input, err error) error {
+	return hook.NotHere(message.Err("environment.unusable", "node", h.NodeName, "directory", in.Path, "error", err))
+}
+
+// add records the environments of a copy.
+func (s *snapshots) add(c copied, move *envtree.Relocation) {
+	s.libraries = append(s.libraries, move.LibraryPath()...)
+	for i, prefix := range c.Prefixes {
+		if i > 0 && !prefix.Conda {
+			continue // only an interpreter
+		}
+		for _, name := range prefix.Names() {
+			s.known[name] = pythonEnvironment{
+				dir: move.Text(name), conda: prefix.Conda, base: c.Has(name + "/condabin"),
+				scripts: len(c.Glob(name+"/etc/conda/activate.d", "*.sh")) > 0,
+			}
+		}
+		if c.Has(prefix.Dir + "/etc/profile.d/conda.sh") {
+			s.conda = move.Text(prefix.Dir)
+		}
+	}
+}
+
+// open returns the environment at dir, from a snapshot or from this machine.
+func (s snapshots) open(dir string) (pythonEnvironment, error) {
+	if e, ok := s.known[filepath.Clean(dir)]; ok {
+		return e, nil
+	}
+	return openEnvironment(dir)
+}
+
+// addLibraries lets a job find the libraries of base interpreters that this machine lacks.
+func (s snapshots) addLibraries(env map[string]string) {
+	if len(s.libraries) > 0 {
+		env["LD_LIBRARY_PATH"] = strings.Join(append(filepath.SplitList(env["LD_LIBRARY_PATH"]), s.libraries...), string(filepath.ListSeparator))
+	}
+}
+
+// followMove makes a job's command, its variables and the links in its copy of the code, such as
+// .venv, lead to a relocated environment.
+func followMove(job *executor.Job, move *envtree.Relocation) error {
+	for _, list := range [][]string{job.Argv, job.Env} {
+		for i, text := range list {
+			list[i] = move.Text(text)
+		}
+	}
+	for _, dir := range slices.Compact([]string{job.Dir, cmp.Or(hook.EnvMap(job.Env)[hook.CodeRootVariable], job.Dir)}) {
+		entries, _ := os.ReadDir(dir) // the job reports a directory that it cannot enter
+		for _, e := range entries {
+			link := filepath.Join(dir, e.Name())
+			if target, err := os.Readlink(link); err == nil && move.Text(target) != target {
+				if err := cmp.Or(os.Remove(link), os.Symlink(move.Text(target), link)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

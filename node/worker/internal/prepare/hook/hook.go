@@ -1,0 +1,131 @@
+// Package hook defines how the parts of a run are prepared. A hook reads a [Request], and returns
+// what it adds to the job as a [Result]. It takes part in the phases whose interfaces it implements,
+// which run in the order of this file.
+package hook
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+	"github.com/deveronica/cvlab/node/worker/internal/replica"
+)
+
+// Hook prepares one aspect of a run.
+type Hook interface {
+	// Name names the hook's state directory.
+	Name() string
+}
+
+// Fetcher is a hook that acts before anything large is in the run directory, because the attempt
+// may have to return to the queue.
+type Fetcher interface {
+	Fetch(context.Context, Request) (Result, error)
+}
+
+// Populator is a hook that writes into the run directory while the node still owns it.
+type Populator interface {
+	Populate(context.Context, Request) (Result, error)
+}
+
+// Prestarter is a hook that acts once the user owns the run directory. The user could plant links
+// there, so it must access it with the user's permissions.
+type Prestarter interface {
+	Prestart(context.Context, Request) (Result, error)
+}
+
+// Sealer is a hook that records the final content of the run directory.
+type Sealer interface {
+	Seal(context.Context, Request) (Result, error)
+}
+
+// Cleaner is a hook that leaves something outside its state directory. Cleanup runs after the job's
+// exit, possibly in another daemon than the other phases, and again after a crash.
+type Cleaner interface {
+	Cleanup(context.Context, Ended) error
+}
+
+// Ended is an attempt whose job has exited.
+type Ended struct {
+	Token fsm.Token
+	// Attempt and Spec are nil if the state does not know the attempt.
+	Attempt *fsm.Attempt
+	Spec    *fsm.Spec
+
+	RunDir, StateDir string
+}
+
+// Result is what a hook adds to a job. The zero value changes nothing.
+type Result struct {
+	Env    map[string]string // variables to set
+	Unset  []string
+	Mounts []executor.Mount
+	// Argv and Dir replace the job's command and working directory.
+	Argv []string
+	Dir  string
+	// Container makes the job run in a container.
+	Container *container.Plan
+	// Notes begin the job's output.
+	Notes []message.Message
+	// Packages lists the job's Python packages.
+	Packages string
+}
+
+// Apply returns job with the changes of r.
+func (r Result) Apply(job executor.Job) executor.Job {
+	if len(r.Env)+len(r.Unset) > 0 {
+		env := EnvMap(job.Env)
+		for _, name := range r.Unset {
+			delete(env, name)
+		}
+		maps.Copy(env, r.Env)
+		job.Env = EnvList(env)
+	}
+	if r.Argv != nil {
+		job.Argv = r.Argv
+	}
+	job.Dir, job.Container = cmp.Or(r.Dir, job.Dir), cmp.Or(r.Container, job.Container)
+	// Another daemon's processes cannot be frozen, so the job is killed if contact with the cluster
+	// is lost.
+	if r.Container != nil && r.Container.Runtime.Kind == container.Docker && job.ContactLoss == supervisor.ContactFreeze {
+		job.ContactLoss = supervisor.ContactKill
+	}
+	// A directory is mounted before those inside it.
+	job.Mounts = slices.Concat(job.Mounts, r.Mounts)
+	slices.SortStableFunc(job.Mounts, func(a, b executor.Mount) int { return len(a.Target) - len(b.Target) })
+	return job
+}
+
+// Node is what all hooks know about this machine.
+type Node struct {
+	NodeName, BootID string
+	Replica          *replica.Replica
+	Dirs             *layout.Layout
+	Logger           *slog.Logger
+	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
+	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
+}
+
+// mountCheckTime is the timeout for trying a mount, which may involve a file server.
+const mountCheckTime = 30 * time.Second
+
+// TryMounts returns an error if a job of user cannot get the mounts.
+func (n *Node) TryMounts(ctx context.Context, user *account.Account, mounts []executor.Mount) error {
+	if n.CheckMounts == nil {
+		return errors.ErrUnsupported
+	}
+	ctx, cancel := context.WithTimeout(ctx, mountCheckTime)
+	defer cancel()
+	return n.CheckMounts(ctx, user, Result{Mounts: mounts}.Apply(executor.Job{}).Mounts)
+}
