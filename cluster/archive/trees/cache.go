@@ -15,12 +15,14 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/bootid"
 )
 
 // DirName is the name of the cache in the node's data directory.
@@ -40,6 +42,9 @@ const (
 	progressFile = "progress"
 	partialDir   = "partial"
 	copyDir      = "files"
+	retimedFile  = "retimed" // exists if a dataset's copy shares files that have other times
+	savedDir     = "saved"
+	viewsDir     = "views"
 )
 
 // Config configures a Cache.
@@ -55,7 +60,10 @@ type Config struct {
 	MakeRoom func(ctx context.Context, tree Summary, need int64) error
 	// MinFree is the disk space that copies leave free.
 	MinFree int64
-	Logger  *slog.Logger
+	// Modern reports whether all machines can read manifests with modes, holes and hard links. A nil
+	// function means that they can.
+	Modern func() bool
+	Logger *slog.Logger
 }
 
 // Cache holds the trees of one machine. Its methods are safe for concurrent use, and none holds a
@@ -65,16 +73,21 @@ type Cache struct {
 	dir    string
 	logger *slog.Logger
 
-	sweeping sync.Mutex // held while the trash is emptied
-	changing sync.Mutex // held while trees are added or removed, or their records change
-	mu       sync.Mutex // acquired last
-	trees    map[ID]*tree
+	boot string
+
+	protecting sync.Mutex // held while the modes of a copy change
+	sweeping   sync.Mutex // held while the trash is emptied
+	changing   sync.Mutex // held while trees are added or removed, or their records change
+	mu         sync.Mutex // acquired last
+	trees      map[ID]*tree
 }
 
 // tree is the state of one tree. The fields after receiving are guarded by Cache.mu.
 type tree struct {
 	description
 	dir       string
+	viewing   chan struct{} // full while a View is prepared
+	viewSteps atomic.Int64  // the progress of that
 	receiving chan struct{} // full while an Incoming is open
 
 	original   origin // changing it also requires Cache.changing
@@ -86,6 +99,9 @@ type tree struct {
 	grants     map[uint32]int // leases per account
 	lastUsed   time.Time
 	space      space
+	patches    map[string]*patch // by name
+	viewers    int               // leases on which View was called
+	superset   ID                // a version that is known to have all of this one's data
 }
 
 // record is the content of recordFile.
@@ -93,6 +109,8 @@ type record struct {
 	Files   int64 `json:"files"`
 	Bytes   int64 `json:"bytes"`
 	Essence ID    `json:"essence"`
+	Unusual bool  `json:"unusual,omitempty"`
+	Added   int   `json:"added,omitempty"`
 	// Paths are bytes, because they need not be UTF-8.
 	Original []byte   `json:"original,omitempty"`
 	Real     []byte   `json:"real,omitempty"`
@@ -100,7 +118,7 @@ type record struct {
 }
 
 func writeRecord(dir string, d description, o origin) error {
-	r := record{Files: d.Files, Bytes: d.Bytes, Essence: d.essence, Original: []byte(o.dir), Real: []byte(o.real)}
+	r := record{Files: d.Files, Bytes: d.Bytes, Essence: d.essence, Unusual: d.unusual, Added: o.added, Original: []byte(o.dir), Real: []byte(o.real)}
 	for _, path := range o.withheld {
 		r.Withheld = append(r.Withheld, []byte(path))
 	}
@@ -113,7 +131,7 @@ func writeRecord(dir string, d description, o origin) error {
 
 // Open opens or creates the cache. Only one process may use it at a time.
 func Open(cfg Config) (*Cache, error) {
-	c := &Cache{cfg: cfg, logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), trees: map[ID]*tree{}}
+	c := &Cache{cfg: cfg, boot: bootid.Current(), logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), trees: map[ID]*tree{}}
 	if err := c.open(); err != nil {
 		return nil, fmt.Errorf("open the cache of datasets and environments: %w", err)
 	}
@@ -147,6 +165,7 @@ func (c *Cache) open() (err error) {
 			continue
 		}
 		c.trees[id] = t
+		c.loadPatches(t)
 	}
 	c.expireStatCaches()
 	return nil
@@ -173,7 +192,10 @@ func (c *Cache) expireStatCaches() {
 }
 
 func (c *Cache) newTree(d description) *tree {
-	return &tree{description: d, dir: filepath.Join(c.dir, d.ID.String()), receiving: make(chan struct{}, 1), lastUsed: time.Now()}
+	return &tree{
+		description: d, dir: filepath.Join(c.dir, d.ID.String()), lastUsed: time.Now(),
+		viewing: make(chan struct{}, 1), receiving: make(chan struct{}, 1), patches: map[string]*patch{},
+	}
 }
 
 func (t *tree) path(name string) string { return filepath.Join(t.dir, name) }
@@ -187,8 +209,8 @@ func (t *tree) load() error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return err
 	}
-	t.Files, t.Bytes, t.essence = r.Files, r.Bytes, r.Essence
-	t.original = origin{dir: string(r.Original), real: string(r.Real)}
+	t.Files, t.Bytes, t.essence, t.unusual = r.Files, r.Bytes, r.Essence, r.Unusual
+	t.original = origin{dir: string(r.Original), real: string(r.Real), added: r.Added}
 	for _, path := range r.Withheld {
 		t.original.withheld = append(t.original.withheld, string(path))
 	}
@@ -202,7 +224,10 @@ func (t *tree) load() error {
 		return err
 	}
 	t.lastUsed, t.hasCopy, t.hasPartial = info.ModTime(), exists(t.path(copyDir)), exists(t.path(partialDir))
-	_, t.Header, err = newDecoder(manifest)
+	d, h, err := newDecoder(manifest)
+	if err == nil {
+		t.Header, t.format = h, format{d.modern, d.root}
+	}
 	return err
 }
 
@@ -212,7 +237,7 @@ func exists(path string) bool {
 }
 
 func (t *tree) info() Info {
-	return Info{Summary: t.Summary, Original: t.original.dir, Copy: t.hasCopy, Partial: t.hasPartial, InUse: t.leases > 0, LastUsed: t.lastUsed}
+	return Info{Summary: t.Summary, Original: t.original.dir, Added: t.original.added, Copy: t.hasCopy, Partial: t.hasPartial, InUse: t.leases > 0, LastUsed: t.lastUsed}
 }
 
 // List returns all trees that are known here, least recently used first.

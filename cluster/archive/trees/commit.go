@@ -40,7 +40,7 @@ func (in *Incoming) Commit(ctx context.Context) error {
 	return nil
 }
 
-// seal creates the entries that are in no piece, and makes everything read-only. Links come last,
+// seal creates the entries that are in no piece, and sets the remaining modes. Links come last,
 // so no content is ever written through one, even on a file system that ignores case.
 func (in *Incoming) seal(ctx context.Context) error {
 	files := cursor{root: in.root}
@@ -65,13 +65,12 @@ func (in *Incoming) seal(ctx context.Context) error {
 			open = append(open, *e)
 		case e.typ == typeLink:
 			err = symlink(&files, e)
+		case e.twin > 0:
+			err = in.linkTwin(ctx, e)
 		case e.size == 0:
 			err = in.writeFile(&files, e, nil)
 		case e.isLarge():
-			var st unix.Stat_t
-			if err = lstatAt(in.root, e.path, &st); err == nil && st.Mode&0o200 != 0 { // not a hard link
-				err = in.finish(e)
-			}
+			err = in.finishLarge(&files, e)
 		}
 		return writeError(e.path, err)
 	})
@@ -84,7 +83,42 @@ func (in *Incoming) seal(ctx context.Context) error {
 	// The root's time is that of sealing; see untouched.
 	root := in.tree.path(partialDir)
 	now := []unix.Timespec{{Nsec: unix.UTIME_NOW}, {Nsec: unix.UTIME_NOW}}
-	return writeError(root, errors.Join(unix.UtimesNanoAt(unix.AT_FDCWD, root, now, 0), os.Chmod(root, 0o555)))
+	state := writable
+	if in.mixed {
+		state = mixed
+	}
+	return writeError(root, errors.Join(unix.UtimesNanoAt(unix.AT_FDCWD, root, now, 0), unix.Chmod(root, uint32(state))))
+}
+
+func (in *Incoming) finishLarge(files *cursor, e *entry) error {
+	var st unix.Stat_t
+	err := lstatAt(in.root, e.path, &st)
+	switch {
+	case err == nil && st.Mode&0o777 != partialMode: // a hard link into another copy
+		return nil
+	case err == nil && st.Size < e.size, e.holes == e.size: // it ends with a hole
+		err = in.writePart(files, &part{file: e}, nil)
+	}
+	if err != nil {
+		return err
+	}
+	return in.finish(e)
+}
+
+// linkTwin creates a further hard link, or a separate file if the file system refuses that.
+func (in *Incoming) linkTwin(ctx context.Context, e *entry) error {
+	first, err := in.layout.firstName(e)
+	if err != nil {
+		return err
+	}
+	if replacing(in.root, e.path, func() error { return unix.Linkat(in.root, first, in.root, e.path, 0) }) == nil {
+		return nil
+	}
+	dir := in.tree.path(partialDir)
+	if err := new(copier).copy(ctx, e, join(dir, first), join(dir, e.path)); err != nil {
+		return err
+	}
+	return in.finish(e)
 }
 
 // finish sets the time and mode of a directory or large file.
@@ -92,7 +126,7 @@ func (in *Incoming) finish(e *entry) error {
 	if err := setMtime(in.root, e.path, e.mtime); err != nil {
 		return err
 	}
-	return unix.Fchmodat(in.root, e.path, copyMode(e.typ), 0)
+	return unix.Fchmodat(in.root, e.path, e.copyMode(), 0)
 }
 
 func symlink(files *cursor, e *entry) error {

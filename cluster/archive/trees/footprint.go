@@ -34,12 +34,13 @@ func (c *Cache) Footprint(id, base ID) (bytes, shared uint64, err error) {
 		for more && comparePaths(old.path, e.path) < 0 {
 			more = before.next(&old)
 		}
-		if e.typ == typeLink {
+		if e.typ == typeLink || e.twin > 0 {
 			continue
 		}
-		all.Add(uint64(e.size))
-		if !more || e.typ == typeDir || !e.equal(&old) { // copies share no directories
-			added.Add(uint64(e.size))
+		room := uint64(max(e.room(), min(e.size, 1))) // a total of zero would mean unknown
+		all.Add(room)
+		if !more || e.typ == typeDir || !e.equal(&old) || e.copyMode() != old.copyMode() { // copies share no directories
+			added.Add(room)
 		}
 	}
 	return all.Bytes(), all.Bytes() - added.Bytes(), errors.Join(now.err, before.err)

@@ -28,7 +28,10 @@ type Incoming struct {
 	layout   *layout
 	root     int      // of the partial copy, or -1
 	journal  *os.File // see resume.go
-	chmod    bool     // the umask or a default ACL changes the mode of new files
+	umask    uint32   // the permissions that new files do not get
+	mixed    bool     // some files may lack their write permissions; see modes.go
+	retimed  bool     // retimedFile was written
+	stored   int64    // the content that the copy does not share with others
 	linked   []ID     // the trees with which the copy shares files
 	complete bool
 	closed   bool
@@ -77,6 +80,7 @@ func (in *Incoming) open(ctx context.Context) (err error) {
 	c.mu.Lock()
 	in.complete = t.hasCopy
 	if !in.complete {
+		in.mixed = t.hasPartial
 		t.hasPartial = true
 		if t.have == nil {
 			t.have = newBitmap(in.layout.pieces)
@@ -87,6 +91,7 @@ func (in *Incoming) open(ctx context.Context) (err error) {
 		return nil
 	}
 	in.wantAll()
+	total := in.lackingRoom()
 	// Even the directories need space, so a disk that is already full must be cleared first.
 	if err := in.prepare(ctx); errors.Is(err, ErrNoSpace) && c.cfg.MakeRoom != nil {
 		if err := c.cfg.MakeRoom(ctx, t.Summary, in.need()); err != nil {
@@ -98,7 +103,7 @@ func (in *Incoming) open(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
-	written := t.Bytes - in.left.Bytes
+	written := total - in.lackingRoom()
 	in.reserve(written)
 	local, err := c.indexLocal(ctx, t, in.left.Bytes > 0)
 	if err != nil {
@@ -108,6 +113,10 @@ func (in *Incoming) open(ctx context.Context) (err error) {
 	if err := in.linkLocal(ctx, local); err != nil {
 		return err
 	}
+	if err := in.skipImplied(ctx); err != nil {
+		return err
+	}
+	in.stored = in.lackingRoom()
 	need := in.need()
 	if c.cfg.MakeRoom != nil && need > 0 {
 		if err := c.cfg.MakeRoom(ctx, t.Summary, need); err != nil {
@@ -121,7 +130,38 @@ func (in *Incoming) open(ctx context.Context) (err error) {
 	return in.copyLocal(ctx, local)
 }
 
-func (in *Incoming) need() int64 { return in.left.Bytes + in.left.Files*fileOverhead }
+func (in *Incoming) need() int64 { return in.lackingRoom() + in.left.Files*fileOverhead }
+
+// lackingRoom returns the room that the missing content takes at most.
+func (in *Incoming) lackingRoom() (room int64) {
+	for _, s := range in.layout.spans {
+		var bytes int64
+		for _, m := range in.missing[s.piece : s.piece+s.pieces()] {
+			bytes += int64(m.bytes)
+		}
+		room += min(bytes, s.room)
+	}
+	return room
+}
+
+// skipImplied marks holes and further hard links as present. Commit creates them.
+func (in *Incoming) skipImplied(ctx context.Context) error {
+	for piece := range in.layout.pieces {
+		if s := in.layout.spanOf(piece); s.room == s.bytes {
+			continue
+		}
+		parts, err := in.layout.parts(piece)
+		for i := 0; err == nil && i < len(parts); i++ {
+			if parts[i].implied() && in.lacks(piece, i) {
+				err = in.gotPart(piece, i, parts[i].length)
+			}
+		}
+		if err := errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // reserve sets the size with which the copy counts in Usage until Close.
 func (in *Incoming) reserve(bytes int64) {
@@ -153,7 +193,12 @@ func (in *Incoming) prepare(ctx context.Context) (err error) {
 			return writeError(dir, err)
 		}
 	}
-	if in.chmod, err = in.changesModes(); err != nil {
+	// Files may be writable by their group, so they must inherit neither another group nor an ACL.
+	// These calls fail where the file system has no such thing.
+	_ = os.Chown(dir, -1, os.Getegid())
+	_ = unix.Removexattr(dir, "system.posix_acl_default")
+	in.umask, err = umaskIn(dir)
+	if err != nil {
 		return writeError(dir, err)
 	}
 	err = in.layout.each(ctx, func(e *entry) error {
@@ -177,17 +222,18 @@ func makeDir(parent int, path string) error {
 	return err
 }
 
-// changesModes reports whether new files get another mode than the requested one. Usually they do
-// not, which saves a call per file.
-func (in *Incoming) changesModes() (bool, error) {
-	const name = "probe"
-	f, err := os.OpenFile(in.tree.path(name), os.O_RDONLY|os.O_CREATE, 0o555)
+// umaskIn returns the permissions that new files in dir do not get. Most files need none of them,
+// which saves a call for each.
+func umaskIn(dir string) (uint32, error) {
+	const name = ".cvlab-umask-8c1f52e7" // fixed, so that the next attempt removes what a kill left
+	f, err := os.OpenFile(join(dir, name), os.O_RDONLY|os.O_CREATE, 0o777)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	defer discard(f)
-	info, err := f.Stat()
-	return err == nil && info.Mode().Perm() != 0o555, err
+	var st unix.Stat_t
+	err = fstat(int(f.Fd()), &st)
+	return 0o777 &^ st.Mode, err
 }
 
 // Pieces returns the number of pieces in the tree.
@@ -221,11 +267,11 @@ func (in *Incoming) lacks(piece, part int) bool {
 	return piece < len(in.missing) && in.missing[piece].bytes > 0 && !in.missing[piece].skip.Has(part)
 }
 
-// gotFile records that one small file of a piece is present.
-func (in *Incoming) gotFile(piece, part, size int) error {
+// gotPart records that one part of a piece is present.
+func (in *Incoming) gotPart(piece, part, size int) error {
 	in.mu.Lock()
 	m := &in.missing[piece]
-	if m.files == 1 {
+	if m.files <= 1 {
 		in.mu.Unlock()
 		return in.gotPiece(piece)
 	}
@@ -279,7 +325,7 @@ func (in *Incoming) WritePiece(w Want, data []byte) error {
 	}
 	rest := data
 	for _, p := range parts {
-		if store.Sum(rest[:p.length]) != p.digest {
+		if content := rest[:p.length]; store.Sum(content) != p.digest && (!p.file.isSharedMemory() || !isZero(content)) {
 			return &Error{Err: ErrInvalid, Path: p.file.path}
 		}
 		rest = rest[p.length:]
@@ -321,7 +367,7 @@ func (in *Incoming) writePart(files *cursor, p *part, data []byte) error {
 	if err != nil {
 		return writeError(p.file.path, err)
 	}
-	err = writeAll(fd, data, p.offset)
+	err = writeContent(fd, p.file, data, p.offset)
 	// Start writing now, so that neither Commit nor the log's next sync waits for gigabytes.
 	_ = unix.SyncFileRange(fd, p.offset, int64(len(data)), unix.SYNC_FILE_RANGE_WRITE)
 	return writeError(p.file.path, errors.Join(err, unix.Close(fd)))
@@ -335,15 +381,15 @@ func (in *Incoming) writeFile(files *cursor, e *entry, data []byte) error {
 	}
 	var fd int
 	err = replacing(dir, name, func() (err error) {
-		fd, err = openAt(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL, copyMode(e.typ))
+		fd, err = openAt(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL, e.copyMode())
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	err = writeAll(fd, data, 0)
-	if err == nil && in.chmod {
-		err = unix.Fchmod(fd, copyMode(e.typ))
+	err = writeContent(fd, e, data, 0)
+	if err == nil && e.copyMode()&in.umask != 0 {
+		err = unix.Fchmod(fd, e.copyMode())
 	}
 	if err := errors.Join(err, unix.Close(fd)); err != nil {
 		return err

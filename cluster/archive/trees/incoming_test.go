@@ -18,14 +18,15 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/needs"
 )
 
-func TestACopyIsExactAndReadOnly(t *testing.T) {
+func TestACopyIsExact(t *testing.T) {
 	defer unix.Umask(unix.Umask(0o077))
 	dir := files{
 		"한글/\u1112\u1161\u11ab": "NFD", "한글/한": "NFC", "new\nline": "n", "\xff\xfe": "bytes", " ": "space",
 		strings.Repeat("n", 255): "long", "a/b/empty/": "", "a.txt": "", "a-b": "-> a/b", "a/run": "#!/bin/sh",
 		"block": noise(1, PieceSize), "large": "#!" + noise(2, PieceSize),
 	}.writeTo(t, images(600).create(t))
-	modes := map[string]uint32{"a": 0o555, "a/b/empty": 0o555, "a.txt": 0o444, "a/run": 0o555, "block": 0o444, "large": 0o555}
+	must(t, os.Chmod(dir+"/block", 0o666), os.Chmod(dir+"/a.txt", 0o400), os.Chmod(dir+"/a/b/empty", 0o500))
+	modes := map[string]uint32{"a": 0o755, "a/b/empty": 0o555, "a.txt": 0o444, "a/run": 0o755, "block": 0o664, "large": 0o755}
 	old := time.Unix(-5, 123456789)
 	for name := range modes {
 		must(t, os.Chtimes(filepath.Join(dir, name), old, old))

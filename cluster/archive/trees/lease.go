@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var errReleased = errors.New("the lease was released")
+
 // Lease protects a tree from removal. Leases do not survive a restart.
 type Lease struct {
 	Dir      string // the copy if there is one, otherwise the original's path without links
@@ -22,6 +24,7 @@ type Lease struct {
 	// These are guarded by Cache.mu.
 	tree    *tree // nil after Release
 	granted []uint32
+	patches []*patch
 }
 
 // Use returns a lease on a complete tree. It checks no files.
@@ -43,6 +46,17 @@ func (c *Cache) Use(id ID) (*Lease, error) {
 	return l, nil
 }
 
+// hold protects the tree until Cache.release, even if the lease ends first.
+func (l *Lease) hold() (*tree, error) {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	if l.tree == nil {
+		return nil, errReleased
+	}
+	l.tree.holds++
+	return l.tree, nil
+}
+
 // Grant lets an account reach Dir by its path until Release. The account must be able to traverse
 // the data directory. Bind mounts need no grant.
 func (l *Lease) Grant(uid uint32) error {
@@ -50,7 +64,7 @@ func (l *Lease) Grant(uid uint32) error {
 	defer l.cache.mu.Unlock()
 	t := l.tree
 	if t == nil {
-		return errors.New("the lease was released")
+		return errReleased
 	}
 	if l.Original || int(uid) == os.Geteuid() {
 		return nil
@@ -82,6 +96,7 @@ func (l *Lease) Release() {
 	l.granted = nil
 	if t != nil {
 		t.leases--
+		l.releasePatches(t)
 	}
 	c.mu.Unlock()
 	if t != nil {

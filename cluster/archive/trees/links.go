@@ -12,7 +12,7 @@ import (
 
 // link decides whether a symbolic link stays a link or is replaced by its target's content.
 // DESIGN.md has the rules as a table.
-func (w *walker) link(in place, name, path string) error {
+func (w *walker) link(in place, name, path string, st *unix.Stat_t) error {
 	text, err := readlinkAt(in.fd, name)
 	if errors.Is(err, unix.EINVAL) { // no longer a link
 		err = unix.ENOENT
@@ -24,7 +24,15 @@ func (w *walker) link(in place, name, path string) error {
 		if why != "" {
 			w.omit(path, why)
 		}
-		return w.emit(&found{entry: entry{path: path, typ: typeLink, target: target}})
+		f := found{entry: entry{path: path, typ: typeLink, target: target}}
+		if target != text || in.detached {
+			f.flags = replaced
+		}
+		return w.add(&f, st)
+	}
+	// A link that was broken stays a link when its target is added.
+	if v := w.version; v != nil && v.next.path == path && v.next.target == text {
+		return keep(text, "")
 	}
 	// A link on the way to an included path must become a directory.
 	wanted := w.header.selects(path)
@@ -65,7 +73,7 @@ func (w *walker) link(in place, name, path string) error {
 	case within(w.root.path, to.path) || within(in.real, to.path):
 		w.omit(path, LinkLoop)
 	default:
-		return w.directory(place{to.fd, idOf(&to.stat), path, to.path, true}, &to.stat)
+		return w.directory(place{to.fd, idOf(&to.stat), path, to.path, true, in.detached}, &to.stat, true)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"hash/crc32"
 	"iter"
 	"os"
 	"slices"
@@ -35,11 +36,25 @@ type base struct {
 type localIndex struct {
 	bases   []*base
 	records *os.File
-	slots   []slot // sorted
+	slots   []slot   // sorted
+	taken   inodeSet // the files that the new copy links to
+}
+
+// inodeSet is a sparse bitmap, which is small because a copy's inodes are mostly consecutive.
+type inodeSet map[uint64]uint64
+
+func (s inodeSet) has(ino uint64) bool { return s[ino/64]&(1<<(ino%64)) != 0 }
+func (s inodeSet) add(ino uint64)      { s[ino/64] |= 1 << (ino % 64) }
+
+// pathMask is the part of a slot's key that depends on the path. The rest is from the digest.
+const pathMask = 1<<24 - 1
+
+func slotKey(digest store.Digest, path string) uint64 {
+	return binary.LittleEndian.Uint64(digest[:])&^pathMask | uint64(crc32.ChecksumIEEE([]byte(path)))&pathMask
 }
 
 type slot struct {
-	prefix uint64 // of the digest
+	key    uint64
 	record uint64 // offset<<16 | length
 }
 
@@ -49,19 +64,24 @@ type candidate struct {
 	path   string
 	offset int64
 	mtime  int64
+	mode   uint32 // in a writable copy
 }
 
-// candidateHeader is the length of a record before its path: digest, offset, mtime and base.
-const candidateHeader = digestSize + 8 + 8 + 1
+// candidateHeader is the length of a record before its path: digest, offset, mtime, mode and base.
+const candidateHeader = digestSize + 8 + 8 + 2 + 1
 
 // indexLocal indexes the owner's other trees of the same kind: versions of the same lineage first,
-// then copies before originals, then the most recently used. If needed is false, it indexes none.
+// then those that include the same directory, such as a base interpreter, then copies before
+// originals, then the most recently used. If needed is false, it indexes none.
 func (c *Cache) indexLocal(ctx context.Context, t *tree, needed bool) (*localIndex, error) {
 	others := slices.DeleteFunc(c.List(), func(o Info) bool {
 		return !needed || o.ID == t.ID || o.Owner != t.Owner || o.Kind != t.Kind || !o.Complete()
 	})
 	rank := func(o Info) (n int) {
 		if o.Lineage != t.Lineage {
+			n += 4
+		}
+		if !slices.ContainsFunc(o.Include, func(path string) bool { return slices.Contains(t.Include, path) }) {
 			n += 2
 		}
 		if !o.Copy {
@@ -71,7 +91,7 @@ func (c *Cache) indexLocal(ctx context.Context, t *tree, needed bool) (*localInd
 	}
 	slices.Reverse(others)
 	slices.SortStableFunc(others, func(a, b Info) int { return cmp.Compare(rank(a), rank(b)) })
-	x := new(localIndex)
+	x := &localIndex{taken: inodeSet{}}
 	if len(others) == 0 {
 		return x, nil
 	}
@@ -94,7 +114,7 @@ func (c *Cache) indexLocal(ctx context.Context, t *tree, needed bool) (*localInd
 		x.close()
 		return nil, ctx.Err()
 	}
-	slices.SortFunc(x.slots, func(a, b slot) int { return cmp.Or(cmp.Compare(a.prefix, b.prefix), cmp.Compare(a.record, b.record)) })
+	slices.SortFunc(x.slots, func(a, b slot) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.record, b.record)) })
 	return x, nil
 }
 
@@ -126,31 +146,35 @@ func (x *localIndex) addBase(c *Cache, info Info, out *recordWriter) {
 	add := func(digest store.Digest, offset int64) {
 		record = binary.LittleEndian.AppendUint64(append(record[:0], digest[:]...), uint64(offset))
 		record = binary.LittleEndian.AppendUint64(record, uint64(e.mtime))
+		record = binary.LittleEndian.AppendUint16(record, uint16(e.copyMode()))
 		record = append(append(record, byte(len(x.bases))), e.path...)
-		x.slots = append(x.slots, slot{binary.LittleEndian.Uint64(digest[:]), out.offset<<16 | uint64(len(record))})
+		x.slots = append(x.slots, slot{slotKey(digest, e.path), out.offset<<16 | uint64(len(record))})
 		out.offset += uint64(len(record))
 		_, _ = out.Write(record) // the error is sticky
 	}
 	for d.next(&e) {
-		if e.size > 0 {
-			add(e.digest, 0)
+		if e.size == 0 || e.twin > 0 || e.isSharedMemory() {
+			continue
 		}
+		add(e.digest, 0)
 		for i := range len(e.blocks) / digestSize {
-			add(e.block(i), int64(i)*PieceSize)
+			if !e.isHole(e.block(i)) {
+				add(e.block(i), int64(i)*PieceSize)
+			}
 		}
 	}
 	x.bases = append(x.bases, b)
 }
 
-// find yields places that had content with a digest, those of the best base first.
-func (x *localIndex) find(digest store.Digest) iter.Seq[candidate] {
+// find yields places that had content with a digest, those with the same path first.
+func (x *localIndex) find(digest store.Digest, path string) iter.Seq[candidate] {
 	return func(yield func(candidate) bool) {
-		prefix := binary.LittleEndian.Uint64(digest[:])
-		first := sort.Search(len(x.slots), func(i int) bool { return x.slots[i].prefix >= prefix })
-		for _, s := range x.slots[first:min(first+maxCandidates, len(x.slots))] {
-			if s.prefix != prefix {
-				return
-			}
+		key := slotKey(digest, path)
+		same := x.slots[sort.Search(len(x.slots), func(i int) bool { return x.slots[i].key >= key&^pathMask }):]
+		same = same[:sort.Search(len(same), func(i int) bool { return same[i].key > key|pathMask })]
+		first := sort.Search(len(same), func(i int) bool { return same[i].key >= key })
+		for i := range min(maxCandidates, len(same)) {
+			s := same[(first+i)%len(same)]
 			record := make([]byte, s.record&0xffff)
 			if _, err := x.records.ReadAt(record, int64(s.record>>16)); err != nil || store.Digest(record) != digest {
 				continue
@@ -159,6 +183,7 @@ func (x *localIndex) find(digest store.Digest) iter.Seq[candidate] {
 				base: x.bases[record[candidateHeader-1]], path: string(record[candidateHeader:]),
 				offset: int64(binary.LittleEndian.Uint64(record[digestSize:])),
 				mtime:  int64(binary.LittleEndian.Uint64(record[digestSize+8:])),
+				mode:   uint32(binary.LittleEndian.Uint16(record[digestSize+16:])),
 			}
 			if !yield(c) {
 				return

@@ -16,6 +16,7 @@ import (
 
 const (
 	manifestMagic = "cvlab tree 1\n"
+	modernMagic   = "cvlab tree 2\n" // adds modes, holes and hard links; not part of the ID
 	digestSize    = len(store.Digest{})
 
 	maxEntries  = 20_000_000
@@ -42,26 +43,41 @@ type entry struct {
 	digest store.Digest // of the content or, for a large file, of blocks
 	blocks []byte       // the digests of a large file's blocks
 	target string
+
+	// Like mtime, these are not part of the ID.
+	index int64  // in the manifest; set by the decoder
+	mode  uint32 // permission bits
+	holes int64  // the bytes of a sparse file that take no room
+	twin  int64  // for a further hard link, the number of entries since the file's first name
 }
+
+// format is what a manifest says about itself and its root directory.
+type format struct {
+	modern bool
+	root   entry
+}
+
+// legacyFormat does not record the root. Its time is arbitrary, but the same on all machines.
+var legacyFormat = format{root: entry{typ: typeDir, mode: 0o755, mtime: 1e18}}
 
 func (e *entry) isFile() bool  { return e.typ == typeFile || e.typ == typeExecutable }
 func (e *entry) isLarge() bool { return e.size > PieceSize }
 
 func (e *entry) block(i int) store.Digest { return store.Digest(e.blocks[i*digestSize:]) }
 
-// equal reports whether two entries differ at most in their modification times.
+// equal reports whether two entries differ only in what is not part of the ID.
 func (e *entry) equal(o *entry) bool {
 	return e.path == o.path && e.typ == o.typ && e.size == o.size && e.digest == o.digest && e.target == o.target
 }
 
 func blockCount(size int64) int { return int((size + PieceSize - 1) / PieceSize) }
 
-// copyMode returns the mode of a file in a copy.
-func copyMode(t entryType) uint32 {
-	if t == typeFile {
-		return 0o444
+// room returns the bytes that a file's content takes in a copy.
+func (e *entry) room() int64 {
+	if e.twin > 0 {
+		return 0
 	}
-	return 0o555
+	return e.size - e.holes
 }
 
 func appendString(b []byte, s string) []byte {
@@ -87,7 +103,7 @@ func (h *Header) encode() []byte {
 type encoder struct {
 	out     *bufio.Writer
 	id      streamHash
-	essence streamHash // of the entries that are not caches; only for environments
+	essence streamHash // of the entries that are not disposable
 	about   description
 	entries int64
 	last    entry
@@ -97,8 +113,11 @@ type encoder struct {
 // description is what encoding a manifest finds out about its tree.
 type description struct {
 	Summary
-	// essence is equal for trees that differ only in caches.
+	// essence is equal for trees that differ only in disposable entries.
 	essence store.Digest
+	format
+	// unusual is set if an entry has another mode in a copy than in the manifest.
+	unusual bool
 }
 
 // streamHash is a digest of many small writes.
@@ -119,13 +138,17 @@ func (h streamHash) digest() store.Digest {
 	return store.Digest(h.sum(nil))
 }
 
-func newEncoder(w io.Writer, h Header) *encoder {
+func newEncoder(w io.Writer, h Header, f format) *encoder {
 	enc := &encoder{out: bufio.NewWriterSize(w, 256<<10), id: newStreamHash(), essence: newStreamHash()}
-	enc.about.Header = h
+	enc.about.Header, enc.about.format = h, f
 	head := h.encode()
-	_, _ = enc.out.Write(head) // the error is sticky
 	enc.id.add(head)
 	enc.essence.add(head)
+	if f.modern {
+		copy(head, modernMagic)
+		head = binary.AppendUvarint(binary.AppendVarint(head, f.root.mtime), uint64(f.root.mode))
+	}
+	_, _ = enc.out.Write(head) // the error is sticky
 	return enc
 }
 
@@ -142,6 +165,8 @@ func (enc *encoder) check(e *entry) error {
 	case dir != "" && (!within(enc.last.path, dir) || enc.last.path == dir && enc.last.typ != typeDir):
 		// By induction, every proper ancestor of the last path is a directory entry.
 		return invalid("the parent of %.200q is not a directory", e.path)
+	case e.isFile() && (e.mode&0o111 != 0) != (e.typ == typeExecutable):
+		return invalid("the mode of %.200q does not match its type", e.path)
 	case e.typ == typeLink && (e.target == "" || strings.IndexByte(e.target, 0) >= 0):
 		return invalid("the link %.200q has no valid target", e.path)
 	}
@@ -159,9 +184,16 @@ func (enc *encoder) add(e *entry) error {
 		b = appendString(b, e.target)
 	} else {
 		b = binary.AppendVarint(b, e.mtime)
+		if enc.about.modern {
+			b = binary.AppendUvarint(b, uint64(e.mode))
+			enc.about.unusual = enc.about.unusual || e.mode != e.copyMode()
+		}
 	}
 	if e.isFile() {
 		b = binary.AppendUvarint(b, uint64(e.size))
+		if enc.about.modern {
+			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(e.holes)), uint64(e.twin))
+		}
 		if e.isLarge() {
 			b = append(b, e.blocks...)
 		} else if e.size > 0 {
@@ -177,7 +209,7 @@ func (enc *encoder) add(e *entry) error {
 	b = appendString(appendString(append(b[:0], byte(e.typ)), e.path), e.target)
 	b = append(binary.AppendUvarint(b, uint64(e.size)), e.digest[:]...)
 	enc.id.add(b)
-	if enc.about.Kind == Environment && !enc.about.isCache(e.path) {
+	if !enc.about.isDisposable(e) {
 		enc.essence.add(b)
 	}
 	enc.buf, enc.last = b, *e
@@ -186,11 +218,7 @@ func (enc *encoder) add(e *entry) error {
 }
 
 func (enc *encoder) finish() (description, error) {
-	enc.about.ID = enc.id.digest()
-	enc.about.essence = enc.about.ID
-	if enc.about.Kind == Environment {
-		enc.about.essence = enc.essence.digest()
-	}
+	enc.about.ID, enc.about.essence = enc.id.digest(), enc.essence.digest()
 	_ = enc.out.WriteByte(byte(typeEnd)) // the error is sticky
 	return enc.about, writeError("manifest", enc.out.Flush())
 }
@@ -200,11 +228,13 @@ type position struct {
 	offset int64
 	index  int64  // of the next entry
 	last   string // the path of the previous entry
+	modern bool   // see format
 }
 
 // decoder reads a manifest. It limits lengths, and leaves other checks to the encoder.
 type decoder struct {
 	position
+	root entry
 	in   *bufio.Reader
 	err  error
 	done bool
@@ -213,8 +243,10 @@ type decoder struct {
 
 // newDecoder reads the header of a manifest.
 func newDecoder(r io.Reader) (*decoder, Header, error) {
-	d := &decoder{in: bufio.NewReaderSize(r, 64<<10)}
-	if magic := d.bytes(len(manifestMagic)); d.err == nil && string(magic) != manifestMagic {
+	d := &decoder{in: bufio.NewReaderSize(r, 64<<10), root: legacyFormat.root}
+	magic := string(d.bytes(len(manifestMagic)))
+	d.modern = magic == modernMagic
+	if !d.modern && magic != manifestMagic {
 		d.fail(invalid("not a manifest, or one of a newer version of cvlab"))
 	}
 	h := Header{Owner: d.string(), Kind: Kind(d.string()), Lineage: d.string()}
@@ -222,6 +254,9 @@ func newDecoder(r io.Reader) (*decoder, Header, error) {
 		for range d.number(maxSelected) {
 			*paths = append(*paths, d.string())
 		}
+	}
+	if d.modern {
+		d.attributes(&d.root)
 	}
 	if d.err != nil {
 		return nil, h, d.err
@@ -287,12 +322,21 @@ func (d *decoder) bytes(n int) []byte {
 
 func (d *decoder) string() string { return string(d.bytes(int(d.number(maxPath)))) }
 
+// attributes decodes the time and mode of a file or directory.
+func (d *decoder) attributes(e *entry) {
+	zigzag := d.number(math.MaxUint64)
+	e.mtime, e.mode = int64(zigzag>>1)^-int64(zigzag&1), legacyMode(e.typ)
+	if d.modern {
+		e.mode = uint32(d.number(0o777))
+	}
+}
+
 // next decodes an entry. It returns false at the end, or after an error, which is then in d.err.
 func (d *decoder) next(e *entry) bool {
 	if d.done {
 		return false
 	}
-	*e = entry{typ: entryType(d.byte())}
+	*e = entry{typ: entryType(d.byte()), index: d.index}
 	if e.typ > typeLink {
 		d.fail(invalid("unknown type of entry %d", e.typ))
 	}
@@ -304,15 +348,21 @@ func (d *decoder) next(e *entry) bool {
 	if e.typ == typeLink {
 		e.target = d.string()
 	} else {
-		zigzag := d.number(math.MaxUint64)
-		e.mtime = int64(zigzag>>1) ^ -int64(zigzag&1)
+		d.attributes(e)
 	}
 	if e.isFile() {
 		e.size = int64(d.number(maxFileSize))
+		if d.modern {
+			e.holes, e.twin = int64(d.number(uint64(e.size))), int64(d.number(uint64(d.index)))
+		}
 	}
 	if e.isLarge() {
 		e.blocks = bytes.Clone(d.bytes(blockCount(e.size) * digestSize))
 		e.digest = store.Sum(e.blocks)
+		if !d.modern {
+			zero := zeroBlock()
+			e.holes = int64(bytes.Count(e.blocks, zero[:])) * PieceSize
+		}
 	} else if e.size > 0 {
 		e.digest = store.Digest(d.bytes(digestSize))
 	}
@@ -327,7 +377,7 @@ func copyManifest(w io.Writer, r io.Reader) (description, error) {
 	if err != nil {
 		return description{}, err
 	}
-	enc := newEncoder(w, h)
+	enc := newEncoder(w, h, format{d.modern, d.root})
 	for e := new(entry); d.next(e); {
 		if err := enc.add(e); err != nil {
 			return description{}, err

@@ -48,7 +48,7 @@ func badManifests() map[string][]byte {
 		"empty target":    rawManifest(link("a", "")),
 		"unknown type":    rawManifest(entry{path: "a", typ: 9}),
 		"trailing data":   append(rawManifest(file("a")), 0),
-		"other format":    []byte("cvlab tree 2\n\x00\x00\x00\x00\x00\x00"),
+		"other format":    []byte("cvlab tree 3\n\x00\x00\x00\x00\x00\x00"),
 		"escaping header": append((&Header{Kind: Dataset, Include: []string{"../x"}}).encode(), 0),
 	}
 }

@@ -1,7 +1,6 @@
 package trees
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -16,23 +15,39 @@ type origin struct {
 	dir      string // as it was registered
 	real     string // without links
 	withheld []string
+	added    int
 }
 
 // Scan registers the absolute directory dir as the original of a tree, and no longer as that of
-// older versions. It reads only the files that changed since the last scan. progress may be nil.
+// versions that it does not contain. If only disposable files have changed, Scan returns the
+// existing tree. It reads only the files that changed since the last scan. progress may be nil.
 func (c *Cache) Scan(ctx context.Context, dir string, h Header, progress func(Progress)) (Result, error) {
 	s := &scanner{cache: c, dir: filepath.Clean(dir), header: h.normalized(), quiet: true, progress: progress}
 	found, err := s.run(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	defer discard(found.manifest)
+	defer found.discard()
+	result := Result{Summary: found.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}
+	_, known := c.Info(found.ID)
+	for _, t := range c.versionsIn(found) {
+		if known || t.essence != found.essence {
+			continue
+		}
+		if same, err := c.Adopt(ctx, t.ID, s.dir, progress); same && err == nil {
+			result.Summary = t.Summary
+			return result, c.dropOutdated(t, found)
+		}
+	}
 	t, err := c.install(found.description, found.manifest)
 	if err != nil {
 		return Result{}, err
 	}
 	defer c.release(t)
-	return Result{Summary: t.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
+	if !known { // otherwise the survey may refer to other modes than the tree's manifest has
+		c.keepSurvey(t, found)
+	}
+	return result, errors.Join(c.dropOutdated(t, found), c.setOriginal(ctx, t, found))
 }
 
 // Snapshot is like Scan, but also stores the content as a copy. If an environment differs from an
@@ -43,19 +58,22 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 	if err != nil {
 		return Result{}, err
 	}
-	defer discard(found.manifest)
+	defer found.discard()
+	var stored int64
 	t := c.holdEquivalent(found.essence)
 	if t == nil {
 		if t, err = c.install(found.description, found.manifest); err != nil {
 			return Result{}, err
 		}
-		if err := c.copyOriginal(ctx, t, s.dir, progress); err != nil {
+		stored, err = c.copyOriginal(ctx, t, s.dir, progress)
+		if err != nil {
 			c.release(t)
 			return Result{}, errors.Join(err, c.abandon(t.ID))
 		}
 	}
 	defer c.release(t)
-	return Result{Summary: t.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}, c.setOriginal(t, found.origin)
+	result := Result{Summary: t.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount, NewBytes: stored}
+	return result, errors.Join(c.dropOutdated(t, found), c.setOriginal(ctx, t, found))
 }
 
 // holdEquivalent returns and holds a tree that has a copy and the given essence, or returns nil.
@@ -86,7 +104,8 @@ func (c *Cache) abandon(id ID) error {
 }
 
 // Adopt reports whether dir has the content of a tree whose manifest is here, and if so records it
-// as the original. A directory that does not exist does not match. progress may be nil.
+// as the original. A dataset matches whatever was added, and whatever happened to volatile files
+// that can be restored. A directory that does not exist does not match. progress may be nil.
 func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Progress)) (bool, error) {
 	t, err := c.hold(id)
 	if err != nil {
@@ -103,6 +122,9 @@ func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Prog
 		return false, &Error{Err: ErrDamaged, Path: manifest.Name(), Cause: err}
 	}
 	s := &scanner{cache: c, dir: filepath.Clean(dir), header: t.Header, quiet: true, expect: expect, progress: progress}
+	if t.Kind == Dataset {
+		s.expect, s.version = nil, newVersion(t, expect)
+	}
 	s.totals.Store(&Progress{TotalFiles: t.Files, TotalBytes: t.Bytes})
 	found, err := s.run(ctx)
 	if errors.Is(err, ErrChanged) || errors.Is(err, ErrUnreadable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR)) {
@@ -111,11 +133,13 @@ func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Prog
 	} else if err != nil {
 		return false, err
 	}
-	discard(found.manifest)
-	if err := c.setOriginal(t, found.origin); err != nil {
-		return false, err
+	defer found.discard()
+	c.keepSurvey(t, found)
+	if info, _ := c.Info(id); info.Original != s.dir {
+		err = c.dropOutdated(t, found)
 	}
-	return true, nil
+	err = errors.Join(err, c.setOriginal(ctx, t, found))
+	return err == nil, err
 }
 
 // Unchanged reports whether the tree has an original that still matches. One that does not is no
@@ -131,26 +155,21 @@ func (c *Cache) Unchanged(ctx context.Context, id ID) (bool, error) {
 	return c.Adopt(ctx, id, info.Original, nil)
 }
 
-// setOriginal records that a directory matches t, and therefore none of t's other versions.
-func (c *Cache) setOriginal(t *tree, o origin) error {
+// setOriginal records that a scanned directory matches t.
+func (c *Cache) setOriginal(ctx context.Context, t *tree, found *scanned) error {
+	if err := c.saveVolatile(ctx, t, found); err != nil {
+		c.logger.DebugContext(ctx, "failed to save a lock or cache file; the next check tries again", "tree", t.ID, "error", err)
+	}
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	header := t.encode()
-	for _, other := range c.all() {
-		if other.original.dir == o.dir && other.essence != t.essence && bytes.Equal(other.encode(), header) {
-			if err := c.saveOriginal(other, origin{}); err != nil {
-				return err
-			}
-		}
-	}
 	c.touch(t)
-	return c.saveOriginal(t, o)
+	return c.saveOriginal(t, found.origin)
 }
 
 func (c *Cache) unsetOriginal(t *tree, dir string) error {
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	if t.original.dir != dir {
+	if info, _ := c.Info(t.ID); info.Original != dir { // or it was removed
 		return nil
 	}
 	return c.saveOriginal(t, origin{})
@@ -158,7 +177,7 @@ func (c *Cache) unsetOriginal(t *tree, dir string) error {
 
 // saveOriginal requires c.changing.
 func (c *Cache) saveOriginal(t *tree, o origin) error {
-	if t.original.dir == o.dir && t.original.real == o.real && slices.Equal(t.original.withheld, o.withheld) {
+	if t.original.dir == o.dir && t.original.real == o.real && t.original.added == o.added && slices.Equal(t.original.withheld, o.withheld) {
 		return nil
 	}
 	err := writeRecord(t.dir, t.description, o)
@@ -166,6 +185,9 @@ func (c *Cache) saveOriginal(t *tree, o origin) error {
 	if err == nil || o.dir == "" {
 		c.mu.Lock()
 		t.original = o
+		if o.dir == "" && !t.hasCopy {
+			t.supersedePatches()
+		}
 		c.mu.Unlock()
 	}
 	return err

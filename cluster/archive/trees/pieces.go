@@ -21,6 +21,9 @@ const (
 	maxPieceFiles = 512
 )
 
+// markEvery is the number of entries between two of layout.marks.
+const markEvery = 128
+
 // Bitmap is a set of small integers. Bit i%8 of byte i/8 represents i.
 type Bitmap []byte
 
@@ -42,6 +45,7 @@ type layout struct {
 	manifest *os.File
 	start    position
 	spans    []span
+	marks    []position
 	pieces   int
 	entries  int64
 }
@@ -51,6 +55,7 @@ type span struct {
 	piece int // the first one
 	files int
 	bytes int64
+	room  int64    // bytes, without holes and further hard links
 	at    position // before the first file
 	large *entry   // without blocks
 	// digests is the offset of a large file's block digests in the manifest.
@@ -62,11 +67,15 @@ func (s *span) pieces() int { return blockCount(s.bytes) }
 // part is a small file or a block of a large one.
 type part struct {
 	file   *entry
-	index  int64 // of the file in the manifest
 	offset int64
 	length int
 	digest store.Digest
+	// content is set if the part need not be read from its file.
+	content []byte
 }
+
+// implied reports whether a part needs no transfer, because it is a hole or a further hard link.
+func (p *part) implied() bool { return p.file.twin > 0 || p.file.isHole(p.digest) }
 
 // openLayout indexes the manifest at path.
 func openLayout(path string) (*layout, error) {
@@ -90,6 +99,9 @@ func (l *layout) index() error {
 	l.start = d.position
 	var e entry
 	for at := d.position; d.next(&e); at = d.position {
+		if at.index%markEvery == 0 {
+			l.marks = append(l.marks, at)
+		}
 		if e.size == 0 {
 			continue
 		}
@@ -97,10 +109,11 @@ func (l *layout) index() error {
 			if s := &l.spans[n-1]; s.files < maxPieceFiles && s.bytes+e.size <= PieceSize {
 				s.files++
 				s.bytes += e.size
+				s.room += e.room()
 				continue
 			}
 		}
-		s := span{piece: l.pieces, files: 1, bytes: e.size, at: at}
+		s := span{piece: l.pieces, files: 1, bytes: e.size, room: e.room(), at: at}
 		if e.isLarge() {
 			large := e
 			large.blocks = nil
@@ -131,10 +144,13 @@ func (l *layout) parts(piece int) ([]part, error) {
 	s := l.spanOf(piece)
 	if s.large != nil {
 		block := int64(piece - s.piece)
-		p := part{file: s.large, index: s.at.index, offset: block * PieceSize}
+		p := part{file: s.large, offset: block * PieceSize}
 		p.length = int(min(PieceSize, s.bytes-p.offset))
 		if _, err := l.manifest.ReadAt(p.digest[:], s.digests+block*int64(digestSize)); err != nil {
 			return nil, l.damaged(err)
+		}
+		if p.file.isHole(p.digest) {
+			p.content = zeros[:p.length]
 		}
 		return []part{p}, nil
 	}
@@ -146,10 +162,25 @@ func (l *layout) parts(piece int) ([]part, error) {
 			return nil, l.damaged(d.err)
 		}
 		if e.size > 0 {
-			parts = append(parts, part{file: e, index: d.index - 1, length: int(e.size), digest: e.digest})
+			parts = append(parts, part{file: e, length: int(e.size), digest: e.digest})
 		}
 	}
 	return parts, nil
+}
+
+// firstName returns the path of the file to which e is a further hard link.
+func (l *layout) firstName(e *entry) (string, error) {
+	index := e.index - e.twin
+	var first entry
+	for d := decoderAt(l.manifest, l.marks[index/markEvery]); d.index <= index; {
+		if !d.next(&first) {
+			return "", l.damaged(d.err)
+		}
+	}
+	if first.typ != e.typ || first.size != e.size || first.digest != e.digest {
+		return "", invalid("%.200q is a hard link to other content", e.path)
+	}
+	return first.path, nil
 }
 
 // each calls f for every entry, in order.

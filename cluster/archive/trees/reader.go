@@ -82,7 +82,12 @@ func (r *Reader) ReadPiece(ctx context.Context, w Want, buf []byte) ([]byte, err
 	case t == nil:
 		return nil, fmt.Errorf("piece %d of %w", w.Piece, notFound(r.id))
 	case original != "":
+		t.readSaved(parts)
 		return r.readOriginal(ctx, &t.Header, original, parts, buf)
+	}
+	// Only a peer whose manifest has other hard links asks for one, and Commit creates them.
+	if info, _ := r.cache.Info(r.id); !info.Copy && slices.ContainsFunc(parts, func(p part) bool { return p.file.twin > 0 }) {
+		return nil, notFound(r.id)
 	}
 	buf, err = readCopy(t, parts, buf)
 	if now, nowOriginal := r.locate(w.Piece); err != nil && (now != t || nowOriginal != "") {
@@ -194,7 +199,7 @@ func readCopy(t *tree, parts []part, buf []byte) ([]byte, error) {
 	}
 	defer closeFD(root)
 	buf, failed, err := readParts(root, parts, buf, func(p *part, st *unix.Stat_t) bool {
-		// A large file is writable until Commit, and no run can reach it before.
+		// A large file has partialMode until Commit, and no run can reach it before.
 		return untouched(st, p.file.mtime, sealed) || p.file.isLarge() && st.Mode&0o777 == partialMode
 	})
 	if err != nil {
@@ -220,13 +225,20 @@ func readParts(root int, parts []part, buf []byte, trusted func(*part, *unix.Sta
 	buf = slices.Grow(buf, sizeOf(parts))
 	for i := range parts {
 		p := &parts[i]
+		if p.content != nil {
+			buf = append(buf, p.content...)
+			continue
+		}
 		data := buf[len(buf) : len(buf)+p.length]
 		var st unix.Stat_t
-		if err := readAt(&files, p.file.path, data, p.offset, &st); err != nil {
-			return nil, p, err
+		err := readAt(&files, p.file.path, data, p.offset, &st)
+		if err == nil && !trusted(p, &st) && store.Sum(data) != p.digest {
+			err = unix.ENOENT
 		}
-		if !trusted(p, &st) && store.Sum(data) != p.digest {
-			return nil, p, unix.ENOENT
+		if err != nil && p.file.isSharedMemory() {
+			clear(data)
+		} else if err != nil {
+			return nil, p, err
 		}
 		buf = buf[:len(buf)+p.length]
 	}

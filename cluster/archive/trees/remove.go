@@ -65,6 +65,7 @@ func (c *Cache) detach(id ID, choose func(*tree) removal) error {
 	}
 	t.hasCopy, t.hasPartial, t.have = false, false, nil
 	t.space.forget()
+	t.supersedePatches()
 	t.receiving <- struct{}{} // free, because nothing holds the tree
 	c.mu.Unlock()
 	defer func() { <-t.receiving }()

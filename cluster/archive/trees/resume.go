@@ -70,6 +70,9 @@ func (in *Incoming) verify(ctx context.Context, done []byte) error {
 			return err
 		}
 		for _, p := range parts {
+			if p.implied() {
+				continue
+			}
 			buf = slices.Grow(buf[:0], p.length)[:p.length]
 			var st unix.Stat_t
 			if readAt(&files, p.file.path, buf, p.offset, &st) != nil || store.Sum(buf) != p.digest ||
@@ -83,13 +86,14 @@ func (in *Incoming) verify(ctx context.Context, done []byte) error {
 }
 
 // canStandFor reports whether a file with the right content also has the metadata that e needs.
+// Write permissions are restored when they are needed.
 // Python discards a compiled module if the time of its source differs.
 func canStandFor(st *unix.Stat_t, e *entry) bool {
-	return isRegular(st) && st.Size == e.size && st.Mode&0o7777 == copyMode(e.typ) &&
+	return isRegular(st) && st.Size == e.size && st.Mode&0o7555 == e.copyMode()&0o555 &&
 		(st.Mtim.Nano() == e.mtime || !strings.HasSuffix(e.path, ".py"))
 }
 
-// unlinkUnfinished removes large files that lack blocks but are read-only. Such a file is a hard
+// unlinkUnfinished removes large files that lack blocks but have their final mode. Such a file is a hard
 // link into another copy, so no block may be written to it.
 func (in *Incoming) unlinkUnfinished(done []byte) error {
 	for _, s := range in.layout.spans {

@@ -2,6 +2,7 @@ package trees
 
 import (
 	"context"
+	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -54,15 +55,18 @@ func (in *Incoming) linkSpan(x *localIndex, files *cursor, s *span) error {
 	parts, err := in.layout.parts(s.piece)
 	for i := 0; err == nil && i < len(parts); i++ {
 		if in.link(x, files, parts[i].file) {
-			err = in.gotFile(s.piece, i, parts[i].length)
+			err = in.gotPart(s.piece, i, parts[i].length)
 		}
 	}
 	return err
 }
 
 func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
-	for c := range x.find(e.digest) {
-		if !c.base.Copy {
+	if e.twin > 0 {
+		return false
+	}
+	for c := range x.find(e.digest, e.path) {
+		if !c.base.Copy || c.mode != e.copyMode() {
 			continue
 		}
 		var st unix.Stat_t
@@ -70,8 +74,17 @@ func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
 		if err != nil || lstatAt(fromDir, from, &st) != nil || !canStandFor(&st, e) || !untouched(&st, c.mtime, c.base.sealed) {
 			continue
 		}
+		// Files that merely have the same content stay separate, and sparse files stay sparse.
+		if x.taken.has(st.Ino) || e.holes > 0 && !isSparse(&st) {
+			continue
+		}
+		if st.Mtim.Nano() != e.mtime && in.tree.Kind == Dataset && !in.retimed {
+			in.retimed = os.WriteFile(in.tree.path(retimedFile), nil, 0o600) == nil
+		}
 		dir, name, err := files.at(e.path)
 		if err == nil && replacing(dir, name, func() error { return unix.Linkat(fromDir, from, dir, name, 0) }) == nil {
+			x.taken.add(st.Ino)
+			in.mixed = in.mixed || st.Mode&0o777 != c.mode
 			if !c.base.linked {
 				c.base.linked, in.linked = true, append(in.linked, c.base.ID)
 			}
@@ -106,12 +119,7 @@ func (in *Incoming) copyLocal(ctx context.Context, x *localIndex) error {
 			if err := in.writePart(&files, &parts[i], data); err != nil {
 				return err
 			}
-			if parts[i].file.isLarge() {
-				err = in.gotPiece(w.Piece)
-			} else {
-				err = in.gotFile(w.Piece, i, len(data))
-			}
-			if err != nil {
+			if err := in.gotPart(w.Piece, i, len(data)); err != nil {
 				return err
 			}
 		}
@@ -143,7 +151,7 @@ func (in *Incoming) readLocal(ctx context.Context, x *localIndex, parts []part, 
 		}
 		data := buf[len(buf) : len(buf)+p.length]
 		buf = buf[:len(buf)+p.length]
-		for c := range x.find(p.digest) {
+		for c := range x.find(p.digest, p.file.path) {
 			if r := (request{c, i, data}); !c.base.Copy {
 				originals[c.base] = append(originals[c.base], r)
 			} else if read(&c.base.files, r) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -36,8 +37,13 @@ type scanner struct {
 	header   Header
 	quiet    bool           // hash at low priority
 	progress func(Progress) // may be nil
-	// expect, if set, is a manifest. The scan fails with ErrChanged at the first difference.
-	expect *decoder
+	// With one of these, the scan is a check, and fails with ErrChanged at the first difference.
+	expect  *decoder // an environment's manifest
+	version *version // a dataset's
+
+	survey     surveyWriter
+	volatile   []entry          // the files to save
+	firstNames map[uint64]int64 // the index of each file that may have other names
 
 	totals       atomic.Pointer[Progress] // nil until known
 	files, bytes atomic.Int64
@@ -50,13 +56,20 @@ type batch struct {
 	ready    chan struct{}
 }
 
-// scanned is the result of a scan. The caller discards the manifest.
+// scanned is the result of a scan. The caller discards it.
 type scanned struct {
 	description
 	manifest     *os.File
+	survey       *os.File
+	volatile     []entry
 	origin       origin
 	omitted      []Omission
 	omittedCount int
+}
+
+func (s *scanned) discard() {
+	discard(s.manifest)
+	discard(s.survey)
 }
 
 // as calls f with the account's permissions. Like Account.Do, f must not start goroutines.
@@ -84,7 +97,8 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 		return nil, err
 	}
 	defer discard(stamps)
-	w := &walker{header: &s.header, dir: s.dir}
+	w := &walker{header: &s.header, dir: s.dir, version: s.version, mounts: mountPoints()}
+	w.modern = s.cache.cfg.Modern == nil || s.cache.cfg.Modern()
 	if w.guard, err = s.cache.newGuard(); err != nil {
 		return nil, err
 	}
@@ -96,25 +110,42 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	cachePath := s.cache.statCachePath(s.dir, &s.header)
 	known := openStatCache(cachePath)
 	defer known.close()
-	w.known = known.recall()
+	var own *statCache
+	if s.version != nil {
+		own = openStatCache(cachePath + s.version.tree.ID.String())
+		defer own.close()
+	}
+	w.known = [2]*recall{known.recall(), own.recall()}
 	manifest, err := s.cache.tempFile()
 	if err != nil {
 		return nil, err
 	}
-	about, err := s.pipeline(ctx, owner, w, manifest, stamps)
+	survey, err := s.cache.tempFile()
 	if err != nil {
 		discard(manifest)
 		return nil, err
 	}
-	if known != nil && known.id == about.ID && !s.hashed.Load() {
+	s.survey, s.firstNames = surveyWriter{bufio.NewWriter(survey), w.root.stat.Uid}, map[uint64]int64{}
+	about, err := s.pipeline(ctx, owner, w, manifest, stamps)
+	result := &scanned{about, manifest, survey, s.volatile, origin{s.dir, w.root.path, w.withheld, w.added}, w.omitted, w.omittedCount}
+	if err != nil {
+		result.discard()
+		return nil, err
+	}
+	// The check of an older version must not make the directory's cache forget the newer files.
+	older := known != nil && w.added > 0 && w.entries < known.entries()
+	switch {
+	case known != nil && (older || known.id == about.ID) && !s.hashed.Load():
 		err = os.Chtimes(cachePath, time.Time{}, time.Now())
-	} else {
+	case older:
+		err = s.cache.writeStatCache(cachePath+about.ID.String(), about.ID, manifest, stamps)
+	default:
 		err = s.cache.writeStatCache(cachePath, about.ID, manifest, stamps)
 	}
 	if err != nil {
 		s.cache.logger.WarnContext(ctx, "failed to save the stat cache; the next scan reads all files", "directory", s.dir, "error", err)
 	}
-	return &scanned{about, manifest, origin{s.dir, w.root.path, w.withheld}, w.omitted, w.omittedCount}, nil
+	return result, nil
 }
 
 func (w *walker) openRoot() error {
@@ -159,7 +190,11 @@ func (s *scanner) pipeline(ctx context.Context, owner *account.Account, w *walke
 			return as(owner, func() error { return s.hashBatches(ctx, w.root.fd, first, unhashed) })
 		})
 	}
-	enc := newEncoder(manifest, s.header)
+	f := legacyFormat
+	if w.modern {
+		f = format{true, entry{typ: typeDir, mode: recordedMode(&w.root.stat), mtime: w.root.stat.Mtim.Nano()}}
+	}
+	enc := newEncoder(manifest, s.header, f)
 	group.Go(func() error {
 		s.estimate(owner, e)
 		return nil
@@ -248,10 +283,10 @@ func (s *scanner) hashBatches(ctx context.Context, root int, b *batch, more <-ch
 			}
 			if err := s.hash(ctx, &files, f, buf); ctx.Err() != nil {
 				return ctx.Err()
-			} else if err != nil && !s.header.isCache(f.path) {
+			} else if err != nil && (s.version != nil || !s.header.isDisposable(&f.entry)) {
 				return readError(join(s.dir, f.path), err)
 			} else if err != nil {
-				f.vanished = true
+				f.typ, f.flags = typeEnd, hidden
 			}
 		}
 		close(b.ready)
@@ -270,10 +305,9 @@ func (s *scanner) hash(ctx context.Context, files *cursor, f *found, buf []byte)
 	defer closeFD(fd)
 	for offset := int64(0); offset < f.size && ctx.Err() == nil; offset += PieceSize {
 		block := buf[:min(PieceSize, f.size-offset)]
-		if err := readFull(fd, block, offset); err != nil {
+		if err := f.hashBlock(fd, block, offset); err != nil {
 			return err
 		}
-		f.digest = store.Sum(block)
 		if f.isLarge() {
 			f.blocks = append(f.blocks, f.digest[:]...)
 		}
@@ -286,7 +320,7 @@ func (s *scanner) hash(ctx context.Context, files *cursor, f *found, buf []byte)
 	if err := fstat(fd, &st); err != nil {
 		return err
 	}
-	if st.Dev != f.dev || st.Size != f.size || !isRegular(&st) || !f.stamp.sameContent(stampOf(&st)) {
+	if st.Dev != f.id.dev || st.Size != f.size || !isRegular(&st) || !f.stamp.sameContent(stampOf(&st)) {
 		return unix.ENOENT
 	}
 	if f.stamp != stampOf(&st) || !settled(&st, start) {
@@ -316,7 +350,7 @@ func (s *scanner) collect(ctx context.Context, ordered <-chan *batch, enc *encod
 				if err := s.compare(nil); err != nil {
 					return err
 				}
-				return writeError("stat cache", stamps.Flush())
+				return writeError("stat cache", errors.Join(stamps.Flush(), s.survey.Flush()))
 			}
 		case <-ready:
 			if err := s.encode(b, enc, stamps); err != nil {
@@ -330,8 +364,20 @@ func (s *scanner) collect(ctx context.Context, ordered <-chan *batch, enc *encod
 func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 	for i := range b.entries {
 		f := &b.entries[i]
-		if f.vanished {
+		if s.header.Kind == Dataset {
+			s.survey.add(f)
+		}
+		if f.typ == typeEnd {
 			continue
+		}
+		if s.version != nil && f.digest != f.expected {
+			return &Error{Err: ErrChanged, Path: join(s.dir, f.path)}
+		}
+		if f.size > 0 && len(s.volatile) < maxSavedFiles && s.header.isVolatile(f.path) {
+			s.volatile = append(s.volatile, f.entry)
+		}
+		if f.shared && s.version == nil && s.expect == nil {
+			s.findTwin(f, enc.entries)
 		}
 		if err := s.compare(&f.entry); err != nil {
 			return err
@@ -344,14 +390,31 @@ func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 	return nil
 }
 
+var twinSeed = maphash.MakeSeed()
+
+// findTwin makes f, the entry at index, a further hard link if its file has occurred before.
+func (s *scanner) findTwin(f *found, index int64) {
+	type file struct {
+		id     fileID
+		mode   uint32
+		digest store.Digest
+	}
+	key := maphash.Comparable(twinSeed, file{f.id, f.mode, f.digest})
+	if first, ok := s.firstNames[key]; ok {
+		f.twin = index - first
+	} else {
+		s.firstNames[key] = index
+	}
+}
+
 // compare checks an entry, or with nil the end, against the expected manifest.
 func (s *scanner) compare(e *entry) error {
-	if s.expect == nil || e != nil && s.header.isCache(e.path) {
+	if s.expect == nil || e != nil && s.header.isDisposable(e) {
 		return nil
 	}
 	var want entry
 	more := s.expect.next(&want)
-	for more && s.header.isCache(want.path) {
+	for more && s.header.isDisposable(&want) {
 		more = s.expect.next(&want)
 	}
 	switch {

@@ -17,16 +17,16 @@ type snapshotter struct {
 	noClone atomic.Bool // the file systems do not support reflinks
 }
 
-// copyOriginal makes a copy of t from dir.
-func (c *Cache) copyOriginal(ctx context.Context, t *tree, dir string, progress func(Progress)) error {
+// copyOriginal makes a copy of t from dir, and returns the bytes that it shares with no other.
+func (c *Cache) copyOriginal(ctx context.Context, t *tree, dir string, progress func(Progress)) (int64, error) {
 	in, err := c.Receive(ctx, t.ID)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer in.Close()
 	reader, err := c.NewReader(ctx, t.ID)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer reader.Close()
 	s := &snapshotter{in: in, reader: reader, dir: dir}
@@ -51,9 +51,9 @@ func (c *Cache) copyOriginal(ctx context.Context, t *tree, dir string, progress 
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return err
+		return 0, err
 	}
-	return in.Commit(ctx)
+	return in.stored, in.Commit(ctx)
 }
 
 func (s *snapshotter) copyPiece(ctx context.Context, w Want, buf []byte) ([]byte, error) {

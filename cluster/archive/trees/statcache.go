@@ -86,6 +86,10 @@ func (s *statCache) close() {
 	}
 }
 
+func (s *statCache) entries() int64 {
+	return (s.size + 4 - int64(trailerSize) - s.stamps) / int64(len(stamp{}))
+}
+
 // of returns a function that looks up the stamps of consecutive parts. It returns the zero stamp
 // for a file that is not known.
 func (s *statCache) of(parts []part) func(*part) stamp {
@@ -94,12 +98,12 @@ func (s *statCache) of(parts []part) func(*part) stamp {
 	if s == nil || len(parts) == 0 {
 		return unknown
 	}
-	first := parts[0].index
-	stamps := make([]byte, (parts[len(parts)-1].index-first+1)*size)
+	first := parts[0].file.index
+	stamps := make([]byte, (parts[len(parts)-1].file.index-first+1)*size)
 	if _, err := s.file.ReadAt(stamps, s.stamps+first*size); err != nil {
 		return unknown
 	}
-	return func(p *part) stamp { return stamp(stamps[(p.index-first)*size:]) }
+	return func(p *part) stamp { return stamp(stamps[(p.file.index-first)*size:]) }
 }
 
 // writeStatCache combines a manifest and its stamps in the file at path.
@@ -159,6 +163,6 @@ func (r *recall) fill(e *entry, now stamp) bool {
 	if r.entry.path != e.path || r.stamp != now || r.entry.size != e.size {
 		return false
 	}
-	e.digest, e.blocks = r.entry.digest, r.entry.blocks
+	e.digest, e.blocks, e.holes = r.entry.digest, r.entry.blocks, r.entry.holes
 	return true
 }

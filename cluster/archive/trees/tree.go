@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// ID identifies a tree. It is the digest of the manifest without its modification times.
+// ID identifies a tree. It covers the header, and the names, types and content of the entries.
 type ID = store.Digest
 
 // ParseID parses the result of ID.String.
@@ -64,12 +64,6 @@ func (h *Header) includedIn(dir string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// isCache reports whether a path is one that using the tree creates or rewrites. Such files travel,
-// but a difference in them is not a change.
-func (h *Header) isCache(path string) bool {
-	return h.Kind == Environment && (strings.HasSuffix(path, "/__pycache__") || strings.Contains(path, "/__pycache__/"))
 }
 
 // normalized returns h with sorted paths, so that their order does not affect the ID.

@@ -49,8 +49,30 @@ func (c *Cache) sharingChanged(linked ...ID) {
 	}
 }
 
+// relatives returns the other trees whose copies may share files with that of t.
+func (c *Cache) relatives(t *tree) (others []*tree) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, o := range c.trees {
+		if o != t && o.Owner == t.Owner && o.Kind == t.Kind && (o.hasCopy || o.hasPartial) {
+			others = append(others, o)
+		}
+	}
+	return others
+}
+
+// resized discards the measurement of a tree.
+func (c *Cache) resized(t *tree) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.space.forget()
+}
+
 // Usage measures the cache. It examines only the copies that changed since the last call.
 func (c *Cache) Usage(ctx context.Context) (Usage, error) {
+	for _, t := range c.all() {
+		c.expirePatches(t, patchGrace)
+	}
 	if err := c.emptyTrash(); err != nil {
 		c.logger.WarnContext(ctx, "failed to delete removed datasets and environments", "error", err)
 	}
@@ -69,6 +91,9 @@ func (c *Cache) Usage(ctx context.Context) (Usage, error) {
 				t.space = s
 			}
 			c.mu.Unlock()
+		}
+		if s.Exclusive < s.Share && len(c.relatives(t)) == 0 { // all its hard links are internal
+			s.Exclusive = s.Share
 		}
 		u.Trees[t.ID] = s.TreeUsage
 		u.Total += s.Share

@@ -3,6 +3,7 @@ package trees
 import (
 	"context"
 	"io/fs"
+	"os"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
@@ -41,12 +42,67 @@ type Part struct {
 	ModTime time.Time
 }
 
-// View returns the layers that show the tree to a run. They stay valid until Release. progress may
-// be nil.
-func (l *Lease) View(_ context.Context, _ ViewOptions, _ func()) (*View, error) {
-	return &View{Parts: []Part{{Dir: l.Dir, Mode: 0o755, ModTime: time.Unix(0, 0)}}}, nil
+// View returns the layers that show the tree to a run. They stay valid until Release. It returns
+// ErrChanged if it finds that an original no longer matches. progress may be nil.
+func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View, error) {
+	c := l.cache
+	t, err := l.hold()
+	if err != nil {
+		return nil, err
+	}
+	defer c.release(t)
+	if progress == nil {
+		progress = func() {}
+	}
+	if err := t.awaitViewing(ctx, progress); err != nil {
+		return nil, err
+	}
+	defer func() { <-t.viewing }()
+	b := &builder{cache: c, tree: t, options: o, root: os.Geteuid() == 0}
+	b.copier.progress = func() {
+		t.viewSteps.Add(1)
+		progress()
+	}
+	if l.Original {
+		b.copier.owner, err = c.accountOf(ctx, t.Owner)
+		if err == nil {
+			b.survey, err = c.currentSurvey(ctx, t, b.copier.owner, b.copier.progress)
+		}
+	} else {
+		err = c.setProtection(ctx, t, writable, b.copier.progress)
+		if err == nil {
+			b.survey, err = surveyCopy(t, o)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer b.survey.close()
+	v, err := l.patched(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	v.Reader, v.Added, v.AddedCount = b.copier.owner, b.survey.added, b.survey.addedCount
+	return v, nil
 }
 
-// Protect removes the write permissions from a copy, for runs that have the node's account and
-// cannot mount it.
-func (l *Lease) Protect() error { return nil }
+// awaitViewing fills t.viewing. While it waits, it reports the progress of the View before it.
+func (t *tree) awaitViewing(ctx context.Context, progress func()) error {
+	for {
+		steps := t.viewSteps.Load()
+		select {
+		case t.viewing <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(progressEvery):
+			if t.viewSteps.Load() != steps {
+				progress()
+			}
+		}
+	}
+}
+
+func newPart(top *entry, dir string) Part {
+	return Part{Path: top.path, Dir: dir, Mode: fs.FileMode(top.mode), ModTime: time.Unix(0, top.mtime)}
+}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
 const (
@@ -14,31 +16,42 @@ const (
 	maxWithheld  = 10_000 // the length of Lease.Withheld
 )
 
-// found is an entry of a source, whose digests may still be missing.
+// found is an entry of a source, whose digests may still be missing. The root and hidden names
+// have no type, and only go into the survey.
 type found struct {
 	entry
+	difference
 	stamp    stamp
-	dev      uint64
+	id       fileID
+	expected store.Digest // in a check, the digest that the version has
+	shared   bool         // the file may have other names
+	sparse   bool
 	unhashed bool
-	vanished bool // a cache file that changed before it was hashed
 }
 
 // walker lists a source in manifest order. It runs on one thread, with the owner's permissions, and
 // descends through descriptors, so that it follows only the links that it has judged.
 type walker struct {
-	ctx    context.Context
-	header *Header
-	dir    string // the source, as the caller named it
-	root   *resolved
-	guard  guard
-	known  *recall
-	emit   func(*found) error
+	ctx     context.Context
+	header  *Header
+	dir     string // the source, as the caller named it
+	root    *resolved
+	guard   guard
+	known   [2]*recall         // the stat caches of the directory and of the version
+	modern  bool               // see format
+	mounts  map[[2]string]bool // mount points, by directory and name
+	version *version           // if set, only its entries are visited
+	emit    func(*found) error
 
 	ancestors    []fileID
 	buf          []byte
 	omitted      []Omission
 	omittedCount int
 	withheld     []string
+	entries      int64
+	parts        int
+	added        int
+	probing      bool // see addition
 }
 
 // place is a directory that the walker is in.
@@ -48,11 +61,57 @@ type place struct {
 	path     string // in the tree
 	real     string // absolute, without links
 	followed bool   // a link was followed on the way here
+	detached bool   // no Part shows the directory, because there are too many
 }
 
 func (w *walker) run() error {
 	w.buf = make([]byte, direntBuffer)
-	return w.walk(place{fd: w.root.fd, id: idOf(&w.root.stat), real: w.root.path})
+	root := found{difference: difference{flags: mounted, uid: w.root.stat.Uid}}
+	root.watch(w.root.path, &w.root.stat)
+	if err := w.emit(&root); err != nil {
+		return err
+	}
+	if err := w.walk(place{fd: w.root.fd, id: idOf(&w.root.stat), real: w.root.path}); err != nil || w.version == nil {
+		return err
+	}
+	return w.restoreBefore("")
+}
+
+// add emits an entry that the source has.
+func (w *walker) add(f *found, st *unix.Stat_t) error {
+	if w.probing {
+		return errAddition
+	}
+	f.uid, f.mode = st.Uid, legacyMode(f.typ)
+	if w.modern {
+		f.mode = recordedMode(st)
+	}
+	want := f.entry
+	if w.version != nil {
+		want = w.version.next
+		if f.typ != want.typ || f.size != want.size || f.target != want.target {
+			return &Error{Err: ErrChanged, Path: join(w.dir, f.path)}
+		}
+		f.expected = w.version.take().digest
+	}
+	if f.typ != typeLink && (st.Mode&0o7777 != want.mode || f.mtime != want.mtime) {
+		f.flags |= altered
+	}
+	w.entries++
+	return w.emit(f)
+}
+
+// hide emits a name that is not part of the tree.
+func (w *walker) hide(in place, path string, why flags) error {
+	if in.detached {
+		return nil
+	}
+	return w.emit(&found{entry: entry{path: path}, difference: difference{flags: hidden | why}})
+}
+
+// recall sets the digests of a file, and reports whether a stat cache had them.
+func (w *walker) recall(e *entry, now stamp) bool {
+	return w.known[0].fill(e, now) || w.known[1].fill(e, now)
 }
 
 func (w *walker) omit(path string, why Reason) {
@@ -88,15 +147,28 @@ func (w *walker) walk(in place) error {
 	}
 	w.ancestors = append(w.ancestors, in.id)
 	defer func() { w.ancestors = w.ancestors[:len(w.ancestors)-1] }()
+	step := w.scan
+	if w.version != nil {
+		step = w.check
+	}
 	for name := range names {
-		path := join(in.path, name)
-		if _, excluded := slices.BinarySearch(w.header.Exclude, path); excluded && len(w.header.includedIn(path)) == 0 {
-			continue
-		}
-		// Python writes its caches while the environment is in use.
-		if err := w.visit(in, name, path); err != nil && (!w.header.isCache(path) || !isSourceError(err)) {
+		if err := step(in, name, join(in.path, name)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// scan adds a name to the tree, or hides it.
+func (w *walker) scan(in place, name, path string) error {
+	before := w.entries
+	// Caches and locks come and go while the source is in use.
+	err := w.visit(in, name, path)
+	if err != nil && (!w.header.isDisposable(&entry{path: path}) || !isSourceError(err)) {
+		return err
+	}
+	if w.entries == before {
+		return w.hide(in, path, 0)
 	}
 	return nil
 }
@@ -109,6 +181,9 @@ func (w *walker) visit(in place, name, path string) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
+	if _, excluded := slices.BinarySearch(w.header.Exclude, path); excluded && len(w.header.includedIn(path)) == 0 {
+		return nil
+	}
 	if len(path) > maxPath || len(name) > maxName {
 		return w.failed(path, unix.ENAMETOOLONG)
 	}
@@ -120,13 +195,18 @@ func (w *walker) visit(in place, name, path string) error {
 		if !w.header.selects(in.path) { // the caller named it
 			return &Error{Err: ErrUnreadable, Path: join(w.dir, path), Cause: err}
 		}
+		if errors.Is(err, unix.ENOENT) && w.header.isVolatile(path) { // a lock that was just released
+			return nil
+		}
 		return w.failed(path, err)
 	}
 	switch {
+	case isRegular(&st) && (in.detached || w.mounts[[2]string{in.real, name}]):
+		return w.file(in, name, path, join(in.real, name), &st)
 	case isRegular(&st):
 		return w.file(in, name, path, "", &st)
 	case isLink(&st):
-		return w.link(in, name, path)
+		return w.link(in, name, path, &st)
 	case !isDir(&st):
 		w.omit(path, Special)
 		return nil
@@ -143,10 +223,13 @@ func (w *walker) visit(in place, name, path string) error {
 		w.omit(path, Special)
 		return nil
 	}
-	return w.directory(place{fd, idOf(&st), path, join(in.real, name), in.followed}, &st)
+	mountPoint := st.Dev != in.id.dev || w.mounts[[2]string{in.real, name}]
+	return w.directory(place{fd, idOf(&st), path, join(in.real, name), in.followed, in.detached}, &st, mountPoint)
 }
 
-func (w *walker) directory(dir place, st *unix.Stat_t) error {
+// directory adds a directory and its content. It is separate if an overlay of its parent would not
+// show it.
+func (w *walker) directory(dir place, st *unix.Stat_t, separate bool) error {
 	switch {
 	case dir.id == w.guard.cache || dir.id == w.guard.data && w.header.selects(dir.path):
 		if len(w.header.includedIn(dir.path)) > 0 {
@@ -158,23 +241,38 @@ func (w *walker) directory(dir place, st *unix.Stat_t) error {
 		w.omit(dir.path, LinkLoop)
 		return nil
 	}
-	if err := w.emit(&found{entry: entry{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}}); err != nil {
+	f := found{entry: entry{path: dir.path, typ: typeDir, mtime: st.Mtim.Nano()}}
+	if dir.detached || separate && w.parts == maxParts {
+		f.flags, dir.detached = replaced, true
+	} else if separate && !w.probing {
+		f.flags = mounted
+		w.parts++
+	}
+	f.watch(dir.real, st)
+	if err := w.add(&f, st); err != nil {
 		return err
 	}
 	return w.walk(dir)
 }
 
-// file adds a regular file. If name is a link that is followed, target is the file's real path.
+// file adds a regular file. If an overlay of its directory would not show it, as with a link that
+// is followed, target is its real path.
 func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) error {
 	if st.Size > maxFileSize {
 		return &Error{Err: ErrTooLarge, Path: join(w.dir, path), Cause: errors.New("a file can have at most 4 TiB")}
 	}
-	f := found{entry: entry{path: path, typ: typeFile, size: st.Size, mtime: st.Mtim.Nano()}, stamp: stampOf(st), dev: st.Dev}
+	f := found{entry: entry{path: path, typ: typeFile, size: st.Size, mtime: st.Mtim.Nano()}, stamp: stampOf(st), id: idOf(st)}
+	f.shared, f.sparse = st.Nlink > 1 || target != "", isSparse(st)
+	if target != "" {
+		f.flags, f.real = external, target
+	} else if w.header.isVolatile(path) {
+		f.watch(join(in.real, name), st)
+	}
 	if st.Mode&0o111 != 0 {
 		f.typ = typeExecutable
 	}
 	// A file in the stat cache has passed the check for credentials.
-	if !w.known.fill(&f.entry, f.stamp) {
+	if !w.recall(&f.entry, f.stamp) {
 		var readErr error
 		read := func() (text []byte) {
 			text, readErr = readSmall(in.fd, name, st)
@@ -182,14 +280,14 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 		}
 		if isCredential(w.header.Kind, join(in.real, name), st.Size, read) ||
 			target != "" && isCredential(w.header.Kind, target, st.Size, read) {
-			return w.withhold(path, target == "" && !in.followed)
+			return w.withhold(path, !in.followed && (target == "" || target == join(in.real, name)))
 		}
 		if readErr != nil {
 			return w.failed(path, readErr)
 		}
 		f.unhashed = f.size > 0
 	}
-	return w.emit(&f)
+	return w.add(&f, st)
 }
 
 // withhold omits a credential file. stored is whether it lies in the source rather than behind a

@@ -1,0 +1,222 @@
+package trees
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/account"
+)
+
+// A survey lists how a dataset's original differs from its manifest, as notes in the manifest's
+// order. Every scan and check writes one, so that View need not examine the files.
+
+const (
+	surveyFile = "survey"
+	maxParts   = 2000
+	maxAdded   = 10 // the length of View.Added
+)
+
+type flags byte
+
+const (
+	watched  flags = 1 << iota // the survey is outdated once the stamp changes
+	hidden                     // not part of the version
+	added                      // hidden, and neither omitted nor volatile
+	altered                    // has another mode or time
+	replaced                   // must be made from the manifest or the saved content
+	external                   // a file that must be copied from elsewhere
+	mounted                    // a directory that needs its own Part
+)
+
+// difference is what a survey says about a path.
+type difference struct {
+	flags flags
+	uid   uint32
+	real  string // absolute, without links; for watched, external and mounted
+	seen  stamp  // for watched
+}
+
+func (d *difference) watch(real string, st *unix.Stat_t) {
+	d.flags |= watched
+	d.real = real
+	if settled(st, time.Now()) {
+		d.seen = stampOf(st)
+	}
+}
+
+type note struct {
+	difference
+	path string
+	room int64
+}
+
+type surveyWriter struct {
+	*bufio.Writer
+	uid uint32 // of the root, and of all entries without a note
+}
+
+func (w surveyWriter) add(f *found) {
+	if f.flags == 0 && f.uid == w.uid {
+		return
+	}
+	b := appendString(appendString(append(w.AvailableBuffer(), byte(f.flags)), f.path), f.real)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(f.uid)), uint64(f.room()))
+	_, _ = w.Write(append(b, f.seen[:]...)) // the error is sticky
+}
+
+// nextNote is like next, for a survey.
+func (d *decoder) nextNote(n *note) bool {
+	if _, err := d.in.Peek(1); errors.Is(err, io.EOF) {
+		return false
+	}
+	text := func() string { return string(d.bytes(int(d.number(math.MaxUint16)))) } // may exceed maxPath
+	n.flags, n.path, n.real = flags(d.byte()), text(), text()
+	n.uid, n.room = uint32(d.number(math.MaxUint32)), int64(d.number(maxFileSize))
+	n.seen = stamp(d.bytes(len(n.seen)))
+	return d.err == nil
+}
+
+// survey is the summary of a survey. That of a copy has no file.
+type survey struct {
+	file       *os.File
+	dir        string
+	uid        uint32 // the owner of the entries without a note
+	differs    bool   // even that owner needs a patch
+	digest     ID     // of all that a patch depends on
+	room       int64  // for the external files
+	added      []string
+	addedCount int
+	outdated   bool
+}
+
+func (s *survey) close() {
+	if s.file != nil {
+		s.file.Close()
+	}
+}
+
+func (s *survey) notes() *decoder {
+	if s.file == nil {
+		return decoderAt(strings.NewReader(""), position{})
+	}
+	return decoderAt(s.file, position{})
+}
+
+// surveyCopy returns the survey of t's copy, whose differences the builder finds by itself.
+func surveyCopy(t *tree, o ViewOptions) (*survey, error) {
+	s := &survey{dir: t.path(copyDir), uid: uint32(os.Geteuid()), differs: t.unusual || exists(t.path(retimedFile))}
+	if o.Mapped {
+		s.uid = o.UID
+	}
+	var st unix.Stat_t
+	err := unix.Stat(s.dir, &st)
+	binary.BigEndian.PutUint64(s.digest[:], uint64(st.Mtim.Nano())) // when it was sealed
+	return s, err
+}
+
+// keepSurvey stores the survey of a scan that matches t's manifest.
+func (c *Cache) keepSurvey(t *tree, found *scanned) {
+	if t.Kind != Dataset {
+		return
+	}
+	path := filepath.Join(c.viewsOf(t), surveyFile)
+	if err := errors.Join(os.MkdirAll(c.viewsOf(t), 0o700), os.Rename(found.survey.Name(), path)); err != nil {
+		c.logger.Warn("failed to save the survey of a dataset", "error", errors.Join(err, os.RemoveAll(path)))
+	}
+}
+
+// currentSurvey returns the last survey of t's original. If a directory or a volatile file has
+// changed since, it checks the original first.
+func (c *Cache) currentSurvey(ctx context.Context, t *tree, owner *account.Account, progress func()) (*survey, error) {
+	c.mu.Lock()
+	original := t.original
+	c.mu.Unlock()
+	if original.dir == "" {
+		return nil, &Error{Err: ErrChanged}
+	}
+	if s, err := c.openSurvey(t, owner, progress); err == nil {
+		if !s.outdated && s.dir == original.real {
+			return s, nil
+		}
+		s.close()
+	}
+	var last Progress
+	same, err := c.Adopt(ctx, t.ID, original.dir, func(p Progress) {
+		if p != last {
+			last = p
+			progress()
+		}
+	})
+	if err != nil {
+		return nil, err
+	} else if !same {
+		return nil, &Error{Err: ErrChanged}
+	}
+	return c.openSurvey(t, owner, progress)
+}
+
+func (c *Cache) openSurvey(t *tree, owner *account.Account, progress func()) (*survey, error) {
+	f, err := os.Open(filepath.Join(c.viewsOf(t), surveyFile))
+	if err != nil {
+		return nil, err
+	}
+	s := &survey{file: f}
+	if err := as(owner, func() error { return s.summarize(progress) }); err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *survey) summarize(progress func()) error {
+	notes, sum := s.notes(), newStreamHash()
+	for n := new(note); notes.nextNote(n); progress() {
+		if n.flags&watched != 0 && !s.outdated {
+			var st unix.Stat_t
+			s.outdated = lstatAt(unix.AT_FDCWD, n.real, &st) != nil || stampOf(&st) != n.seen
+		}
+		switch {
+		case n.path == "":
+			s.dir, s.uid = n.real, n.uid
+		case n.flags == watched && n.uid == s.uid:
+			continue
+		default:
+			s.differs = true
+		}
+		sum.add(appendString(appendString(binary.AppendUvarint([]byte{byte(n.flags)}, uint64(n.uid)), n.path), n.real))
+		if n.flags&external != 0 {
+			s.room += n.room + fileOverhead
+		}
+		if n.flags&added != 0 {
+			s.addedCount++
+			s.added = append(s.added, n.path)[:min(s.addedCount, maxAdded)]
+		}
+	}
+	s.digest = sum.digest()
+	return notes.err
+}
+
+// mountPoints returns the directory and name of each mount point. Device numbers do not reveal bind
+// mounts.
+func mountPoints() map[[2]string]bool {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // without /proc, the guard fails
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	points := map[[2]string]bool{}
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Split(line, " "); len(fields) > 4 {
+			path := unescape.Replace(fields[4])
+			points[[2]string{filepath.Dir(path), filepath.Base(path)}] = true
+		}
+	}
+	return points
+}
