@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
 // This file caches the patches of views. They are not synced, so each boot has its own directory.
@@ -51,7 +53,8 @@ func (c *Cache) loadPatches(t *tree) {
 // patched returns the parts of a view, and builds their patches unless they exist.
 func (l *Lease) patched(ctx context.Context, b *builder) (*View, error) {
 	s, o := b.survey, b.options
-	name := fmt.Sprintf("%.32s-%d-%d-%d", s.digest, s.uid, o.UID, o.GID)
+	// The conversion of a node to a service moves its files, and changes their owner.
+	name := fmt.Sprintf("%.32s-%.16s", s.digest, store.Sum(fmt.Appendln(nil, s.uid, o.UID, o.GID, os.Geteuid(), l.cache.dir)))
 	if err := l.usePatch(name); err != nil {
 		return nil, err
 	}
@@ -75,8 +78,6 @@ func (l *Lease) patched(ctx context.Context, b *builder) (*View, error) {
 	if err := errors.Join(in.Decode(&v.Parts), in.Decode(&v.Linked)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", f.Name(), err)
 	}
-	// The data directory may have moved since.
-	v.Parts[0].Dir = s.dir
 	for i, p := range v.Parts {
 		if p.Patch != "" {
 			v.Parts[i].Patch = filepath.Join(dir, p.Patch)

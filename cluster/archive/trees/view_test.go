@@ -60,6 +60,7 @@ func seen(t *testing.T, c *Cache, id ID, o ViewOptions) (content, metadata files
 	v, _ := view(t, c, id, o)
 	top, scratch := newDir(t), newDir(t)
 	metadata = files{}
+	names := map[fileID]string{} // link counts also include other versions
 	describe := func(path string, _ fs.DirEntry, err error) error {
 		var st unix.Stat_t
 		if err == nil {
@@ -71,7 +72,8 @@ func seen(t *testing.T, c *Cache, id ID, o ViewOptions) (content, metadata files
 		if isDir(&st) {
 			metadata[path[len(top):]] = fmt.Sprintf("%o %d", st.Mode&0o7777, st.Mtim.Nano())
 		} else if !isLink(&st) {
-			metadata[path[len(top):]] = fmt.Sprintf("%o %d, %d links", st.Mode&0o7777, st.Mtim.Nano(), st.Nlink)
+			names[idOf(&st)] += path[len(top):]
+			metadata[path[len(top):]] = fmt.Sprintf("%o %d %s", st.Mode&0o7777, st.Mtim.Nano(), names[idOf(&st)])
 		}
 		return nil
 	}

@@ -74,7 +74,8 @@ func Open(o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, MinFree: disk.Keep(diskbudget.Input), Logger: o.Logger})
+	modern := func() bool { return m.view().Version() >= trees.VersionOfModes }
+	m.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Modern: modern, MinFree: disk.Keep(diskbudget.Input), Logger: o.Logger})
 	if err != nil {
 		return nil, err
 	}
