@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"hash/crc32"
+	"hash/maphash"
 	"iter"
 	"os"
 	"slices"
@@ -36,7 +36,8 @@ type base struct {
 type localIndex struct {
 	bases   []*base
 	records *os.File
-	slots   []slot   // sorted
+	slots   []slot // sorted
+	buf     []byte
 	taken   inodeSet // the files that the new copy links to
 }
 
@@ -50,7 +51,7 @@ func (s inodeSet) add(ino uint64)      { s[ino/64] |= 1 << (ino % 64) }
 const pathMask = 1<<24 - 1
 
 func slotKey(digest store.Digest, path string) uint64 {
-	return binary.LittleEndian.Uint64(digest[:])&^pathMask | uint64(crc32.ChecksumIEEE([]byte(path)))&pathMask
+	return binary.LittleEndian.Uint64(digest[:])&^pathMask | maphash.String(hashSeed, path)&pathMask
 }
 
 type slot struct {
@@ -171,11 +172,15 @@ func (x *localIndex) find(digest store.Digest, path string) iter.Seq[candidate] 
 	return func(yield func(candidate) bool) {
 		key := slotKey(digest, path)
 		same := x.slots[sort.Search(len(x.slots), func(i int) bool { return x.slots[i].key >= key&^pathMask }):]
+		if len(same) > 1 && same[1].key > key|pathMask { // the usual case needs no second search
+			same = same[:1]
+		}
 		same = same[:sort.Search(len(same), func(i int) bool { return same[i].key > key|pathMask })]
 		first := sort.Search(len(same), func(i int) bool { return same[i].key >= key })
 		for i := range min(maxCandidates, len(same)) {
 			s := same[(first+i)%len(same)]
-			record := make([]byte, s.record&0xffff)
+			x.buf = slices.Grow(x.buf[:0], int(s.record&0xffff))
+			record := x.buf[:s.record&0xffff]
 			if _, err := x.records.ReadAt(record, int64(s.record>>16)); err != nil || store.Digest(record) != digest {
 				continue
 			}

@@ -3,8 +3,10 @@ package trees
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
+	"hash"
 	"io"
 	"math"
 	"strings"
@@ -106,7 +108,7 @@ func (h *Header) encode() []byte {
 type encoder struct {
 	out     *bufio.Writer
 	id      streamHash
-	essence streamHash // of the entries that are not disposable
+	essence *streamHash // of the entries that are not disposable; nil while that is all of them
 	about   description
 	entries int64
 	last    entry
@@ -126,27 +128,27 @@ type description struct {
 // streamHash is a digest of many small writes.
 type streamHash struct {
 	*bufio.Writer
-	sum func([]byte) []byte
+	state hash.Hash
 }
 
-func newStreamHash() streamHash {
-	h := store.NewHash()
-	return streamHash{bufio.NewWriterSize(h, 64<<10), h.Sum}
+func newStreamHash() streamHash { return continueHash(store.NewHash()) }
+
+func continueHash(state hash.Hash) streamHash {
+	return streamHash{bufio.NewWriterSize(state, 64<<10), state}
 }
 
 func (h streamHash) add(b []byte) { _, _ = h.Write(b) } // a hash never fails
 
 func (h streamHash) digest() store.Digest {
 	_ = h.Flush()
-	return store.Digest(h.sum(nil))
+	return store.Digest(h.state.Sum(nil))
 }
 
 func newEncoder(w io.Writer, h Header, f format) *encoder {
-	enc := &encoder{out: bufio.NewWriterSize(w, 256<<10), id: newStreamHash(), essence: newStreamHash()}
+	enc := &encoder{out: bufio.NewWriterSize(w, 256<<10), id: newStreamHash()}
 	enc.about.Header, enc.about.format = h, f
 	head := h.encode()
 	enc.id.add(head)
-	enc.essence.add(head)
 	if f.modern {
 		copy(head, modernMagic)
 		head = binary.AppendUvarint(binary.AppendVarint(head, f.root.mtime), uint64(f.root.mode))
@@ -211,17 +213,20 @@ func (enc *encoder) add(e *entry) error {
 
 	b = appendString(appendString(append(b[:0], byte(e.typ)), e.path), e.target)
 	b = append(binary.AppendUvarint(b, uint64(e.size)), e.digest[:]...)
-	enc.id.add(b)
-	if !enc.about.isDisposable(e) {
+	if disposable := enc.about.isDisposable(e); disposable && enc.essence == nil {
+		_ = enc.id.Flush()
+		enc.essence = new(continueHash(store.CloneHash(enc.id.state)))
+	} else if !disposable && enc.essence != nil {
 		enc.essence.add(b)
 	}
+	enc.id.add(b)
 	enc.buf, enc.last = b, *e
 	enc.entries++
 	return nil
 }
 
 func (enc *encoder) finish() (description, error) {
-	enc.about.ID, enc.about.essence = enc.id.digest(), enc.essence.digest()
+	enc.about.ID, enc.about.essence = enc.id.digest(), cmp.Or(enc.essence, &enc.id).digest()
 	_ = enc.out.WriteByte(byte(typeEnd)) // the error is sticky
 	return enc.about, writeError("manifest", enc.out.Flush())
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,6 +56,8 @@ type batch struct {
 	unhashed int64 // bytes
 	ready    chan struct{}
 }
+
+var batches = sync.Pool{New: func() any { return &batch{entries: make([]found, 0, batchEntries)} }}
 
 // scanned is the result of a scan. The caller discards it.
 type scanned struct {
@@ -245,11 +248,12 @@ func (s *scanner) produce(w *walker, ordered, unhashed chan<- *batch) error {
 		}
 		return send(ordered)
 	}
-	w.emit = func(f *found) error {
+	w.emit = func(f found) error {
 		if b == nil {
-			b = &batch{entries: make([]found, 0, batchEntries), ready: make(chan struct{})}
+			b = batches.Get().(*batch)
+			*b = batch{entries: b.entries[:0], ready: make(chan struct{})}
 		}
-		b.entries = append(b.entries, *f)
+		b.entries = append(b.entries, f)
 		if f.unhashed {
 			b.unhashed += f.size
 		} else if f.isFile() {
@@ -356,6 +360,7 @@ func (s *scanner) collect(ctx context.Context, ordered <-chan *batch, enc *encod
 			if err := s.encode(b, enc, stamps); err != nil {
 				return err
 			}
+			batches.Put(b)
 			b = nil
 		}
 	}
@@ -373,7 +378,7 @@ func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 		if s.version != nil && f.digest != f.expected {
 			return &Error{Err: ErrChanged, Path: join(s.dir, f.path)}
 		}
-		if f.size > 0 && len(s.volatile) < maxSavedFiles && s.header.isVolatile(f.path) {
+		if f.size > 0 && f.flags != 0 && len(s.volatile) < maxSavedFiles && s.header.isVolatile(f.path) {
 			s.volatile = append(s.volatile, f.entry)
 		}
 		if f.shared && s.version == nil && s.expect == nil {
@@ -390,7 +395,7 @@ func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 	return nil
 }
 
-var twinSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
 // findTwin makes f, the entry at index, a further hard link if its file has occurred before.
 func (s *scanner) findTwin(f *found, index int64) {
@@ -399,7 +404,7 @@ func (s *scanner) findTwin(f *found, index int64) {
 		mode   uint32
 		digest store.Digest
 	}
-	key := maphash.Comparable(twinSeed, file{f.id, f.mode, f.digest})
+	key := maphash.Comparable(hashSeed, file{f.id, f.mode, f.digest})
 	if first, ok := s.firstNames[key]; ok {
 		f.twin = index - first
 	} else {

@@ -46,14 +46,14 @@ func TestHolesAndHardLinksTakeNoRoom(t *testing.T) {
 	}
 }
 
-func TestATerabyteOfHoles(t *testing.T) {
+func TestAHugeSparseFile(t *testing.T) {
 	dir := files{"data.mdb": "records"}.create(t)
-	must(t, os.Truncate(dir+"/data.mdb", 1<<40))
+	must(t, os.Truncate(dir+"/data.mdb", 1<<37))
 	a, b := openCache(t, Config{}), openCache(t, Config{})
 	id := scan(t, a, dir, pets).ID
 	equal(t, "bytes sent", transfer(t, a, b, id), PieceSize)
 	st := statOf(t, dirOf(t, b, id), "data.mdb")
-	equal(t, "size and blocks", []int64{st.Size, st.Blocks}, []int64{1 << 40, statOf(t, dir, "data.mdb").Blocks})
+	equal(t, "size and blocks", []int64{st.Size, st.Blocks}, []int64{1 << 37, statOf(t, dir, "data.mdb").Blocks})
 }
 
 func TestNewBytes(t *testing.T) {

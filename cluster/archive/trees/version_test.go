@@ -57,6 +57,7 @@ func TestVersionsWithoutSavedFiles(t *testing.T) {
 
 func TestOnlyLocksMakeNoNewVersion(t *testing.T) {
 	c, dir := openCache(t, Config{}), files{"lock.mdb": "1", "uv.lock": "pins", "a.lock": ""}.create(t)
+	images(40).writeTo(t, dir+"/0") // several chunks of the hash precede the first lock
 	id := scan(t, c, dir, pets).ID
 	must(t, os.Remove(dir+"/a.lock"))
 	equal(t, "ID", scan(t, c, files{"lock.mdb": "22", ".locks/x": "", "b.lock": ""}.writeTo(t, dir), pets).ID, id)

@@ -32,13 +32,11 @@ func (h *Header) isVolatile(path string) bool {
 	if h.Kind != Dataset {
 		return false
 	}
-	_, name := split(path)
-	for _, suffix := range []string{".lock", "-lock", ".lck", ".cache", "-shm", "-wal", "-journal"} {
-		if strings.HasSuffix(name, suffix) {
-			return true
-		}
+	switch path[max(strings.LastIndexAny(path, ".-/"), 0):] {
+	case ".lock", "-lock", ".lck", ".cache", "-shm", "-wal", "-journal", "/LOCK", "LOCK":
+		return true
 	}
-	return name == "lock.mdb" || name == "LOCK" || hasName(path, ".locks") || hasName(path, "__pycache__")
+	return path == "lock.mdb" || strings.HasSuffix(path, "/lock.mdb") || hasName(path, ".locks") || hasName(path, "__pycache__")
 }
 
 // isDisposable reports whether an entry holds no data. It travels, but a difference in it makes no

@@ -41,7 +41,7 @@ type walker struct {
 	modern  bool               // see format
 	mounts  map[[2]string]bool // mount points, by directory and name
 	version *version           // if set, only its entries are visited
-	emit    func(*found) error
+	emit    func(found) error
 
 	ancestors    []fileID
 	buf          []byte
@@ -68,7 +68,7 @@ func (w *walker) run() error {
 	w.buf = make([]byte, direntBuffer)
 	root := found{difference: difference{flags: mounted, uid: w.root.stat.Uid}}
 	root.watch(w.root.path, &w.root.stat)
-	if err := w.emit(&root); err != nil {
+	if err := w.emit(root); err != nil {
 		return err
 	}
 	if err := w.walk(place{fd: w.root.fd, id: idOf(&w.root.stat), real: w.root.path}); err != nil || w.version == nil {
@@ -98,7 +98,7 @@ func (w *walker) add(f *found, st *unix.Stat_t) error {
 		f.flags |= altered
 	}
 	w.entries++
-	return w.emit(f)
+	return w.emit(*f)
 }
 
 // hide emits a name that is not part of the tree.
@@ -106,7 +106,7 @@ func (w *walker) hide(in place, path string, why flags) error {
 	if in.detached {
 		return nil
 	}
-	return w.emit(&found{entry: entry{path: path}, difference: difference{flags: hidden | why}})
+	return w.emit(found{entry: entry{path: path}, difference: difference{flags: hidden | why}})
 }
 
 // recall sets the digests of a file, and reports whether a stat cache had them.
