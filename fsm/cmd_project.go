@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"maps"
+
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -12,10 +14,47 @@ type Project struct {
 	Goal   Goal     `json:"goal,omitempty"`
 	Tags   []string `json:"tags,omitempty"`
 	Notes  string   `json:"notes,omitempty"`
-	// OnResume holds each user's default of the on_resume option.
-	OnResume map[string]string `json:"on_resume,omitempty"`
+	// Defaults holds each user's own defaults.
+	Defaults map[string]Defaults `json:"defaults,omitempty"`
 	Keeping
 	Privacy
+}
+
+// Defaults are the options that a user's submissions to a project get unless they set them.
+type Defaults struct {
+	OnResume    string `json:"on_resume,omitempty"`
+	Environment string `json:"environment,omitempty"`
+}
+
+// Defaults returns a user's defaults for a project.
+func (v View) Defaults(project, user string) Defaults {
+	if p := v.Project(project); p != nil {
+		return p.Defaults[user]
+	}
+	return Defaults{}
+}
+
+// setDefaults changes those of a user's defaults that are not nil. "" and "auto" remove one.
+func (p *Project) setDefaults(user string, onResume, environment *string) {
+	value := func(old string, given *string) string {
+		switch {
+		case given == nil:
+			return old
+		case *given == OnResumeAuto:
+			return ""
+		}
+		return *given
+	}
+	all := map[string]Defaults{}
+	maps.Copy(all, p.Defaults)
+	all[user] = Defaults{value(all[user].OnResume, onResume), value(all[user].Environment, environment)}
+	if all[user] == (Defaults{}) {
+		delete(all, user)
+	}
+	p.Defaults = nil
+	if len(all) > 0 {
+		p.Defaults = all
+	}
 }
 
 // Goal says which values of a metric are better.
@@ -35,8 +74,9 @@ type SetProject struct {
 	Tags   *[]string `json:"tags,omitempty"`
 	Notes  *string   `json:"notes,omitempty"`
 	Keep   *Keep     `json:"keep,omitempty" since:"6"`
-	// OnResume changes the default of the user who sends the command. "" removes it.
-	OnResume *string `json:"on_resume,omitempty" since:"18"`
+	// OnResume and Environment change the Defaults of the user who sends the command.
+	OnResume    *string `json:"on_resume,omitempty" since:"18"`
+	Environment *string `json:"environment,omitempty" since:"18"`
 	// AddTags, RemoveTags and Seen are as in Annotate.
 	AddTags    []string `json:"add_tags,omitempty" since:"6"`
 	RemoveTags []string `json:"remove_tags,omitempty" since:"6"`
@@ -60,9 +100,7 @@ func (c *SetProject) apply(t *tx) Result {
 		}
 		p.Keep = *c.Keep
 	}
-	if c.OnResume != nil {
-		p.setOnResume(t.by, *c.OnResume)
-	}
+	p.setDefaults(t.by, c.OnResume, c.Environment)
 	if c.Metric != nil {
 		p.Metric = *c.Metric
 	}

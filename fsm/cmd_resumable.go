@@ -263,12 +263,12 @@ func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
 func (t *tx) dropResumeRecordsOf(user string) {
 	var projects []Project
 	for _, p := range t.projects.all() {
-		if p.OnResume[user] != "" {
+		if p.Defaults[user] != (Defaults{}) {
 			projects = append(projects, *p)
 		}
 	}
 	for _, p := range projects {
-		p.setOnResume(user, "")
+		p.setDefaults(user, new(""), new(""))
 		t.put(&p)
 	}
 	for _, r := range slices.Collect(t.view().ResumeRecords(user)) {

@@ -22,6 +22,8 @@ type RegisterTree struct {
 	Node string   `json:"node"`
 	// Original is the path of the user's directory, or empty if the machine has a copy.
 	Original string `json:"original,omitempty"`
+	// Home is the owner's home directory on Node, for the snapshot of an environment.
+	Home string `json:"home,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -43,6 +45,9 @@ func (c *RegisterTree) apply(t *tx) Result {
 		return refusal
 	}
 	tree.KeepUntil = t.now.Add(submissionGrace)
+	if c.Home != "" {
+		tree.Taken = Taken{Node: c.Node, Home: c.Home, At: t.now}
+	}
 	t.put(tree)
 	return ok()
 }

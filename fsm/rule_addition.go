@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -125,16 +124,4 @@ func (c *Observe) apply(t *tx) Result {
 	}
 	t.putOpenAttempt(a)
 	return ok()
-}
-
-// setOnResume records the on_resume option of a user's runs in a project.
-func (p *Project) setOnResume(user, args string) {
-	p.OnResume = maps.Clone(p.OnResume)
-	if delete(p.OnResume, user); args == "" || args == OnResumeAuto {
-		return
-	}
-	if p.OnResume == nil {
-		p.OnResume = map[string]string{}
-	}
-	p.OnResume[user] = args
 }

@@ -10,13 +10,16 @@ import (
 func additionCommands() map[string]fsm.Command {
 	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
 	return map[string]fsm.Command{
-		"observe":            &fsm.Observe{Token: token, Node: node, Rejected: message.New("resume.rejected_idle"), Outside: []string{"/exp"}, Unsaved: true},
-		"copy-kit":           &fsm.CopyKit{Batch: 7, Code: "c", Tree: "t"},
-		"start-addition":     &fsm.Start{Token: token, Node: node, Addition: &fsm.Addition{Via: fsm.ViaOption, Args: []string{"--resume"}, Program: "train 1", Automatic: true, Tentative: true}},
-		"submit-on-resume":   &fsm.Submit{Spec: fsm.Spec{Project: "p", OnResume: "{checkpoint}", Fingerprint: "f", TTY: true}},
-		"annotate-on-resume": &fsm.Annotate{Experiments: []uint64{7}, OnResume: fsm.OnResumeNone},
-		"retry-needs":        &fsm.Retry{Experiments: []uint64{7}, OnResume: "-r", Needs: map[uint64]fsm.Needs{7: {Device: fsm.Device{Kind: fsm.DeviceCPU}, CPUs: 2}}},
-		"project-on-resume":  &fsm.SetProject{Name: "p", OnResume: new("-r")},
+		"observe":             &fsm.Observe{Token: token, Node: node, Rejected: message.New("resume.rejected_idle"), Outside: []string{"/exp"}, Unsaved: true},
+		"copy-kit":            &fsm.CopyKit{Batch: 7, Code: "c", Tree: "t"},
+		"start-addition":      &fsm.Start{Token: token, Node: node, Addition: &fsm.Addition{Via: fsm.ViaOption, Args: []string{"--resume"}, Program: "train 1", Automatic: true, Tentative: true}},
+		"submit-on-resume":    &fsm.Submit{Spec: fsm.Spec{Project: "p", OnResume: "{checkpoint}", Fingerprint: "f", TTY: true}},
+		"annotate-on-resume":  &fsm.Annotate{Experiments: []uint64{7}, OnResume: fsm.OnResumeNone},
+		"retry-needs":         &fsm.Retry{Experiments: []uint64{7}, OnResume: "-r", Needs: map[uint64]fsm.Needs{7: {Device: fsm.Device{Kind: fsm.DeviceCPU}, CPUs: 2}}},
+		"project-environment": &fsm.SetProject{Name: "p", Environment: new("a:~/env")},
+		"submit-exported":     &fsm.Submit{Spec: fsm.Spec{Project: "p", Exported: map[string]string{"FOLD": "3"}, Unstartable: true}},
+		"tree-home":           &fsm.RegisterTree{Node: "a", Home: "/home/ana"},
+		"project-on-resume":   &fsm.SetProject{Name: "p", OnResume: new("-r")},
 	}
 }
 

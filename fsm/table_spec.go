@@ -81,6 +81,11 @@ type Spec struct {
 	// ActiveEnvironments are the directories of the environments that were active at submission,
 	// outermost first. A machine activates those that it has, below Environment.
 	ActiveEnvironments []string `json:"active_environments,omitempty" since:"13"`
+	// Exported holds variables of the submitter's terminal. Unlike Env, which overrides them, they
+	// have no placeholders, and a PATH among them extends the machine's.
+	Exported map[string]string `json:"exported,omitempty" since:"18"`
+	// Unstartable is set if no machine had the environment or the program at submission.
+	Unstartable bool `json:"unstartable,omitempty" since:"18"`
 	// Script is the text of a script to run. Command then holds its name and arguments.
 	Script string `json:"script,omitempty" since:"13"`
 	// Stdin is the command's standard input.
@@ -132,6 +137,10 @@ type Axis struct {
 	// into the config handed on comes from the config itself.
 	Values []json.RawMessage `json:"values"`
 }
+
+// VersionOfSources is the state version from which a submission can name the machine that has its
+// environment, and carry exported variables.
+const VersionOfSources = 18
 
 // EnvironmentNone as Spec.Environment means: in none.
 const EnvironmentNone = "none"

@@ -79,6 +79,16 @@ type Tree struct {
 	// GivenTo is the recipient of a Transfer. Owner stays, because it is part of the manifest and
 	// names the account that reads the original.
 	GivenTo string `json:"given_to,omitempty"`
+	// Taken describes the latest snapshot of an environment that resulted in this tree.
+	Taken Taken `json:"taken,omitzero"`
+}
+
+// Taken records where and when an environment was read.
+type Taken struct {
+	Node string `json:"node"`
+	// Home is the owner's home directory on that machine.
+	Home string    `json:"home"`
+	At   time.Time `json:"at"`
 }
 
 // User returns the user to whom the tree belongs now.

@@ -42,6 +42,19 @@ func (v View) TreesOnlyOn(node string, safe map[string]bool) (only []*Tree) {
 // it is snapshotted because it is expected to change.
 func (t *Tree) standsIn(h Holder) bool { return !h.Original || t.Kind == TreeDataset }
 
+// EnvironmentSource returns the value of the environment option that takes a snapshot again, such
+// as gpu1:~/envs/vision, or "" if its machine is unknown.
+func (v View) EnvironmentSource(t *Tree) string {
+	n := v.Node(t.Taken.Node)
+	if n == nil || n.Removed || t.GivenTo != "" {
+		return ""
+	}
+	if rest, ok := strings.CutPrefix(t.Path, t.Taken.Home+"/"); ok {
+		return n.Name + ":~/" + rest
+	}
+	return n.Name + ":" + t.Path
+}
+
 // IsCurrent reports whether a tree is the current version of a dataset.
 func (v View) IsCurrent(tree string) bool { return v.isCurrent(tree) }
 

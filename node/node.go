@@ -362,7 +362,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
-		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(),
+		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(), Environments: n.travel.API,
 	})
 	if err != nil {
 		return fmt.Errorf("open the API: %w", err)
@@ -417,6 +417,7 @@ func (n *Node) Run(ctx context.Context) error {
 			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},
 	})
+	n.travel.API.Locate = w.Locate
 	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
 	n.doctor.TestJob = func(ctx context.Context) (string, error) { return w.TestJob(ctx, n.runner.RunOnce) }
 	n.machines.Worker = w // before anybody can ask: the servers start below

@@ -37,6 +37,9 @@ type Job struct {
 	// Resumable is false after --no-requeue, and true after --comment=resumable.
 	Resumable *bool
 
+	// Export is the value of --export.
+	Export Export
+
 	// Signal is nil without --signal.
 	Signal *Signal
 

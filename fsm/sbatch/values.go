@@ -94,7 +94,8 @@ func (j *Job) set(name, value string) result {
 	case "hold":
 		return instead("--hold")
 	case "export":
-		return instead("--env")
+		j.Export = Export(value)
+		return check(value != "", message.New("source.hint_export"))
 	case "mail-user", "mail-type":
 		return instead("--notify")
 	case "output", "error":

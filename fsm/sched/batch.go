@@ -120,7 +120,9 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 	lacks := map[string]fsm.Lack{}
 	for _, l := range e.Lacks {
-		if again := l.At.Add(d.s.limits.AvoidFor); again.After(d.s.now) {
+		if d.s.future.estimator != nil { // no start time rests on that hope
+			lacks[l.Node] = l
+		} else if again := l.At.Add(d.s.limits.AvoidFor); again.After(d.s.now) {
 			lacks[l.Node] = l
 			d.plan.wake(d.s.now, again)
 		}

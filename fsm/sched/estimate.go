@@ -314,7 +314,22 @@ const (
 	vagueRatio = 20
 )
 
+// unstartable reports whether no machine could start an experiment when it was submitted, and
+// neither it nor the first of its sweep has started since.
+func (es *estimator) unstartable(id uint64) bool {
+	v := es.in.View
+	e := v.Experiment(id)
+	if e == nil || !v.Batch(e.Batch).Spec.Unstartable {
+		return false
+	}
+	attempts := slices.AppendSeq(slices.Collect(v.Attempts(id)), v.Attempts(e.Batch))
+	return !slices.ContainsFunc(attempts, func(a *fsm.Attempt) bool { return !a.StartedAt.IsZero() })
+}
+
 func (es *estimator) startIn(all *plays, id uint64) Estimate {
+	if es.unstartable(id) {
+		return Estimate{Basis: message.New("source.unknown_start")}
+	}
 	soonest, wait := all[early].starts(id), all[expected].starts(id)
 	if wait >= never || all[early].guess <= soonest && wait-soonest > vagueGap && wait/vagueRatio > soonest {
 		return es.unknownStart(all, id)

@@ -286,6 +286,11 @@ func SecretValues(s *fsm.Spec) (credentials, others []string) {
 	for _, x := range Secrets(s) {
 		credentials = append(credentials, x.Text)
 	}
+	for _, name := range slices.Sorted(maps.Keys(s.Exported)) {
+		if credential.IsVariable(name, s.Exported[name]) {
+			credentials = append(credentials, s.Exported[name])
+		}
+	}
 	if len(s.Env) == 0 {
 		return credentials, nil
 	}

@@ -80,6 +80,8 @@ type Request struct {
 	Sbatch             bool     `json:"sbatch,omitempty"`
 	Stdin              string   `json:"stdin,omitempty"`
 	ActiveEnvironments []string `json:"active_environments,omitempty"`
+	// Exported holds variables of the caller's terminal, verbatim.
+	Exported map[string]string `json:"exported,omitempty"`
 
 	// Datasets are of the form [OWNER/]NAME[@VERSION][:SUBDIR][=PATH].
 	Datasets []string `json:"datasets,omitempty"`
@@ -134,6 +136,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("after_failure", func(s *fsm.Spec) *[]uint64 { return &s.AfterFailure }, readAfter, message.New("config.hint_after")),
 		elsewhere("", option("hold", nil, nil, message.Message{})),
 		option("env", readEnv, askedEnv, message.New("config.hint_env")),
+		elsewhere("", stored("exported", func(s *fsm.Spec) *map[string]string { return &s.Exported }, readExported, message.New("config.hint_env"))),
 		option("files", readFiles, func(s *fsm.Spec) any { return FilesOf(s) }, message.New("config.hint_files")),
 		option("datasets", readDatasets, askedDatasets, message.New("input.hint_datasets")),
 		option("local_data", readLocalData, func(s *fsm.Spec) any { return s.LocalData }, message.New("input.hint_local_data")),
@@ -173,7 +176,7 @@ func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spe
 		o.Flag = "file"
 	case key == "datasets":
 		o.Flag = "dataset"
-	case slices.Contains([]string{"command", "script", "stdin", "active_environments", "environment_snapshots"}, key):
+	case slices.Contains([]string{"command", "script", "stdin", "exported", "active_environments", "environment_snapshots"}, key):
 		// The CLI takes these from its arguments, its input and its environment.
 	case o.field >= 0:
 		o.Flag = strings.ReplaceAll(key, "_", "-")

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,20 @@ func readText(v *value) (string, error) {
 		return "", message.Err("sbatch.text_too_long", "size", len(v.text), "limit", MaxText)
 	}
 	return UnixText(v.text), nil
+}
+
+// MaxExported is the size limit of the exported variables, in bytes of NAME=VALUE lines.
+const MaxExported = maxEnv
+
+func readExported(v *value) (map[string]string, error) {
+	all, err := texts(v)
+	return all, cmp.Or(err, checkEnv(all))
+}
+
+// EnvironmentSource splits an environment option of the form MACHINE:ENVIRONMENT.
+func EnvironmentSource(option string) (machine, environment string, ok bool) {
+	machine, environment, _ = strings.Cut(option, ":")
+	return machine, environment, machine != "" && environment != "" && !strings.Contains(machine, "/")
 }
 
 func readEnvironments(v *value) ([]string, error) {
@@ -142,7 +157,8 @@ func (m *maker) applyDirectives(wanted *Request, b *block) {
 
 // defaultsOf returns the options of a job that s does not set.
 func defaultsOf(job *sbatch.Job, s *fsm.Spec) Request {
-	var r Request
+	r := Request{Exported: job.Export.Values()}
+	maps.Copy(r.Exported, s.Exported) // with --export=ALL,NAME=VALUE, Slurm prefers the caller's value
 	if s.Name == "" {
 		r.Name = job.Name
 	}

@@ -246,6 +246,8 @@ func (c calls) projects(x *client.Client) {
 	c.check("PatchProject", project, err, project.Name == oddProject)
 	project, err = x.Project(ctx, oddProject)
 	c.check("Project", project, err, project.Notes == "noted")
+	project, err = x.ProjectDefaults(ctx, oddProject)
+	c.check("ProjectDefaults", project, err, project.Name == oddProject && project.Experiments == 0)
 	_, err = x.Project(ctx, oddProject+"/experiments") // must not reach the route of that name
 	c.refused("Project", err, "has no experiments")
 	projects, err := x.Projects(ctx)

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
@@ -57,4 +59,9 @@ func Outgrown(used, share uint64) message.Message { return outcome.Outgrown(used
 // the name of the job's account.
 func (w *Worker) TestJob(ctx context.Context, run prepare.RunFunc) (string, error) {
 	return w.preparer.TestJob(ctx, run)
+}
+
+// Locate returns where a run would find the environment of a spec, or else its program.
+func (w *Worker) Locate(ctx context.Context, person *account.Person, s *fsm.Spec) (string, error) {
+	return w.preparer.Locate(ctx, person, s)
 }

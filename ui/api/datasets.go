@@ -54,6 +54,8 @@ type EnvironmentSnapshot struct {
 	Files     int64        `json:"files"`
 	CreatedAt time.Time    `json:"created_at"`
 	Holders   []TreeHolder `json:"holders"`
+	// Source is the environment option that takes a new snapshot, such as gpu1:~/envs/vision.
+	Source string `json:"source,omitempty"`
 }
 
 // The states of a TreeHolder.
@@ -131,6 +133,10 @@ type SnapshotRequest struct {
 	Node string `json:"node,omitempty"` // the machine that has Path; default: the contacted one
 }
 
+// SnapshotPending, as the environment_snapshots of a preview, stands for the snapshots that the
+// submission will have.
+const SnapshotPending = "pending"
+
 // The states of a Scan.
 const (
 	ScanRunning   = "running"
@@ -173,4 +179,6 @@ type ScannedTree struct {
 	Path  string `json:"path"`
 	Bytes int64  `json:"bytes"`
 	Files int64  `json:"files"`
+	// NewBytes is the part of an environment that the machine had not stored before.
+	NewBytes int64 `json:"new_bytes,omitempty"`
 }

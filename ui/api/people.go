@@ -267,8 +267,9 @@ type Project struct {
 	Private bool     `json:"private"`
 	Readers []string `json:"readers"`
 	Owner   string   `json:"owner"`
-	// OnResume is the caller's own default of on_resume.
-	OnResume string `json:"on_resume,omitempty"`
+	// OnResume and Environment are the caller's own defaults of these options.
+	OnResume    string `json:"on_resume,omitempty"`
+	Environment string `json:"environment,omitempty"`
 }
 
 // Reindexed is what a node found in the files of the runs that it has.
@@ -327,8 +328,9 @@ type ProjectPatch struct {
 	// AddTags and RemoveTags are as in Patch.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
-	// OnResume is the caller's own default of on_resume for later submissions. auto removes it.
-	OnResume *string `json:"on_resume,omitempty"`
+	// OnResume and Environment are the caller's own defaults for later submissions. auto removes one.
+	OnResume    *string `json:"on_resume,omitempty"`
+	Environment *string `json:"environment,omitempty"`
 }
 
 // ReindexAnswer is the answer of a reindex.

@@ -20,6 +20,10 @@ const TypeOutcomeUnknown = "urn:cvlab:outcome-unknown"
 // TypeNotReady is the problem type of an answer that a machine cannot give yet: it is catching up, or has never known the queue.
 const TypeNotReady = "urn:cvlab:not-ready"
 
+// TypeSnapshotPending marks the 503 response to a submission whose environment is still being read.
+// Repeating the request with the same idempotency key continues to wait for that snapshot.
+const TypeSnapshotPending = "urn:cvlab:snapshot-pending"
+
 // Error is a refusal as RFC 9457 writes it, and what every Client method returns when a server answered with one.
 type Error struct {
 	Type   string `json:"type"`
@@ -39,6 +43,8 @@ type Error struct {
 	Codes      Codes `json:"codes,omitzero"`
 	// Stale is set where a machine without a leader has refused.
 	Stale *Stale `json:"-"`
+	// Scan is the running scan of a TypeSnapshotPending error.
+	Scan *Scan `json:"scan,omitempty"`
 }
 
 // Error gives detail, places and hint as lines for people.

@@ -337,6 +337,8 @@ type Added struct {
 	Inputs []Input `json:"inputs,omitempty"`
 	// Index is the log index of the submission (header X-Cvlab-Index).
 	Index uint64 `json:"-"`
+	// Snapshot is the scan that an environment of the form MACHINE:DIRECTORY has caused.
+	Snapshot *Scan `json:"snapshot,omitempty"`
 }
 
 // Preview says what an AddRequest would make; nothing is stored.

@@ -28,7 +28,7 @@ func TestARunThatStartedOver(t *testing.T) {
 	x.write("--from {checkpoint}")
 	x.press("Enter")
 	x.read("Arguments on resume saved", ".toasts")
-	x.submitUntouched("actions/onresume.tsx", "[name=on_resume]")
+	x.submitUntouched("actions/option.tsx", "[name=on_resume]")
 	x.accessible()
 	x.pictures("started-over-run")
 

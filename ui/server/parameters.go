@@ -103,7 +103,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"to":                                     {kind: "number", about: "Last step"},
 		"until":                                  {kind: "string", about: "Only experiments that finished before this time"},
 		"wait":                                   {kind: "string", about: "How long to wait for a change before responding anyway, such as 60s; at most 10m"},
-		"brief":                                  {kind: "boolean", about: "Omit cache sizes and transfer progress, which require a request to each machine"},
+		"brief":                                  {kind: "boolean", about: "Omit what is slow to find: the cache sizes and transfer progress of datasets, or all of a project but your defaults"},
 		"whole":                                  {kind: "boolean", about: "Use the entire sweep instead of this experiment alone"},
 		"zone":                                   {kind: "string", about: "Time zone for dates, such as Asia/Seoul or +09:00; defaults to UTC"},
 		"write":                                  {kind: "boolean", about: "Enable the tools that submit, cancel and retry"},

@@ -89,6 +89,8 @@ type Options struct {
 	NoUI bool
 	// Pages serves everything that is not under /api/. Nil is equivalent to NoUI.
 	Pages http.Handler
+	// Environments finds and snapshots the environments of submissions. It may be nil.
+	Environments submit.Environments
 }
 
 // Server serves the REST API. It starts no background work, and its streams stop when their
@@ -192,7 +194,7 @@ func (s *Server) wire(o Options) {
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
 	s.stacks = output.NewStacks(base, gate, o.Stacks)
-	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit}
+	s.submit = &submit.Handlers{Base: base, Code: s.code, Gate: gate, Charts: o.Charts, Machines: o.Machines, Kit: o.Kit, Environments: o.Environments}
 	s.users = &signin.Users{Base: base, FindAccount: account.Find, JoinCommand: s.bootstrap.Command, Joins: o.Joins}
 }
 
@@ -276,6 +278,10 @@ type (
 	Stacks = output.StackSource
 	// Trees reaches the machines' caches of datasets and environments.
 	Trees = datasets.Trees
+	// EnvironmentQuery asks a machine for an environment or a program.
+	EnvironmentQuery = submit.EnvironmentQuery
+	// FoundEnvironment is the response to an EnvironmentQuery.
+	FoundEnvironment = submit.FoundEnvironment
 	// ScanOrder asks a machine to read a directory.
 	ScanOrder = datasets.ScanOrder
 	// ScanQuery asks for the state of a scan.

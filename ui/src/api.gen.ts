@@ -45,6 +45,7 @@ export interface AddRequest {
   env?: Record<string, string>;
   environment?: string;
   environment_snapshots?: Array<string> | null;
+  exported?: Record<string, string>;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -89,6 +90,7 @@ export interface Added {
   inputs?: Array<Input> | null;
   job?: UpstreamJob | null;
   secrets: Array<ReceivedSecret> | null;
+  snapshot?: Scan | null;
   supplied?: Array<string> | null;
   sweep: number | null;
   warnings?: Array<Problem> | null;
@@ -314,6 +316,7 @@ export interface CloneRequest {
   env?: Record<string, string>;
   environment?: string;
   environment_snapshots?: Array<string> | null;
+  exported?: Record<string, string>;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -777,6 +780,7 @@ export interface EnvironmentSnapshot {
   holders: Array<TreeHolder> | null;
   owner: string;
   path: string;
+  source?: string;
   tree: string;
 }
 
@@ -787,6 +791,7 @@ export interface Error {
   help?: string;
   hint?: string;
   key?: string;
+  scan?: Scan | null;
   status: number;
   title: string;
   type: string;
@@ -1176,6 +1181,7 @@ export interface LikeRequest {
   env?: Record<string, string>;
   environment?: string;
   environment_snapshots?: Array<string> | null;
+  exported?: Record<string, string>;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -1614,6 +1620,7 @@ export interface Project {
   best: Best | null;
   counts: Record<string, number>;
   disk_bytes: number;
+  environment?: string;
   experiments: number;
   expiring: Expiring | null;
   first_at: string;
@@ -1640,6 +1647,7 @@ export interface Project {
 
 export interface ProjectPatch {
   add_tags?: Array<string> | null | null;
+  environment?: string | null;
   goal?: string | null;
   keep?: string | null;
   metric?: string | null;
@@ -1888,6 +1896,7 @@ export interface RerunRequest {
   env?: Record<string, string>;
   environment?: string;
   environment_snapshots?: Array<string> | null;
+  exported?: Record<string, string>;
   files?: Record<string, string>;
   gpu_memory?: string;
   gpus?: number | null;
@@ -2169,6 +2178,7 @@ export interface ScannedTree {
   bytes: number;
   files: number;
   id: string;
+  new_bytes?: number;
   path: string;
 }
 

@@ -528,7 +528,7 @@ class Lab:
                 raise ValueError(f"this creates {count} runs; submit them with lab.sweep(...)")
         added = send(False)
         for problem in added.get("warnings") or []:
-            if problem.get("codes", {}).get("message", {}).get("code", "").startswith(("api.preempt_", "sbatch.")):
+            if problem.get("codes", {}).get("message", {}).get("code", "").startswith(("api.preempt_", "sbatch.", "source.")):
                 warnings.warn("; ".join(filter(None, [problem["message"], problem.get("hint")])), stacklevel=3)
         return Sweep(self, added["experiments"][0]["id"])
 
@@ -584,7 +584,10 @@ class Lab:
                                 self._wrote = (answer.headers["X-Cvlab-Index"], time.monotonic())
                             return answer
                         raise Refused(answer.status, _problem(answer))
-                    failure = Refused(503, _problem(answer))
+                    problem = _problem(answer)
+                    failure = Refused(503, problem)
+                    if problem.get("scan"):  # the snapshot of an environment may take minutes
+                        give_up = time.monotonic() + 30
                 if once:  # the request is not idempotent
                     raise failure
                 self._now = (self._now + 1) % len(self._servers)

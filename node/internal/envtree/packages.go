@@ -1,6 +1,7 @@
 package envtree
 
 import (
+	"encoding/json"
 	"path"
 	"regexp"
 	"slices"
@@ -37,4 +38,22 @@ func Packages(rootDir, prefix string) []string {
 	}
 	slices.Sort(lines) // conda links lib/python3.1 to lib/python3.10
 	return append(slices.Compact(lines), list(path.Join(prefix, "conda-meta"), condaMetadata(), "# conda: $1=$2=$3")...)
+}
+
+// Editable returns the projects outside a prefix that it has installed in editable mode.
+func Editable(prefix string) (projects []string) {
+	var r root
+	for _, lib := range r.glob(path.Join(prefix, "lib"), "python*") {
+		for _, info := range r.glob(lib+"/site-packages", "*.dist-info") {
+			var source struct {
+				URL string
+				Dir struct{ Editable bool } `json:"dir_info"`
+			}
+			err := json.Unmarshal(r.head(info+"/direct_url.json", 8<<10), &source)
+			if dir := strings.TrimPrefix(source.URL, "file://"); err == nil && source.Dir.Editable && !strings.HasPrefix(dir, prefix+"/") && !slices.Contains(projects, dir) {
+				projects = append(projects, dir)
+			}
+		}
+	}
+	return projects
 }

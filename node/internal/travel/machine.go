@@ -47,6 +47,15 @@ func (m *machine) Online() map[string]bool {
 // accountOf returns the account with whose permissions a user's directories are read: the one that
 // their runs have here, so that they can publish nothing that a run could not.
 func (m *machine) accountOf(ctx context.Context, user string) (*account.Account, error) {
+	person, err := m.personOf(ctx, user)
+	if person == nil {
+		return nil, err
+	}
+	return &person.Account, nil
+}
+
+// personOf is accountOf with the account's name and home.
+func (m *machine) personOf(ctx context.Context, user string) (*account.Person, error) {
 	v := m.view()
 	if v.Node(m.self) == nil { // an empty replica would select the node's own account
 		return nil, message.Err("start.catching_up")
@@ -62,11 +71,11 @@ func (m *machine) accountOf(ctx context.Context, user string) (*account.Account,
 	switch {
 	case message.Of(err).Code() == "job.no_user_id":
 		// The user has no account and gets an ID with their first run, so they own no file yet.
-		return &account.Account{UID: account.Nobody, GID: account.Nobody}, nil
+		return &account.Person{Account: account.Account{UID: account.Nobody, GID: account.Nobody}, Home: "/nonexistent", Shell: "/bin/sh"}, nil
 	case err != nil || person == nil:
 		return nil, err
 	}
-	return &person.Account, nil
+	return person, nil
 }
 
 // asUser calls f with a user's file permissions. f must not start goroutines.

@@ -141,6 +141,6 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 			info.SharedBytes = info.Occupied() - min(uint64(usage.Trees[result.ID].Exclusive), info.Occupied())
 		}
 	}
-	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self})
+	r.index, err = s.persist(ctx, order.User, &fsm.RegisterTree{Tree: info, Node: s.self, Home: s.homeOf(ctx, order.User)})
 	return r, err
 }

@@ -22,6 +22,9 @@ type API struct {
 	originals *Originals
 	space     *Space
 	reporter  *Reporter
+
+	// Locate must be set before the node serves requests.
+	Locate Locator
 }
 
 const (
@@ -95,6 +98,7 @@ func (a *API) Mount(mux *http.ServeMux) {
 	a.startOp().mount(mux)
 	a.queryOp().mount(mux)
 	a.evictOp().mount(mux)
+	a.findOp().mount(mux)
 	a.originals.verifyOp().mount(mux)
 	a.statusOp().mount(mux)
 }

@@ -140,7 +140,7 @@ func (s *Scans) runScan(ctx context.Context, c *scan, order server.ScanOrder) {
 	case err == nil:
 		out.State, out.Index, out.Unchanged, out.Version = api.ScanDone, result.index, result.unchanged, result.version
 		out.Files, out.TotalFiles, out.Bytes, out.TotalBytes = result.Files, result.Files, result.Bytes, result.Bytes
-		out.Trees = []api.ScannedTree{{ID: result.ID.String(), Path: order.Path, Bytes: result.Bytes, Files: result.Files}}
+		out.Trees = []api.ScannedTree{{ID: result.ID.String(), Path: order.Path, Bytes: result.Bytes, Files: result.Files, NewBytes: result.NewBytes}}
 		if order.Dataset != "" {
 			out.Dataset = order.User + "/" + order.Dataset
 			out.Warnings = out.Codes.SayAll("warnings", append(warningsOf(result.Result), result.warnings...))

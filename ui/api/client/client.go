@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -68,6 +69,10 @@ type Client struct {
 	current  atomic.Int32 // index of the server that answered last
 	retryFor time.Duration
 	stale    func(api.Stale)
+
+	// OnSnapshot, if set, is called when a submission has to wait for the snapshot of its
+	// environment. An error abandons the submission.
+	OnSnapshot func(context.Context, api.Scan) error
 }
 
 type endpoint struct {

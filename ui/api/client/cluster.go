@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -154,6 +155,11 @@ func (c *Client) Reindex(ctx context.Context) (api.ReindexAnswer, error) {
 // Project returns one project.
 func (c *Client) Project(ctx context.Context, name string) (api.Project, error) {
 	return answer[api.Project](ctx, c, call{method: http.MethodGet, path: "/api/projects/", name: name})
+}
+
+// ProjectDefaults returns a project with only the caller's defaults. It need not have experiments.
+func (c *Client) ProjectDefaults(ctx context.Context, name string) (api.Project, error) {
+	return answer[api.Project](ctx, c, call{method: http.MethodGet, path: "/api/projects/", name: name, query: url.Values{"brief": {"1"}}})
 }
 
 // PatchProject updates the editable fields of a project and returns the updated project.

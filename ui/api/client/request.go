@@ -130,6 +130,14 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 				c.tellStale(refusal.Stale)
 				return nil, err
 			}
+			if refusal.Scan != nil {
+				if c.OnSnapshot != nil {
+					if err := c.OnSnapshot(ctx, *refusal.Scan); err != nil {
+						return nil, err
+					}
+				}
+				began = time.Now() // a snapshot may take minutes
+			}
 		} else {
 			unsure = unsure || got.sent && q.writes()
 		}

@@ -7,7 +7,7 @@ import type { Changed, Problem } from "../api.gen";
 export async function change<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown): Promise<T | undefined> {
   let told: (() => void) | undefined;
   try {
-    return await send<T>(method, path, data, () => (told ??= toast(t("act.waits"), { lasts: 60 })));
+    return await send<T>(method, path, data, (snapshot) => (told ??= toast(t(snapshot ? "act.snapshot" : "act.waits"), { lasts: snapshot ? 3600 : 60 })));
   } catch (e) {
     if (!(e instanceof Refused)) wrong(t("act.silent"));
     else wrong([said(e.problem, e.problem.detail ? "detail" : "title"), said(e.problem, "hint")].filter(Boolean).join(" · "), e.problem.help);

@@ -40,9 +40,9 @@ export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
  * Changes something exactly once: while no leader answers or the outcome is unknown, the same key goes out again.
  * waiting is told when it has to wait.
  */
-export async function send<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown, waiting?: () => void): Promise<T> {
+export async function send<T>(method: "POST" | "PATCH" | "DELETE", path: string, data?: unknown, waiting?: (snapshot: boolean) => void): Promise<T> {
   const key = crypto.randomUUID?.() ?? Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("");
-  const until = Date.now() + patience;
+  let until = Date.now() + patience;
   for (let pause = 250; ; pause = Math.min(pause * 2, 2000)) {
     let failure: unknown;
     try {
@@ -59,8 +59,10 @@ export async function send<T>(method: "POST" | "PATCH" | "DELETE", path: string,
       if (e instanceof Refused) throw e;
       failure = e;
     }
+    const snapshot = failure instanceof Refused && !!failure.problem.scan;
+    if (snapshot) until = Date.now() + patience; // it may take minutes
     if (Date.now() + pause > until) throw failure;
-    waiting?.();
+    waiting?.(snapshot);
     await new Promise((resolve) => setTimeout(resolve, pause));
   }
 }

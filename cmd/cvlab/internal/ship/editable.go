@@ -1,6 +1,7 @@
 package ship
 
 import (
+	"cmp"
 	"encoding/json"
 	"io/fs"
 	"net/url"
@@ -25,15 +26,11 @@ type Editable struct {
 // directory if that environment uses it. An empty dir means the system's Python.
 func EditableIn(dir string) Editable {
 	var sites []string
-	config, err := os.ReadFile(filepath.Join(dir, "pyvenv.cfg"))
 	if dir != "" {
 		sites = append(glob(dir, "lib/python*/site-packages"), glob(dir, "Lib/site-packages")...)
 	}
-	if home, homeErr := os.UserHomeDir(); homeErr == nil && (dir == "" || err != nil || strings.Contains(string(config), "site-packages = true")) {
-		sites = append(sites, glob(home, ".local/lib/python*/site-packages")...)
-	}
 	var e Editable
-	for _, site := range sites {
+	for _, site := range append(sites, userSites(dir)...) {
 		e.read(site)
 	}
 	e.Paths = slices.DeleteFunc(e.Paths, func(name string) bool {
@@ -43,6 +40,37 @@ func EditableIn(dir string) Editable {
 	slices.Sort(e.Paths)
 	e.Paths = slices.Compact(e.Paths)
 	return e
+}
+
+// userSites returns the user's site directories from which the environment in dir imports.
+func userSites(dir string) []string {
+	home, err := os.UserHomeDir()
+	config := readText(filepath.Join(dir, "pyvenv.cfg"))
+	if err != nil || os.Getenv("PYTHONNOUSERSITE") != "" || dir != "" && config != "" && !strings.Contains(config, "site-packages = true") {
+		return nil
+	}
+	sites := glob(cmp.Or(os.Getenv("PYTHONUSERBASE"), filepath.Join(home, ".local")), "lib/python*/site-packages")
+	return slices.DeleteFunc(sites, func(site string) bool {
+		return dir != "" && !exists(filepath.Join(dir, "lib", filepath.Base(filepath.Dir(site))))
+	})
+}
+
+// UserPackages returns the modules that the environment in dir imports from the user's site
+// directory, starting with those that hide its own.
+func UserPackages(dir string) []string {
+	var hiding, others []string
+	for _, site := range userSites(dir) {
+		for _, file := range glob(site, "[A-Za-z]*") {
+			switch name, ext, _ := strings.Cut(filepath.Base(file), "."); {
+			case strings.Contains(name, "-") || ext != "" && ext != "py" && !strings.HasSuffix(ext, "so"):
+			case len(glob(dir, "lib/python*/site-packages/"+filepath.Base(file))) > 0:
+				hiding = append(hiding, name)
+			default:
+				others = append(others, name)
+			}
+		}
+	}
+	return append(hiding, others...)
 }
 
 // quotedPath matches an absolute path in a generated finder module.

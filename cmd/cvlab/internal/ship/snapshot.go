@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -224,6 +225,7 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 		return err
 	}
 	var others, linked []string
+	data := map[string][]string{} // by place
 	inData := s.ignoredData(entries)
 	for _, entry := range entries {
 		name, isDir := strings.CutSuffix(entry, "/")
@@ -244,7 +246,10 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 		case needed || info.IsDir() && fsm.IsDataName(path.Base(name)):
 			s.linkInside(name)
 			s.notePlace(name, "%s is ignored by git and not uploaded; runs read it from %s on machines where that path exists", name, at)
-		case inData[name], slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
+		case inData[name]:
+			s.linkInside(name)
+			data[s.dataAbove(name)] = append(data[s.dataAbove(name)], entry)
+		case slices.ContainsFunc(above, func(ref string) bool { return names([]string{name}, ref) }):
 			s.linkInside(name)
 			linked = append(linked, entry)
 		case isDir:
@@ -254,6 +259,9 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 			others = append(others, name)
 		}
 	}
+	for _, place := range slices.Sorted(maps.Keys(data)) {
+		s.notePlace(place, linkedNote, s.dir, List(data[place]))
+	}
 	s.noteLinked(linked)
 	if len(others) > 0 {
 		s.note("not uploaded (ignored by git): %s; include one with --with PATH", List(s.fromStart(others)))
@@ -261,9 +269,11 @@ func (s *Snapshot) leftOut(ctx context.Context, mentioned, with, above []string)
 	return nil
 }
 
+const linkedNote = "ignored by git, so runs read them from %s on machines where that path exists: %s"
+
 func (s *Snapshot) noteLinked(names []string) {
 	if len(names) > 0 {
-		s.note("ignored by git, so runs read them from %s on machines where that path exists: %s", s.dir, List(names))
+		s.note(linkedNote, s.dir, List(names))
 	}
 }
 
@@ -311,7 +321,7 @@ func names(words []string, name string) bool {
 // isLitter reports whether a Git-ignored file is one that no run needs.
 func isLitter(name string) bool {
 	base := path.Base(name)
-	return slices.Contains(unwanted(), base) || strings.HasSuffix(base, ".pyc") || strings.HasSuffix(base, ".egg-info") || base == ".git" || base == ".cvlab"
+	return slices.Contains(unwanted(), base) || inPixi(name) || strings.HasSuffix(base, ".pyc") || strings.HasSuffix(base, ".egg-info") || base == ".git" || base == ".cvlab"
 }
 
 // emptyFile returns the placeholder that represents an empty directory.

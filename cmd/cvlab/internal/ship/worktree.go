@@ -160,7 +160,7 @@ func listWorktree(ctx context.Context, dir string, depth int) ([]string, error) 
 	var names []string
 	for name := range strings.SplitSeq(listed, "\x00") {
 		name = strings.TrimSuffix(name, "/")
-		if name == "" {
+		if name == "" || inPixi(name) {
 			continue
 		}
 		at := filepath.Join(dir, filepath.FromSlash(name))
@@ -217,8 +217,11 @@ func runGit(ctx context.Context, dir string, env []string, in io.Reader, out io.
 
 // unwanted is what nobody ships, in the form of .gitignore, where no repository says what belongs to the code.
 func unwanted() []string {
-	return []string{"__pycache__", ".venv", "venv", "node_modules", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache", ".ruff_cache", ".DS_Store"}
+	return []string{"__pycache__", ".venv", "venv", ".pixi", "node_modules", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache", ".ruff_cache", ".DS_Store"}
 }
+
+// inPixi reports whether a path belongs to pixi's environments, which travel only as snapshots.
+func inPixi(name string) bool { return strings.Contains("/"+name+"/", "/.pixi/") }
 
 // listPlain lists a directory that is no repository as if it were a new one, so that .gitignore files mean what they always mean.
 func listPlain(ctx context.Context, dir string) (string, error) {

@@ -27,6 +27,9 @@ func (p *Preparer) environment(ctx context.Context, o hook.Request, dir string, 
 	if o.Person == nil && o.Experiment.User != p.cfg.NodeUser {
 		p.accounts.WithholdCredentials(ctx, env, o.Experiment.User)
 	}
+	path := env["PATH"]
+	maps.Copy(env, o.Spec.Exported)
+	env["PATH"] = strings.TrimPrefix(o.Spec.Exported["PATH"]+":"+path, ":")
 	maps.Copy(env, o.Spec.Env)
 	if o.Spec.NeedsKit() && !p.cfg.Kit.UV && env[noBytecode] == "" {
 		env[noBytecode] = "1" // keep the kit clean; packages were compiled on install

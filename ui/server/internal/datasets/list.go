@@ -48,6 +48,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 		if t.Kind == fsm.TreeEnvironment && (t.User() == l.caller.User || isAdmin(r)) {
 			out.Environments = append(out.Environments, api.EnvironmentSnapshot{
 				Tree: t.ID, Owner: t.User(), Path: t.Path, Bytes: int64(t.Bytes), Files: int64(t.Files), CreatedAt: t.CreatedAt, Holders: l.holders(t),
+				Source: v.EnvironmentSource(t),
 			})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -34,12 +35,40 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	name := mux.Vars(r)["name"]
+	if handler.Flag(r, "brief") {
+		return handler.Answer(w, http.StatusOK, s.brief(r, name))
+	}
 	found := s.overviews(r, name)
 	if len(found) == 0 {
-		return handler.NoProject(name)
+		if s.View(r).Defaults(name, handler.CallerOf(r).User) == (fsm.Defaults{}) {
+			return handler.NoProject(name)
+		}
+		found = append(found, s.brief(r, name))
 	}
 	handler.SetEditTag(w, s.saidOf(r, name))
 	return handler.Answer(w, http.StatusOK, found[0])
+}
+
+// brief returns a project with nothing but the caller's defaults.
+func (s *Handlers) brief(r *http.Request, name string) api.Project {
+	own := s.View(r).Defaults(name, handler.CallerOf(r).User)
+	return api.Project{
+		Name: name, OnResume: own.OnResume, Environment: own.Environment, KeepDefault: present.KeepWords(s.View(r).DefaultKeep()),
+		Counts: map[fsm.Status]int{}, Users: []string{}, Tags: []string{}, Readers: []string{}, Metrics: []string{},
+		Records: []api.BestSoFar{}, Activity: make([]int, activeDays),
+	}
+}
+
+// checkDefaults validates the name of a project and the default environment, which may be nil.
+func checkDefaults(v fsm.View, name string, environment *string) error {
+	options := spec.Request{Project: name, Environment: *cmp.Or(environment, new(""))}
+	if err := options.Check(); err != nil {
+		return handler.SpecProblem(http.StatusUnprocessableEntity, err)
+	}
+	if machine, _, ok := spec.EnvironmentSource(options.Environment); ok && v.FindNode(machine) == nil {
+		return api.NewError(http.StatusNotFound, message.New("api.machine_not_found", "node", message.Clip(machine, 100)), message.New("api.list_machines"))
+	}
+	return handler.MayUse(v, name)
 }
 
 // Patch changes a project's settings. Any user who may submit to the project may do so.
@@ -50,13 +79,21 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	}
 	name := mux.Vars(r)["name"]
 	found := projects(s.View(r), name, s.Cluster.Now())
+	if p.OnResume != nil || p.Environment != nil {
+		if err := checkDefaults(s.View(r), name, p.Environment); err != nil {
+			return err
+		}
+		if p == (api.ProjectPatch{OnResume: p.OnResume, Environment: p.Environment}) {
+			found = append(found, s.brief(r, name)) // defaults may precede the first experiment
+		}
+	}
 	if len(found) == 0 {
 		return handler.NoProject(name)
 	}
 	if p == (api.ProjectPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
 	}
-	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes}
+	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment}
 	inferGoal(c, s.saidOf(r, name))
 	if err := inferMetric(c, found[0].Ranking); err != nil {
 		return err
@@ -91,7 +128,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	handler.SetEditTag(w, s.saidOf(r, name))
-	return handler.Answer(w, http.StatusOK, s.overviews(r, name)[0])
+	return handler.Answer(w, http.StatusOK, append(s.overviews(r, name), s.brief(r, name))[0])
 }
 
 // inferGoal takes the direction from the metric's name if a change does not specify one. If the name
@@ -136,9 +173,8 @@ func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
 	all := projects(v, only, s.Cluster.Now())
 	for i, p := range all {
 		s.Live.FillSweep(r.Context(), v, p.Sweep)
-		if said := v.Project(p.Name); said != nil {
-			all[i].OnResume = said.OnResume[handler.CallerOf(r).User]
-		}
+		own := v.Defaults(p.Name, handler.CallerOf(r).User)
+		all[i].OnResume, all[i].Environment = own.OnResume, own.Environment
 	}
 	return all
 }

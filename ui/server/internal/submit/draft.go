@@ -121,10 +121,16 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	s.inheritExported(r, e, made, spec.Request(q))
+	s.applyDefault(r, &made.Spec, q.EnvironmentSnapshots)
+	scan, err := s.resolveSource(r, made, &q.EnvironmentSnapshots, key)
+	if err != nil {
+		return err
+	}
 	more, err := repeatInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, s.View(r).Spec(e), spec.Request(q), false)
 	if err != nil {
 		return err
 	}
 	made.Spec.Rerun = e.ID
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, append(lacks, more...)), made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, more...)), made.Lists)
 }

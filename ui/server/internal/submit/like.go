@@ -46,6 +46,10 @@ func (s *Handlers) Like(w http.ResponseWriter, r *http.Request) error {
 	if a := v.Attempt(e.Token); a != nil && old.NeedsKit() && made.Spec.Code == "" && made.Spec.Device.Node == "" && !kitEverywhere(v) {
 		made.Spec.Device.Node = v.Node(a.Node).Name // the planner does not know that a shell needs the kit
 	}
+	scan, err := s.resolveSource(r, made, &q.EnvironmentSnapshots, key)
+	if err != nil {
+		return err
+	}
 	warnings, err := s.inherit(r, e, made, q)
 	if err != nil {
 		return err
@@ -53,7 +57,7 @@ func (s *Handlers) Like(w http.ResponseWriter, r *http.Request) error {
 	if why := withoutFiles(e, handler.CallerOf(r).User); why != nil {
 		warnings = append(warnings, *why)
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Snapshot: scan, Warnings: warnings}, false)
 }
 
 func kitEverywhere(v fsm.View) bool {

@@ -23,8 +23,8 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 		}
 		return warnPauses(v, user, made), nil
 	}
-	if p := v.Project(made.ProjectName()); p != nil && made.OnResume == "" && !made.NeedsKit() && !made.Interactive {
-		made.OnResume = p.OnResume[user]
+	if made.OnResume == "" && !made.NeedsKit() && !made.Interactive {
+		made.OnResume = v.Defaults(made.ProjectName(), user).OnResume
 	}
 	if made.OnResume == fsm.OnResumeAuto {
 		made.OnResume = ""

@@ -34,6 +34,7 @@ type Handlers struct {
 	Machines interface {
 		Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
 	}
+	Environments Environments // may be nil
 	// Kit returns the inventory of the installed cvlab-kit. It may be nil, or return nil.
 	Kit func(ctx context.Context) *spec.Inventory
 }
@@ -58,6 +59,11 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		err = s.earlier(r, &made.Spec, nil)
 	}
+	var scan *api.Scan
+	if err == nil {
+		s.applyDefault(r, &made.Spec, q.EnvironmentSnapshots)
+		scan, err = s.resolveSource(r, made, &q.EnvironmentSnapshots, key)
+	}
 	var restricted []api.Problem
 	if err == nil {
 		restricted, err = resolveInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, q.EnvironmentSnapshots, nil)
@@ -68,13 +74,13 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, append(lacks, restricted...)), made.Lists)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, restricted...)), made.Lists)
 }
 
 // addedOf begins the response to a submission. Filled settings are also a warning, which is all that
 // older clients show.
-func addedOf(made *spec.Result, more []api.Problem) api.Added {
-	out := api.Added{Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec), warnRestarting(made))}
+func addedOf(made *spec.Result, scan *api.Scan, more []api.Problem) api.Added {
+	out := api.Added{Snapshot: scan, Filled: made.Filled, Supplied: made.Supplied, Warnings: slices.Concat(api.ProblemsOf(made.Warnings), more, warnSecrets(&made.Spec), warnRestarting(made))}
 	if len(made.Filled) > 0 {
 		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("kit.filled", "settings", made.Filled)))
 	}
@@ -106,7 +112,9 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if err != nil {
 		return err
 	}
-	out.Warnings = append(out.Warnings, later...)
+	blocked := s.warnUnstartable(r, &c.Spec)
+	c.Spec.Unstartable = len(blocked) > 0
+	out.Warnings = slices.Concat(blocked, out.Warnings, later)
 	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
@@ -150,6 +158,10 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	pending := slices.Contains(q.EnvironmentSnapshots, api.SnapshotPending)
+	if pending {
+		q.EnvironmentSnapshots = nil
+	}
 	kit := s.kitFor(r, q)
 	made, err := parseAdd(s.View(r), q, kit)
 	if err == nil && q.Code != "" {
@@ -162,6 +174,14 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := maySearch(s.View(r), &made.Spec); err != nil {
+		return err
+	}
+	s.applyDefault(r, &made.Spec, q.EnvironmentSnapshots)
+	var blocked []api.Problem
+	if _, _, copied := spec.EnvironmentSource(made.Spec.Environment); !copied && len(q.EnvironmentSnapshots) == 0 && !pending {
+		blocked = s.warnUnstartable(r, &made.Spec)
+	}
+	if _, err := s.resolveSource(r, made, &q.EnvironmentSnapshots, ""); err != nil {
 		return err
 	}
 	restricted, err := resolveInputs(s.View(r), handler.CallerOf(r).User, &made.Spec, q.EnvironmentSnapshots, nil)
@@ -200,7 +220,10 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 		item.Command = api.NonNil(argv)
 		out.Experiments = append(out.Experiments, item)
 	}
-	if fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
+	if len(blocked) > 0 {
+		out.Fits, out.Mistake = &api.Fits{On: []api.FitOn{}}, cmp.Or(out.Mistake, &blocked[0])
+		out.Fits.Waiting = out.Fits.Codes.Say("waiting", blocked[0].Codes["message"])
+	} else if fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, &made.Spec, made.Count); err != nil {
 		s.Log.DebugContext(r.Context(), "cannot check capacity for a preview", "error", err)
 	} else {
 		present.RedactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
@@ -285,6 +308,9 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, 
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
 	}
 	made.FitVersion(v.Version())
+	if len(made.Spec.Exported) > 0 && v.Version() < fsm.VersionOfSources {
+		made.Spec.Exported, made.Warnings = nil, append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
+	}
 	if len(made.Unknown) > 0 && !q.Hold && (q.Code != "" || sameKitEverywhere(v, len(made.Filled) > 0)) {
 		return nil, handler.SpecProblem(http.StatusUnprocessableEntity, &spec.Error{Problems: made.Unknown})
 	}
@@ -318,11 +344,15 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 		made.Spec.Name = presenter.Experiment(e).Name // with its original values
 	}
 	made.Spec.Rerun = e.ID
+	scan, err := s.resolveSource(r, made, &again.EnvironmentSnapshots, key)
+	if err != nil {
+		return err
+	}
 	warnings, err := s.inherit(r, e, made, again)
 	if err != nil {
 		return err
 	}
-	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Warnings: warnings}, false)
+	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Snapshot: scan, Warnings: warnings}, false)
 }
 
 // original completes and checks the options q, and returns the experiment in the request's path with
@@ -360,6 +390,7 @@ func (s *Handlers) inherit(r *http.Request, e *fsm.Experiment, made *spec.Result
 	if err := s.earlier(r, &made.Spec, old.Files); err != nil {
 		return nil, err
 	}
+	s.inheritExported(r, e, made, q)
 	warnings := api.ProblemsOf(made.Warnings)
 	if q.Code != "" || e.User != user {
 		digest, lacks, err := s.Code.ToRun(r, made.Spec.Code)

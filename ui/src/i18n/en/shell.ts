@@ -64,6 +64,7 @@ export const shell = {
   "table.select": "Select {row}",
   "table.menu": "Actions",
   "table.actions": "Actions for {row}",
+  "act.snapshot": "Taking a snapshot of the environment. Keep this page open.",
   "act.waits": "Waiting for a leader. Your change will be applied exactly once.",
   "act.silent": "This node is not responding. Check whether your change was applied before you try again.",
   "status.pending": "Pending",

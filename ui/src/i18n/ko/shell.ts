@@ -66,6 +66,7 @@ export const shell = {
   "table.select": "{row} 선택",
   "table.menu": "작업",
   "table.actions": "{row} 작업",
+  "act.snapshot": "환경의 스냅샷을 만드는 중입니다. 이 페이지를 열어 두세요.",
   "act.waits": "리더를 기다리는 중입니다. 요청은 한 번만 처리됩니다.",
   "act.silent": "이 노드가 응답하지 않아 처리 여부를 알 수 없습니다. 다시 요청하기 전에 확인하세요.",
   "status.pending": "대기 중",

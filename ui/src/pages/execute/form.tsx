@@ -1,6 +1,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useState } from "preact/hooks";
-import type { Dataset, DatasetsAnswer, Spec } from "../../api.gen";
+import type { Dataset, DatasetsAnswer, Project, Spec } from "../../api.gen";
+import { change } from "../../actions/change";
 import { priorities, reserved } from "../../actions/experiments";
 import { choices } from "../../actions/resumable";
 import { dt } from "../../i18n/datasets";
@@ -15,6 +16,7 @@ import { devices, me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { MenuButton } from "../../parts/menu";
 import { Select } from "../../parts/select";
+import { toast } from "../../parts/toast";
 import { DevicePicker, words } from "./device";
 import { draft, isScript, isSlurmJob, revise } from "./draft";
 import type { Value } from "./yaml";
@@ -108,26 +110,42 @@ function Datasets({ options, available, loading }: { options: Options; available
   );
 }
 
-/** A Python environment: a name or a directory on the machines, or one of the user's snapshots. */
-function Environment({ options, available }: { options: Options; available: DatasetsAnswer | null }): JSX.Element {
+/** A Python environment: one machine's, one that all machines have, or one of the user's snapshots. */
+function Environment({ options, available, project }: { options: Options; available: DatasetsAnswer | null; project: string }): JSX.Element {
+  const path = `/api/projects/${encodeURIComponent(project)}`;
+  const { answer: defaults, again } = useRead<Project>(`${path}?brief=1`, 0);
+  const value = textOf(options.values.environment);
   const own = (available?.environments ?? []).filter((x) => x.owner === me.value?.user).toSorted((a, b) => Date.parse(b.created_at) - Date.parse(a.created_at));
-  const snapshots = own.length > 0 && (
-    <MenuButton label={et("snapshots")} items={() => own.slice(0, 12).map((x) => ({
+  const sources = [...new Set(own.flatMap((x) => x.source ?? []))];
+  const keep = async (): Promise<void> => {
+    if (!(await change("PATCH", path, { environment: value }))) return;
+    toast(st("environment.saved"));
+    again();
+  };
+  const items = [
+    ...sources.slice(0, 8).map((source) => ({ text: et("environment.current", { source }), on: value === source, run: () => options.set({ environment: source }) })),
+    ...own.slice(0, 12).map((x) => ({
       text: `${x.path} · ${when(x.created_at)} · ${bytes(x.bytes)}`, on: draft.value.snapshot?.tree === x.tree,
       run: () => {
         options.set({ environment: x.path });
         revise({ snapshot: { path: x.path, tree: x.tree } });
       },
-    }))}>{et("snapshots")}</MenuButton>
+    })),
+    ...(value.includes(":") && value !== defaults?.environment ? [{ text: et("environment.keep", { project }), run: keep }] : []),
+  ];
+  const usual = defaults?.environment ? et("environment.own", { source: defaults.environment }) : et("environment.default");
+  return (
+    <Field label={et("environment")} hint={et("environment.what")} extra={items.length > 0 && <MenuButton label={et("snapshots")} items={() => items}>{et("snapshots")}</MenuButton>}>
+      <Text name="environment" options={options} placeholder={usual} suggestions={[...sources, ...(devices.value ?? []).map((d) => `${d.name}:~/`), "none"]} />
+    </Field>
   );
-  return <Field label={et("environment")} hint={et("environment.what")} extra={snapshots}><Text name="environment" options={options} placeholder={et("environment.default")} suggestions={["none"]} /></Field>;
 }
 
 /**
  * The form beside the editor. options is null while the config cannot be edited. The plan's spec
  * supplies the values that the text only implies, such as those of #SBATCH lines.
  */
-export function Form({ options: editable, blocked, pinned, spec, submit }: { options: Options | null; blocked: boolean; pinned: string; spec: Spec | undefined; submit: () => void }): JSX.Element {
+export function Form({ options: editable, blocked, pinned, spec, project, submit }: { options: Options | null; blocked: boolean; pinned: string; spec: Spec | undefined; project: string; submit: () => void }): JSX.Element {
   const { answer: available, error } = useRead<DatasetsAnswer>("/api/datasets", 0);
   const options = editable ?? { values: {}, set: () => {} };
   const d = draft.value;
@@ -153,7 +171,7 @@ export function Form({ options: editable, blocked, pinned, spec, submit }: { opt
           </select>
         </Field>
         <Datasets options={options} available={available} loading={!available && !error} />
-        <Environment options={options} available={available} />
+        <Environment options={options} available={available} project={project} />
         {isScript(d.config) && (
           <label class="switch" title={et("sbatch.what")}>
             <input type="checkbox" name="sbatch" checked={isSlurmJob(d)} onChange={(e) => revise({ sbatch: e.currentTarget.checked })} />{et("sbatch")}

@@ -2,7 +2,7 @@ import "../../base";
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ProjectsAnswer, ResultRow, SweepsAnswer } from "../../api.gen";
-import { OnResume } from "../../actions/onresume";
+import { OptionForm } from "../../actions/option";
 import { Head } from "../../app/frame";
 import { colorName } from "../../charts/colors";
 import { Parallel, within } from "../../charts/parallel";
@@ -68,7 +68,7 @@ function Project({ name }: { name: string }) {
   const summary = projects.answer?.projects?.find((p) => p.name === name);
   const sweep = sweeps.answer?.sweeps?.find((s) => s.id === sweepID);
   const reload = () => [again, projects.again, sweeps.again].forEach((f) => f());
-  const [onResume, showOnResume] = useState(false);
+  const [defaults, showDefaults] = useState(false);
   const [readers, showReaders] = useState(false);
   const [options, showOptions] = useState(false);
   const [noted, note] = useState<Noted | null>(null);
@@ -168,7 +168,7 @@ function Project({ name }: { name: string }) {
             <MenuButton label={t("more")} items={() => [
               { text: t("projects.csv"), run: () => saveRuns(name, sorted, exported()) },
               { text: t("files.export"), run: () => location.assign(`/api/export?project=${encodeURIComponent(name)}`) },
-              summary && { text: `${st("onresume.default")}…`, run: () => showOnResume(true) },
+              summary && { text: `${st("defaults")}…`, run: () => showDefaults(true) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>
@@ -189,10 +189,12 @@ function Project({ name }: { name: string }) {
         </div>
       )}
       {readers && summary && <Readers of={summary} done={reload} close={() => showReaders(false)} />}
-      {onResume && summary && (
-        <Dialog title={st("onresume.default")} close={() => showOnResume(false)}>
+      {defaults && summary && (
+        <Dialog title={st("defaults")} close={() => showDefaults(false)}>
+          <p class="muted">{st("environment.what")}</p>
+          <OptionForm name="environment" path={`/api/projects/${encodeURIComponent(name)}`} value={summary.environment ?? ""} done={reload} />
           <p class="muted">{st("onresume.what")}</p>
-          <OnResume path={`/api/projects/${encodeURIComponent(name)}`} value={summary.on_resume ?? ""} label={st("onresume")} done={() => (reload(), showOnResume(false))} />
+          <OptionForm name="on_resume" path={`/api/projects/${encodeURIComponent(name)}`} value={summary.on_resume ?? ""} done={reload} />
         </Dialog>
       )}
       {noted && <Notes of={noted} close={() => note(null)} />}

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { choices, clearRecord, setResumable, type Choice, type Verdict } from "../../actions/resumable";
 import type { Attempt, Detail, Pause, Scheduling } from "../../api.gen";
-import { OnResume } from "../../actions/onresume";
+import { OptionForm } from "../../actions/option";
 import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
@@ -78,7 +78,7 @@ export function Resumability(controls: Controls) {
         )}
         {resumable.record && !off && <ClearRecord {...controls} />}
       </div>
-      {!!(run.spec.command?.length || run.spec.shell) && <OnResume path={`/api/queue/${run.id}`} value={`${run.spec.options.on_resume ?? ""}`} label={st("onresume")} off={off} done={controls.refresh} />}
+      {!!(run.spec.command?.length || run.spec.shell) && <OptionForm name="on_resume" path={`/api/queue/${run.id}`} value={`${run.spec.options.on_resume ?? ""}`} off={off} done={controls.refresh} />}
     </section>
   );
 }

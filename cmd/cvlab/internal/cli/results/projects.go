@@ -22,7 +22,7 @@ import (
 )
 
 func projectsCommand(env *cli.Env) *cobra.Command {
-	var metric, goal, keep, onResume string
+	var metric, goal, keep, onResume, environment string
 	c := &cobra.Command{
 		Use:   "projects [NAME]",
 		Short: "List projects, or show or configure one",
@@ -42,7 +42,12 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				if cmd.Flags().Changed("on-resume") {
 					patch.OnResume = &onResume
 				}
+				if cmd.Flags().Changed("environment") {
+					patch.Environment = &environment
+				}
 				return showProject(env, cmd, args[0], patch)
+			case cmd.Flags().Changed("environment"):
+				return cli.UsageError(cmd, "Missing project name for --environment")
 			case cmd.Flags().Changed("on-resume"):
 				return cli.UsageError(cmd, "Missing project name for --on-resume")
 			case metric != "":
@@ -66,6 +71,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
 	c.Flags().StringVar(&goal, "goal", "", "whether higher or lower values are better: max or min; by default it follows from the metric's name, or else is max")
 	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
+	c.Flags().StringVar(&environment, "environment", "", "your own default of cvlab run --environment in this project, such as gpu1:~/envs/vision; auto removes it")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	c.AddCommand(&cobra.Command{
 		Use:   "reindex",
@@ -125,11 +131,17 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if env.JSON {
 		return env.PrintJSON(x)
 	}
+	if x.Experiments == 0 {
+		fmt.Fprintf(env.Stdout, "%s: no experiments yet\n", term.Plain(x.Name))
+		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
+		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
+		return nil
+	}
 	fmt.Fprintf(env.Stdout, "%s: %d experiments by %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
-		{"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
+		{"environment", x.Environment}, {"on-resume", x.OnResume}, {"files", filesOfProject(x)}, {"readers", access.ReadersText(x.Private, x.Readers)},
 	} {
 		if line.text != "" && line.text != "-" {
 			display.PrintField(env.IO, line.name, line.text)

@@ -21,9 +21,8 @@ import (
 
 // passEnvironments adds to a request the active environments that surround has not required. A script
 // may well run without them, so it waits for one only if it uses it and this machine, which has it,
-// can run the experiment. Otherwise each machine activates those that it has. The
-// explanations that a snapshot would make untrue are added to says.
-func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand, says inPlace) {
+// can run the experiment. Otherwise each machine activates those that it has.
+func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}
@@ -33,7 +32,6 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 		dir := environmentInScripts(shellWords(strings.Join(append(scripts, h.words...), "\n")), active)
 		if dir != "" && runsHere(ctx, env, c, *r) {
 			r.Environment, active = dir, slices.DeleteFunc(active, func(other string) bool { return other == dir })
-			says[dir] = fmt.Sprintf("Using the Python environment %s, on machines that have it (pass --environment none to disable)", term.Plain(dir))
 		}
 	}
 	if len(active) == 0 {
@@ -47,9 +45,6 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 		return
 	}
 	r.ActiveEnvironments = active
-	if r.Environment == "" {
-		says[active[len(active)-1]] = fmt.Sprintf("Using the active Python environment %s if the machine has it (pass --environment %[1]s to require it, or --environment none)", innermost)
-	}
 }
 
 // activeEnvironments returns the directories of the active environments, outermost first.

@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/finddata"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -80,6 +79,14 @@ func (d *dataSearch) search(code *ship.Snapshot, h submittedCommand) {
 	if found := finddata.Find(s, d.registered()); len(found.Datasets)+len(found.LocalData) > 0 && d.supported() {
 		d.found = found
 	}
+	if code == nil {
+		return
+	}
+	for _, place := range code.Places() {
+		if spec.Overlapping(d.spec.Inputs, place.Path) != nil {
+			code.Provided(place)
+		}
+	}
 }
 
 // explains reports whether an absolute path is in a directory that the search has found.
@@ -99,8 +106,6 @@ func (d *dataSearch) complete(r *api.AddRequest) {
 		r.Datasets = append(r.Datasets, spec.FormatDataset(f.Input))
 		if !slices.Contains(used, f.Dataset) {
 			used = append(used, f.Dataset)
-			fmt.Fprintf(d.ios.Stderr, "Using the registered dataset %s (%s on %s), read-only, on any machine (pass --local-data none to disable)\n",
-				term.Plain(f.Dataset.Ref), term.Plain(f.Dataset.Path), term.Plain(f.Dataset.Node))
 		}
 	}
 	for _, in := range d.spec.Inputs {
@@ -137,15 +142,6 @@ func (d *dataSearch) warnOutdated(x *finddata.Dataset) {
 	if name := x.Modified(); name != "" {
 		fmt.Fprintf(d.ios.Stderr, "warning: %s was modified after version %d of dataset %s was recorded, and other machines get that version; to include the change: cvlab dataset update %[3]s\n",
 			term.Plain(name), x.Versions[0].Version, term.Plain(x.Ref))
-	}
-}
-
-// noteDatasets prints the versions of the datasets that a submission gets, and where.
-func noteDatasets(ios *term.IO, inputs []api.Input) {
-	for _, in := range inputs {
-		if in.Kind == string(fsm.TreeDataset) {
-			fmt.Fprintf(ios.Stderr, "dataset: %s\n", term.Plain(display.Input(in)))
-		}
 	}
 }
 

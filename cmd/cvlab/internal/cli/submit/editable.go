@@ -2,32 +2,34 @@ package submit
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // useProgramEnvironment selects the environment that the command names by path, as in
 // .venv/bin/python, so that the experiment goes only to machines that have it.
-func useProgramEnvironment(ios *term.IO, r *api.AddRequest, h submittedCommand) {
-	if h.kit || h.environment != "" || r.Image != "" || len(h.words) == 0 {
-		return
+func useProgramEnvironment(r *api.AddRequest, h submittedCommand) {
+	if !h.kit && h.environment == "" && r.Image == "" {
+		r.Environment = cmp.Or(h.programEnvironment(), r.Environment)
+	}
+}
+
+// programEnvironment returns the environment that contains the command's program, or "".
+func (h submittedCommand) programEnvironment() string {
+	if len(h.words) == 0 {
+		return ""
 	}
 	program := h.words[0]
 	if h.shell {
 		program, _, _ = strings.Cut(strings.TrimSpace(program), " ")
 	}
-	if dir := environmentOf(expandHome(program)); dir != "" && dir != r.Environment {
-		r.Environment = dir
-		fmt.Fprintf(ios.Stderr, "Using the Python environment %s, which contains %s\n", term.Plain(dir), term.Plain(filepath.Base(program)))
-	}
+	return environmentOf(expandHome(program))
 }
 
 // environmentOf returns the venv or conda environment whose bin directory holds a file, or "".

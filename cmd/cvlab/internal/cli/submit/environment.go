@@ -2,23 +2,46 @@ package submit
 
 import (
 	"bufio"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
+
+// useDefault selects the user's default environment for the project, unless the submission names
+// one. It takes precedence over the active environments, which on a laptop cannot be copied.
+func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *submittedCommand, code string) error {
+	if h.spec == nil || h.environment+r.Environment+h.spec.Image+h.programEnvironment() != "" || h.kit && code == "" {
+		return nil
+	}
+	if len(activeEnvironments()) == 0 && code == "" {
+		return nil // nothing here competes with it, and the server applies it
+	}
+	project, err := c.ProjectDefaults(ctx, h.spec.ProjectName())
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status < http.StatusInternalServerError {
+		return nil // older servers have no defaults, and the submission reports other causes
+	}
+	r.Environment, h.environment = project.Environment, project.Environment
+	return err
+}
 
 // surround adds the active Python environment to the request if the command's program comes from
 // it.
-func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedCommand, code string) {
+func surround(ios *term.IO, r *api.AddRequest, h submittedCommand, code string) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}
-	if path := os.Getenv("PYTHONPATH"); path != "" && r.Env["PYTHONPATH"] == "" {
+	if path := os.Getenv("PYTHONPATH"); path != "" && r.Env["PYTHONPATH"]+r.Exported["PYTHONPATH"] == "" && sbatch.Parse(r.Script).Export.Passes("PYTHONPATH") {
 		if r.Env == nil {
 			r.Env = map[string]string{}
 		}
@@ -27,12 +50,11 @@ func surround(ios *term.IO, r *api.AddRequest, f *submitFlags, h submittedComman
 	for _, variable := range []string{"VIRTUAL_ENV", "CONDA_PREFIX"} {
 		dir := os.Getenv(variable)
 		if dir != "" && h.runsFrom(filepath.Join(dir, "bin")) {
-			r.Environment = dir
-			fmt.Fprintf(ios.Stderr, "Using the active Python environment %s (pass --environment none to disable)\n", term.Plain(dir))
+			r.Environment = cmp.Or(r.Environment, dir)
 			return
 		}
 	}
-	if modules := os.Getenv("LOADEDMODULES"); modules != "" {
+	if modules := os.Getenv("LOADEDMODULES"); modules != "" && !r.Sbatch {
 		fmt.Fprintf(ios.Stderr, "note: loaded environment modules are not passed to the experiment. To load them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
 	}
 }

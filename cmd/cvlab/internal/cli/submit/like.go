@@ -6,11 +6,12 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // placeLike submits a shell like an earlier experiment. Nothing is taken from the local directory
 // or environment, except for the code that --code names.
-func placeLike(ctx context.Context, env *cli.Env, f *submitFlags, like string, r api.LikeRequest) (api.Added, error) {
+func placeLike(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *submitFlags, like string, r api.LikeRequest) (api.Added, error) {
 	id, err := env.ExperimentID(ctx, like)
 	if err != nil {
 		return api.Added{}, err
@@ -18,19 +19,15 @@ func placeLike(ctx context.Context, env *cli.Env, f *submitFlags, like string, r
 	if len(f.with) > 0 || f.noSnapshot {
 		return api.Added{}, exitcode.Usagef("--like uses the code and environment of experiment %d; remove --with and --no-snapshot", id)
 	}
-	c, err := env.Connect()
-	if err != nil {
-		return api.Added{}, err
-	}
 	if dir := f.request.Code; dir != "" {
 		u, err := rerunUpload(ctx, c, id, dir)
 		if err != nil {
 			return api.Added{}, err
 		}
-		if r.Code, _, err = shipDir(ctx, env.IO, c, u); err != nil {
+		if r.Code, _, err = shipDir(ctx, p, c, u); err != nil {
 			return api.Added{}, err
 		}
 	}
 	r.Followed = true
-	return cli.UnderKey(&r.Key, func() (api.Added, error) { return c.Like(ctx, id, r) })
+	return p.submit(&r.Key, func() (api.Added, error) { return c.Like(ctx, id, r) })
 }

@@ -3,7 +3,6 @@ package submit
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +16,8 @@ import (
 )
 
 // preview says what a submission would make, and makes nothing.
-func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, u upload) error {
+func preview(ctx context.Context, p *report, c *client.Client, r api.AddRequest, u upload) error {
+	ios := p.ios
 	var s *ship.Snapshot
 	var code string
 	if r.Code == "" {
@@ -25,6 +25,7 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 		if s, code, err = u.take(ctx, ios); err != nil {
 			return err
 		}
+		p.notes(u.notes(s))
 	}
 	if s != nil {
 		defer s.Close()
@@ -40,16 +41,17 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	if ios.JSON {
 		return ios.PrintJSON(made)
 	}
-	printNotes(ios, made.Warnings, made.Filled, made.Supplied)
-	noteSecrets(ios, made.Secrets)
-	noteChosenFiles(ios, made.Spec.ChosenFiles)
-	noteDatasets(ios, made.Spec.Inputs)
+	p.finish("Would use", api.Added{
+		Warnings: made.Warnings, Filled: made.Filled, Supplied: made.Supplied, Secrets: made.Secrets, ChosenFiles: made.Spec.ChosenFiles, Inputs: made.Spec.Inputs,
+	})
 	each := ""
 	if made.Count > 1 {
 		each = "each "
 	}
 	fmt.Fprintf(ios.Stdout, "Would add %s to project %s, %son %s\n", term.Count(made.Count, "experiment"), term.Plain(made.Project), each, term.Plain(display.Device(made.Spec.Device)))
-	if made.Fits != nil {
+	if m := made.Mistake; m != nil && made.Fits != nil && m.Message == made.Fits.Waiting {
+		fmt.Fprintln(ios.Stdout, "But", term.Plain(m.String()))
+	} else if made.Fits != nil {
 		fmt.Fprintln(ios.Stdout, term.Plain(start(*made.Fits, made.Count)))
 		if made.Fits.Now < made.Count {
 			fmt.Fprintln(ios.Stdout, term.Plain(made.Fits.StartText(time.Now())))
@@ -77,10 +79,9 @@ func preview(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReque
 	return nil
 }
 
-// printNotes prints a submission's warnings, the settings that were added to its config, and the
-// components that come from a library.
-func printNotes(ios *term.IO, warnings []api.Problem, filled, supplied []string) {
-	display.PrintWarnings(ios, slices.DeleteFunc(slices.Clone(warnings), func(w api.Problem) bool { return w.Codes["message"].Code() == "kit.filled" }))
+// printFilled prints the settings that were added to a config, and the components that come from a
+// library.
+func printFilled(ios *term.IO, filled, supplied []string) {
 	if len(filled) > 0 {
 		fmt.Fprintln(ios.Stderr, "note: cvlab-kit requires settings that the config omits")
 	}

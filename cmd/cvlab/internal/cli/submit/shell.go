@@ -18,7 +18,6 @@ import (
 	xterm "golang.org/x/term"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/results"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -89,17 +88,20 @@ func newShell(ctx context.Context, env *cli.Env, f *submitFlags, like string, co
 		r.Env["TERM"] = name
 	}
 	f.follow = true
+	c, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	p := newReport(env.IO, c)
 	var added api.Added
 	if like != "" {
-		added, err = placeLike(ctx, env, f, like, api.LikeRequest(r))
+		added, err = placeLike(ctx, env, c, p, f, like, api.LikeRequest(r))
 	} else {
-		added, _, err = place(ctx, env, f, api.AddRequest(r))
+		added, _, err = place(ctx, env, c, p, f, api.AddRequest(r))
 	}
 	if err != nil {
 		return err
 	}
-	display.PrintWarnings(env.IO, added.Warnings)
-	noteSecrets(env.IO, added.Secrets)
 	return attach(ctx, env, added.Experiments[0].ID, true)
 }
 

@@ -21,23 +21,29 @@ import (
 
 const noSnapshotUsage = "do not snapshot the Python environment; use what each machine has at its path"
 
-// inPlace holds, by directory, what to tell the user about environments that get no snapshot.
-type inPlace map[string]string
-
-func (p inPlace) print(ios *term.IO, except []string) {
-	var lines []string
-	for dir, line := range p {
-		if !slices.Contains(except, dir) {
-			lines = append(lines, line)
-		}
-	}
-	for _, line := range slices.Sorted(slices.Values(lines)) {
-		fmt.Fprintln(ios.Stderr, line)
+// useInPlace reports the innermost environment of a request, unless a snapshot covers it.
+func (p *report) useInPlace(r api.AddRequest, covered []string) {
+	switch n := len(r.ActiveEnvironments); {
+	case r.Environment == fsm.EnvironmentNone || r.Environment != "" && slices.Contains(covered, r.Environment):
+	case strings.Contains(r.Environment, ":"):
+		p.use("environment %s", r.Environment)
+	case r.Environment != "":
+		p.use("environment %s, on machines that have it", r.Environment)
+	case n > 0 && !slices.Contains(covered, r.ActiveEnvironments[n-1]):
+		p.use("environment %s if the machine has it", r.ActiveEnvironments[n-1])
 	}
 }
 
+// withPending returns the request for a preview of a submission that will have snapshots of dirs.
+func (t *caller) withPending(r api.AddRequest, dirs []string) api.AddRequest {
+	if len(dirs) > 0 && t.current() {
+		r.EnvironmentSnapshots = []string{api.SnapshotPending}
+	}
+	return r
+}
+
 // environmentsToSnapshot returns the environments on this computer that a command uses, innermost
-// first. An explicit --environment refers to what the machines have, so it gets no snapshot.
+// first. An explicit --environment refers to what the machines have, which the server resolves.
 func environmentsToSnapshot(f *submitFlags, r api.AddRequest, h submittedCommand) []string {
 	if f.noSnapshot || h.kit || h.environment != "" || r.Image != "" {
 		return nil
@@ -104,7 +110,7 @@ func activatedBy(words []string) []string {
 // snapshotEnvironments has this computer's node take a snapshot of each of dirs, adds them to the
 // request, and returns the directories that they cover. code is the shipped code, or nil. A failure
 // only prints a note, since the run can still use machines that have the environment.
-func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, dirs []string, code *ship.Snapshot) ([]string, error) {
+func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, p *report, r *api.AddRequest, dirs []string, code *ship.Snapshot) ([]string, error) {
 	if len(dirs) == 0 {
 		return nil, nil
 	}
@@ -117,7 +123,10 @@ func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r
 		var scan api.Scan
 		err := cmp.Or(unable, checkEditable(dir, code))
 		if err == nil {
-			scan, err = snapshot(ctx, env.IO, c, api.SnapshotRequest{Path: dir, Node: node})
+			scan, err = c.SnapshotEnvironment(ctx, api.SnapshotRequest{Path: dir, Node: node})
+		}
+		if err == nil {
+			scan, err = p.awaitSnapshot(ctx, c, scan)
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -128,17 +137,8 @@ func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r
 		}
 		tree := scan.Trees[0]
 		r.EnvironmentSnapshots, covered = append(r.EnvironmentSnapshots, tree.ID), append(covered, dir, baseOf(dir))
-		for _, w := range scan.Warnings {
-			fmt.Fprintf(env.Stderr, "note: %s\n", term.Plain(w))
-		}
-		state := "new"
-		if scan.Unchanged {
-			state = "unchanged"
-		}
-		if !env.JSON {
-			fmt.Fprintf(env.Stderr, "Snapshot of %s: %s, %s, %s (pass --no-snapshot to disable)\n",
-				term.Plain(dir), term.Count(int(tree.Files), "file"), term.Size(uint64(tree.Bytes)), state)
-		}
+		p.notes(scan.Warnings)
+		p.useSnapshot(dir, scan)
 	}
 	return covered, nil
 }
@@ -168,7 +168,7 @@ func snapshotNode(ctx context.Context, env *cli.Env, c *client.Client) (string, 
 	}
 	node, err := env.LocalNode(ctx, c)
 	if errors.Is(err, cli.ErrNoLocalNode) {
-		return "", errors.New("this computer is not part of the cluster; submit on one of its machines to have it copied")
+		return "", errors.New("this computer is not part of the cluster; use the environment of one of its machines with --environment MACHINE:DIRECTORY")
 	}
 	return node, err
 }
@@ -197,20 +197,19 @@ func baseOf(venv string) string {
 // maxStall is how long a snapshot may make no progress, as on a file server that hangs.
 const maxStall = 5 * time.Minute
 
-// snapshot takes one snapshot and shows its progress.
-func snapshot(ctx context.Context, ios *term.IO, c *client.Client, r api.SnapshotRequest) (api.Scan, error) {
+// awaitSnapshot waits for a snapshot and shows its progress.
+func (p *report) awaitSnapshot(ctx context.Context, c *client.Client, r api.Scan) (api.Scan, error) {
+	if r.State == api.ScanRunning {
+		p.warnEarly()
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(maxStall, func() { cancel(fmt.Errorf("%s made no progress in reading it; check its disks", r.Node)) })
 	defer stalled.Stop()
-	scan, err := c.SnapshotEnvironment(ctx, r)
-	if err != nil {
-		return scan, err
-	}
-	bar := term.NewProgress(ios.Stderr)
+	bar := term.NewProgress(p.ios.Stderr)
 	defer bar.Clear()
 	var files, bytes int64
-	scan, err = c.AwaitScan(ctx, scan, func(s api.Scan) {
+	scan, err := c.AwaitScan(ctx, r, func(s api.Scan) {
 		if s.Files != files || s.Bytes != bytes {
 			files, bytes = s.Files, s.Bytes
 			stalled.Reset(maxStall)

@@ -39,6 +39,7 @@ func runCommand(env *cli.Env) *cobra.Command {
   cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
   cvlab run --file m.pt=sweep:17:best -- python eval.py m.pt   # evaluate a sweep's best checkpoint
   cvlab run --dataset pets -- python train.py    # a registered dataset, at data/pets
+  cvlab run --environment gpu1:~/envs/vision -- python train.py   # from a laptop
   cvlab run --sbatch job.sh                      # a Slurm job script
   cvlab run config.yaml --dry-run                # preview without submitting
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
@@ -62,39 +63,45 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 	if err != nil {
 		return err
 	}
-	added, key, err := place(cmd.Context(), env, f, request)
+	c, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	p := newReport(env.IO, c)
+	added, key, err := place(cmd.Context(), env, c, p, f, request)
 	if err != nil || f.dryRun {
 		return err
 	}
-	if err := printAdded(env.IO, added, key); err != nil || !f.follow {
+	if err := p.printAdded(added, key); err != nil || !f.follow {
 		return err
 	}
 	return followAll(cmd.Context(), env, added)
 }
 
 // place completes a request by what is here, ships the code and submits; a dry run shows what would be made. It gives the key, too.
-func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
-	at := withScriptFiles(&request, lookHere(request))
+func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
+	here := newCaller(ctx, env, c)
+	at := here.usePixi(ctx, &request, f)
 	code, err := codeDir(f, at)
 	if err != nil {
 		return added, "", err
 	}
-	surround(env.IO, &request, f, at, code)
-	useProgramEnvironment(env.IO, &request, at)
-	c, err := env.Connect()
-	if err != nil {
+	if err := useDefault(ctx, c, &request, &at, code); err != nil {
 		return added, "", err
 	}
-	explanations := inPlace{}
-	passEnvironments(ctx, env, c, &request, at, explanations)
+	surround(env.IO, &request, at, code)
+	useProgramEnvironment(&request, at)
+	passEnvironments(ctx, env, c, &request, at)
 	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(ctx, c, f, at, code)...)
+	here.passVariables(&request, at)
+	here.warnUserSite(environments)
 	suggestSbatch(env.IO, &request, at)
 	u := newUpload(ctx, c, f, request, at, code)
 	u.data = newDataSearch(ctx, env, c, request)
 	var shipped *ship.Snapshot
 	// The server checks and completes a config by the kit that will read it, also for a preview.
 	if !f.dryRun || at.kit && code != "" {
-		if request.Code, shipped, err = shipDir(ctx, env.IO, c, u); err != nil {
+		if request.Code, shipped, err = shipDir(ctx, p, c, u); err != nil {
 			return added, "", err
 		}
 	}
@@ -104,49 +111,61 @@ func place(ctx context.Context, env *cli.Env, f *submitFlags, request api.AddReq
 		}
 	}
 	if f.dryRun {
-		explanations.print(env.IO, previewSnapshots(ctx, env, c, environments))
-		return added, "", preview(ctx, env.IO, c, request, u)
+		covered := previewSnapshots(ctx, env, c, environments)
+		p.useInPlace(request, covered)
+		return added, "", preview(ctx, p, c, here.withPending(request, covered), u)
 	}
 	u.data.complete(&request)
-	covered, err := snapshotEnvironments(ctx, env, c, &request, environments, shipped)
+	p.preview = func() (api.Preview, error) { return c.Preview(ctx, here.withPending(request, environments)) }
+	covered, err := snapshotEnvironments(ctx, env, c, p, &request, environments, shipped)
 	if err != nil {
 		return added, "", err
 	}
 	if at.kit && len(covered) > 0 { // without a snapshot, machines run it in their own environment
 		request.Environment = covered[0]
 	}
-	explanations.print(env.IO, covered)
+	if _, _, copied := spec.EnvironmentSource(request.Environment); !copied {
+		p.useInPlace(request, covered)
+	}
 	request.Followed = f.follow
-	added, err = cli.UnderKey(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
+	added, err = p.submit(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
 	return added, request.Key, err
 }
 
-// submitted submits under a key and says what came of it.
-func submitted(ios *term.IO, key *string, submit func() (api.Added, error)) (api.Added, error) {
-	added, err := cli.UnderKey(key, submit)
-	if err != nil {
-		return added, err
+// submit submits under a key and finishes the report.
+func (p *report) submit(key *string, send func() (api.Added, error)) (api.Added, error) {
+	added, err := cli.UnderKey(key, send)
+	if err == nil {
+		p.finish("Using", added)
 	}
-	return added, printAdded(ios, added, *key)
+	return added, err
 }
 
 // shipDir ships the code of a submission and returns its digest and its closed snapshot. Both are
 // empty if it has no code.
-func shipDir(ctx context.Context, ios *term.IO, c *client.Client, u upload) (string, *ship.Snapshot, error) {
-	s, dir, err := u.take(ctx, ios)
-	if s == nil {
+func shipDir(ctx context.Context, p *report, c *client.Client, u upload) (string, *ship.Snapshot, error) {
+	s, dir, err := u.take(ctx, p.ios)
+	if err != nil {
 		return "", nil, err
 	}
+	notes := u.notes(s)
+	if s == nil {
+		p.notes(notes)
+		return "", nil, nil
+	}
 	defer s.Close()
-	bar := term.NewTransfer(ios.Stderr, "Uploading code", 0)
+	p.notesOnce(notes)
+	bar := term.NewTransfer(p.ios.Stderr, "Uploading code", 0)
 	sent, err := c.ShipCodeWithProgress(ctx, s.CodeSnapshot, s.Open, bar.Set)
 	bar.Clear()
 	if err != nil {
 		return "", nil, fmt.Errorf("upload the code: %w", err)
 	}
-	if !ios.JSON {
-		fmt.Fprintf(ios.Stderr, "Uploaded %s: %s; %s new\n", term.Plain(dir), term.Plain(s.Summary()), term.Size(uint64(sent.Bytes)))
+	state := term.Size(uint64(sent.Bytes)) + " new"
+	if p.repeated && len(notes) > 0 {
+		state += ", " + term.Count(len(notes), "note") + " as before"
 	}
+	p.use("code %s (%s, %s)", dir, s.Summary(), state)
 	return sent.Digest, s, nil
 }
 
@@ -183,42 +202,6 @@ func isChoice(word string) bool {
 	return err == nil
 }
 
-func printAdded(ios *term.IO, a api.Added, key string) error {
-	if ios.JSON {
-		return ios.PrintJSON(struct {
-			api.Added
-			Key string `json:"key"`
-		}{a, key})
-	}
-	printNotes(ios, a.Warnings, a.Filled, a.Supplied)
-	noteSecrets(ios, a.Secrets)
-	noteChosenFiles(ios, a.ChosenFiles)
-	noteDatasets(ios, a.Inputs)
-	switch n := len(a.Experiments); {
-	case n == 1:
-		fmt.Fprintf(ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
-		ios.Hint("Follow its output: cvlab logs -f %d", a.Experiments[0].ID)
-	case n > 1:
-		fmt.Fprintf(ios.Stdout, "experiments %d-%d added to the queue (%d total)\n", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
-		ios.Hint("View the queue: cvlab queue")
-	}
-	return nil
-}
-
-// noteSecrets tells the submitter which stored secrets a submission receives.
-func noteSecrets(ios *term.IO, secrets []api.ReceivedSecret) {
-	if len(secrets) > 0 {
-		fmt.Fprintf(ios.Stderr, "secrets: %s\n", term.Plain(api.SecretsText(secrets)))
-	}
-}
-
-// noteChosenFiles prints which files the server selected from earlier runs, and why.
-func noteChosenFiles(ios *term.IO, files []api.ChosenFile) {
-	for _, f := range files {
-		fmt.Fprintf(ios.Stderr, "file: %s\n", term.Plain(display.ChosenFile(f)))
-	}
-}
-
 // add submits. What can never start, and at a terminal what is very much, is added only after a yes.
 func add(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, yes bool) (api.Added, error) {
 	if !yes {
@@ -253,17 +236,21 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			p := newReport(env.IO, c)
 			if code := q.Code; code != "" {
 				u, err := rerunUpload(cmd.Context(), c, id, code)
 				if err != nil {
 					return err
 				}
-				if q.Code, _, err = shipDir(cmd.Context(), env.IO, c, u); err != nil {
+				if q.Code, _, err = shipDir(cmd.Context(), p, c, u); err != nil {
 					return err
 				}
 			}
-			_, err = submitted(env.IO, &q.Key, func() (api.Added, error) { return c.Rerun(cmd.Context(), id, api.RerunRequest(q)) })
-			return err
+			added, err := p.submit(&q.Key, func() (api.Added, error) { return c.Rerun(cmd.Context(), id, api.RerunRequest(q)) })
+			if err != nil {
+				return err
+			}
+			return p.printAdded(added, q.Key)
 		}),
 	}
 	optionFlags(env, c.Flags(), &q)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -20,11 +21,16 @@ type submittedCommand struct {
 	text  string
 	// environment is the value of the config's environment key.
 	environment string
+	// spec is the parsed submission, or nil if it has errors.
+	spec *fsm.Spec
 }
 
 // lookHere extracts the command from a request. Config errors are left for the server to report.
 func lookHere(r api.AddRequest) submittedCommand {
 	h := submittedCommand{words: r.Command, text: r.Config, environment: r.Environment}
+	if whole, err := spec.Make(spec.Request(r), nil); err == nil {
+		h.spec = &whole.Spec
+	}
 	if r.Config == "" {
 		return h
 	}

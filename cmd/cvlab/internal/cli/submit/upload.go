@@ -62,14 +62,14 @@ func honorsOrigin(ctx context.Context, c *client.Client) func() bool {
 	}
 }
 
-// take reads the code and prints what will differ in a run. It returns nil if nothing is shipped,
-// and otherwise also the name of the directory.
+// take reads the code. It returns nil if nothing is shipped, and otherwise also the name of the
+// directory.
 func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string, error) {
 	var s *ship.Snapshot
 	var err error
 	dir := u.dir
 	if t, ok := u.widest(ctx); ok {
-		if s, err = u.takeWidest(ctx, ios, t); err == nil {
+		if s, err = u.takeWidest(ctx, t); err == nil {
 			dir = t.Dir
 		} else if ctx.Err() != nil {
 			return nil, "", err
@@ -91,13 +91,10 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 		}
 	}
 	u.data.search(s, u.command)
-	for _, note := range u.notes(s) {
-		fmt.Fprintf(ios.Stderr, "note: %s\n", term.Plain(note))
-	}
 	return s, dir, nil
 }
 
-func (u upload) takeWidest(ctx context.Context, ios *term.IO, t ship.Tree) (*ship.Snapshot, error) {
+func (u upload) takeWidest(ctx context.Context, t ship.Tree) (*ship.Snapshot, error) {
 	if t.Start != "" && !u.current() {
 		return nil, errors.New("starting in a subdirectory requires an upgrade of all machines; cvlab cluster shows their versions")
 	}
@@ -110,13 +107,13 @@ func (u upload) takeWidest(ctx context.Context, ios *term.IO, t ship.Tree) (*shi
 		what = "repository"
 	}
 	_, inside := ship.Below(t.Dir, ".")
-	switch dir, start := term.Plain(t.Dir), term.Plain(t.Start); {
+	switch dir, start := t.Dir, t.Start; {
 	case u.fixed:
-		fmt.Fprintf(ios.Stderr, "Shipping the whole %s %s; runs start in %s, as the original did\n", what, dir, start)
+		s.Notes = append(s.Notes, fmt.Sprintf("shipping the whole %s %s; runs start in %s, as the original did", what, dir, start))
 	case start != "":
-		fmt.Fprintf(ios.Stderr, "Shipping the whole %s %s; runs start in %s and write to code/%[3]s (pass --code . to ship only the current directory)\n", what, dir, start)
+		s.Notes = append(s.Notes, fmt.Sprintf("shipping the whole %s %s; runs start in %s and write to code/%[3]s (pass --code . to ship only the current directory)", what, dir, start))
 	case !inside:
-		fmt.Fprintf(ios.Stderr, "Shipping the whole %s %s, which contains the script; runs start in their copy of it (pass --no-code to run the script in place)\n", what, dir)
+		s.Notes = append(s.Notes, fmt.Sprintf("shipping the whole %s %s, which contains the script; runs start in their copy of it (pass --no-code to run the script in place)", what, dir))
 	}
 	return s, nil
 }

@@ -27,7 +27,7 @@ func enterCopy(o hook.Request, job *executor.Job, origin spec.Origin, into strin
 	}
 	job.Argv, _ = origin.RelocateWords(job.Argv, into)
 	env := hook.EnvMap(job.Env)
-	for name := range o.Spec.Env {
+	for name := range o.OwnVariables() {
 		if value, set := env[name]; set {
 			env[name], _ = origin.Relocate(name+"=", value, into)
 		}

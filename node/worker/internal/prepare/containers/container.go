@@ -60,7 +60,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) e
 		Image: o.Spec.Image, Name: "cvlab-" + job.Token + "-" + strings.ToLower(rand.Text()[:8]), Dir: job.Dir,
 		Shell: o.Spec.Shell != "" || o.Spec.Interactive, Terminal: job.Terminal != nil, GPUs: job.GPUs,
 	}
-	host := splitEnvironment(plan, env, login, o.Spec.Env)
+	host := splitEnvironment(plan, env, login, o.OwnVariables())
 	locate := func(name string) (path string) {
 		_ = job.Account.Try(func() error { // on error, the program is not found
 			path = hook.FindProgram(name, env["PATH"]+":"+login["PATH"], "/")

@@ -2,6 +2,7 @@ package hook
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -111,4 +112,12 @@ func (o Request) Decided(ctx context.Context, r *replica.Replica) (fsm.View, *fs
 		return v, nil, context.Cause(ctx)
 	}
 	return v, nil, replica.ErrClosed
+}
+
+// OwnVariables returns the variables that the submission sets or exports.
+func (o Request) OwnVariables() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, o.Spec.Exported)
+	maps.Copy(all, o.Spec.Env)
+	return all
 }

@@ -1,0 +1,164 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sbatch"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/internal/datasets"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Environments reaches the Python environments of the machines. Errors are as in datasets.Trees.
+type Environments interface {
+	datasets.Trees
+	FindEnvironment(ctx context.Context, node string, q EnvironmentQuery) (FoundEnvironment, error)
+}
+
+// EnvironmentQuery asks whether a user's run would find its environment on a machine, or without
+// one, its program. Environment and Active are as in fsm.Spec.
+type EnvironmentQuery struct {
+	User        string   `json:"user"`
+	Admin       bool     `json:"admin,omitempty"`
+	Environment string   `json:"environment,omitempty"`
+	Active      []string `json:"active,omitempty"`
+	Program     string   `json:"program,omitempty"`
+}
+
+// FoundEnvironment is the response to an EnvironmentQuery.
+type FoundEnvironment struct {
+	// Path is the environment's directory or the program's file, or "" if it is missing.
+	Path string `json:"path"`
+	// Editable lists the projects outside the environment that it has installed in editable mode.
+	Editable []string `json:"editable,omitempty"`
+}
+
+// These add up to less than handler.Timeout.
+const (
+	// findTime is how long the machine of an environment may be silent before it counts as offline.
+	findTime = 4 * time.Second
+	// snapshotWait is how long one request waits for a snapshot.
+	snapshotWait = 4 * time.Second
+)
+
+// applyDefault gives a new submission that selects no environment the caller's default. A kit that
+// is installed on the machines has its own.
+func (s *Handlers) applyDefault(r *http.Request, made *fsm.Spec, snapshots []string) {
+	if made.Image == "" && len(made.ActiveEnvironments)+len(snapshots) == 0 && !made.UsesMachineKit() {
+		made.Environment = cmp.Or(made.Environment, s.View(r).Defaults(made.ProjectName(), handler.CallerOf(r).User).Environment)
+	}
+}
+
+// resolveSource replaces an environment of the form MACHINE:ENVIRONMENT with its directory, and adds
+// its snapshot to snapshots. It returns the new scan, if any, and adds its warnings to made. key is
+// the submission's idempotency key; a preview has none, and makes do with the latest snapshot.
+func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *[]string, key string) (*api.Scan, error) {
+	v, caller, source := s.View(r), handler.CallerOf(r), made.Spec.Environment
+	machine, name, ok := spec.EnvironmentSource(source)
+	if !ok || !caller.Role.Allows(fsm.Member) {
+		return nil, nil
+	}
+	if v.Version() < fsm.VersionOfSources || s.Environments == nil {
+		return nil, api.NewError(http.StatusConflict, message.New("source.needs_version"))
+	}
+	n := v.FindNode(machine)
+	if n == nil || n.Removed {
+		return nil, api.NewError(http.StatusNotFound, message.New("api.machine_not_found", "node", message.Clip(machine, 100)), message.New("api.list_machines"))
+	}
+	if name = path.Clean(name); path.Dir(name) != "." && name[0] != '/' && name[0] != '~' {
+		name = "~/" + name // as with scp
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), findTime)
+	defer cancel()
+	order := datasets.ScanOrder{User: caller.User, Admin: caller.Role.Allows(fsm.Admin), Key: key}
+	found, err := s.Environments.FindEnvironment(ctx, n.ID, EnvironmentQuery{User: order.User, Admin: order.Admin, Environment: name})
+	_, refused := errors.AsType[*api.Error](err)
+	latest := s.latestSnapshot(v, caller.User, func(t *fsm.Tree) bool {
+		return t.Taken.Node == n.ID && (t.Path == cmp.Or(found.Path, name) || v.EnvironmentSource(t) == n.Name+":"+name)
+	})
+	switch {
+	case refused:
+		return nil, err
+	case err != nil && latest == nil:
+		return nil, api.NewError(http.StatusConflict, message.New("source.offline", "node", n.Name, "source", source))
+	case err != nil:
+		found.Path = latest.Path
+		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.stale", "node", n.Name, "source", source, "time", latest.Taken.At.UTC().Format("2006-01-02 15:04 UTC"))})
+	case found.Path == "":
+		return nil, unusable(message.New("source.not_found", "node", n.Name, "environment", name))
+	case len(found.Editable) > 0:
+		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.editable", "source", source, "paths", found.Editable), Hint: message.New("source.hint_editable")})
+	}
+	made.Spec.Environment, order.Path = found.Path, found.Path
+	if err != nil || key == "" {
+		if latest != nil {
+			*snapshots = append(*snapshots, latest.ID)
+		}
+		return nil, nil
+	}
+	scan, err := s.takeSnapshot(r, n, order, source)
+	if err != nil {
+		return nil, err
+	}
+	*snapshots = append(*snapshots, scan.Trees[0].ID)
+	return &scan, nil
+}
+
+// takeSnapshot starts the scan of an order, or finds the one that an earlier request has started,
+// and returns it if it ends in time.
+func (s *Handlers) takeSnapshot(r *http.Request, n *fsm.Node, order datasets.ScanOrder, source string) (api.Scan, error) {
+	began := time.Now()
+	scan, err := s.Environments.StartScan(r.Context(), n.ID, order)
+	for err == nil && scan.State == api.ScanRunning && time.Since(began) < snapshotWait && r.Context().Err() == nil {
+		scan, err = s.Environments.Scan(r.Context(), n.ID, datasets.ScanQuery{ID: scan.ID, User: order.User})
+	}
+	switch {
+	case err != nil:
+		return scan, s.NotNow(r, err, message.New("scan.machine_silent", "node", n.Name))
+	case scan.State == api.ScanRunning:
+		e := api.NewError(http.StatusServiceUnavailable, message.New("source.pending", "source", source, "files", scan.Files), message.New("source.hint_repeat", "key", order.Key))
+		e.Type, e.Key, e.Scan, e.RetryAfter = api.TypeSnapshotPending, order.Key, &scan, 1
+		return scan, e
+	case scan.State != api.ScanDone:
+		return scan, unusable(message.New("source.failed", "source", source, "reason", scan.Codes.Of("error", scan.Error)))
+	}
+	return scan, s.CatchUp(r.Context(), scan.Index)
+}
+
+// latestSnapshot returns a user's latest matching snapshot that an online machine holds, or nil.
+func (s *Handlers) latestSnapshot(v fsm.View, user string, match func(*fsm.Tree) bool) (latest *fsm.Tree) {
+	online := s.Environments.Online()
+	for t := range v.Trees() {
+		if t.User() != user || v.EnvironmentSource(t) == "" || !match(t) || latest != nil && t.Taken.At.Before(latest.Taken.At) {
+			continue
+		}
+		if slices.ContainsFunc(t.Sources(), func(h fsm.Holder) bool { return online[h.Node] }) {
+			latest = t
+		}
+	}
+	return latest
+}
+
+// inheritExported gives made the exported variables of e, if they are the caller's own.
+func (s *Handlers) inheritExported(r *http.Request, e *fsm.Experiment, made *spec.Result, q spec.Request) {
+	switch old := s.View(r).Spec(e).Exported; {
+	case len(old) == 0 || len(q.Exported) > 0:
+	case e.User == handler.CallerOf(r).User:
+		all := maps.Clone(old)
+		maps.Copy(all, made.Spec.Exported)
+		made.Spec.Exported = all
+	default:
+		made.Spec.Exported = sbatch.Parse(made.Spec.Script).Export.Values()
+		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.exported_dropped", "user", e.User, "experiment", e.ID)})
+	}
+}
