@@ -89,7 +89,7 @@ func (l petsLab) staysWithItsData() {
 		l.sh("cvlab logs "+word(id+i), "m1 sees 6 images")
 	}
 	l.sh(command)
-	out := l.sh(`run -f --device m2 -- sh count.sh`, "Using the registered dataset pets", "version 1, at data/pets", "m2 sees 6 images")
+	out := l.sh(`run -f --device m2 -- sh count.sh`, "/pets, version", "version 1, at data/pets", "m2 sees 6 images")
 	if files := l.sh("cvlab files " + word(l.first(out))); strings.Contains(files, "data") || strings.Contains(out, "warning") {
 		l.t.Errorf("the dataset is among the run's files, or caused a warning:\n%s\n%s", files, out)
 	}

@@ -103,19 +103,19 @@ func (l environmentLab) idIn(out string) uint64 {
 func (l environmentLab) travels(prefix string) {
 	l.t.Helper()
 	const train = " --gpus 0 -- python train.py"
-	if out := l.sh("cvlab run --dry-run"+train, "Would snapshot"); strings.Contains(out, "Snapshot of") {
+	if out := l.sh("cvlab run --dry-run"+train, "Would snapshot"); strings.Contains(out, "/venv (") {
 		l.t.Errorf("a dry run took a snapshot:\n%s", out)
 	}
-	l.sh("cvlab run -f --device m2"+train, ", new (", "result m2 42 submitted mynet", "console script", "prefix "+prefix)
+	l.sh("cvlab run -f --device m2"+train, " new)\n", "result m2 42 submitted mynet", "console script", "prefix "+prefix)
 	// The original needs no mount, and the bytecode that it gains is no change.
-	l.sh("cvlab run -f --device m1"+train, ", unchanged (", "result m1 42 submitted mynet", "prefix "+l.local)
-	first := l.idIn(l.sh("cvlab run --hold --device m1"+train, ", unchanged ("))
+	l.sh("cvlab run -f --device m1"+train, "(unchanged)", "result m1 42 submitted mynet", "prefix "+l.local)
+	first := l.idIn(l.sh("cvlab run --hold --device m1"+train, "(unchanged)"))
 	third := l.idIn(l.sh("cvlab run --hold --device m3" + train))
 	l.sh(`sed -i s/submitted/changed/ "$env"/lib/python3*/site-packages/edited.py`)
 	for node, id := range map[string]uint64{"m1": first, "m3": third} {
 		l.sh("cvlab release "+word(id)+"; cvlab logs -f "+word(id), "result "+node+" 42 submitted mynet", "console script")
 	}
-	l.sh("cvlab run -f --device m2"+train, ", new (", "result m2 42 changed mynet")
+	l.sh("cvlab run -f --device m2"+train, " new)\n", "result m2 42 changed mynet")
 	l.sh("cvlab show "+word(third), l.local)
 
 	l.wipe(l.machines[0])
@@ -198,7 +198,7 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	l := newEnvironmentLab(t, diskOptions{ordinary: true, argsOf: map[string][]string{"m3": {"--sim-file", platform}}}, createVenv, inVenv)
 	const train = " --gpus 0 -- python train.py"
 	for _, flag := range []string{"--no-snapshot", `--environment "$env"`} {
-		if out := l.sh("cvlab run -f "+flag+train, "result m1"); strings.Contains(out, "Snapshot of") {
+		if out := l.sh("cvlab run -f "+flag+train, "result m1"); strings.Contains(out, "/venv (") {
 			t.Errorf("%s took a snapshot:\n%s", flag, out)
 		}
 	}
@@ -209,7 +209,7 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	// A program's environment travels without being active, and a copy is read-only.
 	l.sh(`deactivate; cvlab run -f --device m2 --gpus 0 -- "$env/bin/python" train.py`, "result m2", "writable False")
 	// The only machine that may run the script cannot load the environment, so it runs without.
-	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "Snapshot of", "m3 has no copy of the snapshot", "ran in []")
+	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "/venv (", "m3 has no copy of the snapshot", "ran in []")
 }
 
 func TestAScriptActivatesACondaEnvironment(t *testing.T) {

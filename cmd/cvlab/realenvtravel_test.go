@@ -66,7 +66,7 @@ print("slope", round(model.weight.item()), "on", os.environ["CVLAB_NODE"])
 END`, "FRAMEWORKS="+frameworks)
 	// Each step stays within the time limit of one script.
 	const train = " --gpus 0 -- python train.py"
-	first := l.idIn(l.sh("cd project; cvlab run --device m2"+train, ", new ("))
+	first := l.idIn(l.sh("cd project; cvlab run --device m2"+train, " new)\n"))
 	l.sh("cvlab logs -f "+word(first), "slope 3 on m2")
-	l.sh("cd project; cvlab run -f --device m2"+train, ", unchanged (", "slope 3 on m2")
+	l.sh("cd project; cvlab run -f --device m2"+train, "(unchanged)", "slope 3 on m2")
 }

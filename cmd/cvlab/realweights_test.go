@@ -56,7 +56,7 @@ cvlab dataset add hf ~/.cache/huggingface --lab; cvlab dataset add torch ~/.cach
 	serves.Store("other")
 	run := "run -f --environment none --env " + strings.ReplaceAll(variables, " ", " --env ")
 	want := []string{"loaded weights of tiny", "loaded weights of other", "token None", "state 7 42"}
-	l.sh(run+" --device m2 -- "+python+" load.py tiny other", append(want, "Using the registered dataset hf", "Using the registered dataset torch")...)
+	l.sh(run+" --device m2 -- "+python+" load.py tiny other", append(want, "/hf, version", "/torch, version")...)
 	bo := "export HOME=/nonexistent CVLAB_TOKEN=" + regexp.MustCompile(`cvu_\S+`).FindString(l.sh("cvlab token create --user bo")) + "; "
 	run = bo + run + " --dataset hf --dataset torch"
 	l.sh(run+" --device m1 -- "+python+" load.py tiny other", want...)

@@ -118,7 +118,7 @@ put use.sh 'cat in.pt'; c=$(hold --file in.pt=$a/code/best.pt -- sh use.sh); fin
 finish $(cvlab rerun $b --hold --code . | sed -n 's/^experiment \([0-9]*\) added.*/\1/p')
 truncate -s 2G ../large; put here.sh 'basename $PWD'; finish $(hold -- sh here.sh)`,
 		want:  "submitted\nlinked\nwith\nstart\ntools\nsubmitted\nbest\nbest\nbest\n0\nedited\ncode\n",
-		notes: []string{"Shipping the whole repository", "runs start in tools", "warning: cannot upload all of"},
+		notes: []string{"shipping the whole repository", "runs start in tools", "warning: cannot upload all of"},
 	}, {
 		name: "home is a repository",
 		script: `put private x; put p/src/job.sh 'cd $CVLAB_CODE_ROOT; ls'; mkdir p/exp; commit

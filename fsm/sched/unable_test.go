@@ -18,3 +18,17 @@ func TestAMachineSaysWhyItRunsNoExperiments(t *testing.T) {
 		t.Errorf("it waits because %q", got)
 	}
 }
+
+func TestAnUnstartableSubmissionHasNoStartTime(t *testing.T) {
+	for _, unstartable := range []bool{false, true} {
+		w := newWorld(t)
+		w.join(fsm.Node{ID: "a", Name: "a", CPUSlots: 1})
+		w.health["a"] = sched.Health{Node: "a"}
+		id := w.submit(fsm.Spec{Command: []string{"python"}, Device: fsm.Device{Kind: fsm.DeviceCPU}, Unstartable: unstartable}, 1)[0]
+		for _, start := range []sched.Estimate{*sched.Why(w.input(), id).Estimate, sched.Predict(w.input()).Starts[id]} {
+			if start.Known() == unstartable {
+				t.Errorf("unstartable is %v, and the start is %+v", unstartable, start)
+			}
+		}
+	}
+}

@@ -110,7 +110,7 @@ func TestDatasetsPage(t *testing.T) {
 	l.apply(nodes[2].ID, &fsm.CompleteTree{Tree: tree.ID, Node: nodes[2].ID})
 	l.apply(nodes[3].ID, &fsm.FailTree{Tree: tree.ID, Node: nodes[3].ID, Reason: message.New("cache.write_failed", "node", "gpu-4")})
 	env := fsm.TreeInfo{ID: strings.Repeat("e", 64), Kind: fsm.TreeEnvironment, Owner: "minji", Path: "/home/minji/envs/vision", Bytes: 6 * gib, Files: 41208}
-	l.apply("minji", &fsm.RegisterTree{Tree: env, Node: nodes[0].ID})
+	l.apply("minji", &fsm.RegisterTree{Tree: env, Home: "/home/minji", Node: nodes[0].ID})
 	l.change(func() {
 		l.transfers = map[string][]sched.Transfer{nodes[1].ID: {{Tree: tree.ID, Done: 4 * gib, Total: 10 * gib, Rate: gib / 32}}}
 	})
@@ -136,12 +136,22 @@ func TestDatasetsPage(t *testing.T) {
 	x.walk("/execute")
 	x.see(".options fieldset:enabled")
 	x.click(".options button", "Snapshots")
-	x.click(".menu button", "envs/vision")
+	x.click(".menu button", "minji/envs/vision")
 	x.read("environment: /home/minji/envs/vision", ".cm-content")
 	x.see(".plan [data-input=environment]")
 	x.click("[name=environment]")
 	x.press("Ctrl+a", "Delete") // the snapshot goes with its path
 	x.until(`!document.querySelector(".plan [data-input=environment]")`)
+	x.click(".options button", "Snapshots")
+	x.click(".menu button", ":~/envs/vision · as it is now")
+	x.read(":~/envs/vision", ".cm-content")
+	x.click(".options button", "Snapshots")
+	x.click(".menu button", "Make it my default")
+	x.see(`[name=environment][placeholder^="My default"]`)
+	x.click(".options button", "Snapshots")
+	x.see(".menu button")
+	x.pictures("execute-environment")
+	x.press("Escape")
 
 	x.walk("/execute?template=sweep&device=gpu-2")
 	x.read("6 experiments", ".plan")

@@ -52,7 +52,7 @@ func (c *Client) submit(ctx context.Context, q call) (added api.Added, err error
 
 // Preview returns the experiments that Add would create, or the reason why it would fail.
 func (c *Client) Preview(ctx context.Context, r api.AddRequest) (api.Preview, error) {
-	return answer[api.Preview](ctx, c, call{method: http.MethodPost, path: "/api/queue/preview", body: r})
+	return answer[api.Preview](ctx, c, call{method: http.MethodPost, path: "/api/queue/preview", body: r, key: r.Key})
 }
 
 // Queue lists one page of experiments.

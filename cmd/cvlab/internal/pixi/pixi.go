@@ -193,13 +193,15 @@ func (p *Project) TranslateScript(ctx context.Context, script string) (_ string,
 		m := call.FindStringSubmatch(text)
 		args, tail := strings.Fields(m[2]), m[2]
 		words, rest, failed := p.Translate(ctx, args)
-		for i, arg := range args[:min(len(args), len(args)-len(rest)+1)] {
-			if strings.ContainsAny(arg, "$\"'`\\") {
-				failed = fmt.Errorf("the meaning of %s depends on the shell; write it out", arg)
-			}
-			if i < len(args)-len(rest) {
-				_, tail, _ = strings.Cut(tail, arg)
-			}
+		replaced := args[:len(args)-len(rest)]
+		for _, arg := range replaced {
+			_, tail, _ = strings.Cut(tail, arg)
+		}
+		if len(words) == 0 && len(rest) > 0 { // the program may turn out to be a task
+			replaced = args[:len(replaced)+1]
+		}
+		if text := strings.Join(replaced, " "); strings.ContainsAny(text, "$\"'`\\") {
+			failed = cmp.Or(failed, fmt.Errorf("the meaning of %s depends on the shell; write it out", text))
 		}
 		err = cmp.Or(err, failed)
 		return m[1] + strings.TrimLeft(spec.QuoteWords(words)+tail, " ")

@@ -45,7 +45,7 @@ type FoundEnvironment struct {
 
 // These add up to less than handler.Timeout.
 const (
-	// findTime is how long the machine of an environment may be silent before it counts as offline.
+	// findTime is how long one request waits for a machine to find an environment.
 	findTime = 4 * time.Second
 	// snapshotWait is how long one request waits for a snapshot.
 	snapshotWait = 4 * time.Second
@@ -78,7 +78,11 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 	if name = path.Clean(name); path.Dir(name) != "." && name[0] != '/' && name[0] != '~' {
 		name = "~/" + name // as with scp
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), findTime)
+	patience := findTime
+	if !s.Environments.Online()[n.ID] {
+		patience /= 4
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
 	order := datasets.ScanOrder{User: caller.User, Admin: caller.Role.Allows(fsm.Admin), Key: key}
 	found, err := s.Environments.FindEnvironment(ctx, n.ID, EnvironmentQuery{User: order.User, Admin: order.Admin, Environment: name})
@@ -89,6 +93,8 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 	switch {
 	case refused:
 		return nil, err
+	case err != nil && ctx.Err() != nil && s.Environments.Online()[n.ID]: // merely slow
+		return nil, s.NotNow(r, err, message.New("scan.machine_silent", "node", n.Name))
 	case err != nil && latest == nil:
 		return nil, api.NewError(http.StatusConflict, message.New("source.offline", "node", n.Name, "source", source))
 	case err != nil:

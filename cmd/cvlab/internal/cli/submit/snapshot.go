@@ -214,6 +214,9 @@ func (p *report) awaitSnapshot(ctx context.Context, c *client.Client, r api.Scan
 			files, bytes = s.Files, s.Bytes
 			stalled.Reset(maxStall)
 		}
+		if p.repeated && !term.IsTerminal(p.ios.Stderr) {
+			return // a log would keep every line
+		}
 		bar.Update(term.Task{Label: "Snapshotting " + term.Plain(filepath.Base(r.Path)), Done: s.Bytes, Total: s.TotalBytes, Note: term.Count(int(s.Files), "file")})
 	})
 	if err == nil && len(scan.Trees) == 0 {

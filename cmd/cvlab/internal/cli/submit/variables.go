@@ -115,7 +115,12 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 			offered["PYTHONNOUSERSITE"] = value
 		}
 	}
-	maps.Copy(offered, r.Exported)
+	for name, value := range r.Exported {
+		if name == "PATH" && offered[name] != "" {
+			value += ":" + offered[name]
+		}
+		offered[name] = value
+	}
 	var withheld []string
 	r.Exported, withheld = t.exportable(offered, h.spec.Image != "")
 	lost = append(lost, withheld...)
@@ -127,11 +132,10 @@ func (t *caller) passVariables(r *api.AddRequest, h submittedCommand) {
 		_, set := h.spec.Env[name]
 		switch {
 		case set || r.Env[name]+r.Exported[name] != "":
-		case slices.ContainsFunc(secrets(), func(s api.ReceivedSecret) bool { return s.Name == name }):
-		case isCredential(name, cmp.Or(offered[name], t.variables[name])):
-			credentials = append(credentials, name)
-		default:
+		case !isCredential(name, cmp.Or(offered[name], t.variables[name])):
 			plain = append(plain, name)
+		case !slices.ContainsFunc(secrets(), func(s api.ReceivedSecret) bool { return s.Name == name }):
+			credentials = append(credentials, name)
 		}
 	}
 	if len(plain) > 0 {

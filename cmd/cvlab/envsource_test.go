@@ -1,0 +1,45 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+)
+
+func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l := environmentLab{privateDisks: newPrivateDisksWith(t, diskOptions{ordinary: true, args: []string{"--cpu-slots", "2"}})}
+	first, second := l.machines[0], l.machines[1]
+	l.mustOn(first, `mkdir -p env/bin env/conda-meta; printf '#!/bin/sh\necho "trained $1 on $CVLAB_NODE"\n' > env/bin/trainer; chmod +x env/bin/trainer; cvlab drain m1`)
+	l.mustOn(second, `mkdir -p project/logs; cd project; touch train.py logs/old; echo logs > .gitignore`)
+	sh := func(script string, want ...string) string {
+		t.Helper()
+		out := l.mustOn(second, `exec 2>&1; cd project; run() { cvlab run --gpus 0 "$@"; }; `+script)
+		l.expect(script, out, want...)
+		return out
+	}
+	sh(`run --dry-run -- trainer`, "cannot start", "has trainer in its PATH")
+	waiting := word(l.idIn(sh(`run --environment ~/env -- trainer`, "cannot start", "--environment m1:"+l.local+"/env")))
+	sh(`! run --environment m1:~/other -- trainer`, "m1 has no venv or conda environment ~/other")
+	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun --device m3 --environment m1:~/env `+waiting, "environment m1:"))), "on m3")
+
+	sh(`cvlab project set vision --environment m1:~/env`, "no experiments yet")
+	sh(`run -f --project vision --device m2 -- trainer train.py`, "ignored by git", "trained train.py on m2")
+	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new, 1 note as before", "env (unchanged)"); strings.Count(out, "\n")-strings.Count(out, "warning: variables") != 2 {
+		t.Errorf("a repeated submission printed:\n%s", out)
+	}
+
+	sh(`printf '#!/bin/sh\n#SBATCH --export=ALL,MODE=fast\necho "got $FOLD $MODE [$HF_TOKEN] [$CUDA_VISIBLE_DEVICES]"\n' > job.sh`)
+	const got = "got {config.yaml} fast [] []"
+	job := word(l.idIn(sh(`FOLD={config.yaml} HF_TOKEN=hf_12345678 CUDA_VISIBLE_DEVICES=7 UNPRINTED=canary run -f --sbatch job.sh`, "HF_TOKEN", got)))
+	sh(`cvlab logs -f `+word(l.idIn(sh(`cvlab rerun `+job))), got)
+	sh(`! cvlab show --json ` + job + ` | grep canary`)
+	token := strings.TrimSpace(second.must("token", "create", "--user", "bo", "--role", "member"))
+	sh(`cvlab logs -f `+word(l.idIn(sh(`CVLAB_TOKEN=`+token+` cvlab rerun `+job, "are private"))), "got  fast")
+
+	first.kill()
+	sh(`run -f --project vision -- trainer again`, "m1 does not respond, so the snapshot of m1:~/env", "trained again")
+	sh(`! run --environment m1:~/other -- trainer`, "no machine that is online holds")
+}
