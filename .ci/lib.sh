@@ -27,9 +27,9 @@ setup_full_run() {
 	for need in "${needs[@]}"; do
 		command -v "${need%%:*}" >/dev/null || missing+=("${need#*:}")
 	done
-	# Trainings are tested with Debian's PyTorch, the manual's examples with its requests.
-	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests' 2>/dev/null ||
-		missing+=(python3-torch python3-torchvision python3-yaml python3-requests)
+	# Trainings are tested with Debian's PyTorch, datasets with its LMDB, the manual's examples with its requests.
+	/usr/bin/python3 -c 'import torch, torchvision, yaml, requests, lmdb' 2>/dev/null ||
+		missing+=(python3-torch python3-torchvision python3-yaml python3-requests python3-lmdb)
 	((${#missing[@]} == 0)) || install_packages "${missing[@]}"
 }
 

@@ -109,3 +109,37 @@ func TestOrdinaryUsersGetMounts(t *testing.T) {
 		t.Errorf("a session has %q", got)
 	}
 }
+
+// A stub gives the job a file of the dataset's owner, but not one that the owner cannot read.
+func TestALayerReadsAnOriginalAsItsOwner(t *testing.T) {
+	needs.Root(t)
+	user, owner := someone(), someone()
+	owner.UID++
+	owner.GID++
+	source, run, patch, state, merged := homeOf(t, owner), homeOf(t, user), t.TempDir(), t.TempDir(), t.TempDir()
+	err := errors.Join(os.Mkdir(state+"/upper", 0o755), os.Chown(state+"/upper", int(user.UID), int(user.GID)))
+	for name, uid := range map[string]int{"own": int(owner.UID), "foreign": 0} {
+		file, stub := filepath.Join(source, name), filepath.Join(patch, name)
+		err = errors.Join(err, os.WriteFile(file, []byte(name+"\n"), 0o600), os.Chown(file, uid, 0),
+			os.WriteFile(stub, nil, 0o600), os.Truncate(stub, int64(len(name)+1)), os.Chown(stub, int(user.UID), 0),
+			syscall.Setxattr(stub, "trusted.overlay.metacopy", nil, 0))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := newBench(t)
+	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd data; for f in own foreign; do echo more >>$f; cat $f || echo denied; done`)
+	j.Account, j.Dir = user, run
+	j.Mounts = []Mount{
+		{Source: source, Target: merged, Layer: &Layer{Dir: state, Patch: patch, Stubs: true, Reader: owner}},
+		{Source: merged, Target: run + "/data"},
+	}
+	b.start(j)
+	b.wait(j.Token)
+	if got := b.log(j.Token); got != "own\nmore\ndenied\n" {
+		t.Errorf("the job printed %q", got)
+	}
+	if text, err := os.ReadFile(source + "/own"); string(text) != "own\n" {
+		t.Errorf("the original has %q, %v", text, err)
+	}
+}

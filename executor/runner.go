@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -86,6 +87,16 @@ type Job struct {
 
 // Mount makes a file or directory appear at another path for one job.
 type Mount = supervisor.Mount
+
+// Layer puts a private writable layer over the source of a Mount.
+type Layer = mounts.Layer
+
+// LayerUpper is the subdirectory of Layer.Dir that holds a job's changes.
+const LayerUpper = mounts.Upper
+
+// MountLayers mounts the layers in list in this process's own namespace, where a container runtime
+// finds them. The caller must unmount them.
+func MountLayers(list []Mount, user *account.Account) error { return mounts.ApplyLayers(list, user) }
 
 // CheckMounts returns an error if a job of user cannot get the mounts on this machine.
 func (r *Runner) CheckMounts(ctx context.Context, user *account.Account, mounts []Mount) error {

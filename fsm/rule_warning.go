@@ -8,8 +8,14 @@ func NewWarning(problem message.Message) message.Message {
 	return message.New("exit.warning", "problem", problem)
 }
 
-// IsWarning reports whether NewWarning created a message.
-func IsWarning(m message.Message) bool { return m.Code() == "exit.warning" }
+// VersionOfLayers is the state version from which all nodes know the warning about a run's writes to
+// its datasets.
+const VersionOfLayers = 18
+
+// IsWarning reports whether a message is a warning about a completed run.
+func IsWarning(m message.Message) bool {
+	return m.Code() == "exit.warning" || m.Code() == "layer.warning"
+}
 
 // Warned reports whether an experiment completed with a warning, which is then its Message.
 func (e *Experiment) Warned() bool { return e.Status == Completed && IsWarning(e.Message) }

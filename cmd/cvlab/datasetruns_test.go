@@ -96,19 +96,24 @@ func (l petsLab) staysWithItsData() {
 }
 
 func (l petsLab) providesAtPaths() {
-	const probe = `sh -c 'echo "found $(find "$0"/ -name "*.png" | wc -l)"; touch "$0/new" || rm "$0/cat/1.png" || echo protected'`
+	const probe = `sh -c 'echo "found $(find "$0"/ -name "*.png" | wc -l)"; mkdir "$0/new" && find "$0"/ -name 1.png -delete && echo writable || echo protected'`
+	access := "writable"
+	if l.noMounts {
+		access = "protected"
+	}
 	absolute := l.local + "/project/data/pets"
-	l.sh(`run -f --device m2 --dataset pets -- `+probe+` data/pets`, "found 6", "protected")
-	l.sh(`run -f --device m3 --dataset pets:cat=in/cats -- `+probe+` in/cats`, "found 3", "protected")
-	l.sh(`run -f --device m3 --dataset pets=/cvlab-test/pets -- `+probe+` /cvlab-test/pets`, "found 6", "protected")
-	l.sh(`run -f --device m2 -- `+probe+` `+absolute+`/dog`, "found 3", "protected")
+	l.sh(`run -f --device m2 --dataset pets -- `+probe+` data/pets`, "found 6", access)
+	l.sh(`run -f --device m3 --dataset pets:cat=in/cats -- `+probe+` in/cats`, "found 3", access)
+	l.sh(`run -f --device m3 --dataset pets=/cvlab-test/pets -- `+probe+` /cvlab-test/pets`, "found 6", access)
+	l.sh(`run -f --device m2 -- `+probe+` `+absolute+`/dog`, "found 3", access)
 	l.sh(`run -f --nodes 2 --dataset pets -- sh -ec 'test -s data/pets/cat/1.png'`)
 	l.sh(`printf '#!/bin/sh\n#SBATCH -J x\nsh count.sh\n' >job.sh; run -f --device m3 --sbatch job.sh`, "m3 sees 6 images")
 	l.sh(`printf 'agent: any\ncvlab: {datasets: [pets]}\n' >kit.yaml; run -f --yes --device m2 kit.yaml; rm kit.yaml`, "data/pets/dog/3.png")
 	if l.noMounts {
 		l.sh(`run -f --device m1 -- sh count.sh`, "m1 sees 6 images", "could modify it")
+		l.sh(`! run -f --device m2 --dataset pets -- touch data/pets/a.lock`, "/pets is read-only on m2", "--local-data "+absolute)
 	} else {
-		l.sh(`chmod -R a+w data/pets; cvlab dataset update pets; run -f --device m1 --dataset pets -- `+probe+` `+absolute, "found 6", "protected")
+		l.sh(`chmod -R a+w data/pets; cvlab dataset update pets; run -f --device m1 --dataset pets -- `+probe+` `+absolute, "found 6", access)
 	}
 	// The server finds absolute paths in requests of other clients.
 	id := l.submit(l.machines[0], api.AddRequest{Device: "m3", GPUs: new(0), Command: []string{"cat", absolute + "/cat/2.png"}})

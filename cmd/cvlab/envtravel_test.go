@@ -46,6 +46,12 @@ const (
 	inVenv       = `env=$HOME/venv; . "$env/bin/activate"; cd project; `
 )
 
+// editEnvironment ends a submission whose run changes a module in place, and adds a program.
+const editEnvironment = ` --gpus 0 -- python -c 'import edited, os, sys
+open(edited.__file__, "w").write("STATE = \"edited\"")
+os.symlink("/bin/echo", sys.prefix + "/bin/added")
+os.system("added install\"ed\"; python " + sys.argv[1])' train.py`
+
 func needsVenv(t *testing.T) {
 	t.Helper()
 	needs.Program(t, systemPython, "python3")
@@ -107,8 +113,15 @@ func (l environmentLab) travels(prefix string) {
 		l.t.Errorf("a dry run took a snapshot:\n%s", out)
 	}
 	l.sh("cvlab run -f --device m2"+train, " new)\n", "result m2 42 submitted mynet", "console script", "prefix "+prefix)
-	// The original needs no mount, and the bytecode that it gains is no change.
+	// The machine with the original gives the same result.
 	l.sh("cvlab run -f --device m1"+train, "(unchanged)", "result m1 42 submitted mynet", "prefix "+l.local)
+	if strings.HasPrefix(prefix, l.local) {
+		for _, machine := range []string{"m1", "m2"} { // the later runs must not see this
+			l.sh("cvlab run -f --device "+machine+editEnvironment, "result "+machine+" 42 edited", "installed")
+		}
+	} else {
+		l.sh("! cvlab run -f --device m2"+editEnvironment, "is read-only on m2", "--no-snapshot")
+	}
 	first := l.idIn(l.sh("cvlab run --hold --device m1"+train, "(unchanged)"))
 	third := l.idIn(l.sh("cvlab run --hold --device m3" + train))
 	l.sh(`sed -i s/submitted/changed/ "$env"/lib/python3*/site-packages/edited.py`)
@@ -175,13 +188,15 @@ func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
 	l.mustOn(second, createVenv+fillEnvironment)
 	const train = " --device m2 --gpus 0 -- python train.py"
 	l.sh("cvlab run -f"+train, "result m2 42 submitted", "stdlib /usr/lib", "writable True")
+	l.sh("cvlab run -f --device m2"+editEnvironment, "result m2 42 edited", "installed")
+	l.mustOn(second, "grep submitted venv/lib/*/site-packages/edited.py; test ! -e venv/bin/added")
 	if copies := l.mustOn(second, `find "$CVLAB_DATA_DIR" -name edited.py`); copies != "" {
 		t.Errorf("m2 has copies:\n%s", copies)
 	}
 	// Once that machine's environment changes, a waiting run gets a copy after all.
 	id := word(l.idIn(l.sh("cvlab run --hold" + train)))
 	l.mustOn(second, "sed -i s/submitted/changed/ venv/lib/python3*/site-packages/edited.py")
-	l.sh("cvlab release "+id+"; cvlab logs -f "+id, "result m2 42 submitted", "writable False")
+	l.sh("cvlab release "+id+"; cvlab logs -f "+id, "result m2 42 submitted", "writable True")
 }
 
 func TestSnapshotsNeverStopASubmission(t *testing.T) {
@@ -206,8 +221,8 @@ func TestSnapshotsNeverStopASubmission(t *testing.T) {
 	l.sh(`pth=$(echo "$env"/lib/*/site-packages)/other.pth; mkdir -p ~/other; echo ~/other > "$pth"; cvlab run -f`+train+`; rm "$pth"`,
 		"editable installs outside the uploaded code", "result m1")
 
-	// A program's environment travels without being active, and a copy is read-only.
-	l.sh(`deactivate; cvlab run -f --device m2 --gpus 0 -- "$env/bin/python" train.py`, "result m2", "writable False")
+	// A program's environment travels without being active.
+	l.sh(`deactivate; cvlab run -f --device m2 --gpus 0 -- "$env/bin/python" train.py`, "result m2", "writable True")
 	// The only machine that may run the script cannot load the environment, so it runs without.
 	l.sh(`echo 'echo "ran in [$VIRTUAL_ENV]"' > job.sh; cvlab run -f --device m3 --gpus 0 -- sh job.sh`, "/venv (", "m3 has no copy of the snapshot", "ran in []")
 }

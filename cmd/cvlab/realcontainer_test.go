@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -257,17 +258,21 @@ func TestRealPodmanMountsDatasets(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SHARED, ""); err != nil { // as systemd does
+		t.Fatal(err)
+	}
 	c := newPodmanLab(t)
 	c.up(nil)
 	c.must("cluster", "accounts", "--allow-setuid")
 	c.asAna("mkdir ~/pets; echo cat >~/pets/1.png")
 	c.ana.must("dataset", "add", "pets", filepath.Join(c.ana.home, "pets"))
-	id := c.run(c.ana, `for dir in data/pets /sets/pets ~/pets; do cat $dir/1.png; touch $dir/new || echo protected; done 2>/dev/null`,
+	id := c.run(c.ana, `for dir in data/pets /sets/pets ~/pets; do cat $dir/1.png; echo dog >$dir/1.png; done`,
 		"--dataset", "pets", "--dataset", "pets=/sets/pets")
 	c.expectEnd(id, fsm.Completed)
-	if out := c.output(id); !strings.Contains(out, strings.Repeat("cat\nprotected\n", 3)) {
+	if out := c.output(id); !strings.Contains(out, "cat\ndog\ndog\n") {
 		t.Errorf("output:\n%s", out)
 	}
+	c.asAna("grep cat ~/pets/1.png && ! grep /layers /proc/mounts")
 }
 
 func TestRealPodmanOnUserNode(t *testing.T) {

@@ -55,6 +55,7 @@ type death struct {
 // birth is the outcome of the start.
 type birth struct {
 	main Proc
+	ns   namespace
 	err  error
 }
 
@@ -68,7 +69,8 @@ type birth struct {
 // The job writes into out. When that is its terminal, it reads from there, too.
 func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, births chan<- birth, deaths chan<- death) {
 	runtime.LockOSThread()
-	pid, err := start(rec, group, out, log)
+	var ns namespace
+	pid, err := start(rec, group, &ns, out, log)
 	if err != nil {
 		births <- birth{err: err}
 		return
@@ -77,7 +79,7 @@ func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, birth
 	if s, err := readStat(pid); err == nil { // our own child, not yet waited for: it is there
 		main = s.Proc
 	}
-	births <- birth{main: main}
+	births <- birth{main: main, ns: ns}
 	for {
 		var status syscall.WaitStatus
 		var use syscall.Rusage
@@ -94,7 +96,7 @@ func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, birth
 }
 
 // start forks the job: its own session, output straight to the file or to its terminal, in its group if there is one.
-func start(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger) (int, error) {
+func start(rec Record, group *cgroup.Group, ns *namespace, out *os.File, log *slog.Logger) (int, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return 0, &startError{codeNotExecutable, fmt.Errorf("open input: %w", err)}
@@ -117,7 +119,7 @@ func start(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger) (int
 		rec.Mounts = nil // its runtime mounts them itself
 	}
 	if mounts.Needed(rec.Mounts, rec.Account) {
-		pid, err := startStaged(rec, *attr, group, log)
+		pid, err := startStaged(rec, *attr, group, ns, log)
 		if !errors.Is(err, errNoNamespace) || mounts.Required(rec.Mounts, rec.Account) {
 			return pid, err
 		}

@@ -38,9 +38,9 @@ const ownProgram = "/proc/self/exe"
 type stagePlan struct {
 	Record Record
 	Parent int
-	// Session makes the stage a session process, which needs a namespace only if it has mounts. Such
-	// a stage sends no reports.
-	Session bool
+	// Session makes the stage a session process, which sends no reports. With Join, the descriptors
+	// after stageFD are the job's namespace.
+	Session, Join bool
 }
 
 // stageReport is the output of a stage: an empty report once the mounts exist, and one with an
@@ -74,13 +74,14 @@ func CheckMounts(ctx context.Context, argv []string, user *account.Account, list
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoNamespace, errors.Unwrap(err))
 	}
-	err = direct(ours, Record{Account: user, Mounts: list})
+	err = direct(ours, Record{Account: user, Mounts: list}, nil)
 	_ = c.Wait() // the reports are authoritative
 	return err
 }
 
-// startStaged starts the program of rec through a stage. attr is for the program.
-func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, log *slog.Logger) (int, error) {
+// startStaged starts the program of rec through a stage. attr is for the program. It opens the
+// job's namespace in ns.
+func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *namespace, log *slog.Logger) (int, error) {
 	ours, theirs, err := stageSocket()
 	if err != nil {
 		return 0, err
@@ -94,7 +95,7 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, log *sl
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNoNamespace, err)
 	}
-	if err := direct(ours, rec); err != nil {
+	if err := direct(ours, rec, func() error { return ns.open(pid) }); err != nil {
 		_ = unix.Kill(pid, unix.SIGKILL) // it is exiting anyway
 		for {
 			if _, werr := unix.Wait4(pid, nil, 0, nil); !errors.Is(werr, unix.EINTR) {
@@ -113,7 +114,8 @@ func inNamespace(sys syscall.SysProcAttr) *syscall.SysProcAttr {
 		sys.Cloneflags |= unix.CLONE_NEWUSER
 		sys.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
 		sys.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
-		sys.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT}
+		// An overlay needs the last one for its work directory, which has no permissions.
+		sys.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT, unix.CAP_DAC_OVERRIDE}
 	}
 	return &sys
 }
@@ -126,8 +128,9 @@ func stageSocket() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(fds[0]), "stage"), os.NewFile(uintptr(fds[1]), "stage"), nil
 }
 
-// direct sends a stage its plan, and waits until the stage has started the program or exited.
-func direct(socket *os.File, rec Record) error {
+// direct sends a stage its plan, and waits until the stage has started the program or exited. A
+// stage with a program pauses for the call of ready, once the mounts exist.
+func direct(socket *os.File, rec Record, ready func() error) error {
 	plan, err := json.Marshal(stagePlan{Record: rec, Parent: os.Getpid()})
 	if err == nil {
 		_, err = socket.Write(plan)
@@ -141,6 +144,12 @@ func direct(socket *os.File, rec Record) error {
 		if r.Error != "" {
 			return &startError{r.Code, errors.New(r.Error)}
 		}
+		if err == nil && ready != nil {
+			err = ready()
+			if err == nil {
+				_, err = socket.WriteString("{}")
+			}
+		}
 	}
 	return fmt.Errorf("set up the mount namespace: %w", err)
 }
@@ -152,9 +161,10 @@ func stage() int {
 	socket := os.NewFile(stageFD, "stage")
 	reports := json.NewEncoder(socket)
 	var plan stagePlan
-	err := json.NewDecoder(socket).Decode(&plan)
+	orders := json.NewDecoder(socket)
+	err := orders.Decode(&plan)
 	if err == nil && plan.Session {
-		fmt.Fprintln(os.Stderr, executeSession(plan.Record, plan.Parent))
+		fmt.Fprintln(os.Stderr, executeSession(plan))
 		return 1
 	}
 	if err == nil {
@@ -164,7 +174,9 @@ func stage() int {
 		err = reports.Encode(stageReport{})
 	}
 	if err == nil && len(plan.Record.Argv) > 0 {
-		err = execute(plan.Record, plan.Parent)
+		if err = orders.Decode(&struct{}{}); err == nil {
+			err = execute(plan.Record, plan.Parent)
+		}
 	}
 	if err == nil {
 		return 0
@@ -206,4 +218,35 @@ func execute(rec Record, parent int) error {
 		return fmt.Errorf("working directory: %w", err)
 	}
 	return fmt.Errorf("run %s: %w", path, syscall.Exec(path, rec.Argv, rec.Env))
+}
+
+// namespace is a job's mount namespace and root directory, which its sessions share because a layer
+// can be mounted only once. It is opened before the job's program could change either, and stays
+// open until the supervisor exits. The zero value is the machine's own.
+type namespace struct{ mounts, root *os.File }
+
+func (n *namespace) open(pid int) (err error) {
+	if n.mounts, err = os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err == nil {
+		n.root, err = os.OpenFile(fmt.Sprintf("/proc/%d/root", pid), unix.O_PATH, 0)
+	}
+	return err
+}
+
+// joinNamespace moves the calling thread of a stage into the namespace that it was passed. Without
+// root it changes only its root directory, because a Go program cannot join a user namespace.
+func joinNamespace() error {
+	const mountsFD, rootFD = stageFD + 1, stageFD + 2
+	syscall.CloseOnExec(mountsFD)
+	syscall.CloseOnExec(rootFD)
+	err := unix.Unshare(unix.CLONE_FS)
+	if err == nil && os.Geteuid() == 0 {
+		err = unix.Setns(mountsFD, unix.CLONE_NEWNS)
+	}
+	if err == nil {
+		err = unix.Fchdir(rootFD)
+	}
+	if err == nil {
+		err = unix.Chroot(".")
+	}
+	return err
 }

@@ -20,7 +20,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/internal/session"
 )
 
@@ -85,6 +84,7 @@ func sessionMark(nonce string) string { return session.MarkVariable + "=" + Mark
 // starts, so all processes of a session are its descendants. Only the job's loop uses the fields
 // that are not safe for concurrent use.
 type sessions struct {
+	ns namespace // of the job
 	// roots holds the supervisor's children that belong to sessions, until they are reaped. It is nil
 	// until the first session starts.
 	roots   map[int]bool
@@ -133,7 +133,7 @@ func (j *job) startSession() (conn *os.File, err error) {
 		return nil, err
 	}
 	rec := sessionRecord(j.rec)
-	pid, err := j.forkSession(&rec, []uintptr{theirs[0].Fd(), theirs[0].Fd(), theirs[1].Fd(), theirs[2].Fd()})
+	pid, err := j.forkSession([]uintptr{theirs[0].Fd(), theirs[0].Fd(), theirs[1].Fd(), theirs[2].Fd()})
 	if err != nil {
 		return nil, errors.Join(err, report.Close())
 	}
@@ -148,7 +148,7 @@ func (j *job) startSession() (conn *os.File, err error) {
 	s.readers.Go(func() {
 		defer s.open.Add(-1)
 		defer s.reports.Delete(report)
-		err := json.NewEncoder(ours[2]).Encode(stagePlan{Record: rec, Parent: os.Getpid(), Session: true})
+		err := json.NewEncoder(ours[2]).Encode(stagePlan{Record: rec, Parent: os.Getpid(), Session: true, Join: s.ns.root != nil})
 		if err = errors.Join(err, ours[2].Close()); err != nil {
 			j.log.Warn("start a session", "error", err)
 		}
@@ -161,9 +161,7 @@ func (j *job) startSession() (conn *os.File, err error) {
 // the host, like the job's launcher.
 func sessionRecord(rec Record) Record {
 	key := sha256.Sum256([]byte("cvlab host key " + rec.Nonce))
-	if rec = launcherOf(rec); rec.Container != nil {
-		rec.Mounts = nil
-	}
+	rec = launcherOf(rec)
 	rec.Argv = append([]string{os.Args[0]}, trialArguments(session.Argument)...)
 	rec.Env = slices.Concat(rec.Env, []string{
 		markVar + "=" + Mark(rec.Nonce), sessionMark(rec.Nonce), session.KeyVariable + "=" + hex.EncodeToString(key[:]),
@@ -171,25 +169,17 @@ func sessionRecord(rec Record) Record {
 	return rec
 }
 
-// forkSession starts the stage of a session. Like the job, it does without optional mounts if the
-// machine denies a namespace, and then removes them from rec.
-func (j *job) forkSession(rec *Record, files []uintptr) (int, error) {
+// forkSession starts the stage of a session.
+func (j *job) forkSession(files []uintptr) (int, error) {
 	runtime.LockOSThread() // never unlocked, because the session dies with the thread that forked it
 	defer plainOOM(j.log)()
-	start := func(sys *syscall.SysProcAttr) (int, error) {
-		env := environ(markVar+"="+Mark(rec.Nonce), sessionMark(rec.Nonce))
-		argv := append([]string{os.Args[0]}, trialArguments(stageWord)...)
-		return fork(ownProgram, argv, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys}, j.group, j.log)
+	sys := &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if ns := j.sessions.ns; ns.root != nil {
+		sys, files = inNamespace(*sys), append(files, ns.mounts.Fd(), ns.root.Fd())
 	}
-	sys := syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	if mounts.Needed(rec.Mounts, rec.Account) {
-		pid, err := start(inNamespace(sys))
-		if err == nil || mounts.Required(rec.Mounts, rec.Account) {
-			return pid, err
-		}
-		rec.Mounts = nil
-	}
-	return start(&sys)
+	env := environ(markVar+"="+Mark(j.rec.Nonce), sessionMark(j.rec.Nonce))
+	argv := append([]string{os.Args[0]}, trialArguments(stageWord)...)
+	return fork(ownProgram, argv, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys}, j.group, j.log)
 }
 
 // readReport handles the standard error of a session process until its connection ends.
@@ -297,10 +287,11 @@ func (j *job) closeSessions() {
 
 // executeSession replaces a stage with the session process. If the run's mounts or directory are
 // unavailable, that process starts anyway in order to tell the client why.
-func executeSession(rec Record, parent int) error {
+func executeSession(plan stagePlan) error {
+	rec := plan.Record
 	var failed error
-	if mounts.Needed(rec.Mounts, rec.Account) { // otherwise this is the machine's own namespace
-		failed = mounts.Apply(rec.Mounts, rec.Account)
+	if plan.Join {
+		failed = joinNamespace()
 	}
 	if rec.Account != nil {
 		unix.Umask(int(rec.Account.Umask))
@@ -308,7 +299,7 @@ func executeSession(rec Record, parent int) error {
 			return fmt.Errorf("keep capabilities: %w", err)
 		}
 	}
-	if err := becomeJob(rec, parent); err != nil {
+	if err := becomeJob(rec, plan.Parent); err != nil {
 		return err
 	}
 	if failed == nil {

@@ -259,7 +259,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	confirm(ready, "started", nil)
 	noCore(s.log)
 	j := newJob(s.rec, b.main, s.group, bell, s.log)
-	j.lease, j.out = lease, out
+	j.lease, j.out, j.sessions.ns = lease, out, b.ns
 	if s.rec.Terminal.Interactive() {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}

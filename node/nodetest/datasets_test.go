@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -329,7 +330,14 @@ func TestAScanReportsProgressAndCanBeCancelled(t *testing.T) {
 	lab := nodetest.Start(t, 2)
 	c := curator{t, lab.Nodes[1].Client()}
 	dir := c.fill("cat", 3)
-	c.must(os.Truncate(filepath.Join(dir, "data.bin"), 1<<40)) // sparse, and many minutes of hashing
+	// Holes are skipped, so each block has one byte. The links make it many minutes of hashing.
+	f, err := os.OpenFile(filepath.Join(dir, "data.bin"), os.O_WRONLY, 0)
+	c.must(err)
+	for i := range int64(500) {
+		_, err := f.WriteAt([]byte{1}, i<<22)
+		c.must(errors.Join(err, os.Link(f.Name(), fmt.Sprint(f.Name(), i))))
+	}
+	c.must(f.Close())
 	scan, err := c.AddDataset(t.Context(), api.DatasetRequest{Name: "pets", Path: dir, Node: "m1"})
 	c.must(err)
 	ctx, interrupt := context.WithCancel(t.Context())

@@ -186,6 +186,8 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		b.startPart(e, d.real)
 		return nil
 	case e.typ == typeDir:
+		// Like a stub, it overrides the permissions of whatever is in its place.
+		b.parts[part].Stubs = b.parts[part].Stubs || b.root && d.uid != b.options.UID
 		return nil
 	case e.typ == typeLink:
 		err = os.Symlink(e.target, path)

@@ -3,6 +3,8 @@ package trees
 import (
 	"context"
 	"errors"
+	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,9 +26,16 @@ func recordedMode(st *unix.Stat_t) uint32 {
 	return st.Mode&0o777 | 0o400
 }
 
-// copyMode returns the mode of an entry in a writable copy. Everyone can read it, and only the
-// node's account and group can write it.
-func (e *entry) copyMode() uint32 { return e.mode&0o775 | legacyMode(e.typ)&0o555 }
+var isRoot = sync.OnceValue(func() bool { return os.Geteuid() == 0 })
+
+// copyMode returns the mode of an entry in a writable copy. A root node may grant users access, so
+// there everyone can read it, and only the node's account and group can write it.
+func (e *entry) copyMode() uint32 {
+	if !isRoot() {
+		return e.mode
+	}
+	return e.mode&0o775 | legacyMode(e.typ)&0o555
+}
 
 // protection says whether the entries of a copy have their write permissions. It is stored as the
 // mode of the copy's root.

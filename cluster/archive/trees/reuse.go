@@ -78,8 +78,11 @@ func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
 		if x.taken.has(st.Ino) || e.holes > 0 && !isSparse(&st) {
 			continue
 		}
-		if st.Mtim.Nano() != e.mtime && in.tree.Kind == Dataset && !in.retimed {
-			in.retimed = os.WriteFile(in.tree.path(retimedFile), nil, 0o600) == nil
+		if st.Mtim.Nano() != e.mtime && in.tree.Kind == Dataset {
+			if !isRoot() { // only a stub could show the right time
+				continue
+			}
+			in.retimed = in.retimed || os.WriteFile(in.tree.path(retimedFile), nil, 0o600) == nil
 		}
 		dir, name, err := files.at(e.path)
 		if err == nil && replacing(dir, name, func() error { return unix.Linkat(fromDir, from, dir, name, 0) }) == nil {

@@ -37,7 +37,7 @@ type Part struct {
 	Path    string      // in the tree
 	Dir     string      // absolute, without links
 	Patch   string      // empty if none is needed
-	Stubs   bool        // Patch has metacopy stubs
+	Stubs   bool        // Patch has metacopy stubs, or another owner's directories
 	Mode    fs.FileMode // of the part's top directory
 	ModTime time.Time
 }

@@ -26,6 +26,9 @@ func hasName(path, name string) bool {
 	return strings.Contains(path, name) && strings.Contains("/"+path+"/", "/"+name+"/")
 }
 
+// IsVolatile reports whether a path in a dataset looks like a lock or cache.
+func IsVolatile(path string) bool { return (&Header{Kind: Dataset}).isVolatile(path) }
+
 // isVolatile reports whether a path in a dataset looks like a lock or cache that readers rewrite.
 // That is a guess, so the registered content is saved rather than ignored.
 func (h *Header) isVolatile(path string) bool {

@@ -3,6 +3,7 @@
 package mounts
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -31,6 +33,36 @@ type Mount struct {
 	// in it, and changes to it do not affect the mount. The job cannot add entries to it, and sees
 	// only Target in the entry that leads there.
 	Foreign string `json:"foreign,omitempty"`
+	// Layer, if set, puts a writable layer over the directory Source.
+	Layer *Layer `json:"layer,omitempty"`
+}
+
+// encoded is the JSON form of a Mount. Raw has the two paths if one of them is not UTF-8.
+type encoded struct {
+	fields
+	Raw *[2][]byte `json:"raw,omitempty"`
+}
+
+type fields Mount
+
+// MarshalJSON implements json.Marshaler.
+func (m Mount) MarshalJSON() ([]byte, error) {
+	e := encoded{fields: fields(m)}
+	if !utf8.ValidString(m.Source + m.Target) {
+		e.Raw = &[2][]byte{[]byte(m.Source), []byte(m.Target)}
+	}
+	return json.Marshal(e)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *Mount) UnmarshalJSON(data []byte) error {
+	var e encoded
+	err := json.Unmarshal(data, &e)
+	*m = Mount(e.fields)
+	if e.Raw != nil {
+		m.Source, m.Target = string(e.Raw[0]), string(e.Raw[1])
+	}
+	return err
 }
 
 // Validate returns an error if a path of m is malformed.
@@ -78,6 +110,10 @@ func Apply(list []Mount, user *account.Account) error {
 		return fmt.Errorf("isolate the mount namespace: %w", err)
 	}
 	defer unix.Umask(unix.Umask(0o022))
+	if err := ApplyLayers(list, user); err != nil {
+		return err
+	}
+	list = slices.DeleteFunc(slices.Clone(list), func(m Mount) bool { return m.Layer != nil })
 	// Open all sources first, because one mount may hide the source of another.
 	sources, errs := make([]*os.File, len(list)), make([]error, len(list))
 	for i, m := range list {

@@ -86,7 +86,7 @@ func (t *tree) useDisk(m Mount, dir, path string, isDir bool) (bool, error) {
 		return false, nil
 	}
 	var info fs.FileInfo
-	err := t.asUser(func() (err error) {
+	err := t.user.Try(func() (err error) {
 		if info, err = os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			info = nil
 			return create(path, isDir, modeOf(m, path))
@@ -250,16 +250,8 @@ func create(path string, isDir bool, dirMode fs.FileMode) error {
 	return f.Close()
 }
 
-func (t *tree) asUser(do func() error) error {
-	var err error
-	if as := t.user.Do(func() { err = do() }); as != nil {
-		return as
-	}
-	return err
-}
-
 func (t *tree) canEnter(dir string) bool {
-	return t.asUser(func() error { _, err := os.Stat(dir + "/."); return err }) == nil
+	return t.user.Try(func() error { _, err := os.Stat(dir + "/."); return err }) == nil
 }
 
 func (t *tree) canWrite(dir string) bool { return t.can(dir, unix.W_OK) }
@@ -269,7 +261,7 @@ func (t *tree) can(path string, mode uint32) bool {
 	if t.user == nil {
 		return unix.Faccessat(unix.AT_FDCWD, path, mode, unix.AT_EACCESS) == nil
 	}
-	return t.asUser(func() error {
+	return t.user.Try(func() error {
 		err := unix.Faccessat2(unix.AT_FDCWD, path, mode, unix.AT_EACCESS)
 		if !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM) {
 			return err

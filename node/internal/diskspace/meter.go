@@ -34,10 +34,10 @@ const (
 
 // meter measures what one run has written to a file system since its start.
 //
-// The run directory is walked. Elsewhere, the kernel does not record who wrote a file. The meter
-// counts the files that it has seen the run write, and the files of the same owner that have
-// changed beside them. Those may be another program's, so their growth counts only as far as the
-// run's processes have written at all.
+// The run directory and the writable layers are walked. Elsewhere, the kernel does not record who
+// wrote a file. The meter counts the files that it has seen the run write, and the files of the
+// same owner that have changed beside them. Those may be another program's, so their growth counts
+// only as far as the run's processes have written at all.
 type meter struct {
 	run    Run
 	device uint64
@@ -97,7 +97,9 @@ func (m *meter) measure(ctx context.Context, pids []int, outputAllowance int64) 
 		}
 		t.seen[out.Ino] = true
 	}
-	m.walk(ctx, unix.AT_FDCWD, workdir.Resolve(m.run.Dir), maxDepth, func(st *unix.Stat_t) { t.add(st, false) })
+	for _, dir := range []string{workdir.Resolve(m.run.Dir), workdir.State(m.run.Dir)} {
+		m.walk(ctx, unix.AT_FDCWD, dir, maxDepth, func(st *unix.Stat_t) { t.add(st, false) })
+	}
 	inside := t.sum
 
 	t.sum = amount{}

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 )
@@ -25,7 +26,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		&likeHook{Preparer: p},
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
 		resumer,
-		&datasets.Hook{Node: p.Node, Code: p.code},
+		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,
 		p.environments,
 		pathHook{p.Node},
@@ -100,7 +101,9 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 
 // DropState removes the state directories of an attempt that is not running.
 func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int) {
-	if err := rmtree.Remove(workdir.State(p.Dirs.RunDir(experiment, attempt))); err != nil {
+	dir := workdir.State(p.Dirs.RunDir(experiment, attempt))
+	layer.Unmount(dir)
+	if err := rmtree.Remove(dir); err != nil {
 		p.Logger.WarnContext(ctx, "failed to remove the state of an attempt", "experiment", experiment, "attempt", attempt, "error", err)
 	}
 }

@@ -3,6 +3,7 @@ package prepare
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
@@ -48,11 +49,14 @@ func (p *Preparer) holdInputs(ctx context.Context, token fsm.Token, inputs []fsm
 	return held, nil
 }
 
-// awaitUnlisted reports whether the state stops listing this machine as a holder of a tree.
-func (p *Preparer) awaitUnlisted(ctx context.Context, tree string) bool {
+// awaitUnlisted reports whether the state stops listing this machine as a holder of one of some
+// trees.
+func (p *Preparer) awaitUnlisted(ctx context.Context, ids ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, replica.LagTimeout)
 	defer cancel()
-	return p.Replica.Await(ctx, func(v fsm.View) bool { return !v.Tree(tree).CompleteOn(p.Replica.ID()) })
+	return p.Replica.Await(ctx, func(v fsm.View) bool {
+		return slices.ContainsFunc(ids, func(id string) bool { return !v.Tree(id).CompleteOn(p.Replica.ID()) })
+	})
 }
 
 // ErrOutdated means that an attempt was assigned for an input that this machine has just lost, such
@@ -109,10 +113,4 @@ func (p *Preparer) Release(ctx context.Context, token fsm.Token) {
 	for _, lease := range leases {
 		lease.Release()
 	}
-}
-
-// Trees provides the datasets and environment snapshots that this machine holds.
-type Trees interface {
-	// Use returns a lease on a tree. An error means that this machine cannot provide it.
-	Use(ctx context.Context, tree string) (*trees.Lease, error)
 }

@@ -8,11 +8,15 @@ package prepare
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
@@ -24,6 +28,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/script"
@@ -57,7 +62,7 @@ type Config struct {
 	Code    code.Code
 	CodeDir string
 	// Trees provides datasets and environment snapshots. If nil, no attempt that needs one starts.
-	Trees Trees
+	Trees hook.Trees
 	// Earlier fetches files of earlier runs.
 	Earlier code.Earlier
 	// Restorer fetches the files of earlier attempts. If nil, no attempt resumes in place.
@@ -106,6 +111,7 @@ type Preparer struct {
 	environments *environment.Hook
 	containers   *containers.Hook
 
+	layers  *layer.Maker
 	python  *pythonHooks
 	held    heldTrees
 	grids   sync.Pool  // of *spec.Grid
@@ -114,14 +120,14 @@ type Preparer struct {
 
 // New returns a Preparer. If checkpoints is nil, no attempt resumes.
 func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID string, logger *slog.Logger) *Preparer {
-	n := &hook.Node{NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger, CheckMounts: cfg.CheckMounts}
-	users := accounts.New(n, cfg.Login)
+	n := &hook.Node{NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger, Trees: cfg.Trees, CheckMounts: cfg.CheckMounts}
+	users, layers := accounts.New(n, cfg.Login), &layer.Maker{Node: n}
 	return &Preparer{
-		Node: n, cfg: cfg, checkpoints: checkpoints,
+		Node: n, cfg: cfg, checkpoints: checkpoints, layers: layers,
 		accounts:     users,
 		code:         code.New(n, cfg.Code, cfg.CodeDir, cfg.Kit.Dir),
 		script:       &script.Hook{Node: n},
-		environments: environment.New(n, cfg.Environments),
+		environments: environment.New(n, layers, cfg.Environments),
 		containers:   containers.New(n, users),
 		python:       &pythonHooks{dir: n.Dirs.PythonDir(), logger: logger},
 	}
@@ -178,6 +184,9 @@ func (p *Preparer) prepare(ctx context.Context, r Request, person *account.Perso
 	resumer := p.resumer()
 	if err := p.runHooks(ctx, o, p.hooks(resumer), &res); err != nil {
 		resumer.Abandon(ctx, o)
+		if errors.Is(err, trees.ErrChanged) && p.awaitUnlisted(ctx, slices.Collect(maps.Keys(o.Trees))...) {
+			err = outdated{err}
+		}
 		return res, err
 	}
 	res.Report = resumer.Report()

@@ -2,6 +2,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -45,9 +47,11 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 		return hook.Result{}, err
 	}
 	for _, m := range o.Job.Mounts { // the runtime performs them
-		job.Container.Mounts = append(job.Container.Mounts, container.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})
+		if m.Layer == nil {
+			job.Container.Mounts = append(job.Container.Mounts, container.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})
+		}
 	}
-	err := h.openContainer(job)
+	err := cmp.Or(layer.MountForContainer(o), h.openContainer(job))
 	return o.Changes(job), err
 }
 

@@ -1,7 +1,6 @@
 package datasets
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -13,13 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
-	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -76,7 +71,7 @@ func (v *provision) placeIn(run, dir string, points []point) error {
 		switch real := layout.RealPath(at); {
 		case group[0].below == "":
 			// This is the run's own copy of the code, which the dataset replaces.
-			if info, lerr := os.Lstat(at); lerr == nil && (!info.IsDir() || !v.mounted(group[0].dataset)) {
+			if info, lerr := os.Lstat(at); lerr == nil && (!info.IsDir() || !group[0].mounted()) {
 				err = os.RemoveAll(at)
 			}
 			if err == nil {
@@ -96,13 +91,15 @@ func (v *provision) placeIn(run, dir string, points []point) error {
 	return nil
 }
 
-// mounted reports whether a dataset is mounted at its relative path. A subdirectory is linked, so
-// that its own links to the rest of the dataset still work.
-func (v *provision) mounted(d *dataset) bool { return v.noMount == nil && d.Sub == "" }
+// mounted reports whether a dataset is mounted at its relative path. A subdirectory is linked to the
+// anchor, and so is an original without a layer, so that links out of them still resolve.
+func (d *dataset) mounted() bool {
+	return d.noMount == nil && d.Sub == "" && (d.layer != nil || !d.lease.Original)
+}
 
 // attach makes at a mount point or a link. The job sees it at visible.
 func (v *provision) attach(d *dataset, at, visible string) error {
-	if !v.mounted(d) {
+	if !d.mounted() {
 		return unlessExists(os.Symlink(d.linkTarget(), at))
 	}
 	v.mounts = append(v.mounts, d.mounts(d.source, visible)...)
@@ -113,8 +110,8 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 // not written to. Unless dir has room for them, the link is pointed at a view of it.
 func (v *provision) placeBehind(link, dir string, points []point) error {
 	there := func(pt point) string { return layout.RealPath(filepath.Join(dir, pt.below)) }
-	present := func(pt point) bool { return pt.reachable && there(pt) == pt.source }
-	lacksRoom := func(pt point) bool { return !present(pt) && (!v.mounted(pt.dataset) || !layout.IsDir(there(pt))) }
+	present := func(pt point) bool { return pt.isAt(there(pt)) }
+	lacksRoom := func(pt point) bool { return !present(pt) && (!pt.mounted() || !layout.IsDir(there(pt))) }
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {
@@ -125,7 +122,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	}
 	key := []string{dir}
 	for _, pt := range points {
-		if key = append(key, pt.below); !v.mounted(pt.dataset) {
+		if key = append(key, pt.below); !pt.mounted() {
 			key = append(key, pt.linkTarget())
 		}
 	}
@@ -201,51 +198,4 @@ func unlessExists(err error) error {
 		return nil
 	}
 	return err
-}
-
-// readableBy reports whether a file's mode lets an account read it. A nil account is the node's.
-func readableBy(info fs.FileInfo, a *account.Account) bool {
-	s, want := info.Sys().(*syscall.Stat_t), fs.FileMode(0o4)
-	if info.IsDir() {
-		want |= 0o1
-	}
-	switch {
-	case a == nil:
-		return true
-	case s.Uid == a.UID:
-		want <<= 6
-	case s.Gid == a.GID || slices.Contains(a.Groups, s.Gid):
-		want <<= 3
-	}
-	return info.Mode()&want == want
-}
-
-// Cleanup removes the links and mount points of an attempt's datasets from its run directory, and
-// the directories that are empty without them.
-func (h *Hook) Cleanup(_ context.Context, e hook.Ended) error {
-	if e.Spec == nil || len(e.Spec.Inputs) == 0 {
-		return nil
-	}
-	root, err := os.OpenRoot(e.RunDir + layout.OnlyDir)
-	if err != nil {
-		return nil // the job has removed it
-	}
-	defer root.Close()
-	start := h.Code.StartOf(e.Spec)
-	for _, in := range e.Spec.Inputs {
-		if in.Kind == fsm.TreeDataset && !path.IsAbs(in.Path) {
-			removePoint(root, path.Join(start, in.Path))
-		}
-	}
-	return nil
-}
-
-// removePoint removes the links and empty directories on the way to name, from its end. A root does
-// not follow a link that leads out of it.
-func removePoint(root *os.Root, name string) {
-	for ; filepath.IsLocal(name) && name != "."; name = path.Dir(name) {
-		if info, err := root.Lstat(name); err == nil && (info.Mode().IsRegular() || root.Remove(name) != nil) {
-			return // the run has put something there
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package datasets
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,21 +13,24 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
-// The libraries write lock files and further downloads into their cache, so a read-only dataset
-// cannot be that cache. A job gets a writable view instead, which has the dataset's directories with
-// links to its files, and links to the rest of the account's own cache.
+// The libraries have one cache, and their further downloads should outlast a run. A job therefore
+// gets a view, which has the directories of its datasets with links to their files, and links to the
+// rest of the account's own cache.
 
 // maxBookkeeping is the maximum size of a file that a view gets a copy of.
 const maxBookkeeping = 64 << 10
 
 // cached is an entry of a view of weights: a directory, a link or a small file.
 type cached struct {
-	name string
-	link string
-	text []byte // nil unless it is a file
+	name   string
+	source string // its path in the dataset
+	link   string
+	text   []byte // nil unless it is a file
 }
 
 // provideWeights points the libraries at views of the datasets that are their caches.
@@ -54,7 +58,13 @@ func (v *provision) provideWeights(all []*dataset) error {
 			}
 		}
 		v.job.Env = hook.EnvList(env)
-		if err := v.job.Account.Try(func() error { return linkOwnCache(view, own, levels) }); err != nil {
+		err := v.job.Account.Try(func() error {
+			if slices.ContainsFunc(caches, func(d *dataset) bool { return d.layer != nil && spec.Within(layout.RealPath(own), d.anchor) }) {
+				return nil // the job sees the dataset there
+			}
+			return linkOwnCache(view, own, levels)
+		})
+		if err != nil {
 			return fmt.Errorf("prepare the cache of pretrained weights: %w", err)
 		}
 	}
@@ -82,13 +92,11 @@ func (v *provision) makeView(view string, caches []*dataset) error {
 	}
 	var entries []cached
 	for _, d := range caches {
-		as := v.job.Account
-		if !d.reachable {
-			as = nil
-		}
-		if err := as.Try(func() (err error) { entries, err = v.appendCached(entries, d); return err }); err != nil {
+		var found []cached
+		if err := v.reader(d).Try(func() (err error) { found, err = v.listCached(d); return err }); err != nil {
 			return err
 		}
+		entries = append(entries, slices.DeleteFunc(found, func(c cached) bool { return d.layer.Hides(c.source) })...)
 	}
 	err := v.job.Account.Try(func() error {
 		if err := os.MkdirAll(filepath.Dir(view), 0o755); err != nil {
@@ -109,13 +117,9 @@ func (v *provision) makeView(view string, caches []*dataset) error {
 	return nil
 }
 
-// appendCached appends the entries that a view needs for a dataset.
-func (v *provision) appendCached(entries []cached, d *dataset) ([]cached, error) {
-	original := d.root
-	if t := v.h.Replica.View().Tree(d.Tree); t != nil && t.Path != "" {
-		original = t.Path
-	}
-	hub := localdata.HubOf(d.root, original)
+// listCached returns the entries that a view needs for a dataset.
+func (v *provision) listCached(d *dataset) (entries []cached, _ error) {
+	hub := localdata.HubOf(d.root, cmp.Or(d.original, d.root))
 	if hub.Library != d.Hub {
 		return entries, nil // it has no weights any more
 	}
@@ -135,11 +139,11 @@ func (v *provision) appendCached(entries []cached, d *dataset) ([]cached, error)
 		if err == nil {
 			info, err = e.Info()
 		}
-		if err != nil || !d.reachable && !readableBy(info, v.job.Account) {
+		if err != nil || d.layer == nil && !d.reachable && !readableBy(info, v.job.Account) {
 			return d.unreadable(filepath.Join(d.root, name))
 		}
 		below, _ := filepath.Rel(hub.From, name) // both are relative
-		c := cached{name: path.Join(hub.To, below), link: filepath.Join(d.anchor, name)}
+		c := cached{name: path.Join(hub.To, below), source: name, link: filepath.Join(d.anchor, name)}
 		switch {
 		case e.IsDir():
 			c.link = ""

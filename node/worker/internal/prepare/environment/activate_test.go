@@ -84,4 +84,6 @@ func program(t *testing.T, path, text string) string {
 	return path
 }
 
-func hookIn(runs string) *Hook { return New(&hook.Node{NodeName: "gpu1", Dirs: layout.New(runs)}, nil) }
+func hookIn(runs string) *Hook {
+	return New(&hook.Node{NodeName: "gpu1", Dirs: layout.New(runs)}, nil, nil)
+}

@@ -7,19 +7,21 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // Hook prepares the Python environments of runs.
 type Hook struct {
 	*hook.Node
-	named map[string]string // the environments that users may select
-	moved *layout.Store     // relocated snapshots
+	layers *layer.Maker
+	named  map[string]string // the environments that users may select
+	moved  *layout.Store     // relocated snapshots
 }
 
 // New returns the hook. named maps the names of this machine's environments to their directories.
-func New(n *hook.Node, named map[string]string) *Hook {
-	return &Hook{Node: n, named: named, moved: &layout.Store{Dir: relocatedDir(n.Dirs)}}
+func New(n *hook.Node, layers *layer.Maker, named map[string]string) *Hook {
+	return &Hook{Node: n, layers: layers, named: named, moved: &layout.Store{Dir: relocatedDir(n.Dirs)}}
 }
 
 // Name implements hook.Hook.

@@ -11,8 +11,12 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/envtree"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -25,14 +29,26 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 	var list []executor.Mount
 	var moves []*envtree.Relocation
 	for _, c := range copies {
+		whole, err := h.layers.OverTree(ctx, o, c.input.Tree, o.Trees[c.input.Tree])
+		root, err := h.writable(o, c.input, c.dir, whole, err)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, root.layers...)
+		var scripts source
 		move, base := c.BaseOnly(""), ""
-		var err error
 		if c.Base != nil {
 			if move, base, err = h.relocateSnapshot(ctx, o, c, false); err != nil {
 				return nil, err
 			}
 			// Only root can reach the directory without this mount.
 			list = append(list, executor.Mount{Source: base, Target: base, ReadOnly: true})
+			bin := filepath.Join(base, c.Prefixes[0].Dir, "bin")
+			l, err := h.layers.OverDir(ctx, o, c.input.Tree+"-bin", bin, nil)
+			if scripts, err = h.writable(o, c.input, bin, l, err); err != nil {
+				return nil, err
+			}
+			list = append(list, scripts.layers...)
 		}
 		moves = append(moves, move)
 		for i, prefix := range c.Prefixes {
@@ -46,12 +62,10 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 					entries = c.Subdirectories(prefix)
 				}
 				for _, name := range entries {
-					list = append(list, executor.Mount{Source: filepath.Join(c.dir, prefix.Dir, name), Target: filepath.Join(t.dir, name), ReadOnly: true})
+					list = append(list, root.mount(filepath.Join(prefix.Dir, name), filepath.Join(t.dir, name)))
 				}
 				if i == 0 && base != "" {
-					for _, name := range envtree.Redirected() {
-						list = append(list, executor.Mount{Source: filepath.Join(base, prefix.Dir, name), Target: filepath.Join(t.dir, name), ReadOnly: true})
-					}
+					list = append(list, scripts.mount("", t.dir+"/bin"), source{dir: base}.mount(prefix.Dir+"/pyvenv.cfg", t.dir+"/pyvenv.cfg"))
 				}
 			}
 		}
@@ -59,8 +73,56 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 	if err := h.TryMounts(ctx, job.Account, list); err != nil {
 		return nil, err
 	}
-	job.Mounts = list
+	job.Mounts = append(job.Mounts, list...)
 	return moves, nil
+}
+
+// source is a directory from which an environment is mounted. It is read-only without layers.
+type source struct {
+	dir    string
+	layers []executor.Mount
+}
+
+func (s source) mount(name, target string) executor.Mount {
+	return executor.Mount{Source: filepath.Join(s.dir, name), Target: target, ReadOnly: s.layers == nil}
+}
+
+// writable returns the layer l over dir as a source. If err says that the machine cannot mount it, it
+// returns dir itself, and records the remedy for a job that fails.
+func (h *Hook) writable(o hook.Request, in fsm.Input, dir string, l *layer.Layer, err error) (source, error) {
+	if err == nil {
+		return source{l.Dir, l.Mounts}, nil
+	}
+	if !errors.Is(err, layer.ErrUnsupported) {
+		return source{}, err
+	}
+	remedy := message.New("layer.read_only_environment", "directory", in.Path, "node", h.NodeName, "why", message.Of(err))
+	return source{dir: dir}, h.Remark(&o.Attempt, func(r *outcome.Remarks) { r.ReadOnly = slices.Compact(append(r.ReadOnly, remedy)) })
+}
+
+// protectOriginal puts layers over an environment of which this machine has no copy, as with a shared
+// home. If it cannot protect the environment at all, it returns the reason.
+func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input) error {
+	var e *envtree.Environment
+	if err := job.Account.Try(func() (err error) { e, err = envtree.Inspect("/", in.Path); return err }); err != nil {
+		return err
+	}
+	var list []executor.Mount
+	for i, prefix := range e.Prefixes {
+		l, err := h.layers.OverDir(ctx, o, fmt.Sprint(in.Tree, "-", i), prefix.Dir, job.Account)
+		s, err := h.writable(o, in, prefix.Dir, l, err)
+		if err != nil {
+			return err
+		}
+		m := s.mount("", prefix.Dir)
+		m.NoFollow = true
+		list = append(append(list, s.layers...), m)
+	}
+	if err := h.TryMounts(ctx, job.Account, list); err != nil {
+		return err
+	}
+	job.Mounts = append(job.Mounts, list...)
+	return nil
 }
 
 // mountTarget is a place at which a prefix must appear on this machine.

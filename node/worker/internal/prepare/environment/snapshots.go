@@ -35,16 +35,20 @@ type copied struct {
 	dir   string
 }
 
-// provideSnapshots makes a job see the snapshots of its environments. An original that is still
-// unchanged needs nothing. Copies are mounted at their original paths, or else relocated.
+// provideSnapshots makes a job see the snapshots of its environments. They are mounted at their
+// original paths. A machine without mounts uses an unchanged original, or else relocates its copy.
 func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *executor.Job) (snapshots, error) {
 	s := snapshots{known: map[string]pythonEnvironment{}}
 	var copies []copied
 	for _, in := range o.Spec.Inputs {
 		switch held := o.Trees[in.Tree]; {
-		case in.Kind != fsm.TreeEnvironment || held != nil && held.Original:
+		case in.Kind != fsm.TreeEnvironment:
 		case held == nil:
 			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
+		case held.Original:
+			if why := h.protectOriginal(ctx, o, job, in); why != nil {
+				s.notes = append(s.notes, h.inPlace(in, why))
+			}
 		default:
 			e, err := envtree.Inspect(held.Dir, in.Path)
 			if err != nil {
@@ -61,7 +65,17 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		return s, context.Cause(ctx)
 	}
 	for i, c := range copies {
-		if why != nil {
+		switch {
+		case why == nil:
+			s.add(c, moves[i])
+		case h.Trees.Intact(ctx, c.input.Tree):
+			s.notes = append(s.notes, h.inPlace(c.input, why))
+		default:
+			if job.Account == nil { // the relocated files are hard links to the copy's
+				if err := o.Trees[c.input.Tree].Protect(); err != nil {
+					return s, h.unusable(c.input, err)
+				}
+			}
 			move, _, err := h.relocateSnapshot(ctx, o, c, true)
 			if err != nil {
 				return s, h.unusable(c.input, err)
@@ -69,13 +83,16 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 			if err := job.Account.Try(func() error { return followMove(job, move) }); err != nil {
 				return s, h.unusable(c.input, err)
 			}
-			moves = append(moves, move)
+			s.add(c, move)
 			s.notes = append(s.notes, message.New("environment.relocated", "node", h.NodeName, "directory", c.input.Path,
 				"why", message.Clip(why.Error(), 300), "path", move.Path(c.Prefixes[0].Dir)))
 		}
-		s.add(c, moves[i])
 	}
 	return s, nil
+}
+
+func (h *Hook) inPlace(in fsm.Input, why error) message.Message {
+	return message.New("layer.environment_in_place", "node", h.NodeName, "directory", in.Path, "why", message.Clip(why.Error(), 300))
 }
 
 func (h *Hook) unusable(in fsm.Input, err error) error {

@@ -11,6 +11,9 @@ type notHere struct{ error }
 // Is implements errors.Is for ErrUnavailable.
 func (notHere) Is(target error) bool { return target == ErrUnavailable }
 
+// Unwrap returns the cause.
+func (e notHere) Unwrap() error { return e.error }
+
 // Said returns the message.
 func (e notHere) Said() message.Message { return message.Of(e.error) }
 

@@ -12,12 +12,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
@@ -113,8 +115,34 @@ type Node struct {
 	Replica          *replica.Replica
 	Dirs             *layout.Layout
 	Logger           *slog.Logger
+	Trees            Trees
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
+}
+
+// Trees provides the datasets and environment snapshots that this machine holds.
+type Trees interface {
+	// Use returns a lease on a tree. An error means that this machine cannot provide it.
+	Use(ctx context.Context, tree string) (*trees.Lease, error)
+	// View returns the layers that show a tree to a run.
+	View(ctx context.Context, l *trees.Lease, o trees.ViewOptions, progress func()) (*trees.View, error)
+	// Intact reports whether this machine has an unchanged original of a tree.
+	Intact(ctx context.Context, tree string) bool
+}
+
+const remarksNote = layout.OwnPrefix + "-remarks.json"
+
+// Remarks returns what the hooks have recorded for the outcome of an attempt.
+func (n *Node) Remarks(experiment uint64, attempt int) (r outcome.Remarks) {
+	n.Dirs.ReadNote(experiment, attempt, remarksNote, &r)
+	return r
+}
+
+// Remark changes the remarks on an attempt.
+func (n *Node) Remark(a *fsm.Attempt, change func(*outcome.Remarks)) error {
+	r := n.Remarks(a.Experiment, a.Number)
+	change(&r)
+	return n.Dirs.WriteNote(a.Experiment, a.Number, remarksNote, r)
 }
 
 // mountCheckTime is the timeout for trying a mount, which may involve a file server.

@@ -85,6 +85,13 @@ func (l *Layout) DataDir() string { return filepath.Join(filepath.Dir(l.runs), "
 // PythonDir returns the directory of the modules that every Python of a run loads.
 func (l *Layout) PythonDir() string { return filepath.Join(filepath.Dir(l.runs), PythonDir) }
 
+// EmptyDir returns a directory that stays empty. A mount reports it if it cannot be created.
+func (l *Layout) EmptyDir() string {
+	dir := filepath.Join(l.DataDir(), ".views", "empty")
+	_ = os.MkdirAll(dir, 0o755)
+	return dir
+}
+
 // Recreate creates the run directory of a running attempt again after it was removed. A nil owner
 // means the node's own account.
 func (l *Layout) Recreate(experiment uint64, attempt int, owner *account.Account) error {

@@ -1,0 +1,227 @@
+package mounts
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/account"
+)
+
+// Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to a
+// directory of its own. Layers are mounted before all other mounts, whose sources may lie in them.
+// Their targets must exist, and only the node may be able to modify the way there.
+type Layer struct {
+	// Dir holds the changes in its subdirectory Upper, which must exist.
+	Dir string `json:"dir"`
+	// Patch, if set, is a read-only layer over Source. Stubs means that it has metacopy files.
+	Patch string `json:"patch,omitempty"`
+	Stubs bool   `json:"stubs,omitempty"`
+	// Mapped makes the files of Source's owner appear as the job's own. It needs Linux 5.19.
+	Mapped bool `json:"mapped,omitempty"`
+	// Reader is the account with which a user's directory is read. If nil, the node's is used.
+	Reader *account.Account `json:"reader,omitempty"`
+	// Relink lists subdirectories that are mounted on their own. Relative links out of them are
+	// replaced by links into Anchor, where the job sees the whole layer.
+	Relink []string `json:"relink,omitempty"`
+	Anchor string   `json:"anchor,omitempty"`
+}
+
+// Upper is the subdirectory of Layer.Dir that holds the changes.
+const Upper = "upper"
+
+// ApplyLayers mounts the layers in list in the caller's mount namespace, for a job of user.
+func ApplyLayers(list []Mount, user *account.Account) error {
+	list = slices.DeleteFunc(slices.Clone(list), func(m Mount) bool { return m.Layer == nil })
+	for _, m := range list {
+		o := &overlay{Layer: m.Layer}
+		if err := errors.Join(o.mount(m, user), o.close()); err != nil {
+			return fmt.Errorf("overlayfs: %w", err)
+		}
+	}
+	for _, m := range list {
+		for _, sub := range m.Layer.Relink {
+			if err := relink(m.Target, sub, m.Layer.Anchor); err != nil {
+				return fmt.Errorf("redirect the links out of %s: %w", sub, err)
+			}
+		}
+	}
+	return nil
+}
+
+// overlay mounts one layer. It names directories by their descriptors, so that no path needs
+// escaping or can be replaced meanwhile.
+type overlay struct {
+	*Layer
+	files  []*os.File
+	helper string // a mount that is needed only until the overlay exists
+	err    error  // of the first failed call of open or temporary
+}
+
+func (o *overlay) open(dir string) string {
+	f, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		o.err = cmp.Or(o.err, err)
+		return ""
+	}
+	o.files = append(o.files, f)
+	return pathOf(f)
+}
+
+// temporary creates an empty directory. The kernel refuses a work directory that a volatile mount,
+// such as a trial, has used before.
+func (o *overlay) temporary() string {
+	dir, err := os.MkdirTemp(o.Dir, "work")
+	o.err = cmp.Or(o.err, err, os.Chmod(dir, 0o755))
+	return dir
+}
+
+func (o *overlay) close() error {
+	for _, f := range o.files {
+		f.Close()
+	}
+	if o.helper == "" {
+		return nil
+	}
+	return unix.Unmount(o.helper, unix.MNT_DETACH)
+}
+
+func (o *overlay) mount(m Mount, user *account.Account) error {
+	lower, err := o.lower(m.Source, user)
+	if err != nil {
+		return err
+	}
+	if o.Patch != "" {
+		lower = o.open(o.Patch) + ":" + lower
+	}
+	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,index=off", lower, o.open(filepath.Join(o.Dir, Upper)), o.open(o.temporary()))
+	switch {
+	case o.err != nil:
+		return o.err
+	case os.Geteuid() != 0:
+		options += ",userxattr"
+	case o.Stubs:
+		options += ",redirect_dir=on,metacopy=on"
+	default:
+		options += ",redirect_dir=on"
+	}
+	// Without volatile, which needs Linux 5.10, the end of each job would sync the whole disk.
+	err = mountOverlay(m.Target, options+",volatile")
+	if errors.Is(err, unix.EINVAL) {
+		err = mountOverlay(m.Target, options)
+	}
+	return err
+}
+
+func mountOverlay(target, options string) error {
+	return unix.Mount("cvlab", target, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
+}
+
+// lower opens the lowest layer.
+func (o *overlay) lower(source string, user *account.Account) (string, error) {
+	var dir string
+	reader := o.Reader.Direct()
+	if err := reader.Try(func() error { dir = o.open(source); return o.err }); err != nil {
+		return "", err
+	}
+	if opened, err := os.Readlink(dir); err != nil || opened != source {
+		return "", errors.Join(fmt.Errorf("%s contains a symlink", source), err)
+	}
+	// An overlay reads its layers with the permissions of whoever mounted it. A file server may deny
+	// root, and a stub would disclose any file that is put in its place. A second overlay below,
+	// mounted as the reader, solves both.
+	asReader := reader != nil && (o.Stubs || !isLocal(dir))
+	if !o.Mapped && !asReader {
+		return dir, nil
+	}
+	at := o.temporary()
+	var err error
+	if o.Mapped {
+		err = bindMapped(dir, at, user)
+	} else {
+		target, empty := o.open(at), o.open(o.temporary())
+		err = reader.Try(func() error { return mountOverlay(target, "lowerdir="+dir+":"+empty) })
+	}
+	if err != nil {
+		return "", cmp.Or(o.err, err)
+	}
+	o.helper = at
+	return o.open(at), nil
+}
+
+// isLocal reports whether dir is on a file system that is known to let root read everything.
+func isLocal(dir string) bool {
+	const zfs = 0x2fc12fc1
+	var s unix.Statfs_t
+	local := []int64{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, zfs}
+	return unix.Statfs(dir, &s) == nil && slices.Contains(local, s.Type)
+}
+
+// bindMapped mounts dir at target such that the files of its owner appear as the user's.
+func bindMapped(dir, target string, user *account.Account) error {
+	var st unix.Stat_t
+	if err := unix.Stat(dir, &st); err != nil {
+		return err
+	}
+	// The kernel takes the mapping from a user namespace, which only a new process can create.
+	holder := exec.Command("/bin/sh", "-c", "read line")
+	holder.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  unix.CLONE_NEWUSER,
+		UidMappings: []syscall.SysProcIDMap{{ContainerID: int(st.Uid), HostID: int(user.UID), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{ContainerID: int(st.Gid), HostID: int(user.GID), Size: 1}},
+	}
+	input, err := holder.StdinPipe()
+	if err == nil {
+		err = holder.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("create a user namespace: %w", err)
+	}
+	mapping, err := os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
+	input.Close()
+	_ = holder.Wait() // read fails at the end of its input
+	if err != nil {
+		return err
+	}
+	defer mapping.Close()
+	tree, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = unix.Close(tree) }() // only a path
+	attributes := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP | unix.MOUNT_ATTR_RDONLY, Userns_fd: uint64(mapping.Fd())}
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attributes); err != nil {
+		return fmt.Errorf("map the owner: %w", err)
+	}
+	return unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH)
+}
+
+// relink makes the relative links that lead out of the subdirectory sub of a mounted layer absolute.
+func relink(layer, sub, anchor string) error {
+	root, err := os.OpenRoot(layer)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	top := filepath.Join(layer, sub)
+	return filepath.WalkDir(top, func(file string, d fs.DirEntry, err error) error {
+		if err != nil || d.Type() != fs.ModeSymlink {
+			return err
+		}
+		name, below := strings.TrimPrefix(file, layer+"/"), strings.TrimPrefix(file, top+"/")
+		to, err := root.Readlink(name)
+		if err != nil || filepath.IsAbs(to) || filepath.IsLocal(filepath.Join(filepath.Dir(below), to)) {
+			return err
+		}
+		return cmp.Or(root.Remove(name), root.Symlink(filepath.Join(anchor, filepath.Dir(name), to), name))
+	})
+}

@@ -1,0 +1,188 @@
+// Package layer gives a run private writable layers over its datasets and environments. A layer is
+// one overlay mount for each part of a tree's view, in the attempt's state directory. Hooks bind it
+// from there to the paths at which the job needs it.
+package layer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/rmtree"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+)
+
+// Maker creates layers. It is safe for concurrent use.
+type Maker struct {
+	*hook.Node
+	works atomic.Bool // this machine has mounted an overlay
+}
+
+// Layer is a writable view of a tree.
+type Layer struct {
+	*trees.View
+	// Dir is where Mounts show the tree. It can be the source of the job's other mounts.
+	Dir    string
+	Mounts []executor.Mount
+}
+
+// ErrUnsupported matches the errors which mean that a job must do without a layer.
+var ErrUnsupported = errors.New("cannot mount a writable layer")
+
+func unsupported(why error) error {
+	return (&message.Error{Message: message.Plain(message.Clip(why.Error(), 200))}).Because(ErrUnsupported)
+}
+
+// OverTree returns a layer over a tree. name identifies it in the hook's state directory.
+func (m *Maker) OverTree(ctx context.Context, o hook.Request, name string, lease *trees.Lease) (*Layer, error) {
+	return m.over(ctx, o, name, !lease.Original, func(options trees.ViewOptions) (view *trees.View, err error) {
+		err = o.WhileWanted(ctx, m.Replica, func(ctx context.Context) error {
+			view, err = m.Trees.View(ctx, lease, options, func() { archive.Progress(ctx, 0) })
+			return err
+		})
+		return view, err
+	})
+}
+
+// OverDir returns a layer over a directory that is read as reader, or belongs to the node if reader
+// is nil.
+func (m *Maker) OverDir(ctx context.Context, o hook.Request, name, dir string, reader *account.Account) (*Layer, error) {
+	return m.over(ctx, o, name, reader == nil, func(trees.ViewOptions) (*trees.View, error) { return plain(dir, reader), nil })
+}
+
+func plain(dir string, reader *account.Account) *trees.View {
+	return &trees.View{Parts: []trees.Part{{Dir: dir, Mode: 0o755}}, Reader: reader}
+}
+
+// over tries the layer for a view. The node's own files are mapped to the job's account if the
+// kernel can do that, because the view otherwise needs a stub for each of them.
+func (m *Maker) over(ctx context.Context, o hook.Request, name string, ofNode bool, viewFor func(trees.ViewOptions) (*trees.View, error)) (*Layer, error) {
+	if err := m.probe(ctx, o); err != nil {
+		return nil, err
+	}
+	options := trees.ViewOptions{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
+	if user := o.Job.Account; user != nil {
+		options = trees.ViewOptions{UID: user.UID, GID: user.GID, Mapped: ofNode}
+	}
+	for ; ; options.Mapped = false {
+		view, err := viewFor(options)
+		if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EOPNOTSUPP) { // of a whiteout or a stub
+			return nil, unsupported(err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		l, err := m.try(ctx, o, name, view, options.Mapped)
+		if !options.Mapped || !errors.Is(err, ErrUnsupported) {
+			return l, err
+		}
+	}
+}
+
+// probe returns an error if the job can have no layer at all, so that no view is built in vain.
+func (m *Maker) probe(ctx context.Context, o hook.Request) error {
+	if err := layout.MakeStateDir(o.StateDir); err != nil {
+		return err
+	}
+	if o.InContainer() && !propagates(o.StateDir) {
+		return message.Err("layer.container").Because(ErrUnsupported)
+	}
+	if m.works.Load() {
+		return nil
+	}
+	_, err := m.try(ctx, o, "probe", plain(layout.RealPath(m.Dirs.EmptyDir()), nil), false)
+	m.works.Store(err == nil)
+	return err
+}
+
+// pathFile, in the directory of a part, holds the part's path in the tree.
+const pathFile = "path"
+
+// try creates the directories of a layer, and tries its mounts.
+func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *trees.View, mapped bool) (*Layer, error) {
+	state := layout.RealPath(o.StateDir)
+	l := &Layer{View: view, Dir: filepath.Join(filepath.Dir(state), mountsDir, filepath.Base(state)+"-"+name)}
+	err := cmp.Or(rmtree.Remove(filepath.Join(state, name)), os.MkdirAll(l.Dir, 0o700))
+	for i, part := range view.Parts {
+		dir := filepath.Join(state, name, strconv.Itoa(i))
+		// The top directory of an overlay has the attributes of the upper one.
+		upper := filepath.Join(dir, executor.LayerUpper)
+		err = cmp.Or(err, os.MkdirAll(upper, 0o700), os.WriteFile(filepath.Join(dir, pathFile), []byte(part.Path), 0o600),
+			layout.HandOver(upper, o.Job.Account), os.Chmod(upper, part.Mode), os.Chtimes(upper, part.ModTime, part.ModTime))
+		source := part.Dir
+		if view.Reader == nil { // the node's data directory may lie behind a link
+			source = layout.RealPath(source)
+		}
+		l.Mounts = append(l.Mounts, executor.Mount{
+			Source: source, Target: filepath.Join(l.Dir, part.Path),
+			Layer: &executor.Layer{Dir: dir, Patch: part.Patch, Stubs: part.Stubs, Mapped: mapped, Reader: view.Reader},
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create a writable layer: %w", err)
+	}
+	if err := m.TryMounts(ctx, o.Job.Account, l.Mounts); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), unsupported(err))
+	}
+	return l, nil
+}
+
+// Locate returns the path in the tree of a directory, given by its real path on this machine.
+func (l *Layer) Locate(dir string) (name string, found bool) {
+	for _, part := range l.Parts {
+		if root := layout.RealPath(part.Dir); spec.Within(dir, root) {
+			name = path.Join(part.Path, "."+dir[len(root):])
+			return name, !l.Hides(name)
+		}
+	}
+	return "", false
+}
+
+// Hides reports whether the layer hides an entry of the original. A nil Layer hides nothing.
+func (l *Layer) Hides(name string) bool {
+	if l == nil || l.Parts[0].Patch == "" {
+		return false
+	}
+	info, err := os.Lstat(filepath.Join(l.Parts[0].Patch, name))
+	return errors.Is(err, unix.ENOTDIR) || err == nil && info.Mode()&fs.ModeCharDevice != 0
+}
+
+// Written calls visit for each file that an ended job has written to the layer whose directory is
+// dir. name is the file's path in the tree.
+func Written(dir string, visit func(file, name string, size int64) error) (err error) {
+	parts, _ := os.ReadDir(dir) // the job may have had no layer
+	for _, part := range parts {
+		at, _ := os.ReadFile(filepath.Join(dir, part.Name(), pathFile)) // lost only in a power cut
+		upper := filepath.Join(dir, part.Name(), executor.LayerUpper)
+		err = errors.Join(err, filepath.WalkDir(upper, func(file string, d fs.DirEntry, err error) error {
+			if err != nil || !d.Type().IsRegular() {
+				return err
+			}
+			if _, err := unix.Lgetxattr(file, "trusted.overlay.metacopy", nil); err == nil {
+				return nil // only its attributes have changed
+			}
+			info, err := d.Info()
+			if err != nil {
+				return err
+			}
+			return visit(file, path.Join(string(at), file[len(upper)+1:]), info.Size())
+		}))
+	}
+	return err
+}
