@@ -27,7 +27,7 @@ func TestASubmissionNamesTheMachineOfItsEnvironment(t *testing.T) {
 
 	sh(`cvlab project set vision --environment m1:~/env`, "no experiments yet")
 	sh(`run -f --project vision --device m2 -- trainer train.py`, "ignored by git", "trained train.py on m2")
-	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new, 1 note as before", "env (unchanged)"); strings.Count(out, "\n")-strings.Count(out, "warning: variables") != 2 {
+	if out := sh(`VIRTUAL_ENV=/laptop run --project vision -- trainer train.py`, "0 B new, 1 note as before", "env (unchanged)"); strings.Count(out, "\n") != 2 {
 		t.Errorf("a repeated submission printed:\n%s", out)
 	}
 

@@ -12,8 +12,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -90,8 +90,10 @@ func Stop(ctx context.Context, all ...*Process) {
 // other accounts cannot access.
 func Environment() []string {
 	env := []string{"CVLAB_ACCOUNTS=node"}
+	// A submission would warn of the developer's settings for proxies and libraries.
+	omitted := regexp.MustCompile(`^((CVLAB|XDG|HF|TF|NCCL|CUDA|TORCH|PYTORCH|WANDB)_|\w+_NUM_THREADS=|(?i:https?|all)_(?i:proxy)=)`)
 	for _, kv := range os.Environ() {
-		if !strings.HasPrefix(kv, "CVLAB_") && !strings.HasPrefix(kv, "XDG_") {
+		if !omitted.MatchString(kv) {
 			env = append(env, kv)
 		}
 	}
