@@ -145,8 +145,9 @@ func TestDatasetsPage(t *testing.T) {
 	x.click(".options button", "Snapshots")
 	x.click(".menu button", ":~/envs/vision · as it is now")
 	x.read(":~/envs/vision", ".cm-content")
+	x.see(".plan [data-input=environment]")
 	x.click(".options button", "Snapshots")
-	x.click(".menu button", "Make it my default")
+	x.click(".menu button", "Make it my default for digits")
 	x.see(`[name=environment][placeholder^="My default"]`)
 	x.click(".options button", "Snapshots")
 	x.see(".menu button")
@@ -181,4 +182,8 @@ func TestDatasetsPage(t *testing.T) {
 	x.read("The original in gpu-1:/mnt/pets is not touched", "dialog")
 	x.click("dialog button", "Remove")
 	x.read("No datasets yet")
+}
+
+func (treesOf) FindEnvironment(_ context.Context, _ string, q server.EnvironmentQuery) (server.FoundEnvironment, error) {
+	return server.FoundEnvironment{Path: strings.Replace(q.Environment, "~", "/home/"+q.User, 1) + q.Program}, nil
 }

@@ -108,7 +108,7 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	l.srv, err = server.New(server.Options{
 		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Check: simulatedCheck, Imports: importsOf{}, Storage: &storageOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
 		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
-		Secrets: sealer{machines[0].ID}, Trees: treesOf{l},
+		Secrets: sealer{machines[0].ID}, Trees: treesOf{l}, Environments: treesOf{l},
 		Bootstrap: &server.Bootstrap{Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Leaf: &x509.Certificate{}}, nil
 		}},

@@ -238,7 +238,7 @@ export default function Execute() {
       <div class="body whole">
         <div class="desk">
           <div class="setup">
-            <Form project={plan?.project || "default"} options={options} blocked={!!editing && !options} pinned={device} spec={plan?.spec} submit={submit} />
+            <Form project={plan?.project ?? ""} options={options} blocked={!!editing && !options} pinned={device} spec={plan?.spec} submit={submit} />
             {me.value && <Recent user={me.value.user} queued={last?.id} />}
           </div>
           <div class="write">

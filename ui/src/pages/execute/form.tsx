@@ -112,7 +112,7 @@ function Datasets({ options, available, loading }: { options: Options; available
 
 /** A Python environment: one machine's, one that all machines have, or one of the user's snapshots. */
 function Environment({ options, available, project }: { options: Options; available: DatasetsAnswer | null; project: string }): JSX.Element {
-  const path = `/api/projects/${encodeURIComponent(project)}`;
+  const path = `/api/projects/${encodeURIComponent(project || "default")}`;
   const { answer: defaults, again } = useRead<Project>(`${path}?brief=1`, 0);
   const value = textOf(options.values.environment);
   const own = (available?.environments ?? []).filter((x) => x.owner === me.value?.user).toSorted((a, b) => Date.parse(b.created_at) - Date.parse(a.created_at));
@@ -131,7 +131,7 @@ function Environment({ options, available, project }: { options: Options; availa
         revise({ snapshot: { path: x.path, tree: x.tree } });
       },
     })),
-    ...(value.includes(":") && value !== defaults?.environment ? [{ text: et("environment.keep", { project }), run: keep }] : []),
+    ...(project && value.includes(":") && value !== defaults?.environment ? [{ text: et("environment.keep", { project }), run: keep }] : []),
   ];
   const usual = defaults?.environment ? et("environment.own", { source: defaults.environment }) : et("environment.default");
   return (
