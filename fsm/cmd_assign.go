@@ -75,6 +75,9 @@ func (c *Assign) apply(t *tx) Result {
 	if why = t.lacksResources(slots, spec.Resources()); !why.IsZero() {
 		return refuse(Conflict, why)
 	}
+	if why = t.view().Denied(e.User, spec); !why.IsZero() && t.meta.version() >= VersionOfDataChanges {
+		return refuse(Conflict, why)
+	}
 	for _, s := range slots {
 		if in := t.view().MissingInput(spec, s.Node); in != nil {
 			return refuse(Conflict, message.New("state.input_missing", "input", in.Name(), "node", t.nameOf(s.Node)))

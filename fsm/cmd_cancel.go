@@ -103,6 +103,8 @@ type Retry struct {
 	OnResume string `json:"on_resume,omitempty" since:"18"`
 	// Needs replaces the resources of the experiments, by ID.
 	Needs map[uint64]Needs `json:"needs,omitempty" since:"18"`
+	// Datasets changes their data. It also applies to pending and held ones, which keep their status.
+	Datasets []DatasetChoice `json:"datasets,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -110,7 +112,8 @@ func (*Retry) Kind() string { return "retry" }
 
 func (c *Retry) apply(t *tx) Result {
 	r := t.each(c.Experiments, func(e *Experiment) message.Message {
-		if e.Status != Failed && e.Status != Cancelled {
+		waits := len(c.Datasets) > 0 && (e.Status == Pending || e.Status == Held)
+		if e.Status != Failed && e.Status != Cancelled && !waits {
 			return message.New("state.cannot_retry", "experiment", e.ID, "status", message.Word(e.Status))
 		}
 		if needs, changed := c.Needs[e.ID]; changed {
@@ -118,6 +121,14 @@ func (c *Retry) apply(t *tx) Result {
 			if _, why := (&Submit{Spec: *t.view().Spec(e)}).count(); !why.IsZero() {
 				return why
 			}
+		}
+		for _, choice := range c.Datasets {
+			if why := t.chooseDataset(e, choice); !why.IsZero() {
+				return why
+			}
+		}
+		if why := t.view().Stranded(e); !why.IsZero() && !waits && t.meta.version() >= VersionOfDataChanges {
+			return why
 		}
 		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {
 			return why
@@ -127,7 +138,9 @@ func (c *Retry) apply(t *tx) Result {
 				return why
 			}
 		}
-		e.sendBack()
+		if !waits {
+			e.sendBack()
+		}
 		e.Resume, e.OnResume = cmp.Or(c.Resume, e.Resume), cmp.Or(c.OnResume, e.OnResume)
 		if c.Hold {
 			e.Status, e.Message = Held, cmp.Or(c.Reason, message.New("state.held_by", "user", t.by))

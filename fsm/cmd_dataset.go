@@ -22,6 +22,8 @@ type AddDataset struct {
 	Path string   `json:"path"`
 	Hub  string   `json:"hub,omitempty"`
 	Tree TreeInfo `json:"tree"`
+	// Intact is as in UpdateDataset.
+	Intact []string `json:"intact,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -41,7 +43,7 @@ func (c *AddDataset) apply(t *tx) Result {
 		if old.Node != c.Node || old.Path != c.Path || old.Hub != c.Hub || old.Current().Tree != c.Tree.ID {
 			return refuse(Conflict, message.New("state.dataset_exists", "dataset", c.Name))
 		}
-		return t.setVersion(old.clone(), c.Tree, c.Node, c.Path)
+		return t.setVersion(old.clone(), c.Tree, c.Node, c.Path, c.Intact)
 	}
 	count := 0
 	for other := range t.datasets.from(DatasetName{Owner: t.by}) {
@@ -53,11 +55,15 @@ func (c *AddDataset) apply(t *tx) Result {
 	if count >= maxDatasetsOfUser {
 		return refuse(Conflict, message.New("state.too_many_datasets", "most", maxDatasetsOfUser))
 	}
-	return t.setVersion(&Dataset{DatasetName: name, Hub: c.Hub, CreatedAt: t.now}, c.Tree, c.Node, c.Path)
+	r := t.setVersion(&Dataset{DatasetName: name, Hub: c.Hub, CreatedAt: t.now}, c.Tree, c.Node, c.Path, nil)
+	if !r.Refused() {
+		t.provideToWaiting(t.datasets.get(name))
+	}
+	return r
 }
 
 // setVersion makes the tree of an original the current version, and stores the dataset.
-func (t *tx) setVersion(d *Dataset, info TreeInfo, node, dir string) Result {
+func (t *tx) setVersion(d *Dataset, info TreeInfo, node, dir string, intact []string) Result {
 	if info.Owner != d.Owner || info.Kind != TreeDataset || !validTreePath(dir) {
 		return refuse(Invalid, message.New("state.tree_invalid"))
 	}
@@ -80,7 +86,7 @@ func (t *tx) setVersion(d *Dataset, info TreeInfo, node, dir string) Result {
 	for _, version := range d.Versions {
 		t.repin(version.Tree)
 		// The directory no longer has the content of an earlier version.
-		if old := t.tree(version.Tree); old.ID != info.ID {
+		if old := t.tree(version.Tree); old.ID != info.ID && !slices.Contains(intact, old.ID) {
 			if h := old.Holder(node); h != nil && h.Original && h.Path == dir {
 				old.lose(node, t.now)
 				t.put(old)
@@ -137,6 +143,8 @@ type UpdateDataset struct {
 	Node    string      `json:"node"`
 	Path    string      `json:"path"`
 	Tree    TreeInfo    `json:"tree"`
+	// Intact lists the trees of the earlier versions that the original still contains.
+	Intact []string `json:"intact,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -149,7 +157,7 @@ func (c *UpdateDataset) apply(t *tx) Result {
 	if d == nil {
 		return refusal
 	}
-	return t.setVersion(d, c.Tree, c.Node, c.Path)
+	return t.setVersion(d, c.Tree, c.Node, c.Path, c.Intact)
 }
 
 // ShareDataset changes who may use a dataset. Only the owner may. It adds and removes individual
@@ -243,7 +251,7 @@ func (c *PinDataset) apply(t *tx) Result {
 }
 
 // RemoveDataset removes a dataset with all its versions, so that machines delete their copies. It
-// is rejected while experiments that have not ended refer to it.
+// is rejected while experiments use it, or wait and may use it.
 type RemoveDataset struct {
 	Dataset DatasetName `json:"dataset"`
 	Admin   bool        `json:"admin,omitempty"`
@@ -259,35 +267,26 @@ func (c *RemoveDataset) apply(t *tx) Result {
 	if d == nil {
 		return refusal
 	}
-	if users := t.view().DatasetUsers(d.DatasetName); len(users) > 0 {
+	var users []uint64
+	enforced := t.meta.version() >= VersionOfDataChanges
+	for _, use := range t.view().DatasetUses(d.DatasetName) {
+		if !enforced || use.Status == Running || t.view().MayUseDataset(use.User, d) {
+			users = append(users, use.ID)
+		}
+	}
+	if len(users) > 0 {
 		return refuse(Conflict, message.New("state.dataset_needed", "dataset", d.DatasetName, "experiments", numbers(users)))
 	}
 	t.drop(d)
 	for _, version := range d.Versions {
 		t.repin(version.Tree)
 		t.collectTree(version.Tree)
+		if tree := t.tree(version.Tree); enforced && tree != nil && t.view().TreeUsers(version.Tree) > 0 && len(t.datasetsOf(version.Tree)) == 0 {
+			tree.Holders = nil // runs without access must not keep its copies
+			t.put(tree)
+		}
 	}
 	return ok()
-}
-
-// DatasetUsers returns the sorted experiments that refer to a dataset and have not ended. It scans
-// the queue.
-func (v View) DatasetUsers(name DatasetName) []uint64 {
-	var users []uint64
-	refers := func(in Input) bool {
-		if in.Kind != TreeDataset {
-			return false
-		}
-		d := v.datasetNamed(in.Dataset)
-		return d != nil && d.DatasetName == name
-	}
-	for _, q := range v.queue.all() {
-		if slices.ContainsFunc(v.batches.get(q.experiment.Batch).Spec.Inputs, refers) {
-			users = append(users, q.experiment.ID)
-		}
-	}
-	slices.Sort(users)
-	return users
 }
 
 // datasetDeed returns the audit message of a command on a dataset.

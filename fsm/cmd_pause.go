@@ -85,14 +85,14 @@ func (v View) Slice(e *Experiment) time.Duration {
 }
 
 // Pausable reports whether RequestPause accepts an attempt: time-slicing is on, and the attempt is
-// resumable, has started on all its machines, and is not being stopped.
+// resumable, has started on all its machines, is not being stopped, and could start again.
 func (v View) Pausable(a *Attempt) bool {
 	if !v.Scheduling().TimeSlicing || a.State != AttemptStarted {
 		return false
 	}
 	e := v.Experiment(a.Experiment)
 	_, stops := e.Stop(a)
-	return stops == "" && v.Resumable(e).OK()
+	return stops == "" && v.Resumable(e).OK() && (v.Version() < VersionOfDataChanges || v.Stranded(e).IsZero())
 }
 
 // PausesFor reports whether the priorities allow pausing attempt a of e for an experiment with

@@ -162,7 +162,7 @@ func TestDatasetVersionsAndPins(t *testing.T) {
 	l.wantHolders("v1", "gone")
 	l.wantDisk(fsm.Disk{Datasets: 100 * mib})
 	l.as("ana", withInputs(first), "dataset_version_gone")
-	l.as("ana", &fsm.Retry{Experiments: []uint64{id}}, "dataset_version_gone")
+	l.refuses(&fsm.Retry{Experiments: []uint64{id}}, "data.version_gone")
 	second := l.petsInput()
 	l.ok(&fsm.RemoveDataset{Dataset: pets})
 	l.wantHolders("v2", "gone")

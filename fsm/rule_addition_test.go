@@ -15,6 +15,7 @@ func additionCommands() map[string]fsm.Command {
 		"start-addition":      &fsm.Start{Token: token, Node: node, Addition: &fsm.Addition{Via: fsm.ViaOption, Args: []string{"--resume"}, Program: "train 1", Automatic: true, Tentative: true}},
 		"submit-on-resume":    &fsm.Submit{Spec: fsm.Spec{Project: "p", OnResume: "{checkpoint}", Fingerprint: "f", TTY: true}},
 		"annotate-on-resume":  &fsm.Annotate{Experiments: []uint64{7}, OnResume: fsm.OnResumeNone},
+		"retry-datasets":      &fsm.Retry{Experiments: []uint64{7}, Datasets: []fsm.DatasetChoice{{Dataset: pets, Version: 2, Replaces: "/data"}}},
 		"retry-needs":         &fsm.Retry{Experiments: []uint64{7}, OnResume: "-r", Needs: map[uint64]fsm.Needs{7: {Device: fsm.Device{Kind: fsm.DeviceCPU}, CPUs: 2}}},
 		"project-environment": &fsm.SetProject{Name: "p", Environment: new("a:~/env")},
 		"submit-exported":     &fsm.Submit{Spec: fsm.Spec{Project: "p", Exported: map[string]string{"FOLD": "3"}, Unstartable: true}},

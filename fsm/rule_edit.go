@@ -85,6 +85,9 @@ func (e *Experiment) Apply(s *Spec) {
 	if n := e.Needs; n != nil {
 		s.Device, s.CPUs, s.Memory, s.Where, s.Launcher = n.Device, n.CPUs, n.Memory, n.Where, n.Launcher
 	}
+	if d := e.Data; d != nil {
+		s.Inputs, s.LocalData = slices.Concat(d.Datasets, slices.DeleteFunc(slices.Clone(s.Inputs), isDataset)), d.LocalData
+	}
 	if s.OnResume = cmp.Or(e.OnResume, s.OnResume); s.OnResume == OnResumeAuto {
 		s.OnResume = ""
 	}
@@ -92,13 +95,13 @@ func (e *Experiment) Apply(s *Spec) {
 
 // Edited reports whether the experiment has options of its own, and not only those of its batch.
 func (e *Experiment) Edited() bool {
-	return e.TimeLimit != nil || e.Resumable != "" || e.Needs != nil || e.OnResume != ""
+	return e.TimeLimit != nil || e.Resumable != "" || e.Needs != nil || e.Data != nil || e.OnResume != ""
 }
 
 // For returns the batch as it applies to one of its experiments: a copy with the experiment's own
 // options if it has any, and otherwise b itself.
 func (b *Batch) For(e *Experiment) *Batch {
-	if b == nil || e.TimeLimit == nil && e.Needs == nil && e.OnResume == "" {
+	if b == nil || e.TimeLimit == nil && e.Needs == nil && e.Data == nil && e.OnResume == "" {
 		return b
 	}
 	own := *b

@@ -77,6 +77,17 @@ func (d *Dataset) Input(path string) Input {
 	return Input{Tree: now.Tree, Kind: TreeDataset, Dataset: d.DatasetName, Version: now.Number, Path: path, Hub: d.Hub}
 }
 
+// InputOf is like Input for a numbered version, or the current one for 0. The input has no tree if
+// the version does not exist.
+func (d *Dataset) InputOf(number int, path string) Input {
+	in := d.Input(path)
+	in.Version, in.Tree = cmp.Or(number, in.Version), ""
+	if i := slices.IndexFunc(d.Versions, func(v DatasetVersion) bool { return v.Number == in.Version }); i >= 0 {
+		in.Tree = d.Versions[i].Tree
+	}
+	return in
+}
+
 func (d *Dataset) clone() *Dataset {
 	c := *d
 	c.Projects, c.Pins, c.Versions = slices.Clone(d.Projects), slices.Clone(d.Pins), slices.Clone(d.Versions)

@@ -137,6 +137,8 @@ type Experiment struct {
 	// View.Spec applies both.
 	OnResume string `json:"on_resume,omitempty"`
 	Needs    *Needs `json:"needs,omitempty"`
+	// Data is nil unless its datasets were changed after the submission. View.Spec applies it.
+	Data *Data `json:"data,omitempty"`
 	// Resumable overrides Spec.Resumable after an edit.
 	Resumable ResumableChoice `json:"resumable,omitempty"`
 	// StaysResumable is set while it has an open attempt that it got by being resumable.

@@ -101,6 +101,9 @@ type Spec struct {
 	// LocalData are the absolute paths of unregistered data directories. Only machines that have
 	// them may run the experiment.
 	LocalData []string `json:"local_data,omitempty" since:"15"`
+	// Places maps each directory of LocalData that a dataset may replace later to the path by which
+	// the run reaches it.
+	Places map[string]string `json:"places,omitempty" since:"18"`
 	// Rerun is the experiment that this one repeats; 0 for none.
 	Rerun uint64 `json:"rerun,omitempty"`
 	// Like is the experiment with whose files an interactive run starts; 0 for none.

@@ -44,6 +44,8 @@ type TreeInfo struct {
 	Lineage string `json:"lineage,omitempty"`
 	// Path is the directory that the tree was first read from.
 	Path string `json:"path,omitempty"`
+	// Mark identifies that directory on any machine; see localdata.Mark.
+	Mark string `json:"mark,omitempty" since:"18"`
 	// Bytes is the sum of the file sizes.
 	Bytes uint64 `json:"bytes,omitempty"`
 	Files uint64 `json:"files,omitempty"`
@@ -164,6 +166,8 @@ type Input struct {
 	Hub string `json:"hub,omitempty"`
 	// Optional is set if machines without the tree may run the experiment too.
 	Optional bool `json:"optional,omitempty"`
+	// Guessed is set from when the API infers a dataset from a path until it has checked that.
+	Guessed bool `json:"-"`
 }
 
 // Name returns the input's name for use in messages: "dataset ana/coco", "environment /opt/env".
@@ -193,11 +197,18 @@ func useOf(e *Experiment) treeUse {
 
 // countUses updates the index of uses for an experiment that changes from old, which may be nil.
 func (f *tables) countUses(e *edit, old, now *Experiment) {
-	was, is := useOf(old), useOf(now)
+	if old != nil && old.Data != now.Data {
+		f.changeUses(e, old, useOf(old), treeUse{})
+		old = nil
+	}
+	f.changeUses(e, now, useOf(old), useOf(now))
+}
+
+func (f *tables) changeUses(e *edit, x *Experiment, was, is treeUse) {
 	if was == is {
 		return
 	}
-	b := f.batches.get(now.Batch)
+	b := f.batches.get(x.Batch).For(x)
 	if b == nil { // see queueEntry
 		return
 	}

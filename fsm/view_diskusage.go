@@ -110,7 +110,7 @@ func (v View) Freed(ids []uint64) Disk {
 		if e := v.experiments.get(id); e != nil && e.HasFiles() {
 			freed.Runs += e.DiskBytes
 			batches[e.Batch]++
-			for _, in := range v.batches.get(e.Batch).Spec.Inputs {
+			for _, in := range v.whole().Spec(e).Inputs {
 				trees[in.Tree]++
 			}
 		}

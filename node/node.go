@@ -388,7 +388,7 @@ func (n *Node) Run(ctx context.Context) error {
 	orders := make(chan worker.Order, 64)
 	l := leader.New(leader.Options{
 		Cluster: n.member, Health: &leaderHealth{machines: n.machines, member: n.member}, Logger: n.o.Logger.With("component", "leader"),
-		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease),
+		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease), Confirmed: n.travel.API.Confirmed,
 	})
 	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: roster{n.member}.members}
 	diskGuard := n.newDiskGuard()

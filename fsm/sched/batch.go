@@ -64,16 +64,16 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	if d.reserver.slicer.heirs[q.ID] != nil {
 		heir = q.ID
 	}
-	spec, typical := b.spec, q.Ordinary || e.Attempts == 0 && e.Needs == nil
+	spec, typical := b.spec, q.Ordinary || e.Attempts == 0 && e.Needs == nil && e.Data == nil
 	if typical && b.need != nil && b.need.entries == entries && b.need.heir == heir {
 		return b.need
 	}
-	if e.Needs != nil {
+	if e.Needs != nil || e.Data != nil {
 		spec = &q.Submission.Spec
 	}
 	k := d.s.keyOf(spec)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
-	k.inputText, k.heir = inputText(b.user, b.spec), heir
+	k.inputText, k.heir = inputText(b.user, spec), heir
 	if typical {
 		b.need = d.intern(k, b, spec, nil)
 		return b.need
@@ -140,7 +140,7 @@ func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fs
 		n = newNeed(d.s.view, k, spec)
 		n.faults, n.lacks = b.faults, lacks
 		if k.inputText != "" {
-			d.s.require(n, b.user, b.spec)
+			d.s.require(n, b.user, spec)
 		}
 		d.needs[k] = n
 	}

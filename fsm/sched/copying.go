@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -174,23 +175,43 @@ func (s *survey) inputLine(n *need, v verdict) message.Message {
 
 // directoryHints returns the commands that would let a need run on the machines that lack its local
 // data directories.
-func (s *survey) directoryHints(n *need, user string, verdicts []verdict) (hints []message.Message) {
+func (s *survey) directoryHints(n *need, e *fsm.Experiment, verdicts []verdict) (hints []message.Message) {
 	if n.inputs == nil || len(n.inputs.directories) == 0 {
 		return nil
 	}
 	taken := map[string]bool{}
 	for d := range s.view.Datasets() {
-		taken[d.Name] = taken[d.Name] || d.Owner == user
+		taken[d.Name] = taken[d.Name] || d.Owner == e.User
 	}
 	for _, d := range n.inputs.directories {
 		lacks := func(v verdict) bool {
 			has, checked := v.travel.Directories[d.key]
 			return checked && !has && v.lacking != noShortage
 		}
-		if slices.ContainsFunc(verdicts, lacks) {
-			name := spec.DatasetNameFor(d.path, taken)
-			taken[name] = true
-			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", spec.ShellWord(d.path)))
+		if !slices.ContainsFunc(verdicts, lacks) {
+			continue
+		}
+		var having []string
+		for _, v := range verdicts {
+			if v.travel.Directories[d.key] {
+				having = append(having, spec.ShellWord(v.Name))
+			}
+		}
+		name, quoted := spec.DatasetNameFor(d.path, taken), spec.ShellWord(d.path)
+		taken[name] = true
+		registered := s.view.DatasetAt(e.User, d.path)
+		switch {
+		case registered == nil && s.view.Version() < fsm.VersionOfDataChanges:
+			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", quoted))
+		case s.view.Spec(e).Places[d.path] == "": // it needs the directory itself
+		case registered != nil && registered.Owner == e.User:
+			hints = append(hints, message.New("data.hint_retry", "path", d.path, "dataset", registered.Name, "experiment", e.ID))
+		case len(having) == 0:
+			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", spec.ShellWord(name+"="+d.path)))
+		case len(having) == 1:
+			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --node "+having[0]))
+		default: // their data may differ, so the user's own machine decides
+			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted))
 		}
 	}
 	return hints

@@ -16,6 +16,8 @@ type inputs struct {
 	directories []directory
 	// waived lists the optional inputs that too few machines can get.
 	waived []input
+	// denied is set if the user has lost access to a dataset.
+	denied message.Message
 }
 
 type input struct {
@@ -39,20 +41,17 @@ func inputText(user string, spec *fsm.Spec) string {
 	if len(spec.Inputs)+len(spec.LocalData) == 0 {
 		return ""
 	}
-	parts := make([]string, 0, 8)
+	parts := append(make([]string, 0, 8), user)
 	for _, in := range spec.Inputs {
 		parts = append(parts, in.Tree, in.Dataset.Owner, in.Dataset.Name, in.Path, strconv.FormatBool(in.Optional))
 	}
-	for _, path := range spec.LocalData {
-		parts = append(parts, user, path)
-	}
-	return strings.Join(parts, "\x00")
+	return strings.Join(append(parts, spec.LocalData...), "\x00")
 }
 
 // require adds a submission's inputs to a new need. An optional input is treated as required while
 // enough machines have it or can get it, so it decides where a run starts but never whether.
 func (s *survey) require(n *need, user string, spec *fsm.Spec) {
-	n.inputs = &inputs{}
+	n.inputs = &inputs{denied: s.view.Denied(user, spec)}
 	for _, path := range spec.LocalData {
 		n.inputs.directories = append(n.inputs.directories, directory{path, Directory{user, path}.Key()})
 	}
@@ -117,6 +116,9 @@ const (
 
 // shortageOf returns how a machine lacks the inputs of a need, and the message that says so.
 func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
+	if !n.inputs.denied.IsZero() {
+		return unable, n.inputs.denied
+	}
 	for _, in := range n.inputs.trees {
 		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() && n.uses(in, m) {
 			return unable, why

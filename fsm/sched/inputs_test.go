@@ -322,6 +322,23 @@ func TestDirectoriesAreCheckedPerUser(t *testing.T) {
 	}
 }
 
+func TestARunWithoutAccessIsPassedOver(t *testing.T) {
+	w := holderAndIdle(t, 1)
+	name := fsm.DatasetName{Owner: "ana", Name: "pets"}
+	w.do(&fsm.ShareDataset{Dataset: name, Lab: new(true)})
+	s := w.using(gpus(1), "pets")
+	for _, w.by = range []string{"ben", "ana"} {
+		w.submit(s, 1)
+	}
+	w.do(&fsm.ShareDataset{Dataset: name, Private: true})
+	if plan := w.plan(); len(plan.Assignments) != 1 || plan.Assignments[0].Experiment != 2 || len(plan.Wanted) > 0 {
+		t.Errorf("got %+v, want only the start of ana's experiment", plan)
+	}
+	if why := sched.Why(w.input(), 1).Sentence; why.Code() != "data.unshared" {
+		t.Errorf("the reason is %q", why)
+	}
+}
+
 func BenchmarkMakeWithInputs(b *testing.B) {
 	for _, batch := range []int{1, 10_000} {
 		b.Run(fmt.Sprintf("batches of %d", batch), func(b *testing.B) {

@@ -12,10 +12,11 @@ import (
 // their memory is still reported as in use for a while.
 const settleTime = 30 * time.Second
 
-// yields reports whether a run may be preempted for a pending experiment.
+// yields reports whether a run may be preempted for a pending experiment. One that could not start
+// again yields only to an urgent one.
 func (rs *reserver) yields(r *run, q *fsm.Queued) bool {
 	e := rs.s.view.Experiment(r.experiment)
-	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority)
+	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority) && (q.Priority == fsm.Urgent || rs.s.view.Stranded(e).IsZero())
 }
 
 // makeRoom preempts runs for an urgent experiment, where the least work is lost. It preempts
@@ -67,7 +68,7 @@ func fewestRuns(seats []seat, want int) []seat {
 }
 
 // loss returns the GPU time that the runs on seats would lose since their last checkpoints. A run
-// that did not opt in to preemption is the last choice.
+// that did not opt in to preemption, or could not start again, is the last choice.
 func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 	const lastChoice = never / 100
 	var counted []*run
@@ -83,7 +84,7 @@ func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 			}
 			gpus := time.Duration(max(1, r.gpus))
 			lost = min(never, lost+min(lastChoice/gpus, since+StopTime)*gpus)
-			if !rs.s.view.Stoppable(rs.s.view.Experiment(r.experiment), &r.batch.Spec) {
+			if e := rs.s.view.Experiment(r.experiment); !rs.s.view.Stoppable(e, &r.batch.Spec) || !rs.s.view.Stranded(e).IsZero() {
 				lost += lastChoice
 			}
 		}

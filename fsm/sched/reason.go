@@ -55,6 +55,9 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	if e.Status != fsm.Pending {
 		return ex.notWaiting(e)
 	}
+	if why := ex.s.view.Stranded(e); !why.IsZero() {
+		return why
+	}
 	if victims := ex.reserver.victims[id]; len(victims) > 0 {
 		return message.New("plan.preempts", "experiments", numbered(victims))
 	}

@@ -60,6 +60,10 @@ func Why(in Input, id uint64) Explanation {
 	switch o := p.outcomes[id]; {
 	case e.Status == fsm.Held:
 		x.Start = message.New("plan.release")
+		if why := in.View.Stranded(e); !why.IsZero() {
+			x.Hints = append(x.Hints, why)
+		}
+	case e.Status == fsm.Pending && !in.View.Stranded(e).IsZero(): // the machines make no difference
 	case e.Status == fsm.Pending:
 		start, planned := newEstimator(in).start(queue, id)
 		if len(planned) == 0 {
@@ -135,7 +139,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		x.Blocking, x.Start = ex.missingAllowance(o.over, n)
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
-		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e.User, verdicts)
+		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e, verdicts)
 		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
 			return
 		}

@@ -32,7 +32,13 @@ type Dataset struct {
 	Versions  []DatasetVersion `json:"versions"` // newest first
 	// Problem explains why the newest version cannot be used, or why it may be out of date.
 	Problem string `json:"problem"`
-	Codes   Codes  `json:"codes,omitzero"`
+	// Warnings tell the owner which unfinished runs have lost their access or their version.
+	Warnings []string `json:"warnings,omitempty"`
+	// BootID and Mark let a client tell whether its own directory at Path is the registered one:
+	// they identify the machine and the directory.
+	BootID string `json:"boot_id,omitempty"`
+	Mark   string `json:"mark,omitempty"`
+	Codes  Codes  `json:"codes,omitzero"`
 }
 
 // DatasetVersion is the immutable content of a dataset at one time.
@@ -164,7 +170,7 @@ type Scan struct {
 	Unchanged bool `json:"unchanged"`
 	// Trees holds the result once the scan is done.
 	Trees []ScannedTree `json:"trees"`
-	// Warnings name what was left out, such as credential files.
+	// Warnings name what was left out, such as credential files, and the affected unfinished runs.
 	Warnings []string `json:"warnings"`
 	// Error is the reason that the scan failed.
 	Error string `json:"error"`

@@ -28,4 +28,7 @@ type RetryOptions struct {
 	Memory    string             `json:"memory,omitempty"`
 	Nodes     int                `json:"nodes,omitempty"`
 	Where     *map[string]string `json:"where,omitempty"`
+	// Datasets selects versions as NAME or NAME@VERSION, or replaces unregistered data as NAME=DIR.
+	// It also applies to pending and held experiments.
+	Datasets *[]string `json:"datasets,omitempty"`
 }

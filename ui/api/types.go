@@ -151,6 +151,10 @@ type Detail struct {
 	WorkDir string `json:"work_dir,omitempty"`
 	// Resumable reports whether time-slicing may pause it, and why.
 	Resumable Resumable `json:"resumable"`
+	// DataHistory says what earlier attempts read, if that differs from the inputs in Spec.
+	DataHistory []string `json:"data_history,omitempty"`
+	// NewerDatasets names the datasets whose current version a retry could switch to.
+	NewerDatasets []string `json:"newer_datasets,omitempty"`
 	// Like is the experiment whose code, environment and files this shell started with, if any.
 	Like uint64 `json:"like,omitempty"`
 }

@@ -58,6 +58,10 @@ func (f treesOf) Online() map[string]bool {
 	return online
 }
 
+func (treesOf) Refresh(context.Context, string) {}
+
+func (treesOf) Differs(context.Context, []string, string, fsm.Input) map[string]bool { return nil }
+
 func (f treesOf) Caches(_ context.Context, nodes []string) map[string]server.CacheStatus {
 	caches := map[string]server.CacheStatus{}
 	f.l.change(func() {

@@ -165,6 +165,9 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if e.Status == fsm.Held || e.Status == fsm.Pending && e.Hidden {
 		x.Reason = x.Message
 		x.Codes.Set("reason", e.Message)
+		if why := s.View.Stranded(e); !why.IsZero() {
+			x.Reason = x.Codes.Say("reason", message.All([]message.Message{e.Message, why}))
+		}
 	}
 	if a := s.ranIn(e); a != nil {
 		x.Node, x.NodeID, x.Nodes, x.GPUs = s.NodeName(a.Node), a.Node, s.nodesOf(a), gpusOf(a)
@@ -192,7 +195,10 @@ func NotPlanned() message.Message { return message.New("api.not_planned") }
 func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
-	d.Resumable = s.resumable(e)
+	d.Resumable, d.NewerDatasets = s.resumable(e), s.newerDatasets(e)
+	if e.Data != nil {
+		d.DataHistory = d.Codes.SayAll("data_history", e.Data.History)
+	}
 	if asked.Rerun > 0 {
 		d.RerunOf = &asked.Rerun
 	}

@@ -65,6 +65,23 @@ func Inputs(s *fsm.Spec) []api.Input {
 	return all
 }
 
+// newerDatasets returns the datasets that could replace an older version, or local data, of e.
+func (s *Presenter) newerDatasets(e *fsm.Experiment) (names []string) {
+	asked := s.View.Spec(e)
+	for _, in := range asked.Inputs {
+		if d, _ := s.View.FindDataset(e.User, in.Dataset.String()); d != nil && d.Current().Tree != in.Tree {
+			names = append(names, d.String())
+		}
+	}
+	for _, dir := range asked.LocalData {
+		if d := s.View.DatasetAt(e.User, dir); d != nil && d.Owner == e.User && asked.Places[dir] != "" {
+			names = append(names, d.String())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // deviceMessage describes the devices that an experiment requests, such as "2 GPUs on gpu1 [0, 1]".
 func deviceMessage(d fsm.Device) message.Message {
 	if d.Nodes > 1 {

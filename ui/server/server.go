@@ -177,6 +177,10 @@ func (s *Server) wire(o Options) {
 	s.cluster = &clusterapi.Handlers{Base: base, Live: status, Joins: o.Joins, Doctor: o.Check, NodeName: o.NodeName, NodeID: o.NodeID, Release: s.machines.Release}
 	s.export = &export.Handler{Base: base, Gate: gate, Code: s.code, Charts: o.Charts}
 	s.datasets = &datasets.Handlers{Base: base, Trees: o.Trees, NodeID: o.NodeID}
+	base.BeforeSubmit = func(r *http.Request, spec *fsm.Spec) error {
+		s.code.LocatePlaces(r.Context(), spec)
+		return s.datasets.CheckInputs(r, spec)
+	}
 	s.events = events.New(base, status, o.NodeName, o.Version)
 	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}
 	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}

@@ -19,6 +19,7 @@ export interface AccountsPatch {
 
 export interface ActionBody {
   cpus?: number | null;
+  datasets?: Array<string> | null | null;
   device?: string;
   gpu_memory?: string;
   gpus?: number | null;
@@ -209,6 +210,7 @@ export interface BestTrial {
 export interface BulkRequest {
   action: string;
   cpus?: number | null;
+  datasets?: Array<string> | null | null;
   device?: string;
   gpu_memory?: string;
   gpus?: number | null;
@@ -481,9 +483,11 @@ export interface ConfusionCell {
 }
 
 export interface Dataset {
+  boot_id?: string;
   codes?: Codes;
   hub: string;
   lab: boolean;
+  mark?: string;
   may_change: boolean;
   name: string;
   node: string;
@@ -493,6 +497,7 @@ export interface Dataset {
   projects: Array<string> | null;
   ref: string;
   versions: Array<DatasetVersion> | null;
+  warnings?: Array<string> | null;
 }
 
 export interface DatasetCopies {
@@ -576,6 +581,7 @@ export interface Detail {
   codes?: Codes;
   config: string;
   created_at: string;
+  data_history?: Array<string> | null;
   disk_bytes: number;
   ended_at: string | null;
   error_line: string;
@@ -597,6 +603,7 @@ export interface Detail {
   message: string;
   metrics: Record<string, Value>;
   name: string;
+  newer_datasets?: Array<string> | null;
   node: string;
   node_id: string;
   nodes: Array<string> | null;

@@ -47,6 +47,9 @@ type Options struct {
 	// Voters says how many machines vote.
 	Voters func() int
 	Lease  LeaseTimes
+	// Confirmed, if set, reports whether the state is current about the datasets of a spec. It must
+	// not block.
+	Confirmed func(*fsm.Spec) bool
 }
 
 // Leader does the leader's work whenever its machine leads.

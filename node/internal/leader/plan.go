@@ -152,7 +152,10 @@ func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, hel
 		list = append(list, &c)
 	}
 	for _, c := range p.Pauses {
-		list = append(list, &c)
+		// A program may exit on the request, so its originals are checked first.
+		if l.o.Confirmed == nil || l.o.Confirmed(v.Spec(v.Experiment(v.Attempt(c.Token).Experiment))) {
+			list = append(list, &c)
+		}
 	}
 	for _, c := range p.Unpauses {
 		list = append(list, &c)

@@ -2,10 +2,12 @@ package travel
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -41,7 +43,7 @@ func (o *Originals) places(id trees.ID, t *fsm.Tree) (dirs []string) {
 	}
 	for _, d := range o.view().DatasetsOf(t.ID) {
 		// On a machine without runs, only a scan may make the node read a new directory.
-		if d.Current().Tree == t.ID && (d.Node == o.self || !o.opts.NoExec) {
+		if d.Node == o.self || !o.opts.NoExec {
 			add(d.Path)
 		}
 	}
@@ -73,6 +75,9 @@ func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir s
 	}
 	same := false
 	err = o.watch.run(ctx, dir, stallTime, func(ctx context.Context, alive func()) (err error) {
+		if err := o.mayAdopt(ctx, id, t, dir, alive); err != nil {
+			return err
+		}
 		progress := advancing(alive, func(trees.Progress) {})
 		if known {
 			same, err = o.cache.Adopt(ctx, id, root, progress)
@@ -84,4 +89,32 @@ func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir s
 		return err
 	})
 	return err == nil && same, err
+}
+
+// isSource reports whether dir is the very directory that a tree was read from.
+func (o *Originals) isSource(t *fsm.Tree, dir string) bool {
+	registered := func(d *fsm.Dataset) bool { return d.Node == o.self && d.Path == dir }
+	return slices.ContainsFunc(o.view().DatasetsOf(t.ID), registered) || localdata.HasMark(dir, t.Mark) ||
+		t.Mark == "" && localdata.Shared(dir) // trees of earlier releases have no mark
+}
+
+// mayAdopt returns an error unless dir is a tree's source, or only the tree's owner can change it.
+func (o *Originals) mayAdopt(ctx context.Context, id trees.ID, t *fsm.Tree, dir string, alive func()) error {
+	owner, err := o.accountOf(ctx, t.Owner)
+	if err != nil {
+		return err
+	}
+	info, _ := o.cache.Info(id)
+	x := newExclusive(owner, alive)
+	return o.asUser(ctx, t.Owner, func() error {
+		if o.isSource(t, dir) {
+			return nil
+		}
+		for _, name := range append([]string{dir}, info.Include...) { // an environment is rooted at /
+			if err := x.check(ctx, filepath.Join("/", name)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -15,6 +16,10 @@ func (s *Scans) describe(ctx context.Context, r trees.Result, dir string) fsm.Tr
 	}
 	info := fsm.TreeInfo{
 		ID: r.ID.String(), Kind: fsm.TreeKind(r.Kind), Owner: r.Owner, Lineage: r.Lineage, Path: dir, Bytes: uint64(r.Bytes), Files: uint64(r.Files),
+	}
+	var mark string
+	if v.Version() >= fsm.VersionOfDataChanges && s.examine(ctx, r.Owner, dir, func() { mark = localdata.Mark(dir) }) == nil {
+		info.Mark = mark
 	}
 	var base trees.ID
 	if previous := newestOf(v, r.Header); previous != nil {

@@ -91,6 +91,14 @@ func (m *machine) asUser(ctx context.Context, user string, f func() error) error
 	return result
 }
 
+// examine calls f, which reads a little of dir, with a user's permissions. After an error, f may
+// still be running.
+func (m *machine) examine(ctx context.Context, user, dir string, f func()) error {
+	return m.watch.run(ctx, dir, probeTime, func(ctx context.Context, _ func()) error {
+		return m.asUser(ctx, user, func() error { f(); return nil })
+	})
+}
+
 // probe returns an error unless a user can open a directory.
 func (m *machine) probe(ctx context.Context, user, dir string) error {
 	return m.watch.run(ctx, dir, probeTime, func(ctx context.Context, _ func()) error {

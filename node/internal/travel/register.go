@@ -72,12 +72,13 @@ func (s *Scans) registerDataset(ctx context.Context, order server.ScanOrder, hea
 
 	r, name := registered{Result: result}, fsm.DatasetName{Owner: order.User, Name: order.Dataset}
 	info := s.describe(ctx, result, order.Path)
+	var intact []string
 	if d := s.view().Dataset(name); d != nil {
-		r.unchanged = d.Current().Tree == info.ID
+		r.unchanged, intact = d.Current().Tree == info.ID, s.intactVersions(ctx, d, info.ID)
 	}
-	var c fsm.Command = &fsm.AddDataset{Name: order.Dataset, Node: s.self, Path: order.Path, Hub: hub, Tree: info}
+	var c fsm.Command = &fsm.AddDataset{Name: order.Dataset, Node: s.self, Path: order.Path, Hub: hub, Tree: info, Intact: intact}
 	if order.Update {
-		c = &fsm.UpdateDataset{Dataset: name, Node: s.self, Path: order.Path, Tree: info}
+		c = &fsm.UpdateDataset{Dataset: name, Node: s.self, Path: order.Path, Tree: info, Intact: intact}
 	}
 	if r.index, err = s.persist(ctx, order.User, c); err != nil {
 		return r, err
@@ -97,6 +98,22 @@ func (s *Scans) registerDataset(ctx context.Context, order server.ScanOrder, hea
 		r.warnings = append(r.warnings, message.New("scan.not_shared", "error", plain(err), "dataset", order.Dataset))
 	}
 	return r, nil
+}
+
+// idleVersions is how many of the latest versions keep their original although no unfinished run
+// needs them. Each costs a check at every update.
+const idleVersions = 10
+
+// intactVersions returns the trees of a dataset, other than current, whose original here is intact.
+func (s *Scans) intactVersions(ctx context.Context, d *fsm.Dataset, current string) (intact []string) {
+	v := s.view()
+	for i, old := range d.Versions {
+		kept := v.TreeUsers(old.Tree) > 0 || len(d.Versions)-i <= idleVersions
+		if v.Version() >= fsm.VersionOfDataChanges && kept && old.Tree != current && s.originals.Intact(ctx, old.Tree) {
+			intact = append(intact, old.Tree)
+		}
+	}
+	return intact
 }
 
 func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder, header trees.Header, progress func(trees.Progress)) (registered, error) {

@@ -25,6 +25,9 @@ type API struct {
 
 	// Locate must be set before the node serves requests.
 	Locate Locator
+
+	mu        sync.Mutex
+	confirmed map[string]time.Time // when the check of some trees ended; zero while it runs
 }
 
 const (
@@ -59,6 +62,28 @@ func (op operation[Q, T]) call(ctx context.Context, m *machine, node string, q Q
 		return r.Result, err
 	}
 	return r.Result, r.Refusal
+}
+
+// callAll returns the results of the machines that respond within limit.
+func (op operation[Q, T]) callAll(ctx context.Context, m *machine, nodes []string, limit time.Duration, q Q) map[string]T {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var mu sync.Mutex
+	var g errgroup.Group
+	g.SetLimit(maxAsked)
+	all := map[string]T{}
+	for _, node := range nodes {
+		g.Go(func() error {
+			if result, err := op.call(ctx, m, node, q); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				all[node] = result
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // a machine that does not respond is left out
+	return all
 }
 
 func (op operation[Q, T]) mount(mux *http.ServeMux) {
@@ -101,6 +126,8 @@ func (a *API) Mount(mux *http.ServeMux) {
 	a.findOp().mount(mux)
 	a.originals.verifyOp().mount(mux)
 	a.statusOp().mount(mux)
+	a.usableOp().mount(mux)
+	a.differsOp().mount(mux)
 }
 
 // StartScan implements server.Trees.
@@ -121,24 +148,7 @@ func (a *API) Evict(ctx context.Context, node, tree string) error {
 
 // Caches implements server.Trees.
 func (a *API) Caches(ctx context.Context, nodes []string) map[string]server.CacheStatus {
-	ctx, cancel := context.WithTimeout(ctx, statusTime)
-	defer cancel()
-	var mu sync.Mutex
-	var g errgroup.Group
-	g.SetLimit(maxAsked)
-	all := map[string]server.CacheStatus{}
-	for _, node := range nodes {
-		g.Go(func() error {
-			if status, err := a.statusOp().call(ctx, a.machine, node, struct{}{}); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[node] = status
-			}
-			return nil
-		})
-	}
-	_ = g.Wait() // a machine that does not respond is left out
-	return all
+	return a.statusOp().callAll(ctx, a.machine, nodes, statusTime, struct{}{})
 }
 
 func (a *API) status(context.Context, struct{}) (server.CacheStatus, error) {
@@ -146,6 +156,12 @@ func (a *API) status(context.Context, struct{}) (server.CacheStatus, error) {
 	status := server.CacheStatus{Used: m.used, Limit: cmp.Or(a.opts.Size, m.used+max(0, a.space.available(m, 0, a.space.yieldable())))}
 	for _, t := range a.reporter.Travel().Transfers {
 		status.Incoming = append(status.Incoming, api.Incoming{Tree: t.Tree, TransferProgress: api.NewTransferProgress(t.Done, t.Total, t.Rate)})
+	}
+	status.Added = map[string]int{}
+	for _, info := range a.cache.List() {
+		if info.Added > 0 {
+			status.Added[info.ID.String()] = info.Added
+		}
 	}
 	return status, nil
 }

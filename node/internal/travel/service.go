@@ -9,6 +9,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -89,7 +90,7 @@ func Open(o Options) (*Service, error) {
 
 	s := &Service{Scans: &Scans{machine: m, originals: originals}, Originals: originals, Space: l.space, machine: m, loop: l}
 	s.Reporter = &Reporter{sync: m.sync, space: l.space, directories: l.directories, incoming: l.incoming}
-	s.API = &API{machine: m, scans: s.Scans, originals: originals, space: l.space, reporter: s.Reporter}
+	s.API = &API{machine: m, scans: s.Scans, originals: originals, space: l.space, reporter: s.Reporter, confirmed: map[string]time.Time{}}
 	return s, nil
 }
 

@@ -129,9 +129,7 @@ func (d *directories) refresh(needed map[sched.Directory]uint64, next *earliest)
 
 func (d *directories) probeDirectory(ctx context.Context, name sched.Directory, dir *directory) {
 	holds := false
-	err := d.watch.run(ctx, name.Path, probeTime, func(ctx context.Context, _ func()) error {
-		return d.asUser(ctx, name.User, func() error { holds = localdata.Holds(name.Path); return nil })
-	})
+	err := d.examine(ctx, name.User, name.Path, func() { holds = localdata.Holds(name.Path) })
 	d.set(dir, err == nil && holds)
 	d.wakeup.send()
 }

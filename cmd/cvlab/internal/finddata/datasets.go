@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
+	"github.com/deveronica/cvlab/executor/lib/bootid"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -17,8 +18,7 @@ import (
 // Dataset is a registered dataset with the paths by which programs may know it.
 type Dataset struct {
 	api.Dataset
-	// Dirs are the paths at which machines have it as a user's own directory, also without the
-	// symlinks that they have here.
+	// Dirs are the paths that stand for it on this computer, with and without symlinks.
 	Dirs []string
 }
 
@@ -28,45 +28,50 @@ const resolveTime = 500 * time.Millisecond
 // Locate returns those of all whose current version a machine holds, the user's own first.
 func Locate(all []api.Dataset) []Dataset {
 	var usable []Dataset
+	boot := bootid.Current()
 	for _, d := range all {
-		if len(d.Versions) == 0 {
+		if len(d.Versions) == 0 || !slices.ContainsFunc(d.Versions[0].Holders, func(h api.TreeHolder) bool { return h.State == api.HolderComplete }) {
 			continue
 		}
-		dirs, held := []string{d.Path}, false
-		for _, h := range d.Versions[0].Holders {
-			held = held || h.State == api.HolderComplete
-			if h.Original && h.Path != "" && !slices.Contains(dirs, h.Path) {
-				dirs = append(dirs, h.Path)
-			}
+		located := Dataset{Dataset: d}
+		if d.BootID == boot || d.BootID == "" { // an older cluster does not say
+			located.Dirs = []string{d.Path}
 		}
-		if held {
-			usable = append(usable, Dataset{d, dirs})
-		}
+		usable = append(usable, located)
 	}
 	slices.SortStableFunc(usable, func(a, b Dataset) int {
 		return cmp.Or(strings.Count(a.Ref, "/")-strings.Count(b.Ref, "/"), len(a.Path)-len(b.Path))
 	})
 	type resolved struct {
 		index int
-		dir   string
+		dirs  []string
 	}
 	results := make(chan resolved, len(usable))
 	for i, d := range usable {
-		go func() { results <- resolved{i, ship.OnMachines(ship.Resolve(d.Path))} }() // abandoned if a file server hangs
+		go func() { results <- resolved{i, d.localDirs()} }() // abandoned if a file server hangs
 	}
 	timeout := time.After(resolveTime)
 	for range usable {
 		select {
 		case r := <-results:
-			if d := &usable[r.index]; !slices.Contains(d.Dirs, r.dir) {
-				d.Dirs = append(d.Dirs, r.dir)
-			}
+			usable[r.index].Dirs = r.dirs
 		case <-timeout:
 			return usable
 		}
 	}
 	return usable
 }
+
+// localDirs returns Dirs. The same path on another machine is no evidence of the same data, so it
+// counts only for the same directory, or for the user's own dataset if it hides nothing.
+func (d *Dataset) localDirs() []string {
+	if len(d.Dirs) > 0 || localdata.HasMark(d.Path, d.Mark) || d.Mark == "" && localdata.Shared(d.Path) || d.own() && !localdata.Holds(d.Path) {
+		return slices.Compact([]string{d.Path, ship.OnMachines(ship.Resolve(d.Path))})
+	}
+	return nil
+}
+
+func (d *Dataset) own() bool { return d.Ref == d.Name }
 
 // maxSampled is how many entries Modified examines.
 const maxSampled = 2000
@@ -85,7 +90,7 @@ func (d *Dataset) Modified() string {
 		}
 		if info.IsDir() && len(pending) < maxSampled {
 			for _, e := range localdata.Entries(pending[seen]) {
-				if e.Type() != fs.ModeSymlink && !localdata.IsPlaceholder(e.Name()) {
+				if e.Type() != fs.ModeSymlink && !localdata.IsPlaceholder(e.Name()) && !localdata.IsLock(e.Name()) {
 					pending = append(pending, filepath.Join(pending[seen], e.Name()))
 				}
 			}

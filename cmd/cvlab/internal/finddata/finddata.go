@@ -51,7 +51,7 @@ const maxListed = 8
 type finder struct {
 	Submission
 	registered []Dataset
-	// written holds the datasets to which the command writes, by Ref. They cannot be read-only.
+	// written holds the datasets to which the command writes, by Ref. Its output would be lost.
 	written map[string]bool
 	// command is the text of the submission itself, and sources adds that of all its code.
 	command, sources []ship.Source
@@ -253,8 +253,16 @@ func (f *finder) unprovided(d directory) []string {
 	if err == nil && !info.IsDir() {
 		return nil
 	}
+	for _, name := range spellings(d.local) { // the user has put a dataset where the path leads
+		if in := spec.Overlapping(f.Spec.Inputs, name); in != nil && other == nil && spec.Within(name, in.Path) {
+			i := slices.IndexFunc(f.registered, func(x Dataset) bool { return x.Name == in.Dataset.Name && cmp.Or(in.Dataset.Owner, x.Owner) == x.Owner })
+			if i >= 0 && f.provide(&f.registered[i], strings.TrimPrefix(in.Sub+name[len(in.Path):], "/"), d.reached) {
+				return nil
+			}
+		}
+	}
 	dataset, sub := f.datasetOf(d.local)
-	if dataset != nil && other == nil && !partly && !f.written[dataset.Ref] && f.provide(dataset, sub, d.reached) {
+	if dataset != nil && other == nil && f.standsFor(dataset, d.local) && f.provide(dataset, sub, d.reached) {
 		return nil
 	}
 	whole := slices.Contains(d.below, "")
@@ -265,6 +273,20 @@ func (f *finder) unprovided(d directory) []string {
 		return []string{d.local}
 	}
 	return nil
+}
+
+// standsFor reports whether a dataset may replace a local directory in it. It must not discard the
+// command's output or hide newer code, and another user's version must not hide any change.
+func (f *finder) standsFor(d *Dataset, local string) bool {
+	for name := range f.shipped {
+		if !spec.Within(filepath.ToSlash(name), filepath.ToSlash(local)) {
+			continue
+		}
+		if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() && info.ModTime().After(d.Versions[0].CreatedAt) {
+			return false
+		}
+	}
+	return !f.written[d.Ref] && (d.own() || d.Problem == "" && d.Modified() == "")
 }
 
 // leadsToDataset reports whether a dataset is below a directory, or linked from it.
@@ -321,7 +343,7 @@ func (f *finder) unprovidedEntries(d directory, whole bool) []string {
 // express that.
 func (f *finder) provide(d *Dataset, sub, at string) bool {
 	in := fsm.Input{Kind: fsm.TreeDataset, Dataset: fsm.DatasetName{Owner: d.Owner, Name: d.Name}, Sub: sub, Path: at}
-	if d.Ref == d.Name {
+	if d.own() {
 		in.Dataset.Owner = ""
 	}
 	for _, asked := range f.Spec.Inputs { // a run sees one version

@@ -67,6 +67,7 @@ func TestFind(t *testing.T) {
 		"all of it written":  {files: pets, args: "data --out data/cache", registered: "p/data", want: "@/p/data", linked: "data"},
 		"partly ignored":     {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data"`, want: "@/p/data/pets"},
 		"partly, registered": {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data/pets"`, registered: "p/data", want: "data=data"},
+		"tracked script":     {files: "p/data/c/prepare.py p/data/c/a.bin", ignored: "*.bin", script: `"data/c/a.bin"`, registered: "p/data/c", want: "c=data/c"},
 		"only ignored files": {files: pets, ignored: "*.png", script: `"data/pets"`, want: "@/p/data/pets", linked: "data", notShipped: "data"},
 		"ignored classes":    {files: pets + "p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/pets", linked: "data/pets"},
 		"ignored files":      {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
@@ -138,6 +139,25 @@ func TestFind(t *testing.T) {
 				t.Errorf("%s is uploaded", c.notShipped)
 			}
 		})
+	}
+}
+
+func TestAPathOnAnotherMachineIsNoEvidence(t *testing.T) {
+	home := ship.Resolve(t.TempDir())
+	create(t, home, "here/a there/a")
+	for _, c := range []struct {
+		ref, dir, marked string
+		want             bool
+	}{
+		{"bo/d", "here", "there", false}, {"d", "here", "there", false},
+		{"bo/d", "absent", "there", false}, {"d", "absent", "there", true},
+		{"bo/d", "here", "here", true}, // a file server
+	} {
+		d := registered(filepath.Join(home, c.dir))
+		d.Name, d.Ref, d.BootID, d.Mark = "d", c.ref, "another", localdata.Mark(filepath.Join(home, c.marked))
+		if dirs := Locate([]api.Dataset{d})[0].Dirs; len(dirs) > 0 != c.want {
+			t.Errorf("%+v: got %v", c, dirs)
+		}
 	}
 }
 

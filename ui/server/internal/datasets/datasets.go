@@ -25,6 +25,11 @@ type Trees interface {
 	Scan(ctx context.Context, node string, query ScanQuery) (api.Scan, error)
 	// Evict deletes a machine's copy of a tree.
 	Evict(ctx context.Context, node, tree string) error
+	// Refresh briefly checks the originals of a tree that has no copy. The state then knows of a loss.
+	Refresh(ctx context.Context, tree string)
+	// Differs reports, for each machine that responds, whether a user would find other data than an
+	// input's at its path.
+	Differs(ctx context.Context, nodes []string, user string, in fsm.Input) map[string]bool
 	// Online returns the machines that are believed to be reachable.
 	Online() map[string]bool
 	// Caches returns the status of those of the machines that respond promptly.
@@ -36,6 +41,8 @@ type CacheStatus struct {
 	Used     int64          `json:"used"`
 	Limit    int64          `json:"limit"`
 	Incoming []api.Incoming `json:"incoming,omitempty"`
+	// Added counts, by tree, the other entries that its original had at the last check.
+	Added map[string]int `json:"added,omitempty"`
 }
 
 // Handlers serves the dataset routes.

@@ -15,13 +15,14 @@ import (
 type listing struct {
 	view   fsm.View
 	caller handler.Caller
+	brief  bool
 	online map[string]bool
 	caches map[string]CacheStatus
 }
 
 // newListing returns a listing with the cache status of the online machines that ask selects.
 func (s *Handlers) newListing(r *http.Request, v fsm.View, ask func(node string) bool) listing {
-	l := listing{view: v, caller: handler.CallerOf(r), online: map[string]bool{s.NodeID: true}}
+	l := listing{view: v, caller: handler.CallerOf(r), brief: handler.Flag(r, "brief"), online: map[string]bool{s.NodeID: true}}
 	if s.Trees == nil {
 		return l
 	}
@@ -69,13 +70,13 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	v := s.View(r)
 	d = cmp.Or(v.Dataset(d.DatasetName), d)
-	copying := func(node string) bool {
-		return slices.ContainsFunc(d.Versions, func(version fsm.DatasetVersion) bool {
+	involved := func(node string) bool {
+		return node == d.Node || slices.ContainsFunc(d.Versions, func(version fsm.DatasetVersion) bool {
 			h := v.Tree(version.Tree).Holder(node)
 			return h != nil && h.State == fsm.HolderWanted
 		})
 	}
-	return handler.Answer(w, http.StatusOK, s.newListing(r, v, copying).dataset(d))
+	return handler.Answer(w, http.StatusOK, s.newListing(r, v, involved).dataset(d))
 }
 
 func (l listing) dataset(d *fsm.Dataset) api.Dataset {
@@ -86,6 +87,12 @@ func (l listing) dataset(d *fsm.Dataset) api.Dataset {
 	}
 	if d.Owner == l.caller.User {
 		out.Ref = d.Name
+		if slices.ContainsFunc(d.Versions, func(v fsm.DatasetVersion) bool { return l.view.TreeUsers(v.Tree) > 0 }) && !l.brief {
+			out.Warnings = out.Codes.SayAll("warnings", affectedRuns(l.view, d, false))
+		}
+	}
+	if n, t := l.view.Node(d.Node), l.view.Tree(d.Current().Tree); n != nil && t != nil {
+		out.BootID, out.Mark = n.BootID, t.Mark
 	}
 	for _, version := range slices.Backward(d.Versions) {
 		if t := l.view.Tree(version.Tree); t != nil {
@@ -108,6 +115,9 @@ func (l listing) problem(d *fsm.Dataset) message.Message {
 	}
 	if why := l.view.Unavailable(d.Input("")); !why.IsZero() {
 		return why
+	}
+	if added := l.caches[d.Node].Added[t.ID]; added > 0 {
+		return message.New("data.additions", "count", added, "path", d.Path, "dataset", d.DatasetName)
 	}
 	var offline []string
 	for _, h := range t.Sources() {

@@ -157,6 +157,9 @@ func (s *Handlers) answerScan(w http.ResponseWriter, r *http.Request, node strin
 	if err := s.CatchUp(r.Context(), scan.Index); err != nil {
 		return err
 	}
+	if scan.Dataset != "" {
+		s.warnOfRuns(r, &scan)
+	}
 	if scan.State == api.ScanRunning && r.Method == http.MethodPost {
 		w.Header().Set("Location", "/api/scans/"+scan.ID)
 		return handler.Answer(w, http.StatusAccepted, scan)

@@ -93,6 +93,10 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 	if edit, is := c.(*fsm.Annotate); is && edit.Priority != nil && *edit.Priority == fsm.Low {
 		changed.Warnings = present.WarnLowered(s.View(r), res.Experiments)
 	}
+	held := func(id uint64) bool { e := view.Experiment(id); return e != nil && e.Status == fsm.Held }
+	if b.Datasets != nil && slices.ContainsFunc(res.Experiments, held) {
+		changed.Warnings = append(changed.Warnings, api.NewProblem("", message.New("data.still_held")))
+	}
 	if c.Kind() != "move" {
 		return handler.Answer(w, http.StatusOK, changed)
 	}

@@ -1,9 +1,12 @@
 package experiments
 
 import (
+	"cmp"
 	"net/http"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -16,7 +19,18 @@ func addRetryOptions(v fsm.View, c *fsm.Retry, o api.RetryOptions) (err error) {
 			return err
 		}
 	}
-	if o.OnResume = ""; o == (api.RetryOptions{}) {
+	for _, text := range *cmp.Or(o.Datasets, &[]string{}) {
+		in, err := spec.ParseDataset(text)
+		if !strings.Contains(text, "=") {
+			in.Path = ""
+		}
+		if err != nil || in.Sub != "" || in.Path != "" && in.Path[0] != '/' || len(c.Datasets) == fsm.MaxInputs {
+			return api.NewError(http.StatusUnprocessableEntity, message.New("data.choice_invalid"))
+		}
+		c.Datasets = append(c.Datasets, fsm.DatasetChoice{Dataset: in.Dataset, Version: in.Version, Replaces: in.Path})
+	}
+	o.OnResume, o.Datasets = "", nil
+	if o == (api.RetryOptions{}) {
 		return nil
 	}
 	q := spec.Request{Device: o.Device, GPUs: o.GPUs, GPUMemory: o.GPUMemory, CPUs: o.CPUs, Memory: o.Memory, Nodes: o.Nodes}

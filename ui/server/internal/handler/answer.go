@@ -179,6 +179,11 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 	if err := mayPropose(s.View(r), e.Command); err != nil {
 		return fsm.Result{}, err
 	}
+	if c, is := e.Command.(*fsm.Submit); is && s.BeforeSubmit != nil && !s.View(r).Answered(e.By, e.Key) {
+		if err := s.BeforeSubmit(r, &c.Spec); err != nil {
+			return fsm.Result{}, err
+		}
+	}
 	e.Experiment, e.Assistant = CallerOf(r).Experiment, assistantOf(r)
 	res, err := s.Cluster.Propose(r.Context(), e)
 	if err != nil {

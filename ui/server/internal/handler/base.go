@@ -50,6 +50,8 @@ type Base struct {
 	// Local is the token of local programs, or nil. It is valid even before a commit has granted
 	// it.
 	Local *fsm.Access
+	// BeforeSubmit, if set, completes or rejects the spec of every new submission.
+	BeforeSubmit func(*http.Request, *fsm.Spec) error
 }
 
 // Caller identifies the sender of a request. The zero value is unauthenticated.

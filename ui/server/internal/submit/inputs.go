@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"net/http"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // resolveInputs gives a spec the trees of its datasets and environment snapshots, checks that user
@@ -40,7 +43,7 @@ func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old
 	if err := addSnapshots(v, user, s, snapshots); err != nil {
 		return nil, err
 	}
-	return warnLocalData(v, user, s), nil
+	return placeLocalData(v, user, s), nil
 }
 
 // repeatInputs is resolveInputs for a rerun or clone of old. exact is as in inheritSnapshots.
@@ -48,6 +51,13 @@ func repeatInputs(v fsm.View, user string, s, old *fsm.Spec, q spec.Request, exa
 	dropped, err := inheritSnapshots(v, user, s, old, q, exact)
 	if err != nil {
 		return nil, err
+	}
+	s.Places = old.Places
+	for _, dir := range s.LocalData { // it may have been registered since
+		d := v.DatasetAt(user, dir)
+		if d != nil && d.Owner == user && !slices.Contains(q.LocalData, dir) && !writesTo(s, dir) {
+			v.ReplaceLocalData(s, d.Input(""), d.Path)
+		}
 	}
 	restricted, err := resolveInputs(v, user, s, q.EnvironmentSnapshots, old)
 	return append(dropped, restricted...), err
@@ -66,16 +76,13 @@ func resolveDataset(v fsm.View, user string, in fsm.Input) (fsm.Input, error) {
 		return in, api.NewError(http.StatusNotFound, why)
 	}
 	current := d.Input(in.Path)
-	if current.Sub = in.Sub; in.Tree == "" {
-		wanted := cmp.Or(in.Version, current.Version)
-		if wanted > current.Version {
-			return in, api.NewError(http.StatusNotFound, message.New("input.no_version", "dataset", d.String(), "version", wanted, "current", current.Version))
+	if in.Tree == "" {
+		if in.Version > current.Version {
+			return in, api.NewError(http.StatusNotFound, message.New("input.no_version", "dataset", d.String(), "version", in.Version, "current", current.Version))
 		}
-		in = current
-		in.Version, in.Tree = wanted, ""
-		if i := slices.IndexFunc(d.Versions, func(x fsm.DatasetVersion) bool { return x.Number == wanted }); i >= 0 {
-			in.Tree = d.Versions[i].Tree
-		}
+		wanted := d.InputOf(in.Version, in.Path)
+		wanted.Sub = in.Sub
+		in = wanted
 	}
 	switch why := v.Unavailable(in); {
 	case why.IsZero():
@@ -117,7 +124,7 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 		read, written := false, false
 		for _, m := range mentions {
 			switch inside := spec.Within(m.Path, d.Path); {
-			case !inside && m.Path != path.Dir(d.Path):
+			case !inside && (m.Path != path.Dir(d.Path) || d.Owner != user):
 			case m.Output():
 				written = written || inside
 			case !known[m.Path]:
@@ -127,6 +134,7 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return spec.Within(dir, d.Path) || spec.Within(d.Path, dir) })
 		if read && !written && !inPlace && spec.Overlapping(s.Inputs, d.Path) == nil {
 			in := d.Input(d.Path)
+			in.Guessed = true
 			if i := slices.IndexFunc(s.Inputs, func(o fsm.Input) bool { return o.Dataset == in.Dataset }); i >= 0 {
 				in.Tree, in.Version = s.Inputs[i].Tree, s.Inputs[i].Version // a run sees one version
 			}
@@ -181,26 +189,57 @@ func inheritSnapshots(v fsm.View, user string, s, old *fsm.Spec, q spec.Request,
 	return warnings, nil
 }
 
-// warnLocalData explains which directories restrict a spec to some machines, and how to lift that.
-func warnLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Problem) {
+// placeLocalData sets the Places of a spec. It explains which directories restrict the spec to some
+// machines, and how to lift that.
+func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Problem) {
+	s.Places = nil
 	if len(s.LocalData) == 0 {
 		return nil
 	}
-	taken := map[string]bool{}
-	var registered []string
+	taken, places := map[string]bool{}, map[string]string{}
 	for d := range v.Datasets() {
-		if v.MayUseDataset(user, d) {
-			registered, taken[d.Name] = append(registered, d.Path), true
-		}
+		taken[d.Name] = taken[d.Name] || d.Owner == user
 	}
 	for _, dir := range s.LocalData {
-		if slices.ContainsFunc(registered, func(at string) bool { return spec.Within(dir, at) }) {
-			warnings = append(warnings, api.NewProblem("", message.New("input.local_registered", "path", dir)))
+		inPlace := message.New("input.local_registered", "path", dir)
+		if _, err := spec.ParseDataset("data=" + dir); err != nil || writesTo(s, dir) { // a dataset would discard the output
+			warnings = append(warnings, api.NewProblem("", inPlace))
+			continue
+		}
+		d := v.DatasetAt(user, dir)
+		if d == nil || d.Owner != user { // otherwise the user has passed over their dataset
+			places[dir] = dir
+		}
+		if d != nil {
+			choice := spec.FormatDataset(fsm.Input{Dataset: d.DatasetName, Sub: strings.TrimPrefix(dir[len(d.Path):], "/"), Path: dir})
+			hint := message.New("data.hint_same_path", "node", present.New(v).NodeName(d.Node), "dataset", d.DatasetName, "choice", spec.ShellWord(choice))
+			warnings = append(warnings, api.NewProblem("", inPlace, hint))
 			continue
 		}
 		name := spec.DatasetNameFor(dir, taken)
 		taken[name] = true
 		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", spec.ShellWord(dir))))
 	}
+	if v.Version() >= fsm.VersionOfDataChanges && len(places) > 0 {
+		s.Places = places
+	}
 	return warnings
+}
+
+// pathWord matches a word that may be a path.
+var pathWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^\s=:"',;>]+`) })
+
+// writesTo reports whether a spec probably names an output in dir, by an absolute or relative path.
+func writesTo(s *fsm.Spec, dir string) bool {
+	text := strings.Join(s.Command, " ") + "\n" + spec.WithoutComments(s.Script+"\n"+s.Config)
+	for _, at := range pathWord().FindAllStringIndex(text, -1) {
+		// A bare word, as in "project: pets", is rarely a path.
+		word := text[at[0]:at[1]]
+		for name := path.Clean("/" + word); name != "/" && strings.Contains(word, "/"); name = path.Dir(name) {
+			if strings.HasSuffix(dir, name) && spec.IsOutput(text[:at[0]]) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(spec.PathsOf(s), func(m spec.PathMention) bool { return m.Output() && spec.Within(m.Path, dir) })
 }

@@ -26,6 +26,7 @@ export const slicing = {
   "environment.saved": "Default environment saved",
   "onresume.saved": "Arguments on resume saved",
   "outside": "Also written to, outside the run directory:",
+  "retry.datasets": "Continue with the current datasets",
   "retry.resources": "Retry with other resources…",
   "retry.unchanged": "unchanged",
   "retry.gpus": "GPUs",

@@ -28,6 +28,7 @@ export const slicing = {
   "environment.saved": "기본 환경을 저장했습니다",
   "onresume.saved": "재개 시 인수를 저장했습니다",
   "outside": "실행 디렉터리 밖에도 기록함:",
+  "retry.datasets": "현재 데이터셋으로 계속",
   "retry.resources": "다른 자원으로 재시도…",
   "retry.unchanged": "그대로",
   "retry.gpus": "GPU 수",

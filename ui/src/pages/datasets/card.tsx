@@ -81,6 +81,7 @@ export function Card({ dataset: d, machines, mayWrite }: { dataset: Dataset; mac
         )}
       </header>
       {d.problem && <p class="warn"><Said of={d} field="problem" how /></p>}
+      {d.warnings?.map((_, i) => <p key={i} class="warn"><Said of={d} field={`warnings.${i}`} how /></p>)}
       {newest && <Version dataset={d} version={newest} mayWrite={mayWrite} />}
       {absent.length > 0 && <p class="muted small">{dt("absent", { machines: absent.join(", ") })}</p>}
       {earlier.length > 0 && (

@@ -72,7 +72,7 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
             <Pair name={t("queue.priority")}>{t(`queue.priority.${run.priority as "low" | "normal" | "high" | "urgent"}`)}</Pair>
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
-            {datasets.length > 0 && <Pair name={t("nav.datasets")}><Inputs list={datasets} /></Pair>}
+            {datasets.length > 0 && <Pair name={t("nav.datasets")}><div><Inputs list={datasets} />{run.data_history?.map((_, i) => <p key={i} class="muted"><Said of={run} field={`data_history.${i}`} /></p>)}</div></Pair>}
             {!!s.local_data?.length && <Pair name={dt("local")}><div>{s.local_data.map((dir) => <p key={dir}><code>{dir}</code></p>)}</div></Pair>}
             {environments.length > 0 && <Pair name={dt("environment")}><Inputs list={environments} /></Pair>}
           {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}

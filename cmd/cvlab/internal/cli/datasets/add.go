@@ -57,7 +57,8 @@ func updateCommand(env *cli.Env) *cobra.Command {
 		Use:   "update NAME [DIR]",
 		Short: "Record the current content of a dataset's directory as a new version",
 		Long: `Record a new version if the dataset's directory has changed. Only changed files are read and
-copied. New submissions use the new version, and earlier ones keep theirs.
+copied. New submissions use the new version, and earlier ones keep theirs. The command names the
+unfinished runs on earlier versions, and says whether those are still available.
 
 Pass DIR if the directory has moved.`,
 		Example: `  cvlab dataset update pets
@@ -91,10 +92,14 @@ func awaitScan(ctx context.Context, ios *term.IO, c *client.Client, scan api.Sca
 		bars.Update(term.Task{Label: "Reading on " + s.Node, Done: s.Bytes, Total: s.TotalBytes, Note: term.Count(int(s.Files), "file")})
 	})
 	bars.Clear()
-	for _, w := range scan.Warnings {
+	warn(ios, scan.Warnings)
+	return scan, err
+}
+
+func warn(ios *term.IO, warnings []string) {
+	for _, w := range warnings {
 		fmt.Fprintln(ios.Stderr, "Warning: "+term.Plain(w))
 	}
-	return scan, err
 }
 
 // scanResult describes the version that a scan recorded.

@@ -91,6 +91,7 @@ func showCommand(env *cli.Env) *cobra.Command {
 }
 
 func printDataset(ios *term.IO, d api.Dataset) error {
+	warn(ios, d.Warnings)
 	t := term.NewTable(ios.Stdout)
 	t.Row("Name", d.Ref)
 	t.Row("Owner", d.Owner)

@@ -37,6 +37,7 @@ cvlab project readers), so only sharing with a private project limits the datase
 			return cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.Dataset, error) {
 				return c.ShareDataset(ctx, args[0], q)
 			}, func(ios *term.IO, d api.Dataset) error {
+				warn(ios, d.Warnings)
 				switch {
 				case d.Lab:
 					return ios.Done(d, "Dataset %s is shared with all users", d.Ref)

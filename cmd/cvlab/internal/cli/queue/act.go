@@ -79,6 +79,11 @@ func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
 	flags.IntVar(&o.Nodes, "nodes", 0, help("nodes"))
 	number("gpus", &o.GPUs)
 	number("cpus", &o.CPUs)
+	flags.Func("dataset", "continue with the current version of dataset `NAME`, or with NAME@VERSION; also for pending and held experiments (repeatable)", func(text string) error {
+		o.Datasets = cmp.Or(o.Datasets, &[]string{})
+		*o.Datasets = append(*o.Datasets, text)
+		return nil
+	})
 	flags.Func("where", help("where")+" (repeatable)", func(text string) error {
 		more, err := cli.ParsePairs("where", []string{text})
 		o.Where = cmp.Or(o.Where, &map[string]string{})

@@ -92,6 +92,9 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 			line("python", display.Input(in))
 		}
 	}
+	for _, earlier := range d.DataHistory {
+		line("dataset", earlier)
+	}
 	line("code", d.Spec.Code[:min(12, len(d.Spec.Code))])
 	line("secrets", api.SecretsText(d.Secrets))
 	line("submitted", d.CreatedAt.Local().Format(time.DateTime))

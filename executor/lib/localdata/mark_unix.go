@@ -1,0 +1,10 @@
+//go:build unix
+
+package localdata
+
+import (
+	"io/fs"
+	"syscall"
+)
+
+func inode(info fs.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }
