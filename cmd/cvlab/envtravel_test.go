@@ -109,7 +109,7 @@ func (l environmentLab) idIn(out string) uint64 {
 func (l environmentLab) travels(prefix string) {
 	l.t.Helper()
 	const train = " --gpus 0 -- python train.py"
-	if out := l.sh("cvlab run --dry-run"+train, "Would snapshot"); strings.Contains(out, "/venv (") {
+	if out := l.sh("cvlab run --dry-run"+train, "Would snapshot"); strings.Contains(out, " new)") {
 		l.t.Errorf("a dry run took a snapshot:\n%s", out)
 	}
 	l.sh("cvlab run -f --device m2"+train, " new)\n", "result m2 42 submitted mynet", "console script", "prefix "+prefix)
