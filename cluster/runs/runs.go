@@ -83,6 +83,9 @@ type Page struct {
 	// every machine has responded, so that waiting will not bring them back.
 	Missing []File `json:",omitempty"`
 	Lost    bool   `json:",omitempty"`
+	// Environments lists the directories of Python environments that the job has built. Their files
+	// are not results, and are left out.
+	Environments []string `json:",omitempty"`
 	// Omitted counts the entries that are not shown: links that leave the run, pipes, devices, names
 	// that are not valid text, and paths that are too deep.
 	Omitted int

@@ -67,6 +67,9 @@ type RunFiles struct {
 	// DirLinks maps the symbolic links on this page that point to a directory of the run to the path
 	// of that directory. Its files are listed once, and can be fetched through either path.
 	DirLinks map[string]string `json:"dir_links,omitempty"`
+	// Environments lists the directories of Python environments that the job has built. Their files
+	// are not results, and are left out.
+	Environments []string `json:"environments,omitempty"`
 	// Passed counts the pipes, devices and links that leave the run on this page. They are not followed.
 	Passed int `json:"passed"`
 	// Source is the machine that provides these files: the run's own, or one with a copy.

@@ -124,7 +124,7 @@ func Holds(name string) bool {
 
 // skipped are directories that hold no metrics: what the run reads, and what it resumes from.
 func skipped(name string) bool {
-	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "resume", "node_modules", "__pycache__"}, name)
+	return strings.HasPrefix(name, ".") || slices.Contains([]string{"data", "resume", "node_modules", "site-packages", "conda-meta", "__pycache__"}, name)
 }
 
 // mostLikely gives those of a run's files that are read, and says how many more there are than may be.

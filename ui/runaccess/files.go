@@ -41,6 +41,11 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 			return runs.Page{}, err
 		}
 		page.Next, page.Source, page.Omitted = more.Next, more.Source, max(page.Omitted, more.Omitted)
+		for _, dir := range more.Environments {
+			if g.check(dir) == nil && !slices.Contains(page.Environments, dir) {
+				page.Environments = append(page.Environments, dir)
+			}
+		}
 		shown := len(page.Missing)
 		page.Files, page.Missing = appendAllowed(page.Files, more.Files), appendAllowed(page.Missing, more.Missing)
 		if len(page.Missing) > shown {

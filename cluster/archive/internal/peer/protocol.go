@@ -77,6 +77,8 @@ type Listing struct {
 	// Absent has the files whose content is not on that machine. Those in Replaced are no loss.
 	Absent   []runs.File `json:"absent,omitempty"`
 	Replaced []string    `json:"replaced,omitempty"`
+	// Environments is as in runs.Page.
+	Environments []string `json:"environments,omitempty"`
 	// Omitted has a sentence for what is not kept, such as links and pipes; at most 100.
 	Omitted []string `json:"omitted,omitempty"`
 	// Source is the ID of the machine whose files these are: the run's own, or one that has a copy.

@@ -97,7 +97,7 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 		}
 	}
 	holds, _ := k.Check(ctx, store.Contents(entries))
-	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted}
+	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted, Environments: slices.Sorted(maps.Keys(k.best.Shape.Environments))}
 	all, here := map[string]runs.File{}, map[string]bool{}
 	for i, e := range entries {
 		if k.best.Replaced(e, k.Snapshots) {

@@ -113,7 +113,7 @@ func (m Merged) page(after string, limit int) (runs.Page, error) {
 		return runs.Page{}, err
 	}
 	l := m.Listing
-	page := runs.Page{Source: l.Source, Omitted: max(0, len(l.Omitted)-len(l.Links)), Lost: m.Everyone && len(l.Absent) > 0}
+	page := runs.Page{Source: l.Source, Environments: l.Environments, Omitted: max(0, len(l.Omitted)-len(l.Links)), Lost: m.Everyone && len(l.Absent) > 0}
 	add := map[string]func(){}
 	for _, f := range l.Files {
 		add[f.Path] = func() { page.Files = append(page.Files, f) }

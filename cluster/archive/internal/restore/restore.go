@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,8 @@ type Result struct {
 	Broken []string
 	// Deleted lists the inputs that the job had deleted.
 	Deleted []string
+	// Environments lists the Python environments that the job had built, which are not restored.
+	Environments []string
 	// Intact is set if the attempt's own directory is on this machine and has exactly this state.
 	Intact bool
 }
@@ -229,11 +232,12 @@ func (c *choice) lacks(e store.Entry) bool {
 
 // write restores one state. If partial, it leaves out the files that no machine has.
 func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) (Result, error) {
-	res := Result{Deleted: s.Deleted, Evidence: c.final.Evidence}
+	res := Result{Deleted: s.Deleted, Evidence: c.final.Evidence, Environments: slices.Sorted(maps.Keys(s.Shape.Environments))}
+	skip := func(name string) bool { return c.skip(name) || s.Shape.InEnvironment(name) }
 	var files []file
 	for i, grade := range plan.Grade(s, c.Catalog.Classifier) {
 		switch e := s.Entries[i]; {
-		case c.skip(e.Path):
+		case skip(e.Path):
 		case partial && c.lacks(e):
 			res.Missing = append(res.Missing, e.Path)
 			if grade == plan.Important {
@@ -243,9 +247,9 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 			files = append(files, file{Entry: e, names: []string{e.Path}, unchecked: s.Rev == 0})
 		}
 	}
-	res.Skipped = slices.DeleteFunc(slices.Clone(s.Skipped), c.skip)
+	res.Skipped = slices.DeleteFunc(slices.Clone(s.Skipped), skip)
 	w := &writer{Restorer: c.Restorer, run: c.run, view: c.view}
-	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || c.skip(name) })); err != nil {
+	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || skip(name) })); err != nil {
 		return res, err
 	}
 	for _, f := range files {

@@ -47,7 +47,7 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 	defer d.Close()
 	inputs := rf.inputs.of(d)
 	page := &runs.Page{Source: rf.Self, Files: []runs.File{}}
-	w := Walker{Dir: d, Batch: max(limit, 256), Looks: maxLooks, Visit: func(name string, info fs.FileInfo, why error) error {
+	w := Walker{Dir: d, built: rf.environments(d), Batch: max(limit, 256), Looks: maxLooks, Visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
 		case len(page.Files)+len(page.Links) == limit:
 			return ErrEnough
@@ -74,6 +74,7 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 	case err != nil:
 		return nil, err
 	}
+	page.Environments = w.built.roots()
 	if out, err := rf.Open(run, runs.Output); after == "" && err == nil {
 		page.Files = slices.Insert(page.Files, 0, out.File)
 		out.Close()

@@ -32,7 +32,8 @@ type Files struct {
 	Self       string
 	Classifier runs.Classifier
 
-	inputs manifests
+	inputs   manifests
+	packages packageRecords
 }
 
 // Delete implements Archive.Delete.
@@ -84,7 +85,7 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 		if err != nil {
 			return 0, err
 		}
-		w := Walker{Dir: d, Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
+		w := Walker{Dir: d, built: rf.environments(d), Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
 			first, _, _ := strings.Cut(name, "/")
 			if why != nil || strings.HasPrefix(name, runs.InputsFile) || skip(name) || place.records && (!isRecord(first) || isUnlisted(name)) {
 				return nil
@@ -145,7 +146,7 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 		if err != nil {
 			return nil, err
 		}
-		t, err := walk(ctx, d, maxFiles)
+		t, err := rf.environments(d).walk(ctx)
 		if err == nil && !place.records {
 			all.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
 			all.Deleted = all.Inputs.Deleted(t.mayHave, t.Shape.Readlink)

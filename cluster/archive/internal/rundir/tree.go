@@ -85,10 +85,10 @@ func Sort(files []File) {
 
 // walk lists the files of a run, and no more than most of them. What cannot be listed is explained
 // in Omitted, and never ends the walk.
-func walk(ctx context.Context, d *Dir, most int) (*Tree, error) {
+func walk(ctx context.Context, d *Dir, most int, built *environments) (*Tree, error) {
 	t := &Tree{Shape: snapshot.Shape{Links: map[string]string{}, Dirs: map[string]snapshot.DirInfo{}}}
 	dropped := map[string]int{} // by collection
-	w := Walker{Dir: d, Batch: most, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
+	w := Walker{Dir: d, built: built, Batch: most, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
 		if why == nil {
 			if t.Files = append(t.Files, FileOf(name, info)); len(t.Files) == most+most/2 {
 				t.trim(most, dropped)

@@ -33,6 +33,8 @@ type Walker struct {
 	Visit func(name string, info fs.FileInfo, why error) error
 	// enter, if not nil, is called for each directory, and reports whether to look into it.
 	enter func(name string, info fs.FileInfo) bool
+	// built, if not nil, makes the walk pass over the files of environments.
+	built *environments
 	// Looks is how many more entries may be looked at.
 	Looks int
 
@@ -73,6 +75,9 @@ func (w *Walker) Walk(ctx context.Context, dir string, from []string, depth int)
 
 // look takes one entry. A file that was seen before is not visited again; a directory is looked through again.
 func (w *Walker) look(ctx context.Context, name string, below []string, seen bool, depth int) error {
+	if w.built.owns(name) {
+		return nil
+	}
 	if w.Looks == 0 {
 		return ErrEnough
 	}
@@ -121,6 +126,7 @@ func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
 			return nil, ErrEnough
 		}
 		for _, name := range some {
+			w.built.notice(dir, name)
 			if name = runs.EscapePath(name); name >= from {
 				names = append(names, name)
 			}

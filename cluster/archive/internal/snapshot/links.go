@@ -70,8 +70,18 @@ func (s *Snapshot) Links(files map[string]runs.File) (links []runs.Link) {
 
 // Without returns a copy that lacks the selected links and directories.
 func (s Shape) Without(drop func(name string) bool) Shape {
-	out := Shape{maps.Clone(s.Links), maps.Clone(s.Dirs)}
+	out := Shape{maps.Clone(s.Links), maps.Clone(s.Dirs), s.Environments}
 	maps.DeleteFunc(out.Links, func(name, _ string) bool { return drop(name) })
 	maps.DeleteFunc(out.Dirs, func(name string, _ DirInfo) bool { return drop(name) })
 	return out
+}
+
+// InEnvironment reports whether restoring a path would leave a part of an environment.
+func (s Shape) InEnvironment(name string) bool {
+	for root, own := range s.Environments {
+		if own && strings.HasPrefix(name+"/", root+"/") {
+			return true
+		}
+	}
+	return false
 }

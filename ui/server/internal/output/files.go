@@ -155,6 +155,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 			out.Copies = max(0, out.Copies-1)
 		}
 	}
+	out.Environments = page.Environments
 	out.Next, out.Passed, out.Source = page.Next, page.Omitted, cmp.Or(q.presenter.NodeName(page.Source), page.Source)
 	if len(page.Files)+len(page.Missing) == 0 && cursor == "" && page.Source != "" && page.Source != id && q.isMember() {
 		out.Note = out.Codes.Say("note", message.New("api.files_not_copied", "node", name))

@@ -25,6 +25,7 @@ export const slicing = {
   "environment.what": "Used by your submissions to this project that name no environment. MACHINE:DIRECTORY is copied from that machine.",
   "environment.saved": "Default environment saved",
   "onresume.saved": "Arguments on resume saved",
+  "built": "Not listed: the Python environments that the run built in",
   "outside": "Also written to, outside the run directory:",
   "retry.datasets": "Continue with the current datasets",
   "retry.resources": "Retry with other resources…",

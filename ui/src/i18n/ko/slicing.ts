@@ -27,6 +27,7 @@ export const slicing = {
   "environment.what": "이 프로젝트에 환경을 지정하지 않고 제출할 때 사용합니다. MACHINE:DIRECTORY는 그 머신에서 복사됩니다.",
   "environment.saved": "기본 환경을 저장했습니다",
   "onresume.saved": "재개 시 인수를 저장했습니다",
+  "built": "실행이 만든 Python 환경은 목록에서 제외됨:",
   "outside": "실행 디렉터리 밖에도 기록함:",
   "retry.datasets": "현재 데이터셋으로 계속",
   "retry.resources": "다른 자원으로 재시도…",

@@ -22,7 +22,7 @@ const limits = { first: 1000, page: 10_000, all: 200_000 };
 /** With this many files or fewer, all folders are open at first. */
 const fewFiles = 30;
 
-interface Found { files: readonly RunFile[]; last: RunFiles | null; incomplete: readonly RunFiles[]; error?: unknown }
+interface Found { files: readonly RunFile[]; last: RunFiles | null; built?: readonly string[]; incomplete: readonly RunFiles[]; error?: unknown }
 
 /**
  * Lists the files. The first page is shown immediately and later pages are appended. On a refresh,
@@ -35,13 +35,15 @@ function useFiles(run: Detail, query: string, round: number): Found | null {
     const look = async () => {
       let files: readonly RunFile[] = [];
       let incomplete: readonly RunFiles[] = [];
+      let built: readonly string[] = [];
       let page: RunFiles | undefined;
       try {
         do {
           page = await get<RunFiles>(`/api/queue/${run.id}/files?${query}&limit=${page ? `${limits.page}&cursor=${page.next}` : limits.first}`, stop.signal);
           files = [...files, ...(page.files ?? [])];
           if (page.missing?.length) incomplete = [...incomplete, page];
-          const now = { files, incomplete, last: page };
+          built = [...new Set([...built, ...(page.environments ?? [])])];
+          const now = { files, incomplete, built, last: page };
           set((old) => (now.last.next && old && old.files.length > now.files.length ? old : now));
         } while (page.next && files.length < limits.all);
       } catch (e) {
@@ -133,6 +135,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
         keys={[{ keys: "ArrowRight", text: "open", run: (r) => flip(r, true) }, { keys: "ArrowLeft", text: "close", run: (r) => flip(r, false) }]}
         phone={{ high: 44, cell: (r) => <div class="row twig">{name(r)}<span class="muted small">{r.file ? "" : `${kind(r)} · `}{bytes(r.size)}</span></div> }}
         empty={<Empty title={found.error ? <Refusal error={found.error} silent={t("run.nofiles.now")} /> : found.last?.note ? <Said of={found.last} field="note" /> : t(files.length ? "run.files.nomatch" : "run.nofiles")} />} />
+      {!!found.built?.length && <p class="pane-note muted">{st("built")} <code>{found.built.join(", ")}</code></p>}
       {!!found.last?.outside?.length && <p class="pane-note warn">{st("outside")} <code>{found.last.outside.join(", ")}</code></p>}
       {(more ? files.length >= limits.all : !!found.error && files.length > 0) && <p class="pane-note muted">{t("run.somefiles", { count: number(files.length) })}</p>}
       {at >= 0 && <Viewer key={opened} from={from} file={viewable[at]!} kind={viewOf(viewable[at]!)} at={at} count={viewable.length} go={(to) => turn(viewable[to]!.path)} close={() => turn("")} />}

@@ -57,12 +57,14 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		addMissing(&all, page)
 		page.Missing, page.Lost = all.Missing, all.Lost
 		page.MissingNote = page.Codes.Say("missing_note", all.Codes.Of("missing_note", all.MissingNote))
+		page.Environments = union(all.Environments, page.Environments)
 		all = page
 		all.DirLinks = dirLinks
 		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
 			break
 		}
 	}
+	defer noteEnvironments(ios, all.Environments)
 	if len(all.Outside) > 0 && !ios.JSON {
 		defer fmt.Fprintf(ios.Stderr, "note: it has also written to %s, outside its run directory; cvlab neither lists nor copies those files\n", term.Plain(strings.Join(all.Outside, ", ")))
 	}
@@ -121,4 +123,14 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	}
 	ios.Hint("Written by attempt %d on %s (%s). Download: cvlab get %d [PATH]", f.Attempt, term.Plain(f.Node), copies, q.ID)
 	return nil
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+func noteEnvironments(ios *term.IO, dirs []string) {
+	if len(dirs) > 0 && !ios.JSON {
+		fmt.Fprintf(ios.Stderr, "note: left out the Python environments that the run built in: %s\n", term.Plain(strings.Join(dirs, ", ")))
+	}
 }

@@ -119,6 +119,7 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		})
 		addMissing(&absent, page)
 		g.passed += page.Passed
+		g.environments = union(g.environments, page.Environments)
 		for link, target := range page.DirLinks {
 			if strings.HasPrefix(wanted+"/", link+"/") && source == wanted {
 				linked = target + wanted[len(link):]
@@ -154,6 +155,9 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		}
 		return fmt.Errorf("experiment %d has no file or directory %s\n%s", q.ID, term.Plain(wanted), listingHint(ctx, c, q))
 	}
+	if wanted == "" {
+		noteEnvironments(ios, g.environments)
+	}
 	if g.passed > 0 && wanted == "" {
 		fmt.Fprintf(ios.Stderr, "Skipped %d pipes, devices or links that leave the run\n", g.passed)
 	}
@@ -179,14 +183,16 @@ func placed(file, source, wanted string) (name string, ok bool) {
 
 // getter fetches the files of one attempt.
 type getter struct {
-	client    *client.Client
-	query     client.FilesQuery
-	into      *os.Root
-	bar       *term.Transfer
-	got, had  int
-	bytes     int64 // fetched
-	passed    int
-	restarted int // of the file in hand
+	client   *client.Client
+	query    client.FilesQuery
+	into     *os.Root
+	bar      *term.Transfer
+	got, had int
+	bytes    int64 // fetched
+	passed   int
+
+	environments []string // that the listing leaves out
+	restarted    int      // of the file in hand
 }
 
 // How stubborn a transfer is: how often it may begin anew because the file has changed, and how long it may fail without a new byte.

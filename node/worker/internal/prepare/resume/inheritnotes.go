@@ -38,6 +38,9 @@ func describe(omissions []omission, limit int) (list []message.Message) {
 		if len(o.got.Skipped) > 0 {
 			list = append(list, message.New("resume.files_skipped", "path", printable(o.got.Skipped[0]), "attempt", o.run.Attempt, "experiment", o.run.Experiment))
 		}
+		if len(o.got.Environments) > 0 && limit == pathsInOutput { // no progress is missing
+			list = append(list, message.New("resume.environments_left_out", "paths", namePaths(o.got.Environments, limit), "attempt", o.run.Attempt))
+		}
 		if len(o.got.HeldBack) > 0 {
 			list = append(list, o.heldBack(limit))
 		}
