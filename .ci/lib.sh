@@ -18,6 +18,7 @@ setup_full_run() {
 		chromium:chromium npm:npm               # the web UI and its types
 		firefox-esr:firefox-esr                 # its main flows in a second browser
 		ssh:openssh-client rsync:rsync          # access to runs
+		tmux:tmux zsh:zsh                       # shells in runs
 		nginx:nginx                             # the manual's reverse proxy
 		etcd:etcd-server tsp:task-spooler       # peers in cmd/bench
 		# The release build for ARM.

@@ -96,10 +96,9 @@ func alive(pid int) bool { return unix.Kill(pid, 0) == nil }
 func TestSessionCommands(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	conda := t.TempDir()
-	check(t, os.MkdirAll(conda+"/etc/conda/activate.d", 0o755))
-	check(t, os.WriteFile(conda+"/etc/conda/activate.d/cuda.sh", []byte("echo noise; export CUDA_HOME=/cuda"), 0o644))
-	j := b.startHost("", func(j *Job) { j.Env = append(j.Env, "CUDA_VISIBLE_DEVICES=2,3", "CONDA_PREFIX="+conda) })
+	scripts := t.TempDir()
+	check(t, os.WriteFile(scripts+"/session", []byte(`echo noise; export CUDA_HOME=/cuda; exec "$@"`), 0o644))
+	j := b.startHost("", func(j *Job) { j.Env = append(j.Env, "CUDA_VISIBLE_DEVICES=2,3", "CVLAB_SHELL_DIR="+scripts) })
 	groups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", b.life("1-1").Job.PID))
 	check(t, err)
 	descriptors, err := exec.Command("ls", "/proc/self/fd").Output() // the test may have inherited some

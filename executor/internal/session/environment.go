@@ -1,10 +1,8 @@
 package session
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,7 +15,7 @@ import (
 
 const (
 	defaultPath = "/usr/local/bin:/usr/bin:/bin"
-	// activateTimeout limits the activation scripts of a conda environment.
+	// activateTimeout limits the activation scripts of the run's environments.
 	activateTimeout = 30 * time.Second
 )
 
@@ -46,26 +44,28 @@ func (e environment) with(name, value string) environment {
 // commandEnvironment returns the environment of the client's commands. It lacks SSH_CLIENT, which
 // would make bash read ~/.bashrc for each command and so replace the run's Python environment.
 func commandEnvironment(ctx context.Context) environment {
-	env := environment(os.Environ()).without(KeyVariable).without("SSH_CLIENT").activated(ctx)
-	return env.with("SSH_CONNECTION", "127.0.0.1 0 127.0.0.1 22").with("SHELL", env.shell())
+	env := environment(os.Environ()).without(KeyVariable).without("SSH_CLIENT")
+	return env.with("SSH_CONNECTION", "127.0.0.1 0 127.0.0.1 22").with("SHELL", env.shell()).activated(ctx)
 }
 
-// activated applies the activation scripts of the run's conda environment. The job runs them as part
-// of its command, so their variables are not in the recorded environment. If they fail, the user
-// still gets in.
+// activated adds the variables that scripts set before the job's command, and that the recorded
+// environment therefore lacks. If the scripts fail, the user still gets in.
 func (e environment) activated(ctx context.Context) environment {
-	prefix := e.get("CONDA_PREFIX")
-	if scripts, _ := fs.Glob(os.DirFS(prefix), "etc/conda/activate.d/*.sh"); prefix == "" || len(scripts) == 0 {
+	dir := e.get("CVLAB_SHELL_DIR")
+	if dir == "" {
 		return e
 	}
 	ctx, cancel := context.WithTimeout(ctx, activateTimeout)
 	defer cancel()
-	const script = `for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script"; done >/dev/null; exec /usr/bin/env -0`
-	cmd := exec.CommandContext(ctx, "bash", "-c", script)
+	// A NUL ends what the scripts print. Not every image has an env with -0.
+	const show = `printf '\0'; exec cat /proc/self/environ`
+	cmd := exec.CommandContext(ctx, "/bin/sh", filepath.Join(dir, "session"), "sh", "-c", show)
 	cmd.Env, cmd.WaitDelay = e, time.Second
-	out, err := cmd.Output()
-	if out, complete := bytes.CutSuffix(out, []byte{0}); err == nil && complete {
-		return strings.Split(string(out), "\x00")
+	out, _ := cmd.Output() // a script's background process may hold the output open
+	for _, entry := range strings.Split(string(out), "\x00")[1:] {
+		if name, value, ok := strings.Cut(entry, "="); ok {
+			e = e.with(name, value)
+		}
 	}
 	return e
 }

@@ -207,6 +207,12 @@ func (e *Environment) Has(name string) bool { return e.root.exists(name) }
 // pattern.
 func (e *Environment) Glob(dir, pattern string) []string { return e.root.glob(dir, pattern) }
 
+// Head returns up to n bytes of a regular file in the environment's file system, or nil.
+func (e *Environment) Head(name string, n int64) []byte { return e.root.head(name, n) }
+
+// Machine returns an Environment whose Has, Glob and Head read this machine's file system.
+func Machine() *Environment { return &Environment{} }
+
 // Subdirectories returns the names of the directories in a prefix. Symlinks are not among them.
 func (e *Environment) Subdirectories(p Prefix) []string {
 	names, _ := e.root.list(p.Dir) // Inspect has listed it

@@ -29,6 +29,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		&datasets.Hook{Node: p.Node, Code: p.code, Layers: p.layers},
 		p.script,
 		p.environments,
+		p.shells,
 		pathHook{p.Node},
 		p.containers,
 	}

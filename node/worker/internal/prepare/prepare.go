@@ -32,6 +32,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/script"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/shell"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
@@ -109,6 +110,7 @@ type Preparer struct {
 	code         *code.Hook
 	script       *script.Hook
 	environments *environment.Hook
+	shells       *shell.Hook
 	containers   *containers.Hook
 
 	layers  *layer.Maker
@@ -128,6 +130,7 @@ func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID 
 		code:         code.New(n, cfg.Code, cfg.CodeDir, cfg.Kit.Dir),
 		script:       &script.Hook{Node: n},
 		environments: environment.New(n, layers, cfg.Environments),
+		shells:       &shell.Hook{Node: n, Accounts: users},
 		containers:   containers.New(n, users),
 		python:       &pythonHooks{dir: n.Dirs.PythonDir(), logger: logger},
 	}

@@ -166,22 +166,25 @@ func gpuGroups() []uint32 {
 
 // login is the environment and umask of a user's login shell.
 type login struct {
-	env   map[string]string
-	umask uint32
-	at    time.Time
+	env     map[string]string
+	machine map[string]string // the result of machineVariables at that time
+	umask   uint32
+	at      time.Time
 }
 
 // LoginOf runs the user's login shell and returns the base environment for their experiments. It
 // also sets the umask. A nil p is the node's account.
 func (a *Hook) LoginOf(ctx context.Context, p *account.Person) map[string]string {
+	machine := machineVariables()
 	if p == nil {
-		return maps.Clone(a.login(ctx))
+		maps.Copy(machine, a.login(ctx))
+		return machine
 	}
 	a.mu.Lock()
 	l, known := a.logins[p.UID]
 	a.mu.Unlock()
-	if !known || time.Since(l.at) > loginFor {
-		l = login{env: a.askLogin(ctx, p), umask: p.Umask, at: time.Now()}
+	if !known || time.Since(l.at) > loginFor || !maps.Equal(l.machine, machine) {
+		l = login{env: a.askLogin(ctx, p), machine: machine, umask: p.Umask, at: time.Now()}
 		if n, err := strconv.ParseUint(l.env[umaskTold], 8, 32); err == nil && n <= 0o777 {
 			l.umask = uint32(n)
 		}
@@ -208,13 +211,16 @@ func (a *Hook) TemporaryLogin(ctx context.Context, p *account.Person) map[string
 
 func (a *Hook) askLogin(ctx context.Context, p *account.Person) map[string]string {
 	daemon := own()
-	env := map[string]string{"HOME": p.Home, "USER": p.Name, "LOGNAME": p.Name, "SHELL": p.Shell, "PATH": "/usr/local/bin:/usr/bin:/bin"}
+	given := map[string]string{"HOME": p.Home, "USER": p.Name, "LOGNAME": p.Name, "SHELL": p.Shell}
 	for k, v := range daemon {
 		if ofTheLab(k) {
-			env[k] = v
+			given[k] = v
 		}
 	}
-	a.WithholdCredentials(ctx, env, p.Name)
+	a.WithholdCredentials(ctx, given, p.Name)
+	env := machineVariables()
+	env["PATH"] = cmp.Or(env["PATH"], "/usr/local/bin:/usr/bin:/bin")
+	maps.Copy(env, given)
 	ctx, cancel := context.WithTimeout(ctx, loginTime)
 	defer cancel()
 	for _, how := range []string{"-lic", "-lc"} {

@@ -154,7 +154,7 @@ func splitEnvironment(plan *container.Plan, env, login, asked map[string]string)
 			plan.Search[name] = searchPath(name, env[name], usual, isAsked)
 		case explicit && affectsRuntime(name):
 			plan.Set[name] = env[name]
-		case explicit && isShellName(name) && !hasAnyPrefix(name, "APPTAINER", "SINGULARITY"):
+		case explicit && hook.IsShellName(name) && !hasAnyPrefix(name, "APPTAINER", "SINGULARITY"):
 			plan.Override = append(plan.Override, name)
 		case explicit || !describesHost(name):
 			plan.Inherit = append(plan.Inherit, name)
@@ -196,12 +196,6 @@ func describesHost(name string) bool {
 		return true
 	}
 	return hasAnyPrefix(name, "CONDA_", "XDG_", "BASH_FUNC_", "SSH_", "CUDA_HOME") || strings.ContainsAny(name, " %()")
-}
-
-// isShellName reports whether a shell can assign to a variable, as Apptainer's startup script does.
-func isShellName(name string) bool {
-	const digits, letters = "0123456789", "_ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-	return strings.Trim(name, digits+letters) == "" && strings.IndexAny(name, digits) != 0
 }
 
 func hasAnyPrefix(s string, prefixes ...string) bool {

@@ -2,7 +2,6 @@ package environment
 
 import (
 	"cmp"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -21,26 +21,37 @@ const DefaultEnvironment = "default"
 
 // surround wraps an experiment's command in its Python environment. It runs last, when the
 // directory and variables are known.
-func (h *Hook) surround(s *fsm.Spec, job *executor.Job, copies snapshots) error {
+func (h *Hook) surround(o hook.Request, job *executor.Job, copies snapshots) error {
+	s := &o.Spec
 	if s.NeedsKit() && !Selected(s) {
 		return nil
 	}
 	env := hook.EnvMap(job.Env)
-	if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && hook.FindProgram("bash", env["PATH"], job.Dir) == "" {
-		job.Argv[0] = "sh"
-	}
-	if err := h.activate(s, job, env, copies); err != nil {
+	var steps string
+	err := job.Account.Try(func() (err error) {
+		hasBash := hook.FindProgram("bash", env["PATH"], job.Dir) != ""
+		if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && !hasBash {
+			job.Argv[0] = "sh"
+		}
+		steps, err = h.activate(s, job, env, copies)
+		if !hasBash {
+			steps = ""
+		}
+		return err
+	})
+	if err != nil {
 		return hook.NotHere(err)
 	}
 	copies.addLibraries(env)
 	job.Env = hook.EnvList(env)
-	return nil
+	return wrap(o, job, steps)
 }
 
-// activate has the same effect as activating a spec's Python environments in a shell.
-func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, copies snapshots) error {
+// activate has the same effect as activating a spec's Python environments in a shell. It returns
+// the steps that only bash can perform.
+func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, copies snapshots) (steps string, _ error) {
 	if s.Environment == fsm.EnvironmentNone {
-		return nil
+		return "", nil
 	}
 	var stack []pythonEnvironment
 	var missing []string
@@ -56,31 +67,30 @@ func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, c
 	if _, has := h.named[DefaultEnvironment]; s.Environment != "" || has && !chosen {
 		e, err := h.findEnvironment(cmp.Or(s.Environment, DefaultEnvironment), env, copies)
 		if err != nil {
-			return err
+			return "", err
 		}
 		stack = append(stack, e)
 	}
-	for _, e := range stack {
-		e.enter(env)
+	var top pythonEnvironment
+	for _, top = range stack {
+		top.enter(env)
+		steps += top.steps
 	}
 	offerConda(env, copies.conda)
-	for _, e := range slices.Backward(stack) {
-		if e.conda {
-			job.Argv = e.withScripts(job.Argv)
-			break
-		}
-	}
 	notes := copies.notes
+	if dir := top.userPackages(env); dir != "" && len(copies.known) > 0 {
+		notes = append(notes, message.New("login.user_packages", "node", h.NodeName, "directory", dir))
+	}
 	if s.Environment == "" && len(missing) > 0 {
 		notes = append(notes, message.New("sbatch.environment_absent", "node", h.NodeName, "directories", strings.Join(missing, ", ")))
 	}
-	if len(copies.known) == 0 && hook.FindProgram(job.Argv[0], env["PATH"], job.Dir) == "" {
-		return nil // the supervisor explains a missing program better than sh
+	if len(copies.known) == 0 && steps == "" && hook.FindProgram(job.Argv[0], env["PATH"], job.Dir) == "" {
+		return "", nil // the supervisor explains a missing program better than sh
 	}
 	for _, note := range slices.Backward(notes) {
 		job.Argv = append([]string{"sh", "-c", `printf 'cvlab: %s\n' "$1" >&2; shift; exec "$@"`, "sh", note.String()}, job.Argv...)
 	}
-	return nil
+	return steps, nil
 }
 
 // findEnvironment opens the environment with a name or a path.
@@ -126,19 +136,21 @@ func condaNamed(name string, env map[string]string) string {
 type pythonEnvironment struct {
 	dir   string
 	conda bool
-	// base is set for a conda installation itself, and scripts if it has activation scripts.
-	base, scripts bool
+	base  bool // it is a conda installation itself
+	// steps are the lines of bash that set the environment's own variables; see activate.sh.
+	steps string
+	// userSites are the directories below ~/.local from which its Python imports packages.
+	userSites []string
 }
 
 // openEnvironment opens a directory that is either an environment or a project with one in .venv.
 func openEnvironment(dir string) (pythonEnvironment, error) {
 	if layout.IsDir(filepath.Join(dir, "conda-meta")) {
-		scripts, _ := fs.Glob(os.DirFS(dir), "etc/conda/activate.d/*.sh") // the pattern is valid
-		return pythonEnvironment{dir: dir, conda: true, base: layout.IsDir(filepath.Join(dir, "condabin")), scripts: len(scripts) > 0}, nil
+		return inspect(envtree.Machine(), dir, true, strings.Clone), nil
 	}
 	for _, at := range []string{dir, filepath.Join(dir, ".venv")} {
 		if _, err := os.Stat(filepath.Join(at, "pyvenv.cfg")); err == nil {
-			return pythonEnvironment{dir: at}, nil
+			return inspect(envtree.Machine(), at, false, strings.Clone), nil
 		}
 	}
 	return pythonEnvironment{}, os.ErrNotExist
@@ -151,18 +163,11 @@ func (e pythonEnvironment) enter(env map[string]string) {
 	delete(env, "PYTHONHOME")
 	if !e.conda {
 		env["VIRTUAL_ENV"] = e.dir
+		if env["CONDA_SHLVL"] != "" { // otherwise "conda activate" would stay behind the venv in PATH
+			env["CONDA_SHLVL"] = "0"
+		}
 		return
 	}
 	delete(env, "VIRTUAL_ENV")
 	env["CONDA_PREFIX"], env["CONDA_DEFAULT_ENV"], env["CONDA_SHLVL"] = e.dir, filepath.Base(e.dir), "1"
-}
-
-// withScripts wraps argv to run the activation scripts of a conda environment's packages. Compilers
-// and CUDA set their variables in them.
-func (e pythonEnvironment) withScripts(argv []string) []string {
-	if !e.scripts {
-		return argv
-	}
-	const run = `for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script"; done; exec "$@"`
-	return append([]string{"bash", "-c", run, "bash"}, argv...)
 }

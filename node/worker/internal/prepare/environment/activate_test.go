@@ -17,7 +17,8 @@ import (
 func runIn(t *testing.T, w *Hook, s fsm.Spec, argv ...string) (string, error) {
 	t.Helper()
 	job := executor.Job{Argv: argv, Dir: t.TempDir(), Env: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}}
-	if err := w.surround(&s, &job, snapshots{}); err != nil {
+	job.Env = append(job.Env, hook.EnvList(s.Env)...)
+	if err := w.surround(hook.Request{Spec: s, StateDir: t.TempDir() + "/environment"}, &job, snapshots{}); err != nil {
 		return "", err
 	}
 	c := exec.Command(hook.FindProgram(job.Argv[0], hook.EnvMap(job.Env)["PATH"], job.Dir), job.Argv[1:]...)
@@ -70,7 +71,7 @@ func TestShellCommandsRunInBash(t *testing.T) {
 	// A machine without bash falls back to sh.
 	dir := t.TempDir()
 	job := executor.Job{Argv: []string{"bash", "-c", "true"}, Env: []string{"PATH=" + dir}, Dir: dir}
-	if err := w.surround(&fsm.Spec{Shell: "true"}, &job, snapshots{}); err != nil || job.Argv[0] != "sh" {
+	if err := w.surround(hook.Request{Spec: fsm.Spec{Shell: "true"}}, &job, snapshots{}); err != nil || job.Argv[0] != "sh" {
 		t.Errorf("%q, %v", job.Argv, err)
 	}
 }

@@ -38,7 +38,7 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 		return hook.Result{}, err
 	}
 	program := job.Argv[0]
-	if err := job.Account.Try(func() error { return h.surround(&o.Spec, job, copies) }); err != nil {
+	if err := h.surround(o, job, copies); err != nil {
 		return hook.Result{}, err
 	}
 	res := o.Changes(job)

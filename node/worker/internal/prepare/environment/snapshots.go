@@ -107,10 +107,7 @@ func (s *snapshots) add(c copied, move *envtree.Relocation) {
 			continue // only an interpreter
 		}
 		for _, name := range prefix.Names() {
-			s.known[name] = pythonEnvironment{
-				dir: move.Text(name), conda: prefix.Conda, base: c.Has(name + "/condabin"),
-				scripts: len(c.Glob(name+"/etc/conda/activate.d", "*.sh")) > 0,
-			}
+			s.known[name] = inspect(c.Environment, name, prefix.Conda, move.Text)
 		}
 		if c.Has(prefix.Dir + "/etc/profile.d/conda.sh") {
 			s.conda = move.Text(prefix.Dir)

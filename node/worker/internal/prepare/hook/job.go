@@ -63,3 +63,9 @@ func FindProgram(name, path, dir string) string {
 func IsShell(program string) bool {
 	return slices.Contains([]string{"sh", "bash", "dash", "zsh", "ksh"}, filepath.Base(program))
 }
+
+// IsShellName reports whether a shell can assign to a variable.
+func IsShellName(name string) bool {
+	const digits, letters = "0123456789", "_ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	return name != "" && strings.Trim(name, digits+letters) == "" && strings.IndexAny(name, digits) != 0
+}

@@ -32,6 +32,11 @@ var (
 	hostnameScript string
 )
 
+// seedScript replaces BASH_ENV for the job script only.
+const seedScript = `[ ! -r "$CVLAB_SLURM_BASH_ENV" ] || . "$CVLAB_SLURM_BASH_ENV"
+BASH_ENV=$CVLAB_SLURM_BASH_ENV RANDOM=%d
+`
+
 // requeueFile is the file in the script directory that "scontrol requeue" creates.
 const requeueFile = "requeue"
 
@@ -71,7 +76,7 @@ func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, job *executor.
 		env["CVLAB_SLURM_PORT"] = strconv.Itoa(meeting.Port)
 		files.add("bin/hostname", hostnameScript)
 		// Every machine runs the script, and all must get the same "--rdzv_id $RANDOM".
-		files.add("seed.sh", fmt.Sprintf("RANDOM=%d\nunset BASH_ENV\n", o.Attempt.Token.Index%(1<<31)))
+		files.add("seed.sh", fmt.Sprintf(seedScript, o.Attempt.Token.Index%(1<<31)))
 	}
 	files.add("bin/srun", srunScript)
 	files.add("bin/scontrol", scontrolScript)

@@ -54,7 +54,7 @@ case "${1-} ${2-}" in
 	check_job "${2-}"
 	# The node finds this file when the job has exited, and queues the experiment again.
 	: >"$CVLAB_SLURM_DIR/requeue" || exit
-	read -r stat <"/proc/$CVLAB_SLURM_PID/stat" || exit 0
+	read -r stat <"/proc/$(<"$CVLAB_SLURM_DIR/pid")/stat" || exit 0
 	read -r _ _ group _ <<<"${stat##*) }"
 	trap '' TERM
 	(sleep 30 && kill -KILL -- "-$group") </dev/null &>/dev/null &
