@@ -14,7 +14,7 @@ func (r *Result) Where() string {
 		at = append(at, "epoch "+strconv.FormatFloat(math.Round(float64(r.Epoch)*100)/100, 'f', -1, 64))
 	}
 	if !math.IsNaN(float64(r.Step)) && r.Step != r.Epoch {
-		at = append(at, "step "+strconv.FormatFloat(float64(r.Step), 'f', -1, 64))
+		at = append(at, "step "+strconv.FormatFloat(math.Round(float64(r.Step)*100)/100, 'f', -1, 64))
 	}
 	return strings.Join(at, ", ")
 }

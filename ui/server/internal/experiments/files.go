@@ -66,8 +66,26 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 		}
 		out.Experiments, said = api.NonNil(res.Experiments), res.Message
 	}
+	if warnings := neededByRetries(view, out.Experiments); len(warnings) > 0 {
+		said = message.All(slices.DeleteFunc(append(warnings, said), message.Message.IsZero))
+	}
 	out.Message = out.Codes.Say("message", said)
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// neededByRetries names some unsuccessful runs that use files of the runs to be deleted.
+func neededByRetries(v fsm.View, ids []uint64) (warnings []message.Message) {
+	for e := range v.Experiments() {
+		if e.Hidden || e.FilesDeleted != nil || e.Status != fsm.Failed && e.Status != fsm.Cancelled {
+			continue
+		}
+		files := v.Spec(e).Files
+		i := slices.IndexFunc(files, func(f fsm.EarlierFile) bool { return slices.Contains(ids, f.Experiment) })
+		if i >= 0 && len(warnings) < keptNamed && !slices.Contains(ids, e.ID) {
+			warnings = append(warnings, message.New("storage.needed_by_retry", "by", e.ID, "status", message.Word(e.Status), "experiment", files[i].Experiment))
+		}
+	}
+	return warnings
 }
 
 // keptAmong returns those of some runs that are tagged keep, and those that are the best of their

@@ -151,7 +151,7 @@ func Params(list api.Params) string {
 	for _, p := range list {
 		value := string(p.Value)
 		var text string
-		if json.Unmarshal(p.Value, &text) == nil {
+		if json.Unmarshal(p.Value, &text) == nil && !strings.ContainsAny(text, "\n\r\t") {
 			value = text
 		}
 		words = append(words, p.Key+"="+value)

@@ -47,6 +47,14 @@ func Number(n api.Number) string {
 	return strconv.FormatFloat(float64(n), 'g', 5, 64)
 }
 
+// Step formats a step without an exponent, and with at most two decimals.
+func Step(n api.Number) string {
+	if math.IsNaN(float64(n)) {
+		return "-"
+	}
+	return strconv.FormatFloat(math.Round(float64(n)*100)/100, 'f', -1, 64)
+}
+
 // Sparkline renders values as a line of block characters.
 func Sparkline(values []api.Number) string {
 	low, high := math.Inf(1), math.Inf(-1)

@@ -44,7 +44,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
 		case slices.Contains([]string{"command", "directory", "added", "restart", "outside"}, key): // unfolded, so that they can be copied
-			fmt.Fprintln(out, prefix+term.Plain(value))
+			fmt.Fprintln(out, prefix+strings.ReplaceAll(term.PlainLines(strings.TrimRight(value, "\n")), "\n", "\n"+strings.Repeat(" ", 11)))
 		default:
 			term.PrintText(out, prefix, value)
 		}

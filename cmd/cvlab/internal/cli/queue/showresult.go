@@ -27,7 +27,7 @@ func printResultRow(ios *term.IO, e api.Experiment) error {
 		m, known := e.Metrics[name]
 		switch {
 		case m.Diverged != nil && !math.IsNaN(float64(*m.Diverged)):
-			last = "NaN since step " + display.Number(*m.Diverged)
+			last = "NaN since step " + display.Step(*m.Diverged)
 		case known:
 			last = display.Number(m.Last)
 		}

@@ -95,7 +95,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	t.Optional("SPLIT", "VALUES", "", "MAX", "MIN")
 	for _, s := range m.Series {
 		value, step := bestValue(s)
-		t.Row(s.Key, last(s), display.Number(s.LastStep), display.Number(s.Least), display.Number(s.Most), strconv.FormatUint(s.Count-s.Gaps, 10),
+		t.Row(s.Key, last(s), display.Step(s.LastStep), display.Number(s.Least), display.Number(s.Most), strconv.FormatUint(s.Count-s.Gaps, 10),
 			value, step, cmp.Or(string(s.Split), "-"), display.Sparkline(s.Values))
 	}
 	if err := t.Flush(); err != nil {
@@ -103,7 +103,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	}
 	for _, s := range m.Series {
 		if s.Diverged != nil {
-			fmt.Fprintf(ios.Stdout, "%s diverged: no numeric values since step %s\n", term.Plain(s.Key), display.Number(*s.Diverged))
+			fmt.Fprintf(ios.Stdout, "%s diverged: no numeric values since step %s\n", term.Plain(s.Key), display.Step(*s.Diverged))
 		}
 	}
 	ios.Hint("Export the series: cvlab metrics %d --csv", id)
@@ -132,7 +132,7 @@ func bestValue(s api.MetricSeries) (value, step string) {
 	if goal == "" || math.IsNaN(float64(v)) {
 		return "-", "-"
 	}
-	return display.Number(v), display.Number(at)
+	return display.Number(v), display.Step(at)
 }
 
 // last is the newest value of a series, for people.
