@@ -24,6 +24,7 @@ func TestBuiltEnvironmentsAreNotResults(t *testing.T) {
 	}{
 		{name: "venv", root: "tools", installed: venv, saved: "last.pt", restored: true},
 		{name: "conda", root: "env", installed: conda, saved: "env2/bin/x", restored: true},
+		{name: "pixi", root: ".pixi/envs/default", installed: conda, saved: ".pixi/.gitignore"},
 		{name: "cache", root: "env", installed: conda, saved: "env/var/cache/fonts"},
 		{name: "run directory", root: ".", installed: venv, saved: "lib/scores.json", restored: true},
 		{name: "result inside", root: ".venv", installed: venv, saved: ".venv/scores.json", restored: true, whole: true},
@@ -43,7 +44,7 @@ func TestBuiltEnvironmentsAreNotResults(t *testing.T) {
 			if c.restored {
 				want[c.saved] = "[1]"
 			}
-			tr.end(JobExited)
+			tr.end(JobSucceeded)
 			page, err := b.List(t.Context(), a.run, "", 100)
 			must(t, err)
 			files := slices.DeleteFunc(page.Files, func(f runs.File) bool { return f.Path == runs.Output || f.Path == "log.txt" })
@@ -55,7 +56,7 @@ func TestBuiltEnvironmentsAreNotResults(t *testing.T) {
 			}
 			got, res, _ := tr.restored(t, b)
 			wantFiles(t, "restored", got, want)
-			if !res.Complete || slices.Contains(res.Environments, c.root) == c.whole {
+			if !res.Complete || (len(res.Environments) == 0) != c.whole {
 				t.Errorf("%+v", res)
 			}
 		})

@@ -167,7 +167,11 @@ func (es *environments) walk(ctx context.Context) (*Tree, error) {
 	}
 	t.Shape.Environments = map[string]bool{}
 	for _, e := range es.found {
-		t.Shape.Environments[e.root] = es.ownsDir(e)
+		root := e.root
+		if above := path.Dir(path.Dir(root)); path.Base(above) == ".pixi" && len(es.whole) == 0 {
+			root = above // scripts test for this directory
+		}
+		t.Shape.Environments[root] = es.ownsDir(e)
 		maps.DeleteFunc(t.Shape.Dirs, func(dir string, _ snapshot.DirInfo) bool { return !used[dir] && e.inLayout(dir) })
 	}
 	return t, nil

@@ -7,7 +7,9 @@ declare -A __cvlab_before
 
 __cvlab_begin() {
 	local name
-	for name in $(compgen -e); do __cvlab_before[$name]=${!name}; done
+	for name in "$@" $(compgen -e); do # a minimal bash lacks compgen
+		[[ ! ${!name+set} ]] || __cvlab_before[$name]=${!name}
+	done
 }
 
 # __cvlab_venv reads the script of the venv $1 for what users have added to it. The path that the

@@ -73,7 +73,7 @@ func wrap(o hook.Request, job *executor.Job, steps string) error {
 	}
 	fixed := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Spec.Env)), func(name string) bool { return !hook.IsShellName(name) })
 	fixed = append(fixed, hook.VisibleDevices, hook.HipDevices, "ROCR_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL", "CUDA_DEVICE_ORDER", "CONDA_PREFIX", "VIRTUAL_ENV")
-	text := fmt.Sprintf("%s\n__cvlab_begin\n%s__cvlab_end %s\n", activateScript, o.Visible(steps), strings.Join(fixed, " "))
+	text := fmt.Sprintf("%s\n__cvlab_begin %[3]s\n%[2]s__cvlab_end %[3]s\n", activateScript, o.Visible(steps), strings.Join(fixed, " "))
 	dir := o.StateDir + "-activation" // unlike the rest of the hook's state, it belongs to the user
 	script := filepath.Join(dir, "activate")
 	if err := cmp.Or(layout.MakeStateDir(dir), os.WriteFile(script, []byte(text), 0o600), layout.HandOver(dir, job.Account)); err != nil {
