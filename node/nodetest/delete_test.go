@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -93,4 +94,20 @@ func TestFilesAreDeletedOnMachinesThatWereAway(t *testing.T) {
 		_, err := os.Stat(again)
 		return errors.Is(err, fs.ErrNotExist)
 	})
+}
+
+func TestDeleteWarnsOfARetryThatNeedsTheFiles(t *testing.T) {
+	m := nodetest.Start(t, 1).Nodes[0]
+	source := m.Run("echo 1 > last.pt")
+	m.WaitStatus(source, fsm.Completed)
+	q := api.AddRequest{Command: []string{"false"}, Files: map[string]string{"init.pt": fmt.Sprint(source, "/last.pt")}}
+	added, err := m.Client().Add(t.Context(), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.WaitStatus(added.Experiments[0].ID, fsm.Failed)
+	would, err := m.Client().Delete(t.Context(), api.DeleteRequest{IDs: []uint64{source}, DryRun: true})
+	if err != nil || !strings.Contains(would.Message, "cannot be retried") {
+		t.Errorf("%+v, %v", would, err)
+	}
 }
