@@ -78,7 +78,8 @@ func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, c
 	}
 	offerConda(env, copies.conda)
 	notes := copies.notes
-	if dir := top.userPackages(env); dir != "" && len(copies.known) > 0 {
+	hasSnapshot := slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return in.Kind == fsm.TreeEnvironment })
+	if dir := top.userPackages(env); dir != "" && hasSnapshot {
 		notes = append(notes, message.New("login.user_packages", "node", h.NodeName, "directory", dir))
 	}
 	if s.Environment == "" && len(missing) > 0 {
