@@ -2111,6 +2111,7 @@ export interface RunFiles {
   codes?: Codes;
   copies: number;
   dir_links?: Record<string, string>;
+  environments?: Array<string> | null;
   files: Array<RunFile> | null;
   lost?: boolean;
   missing?: Array<RunFile> | null;
