@@ -101,7 +101,7 @@ func TestStartupFilesCannotReplaceVariables(t *testing.T) {
 func TestEachRunHasItsOwnTmux(t *testing.T) {
 	needs.Program(t, "tmux", "tmux")
 	for range 2 { // a shared server would reject the second session's name
-		job := prepared(t, userStartup+"PROMPT_COMMAND=:")
+		job := prepared(t, userStartup+"PROMPT_COMMAND=: HISTFILE=") // history is written after the server ends
 		inSession(t, job, "tmux -L test new -d -s main", "")
 		defer inSession(t, job, "tmux -L test kill-server", "")
 		got := inSession(t, job, `mkfifo seen; tmux -L test send-keys "$REPORT >seen" Enter; timeout 60 cat seen`, "")
