@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 )
 
 // The limits on the volatile files that are saved for one version. The others count as data.
@@ -21,25 +22,10 @@ const (
 	maxSavedBytes = 1 << 30
 )
 
-// hasName reports whether name is an element of path.
-func hasName(path, name string) bool {
-	return strings.Contains(path, name) && strings.Contains("/"+path+"/", "/"+name+"/")
-}
-
-// IsVolatile reports whether a path in a dataset looks like a lock or cache.
-func IsVolatile(path string) bool { return (&Header{Kind: Dataset}).isVolatile(path) }
-
 // isVolatile reports whether a path in a dataset looks like a lock or cache that readers rewrite.
 // That is a guess, so the registered content is saved rather than ignored.
 func (h *Header) isVolatile(path string) bool {
-	if h.Kind != Dataset {
-		return false
-	}
-	switch path[max(strings.LastIndexAny(path, ".-/"), 0):] {
-	case ".lock", "-lock", ".lck", ".cache", "-shm", "-wal", "-journal", "/LOCK", "LOCK":
-		return true
-	}
-	return path == "lock.mdb" || strings.HasSuffix(path, "/lock.mdb") || hasName(path, ".locks") || hasName(path, "__pycache__")
+	return h.Kind == Dataset && localdata.IsVolatile(path)
 }
 
 // isDisposable reports whether an entry holds no data. It travels, but a difference in it makes no
@@ -49,7 +35,7 @@ func (h *Header) isDisposable(e *entry) bool {
 		return strings.HasSuffix(e.path, "/__pycache__") || strings.Contains(e.path, "/__pycache__/")
 	}
 	return h.isVolatile(e.path) &&
-		(e.isFile() && e.size == 0 || e.isSharedMemory() || hasName(e.path, ".locks") || hasName(e.path, "__pycache__"))
+		(e.isFile() && e.size == 0 || e.isSharedMemory() || localdata.InScratchDir(e.path))
 }
 
 // isSharedMemory reports whether a file is the shared memory of LMDB or SQLite. The first process

@@ -18,7 +18,7 @@ func Mark(dir string) string {
 		pending = pending[:len(pending)-1]
 		for _, e := range Entries(filepath.Join(dir, at)) {
 			switch name := filepath.Join(at, e.Name()); {
-			case IsPlaceholder(e.Name()) || IsLock(e.Name()) || !utf8.ValidString(name):
+			case IsPlaceholder(e.Name()) || IsVolatile(e.Name()) || !utf8.ValidString(name):
 			case e.IsDir():
 				pending = append(pending, name)
 			default:
@@ -42,10 +42,4 @@ func markOf(dir, file string) string {
 		return ""
 	}
 	return fmt.Sprintf("%x.%x.%x %s", inode(top), inode(info), info.ModTime().UnixNano(), file)
-}
-
-// IsLock reports whether a file name is that of a lock, which even readers modify.
-func IsLock(name string) bool {
-	name = strings.ToLower(name)
-	return name == "lock" || name == "lock.mdb" || strings.HasSuffix(name, ".lock") || strings.HasSuffix(name, "-lock")
 }

@@ -48,6 +48,8 @@ func TestMeterCountsOnlyWhatTheRunWrote(t *testing.T) {
 	}
 	step("an open file with two names", "mkdir run/d; exec 3> run/d/a; mib 1 >&3; ln run/d/a run/b", 1)
 	step("a sparse file and a link", "truncate -s 1G run/sparse; ln -s .. run/up", 1)
+	step("a writable layer", "mkdir state-run; mib 2 > state-run/a", 3)
+	step("an empty layer", "rm state-run/a", 1)
 	step("a small output", "exec 4> out.log; mib 2 >&4", 1)
 	step("an open file elsewhere", "exec 5> home/a; mib 2 >&5", 3)
 	step("closed files beside it", "exec 5>&-; mib 1 > home/b; mib 1 > home/c", 5)

@@ -90,7 +90,7 @@ func (d *Dataset) Modified() string {
 		}
 		if info.IsDir() && len(pending) < maxSampled {
 			for _, e := range localdata.Entries(pending[seen]) {
-				if e.Type() != fs.ModeSymlink && !localdata.IsPlaceholder(e.Name()) && !localdata.IsLock(e.Name()) {
+				if e.Type() != fs.ModeSymlink && !localdata.IsPlaceholder(e.Name()) && !localdata.IsVolatile(e.Name()) {
 					pending = append(pending, filepath.Join(pending[seen], e.Name()))
 				}
 			}

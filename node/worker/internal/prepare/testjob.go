@@ -54,6 +54,7 @@ func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err e
 		return user, err
 	}
 	defer func() { err = cmp.Or(err, p.removeTestJob()) }()
+	defer p.Cleanup(ctx, o.Attempt.Token, o.Attempt.Experiment, o.Attempt.Number)
 	res, err := p.prepare(ctx, o, person)
 	if err == nil {
 		err = p.Occupy(o.Attempt.Experiment, o.Attempt.Number)

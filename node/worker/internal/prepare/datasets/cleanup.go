@@ -8,12 +8,13 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
@@ -68,11 +69,11 @@ func (h *Hook) reviewLayers(e hook.Ended) (err error) {
 		discarded := ""
 		err = errors.Join(err, layer.Written(filepath.Join(e.StateDir, in.Tree), func(file, name string, size int64) error {
 			switch {
-			case size == 0 || trees.IsVolatile(name):
+			case size == 0 || localdata.IsVolatile(name):
 			case saves.IsCheckpoint(name):
 				to := filepath.Join(e.StateDir, kept, name)
 				return cmp.Or(os.MkdirAll(filepath.Dir(to), 0o755), os.Rename(file, to))
-			default:
+			case !strings.Contains(name, "cache"):
 				discarded = cmp.Or(discarded, name)
 			}
 			return nil

@@ -178,7 +178,7 @@ func canOpen(root *os.Root, name string) error {
 
 // isScratch reports whether a name in a cache belongs to a download in progress, or to Python.
 func isScratch(name string) bool {
-	return name == ".locks" || name == "__pycache__" || slices.Contains([]string{".lock", ".incomplete", ".partial"}, path.Ext(name))
+	return localdata.InScratchDir(name) || slices.Contains([]string{".lock", ".incomplete", ".partial"}, path.Ext(name))
 }
 
 // isBookkeeping reports whether the libraries rewrite a file of their cache in place.
