@@ -137,7 +137,7 @@ func (l petsLab) recordsVersions() {
 	l.sh(`echo 4 >data/pets/cat/4.png; run --dry-run -- sh count.sh`, "cvlab dataset update")
 	l.sh(`cvlab dataset update pets`)
 	unheld := l.first(l.sh(`run -f --device m1 -- sh count.sh`, "m1 sees 7 images"))
-	l.sh(`echo 5 >data/pets/cat/5.png; cvlab dataset update pets`)
+	l.sh(`echo five | tee data/pets/cat/4.png >data/pets/cat/5.png; cvlab dataset update pets`)
 	again := l.first(l.sh("cvlab rerun " + word(old)))
 	l.sh("cvlab logs -f "+word(again)+"; cvlab show "+word(again), "m2 sees 6 images", "/pets, version "+strconv.Itoa(l.get(m, old).Spec.Inputs[0].Version))
 	l.sh("! cvlab rerun "+word(unheld), "no machine holds version", "pass --dataset")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -100,8 +101,8 @@ func TestShippedCodeCountsAndIsDeleted(t *testing.T) {
 
 func TestDatasetCopiesCountAsDiskUsage(t *testing.T) {
 	const size = 1 << 20
-	lab, ctx := nodetest.Start(t, 2), t.Context()
-	c, dir := lab.Nodes[0].Client(), t.TempDir()
+	lab, _ := withStorageNode(t, func(*node.Options) {})
+	c, ctx, dir := lab.Nodes[0].Client(), t.Context(), t.TempDir()
 	must := func(_ any, err error) {
 		t.Helper()
 		if err != nil {
@@ -127,13 +128,11 @@ func TestDatasetCopiesCountAsDiskUsage(t *testing.T) {
 	must(nil, os.WriteFile(filepath.Join(dir, "train"), make([]byte, size), 0o644))
 	register(c.AddDataset(ctx, api.DatasetRequest{Name: "pets", Path: dir}))
 	wantUsed(0)
-	// With an extra file, the second machine cannot adopt the directory that both of them see.
 	must(nil, os.WriteFile(filepath.Join(dir, "val"), make([]byte, size/2), 0o644))
-	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{}))
+	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{Nodes: []string{"m2"}}))
 	wantUsed(size)
 	register(c.UpdateDataset(ctx, "pets", api.DatasetUpdate{}))
-	must(nil, os.WriteFile(filepath.Join(dir, "test"), nil, 0o644))
-	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{}))
+	must(c.SyncDataset(ctx, "pets", api.DatasetCopies{Nodes: []string{"m2"}}))
 	wantUsed(size + size/2)
 	must(c.RemoveDataset(ctx, "pets"))
 	wantUsed(0)
