@@ -142,8 +142,8 @@ func (v *provision) try(ctx context.Context, d *dataset, mounts []executor.Mount
 	if v.o.InContainer() { // only its runtime could tell
 		return nil
 	}
-	if d.layer != nil {
-		mounts = slices.Concat(d.layer.Mounts, mounts)
+	if d.layer != nil { // it has had its trial, so only the target is in doubt
+		mounts = []executor.Mount{{Source: v.h.Dirs.EmptyDir(), Target: mounts[0].Target}}
 	}
 	return v.h.TryMounts(ctx, v.job.Account, mounts)
 }

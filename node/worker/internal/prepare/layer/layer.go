@@ -111,6 +111,9 @@ func (m *Maker) probe(ctx context.Context, o hook.Request) error {
 	return err
 }
 
+// maxTried limits the parts in a trial. A dataset of links to class directories has thousands.
+const maxTried = 16
+
 // pathFile, in the directory of a part, holds the part's path in the tree.
 const pathFile = "path"
 
@@ -137,7 +140,7 @@ func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *tree
 	if err != nil {
 		return nil, fmt.Errorf("create a writable layer: %w", err)
 	}
-	if err := m.TryMounts(ctx, o.Job.Account, l.Mounts); err != nil {
+	if err := m.TryMounts(ctx, o.Job.Account, l.Mounts[:min(len(l.Mounts), maxTried)]); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), unsupported(err))
 	}
 	return l, nil
