@@ -46,9 +46,15 @@ func (c *CopyKit) apply(t *tx) Result {
 	if t.by = by; r.Refused() {
 		return r
 	}
+	for ordinal := range b.Count { // its uses are counted again with the new inputs
+		e := t.experiment(b.Member(ordinal))
+		t.changeUses(t.edit, e, useOf(e), treeUse{})
+	}
 	t.put(&b)
 	for ordinal := range b.Count { // the indexes hold the batch
-		if e := t.experiment(b.Member(ordinal)); !e.Status.Ended() {
+		e := t.experiment(b.Member(ordinal))
+		t.changeUses(t.edit, e, treeUse{}, useOf(e))
+		if !e.Status.Ended() {
 			t.storeExperiment(e)
 		}
 	}

@@ -99,3 +99,18 @@ func TestANewDatasetReplacesLocalData(t *testing.T) {
 	}
 	l.compare(restored(t, snapshot(t, l.state)))
 }
+
+func TestTheCopyOfAKitCountsAsAUseOfItsEnvironment(t *testing.T) {
+	l, s := treeLab(t), sweep(2)
+	s.Command, s.Config = nil, "epochs: 1\n"
+	ids := l.ok(&fsm.Submit{Spec: s}).Experiments
+	tree := datasetTree("venv")
+	tree.Kind, tree.Path = fsm.TreeEnvironment, "/kit/.venv"
+	l.ok(&fsm.RegisterTree{Tree: tree, Node: "a"})
+	l.ok(&fsm.CopyKit{Batch: ids[0], Code: "c", Tree: "venv"})
+	l.ok(&fsm.Cancel{Experiments: ids[:1]})
+	if n := l.state.View().TreeUsers("venv"); n != 1 {
+		t.Errorf("%d unfinished runs use it, want 1", n)
+	}
+	l.compare(restored(t, snapshot(t, l.state)))
+}
