@@ -140,7 +140,7 @@ func (d *dataSearch) warnOutdated(x *finddata.Dataset) {
 		return
 	}
 	if name := x.Modified(); name != "" {
-		fmt.Fprintf(d.ios.Stderr, "warning: %s was modified after version %d of dataset %s was recorded, and other machines get that version; to include the change: cvlab dataset update %[3]s\n",
+		fmt.Fprintf(d.ios.Stderr, "warning: %s was modified after version %d of dataset %s was recorded, and runs get that version; to include the change: cvlab dataset update %[3]s\n",
 			term.Plain(name), x.Versions[0].Version, term.Plain(x.Ref))
 	}
 }
