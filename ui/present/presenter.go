@@ -165,9 +165,6 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	if e.Status == fsm.Held || e.Status == fsm.Pending && e.Hidden {
 		x.Reason = x.Message
 		x.Codes.Set("reason", e.Message)
-		if why := s.View.Stranded(e); !why.IsZero() {
-			x.Reason = x.Codes.Say("reason", message.All([]message.Message{e.Message, why}))
-		}
 	}
 	if a := s.ranIn(e); a != nil {
 		x.Node, x.NodeID, x.Nodes, x.GPUs = s.NodeName(a.Node), a.Node, s.nodesOf(a), gpusOf(a)
