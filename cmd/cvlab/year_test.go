@@ -165,7 +165,11 @@ func TestALabsYear(t *testing.T) {
 			y.eventually(30*time.Second, "why to name the disk", func() bool { return strings.Contains(m6.must("why", waiting), "disk is almost full") })
 		}
 	}
-	m6.expect(t, 0, say("storage"), "m4 accepts no runs")
+	// Meanwhile m4 may have made room by giving up copies.
+	y.eventually(30*time.Second, "storage to name the full disk", func() bool {
+		m4.fill()
+		return strings.Contains(m6.must("storage"), "m4 accepts no runs")
+	})
 	m6.expect(t, 0, say("delete scratch --yes"), "Deleted")
 	y.eventually(time.Minute, "the deleted run to leave the full disk", func() bool {
 		left, err := filepath.Glob(filepath.Join(m4.dir, "runs", word(uint64(len(y.models)+1)), "*", "model.pt"))
