@@ -65,6 +65,7 @@ func BenchmarkLayerReads(b *testing.B) {
 		m := Mount{Source: source, Target: b.TempDir(), Layer: &Layer{Dir: b.TempDir(), Mapped: true}}
 		must(b, cmp.Or(os.Mkdir(filepath.Join(m.Layer.Dir, Upper), 0o755), ApplyLayers([]Mount{m}, &account.Account{UID: 30001, GID: 30001})))
 		read("direct-disk", source, true)
+		read("warm-up", source, false)
 		read("direct", source, false)
 		read("first", m.Target, false)
 		read("later", m.Target, false)
