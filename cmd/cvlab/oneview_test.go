@@ -172,8 +172,9 @@ with sqlite3.connect(at + "/index.db") as db:
     print(record, [v for v, in db.execute("select v from t")])
 db.close()
 END
-` + python + ` db.py ~/db first`)
+` + python + ` db.py ~/db first; echo registered >~/db/labels.cache`)
 	l.register("db", "")
+	l.sh("echo 'rewritten by a reader' >~/db/labels.cache")
 	l.sh(l.asOwner()+python+" db.py ~/db", "b'record' ['first']")
 	for _, user := range l.users {
 		for _, machine := range []string{"m1", "m2"} {
@@ -199,5 +200,5 @@ until [ -e notes.txt ]; do sleep 0.1; done' ` + l.witness))
 
 func (l viewLab) hidesNoOtherData() {
 	l.mustOn(l.machines[2], "mkdir db; echo 'of m3' >db/.own")
-	l.sh(`run -f --device m3 --dataset db -- sh -ec 'cd data/db; ls; cd "$0/../local"; cat db/.own' `+l.witness, "data.mdb", "of m3", "has other data")
+	l.sh(`run -f --device m3 --dataset db -- sh -ec 'cd data/db; ls; cat labels.cache; cd "$0/../local"; cat db/.own' `+l.witness, "data.mdb", "registered\n", "of m3", "has other data")
 }

@@ -37,8 +37,7 @@ func TestRealCachesBesideADataset(t *testing.T) {
 	before := l.sh("cd ~/cached; " + sumScript)
 	for _, user := range l.users {
 		for _, machine := range []string{"m1", "m2"} {
-			out := l.sh(user+"run -f --local-data none --dataset cached --device "+machine+" -- "+load+"data/cached run", "result 18 9 1 True")
-			t.Log(out)
+			l.sh(user+"run -f --local-data none --dataset cached --device "+machine+" -- "+load+"data/cached run", "result 18 9 1 True")
 		}
 	}
 	l.sh("cd ~/cached; "+sumScript, before)

@@ -13,13 +13,14 @@ import (
 
 // version is the manifest that a walker follows.
 type version struct {
-	tree    *tree
-	entries *decoder
-	next    entry // without a path at the end
+	tree       *tree
+	canRestore func(*entry) bool
+	entries    *decoder
+	next       entry // without a path at the end
 }
 
 func newVersion(t *tree, entries *decoder) *version {
-	v := &version{tree: t, entries: entries}
+	v := &version{tree: t, canRestore: t.restorable(), entries: entries}
 	v.take()
 	return v
 }
@@ -41,7 +42,7 @@ func (w *walker) check(in place, name, path string) error {
 	switch {
 	case want.path != path:
 		return w.addition(in, name, path)
-	case !w.version.tree.canRestore(&want):
+	case !w.version.canRestore(&want):
 		return w.visit(in, name, path)
 	case w.isIntact(in, name, &want):
 		if err := w.visit(in, name, path); !isSourceError(err) {
@@ -70,7 +71,7 @@ func (w *walker) restoreBefore(path string) error {
 	v := w.version
 	for v.next.path != path && v.next.path != "" && (path == "" || comparePaths(v.next.path, path) < 0) {
 		e := v.next
-		if !v.tree.canRestore(&e) {
+		if !v.canRestore(&e) {
 			return &Error{Err: ErrChanged, Path: join(w.dir, e.path)}
 		}
 		v.take()
@@ -148,11 +149,12 @@ func (s *scanned) mayContain(t *tree) bool {
 		return false
 	}
 	var want, have entry
+	canRestore := t.restorable()
 	for more := true; wanted.next(&want); {
 		for more && comparePaths(have.path, want.path) < 0 {
 			more = present.next(&have)
 		}
-		if !have.equal(&want) && !t.canRestore(&want) && (have.path == want.path || s.origin.added == 0) {
+		if !have.equal(&want) && !canRestore(&want) && (have.path == want.path || s.origin.added == 0) {
 			return false
 		}
 	}

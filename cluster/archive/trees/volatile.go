@@ -54,9 +54,19 @@ func (t *tree) hasSaved(e *entry) bool {
 	return err == nil && info.Size() == e.size
 }
 
-// canRestore reports whether the tree can do without an entry of its original.
-func (t *tree) canRestore(e *entry) bool {
-	return t.isVolatile(e.path) && (e.size == 0 || e.isSharedMemory() || t.hasSaved(e))
+// restorable returns a function that reports whether the tree can do without an entry of its original.
+// That function reads no file, because a walker has the owner's permissions, and cannot enter the cache.
+func (t *tree) restorable() func(*entry) bool {
+	sizes := map[string]int64{}
+	saved, _ := os.ReadDir(t.path(savedDir)) // most trees have none
+	for _, file := range saved {
+		if info, err := file.Info(); err == nil {
+			sizes[file.Name()] = info.Size()
+		}
+	}
+	return func(e *entry) bool {
+		return t.isVolatile(e.path) && (e.size == 0 || e.isSharedMemory() || sizes[e.digest.String()] == e.size)
+	}
 }
 
 // saveVolatile saves the volatile files of an original, smallest first. They are not synced, but
