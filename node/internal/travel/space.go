@@ -120,10 +120,13 @@ func (s *Space) shrink(ctx context.Context) error {
 	budget := s.budget
 	for tried := map[trees.ID]bool{}; ; {
 		m, victims, err := s.measure(ctx, trees.ID{})
-		if err != nil || m.used <= s.limit && budget.Room(diskbudget.Cache) >= 0 {
+		// makeRoom has provided for incoming copies. Their progress lags behind the disk, so the
+		// pieces that are being written would count twice.
+		fits := func(u diskbudget.Use) bool { return m.used <= s.limit && budget.Room(u)+m.pending >= 0 }
+		if err != nil || fits(diskbudget.Cache) {
 			return err
 		}
-		if m.used <= s.limit && budget.Room(diskbudget.Copy) >= 0 {
+		if fits(diskbudget.Copy) {
 			victims = slices.DeleteFunc(victims, s.isBackup)
 		}
 		if !s.evictOne(ctx, victims, tried) {
