@@ -34,6 +34,9 @@ func (c *Found) apply(t *tx) Result {
 		t.meta.FoundedAs = c.Version
 	}
 	t.meta.Scheduling.TimeSlicing = c.Version >= VersionOfSlicing
+	if c.Version >= VersionOfOutside {
+		t.meta.Scheduling.AvoidOutside, t.meta.Scheduling.OutsideDecided = true, true
+	}
 	t.mark()
 	n := c.Node
 	n.Removed, n.JoinedAt, n.Strikes = false, t.now, nil

@@ -33,6 +33,10 @@ type Scheduling struct {
 	// TimeSlicing lets the planner pause resumable experiments that have run for MinSlice.
 	TimeSlicing bool     `json:"time_slicing,omitempty"`
 	MinSlice    Duration `json:"min_slice,omitempty"`
+	// AvoidOutside keeps runs off GPUs on which someone else has recently computed outside the queue.
+	// OutsideDecided is false in an upgraded cluster until an administrator has set it.
+	AvoidOutside   bool `json:"avoid_outside,omitempty"`
+	OutsideDecided bool `json:"outside_decided,omitempty"`
 }
 
 // schedulingState is the part of meta that the planner needs.
@@ -67,9 +71,10 @@ func (v View) Scheduling() Scheduling {
 type SetScheduling struct {
 	Order   QueueOrder `json:"order,omitempty"`
 	Packing *bool      `json:"packing,omitempty"`
-	// TimeSlicing and MinSlice are as in Scheduling.
-	TimeSlicing *bool     `json:"time_slicing,omitempty" since:"17"`
-	MinSlice    *Duration `json:"min_slice,omitempty" since:"17"`
+	// The remaining fields are as in Scheduling.
+	TimeSlicing  *bool     `json:"time_slicing,omitempty" since:"17"`
+	MinSlice     *Duration `json:"min_slice,omitempty" since:"17"`
+	AvoidOutside *bool     `json:"avoid_outside,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -96,6 +101,9 @@ func (c *SetScheduling) apply(t *tx) Result {
 			return refuse(Invalid, message.New("state.min_slice_out_of_range"))
 		}
 		s.MinSlice = *c.MinSlice
+	}
+	if c.AvoidOutside != nil {
+		s.AvoidOutside, s.OutsideDecided = *c.AvoidOutside, true
 	}
 	if c.TimeSlicing != nil {
 		s.TimeSlicing = *c.TimeSlicing
@@ -142,17 +150,28 @@ func (c *SetScheduling) deed(now Scheduling) message.Message {
 	if now.Packing {
 		order = message.New("state.audit_scheduling_packing", "order", string(now.Order))
 	}
-	if c.TimeSlicing == nil && c.MinSlice == nil {
-		return order
-	}
 	slicing := message.New("state.audit_slicing_off", "slice", time.Duration(now.MinSlice))
 	if now.TimeSlicing {
 		slicing = message.New("state.audit_slicing_on", "slice", time.Duration(now.MinSlice))
 	}
-	if c.Order == "" && c.Packing == nil {
-		return slicing
+	outside := message.New("outside.audit_off")
+	if now.AvoidOutside {
+		outside = message.New("outside.audit_on")
 	}
-	return message.All([]message.Message{order, slicing})
+	var changed []message.Message
+	if c.TimeSlicing != nil || c.MinSlice != nil {
+		changed = append(changed, slicing)
+	}
+	if c.AvoidOutside != nil {
+		changed = append(changed, outside)
+	}
+	if c.Order != "" || c.Packing != nil || len(changed) == 0 {
+		changed = slices.Insert(changed, 0, order)
+	}
+	if len(changed) == 1 {
+		return changed[0]
+	}
+	return message.All(changed)
 }
 
 func (t *tx) schedulingDeed(c Command, r Result) message.Message {

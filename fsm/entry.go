@@ -211,6 +211,8 @@ func newCommand(kind string) Command {
 		return new(RecordAccess)
 	case "load":
 		return new(ReportLoad)
+	case "outside":
+		return new(ReportOutside)
 	case "save-report":
 		return new(SaveReport)
 	case "delete-report":

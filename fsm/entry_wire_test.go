@@ -109,6 +109,7 @@ func everyCommand() []fsm.Command {
 		&fsm.ScoreTrial{Token: token, Node: node.ID, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{{Step: 2, Best: 0.5}}, Stop: message.Plain("behind")},
 		&fsm.ExtendSearch{Sweep: 7, Trials: 8, Priority: fsm.High},
 		&fsm.ReportLoad{Node: node.ID, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: fsm.GPULoad{Measured: 60_000, Idle: 1500}}}},
+		&fsm.ReportOutside{Node: node.ID, Used: []fsm.OutsideTime{{Account: "bob", GPUTime: 60_000}}},
 		&fsm.SetProject{Name: "p", Metric: ptr("val_acc"), Goal: ptr(fsm.Max), Tags: ptr([]string{"a"}), Notes: ptr("see wiki")},
 		&fsm.SetAccounts{Rule: fsm.AccountOfPerson, IDs: &fsm.IDRange{First: 2_100_000_000, Last: 2_100_000_999}, MayGain: ptr(true)},
 		&fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{User: "ana"}, GPUs: ptr(int64(4)), Waiting: ptr(int64(200)), Disk: ptr(int64(fsm.Unlimited)), Urgent: ptr(true)}, Unset: []string{fsm.LimitDisk}},
@@ -127,8 +128,9 @@ func someResults() fsm.Results {
 // grownCommands have the fields that came later. Their kinds' first goldens stay, since old logs have them.
 func grownCommands() map[string]fsm.Command {
 	return map[string]fsm.Command{
-		"storage":  &fsm.ReportStorage{Node: "NODEIDNODEIDNODEIDNODEIDNO", Problem: fsm.StorageShort, Detail: message.New("storage.runs", "count", 2)},
-		"transfer": &fsm.Transfer{From: "ana", To: "bob"},
+		"storage":            &fsm.ReportStorage{Node: "NODEIDNODEIDNODEIDNODEIDNO", Problem: fsm.StorageShort, Detail: message.New("storage.runs", "count", 2)},
+		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
+		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"import-export": &fsm.Import{Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "export:7-20260101-0a1b2c", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch,
 			Class: fsm.ClassUserError, User: "bob", Tags: []string{"keep"}, Notes: "n", ExitCode: new(3)},
 		"assign-lease": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Lease: fsm.Duration(5 * time.Minute)},

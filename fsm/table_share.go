@@ -111,13 +111,16 @@ func (t *tx) addShare(e *Experiment, used Millis) {
 	if used == 0 {
 		return
 	}
-	for _, s := range []Subject{{User: e.User}, {Project: e.Project}} {
-		row := &shareRow{Subject: s, GPUTime: used, At: t.now}
-		if old := t.shares.get(s); old != nil {
-			row.GPUTime += old.at(t.now)
-		}
-		t.put(row)
+	t.addShareOf(Subject{User: e.User}, used)
+	t.addShareOf(Subject{Project: e.Project}, used)
+}
+
+func (t *tx) addShareOf(s Subject, used Millis) {
+	row := &shareRow{Subject: s, GPUTime: used, At: t.now}
+	if old := t.shares.get(s); old != nil {
+		row.GPUTime += old.at(t.now)
 	}
+	t.put(row)
 }
 
 // Share is the recent usage of a user or project.

@@ -60,6 +60,8 @@ type Used struct {
 	GPUTime  Millis `json:"gpu_time,omitempty"`
 	Measured Millis `json:"measured,omitempty"`
 	Idle     Millis `json:"idle,omitempty"`
+	// Outside is the part of GPUTime that processes outside the queue used.
+	Outside Millis `json:"outside,omitempty"`
 	// Ended counts the ended attempts by class.
 	Ended map[Class]int `json:"ended,omitempty"`
 }
@@ -72,6 +74,7 @@ func (u *Used) Add(o Used) {
 	u.GPUTime += o.GPUTime
 	u.Measured += o.Measured
 	u.Idle += o.Idle
+	u.Outside += o.Outside
 	if len(o.Ended) == 0 {
 		return
 	}

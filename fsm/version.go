@@ -68,7 +68,8 @@ import (
 //	   administrators are notified of storage problems; a user's data can be transferred;
 //	   an imported run keeps its user, tags and notes;
 //	   later attempts get additional arguments, and stay with output outside the run directory;
-//	   a retry may change resources; cvlab-kit is copied to machines without a checkout
+//	   a retry may change resources; cvlab-kit is copied to machines without a checkout;
+//	   GPUs that are used outside the queue can be avoided, and such use is recorded
 const (
 	Oldest = 1
 	Newest = 18 + testVersions

@@ -74,6 +74,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	k := d.s.keyOf(spec)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
 	k.inputText, k.heir = inputText(b.user, spec), heir
+	k.account = d.s.outsiders[b.user]
 	if typical {
 		b.need = d.intern(k, b, spec, nil)
 		return b.need
@@ -88,7 +89,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 		// The machine works again if it is in service, but the run may have brought it down.
 		k.avoid = e.AvoidNode
 	case last != nil && last.Class == fsm.ClassNeighbor: // the cause has been stopped, so do not wait for another machine
-		k.avoid = e.AvoidNode
+		k.avoid, k.harmed = e.AvoidNode, true
 	case e.AvoidNode != "":
 		k.avoid, k.strictly = e.AvoidNode, e.NotBefore.Add(d.s.limits.AvoidFor).After(d.s.now)
 	}

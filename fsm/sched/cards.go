@@ -69,14 +69,7 @@ func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, se
 	case held:
 		return "held", c.runs[0].experiment, message.New("plan.gpu_held", "experiment", c.runs[0].experiment)
 	case foreign:
-		if c.astray != 0 {
-			return "foreign", c.astray, message.New("plan.gpu_used_astray", "experiment", c.astray, "free", bytes(c.free))
-		}
-		user := any(c.foreignUser)
-		if user == "" {
-			user = message.New("plan.somebody")
-		}
-		return "foreign", 0, message.New("plan.gpu_used_outside", "user", user, "free", bytes(c.free))
+		return "foreign", c.astray, c.outsideSentence()
 	case short:
 		return "memory", 0, message.New("plan.gpu_low_on_memory", "free", bytes(c.free), "missing", bytes(n.room(c)-c.free))
 	case kept:

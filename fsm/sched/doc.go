@@ -15,7 +15,7 @@
 //     of its batch run. One whose parent failed or was cancelled is cancelled.
 //  3. A machine takes work when it was heard within 3 s, is not draining, and runs experiments at all.
 //  4. A card is given out when its state is "ok" and no open attempt holds it, or with packing its share fits. Idle cards go first, then cards in use by
-//     nobody known, then cards with a foreign process that leave at least half their memory free; within each, the card
+//     nobody known, then cards with a foreign process that does not displace the need (outside.go); within each, the card
 //     with most free memory, then the machine whose work ends with it, then the machine's name, then the card's index.
 //  5. Several GPUs come from one machine: the one that has fewest usable cards left over. A gang gets such a slot from each
 //     of as many machines as it asks for, or nothing.

@@ -181,8 +181,12 @@ func (c *card) measure(h *GPUHealth) {
 	c.state, c.foreignUser, c.astray = cmp.Or(h.State, "without a state"), h.ForeignUser, h.Astray
 	c.total, c.shared, c.exclusive = cmp.Or(h.MemoryTotal, c.Memory), h.Shared, h.Exclusive
 	c.free = c.total - min(h.MemoryUsed, c.total)
+	c.foreign, c.foreignMemory = h.Foreign, h.ForeignMemory
+	if c.on.avoidOutside {
+		c.outside = h.Outside
+	}
 	switch {
-	case h.Foreign:
+	case c.foreign || c.outside != nil:
 		c.tier = tierForeign
 	case h.Utilization > idleUse || h.MemoryUsed > c.total/100*idleMemory && !h.Shared:
 		c.tier = tierInUse

@@ -62,6 +62,11 @@ type needKey struct {
 	stays bool
 	// heir is the experiment's ID if pauses free GPUs for it.
 	heir uint64
+	// account is its user's entry in survey.outsiders: one's own work outside the queue keeps no GPU.
+	account string
+	// harmed is set if its last attempt failed because of a neighbor, so it shares no GPU with a
+	// foreign process.
+	harmed bool
 	// kit is set when cvlab-kit runs it.
 	kit bool
 	// kitCopy is as in fsm.Spec.
@@ -136,7 +141,7 @@ const (
 	usable   standing = iota
 	unwell            // its state is not ok
 	held              // by an open attempt
-	foreign           // somebody else's process leaves too little
+	foreign           // see need.displaced
 	short             // too little memory is free, though no foreign process is there
 	kept              // for an experiment that waits
 	reserved          // with its machine
@@ -148,10 +153,10 @@ func (n *need) standing(c *card) standing {
 		return unwell
 	case c.tier != tierForeign && c.free >= n.memory && c.plain():
 		return usable
+	case n.displaced(c):
+		return foreign
 	case len(c.runs) > 0 && !n.fitsBeside(c):
 		return held
-	case c.tier == tierForeign && (c.shared || c.exclusive || c.free < max(n.room(c), c.total/2)):
-		return foreign
 	case c.free < n.room(c):
 		return short
 	case n.barredBy(c.on.reservations) != nil:

@@ -144,8 +144,10 @@ func (s *survey) advance(to time.Duration) {
 		m.reserving, m.resourceClaims = slices.DeleteFunc(m.reserving, over), nil
 		for _, c := range m.cards {
 			held := len(c.runs) > 0
-			if c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil; held && len(c.runs) == 0 && c.tier != tierForeign {
-				c.tier, c.free = tierIdle, c.total
+			if c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil; held && len(c.runs) == 0 {
+				if c.free = c.total - min(c.foreignMemory, c.total); c.tier != tierForeign {
+					c.tier = tierIdle
+				}
 			}
 		}
 	}

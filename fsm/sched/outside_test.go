@@ -1,25 +1,86 @@
 package sched_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-func TestARunStaysWithItsOutputWhileThatMachineServes(t *testing.T) {
-	w := trainingLab(t, 1, 1)
-	id := w.add("ana", gpus(1))
-	first := w.current(id)
-	w.do(&fsm.Observe{Token: first.Token, Node: first.Node, Outside: []string{"/home/ana/exp"}})
-	w.end(id, fsm.ClassUserError)
-	pinned := gpus(1)
-	pinned.Device.Node = first.Node
-	other := w.add("bob", pinned)
-	w.do(&fsm.Retry{Experiments: []uint64{id}})
-	w.settle()
-	w.wantRunning(other) // although the other machine is idle
+func TestWorkOutsideTheQueue(t *testing.T) {
+	training := func(used uint64) sched.GPUHealth {
+		return sched.GPUHealth{
+			Foreign: true, ForeignUser: "bob", ForeignMemory: used * gib, MemoryUsed: used * gib, Utilization: 100,
+			Outside: &sched.OutsideUse{Accounts: []string{"bob"}, Memory: used * gib},
+		}
+	}
+	exited := sched.GPUHealth{Outside: &sched.OutsideUse{Accounts: []string{"bob"}, Memory: 11 * gib, Left: 7 * time.Minute}}
+	idle, exclusive, unified, two := training(11), training(2), training(2), training(2)
+	idle.Outside, exclusive.Exclusive, unified.Shared, two.Outside.Accounts = nil, true, true, []string{"bob", "cy"}
+	for name, c := range map[string]struct {
+		gpu         sched.GPUHealth
+		user        string
+		memory      uint64 // GiB
+		off, harmed bool
+		waits       string // part of the reason; "" if it starts
+	}{
+		"a training":                  {gpu: training(11), waits: "in use by bob outside the queue"},
+		"memory that fits":            {gpu: training(18), memory: 4},
+		"memory that does not fit":    {gpu: training(11), memory: 16, waits: "bob"},
+		"the whole GPU":               {gpu: training(2), memory: 24, waits: "bob"},
+		"after its exit":              {gpu: exited, waits: "free in 7m"},
+		"beside its last peak":        {gpu: exited, memory: 12},
+		"above its last peak":         {gpu: exited, memory: 16, waits: "bob"},
+		"its owner":                   {gpu: training(11), user: "bob"},
+		"its owner after its exit":    {gpu: exited, user: "bob", memory: 24},
+		"one of two owners":           {gpu: two, user: "bob", waits: "cy"},
+		"an idle process":             {gpu: idle},
+		"exclusive mode":              {gpu: exclusive, memory: 4, waits: "bob"},
+		"unified memory":              {gpu: unified, user: "bob", waits: "bob"},
+		"declared unified memory":     {gpu: unified, memory: 4},
+		"the old rule":                {gpu: training(11), off: true},
+		"the old rule after its exit": {gpu: exited, off: true, memory: 24},
+		"the old rule needs half":     {gpu: training(18), off: true, memory: 4, waits: "bob"},
+		"after running out of memory": {gpu: training(11), off: true, harmed: true, waits: "bob"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.join(gpuNode("gpu1", 1, "RTX 4090", 24*gib))
+			w.do(&fsm.SetScheduling{AvoidOutside: new(!c.off)})
+			w.by = c.user
+			id := w.submit(fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1, Memory: c.memory * gib}}, 1)[0]
+			if c.harmed {
+				w.settle()
+				w.end(id, fsm.ClassNeighbor)
+			}
+			w.card("gpu1-0", func(h *sched.GPUHealth) {
+				c.gpu.UUID, c.gpu.State = h.UUID, h.State
+				*h = c.gpu
+			})
+			starts, reason := len(w.plan().Assignments) > 0, sched.Reasons(w.input(), []uint64{id})[id].String()
+			if starts != (c.waits == "") || !strings.Contains(reason, c.waits) {
+				t.Errorf("starts: %t, reason: %s", starts, reason)
+			}
+		})
+	}
+}
 
-	w.do(&fsm.Drain{Node: first.Node, On: true})
+func TestNoRunIsPreemptedForAGPUThatIsUsedOutside(t *testing.T) {
+	w := newWorld(t)
+	w.join(gpuNode("gpu1", 1, "RTX 4090", 24*gib))
+	device := fsm.Device{Kind: fsm.DeviceGPU, Count: 1}
+	w.submit(fsm.Spec{Device: device, Priority: fsm.Low}, 1)
 	w.settle()
-	w.wantRunning(id, other)
+	w.submit(fsm.Spec{Device: device, Priority: fsm.Urgent}, 1)
+	if p := w.plan(); len(p.Preemptions) != 1 {
+		t.Fatalf("without outside work, the plan is %+v", p)
+	}
+	w.card("gpu1-0", func(h *sched.GPUHealth) {
+		h.Foreign, h.Outside = true, &sched.OutsideUse{Accounts: []string{"bob"}}
+	})
+	if p := w.plan(); len(p.Preemptions) != 0 {
+		t.Errorf("the plan is %+v", p)
+	}
 }

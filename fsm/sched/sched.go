@@ -32,8 +32,13 @@ type GPUHealth struct {
 	// LoadUnknown says that the driver does not tell it.
 	LoadUnknown bool
 	// Foreign says that a process which is not ours has the card open; ForeignUser is whose, if known.
+	// Desktops and small idle processes do not count.
 	Foreign     bool
 	ForeignUser string
+	// ForeignMemory is what such processes use, in bytes.
+	ForeignMemory uint64
+	// Outside is nil unless a process outside the queue has computed on it recently.
+	Outside *OutsideUse
 	// Astray is the experiment whose process that is: it was given another card. 0 for none.
 	Astray uint64
 }

@@ -65,6 +65,7 @@ func TestAGPUThatSharesItsMachinesMemory(t *testing.T) {
 	if p := sched.Make(w.input()); len(p.Assignments) != 1 {
 		t.Errorf("100 of 119 GiB: %s", sched.Reason(w.input(), id))
 	}
+	w.do(&fsm.SetScheduling{AvoidOutside: new(false)}) // otherwise declared memory that fits is enough
 	w.card("spark-0", func(h *sched.GPUHealth) { h.Foreign, h.ForeignUser = true, "bob" })
 	if got := sched.Reason(w.input(), id).String(); len(sched.Make(w.input()).Assignments) != 0 || !strings.Contains(got, "bob") {
 		t.Errorf("beside bob's training: %s", got)

@@ -28,16 +28,19 @@ const (
 // card is one GPU with everything that matters to placing.
 type card struct {
 	*fsm.GPU
-	on          *machine
-	state       string
-	tier        tier
-	free, total uint64 // bytes
-	shared      bool   // its memory is the machine's
-	exclusive   bool   // as GPUHealth.Exclusive
-	foreignUser string
-	astray      uint64 // as GPUHealth.Astray
-	runs        []*run // that hold it, also those of this plan
-	claims      []*claim
+	on            *machine
+	state         string
+	tier          tier
+	free, total   uint64 // bytes
+	shared        bool   // its memory is the machine's
+	exclusive     bool   // as GPUHealth.Exclusive
+	foreign       bool   // this and the next two fields are as in GPUHealth
+	foreignUser   string
+	foreignMemory uint64
+	outside       *OutsideUse // nil unless the lab avoids such GPUs
+	astray        uint64      // as GPUHealth.Astray
+	runs          []*run      // that hold it, also those of this plan
+	claims        []*claim
 }
 
 // rank is its tier with the runs that it has now.
@@ -78,6 +81,8 @@ type machine struct {
 	changes int
 	// room counts its cards that are free or shared.
 	room int
+	// avoidOutside is the lab's setting.
+	avoidOutside bool
 	// hasInstances says that some of its cards are parts of one in MIG mode.
 	hasInstances bool
 	// tries is set while it runs something by which it is to show that it is well again.
@@ -126,6 +131,8 @@ type survey struct {
 	spareRuns []run // one allocation for many
 	hasGPU    bool  // see View.HasGPUs
 	packing   bool
+	// outsiders has the Unix accounts of the users who have a GPU to themselves outside the queue.
+	outsiders map[string]string
 	// packed says that some run has a share of a card.
 	packed bool
 	// slice is the minimum slice, or 0 if time-slicing is off. vacancies holds what the experiments
@@ -156,12 +163,14 @@ func surveyOf(in Input, skipFull bool) *survey {
 		s.now = t
 	}
 	s.began = s.now
-	if settings := v.Scheduling(); settings.TimeSlicing {
+	settings := v.Scheduling()
+	if settings.TimeSlicing {
 		s.slice, s.ranker, s.vacancies = time.Duration(settings.MinSlice), v.Ranker(), map[uint64]vacancy{}
 	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
 		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, travel: h.Travel}
+		m.avoidOutside = settings.AvoidOutside
 		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
 			m.quiet = in.Leading
 		}
@@ -189,6 +198,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	for i, m := range s.machines {
 		m.place = i
 	}
+	s.outsiders = s.findOutsiders()
 	s.loadDeliveries()
 	s.faults = Faults(v, s.now)
 	for _, f := range s.faults {

@@ -3,6 +3,7 @@ package sched
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -18,7 +19,8 @@ type tally struct {
 	states                []string // of cards that are not ok
 	users                 []string // of foreign processes
 	foreign               int
-	astray                []uint64 // experiments on cards that they were not given
+	vacated               []time.Duration // for those of foreign whose processes have exited, the time until they are free
+	astray                []uint64        // experiments on cards that they were not given
 	// last are the experiments after whose ends the held slots are free for the need: their holders, or those for whom they are kept.
 	last []uint64
 }
@@ -81,8 +83,9 @@ func (t *tally) add(n *need, c *card) {
 			return
 		}
 		t.foreign++
-		if c.foreignUser != "" {
-			t.users = append(t.users, c.foreignUser)
+		t.users = append(t.users, c.outsiders()...)
+		if c.vacated() {
+			t.vacated = append(t.vacated, c.outside.Left)
 		}
 	case short:
 		t.short++
@@ -114,11 +117,11 @@ func (t *tally) uses() []message.Message {
 		uses = append(uses, message.New("plan.gpus_used_astray", "count", len(t.astray), "experiments", numbered(t.astray)))
 	}
 	if t.foreign > 0 {
-		users := any(message.New("plan.somebody"))
-		if named := slices.Compact(slices.Sorted(slices.Values(t.users))); len(named) > 0 {
-			users = few(named)
+		use := message.New("plan.gpus_used_outside", "count", t.foreign, "users", someUsers(t.users))
+		if len(t.vacated) > 0 {
+			use = message.New("plan.gpus_kept_outside", "use", use, "left", coarse(slices.Min(t.vacated)))
 		}
-		uses = append(uses, message.New("plan.gpus_used_outside", "count", t.foreign, "users", users))
+		uses = append(uses, use)
 	}
 	if t.short > 0 {
 		uses = append(uses, message.New("plan.gpus_low_on_memory", "count", t.short))

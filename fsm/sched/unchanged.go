@@ -31,8 +31,8 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 	}
 	same := func(a, b GPUHealth) bool {
 		const step = 64 << 20
-		return a.UUID == b.UUID && a.State == b.State &&
-			(whole[a.UUID] || a.Foreign == b.Foreign && a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step)
+		return a.UUID == b.UUID && a.State == b.State && a.Foreign == b.Foreign && a.Outside.like(b.Outside) &&
+			(whole[a.UUID] || a.MemoryTotal == b.MemoryTotal && a.MemoryUsed/step == b.MemoryUsed/step)
 	}
 	for n := range now.View.Nodes() {
 		a, was := before.Health[n.ID]

@@ -36,6 +36,10 @@ type Process struct {
 	User string `json:"user"`
 	// MemoryUsed is in bytes of the GPU's memory; 0 when the driver does not tell.
 	MemoryUsed uint64 `json:"memory_used"`
+	// Utilization is its part of the GPU's, in percent. It is known only with GPU.ProcessLoads.
+	Utilization int `json:"-"`
+	// Simulated is set for a process that a description of simulated GPUs lists. It need not exist.
+	Simulated bool `json:"-"`
 }
 
 // GPU is one card as it was measured last.
@@ -57,6 +61,8 @@ type GPU struct {
 	Temperature float64   `json:"temperature"` // degrees Celsius
 	Power       float64   `json:"power"`       // watts
 	Processes   []Process `json:"processes"`
+	// ProcessLoads is set if the driver has reported the utilization of each process.
+	ProcessLoads bool `json:"-"`
 	// Parent is the UUID of the card of which this is an instance (MIG).
 	Parent string `json:"parent,omitempty"`
 	// Trouble says why the card gets no work and what to do, where the driver tells.

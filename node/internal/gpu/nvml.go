@@ -37,6 +37,7 @@ type nvmlSource struct {
 	memoryV2 bool  // the driver tells memory without what it keeps for itself
 	divides  bool  // the driver knows instances of cards
 	hasModes bool  // the driver reports compute modes
+	samples  bool  // the driver reports the utilization of processes
 	mayMove  bool  // a card can be divided, so instances come and go
 	file     libraryFile
 	kernel   *kernelLog
@@ -52,6 +53,7 @@ type nvmlCard struct {
 	procs      []Process
 	listed     int    // the probe that listed procs, 0 for never
 	listedUsed uint64 // memory used at that probe
+	sampled    uint64 // the time of the latest sample of a process's utilization
 }
 
 // openNVML says why not if the library is not on this machine. It does not talk to the driver yet, since that may hang.
@@ -151,6 +153,7 @@ func (s *nvmlSource) init() error {
 	}
 	s.open, s.openErr, s.file = true, nil, loadedLibrary()
 	s.memoryV2 = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMemoryInfo_v2") == nil
+	s.samples = s.lib.Extensions().LookupSymbol("nvmlDeviceGetProcessUtilization") == nil
 	s.divides = s.lib.Extensions().LookupSymbol("nvmlDeviceGetMigDeviceHandleByIndex") == nil
 	s.hasModes = s.lib.Extensions().LookupSymbol("nvmlDeviceGetComputeMode") == nil
 	if s.lib.Extensions().LookupSymbol("nvmlSystemGetCudaDriverVersion") == nil {
@@ -218,7 +221,9 @@ func (s *nvmlSource) measure(c *nvmlCard) GPU {
 	if c.listed == 0 || s.probes-c.listed >= nvmlListEvery || g.MemoryUsed != c.listedUsed || g.SharedMemory {
 		s.list(c, g.MemoryUsed)
 	}
-	g.Processes = c.procs
+	if g.Processes = c.procs; s.samples && len(g.Processes) > 0 && g.Utilization > 0 {
+		c.sampleProcesses(&g)
+	}
 	if c.failed != nvml.SUCCESS {
 		g.State = nvmlState(c.failed)
 	}

@@ -31,6 +31,7 @@ func dgx(t *testing.T) (*dgxa100.Server, []*dgxa100.Device) {
 		device.GetTemperatureFunc = func(nvml.TemperatureSensors) (uint32, nvml.Return) { return 45, nvml.SUCCESS }
 		device.GetPowerUsageFunc = func() (uint32, nvml.Return) { return 61500, nvml.SUCCESS }
 		device.GetComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return nil, nvml.SUCCESS }
+		device.GetProcessUtilizationFunc = func(uint64) ([]nvml.ProcessUtilizationSample, nvml.Return) { return nil, nvml.ERROR_NOT_FOUND }
 		device.GetComputeModeFunc = func() (nvml.ComputeMode, nvml.Return) { return nvml.COMPUTEMODE_DEFAULT, nvml.SUCCESS }
 		tell(device, nil)
 		devices = append(devices, device)
@@ -75,6 +76,35 @@ func TestNVMLTellsOfEightCards(t *testing.T) {
 	}
 	if err := s.Close(); err != nil || len(server.ShutdownCalls()) != 1 {
 		t.Errorf("close: %v after %d shutdowns", err, len(server.ShutdownCalls()))
+	}
+}
+
+func TestNVMLReportsTheLoadOfProcesses(t *testing.T) {
+	server, devices := dgx(t)
+	devices[0].GetComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) {
+		return []nvml.ProcessInfo{{Pid: 1 << 30}, {Pid: 1<<30 + 1}}, nvml.SUCCESS
+	}
+	var samples []nvml.ProcessUtilizationSample
+	devices[0].GetProcessUtilizationFunc = func(uint64) ([]nvml.ProcessUtilizationSample, nvml.Return) { return samples, nvml.SUCCESS }
+	s := newNVML(server)
+	for i, step := range []struct {
+		sample nvml.ProcessUtilizationSample
+		known  bool
+		loads  [2]int
+	}{
+		{nvml.ProcessUtilizationSample{Pid: 1 << 30, TimeStamp: 5, SmUtil: 90}, false, [2]int{}}, // of unknown age
+		{nvml.ProcessUtilizationSample{Pid: 1<<30 + 1, TimeStamp: 6, SmUtil: 70}, true, [2]int{0, 70}},
+		{nvml.ProcessUtilizationSample{Pid: 7, TimeStamp: 7, SmUtil: 30}, true, [2]int{}}, // a desktop
+		{nvml.ProcessUtilizationSample{Pid: 1 << 30, TimeStamp: 8, SmUtil: 4000}, false, [2]int{}},
+	} {
+		samples = append(samples, step.sample)
+		gpus, err := s.Probe(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g := gpus[0]; g.ProcessLoads != step.known || [2]int{g.Processes[0].Utilization, g.Processes[1].Utilization} != step.loads {
+			t.Errorf("probe %d: got %+v", i, g)
+		}
 	}
 }
 

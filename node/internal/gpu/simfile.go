@@ -24,17 +24,18 @@ type simFile struct {
 
 // simGPU changes one pretended GPU; what it leaves out stays as it would be.
 type simGPU struct {
-	Index       int       `json:"index"`
-	UUID        string    `json:"uuid"`
-	Name        string    `json:"name"`
-	State       State     `json:"state"`
-	Missing     bool      `json:"missing"`
-	MemoryTotal *uint64   `json:"memory_total"`
-	MemoryUsed  *uint64   `json:"memory_used"`
-	Utilization *int      `json:"utilization"`
-	Temperature *float64  `json:"temperature"`
-	Power       *float64  `json:"power"`
-	Processes   []Process `json:"processes"`
+	Index        int       `json:"index"`
+	UUID         string    `json:"uuid"`
+	Name         string    `json:"name"`
+	State        State     `json:"state"`
+	Missing      bool      `json:"missing"`
+	MemoryTotal  *uint64   `json:"memory_total"`
+	MemoryUsed   *uint64   `json:"memory_used"`
+	Utilization  *int      `json:"utilization"`
+	Temperature  *float64  `json:"temperature"`
+	Power        *float64  `json:"power"`
+	Processes    []Process `json:"processes"`
+	SharedMemory bool      `json:"shared_memory"`
 }
 
 // readSimFile reads a description; one that is not there describes nothing.

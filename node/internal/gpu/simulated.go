@@ -135,6 +135,10 @@ func (s *simulated) number(d simFile) int {
 func (s *simulated) gpu(index int, d simGPU, held map[string]bool, jobs map[string][]Process) GPU {
 	g := GPU{
 		UUID: d.UUID, Index: index, Name: simName, State: OK, MemoryTotal: simMemory, Processes: d.Processes,
+		SharedMemory: d.SharedMemory,
+	}
+	for i := range g.Processes {
+		g.Processes[i].Simulated = true
 	}
 	if g.UUID == "" {
 		g.UUID = fmt.Sprintf("GPU-sim-%s-%d", s.nodeID[:min(8, len(s.nodeID))], index)

@@ -121,7 +121,7 @@ func TestEditingTheFileBreaksGPUs(t *testing.T) {
 		"temperature": 80, "power": 300, "processes": [{"pid": 9, "name": "python", "user": "bob", "memory_used": 100}]}]}`)[0]
 	want := GPU{
 		UUID: a, Name: "A100", State: OK, MemoryUsed: 900, MemoryTotal: 1000, Utilization: 50, Temperature: 80, Power: 300,
-		Processes: []Process{{PID: 9, Name: "python", User: "bob", MemoryUsed: 100}},
+		Processes: []Process{{PID: 9, Name: "python", User: "bob", MemoryUsed: 100, Simulated: true}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("all values (-want +got):\n%s", diff)
