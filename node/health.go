@@ -1,8 +1,10 @@
 package node
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
@@ -36,7 +38,7 @@ func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.No
 
 // word is what this node says of itself at this moment.
 func (n *Node) word() []byte {
-	payload, err := health.NewReport(n.monitor.Reading(), n.holds).WithDisk(n.member).Encode()
+	payload, err := health.NewReport(n.monitor.Reading(), n.outside).WithDisk(n.member).Encode()
 	if err != nil {
 		n.o.Logger.Error("could not encode the health report", "error", err)
 	}
@@ -88,8 +90,10 @@ func (n *Node) heldGPUs() []string {
 	return held
 }
 
-// holds says whether an experiment of this machine holds the card.
-func (n *Node) holds(uuid string) bool { return slices.Contains(n.heldGPUs(), uuid) }
+// crowding implements worker.Options.Crowding.
+func (n *Node) crowding(ctx context.Context, uuids []string, start, end time.Time) message.Message {
+	return n.outside.Crowding(n.monitor.Measure(ctx), uuids, start, end)
+}
 
 // onWrongGPU returns the experiments of this machine that use a GPU they were not assigned.
 func (n *Node) onWrongGPU() []health.WrongGPU {

@@ -108,6 +108,7 @@ type Node struct {
 	charts   *results.Charts
 	gpuLoads *health.GPULoads
 	memory   *health.GPUMemory
+	outside  *health.Outside
 	code     *codestore.Store
 	programs *upgrade.Programs
 	stalls   *stall.Watcher
@@ -220,6 +221,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 		return fmt.Errorf("detect GPUs: %w", err)
 	}
 	n.closers.add("GPU monitor", n.monitor.Close)
+	n.outside = &health.Outside{Open: n.openHere, Owners: n.owners}
 	n.glibc = travel.Glibc(ctx)
 	if !n.o.Kit.UV {
 		_, lookErr := exec.LookPath("uv")
@@ -394,7 +396,7 @@ func (n *Node) Run(ctx context.Context) error {
 	diskGuard := n.newDiskGuard()
 	guard := resources.NewGuard(resources.Options{
 		Self: n.member.ID(), Capacity: n.capacity, View: n.member.State().View, Runner: n.runner, Shortages: n.shortages, ShmDir: n.o.ShmDir,
-		Logger: n.o.Logger.With("component", "resources"),
+		Unified: n.memory.Unified, Logger: n.o.Logger.With("component", "resources"),
 	})
 	staged := &staging.Area{
 		Archive: n.archive, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit,
@@ -405,7 +407,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
 		Results: n.charts.Final, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
-		GPUFault: n.gpuFault, Shortages: n.shortages, Meter: guard,
+		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
 			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel.Originals,
@@ -432,7 +434,8 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
-	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Held: n.holds, Shared: n.memory.Use, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Outside: n.outside, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	outside := &health.OutsideUsage{Self: n.member.ID(), Outside: n.outside, View: n.member.State().View, Commit: n.member.Commit, Logger: n.o.Logger.With("component", "GPU load")}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
 	err := runStages(ctx,
@@ -460,6 +463,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"stalls", n.stalls.Run},
 			{"telemetry", n.charts.Telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},
+			{"outside usage", outside.Run},
 			{"GPU memory", n.memory.Run},
 			{"resources", guard.Run},
 			{"trials", (&results.TrialWatcher{Charts: n.charts, Logger: n.o.Logger.With("component", "search")}).Run},

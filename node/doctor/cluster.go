@@ -96,7 +96,7 @@ func (c *Cluster) Check(ctx context.Context) api.Check {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(b.Check, a.Check) }) // test jobs first
-	all = slices.Concat(all, judgeAccounts(shared), judgeStorage(c.Storage(ctx)))
+	all = slices.Concat(all, judgeAccounts(shared), judgeScheduling(c.View()), judgeStorage(c.Storage(ctx)))
 	return api.Check{OK: !slices.ContainsFunc(all, func(f Finding) bool { return !f.OK }), Findings: api.NonNil(all)}
 }
 

@@ -132,6 +132,20 @@ os.remove("sparse")`), limited)
 	})
 }
 
+func TestUnifiedGPUMemoryCountsTowardTheLimit(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "gpus.json")
+	if err := os.WriteFile(file, []byte(`{"gpus": [{"index": 0, "shared_memory": true}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lab := nodetest.Start(t, 1, func(_ int, o *node.Options) { o.SimulatedFile = file })
+	l := &sharedLab{Node: lab.Nodes[0], t: t, gates: t.TempDir()}
+	limited := api.AddRequest{}
+	limited.Memory = "256MiB"
+	if a := l.firstEnded(l.submit("ana", "use 1GiB; await end", limited)); a.Class != fsm.ClassHostOOM || !strings.Contains(a.Message.String(), "more than its 256 MiB") {
+		t.Errorf("the attempt ended as %s: %s", a.Class, a.Message)
+	}
+}
+
 func TestRunThatFillsSharedMemoryIsStopped(t *testing.T) {
 	needs.Root(t)
 	withAndWithoutCgroups(t, func(t *testing.T, polling bool) {

@@ -58,6 +58,12 @@ func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exi
 	if a == nil || spec.Interactive && o.Class == fsm.ClassUserError { // a shell's last exit code
 		return o
 	}
+	if o.Class == fsm.ClassGPUOOM && x.Reason == supervisor.ReasonExited && w.o.Crowding != nil {
+		if why := w.o.Crowding(ctx, a.On(w.o.Cluster.ID()).GPUs, x.StartedAt, x.EndedAt); !why.IsZero() {
+			o.Class, o.Message = fsm.ClassNeighbor, why
+			return o
+		}
+	}
 	for _, kind := range o.Symptoms(x, tail) {
 		s, found := w.o.Shortages.Explain(ctx, kind, token, x.StartedAt, x.EndedAt)
 		if found && (kind != shortage.Memory || s.Culprit.Token == token || outcome.WithinShare(x, o.Usage)) {

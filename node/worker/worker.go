@@ -102,6 +102,9 @@ type Options struct {
 	Unfinished func(ctx context.Context, token fsm.Token)
 	// GPUFault returns the fault of one of these GPUs, or zero if they work. It may be nil.
 	GPUFault func(uuids []string) message.Message
+	// Crowding names a foreign process that shared one of these GPUs with a run when it ended, or
+	// returns zero. It may be nil.
+	Crowding func(ctx context.Context, uuids []string, start, end time.Time) message.Message
 	// Shortages explains failures that a lack of memory or disk space caused. It may be nil.
 	Shortages *shortage.Log
 	// Meter measures the attempts. It may be nil.

@@ -112,6 +112,18 @@ type GPU struct {
 	Holders []Holder `json:"holders"`
 	// Kept says for whom it is withheld, also while it is still held; null for nobody. Such a card is not free.
 	Kept *Kept `json:"kept"`
+	// Outside is set while the queue avoids the GPU because of work outside it.
+	Outside *OutsideUse `json:"outside,omitempty"`
+}
+
+// OutsideUse describes the processes outside the queue that have computed on a GPU in the last ten
+// minutes.
+type OutsideUse struct {
+	// Users are the Unix accounts of their owners. An unknown one is "".
+	Users []string `json:"users"`
+	// FreeIn is the number of seconds for which the GPU is still kept if they have all exited, and
+	// otherwise 0.
+	FreeIn float64 `json:"free_in_s"`
 }
 
 // Holder is an experiment that holds a GPU.
@@ -129,7 +141,12 @@ type GPUProcess struct {
 	Memory uint64 `json:"memory"` // bytes
 	// Experiment is the one whose process it is, which was given other GPUs; left out for others.
 	Experiment uint64 `json:"experiment,omitempty"`
+	// Harmless is set for a desktop or a small idle process, which keeps no run off the GPU.
+	Harmless bool `json:"harmless,omitempty"`
 }
+
+// Outside reports whether the process does work outside the queue.
+func (p GPUProcess) Outside() bool { return p.Experiment == 0 && !p.Harmless }
 
 // History is what a node measured of itself, oldest first. All lists are as long as Times; a value that is not known is null.
 type History struct {

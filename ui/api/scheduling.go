@@ -12,6 +12,10 @@ type Scheduling struct {
 	TimeSlicing          bool    `json:"time_slicing"`
 	MinSlice             float64 `json:"min_slice_s"`
 	TimeSlicingAvailable bool    `json:"time_slicing_available"`
+	// AvoidOutside keeps runs off GPUs on which someone else has computed outside the queue in the
+	// last ten minutes. It requires state version 18, which AvoidOutsideAvailable reports.
+	AvoidOutside          bool `json:"avoid_outside"`
+	AvoidOutsideAvailable bool `json:"avoid_outside_available"`
 	// Available is false until the cluster has been upgraded to state version 7. Until then, the
 	// settings cannot be changed and no reservations can be made.
 	Available bool `json:"available"`
@@ -19,9 +23,10 @@ type Scheduling struct {
 
 // SchedulingPatch changes the settings that are present in it.
 type SchedulingPatch struct {
-	Order       string `json:"order,omitempty"`
-	Packing     *bool  `json:"packing,omitempty"`
-	TimeSlicing *bool  `json:"time_slicing,omitempty"`
+	Order        string `json:"order,omitempty"`
+	Packing      *bool  `json:"packing,omitempty"`
+	TimeSlicing  *bool  `json:"time_slicing,omitempty"`
+	AvoidOutside *bool  `json:"avoid_outside,omitempty"`
 	// MinSlice is seconds or a string such as 30m.
 	MinSlice *Duration `json:"min_slice,omitempty"`
 }

@@ -11,6 +11,8 @@ type UsageSum struct {
 	Starts        int    `json:"starts"`
 	WaitedSeconds Number `json:"waited_seconds"`
 	GPUSeconds    Number `json:"gpu_seconds"`
+	// OutsideGPUSeconds is the part of GPUSeconds that processes outside the queue used.
+	OutsideGPUSeconds Number `json:"outside_gpu_seconds"`
 	// MeasuredGPUSeconds is the part of GPUSeconds for which drivers reported the load.
 	// IdleGPUSeconds is the part in which the GPUs were idle, or null if nothing was measured.
 	MeasuredGPUSeconds Number  `json:"measured_gpu_seconds"`

@@ -140,7 +140,7 @@ func Usage(v fsm.View, q UsageQuery, now time.Time) api.UsageAnswer {
 func UsageSum(u fsm.Used) api.UsageSum {
 	s := api.UsageSum{
 		Runs: u.Runs, Starts: u.Starts, WaitedSeconds: seconds(u.Waited), GPUSeconds: seconds(u.GPUTime), MeasuredGPUSeconds: seconds(u.Measured),
-		IdleGPUSeconds: idle(u), Ended: u.Ended,
+		OutsideGPUSeconds: seconds(u.Outside), IdleGPUSeconds: idle(u), Ended: u.Ended,
 	}
 	if s.Ended == nil {
 		s.Ended = map[fsm.Class]int{}

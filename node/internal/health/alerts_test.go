@@ -38,7 +38,7 @@ func TestNodeAlertsAreShown(t *testing.T) {
 		},
 		strays: []worker.Orphan{{Token: fsm.Token{RecoveryEpoch: 1, Index: 999}, Experiment: 7, Reason: "experiment 7 runs elsewhere"}},
 	}
-	b := NewReport(busyMachine(1), none)
+	b := NewReport(busyMachine(1), none())
 	b.NodeAlerts = NewNodeAlerts(k, []string{"look here"})
 	payload, err := b.Encode()
 	if err != nil {

@@ -59,14 +59,17 @@ func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
 	c.Utilization, c.Temperature, c.Power = float64(gb.Utilization), gb.Temperature, gb.Power
 	c.UtilizationUnknown = gb.LoadUnknown
 	for _, p := range gb.Foreign {
-		c.Processes = append(c.Processes, api.GPUProcess{PID: p.PID, Name: p.Name, User: p.User, Memory: p.Used * mib, Experiment: p.Experiment})
+		c.Processes = append(c.Processes, api.GPUProcess{PID: p.PID, Name: p.Name, User: p.User, Memory: p.Used * mib, Experiment: p.Experiment, Harmless: p.Harmless})
+	}
+	if o := gb.Outside; o != nil && v.Scheduling().AvoidOutside {
+		c.Outside = &api.OutsideUse{Users: api.NonNil(o.Accounts), FreeIn: float64(o.Left)}
 	}
 	switch {
 	case gb.state() != gpu.OK:
 		c.State = string(gb.state())
 	case v.Holder(g.UUID) != nil:
 		c.State = "busy"
-	case len(gb.Foreign) > 0:
+	case gb.foreign() || c.Outside != nil:
 		c.State = "foreign"
 	default:
 		c.State = "idle"

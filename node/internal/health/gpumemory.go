@@ -25,9 +25,10 @@ type GPUMemory struct {
 
 	killed []fsm.Token // killed but not yet ended; used only by Run
 
-	mu     sync.Mutex
-	peaks  map[fsm.Token]uint64
-	shared map[string]GPUUse // GPUs allocated in shares, by UUID
+	mu      sync.Mutex
+	peaks   map[fsm.Token]uint64
+	shared  map[string]GPUUse    // GPUs allocated in shares, by UUID
+	unified map[fsm.Token]uint64 // memory on GPUs that use the host's
 }
 
 // Run handles each measurement as soon as it is taken, while its processes still exist. It runs
@@ -51,7 +52,7 @@ func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
 		return a == nil || !a.Open()
 	}
 	m.killed = slices.DeleteFunc(m.killed, ended)
-	shared := map[string]GPUUse{}
+	shared, unified := map[string]GPUUse{}, map[fsm.Token]uint64{}
 	for _, g := range r.GPUs {
 		holders := v.Holders(g.UUID)
 		if g.State != gpu.OK || len(holders) == 0 { // an unresponsive GPU shows stale values
@@ -59,6 +60,11 @@ func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
 		}
 		u := useOf(g, holders, running.of)
 		m.notePeaks(u, running) // first, so a killed attempt reports its peak
+		if g.SharedMemory {
+			for token, used := range u.bytes {
+				unified[token] += used
+			}
+		}
 		if holders[0].Share > 0 {
 			shared[g.UUID] = u
 			m.enforce(ctx, u, holders)
@@ -66,7 +72,7 @@ func (m *GPUMemory) look(ctx context.Context, r gpu.Reading) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.shared = shared
+	m.shared, m.unified = shared, unified
 	maps.DeleteFunc(m.peaks, func(token fsm.Token, _ uint64) bool { return ended(token) })
 }
 
@@ -104,20 +110,23 @@ func (m *GPUMemory) Peak(token fsm.Token) uint64 {
 	return m.peaks[token]
 }
 
-// Use returns the memory use of a GPU that is allocated in shares. It is empty for other GPUs.
-func (m *GPUMemory) Use(uuid string) GPUUse {
+// Unified returns the host memory that an attempt has allocated through GPUs without memory of their
+// own. The kernel charges it to no process or control group.
+func (m *GPUMemory) Unified(token fsm.Token) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.shared[uuid]
+	return m.unified[token]
 }
 
 // SeenBy returns the latest reading. For a GPU that the attempt shares, it shows the attempt's own
 // memory use instead of the total.
 func (m *GPUMemory) SeenBy(a *fsm.Attempt) gpu.Reading {
 	r := m.Monitor.Reading()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for i, g := range r.GPUs {
 		if a.Share > 0 && slices.Contains(a.GPUs, g.UUID) {
-			r.GPUs[i].MemoryUsed = m.Use(g.UUID).bytes[a.Token]
+			r.GPUs[i].MemoryUsed = m.shared[g.UUID].bytes[a.Token]
 		}
 	}
 	return r

@@ -116,8 +116,7 @@ func TestSharesAreEnforced(t *testing.T) {
 	}
 	pids = append(pids, child(t))
 	r = look("a foreign process", gpu.OK, []uint64{4, 4, 15})
-	report := NewReport(r, func(string) bool { return true })
-	report.besideShares(r, m.Use)
+	report := NewReport(r, &Outside{Open: func() []*fsm.Attempt { return open }, Owners: m.Owners})
 	if got := report.GPUs[0].Foreign; len(got) != 1 || got[0].PID != pids[2] {
 		t.Errorf("foreign are %v, want %d", got, pids[2])
 	}
@@ -131,6 +130,20 @@ func TestSharesAreEnforced(t *testing.T) {
 	look("alone again", gpu.OK, []uint64{5})
 	if m.Peak(first) != 20 || m.Peak(second) != 0 {
 		t.Errorf("the peaks are %d and %d, want 20 and none", m.Peak(first), m.Peak(second))
+	}
+}
+
+func TestUnifiedMemoryIsTheRunsOwn(t *testing.T) {
+	f := fixture.NewReplica(t)
+	token := f.Assign(fixture.NodeA, "GPU-a0").Token
+	running := Owners{token: {Nonce: "n", Supervisor: supervisor.Proc{PID: -1}}}
+	m := &GPUMemory{State: f.State, Owners: func() Owners { return running }}
+	processes := []gpu.Process{{PID: child(t, markOf("n")), MemoryUsed: 5}, {PID: child(t), MemoryUsed: 70}}
+	for shared, want := range map[bool]uint64{true: 5, false: 0} {
+		m.look(t.Context(), gpu.Reading{GPUs: []gpu.GPU{{UUID: "GPU-a0", State: gpu.OK, SharedMemory: shared, Processes: processes}}})
+		if got := m.Unified(token); got != want {
+			t.Errorf("with shared memory %t: got %d, want %d", shared, got, want)
+		}
 	}
 }
 

@@ -12,27 +12,25 @@ import (
 type GPUUse struct {
 	// bytes omits holders whose use is unknown.
 	bytes map[fsm.Token]uint64
-	// foreign lists the processes that belong to no holder of the GPU.
-	foreign []gpu.Process
 }
 
 // useOf divides a GPU's memory among the attempts that hold it. owner behaves like owners.of.
 func useOf(g gpu.GPU, holders []*fsm.Attempt, owner func(pid int) (fsm.Token, bool)) GPUUse {
 	u := GPUUse{bytes: map[fsm.Token]uint64{}}
-	untold := false
+	untold, foreign := false, false
 	for _, p := range g.Processes {
 		switch token, visible := owner(p.PID); {
 		case !visible:
 			untold = untold || p.Name == "" // a named process was visible and has exited
 		case !slices.ContainsFunc(holders, func(a *fsm.Attempt) bool { return a.Token == token }):
-			u.foreign = append(u.foreign, p)
+			foreign = true
 		case p.MemoryUsed == 0:
 			untold = true
 		default:
 			u.bytes[token] += p.MemoryUsed
 		}
 	}
-	if untold && len(holders) == 1 && len(u.bytes) == 0 && len(u.foreign) == 0 && !g.SharedMemory {
+	if untold && len(holders) == 1 && len(u.bytes) == 0 && !foreign && !g.SharedMemory {
 		u.bytes[holders[0].Token] = g.MemoryUsed
 	}
 	return u

@@ -74,6 +74,13 @@ func parentOf(pid int) (parent int, exists bool) {
 	return parent, err == nil
 }
 
+// inContainer reports whether a process runs in a container of Docker or containerd.
+func inContainer(pid int) bool {
+	groups, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
+	own, _ := os.ReadFile("/proc/self/cgroup") // the node may be in a container too
+	return !bytes.Equal(groups, own) && (bytes.Contains(groups, []byte("docker")) || bytes.Contains(groups, []byte("containerd")))
+}
+
 // variableOf returns a variable from a process's initial environment, or "" if it is unset or
 // unreadable.
 func variableOf(pid int, name string) string {

@@ -116,7 +116,9 @@ type GPUReport struct {
 	LoadUnknown bool            `json:"n,omitempty"` // the driver does not report utilization
 	Temperature float64         `json:"k,omitempty"`
 	Power       float64         `json:"w,omitempty"`
-	Foreign     []processReport `json:"f,omitempty"` // non-experiment processes, at most maxForeign
+	Foreign     []processReport `json:"f,omitempty"` // processes of no holder, at most maxForeign
+	ForeignUsed uint64          `json:"m,omitempty"` // MiB that all of those use
+	Outside     *outsideReport  `json:"a,omitempty"`
 	Shared      bool            `json:"h,omitempty"` // uses host memory; Used and Total refer to it
 	Exclusive   bool            `json:"x,omitempty"` // admits only one process
 }
@@ -129,11 +131,12 @@ type processReport struct {
 	// Experiment is the experiment that owns the process, if any. It is then using a GPU not
 	// assigned to it.
 	Experiment uint64 `json:"x,omitempty"`
+	// Harmless is set for a desktop or a small idle process. Such processes are listed last.
+	Harmless bool `json:"h,omitempty"`
 }
 
-// maxForeign is the maximum number of foreign processes reported per GPU. One is enough to know
-// whom to contact.
-const maxForeign = 2
+// foreign reports whether a foreign process that is not harmless uses the GPU.
+func (g GPUReport) foreign() bool { return len(g.Foreign) > 0 && !g.Foreign[0].Harmless }
 
 const mib = 1 << 20
 
@@ -157,10 +160,8 @@ func (b *Report) begin(idle map[fsm.Token]time.Duration) {
 	}
 }
 
-// NewReport builds a report from a reading. held reports whether a local experiment holds a GPU.
-// Processes on a held GPU count as the experiment's; processes on any other GPU bypassed the queue
-// or are leftovers.
-func NewReport(r gpu.Reading, held func(uuid string) bool) Report {
+// NewReport builds a report from a reading, which it also passes to outside.
+func NewReport(r gpu.Reading, outside *Outside) Report {
 	b := Report{
 		CPU: Tenths(r.Host.CPU), Cores: r.Host.Cores,
 		Mem:  [2]uint64{r.Host.MemoryUsed / mib, r.Host.MemoryTotal / mib},
@@ -175,29 +176,10 @@ func NewReport(r gpu.Reading, held func(uuid string) bool) Report {
 		if gb.State == gpu.OK {
 			gb.State = ""
 		}
-		if !held(g.UUID) {
-			gb.Foreign = foreignReports(g.Processes)
-		}
 		b.GPUs = append(b.GPUs, gb)
 	}
+	outside.describe(r, b.GPUs)
 	return b
-}
-
-// besideShares adds the foreign processes on shared GPUs to the report. Unlike other held GPUs,
-// shared ones can be assigned more work.
-func (b *Report) besideShares(r gpu.Reading, use func(uuid string) GPUUse) {
-	for i, g := range r.GPUs {
-		if foreign := use(g.UUID).foreign; len(foreign) > 0 {
-			b.GPUs[i].Foreign = foreignReports(foreign)
-		}
-	}
-}
-
-func foreignReports(processes []gpu.Process) (reports []processReport) {
-	for _, p := range processes[:min(len(processes), maxForeign)] {
-		reports = append(reports, processReport{PID: p.PID, User: p.User, Name: p.Name, Used: p.MemoryUsed / mib, Experiment: ExperimentOf(p.PID)})
-	}
-	return reports
 }
 
 // ExperimentOf returns the local experiment that a process belongs to, based on its environment, or
@@ -281,8 +263,8 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 		if gb, ok := b.gpu(g.Index); ok {
 			gh = sched.GPUHealth{
 				UUID: g.UUID, State: string(gb.state()), MemoryUsed: gb.Used * mib, MemoryTotal: gb.Total * mib,
-				Utilization: gb.Utilization, LoadUnknown: gb.LoadUnknown, Foreign: len(gb.Foreign) > 0, Shared: gb.Shared,
-				Exclusive: gb.Exclusive,
+				Utilization: gb.Utilization, LoadUnknown: gb.LoadUnknown, Foreign: gb.foreign(), Shared: gb.Shared,
+				Exclusive: gb.Exclusive, ForeignMemory: gb.ForeignUsed * mib, Outside: gb.Outside.use(),
 			}
 			if gh.Foreign {
 				gh.ForeignUser, gh.Astray = gb.Foreign[0].User, gb.Foreign[0].Experiment

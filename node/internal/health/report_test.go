@@ -35,18 +35,41 @@ func busyMachine(n int) gpu.Reading {
 			UUID: fmt.Sprintf("GPU-%d", i), Index: i, Name: "NVIDIA H200", State: gpu.Suspect, MemoryUsed: 141 << 30, MemoryTotal: 143771 << 20,
 			Utilization: 100, Temperature: 200.0 / 3, Power: 2099.0 / 3,
 			Processes: []gpu.Process{
-				{PID: 4194303, Name: "python3", User: "ana", MemoryUsed: 70 << 30}, {PID: 2, Name: "Xorg", User: "root"}, {PID: 3, Name: "third", User: "bob"},
+				{PID: noPID, Name: "python3", User: "ana", MemoryUsed: 70 << 30},
 			},
 		})
 	}
 	return r
 }
 
-func all(string) bool  { return true }
-func none(string) bool { return false }
+// outsiders is a busy machine whose GPUs have more foreign processes than a report lists.
+func outsiders(n int) gpu.Reading {
+	r := busyMachine(n)
+	for i := range r.GPUs {
+		g := &r.GPUs[i]
+		g.State, g.Processes[0].Simulated = gpu.OK, true
+		for pid := range maxForeign {
+			g.Processes = append(g.Processes, gpu.Process{PID: noPID + 1 + pid, User: "bob", MemoryUsed: 2 << 30, Simulated: true})
+		}
+	}
+	return r
+}
+
+// all returns an Outside for a machine whose GPUs are all held, and none for one without runs.
+func all() *Outside {
+	a := &fsm.Attempt{Token: fsm.Token{Index: 1}}
+	for _, g := range busyMachine(8).GPUs {
+		a.GPUs = append(a.GPUs, g.UUID)
+	}
+	return &Outside{Open: func() []*fsm.Attempt { return []*fsm.Attempt{a} }, Owners: func() Owners { return nil }}
+}
+
+func none() *Outside {
+	return &Outside{Open: func() []*fsm.Attempt { return nil }, Owners: func() Owners { return nil }}
+}
 
 func TestHealthReportFitsAPacket(t *testing.T) {
-	data, err := NewReport(busyMachine(8), all).Encode()
+	data, err := NewReport(busyMachine(8), all()).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,9 +83,9 @@ func TestHealthReportRoundTrip(t *testing.T) {
 		name string
 		b    Report
 	}{
-		{"nothing", NewReport(gpu.Reading{}, none)},
-		{"experiments only", NewReport(busyMachine(8), all)},
-		{"outsiders", NewReport(busyMachine(2), none)},
+		{"nothing", NewReport(gpu.Reading{}, none())},
+		{"experiments only", NewReport(busyMachine(8), all())},
+		{"outsiders", NewReport(outsiders(2), none())},
 		{"attempts", Report{NodeAlerts: NodeAlerts{
 			Frozen:   []frozenReport{{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Since: 1767323045, Lease: 300}},
 			Strays:   []orphanReport{{Token: fsm.Token{RecoveryEpoch: 1, Index: 9}, Experiment: 3, Reason: "why"}},
@@ -80,11 +103,11 @@ func TestHealthReportRoundTrip(t *testing.T) {
 			}
 		})
 	}
-	b := NewReport(busyMachine(1), none)
+	b := NewReport(outsiders(1), none())
 	if g := b.GPUs[0]; len(g.Foreign) != maxForeign || g.Foreign[0].User != "ana" || g.Temperature != 66.7 || g.Power != 699.7 || b.CPU != 33.3 {
 		t.Errorf("said %+v", b)
 	}
-	if g := NewReport(busyMachine(1), all).GPUs[0]; g.Foreign != nil {
+	if g := NewReport(busyMachine(1), all()).GPUs[0]; g.Foreign != nil {
 		t.Errorf("an experiment's own processes were called outsiders: %+v", g.Foreign)
 	}
 }
@@ -250,7 +273,7 @@ func TestHealthReportsOnePerSecond(t *testing.T) {
 			return NodeAlerts{}
 		}
 		wait := fixture.Go(func() {
-			if err := (&Reporter{Member: m, Monitor: m, Disk: m, Held: none, Progress: func() map[uint64]metrics.Progress { return nil }, Starting: func() map[fsm.Token]time.Duration { return nil }, Alerts: said, Logger: fixture.Quiet()}).Run(ctx); !errors.Is(err, context.Canceled) {
+			if err := (&Reporter{Member: m, Monitor: m, Disk: m, Outside: none(), Progress: func() map[uint64]metrics.Progress { return nil }, Starting: func() map[fsm.Token]time.Duration { return nil }, Alerts: said, Logger: fixture.Quiet()}).Run(ctx); !errors.Is(err, context.Canceled) {
 				t.Errorf("ended with %v", err)
 			}
 		})

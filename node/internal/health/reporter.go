@@ -19,8 +19,7 @@ type Reporter struct {
 	Member   teller
 	Monitor  measurer
 	Disk     disk
-	Held     func(uuid string) bool
-	Shared   func(uuid string) GPUUse           // as GPUMemory.Use; nil where no GPU is shared
+	Outside  *Outside
 	Progress func() map[uint64]metrics.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts
@@ -56,14 +55,11 @@ func (b *Reporter) Run(ctx context.Context) error {
 	for n := 0; ; n++ {
 		changed, leader, room := b.Monitor.Changed(), b.Member.LeaderChanged(), b.Disk.DiskChanged()
 		reading := b.Monitor.Reading()
-		word := NewReport(reading, b.Held).WithDisk(b.Disk)
+		word := NewReport(reading, b.Outside).WithDisk(b.Disk)
 		var checked <-chan struct{}
 		if b.Travel != nil {
 			checked = b.Travel.TravelChanged()
 			word.Travel = newTravelReport(b.Travel.Travel())
-		}
-		if b.Shared != nil {
-			word.besideShares(reading, b.Shared)
 		}
 		if b.Usage != nil {
 			word.Usage = usageReports(b.Usage())

@@ -28,6 +28,7 @@ type attempt struct {
 	usage Usage
 
 	memory    cgroup.Memory
+	unified   int64 // as Options.Unified
 	files     shmFiles
 	fileBytes int64 // its files in /dev/shm
 	shm       int64 // all that it is charged of /dev/shm
@@ -80,12 +81,13 @@ func (a *attempt) note(u cgroup.Usage, now time.Time) {
 	}
 }
 
-// used returns the attempt's memory, including files in /dev/shm that its meter misses.
+// used returns the attempt's memory, including unified GPU memory and files in /dev/shm, which its
+// meter misses.
 func (a *attempt) used() int64 {
 	if a.meter.Accounted() {
-		return a.memory.Total
+		return a.memory.Total + a.unified
 	}
-	return a.memory.Total + max(0, a.fileBytes-a.memory.Shared)
+	return a.memory.Total + a.unified + max(0, a.fileBytes-a.memory.Shared)
 }
 
 // notePeaks updates the figures that follow from the latest measurement.

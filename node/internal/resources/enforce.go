@@ -73,7 +73,7 @@ func (g *Guard) enforce(v fsm.View, running []*attempt) (stops []stop, headroom 
 	}
 	own := int64(math.MaxInt64)
 	for _, a := range running {
-		if a.limit == 0 || a.stopped || a.meter.Accounted() { // or the kernel enforces it
+		if a.limit == 0 || a.stopped || a.meter.Accounted() && a.unified == 0 { // or the kernel enforces it
 			continue
 		}
 		if own = min(own, a.limit-a.used()); a.used() > a.limit {

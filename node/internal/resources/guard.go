@@ -32,6 +32,8 @@ type Options struct {
 	View      func() fsm.View
 	Runner    Runner
 	Shortages *shortage.Log
+	// Unified returns the host memory that an attempt uses through its GPUs. It may be nil.
+	Unified func(fsm.Token) uint64
 	// ShmDir replaces /dev/shm in tests.
 	ShmDir string
 	Logger *slog.Logger
@@ -204,6 +206,9 @@ func (g *Guard) pollLocked(now time.Time, force bool) (time.Duration, []stop) {
 	sampled := make([]bool, len(running))
 	for i, a := range running {
 		sampled[i] = a.measure(now)
+		if g.o.Unified != nil {
+			a.unified = int64(g.o.Unified(a.usage.Token))
+		}
 	}
 	cost := time.Since(now)
 	g.chargeShm(running, scan)

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -17,16 +18,27 @@ type alerts struct {
 	frozen map[fsm.Token]api.Frozen
 	silent map[string]string          // names of unreachable machines, by ID
 	astray map[uint64]message.Message // for runs on another's GPU, and for that GPU's owner
+	// crowded is for the runs on a GPU, by its UUID, that a process outside the queue uses too.
+	crowded map[string]message.Message
 }
 
 func (s *Status) alerts(ctx context.Context) alerts {
-	x := alerts{map[fsm.Token]api.Frozen{}, map[string]string{}, map[uint64]message.Message{}}
+	x := alerts{map[fsm.Token]api.Frozen{}, map[string]string{}, map[uint64]message.Message{}, map[string]message.Message{}}
 	for _, d := range s.RecentDevices(ctx) {
 		for _, f := range d.Frozen {
 			x.frozen[f.Token] = f
 		}
 		if silent(d) {
 			x.silent[d.ID] = d.Name
+		}
+		for _, g := range d.GPUs {
+			if i := slices.IndexFunc(g.Processes, api.GPUProcess.Outside); i >= 0 {
+				user := any(g.Processes[i].User)
+				if user == "" {
+					user = message.New("plan.somebody")
+				}
+				x.crowded[g.UUID] = message.New("outside.beside", "user", user, "pid", g.Processes[i].PID, "gpu", g.Index, "node", d.Name)
+			}
 		}
 		for _, a := range d.Astray {
 			x.astray[a.Experiment] = a.Message()
@@ -52,7 +64,12 @@ func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
 	if why := present.Unheard(a, x.silent); !why.IsZero() {
 		return why, nil
 	}
-	return x.astray[a.Experiment], nil
+	for _, p := range a.Parts() {
+		for _, uuid := range p.GPUs {
+			why = cmp.Or(why, x.crowded[uuid])
+		}
+	}
+	return cmp.Or(x.astray[a.Experiment], why), nil
 }
 
 // FillAlerts adds alerts to the running experiments in shown.

@@ -28,6 +28,7 @@ func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Scheduling{
 		Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.VersionOfScheduling,
 		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(), TimeSlicingAvailable: v.Version() >= fsm.VersionOfSlicing,
+		AvoidOutside: in.AvoidOutside, AvoidOutsideAvailable: v.Version() >= fsm.VersionOfOutside,
 	})
 }
 
@@ -39,7 +40,10 @@ func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request) error {
 	if q == (api.SchedulingPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.scheduling_fields"))
 	}
-	c := &fsm.SetScheduling{Order: fsm.QueueOrder(q.Order), Packing: q.Packing, TimeSlicing: q.TimeSlicing, MinSlice: (*fsm.Duration)(q.MinSlice)}
+	c := &fsm.SetScheduling{
+		Order: fsm.QueueOrder(q.Order), Packing: q.Packing, TimeSlicing: q.TimeSlicing, MinSlice: (*fsm.Duration)(q.MinSlice),
+		AvoidOutside: q.AvoidOutside,
+	}
 	if _, err := s.CommitAndApply(w, r, c); err != nil {
 		return err
 	}
