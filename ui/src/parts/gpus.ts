@@ -7,7 +7,13 @@ export function room(d: Device, g: GPU): number {
 
 /** Whether an experiment could start on a GPU now. */
 export function free(d: Device, g: GPU): boolean {
-  return open(d) && g.experiment === null && !g.kept && !g.processes?.length && ["idle", "free", "ok"].includes(g.state);
+  return open(d) && g.experiment === null && !g.kept && !outsiders(g).length && ["idle", "free", "ok"].includes(g.state);
+}
+
+/** The owners of the processes that use a GPU outside the queue, or did a moment ago. */
+export function outsiders(g: GPU): string[] {
+  const running = (g.processes ?? []).filter((p) => !p.harmless).map((p) => p.user);
+  return [...new Set([...running, ...(g.outside?.users ?? [])])];
 }
 
 /** Whether a machine takes new work. */
@@ -23,7 +29,7 @@ export type Kind = (typeof kinds)[number];
 export function kindOf(d: Device, g: GPU): Kind {
   if (d.state !== "active") return "off";
   if (g.experiment !== null) return "busy";
-  if (g.processes?.length) return "outside";
+  if (outsiders(g).length) return "outside";
   if (g.state === "kept" && open(d)) return "kept";
   return free(d, g) ? "free" : "off";
 }

@@ -13,6 +13,8 @@ export const usage = {
   "usage.unknown.what": "Utilization was not measured for these GPUs",
   "usage.waited": "Average wait",
   "usage.disk": "Disk",
+  "usage.outside": "Outside the queue",
+  "usage.outside.what": "The part of the GPU hours that processes outside the queue used. It is an estimate where the driver does not report the load of each process.",
   "usage.unassigned": "Environments and datasets",
   "usage.disk.what": "Current size of the run files, shipped code, environment snapshots and dataset copies from this period",
   "usage.run": "{hours} GPU hours",

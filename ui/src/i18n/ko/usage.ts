@@ -15,6 +15,8 @@ export const usage = {
   "usage.unknown.what": "이 GPU의 사용률은 측정되지 않았습니다",
   "usage.waited": "평균 대기",
   "usage.disk": "디스크",
+  "usage.outside": "대기열 밖",
+  "usage.outside.what": "GPU 시간 중 대기열 밖 프로세스가 쓴 시간입니다. 드라이버가 프로세스별 사용률을 알려 주지 않으면 추정치입니다.",
   "usage.unassigned": "환경과 데이터셋",
   "usage.disk.what": "이 기간의 실험 파일, 전송한 코드, 환경 스냅샷, 데이터셋 사본이 지금 차지하는 용량",
   "usage.run": "{hours} GPU 시간",

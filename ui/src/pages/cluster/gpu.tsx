@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Device, GPU, History, Kept } from "../../api.gen";
 import { said, t, type Text } from "../../i18n/i18n";
-import { bytes, number, percent } from "../../lib/format";
+import { bytes, duration, number, percent } from "../../lib/format";
 import { get } from "../../lib/http";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
@@ -10,14 +10,13 @@ import { Badge, stallOf } from "../../parts/badge";
 import { Left } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
 import { Icon } from "../../parts/icon";
-import { free, model, named, open } from "../../parts/gpus";
+import { free, model, named, open, outsiders } from "../../parts/gpus";
 import { Bar, Spark } from "../../parts/spark";
-import { usersOf } from "./state";
 
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
 /** Returns a GPU without the last readings of its machine, unless they are current. */
-const current = (d: Device, g: GPU): GPU => (d.state === "active" ? g : { ...g, state: "away", utilization: 0, memory_used: 0, temperature: 0, power: 0, processes: [] });
+const current = (d: Device, g: GPU): GPU => (d.state === "active" ? g : { ...g, state: "away", utilization: 0, memory_used: 0, temperature: 0, power: 0, processes: [], outside: undefined });
 const heat = (g: GPU) => (known(g) && g.temperature ? `${number(g.temperature)} °C` : t("cluster.na"));
 const power = (g: GPU) => (known(g) && g.power ? `${number(g.power)} W` : t("cluster.na"));
 const used = (g: GPU) => (known(g) ? percent(g.utilization / 100) : t("cluster.na"));
@@ -32,21 +31,29 @@ function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
   return <a class="warn kept clip name" href={`/runs/${k.experiment}`} title={keptFor(k)}>{held ? t("cluster.then", { user: k.user, id: k.experiment }) : keptFor(k)}</a>;
 }
 
+/** Names the users who work outside the queue on a GPU that a run holds. */
+function Beside({ gpu }: { gpu: GPU }) {
+  const users = [...new Set(gpu.processes?.filter((p) => !p.harmless).map((p) => p.user))].join(", ");
+  if (!gpu.processes?.some((p) => !p.harmless)) return null;
+  return <span class="warn badge beside" title={`${t("cluster.outside")}: ${users}`}><Icon name="warning" size={13} />{users} · {t("cluster.outside")}</span>;
+}
+
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
 function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
   const kept = g.kept && <KeptFor of={g.kept} held={g.experiment !== null} />;
   if (g.holders && g.holders.length > 1) {
-    return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a class="name" href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}{kept}</>;
+    return <>{g.holders.map((h) => <span key={h.experiment} class="clip">{h.user} <a class="name" href={`/runs/${h.experiment}`}>#{h.experiment}</a> <span class="muted">{bytes(h.share)}</span></span>)}<Beside gpu={g} />{kept}</>;
   }
   if (g.experiment !== null) {
     const e = experiments.value.get(g.experiment);
     const count = e?.gpus?.length ?? 1;
     return (
       <>
-        <span class="person clip">{usersOf(g)[0]}</span>
+        <span class="person clip">{g.holders?.[0]?.user}</span>
         <span class="what">
           <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e?.name}</a>
           {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
+          <Beside gpu={g} />
           {kept}
         </span>
         <span class="far">{d.state !== "active" ? null : e && stallOf(e) ? <Badge status="stalled" /> : e?.progress && <><Bar share={e.progress.fraction} high={2} /><span class="muted">{percent(e.progress.fraction)}</span></>}</span>
@@ -54,10 +61,13 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
       </>
     );
   }
-  const others = g.processes ?? [];
+  const others = g.processes?.filter((p) => !p.harmless) ?? [];
   if (others.length) {
     const one = others[0]!;
     return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{one.user} · {t("cluster.process", { name: one.name, pid: one.pid })}{others.length > 1 && ` +${others.length - 1}`}</span></>;
+  }
+  if (g.outside) {
+    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{outsiders(g).join(", ")} · {t("cluster.outside.left", { time: duration(g.outside.free_in_s, 1) })}</span></>;
   }
   if (kept && open(d) && !states[g.state]) return kept;
   if (free(d, g)) return <span class="good">{t("cluster.free")}</span>;
@@ -92,6 +102,7 @@ export function Card({ device: d, gpu, first, continues, show }: CardProps) {
         {first === gpu ? <Holder device={d} gpu={g} /> : (
           <>
             <span class={continues ? "unseen" : "muted"}>{t("cluster.same", { index: first.index })}</span>
+            <Beside gpu={g} />
             {g.kept && keptFor(g.kept) !== (first.kept && keptFor(first.kept)) && <KeptFor of={g.kept} held />}
           </>
         )}

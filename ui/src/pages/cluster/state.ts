@@ -1,8 +1,9 @@
 import type { GPU } from "../../api.gen";
+import { outsiders } from "../../parts/gpus";
 
 /** The users of a GPU, whether through the queue or outside it. */
 export function usersOf(g: GPU): string[] {
-  return [...new Set((g.holders?.length ? g.holders : g.processes ?? []).map((x) => x.user).filter(Boolean))];
+  return [...new Set([...(g.holders ?? []).map((h) => h.user), ...outsiders(g)].filter(Boolean))];
 }
 
 /** Whether one experiment holds both GPUs exclusively. */

@@ -6,7 +6,7 @@ import { number } from "../../lib/format";
 import { devices } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
 import { keptFor } from "../../parts/forecast";
-import { free, model } from "../../parts/gpus";
+import { free, model, outsiders } from "../../parts/gpus";
 import { Bar } from "../../parts/spark";
 
 /** The words of a device, as a config writes them, in words for people. */
@@ -42,7 +42,7 @@ export function DevicePicker({ device, take, close }: { device: string; take: (d
                   <span>{d.name}:{g.index}</span>
                   <Bar share={g.memory_total ? g.memory_used / g.memory_total : 0} />
                   <span class="much">{number((g.memory_total - g.memory_used) / 2 ** 30)} GiB</span>
-                  <span class={`clip ${free(d, g) ? "good" : "muted"}`} title={g.kept ? keptFor(g.kept) : undefined}>{free(d, g) ? t("cluster.free") : g.holders?.length ? g.holders.map((h) => `${h.user} #${h.experiment}`).join(", ") : g.processes?.length ? `${t("cluster.outside")}: ${g.processes[0]!.user}` : g.kept ? keptFor(g.kept) : t("cluster.kept")}</span>
+                  <span class={`clip ${free(d, g) ? "good" : "muted"}`} title={g.kept ? keptFor(g.kept) : undefined}>{free(d, g) ? t("cluster.free") : g.holders?.length ? g.holders.map((h) => `${h.user} #${h.experiment}`).join(", ") : outsiders(g).length ? `${t("cluster.outside")}: ${outsiders(g).join(", ")}` : g.kept ? keptFor(g.kept) : t("cluster.kept")}</span>
                 </label>
               );
             })}

@@ -4,7 +4,7 @@ import { hours, number, percent } from "../../lib/format";
 import { experiments } from "../../live/live";
 import { upcoming } from "../../parts/estimate";
 import { keptFor } from "../../parts/forecast";
-import { kindOf, model, named, personColors } from "../../parts/gpus";
+import { kindOf, model, named, outsiders, personColors } from "../../parts/gpus";
 
 /** One GPU and its users. */
 export interface Card {
@@ -29,7 +29,7 @@ export function cardsOf(devices: readonly Device[], timeline: Timeline | null, m
       const known = spans.some((s) => s.experiment === gpu.experiment) && spans.every((s) => s.to);
       return card(users.includes(me) ? "mine" : "others", users, known ? Math.max(...spans.map((s) => Date.parse(s.to!))) : null);
     }
-    if (kind === "outside") return card(kind, gpu.processes!.map((p) => p.user));
+    if (kind === "outside") return card(kind, outsiders(gpu));
     if (kind === "kept") return card(kind, [gpu.kept ? keptFor(gpu.kept) : ""]);
     return card(kind === "free" ? kind : "away");
   }));

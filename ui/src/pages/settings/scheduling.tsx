@@ -18,8 +18,8 @@ function durationValue(seconds: number): string {
 }
 
 /**
- * The queue order, time-slicing and packing settings. All users can read them, and administrators
- * can change them.
+ * The settings for the queue order, time-slicing, packing and work outside the queue. All users can
+ * read them, and administrators can change them.
  */
 export function Scheduling() {
   const { answer: x, error, again } = useRead<Answer>("/api/scheduling", 0);
@@ -62,6 +62,13 @@ export function Scheduling() {
           <label>
             <input type="checkbox" name="packing" checked={x.packing} onChange={(e) => void save({ packing: e.currentTarget.checked })} />
             {t("scheduling.packing.on")}<span class="muted small">{t("scheduling.packing.what")}</span>
+          </label>
+        </fieldset>
+        <fieldset disabled={!!off || !x.avoid_outside_available}>
+          <legend><h2>{t("scheduling.outside")}</h2></legend>
+          <label>
+            <input type="checkbox" name="avoid_outside" checked={x.avoid_outside} onChange={(e) => void save({ avoid_outside: e.currentTarget.checked })} />
+            {t("scheduling.outside.on")}<span class="muted small">{t("scheduling.outside.what")}</span>
           </label>
         </fieldset>
         <p class="muted small">{off} <a href="/usage">{t("share")}</a> · <a href="/timeline">{t("reservations")}</a></p>

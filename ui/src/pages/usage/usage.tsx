@@ -71,11 +71,13 @@ function Period({ rows, by, from, until }: { rows: readonly UsageRow[]; by: By; 
 
 function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
   const total = sums(rows.map((r) => ({ ...r, user: "", project: "" })), by)[0]!;
+  const outside = !!total.outside_gpu_seconds;
   const line = (r: UsageRow) => (
     <>
       <td class="end">{number(r.runs)}</td>
       <td class="end more">{number(failures(r))}</td>
       <td class="end"><b>{hours(r.gpu_seconds!)}</b></td>
+      {outside && <td class="end">{r.outside_gpu_seconds ? hours(r.outside_gpu_seconds) : "–"}</td>}
       <td class="more"><meter min={0} max={1} value={r.gpu_seconds! / (total.gpu_seconds || 1)} aria-label={t("usage.share")} /></td>
       <td class="end" title={t(idleKnown(r) ? "usage.idle.what" : "usage.unknown.what")}>{r.gpu_seconds === 0 ? "–" : idleKnown(r) ? hours(r.idle_gpu_seconds!) : <span class="muted">{t("usage.unknown")}</span>}</td>
       <td class="end">{r.starts ? duration(r.waited_seconds! / r.starts, 1) : "–"}</td>
@@ -85,8 +87,8 @@ function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
   return (
     <div class="scrolls" tabIndex={0} role="region" aria-label={t("usage")}>
       <table>
-        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th><th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th><th class="end">{t("usage.disk")}</th></tr></thead>
-        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row">{r[by] === "" ? t("usage.unassigned") : <a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a>}</th>{line(r)}</tr>)}</tbody>
+        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th>{outside && <th class="end" title={t("usage.outside.what")}>{t("usage.outside")}</th>}<th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th><th class="end">{t("usage.disk")}</th></tr></thead>
+        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row">{r[by] === "" ? t("usage.unassigned") : by === "project" && r.outside_gpu_seconds ? t("usage.outside") : <a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a>}</th>{line(r)}</tr>)}</tbody>
         {rows.length > 1 && <tfoot><tr><th scope="row">{t("all")}</th>{line(total)}</tr></tfoot>}
       </table>
     </div>
@@ -105,6 +107,7 @@ function sums(rows: readonly UsageRow[], by: By): UsageRow[] {
       starts: sum.starts + r.starts,
       waited_seconds: sum.waited_seconds! + r.waited_seconds!,
       gpu_seconds: sum.gpu_seconds! + r.gpu_seconds!,
+      outside_gpu_seconds: sum.outside_gpu_seconds! + r.outside_gpu_seconds!,
       measured_gpu_seconds: sum.measured_gpu_seconds! + r.measured_gpu_seconds!,
       idle_gpu_seconds: idleKnown(sum) || idleKnown(r) ? (sum.idle_gpu_seconds ?? 0) + (r.idle_gpu_seconds ?? 0) : null,
       ended: Object.fromEntries([...new Set([...Object.keys(sum.ended), ...Object.keys(r.ended)])].map((c) => [c, (sum.ended[c] ?? 0) + (r.ended[c] ?? 0)])),

@@ -17,7 +17,7 @@ import (
 )
 
 func schedulingCommand(env *cli.Env) *cobra.Command {
-	var order, packing, slicing string
+	var order, packing, slicing, outside string
 	var minSlice api.Duration
 	c := &cobra.Command{
 		Use:   "scheduling",
@@ -38,6 +38,9 @@ Learn more: cvlab help scheduling`,
 		if change.TimeSlicing, err = onOrOff("time-slicing", slicing); err != nil {
 			return s, err
 		}
+		if change.AvoidOutside, err = onOrOff("avoid-outside", outside); err != nil {
+			return s, err
+		}
 		if c.Flags().Changed("min-slice") {
 			change.MinSlice = &minSlice
 		}
@@ -50,6 +53,7 @@ Learn more: cvlab help scheduling`,
 	c.Flags().StringVar(&packing, "packing", "", "let small experiments share a GPU: on or off")
 	c.Flags().StringVar(&slicing, "time-slicing", "", "pause long resumable runs at a checkpoint to let shorter ones start: on or off")
 	c.Flags().Var(&minSlice, "min-slice", "how long a run keeps its GPUs before it may be paused, such as 30m")
+	c.Flags().StringVar(&outside, "avoid-outside", "", "keep runs off GPUs that someone uses outside the queue: on or off")
 	return c
 }
 
@@ -82,6 +86,14 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 	text := fmt.Sprintf("order         %s: %s\npacking       %s\ntime-slicing  %s", s.Order, order, packing, slicing)
 	if s.MinSlice > 0 { // an older node reports none
 		text += "\nmin-slice     " + api.DurationText(time.Duration(s.MinSlice*float64(time.Second)))
+	}
+	// Piped output keeps the lines of the last release.
+	if s.AvoidOutsideAvailable && term.IsTerminal(ios.Stdout) {
+		outside := "off: a run may start on a GPU that is used outside the queue if half of its memory is free"
+		if s.AvoidOutside {
+			outside = "on: runs wait until nobody else has used a GPU outside the queue for ten minutes"
+		}
+		text += "\navoid-outside " + outside
 	}
 	switch {
 	case !s.Available:

@@ -29,7 +29,8 @@ func usageCommand(env *cli.Env) *cobra.Command {
 		Long: `Report this month's usage by user or project. Two GPUs for one hour count as two GPU hours, and
 running attempts count up to now. Months start at midnight UTC. DISK is the current size of the
 files of attempts that started in that month, and of the code, environment snapshots and dataset
-copies added then. FAILED counts attempts, so a run that was retried can count more than once.`,
+copies added then. FAILED counts attempts, so a run that was retried can count more than once.
+OUTSIDE estimates the part of the GPU hours that processes outside the queue used.`,
 		Example: `  cvlab gpu usage                         # this month, by user
   cvlab gpu usage --month 2026-11 --by project
   cvlab gpu usage --since 30d --daily     # one row per day and user
@@ -82,13 +83,18 @@ func printUsage(ios *term.IO, answer api.UsageAnswer, by string, daily bool) err
 		fmt.Fprintf(ios.Stdout, "No usage from %s to %s\n", cmp.Or(answer.From, "the start"), answer.Until)
 		return nil
 	}
-	t := term.NewTable(ios.Stdout, strings.ToUpper(periodName(daily)), map[string]string{"user": "USER", "project": "PROJECT"}[by], "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK")
+	columns := []string{strings.ToUpper(periodName(daily)), strings.ToUpper(by), "RUNS", "FAILED", "GPU HOURS", "IDLE", "AVG WAIT", "DISK"}
+	// Piped output keeps the columns of the last release.
+	if answer.Total.OutsideGPUSeconds > 0 && term.IsTerminal(ios.Stdout) {
+		columns = append(columns, "OUTSIDE")
+	}
+	t := term.NewTable(ios.Stdout, columns...)
 	t.Optional("AVG WAIT", "DISK", "IDLE")
 	for _, r := range answer.Rows {
-		t.Row(append([]string{cmp.Or(r.Day, r.Month), cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)...)
+		t.Row(append([]string{cmp.Or(r.Day, r.Month), cmp.Or(r.User, r.Project, "(no project)")}, usageCells(r.UsageSum)...)[:len(columns)]...)
 	}
 	if len(answer.Rows) > 1 {
-		t.Row(append([]string{"", "all"}, usageCells(answer.Total)...)...)
+		t.Row(append([]string{"", "all"}, usageCells(answer.Total)...)[:len(columns)]...)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -109,7 +115,10 @@ func usageCells(u api.UsageSum) []string {
 	if u.Starts > 0 {
 		waited = term.Duration(time.Duration(float64(u.WaitedSeconds) / float64(u.Starts) * float64(time.Second)))
 	}
-	return []string{strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), display.Hours(u.GPUSeconds), idleHours(u), waited, term.Size(u.DiskBytes)}
+	return []string{
+		strconv.Itoa(u.Runs), strconv.Itoa(failures(u)), display.Hours(u.GPUSeconds), idleHours(u), waited, term.Size(u.DiskBytes),
+		display.Hours(u.OutsideGPUSeconds),
+	}
 }
 
 // failures counts the attempts that failed through their own fault.

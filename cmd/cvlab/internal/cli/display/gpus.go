@@ -55,7 +55,7 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 				state = "draining"
 			}
 			if Silent(d) {
-				g.Processes = nil
+				g.Processes, g.Outside = nil, nil
 			}
 			users, runs := gpuUsers(g, experiments, now)
 			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, state, util, bar, memory, temperature, users, runs)
@@ -81,9 +81,15 @@ func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, ru
 		who, what = append(who, h.User), append(what, run)
 	}
 	for _, p := range g.Processes {
-		if p.Experiment == 0 {
+		if p.Outside() {
 			who, what = append(who, cmp.Or(p.User, "unknown")), append(what, "outside the queue")
 		}
+	}
+	if o := g.Outside; o != nil && o.FreeIn > 0 && len(what) == 0 {
+		for _, user := range o.Users {
+			who = append(who, cmp.Or(user, "unknown"))
+		}
+		what = append(what, "outside the queue", "free in "+term.Duration(time.Duration(o.FreeIn)*time.Second))
 	}
 	switch k := g.Kept; {
 	case k == nil:
