@@ -1,6 +1,6 @@
 export const check = {
   "title": "Checks",
-  "what": "Runs a test job on each machine, without a GPU or a place in the queue, and checks certificates and accounts.",
+  "what": "Runs a test job on each machine and on each idle NVIDIA GPU, outside the queue, and checks system settings, certificates and accounts.",
   "run": "Run checks",
   "running": "Checking…",
   "result": "Result",
@@ -11,6 +11,8 @@ export const check = {
   "failed": "Failed",
   "skipped": "Skipped",
   "test job": "Test job",
+  "shared memory": "Shared memory",
+  "locked memory": "Locked memory",
   "certificate": "Certificate",
   "binary": "Binary",
   "accounts": "Accounts",

@@ -47,7 +47,7 @@ export default function AddMachine() {
             <p class="muted">{t("add.program", { name: c?.answered.name ?? location.hostname })} <a href="/help/install">{t("add.other")}</a></p>
             {!code ? <p><Act class="main" run={begin}>{t("add.make")}</Act></p> : (
               <>
-                <Command text={code.install || `CVLAB_JOIN_TOKEN=${code.token} sudo -E cvlab install --join ${peer}`} />
+                <Command text={code.install || `CVLAB_JOIN_TOKEN=${code.token} sudo -E ./cvlab install --join ${peer}`} />
                 <p class="muted small">{left > 0 ? t("add.valid", { time: duration(left) }) : <span class="warn">{t("add.over")}</span>} <button type="button" class="bare" onClick={() => void begin()}>{t("add.another")}</button></p>
                 <details><summary>{t("add.manual")}</summary><Command text={`CVLAB_JOIN_TOKEN=${code.token} cvlab join ${peer}`} /></details>
                 {/^(127\.|localhost|\[?::1)/.test(host) && <p class="warn">{t("add.loopback", { host })}</p>}
