@@ -151,8 +151,22 @@ func dockerOptions() []string {
 	for _, gid := range slices.Compact(groups) {
 		args = append(args, "--group-add", strconv.Itoa(gid))
 	}
+	// RDMA needs locked memory. The other runtimes inherit this limit.
+	var memlock unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_MEMLOCK, &memlock) == nil {
+		args = append(args, memlockOptions(memlock.Cur)...)
+	}
 	if confined, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); confined == 1 {
 		args = append(args, "--security-opt", "no-new-privileges")
 	}
 	return args
+}
+
+// memlockOptions lifts Docker's limit on locked memory if the job has none. Otherwise the daemon's
+// default applies, which may be higher than the job's.
+func memlockOptions(limit uint64) []string {
+	if limit != unix.RLIM_INFINITY {
+		return nil
+	}
+	return []string{"--ulimit", "memlock=-1"}
 }

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"math"
 	"strings"
 	"testing"
 )
@@ -17,6 +18,14 @@ func TestLimitOptions(t *testing.T) {
 	} {
 		if got := strings.Join(c.plan.limitOptions(), " "); got != c.want {
 			t.Errorf("%+v: got %q, want %q", c.plan, got, c.want)
+		}
+	}
+}
+
+func TestMemlockOptions(t *testing.T) {
+	for limit, want := range map[uint64]string{math.MaxUint64: "--ulimit memlock=-1", 8 << 20: ""} {
+		if got := strings.Join(memlockOptions(limit), " "); got != want {
+			t.Errorf("limit %d: got %q, want %q", limit, got, want)
 		}
 	}
 }
