@@ -3,6 +3,7 @@
 //
 //   STUB_INIT    the result of nvmlInit
 //   STUB_GPUS    the letters of the GPUs in the driver's list; an upper-case one cannot be opened
+//   STUB_UUID    what follows the letter in each UUID
 //   STUB_MODES   the compute mode of each GPU, one digit each
 //   STUB_RECORD  the size of a process record; 0 makes listing processes fail
 #include <stdint.h>
@@ -33,7 +34,7 @@ int nvmlDeviceGetHandleByIndex_v2(unsigned index, char **device) {
 	return *device ? OK : NO_PERMISSION;
 }
 
-int nvmlDeviceGetUUID(char *device, char *text, unsigned size) { return snprintf(text, size, "GPU-%c", *device) < 0; }
+int nvmlDeviceGetUUID(char *device, char *text, unsigned size) { return snprintf(text, size, "GPU-%c%s", *device, setting("STUB_UUID", "")) < 0; }
 int nvmlDeviceGetName(char *device, char *text, unsigned size) { return snprintf(text, size, "Stub") < 0; }
 
 int nvmlDeviceGetMemoryInfo(char *device, uint64_t *memory) {
