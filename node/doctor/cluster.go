@@ -24,15 +24,18 @@ import (
 
 // Names of the checks that nodes perform.
 const (
-	checkJob         = "test job"
-	checkCertificate = "certificate"
-	checkBinary      = "binary"
-	checkAccounts    = "accounts"
-	checkStorage     = "storage"
+	checkJob          = "test job"
+	checkCertificate  = "certificate"
+	checkBinary       = "binary"
+	checkAccounts     = "accounts"
+	checkStorage      = "storage"
+	checkCUDA         = "CUDA"
+	checkSharedMemory = "shared memory"
+	checkLockedMemory = "locked memory"
 )
 
 const (
-	// jobTimeout limits the test job, including its preparation.
+	// jobTimeout limits all test jobs of a machine, including their preparation.
 	jobTimeout = time.Minute
 	// peerTimeout limits the check of another machine.
 	peerTimeout = jobTimeout + 15*time.Second
@@ -49,6 +52,8 @@ type Cluster struct {
 	Unable func() message.Message
 	// TestJob runs a test job and returns the name of its account.
 	TestJob func(context.Context) (string, error)
+	// Host may be nil, which skips its checks.
+	Host *Host
 	// Storage returns the storage of all machines.
 	Storage      func(context.Context) []api.MachineStorage
 	Certificates *tlscert.Store
@@ -126,10 +131,18 @@ func (c *Cluster) here(ctx context.Context) (r report) {
 	case !unable.IsZero():
 		r.Findings = append(r.Findings, failed(checkJob, unable, message.Message{}))
 	default:
-		f, user := c.testJob(ctx)
+		jobs, cancel := context.WithTimeout(ctx, jobTimeout)
+		defer cancel()
+		f, user := c.testJob(jobs)
 		r.Findings, r.RunsJobs = append(r.Findings, f), true
 		if os.Geteuid() != 0 || c.View().Accounts().Rule != fsm.AccountOfPerson {
 			r.Shared = user
+		}
+		if c.Host != nil {
+			r.Findings = append(r.Findings, readHostSettings(ctx, r.Shared).judge()...)
+			if f.OK {
+				r.Findings = append(r.Findings, c.Host.checkCUDA(jobs)...)
+			}
 		}
 	}
 	r.Findings = append(r.Findings, judgeCertificate(c.Certificates.Status(), time.Now())...)
@@ -140,8 +153,6 @@ func (c *Cluster) here(ctx context.Context) (r report) {
 }
 
 func (c *Cluster) testJob(ctx context.Context) (f Finding, user string) {
-	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
-	defer cancel()
 	user, err := c.TestJob(ctx)
 	switch {
 	case err == nil:

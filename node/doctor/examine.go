@@ -26,8 +26,11 @@ type Finding = api.Finding
 
 // Examine looks at what a node needs of this machine: a disk, GPUs with a driver, and processes that obey. It leaves nothing behind.
 // supervisor is the program with its first arguments that stands over experiments.
-// excluded is the setting exclude_gpus.
+// excluded is the setting exclude_gpus. Without a dataDir, only the GPUs are checked.
 func Examine(ctx context.Context, dataDir string, supervisor, excluded []string) []Finding {
+	if dataDir == "" {
+		return []Finding{examineGPUs(ctx, excluded)}
+	}
 	node, err := datadir.ReadRunning(dataDir)
 	if err != nil || !isRunning(node.PID) {
 		node = datadir.Running{}
@@ -143,7 +146,8 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 		f.Detail = fmt.Sprintf("%s, reported by %s", gpu.Summary(r.GPUs), r.Source)
 		if took >= slowGPUs && r.Source != "simulated" {
 			f.Detail += fmt.Sprintf(" after %.1f s: the driver reinitializes them for each process", took.Seconds())
-			f.Fix = "enable persistence mode: sudo systemctl enable --now nvidia-persistenced (or, until the next reboot, sudo nvidia-smi -pm 1)"
+			f.Fix = "enable persistence mode: sudo systemctl enable --now nvidia-persistenced (or, until the next reboot, sudo nvidia-smi -pm 1). " +
+				"On Ubuntu, that service passes --no-persistence-mode; see cvlab help gpus for the override"
 		}
 	}
 	return f

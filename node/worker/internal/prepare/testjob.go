@@ -37,21 +37,33 @@ type RunFunc func(context.Context, executor.Job) (executor.Exit, []byte, error)
 // It returns the name of the job's account. The job has experiment number 0, which the state never
 // assigns.
 func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err error) {
+	user, _, err = p.test(ctx, run, p.Replica.View().Accounts().Rule == fsm.AccountOfPerson, nil, nil)
+	return user, err
+}
+
+// TestGPU is like TestJob, but runs argv with the variables of an attempt that is assigned the GPU,
+// and returns its output. It never runs as root, whom device permissions do not restrict.
+func (p *Preparer) TestGPU(ctx context.Context, run RunFunc, uuid string, argv []string) (user string, output []byte, err error) {
+	return p.test(ctx, run, true, []string{uuid}, argv)
+}
+
+// test runs the test script, or argv if it is not nil.
+func (p *Preparer) test(ctx context.Context, run RunFunc, asNobody bool, gpus, argv []string) (user string, output []byte, err error) {
 	p.testing.Lock()
 	defer p.testing.Unlock()
 	o := Request{
-		Attempt:   fsm.Attempt{Number: 1},
+		Attempt:   fsm.Attempt{Number: 1, GPUs: gpus},
 		Spec:      fsm.Spec{Command: []string{"sh", "-c", testScript}},
 		Meet:      func(context.Context) (*hook.Rendezvous, error) { return nil, nil },
 		HoldLease: func() {},
 	}
 	var person *account.Person
-	if user = p.cfg.NodeUser; os.Geteuid() == 0 && p.Replica.View().Accounts().Rule == fsm.AccountOfPerson {
+	if user = p.cfg.NodeUser; os.Geteuid() == 0 && asNobody {
 		person = p.accounts.Generated("nobody", account.Nobody)
 		user = person.Name
 	}
 	if err := p.removeTestJob(); err != nil { // the node may have been killed during a test
-		return user, err
+		return user, nil, err
 	}
 	defer func() { err = cmp.Or(err, p.removeTestJob()) }()
 	defer p.Cleanup(ctx, o.Attempt.Token, o.Attempt.Experiment, o.Attempt.Number)
@@ -60,19 +72,22 @@ func (p *Preparer) TestJob(ctx context.Context, run RunFunc) (user string, err e
 		err = p.Occupy(o.Attempt.Experiment, o.Attempt.Number)
 	}
 	if err != nil {
-		return user, err
+		return user, nil, err
+	}
+	if argv != nil { // without the wrappers of hooks, in which /proc/self/exe would be a shell
+		res.Job.Argv = argv
 	}
 	res.Job.TimeLimit, res.Job.Grace = testLimit, time.Second
 	exit, output, err := run(ctx, res.Job)
 	switch {
 	case err != nil:
-		return user, err
+		return user, nil, err
 	case exit.Reason != supervisor.ReasonExited:
-		return user, &message.Error{Message: outcome.Classify(exit, output, false).Message}
+		return user, nil, &message.Error{Message: outcome.Classify(exit, output, false).Message}
 	case exit.Code != 0:
-		return user, message.Err("doctor.job_exit", "code", exit.Code, "output", outcome.LastLine(output))
+		return user, nil, message.Err("doctor.job_exit", "code", exit.Code, "output", outcome.LastLine(output))
 	}
-	return user, nil
+	return user, output, nil
 }
 
 // removeTestJob removes the directories of the test job and of its account.
