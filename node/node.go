@@ -422,6 +422,10 @@ func (n *Node) Run(ctx context.Context) error {
 	n.travel.API.Locate = w.Locate
 	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
 	n.doctor.TestJob = func(ctx context.Context) (string, error) { return w.TestJob(ctx, n.runner.RunOnce) }
+	n.doctor.Host = &doctor.Host{GPUs: n.monitor.Reading, Held: n.holds, NoAccess: n.noAccess}
+	n.doctor.Host.TestGPU = func(ctx context.Context, uuid string, argv []string) (string, []byte, error) {
+		return w.TestGPU(ctx, n.runner.RunOnce, uuid, argv)
+	}
 	n.machines.Worker = w // before anybody can ask: the servers start below
 	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
@@ -443,6 +447,7 @@ func (n *Node) Run(ctx context.Context) error {
 		[]loop{{"cluster", n.member.Run}},
 		[]loop{
 			{"GPU monitor", n.monitor.Run},
+			{"nvidia-uvm", n.monitor.KeepUVM},
 			{"executor", n.runner.Run},
 			{"old records", n.runner.Tidy},
 			{"peer server", func(ctx context.Context) error { return peers.Run(ctx, n.member.PeerListener()) }},

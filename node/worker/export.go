@@ -61,6 +61,11 @@ func (w *Worker) TestJob(ctx context.Context, run prepare.RunFunc) (string, erro
 	return w.preparer.TestJob(ctx, run)
 }
 
+// TestGPU is like TestJob for a command that is assigned a GPU, and also returns its output.
+func (w *Worker) TestGPU(ctx context.Context, run prepare.RunFunc, uuid string, argv []string) (string, []byte, error) {
+	return w.preparer.TestGPU(ctx, run, uuid, argv)
+}
+
 // Locate returns where a run would find the environment of a spec, or else its program.
 func (w *Worker) Locate(ctx context.Context, person *account.Person, s *fsm.Spec) (string, error) {
 	return w.preparer.Locate(ctx, person, s)

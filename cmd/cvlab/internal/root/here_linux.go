@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/daemon"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/service"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/node/doctor"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -19,8 +20,13 @@ func nodeCommands(env *cli.Env) []*cobra.Command {
 	return append(daemon.Commands(env), service.InstallCommand(env), service.UninstallCommand(env.IO))
 }
 
-// Supervise runs the supervisor of one attempt and returns its exit code.
-func Supervise(args []string, stderr io.Writer) int { return supervisor.Command(args, stderr) }
+// Supervise runs the supervisor of one attempt, or doctor's CUDA test, and returns its exit code.
+func Supervise(args []string, stderr io.Writer) int {
+	if len(args) == 1 && args[0] == doctor.ListCUDAFlag {
+		return doctor.ListCUDA(stderr)
+	}
+	return supervisor.Command(args, stderr)
+}
 
 // ckptDoneCommand does not contact the node, which may be down.
 func ckptDoneCommand() *cobra.Command {
