@@ -125,7 +125,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 
 	out, errs, code := u.cvlab("install", "--user", "--label", "zone=c")
 	if code != 0 || !strings.Contains(out, "/login?code=") || !strings.Contains(out, "Enabled lingering") || !strings.Contains(out, "stays in the cluster") ||
-		!strings.Contains(out, "sudo cvlab install --account root") && os.Geteuid() != 0 || !strings.Contains(errs, "not affected") {
+		!strings.Contains(out, "cvlab install --account root") && os.Geteuid() != 0 || !strings.Contains(errs, "not affected") {
 		t.Fatalf("install: exit code %d, said %s%s", code, out, errs)
 	}
 	if err := byHand.Wait(); err != nil {

@@ -148,7 +148,7 @@ func (h host) advise(s Support) string {
 	v1 := h.own["memory"] != "" || h.own["cpu"] != ""
 	switch {
 	case v1 && h.uid != 0:
-		return "cgroup v1 needs root: install the node with sudo cvlab install, " +
+		return "cgroup v1 needs root: install the node with sudo $(command -v cvlab) install, " +
 			"or boot with systemd.unified_cgroup_hierarchy=1 to use cgroup v2"
 	case s.Systemd() && h.uid != 0:
 		return `delegate the controllers to users, then reboot: sudo mkdir -p /etc/systemd/system/user@.service.d && ` +

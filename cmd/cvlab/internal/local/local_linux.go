@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/user"
 	"strconv"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/node"
@@ -45,7 +49,7 @@ func ReadToken(dir string) (string, error) { return datadir.ReadToken(dir) }
 // IsOptionError reports whether err rejects an option of the node.
 func IsOptionError(err error) bool { return errors.Is(err, node.ErrOption) }
 
-// Examine checks whether this machine can run a node on dir.
+// Examine checks whether this machine can run a node on dir. If dir is "", it checks only the GPUs.
 func Examine(ctx context.Context, dir string, excludedGPUs []string) []Finding {
 	return doctor.Examine(ctx, dir, executor.OwnSupervisor(), excludedGPUs)
 }
@@ -108,4 +112,39 @@ func OtherOwner(port int) string {
 		return AccountName(other.UID)
 	}
 	return ""
+}
+
+// OtherNode returns the other account whose node listens on a local port, or "" if there is none.
+func OtherNode(ctx context.Context, port int) string {
+	owner := OtherOwner(port)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/api/cluster", port), nil)
+	if owner == "" || err != nil {
+		return ""
+	}
+	direct := http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := direct.Do(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	if !strings.Contains(resp.Header.Get("WWW-Authenticate"), `realm="cvlab"`) {
+		return ""
+	}
+	return owner
+}
+
+// SudoBinary is in a directory that sudo searches on every distribution.
+const SudoBinary = "/usr/bin/cvlab"
+
+// SudoPath writes this binary's path into the "sudo cvlab" commands of a hint, unless sudo is sure to
+// find cvlab. It does not search home directories, nor /usr/local/bin on RHEL and Rocky Linux.
+func SudoPath(hint string) string {
+	binary, err := os.Executable()
+	if _, missing := os.Stat(SudoBinary); missing == nil || err != nil {
+		return hint
+	}
+	return strings.ReplaceAll(hint, "sudo cvlab ", "sudo "+term.ShellLine([]string{binary})+" ")
 }

@@ -34,6 +34,9 @@ func InstalledDataDir() string { return "" }
 // OtherOwner returns "".
 func OtherOwner(int) string { return "" }
 
+// OtherNode returns "".
+func OtherNode(context.Context, int) string { return "" }
+
 // IsOptionError returns false.
 func IsOptionError(error) bool { return false }
 

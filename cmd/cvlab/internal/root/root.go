@@ -28,7 +28,7 @@ func New(env *cli.Env) *cobra.Command {
 		Short: "One experiment queue for all of a lab's GPU machines, without a central server",
 		Long:  "cvlab runs experiments on the best idle GPU of any machine in your lab. Without a command, it lists the queue.",
 		Example: `  cvlab dev                      # try cvlab with a local demo cluster
-  sudo cvlab install             # set up a lab's first machine
+  sudo ./cvlab install           # set up a lab's first machine
   cvlab run -- python train.py   # submit a command
   cvlab run config.yaml          # submit a cvlab-kit config
   cvlab help                     # list the pages of the manual`,

@@ -26,5 +26,5 @@ func otherAccounts(list []api.Device, status api.ClusterStatus) string {
 	if len(shared) == 0 || status.Accounts.Rule != fsm.AccountOfPerson {
 		return ""
 	}
-	return "All experiments still run " + strings.Join(shared, ", ") + ". To convert a machine, run there: sudo cvlab install --account root"
+	return "All experiments still run " + strings.Join(shared, ", ") + ". To convert a machine, run there: sudo $(command -v cvlab) install --account root"
 }
