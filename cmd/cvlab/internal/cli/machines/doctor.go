@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,7 +35,8 @@ func doctorCommand(env *cli.Env) *cobra.Command {
 		Short: "Diagnose problems with this machine and the cluster network",
 		Long: `Check that this machine can run a node: disk, GPUs, process control and free ports. If a cluster
 is reachable, also test the ports between all machines, run a test job on each, and check their
-clocks, certificates and accounts. The test job needs no GPU and does not enter the queue.
+clocks, certificates and accounts. The test job does not enter the queue. On each idle NVIDIA GPU,
+it initializes CUDA under an ordinary account and checks that it sees exactly that GPU.
 
 With PEER (host or host:port), check before joining that this member is reachable.
 Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped check (-).`,
@@ -45,15 +47,25 @@ Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped chec
 				return err
 			}
 			dir, _ := env.DataDir(s)
-			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
 			here, err := local.ReadRunning(dir)
+			owner := ""
+			if here.PID == 0 {
+				owner = otherNode(cmd.Context(), env, s)
+			}
+			if owner != "" {
+				dir = "" // the caller's directory says nothing about that node
+			}
+			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
 			switch {
 			case len(args) == 1:
 				found = append(found, reachPeer(cmd.Context(), args[0])...)
 			case err == nil || env.HasServer(s):
 				found = append(found, examineCluster(cmd.Context(), env)...)
 			}
-			if here.PID == 0 && local.Supported {
+			if owner != "" {
+				found = append(found, local.Finding{Check: "ports", OK: true, Detail: "in use by this machine's node, which runs as " + owner,
+					Fix: "To check its disk too, run cvlab doctor as that account"})
+			} else if here.PID == 0 && local.Supported {
 				found = append(found, freePorts(s)...)
 			}
 			return printFindings(env.IO, found)
@@ -101,6 +113,26 @@ func printFinding(w io.Writer, f local.Finding) {
 		term.PrintText(w, prefix, line)
 		prefix = strings.Repeat(" ", 18)
 	}
+}
+
+// otherNode returns the other account that runs this machine's node, or "" if there is none. It tries
+// the port in the settings, and that of the caller's login.
+func otherNode(ctx context.Context, env *cli.Env, s config.Settings) string {
+	addresses := []string{cmp.Or(s.Node.HTTP, ":8000")}
+	if o, err := env.ClientOptions(); err == nil {
+		if address, err := cli.HostPort(o.URL); err == nil {
+			addresses = append(addresses, address)
+		}
+	}
+	for _, address := range addresses {
+		_, text, _ := net.SplitHostPort(address)
+		if port, err := strconv.Atoi(text); err == nil {
+			if owner := local.OtherNode(ctx, port); owner != "" {
+				return owner
+			}
+		}
+	}
+	return ""
 }
 
 // freePorts looks whether a node could take its ports.
