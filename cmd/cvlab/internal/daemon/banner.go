@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node"
@@ -35,7 +36,7 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 		fmt.Fprintln(ios.Stderr, "cvlab: this node is PID 1 of its container, so stopping or restarting the container also stops its experiments")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, w.Accounts)
+	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, local.SudoPath(fmt.Sprint(w.Accounts)))
 	if !w.Unable.IsZero() {
 		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.String()))
 	}

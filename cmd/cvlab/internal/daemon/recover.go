@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -61,7 +62,7 @@ prints the command to run.`,
 			case r.Kept == "" && !o.Carry:
 				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab admin recover --yes")
 			default:
-				env.Hint("Start the node: sudo cvlab install, or cvlab up without a service")
+				env.Hint("%s", local.SudoPath("Start the node: sudo cvlab install, or cvlab up without a service"))
 			}
 			return nil
 		},
@@ -154,7 +155,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
-				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. Start it with: sudo cvlab install, or cvlab up without a service")
+				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. %s", local.SudoPath("Start it with: sudo cvlab install, or cvlab up without a service"))
 			}
 			kept, err := startAnew(cmd.Context(), env.IO, dir, yes, false)
 			if err != nil {
@@ -245,7 +246,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	if err := ios.DoneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others, "lost_secrets": r.LostSecrets()}, text); err != nil {
 		return err
 	}
-	ios.Hint("Start the node: sudo cvlab install, or cvlab up without a service")
+	ios.Hint("%s", local.SudoPath("Start the node: sudo cvlab install, or cvlab up without a service"))
 	return nil
 }
 

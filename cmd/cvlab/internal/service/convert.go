@@ -152,7 +152,7 @@ func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags
 // unfinished adds the next step to the error of a conversion. It does not wrap err, so that it is
 // also printed after Ctrl-C.
 func unfinished(err error) error {
-	return fmt.Errorf("%v\nThe conversion is unfinished, and no data is lost. To finish it: sudo cvlab install", err)
+	return fmt.Errorf("%v\nThe conversion is unfinished, and no data is lost. %s", err, local.SudoPath("To finish it: sudo cvlab install"))
 }
 
 // startAsBefore starts a stopped node under its present account. Its experiments may still be

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"strings"
 	"syscall"
@@ -67,10 +66,12 @@ With sudo, a new node runs as root, and each experiment runs as the user who sub
 To convert an ordinary user's node, pass --account root. This drains the node, moves its data out
 of the home directory, and resumes it. If it is interrupted, run it again.
 
+install prints each change that it makes to the machine, and "cvlab uninstall" reverts them.
+
 install accepts every flag of "cvlab up".`,
-		Example: `  sudo cvlab install                  # set up the first machine
-  sudo cvlab install --join gpu1      # join gpu1's cluster; asks for a join token
-  sudo cvlab install --account root   # convert a node that was started with cvlab up`,
+		Example: `  sudo ./cvlab install                  # set up the first machine
+  sudo ./cvlab install --join gpu1      # join gpu1's cluster; asks for a join token
+  sudo ./cvlab install --account root   # convert a node that was started with cvlab up`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInstall(cmd.Context(), env, f) },
 	}
@@ -85,19 +86,6 @@ install accepts every flag of "cvlab up".`,
 	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "read the join token from this file")
 	c.Flags().Bool("new-cluster", false, "accepted as by up; install implies it")
 	_ = c.Flags().MarkHidden("new-cluster") // it exists
-	return c
-}
-
-// UninstallCommand returns "cvlab uninstall".
-func UninstallCommand(ios *term.IO) *cobra.Command {
-	var f installFlags
-	c := &cobra.Command{
-		Use:   "uninstall",
-		Short: "Remove the systemd service, keeping data and running experiments",
-		Args:  cli.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return uninstall(cmd.Context(), ios, f) },
-	}
-	f.define(c)
 	return c
 }
 
@@ -119,6 +107,15 @@ type installation struct {
 	began bool
 	// move is the planned conversion, or nil.
 	move *datamove.Move
+	host *host
+}
+
+// hostSteps returns the changes to the machine that the service needs.
+func (i *installation) hostSteps(ctx context.Context, f *installFlags) []hostStep {
+	if i.User {
+		return nil
+	}
+	return i.host.plan(ctx, i.binary, i.runsAs.UID == 0 && !f.node.ServerOnly)
 }
 
 func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) {
@@ -126,7 +123,7 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 	var m *datamove.Move
 	if !f.user && !f.print {
 		if os.Geteuid() != 0 {
-			return errors.New("installing the system service requires root\nRun: sudo cvlab install. Without root, all experiments run as you: cvlab install --user")
+			return errors.New(local.SudoPath("installing the system service requires root\nRun: sudo cvlab install. Without root, all experiments run as you: cvlab install --user"))
 		}
 		lock, err := lockInstall()
 		if err != nil {
@@ -141,10 +138,13 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 	if err != nil {
 		return err
 	}
-	if f.print {
-		return printPlan(env.IO, i, f)
+	if i.host, err = openHost(serviceOf(env.IO, i.Unit), i.Path); err != nil {
+		return err
 	}
-	if err := serviceOf(env.IO, i.Unit).available(ctx); err != nil {
+	if f.print {
+		return printPlan(ctx, env.IO, i, f)
+	}
+	if err := i.host.available(ctx); err != nil {
 		return err
 	}
 	did := kept
@@ -160,6 +160,9 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 		}
 	}
 	fresh := !i.began || i.here == nil && i.move == nil && systemd.InstalledWords(i.Path) == nil
+	if err := i.host.saveEditedUnit(); err != nil {
+		return err
+	}
 	if i.move != nil {
 		if err := convert(ctx, env.IO, i, f, m); err != nil {
 			return err
@@ -184,12 +187,12 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 			return err
 		}
 	}
-	report(ctx, env.IO, i, did, m)
+	report(ctx, env.IO, i, f, did, m)
 	return nil
 }
 
 // printPlan prints what install would do.
-func printPlan(ios *term.IO, i *installation, f *installFlags) error {
+func printPlan(ctx context.Context, ios *term.IO, i *installation, f *installFlags) error {
 	var b strings.Builder
 	step := func(words ...string) { b.WriteString("# " + strings.Join(words, " ") + "\n") }
 	if m := i.move; m != nil {
@@ -215,6 +218,9 @@ func printPlan(ios *term.IO, i *installation, f *installFlags) error {
 	step("then:")
 	for _, c := range serviceOf(ios, i.Unit).startCommands() {
 		step(c...)
+	}
+	for _, s := range i.hostSteps(ctx, f) {
+		step(s.command)
 	}
 	if f.user {
 		step("loginctl enable-linger")
@@ -442,31 +448,4 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 	quiet.Stdout = io.Discard // the report follows
 	_, err = daemon.JoinRunning(ctx, &quiet, &f.node, i.dir, f.join)
 	return joined, err
-}
-
-func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
-	u, err := systemd.FindUnit(f.user)
-	if err != nil {
-		return err
-	}
-	s := serviceOf(ios, u)
-	if f.print {
-		fmt.Fprintf(ios.Stdout, "# %s\n# rm %s\n# %s\n", strings.Join(s.command("disable", "--now", u.Name), " "), u.Path, strings.Join(s.command("daemon-reload"), " "))
-		return nil
-	}
-	if _, err := os.Stat(u.Path); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s not found\nPass --user to uninstall a user service, or omit it for the system service", u.Path)
-	}
-	dir := systemd.InstalledData(u.Path)
-	if err := s.run(ctx, "disable", "--now", u.Name); err != nil {
-		return err
-	}
-	if err := os.Remove(u.Path); err != nil {
-		return fmt.Errorf("remove the unit: %w", err)
-	}
-	if err := s.run(ctx, "daemon-reload"); err != nil {
-		return err
-	}
-	fmt.Fprintf(ios.Stdout, "Removed %s. Running experiments continue, and the data remains in %s (to use it again: cvlab up --data %[2]s)\n", u.Path, cmp.Or(dir, "its directory"))
-	return nil
 }

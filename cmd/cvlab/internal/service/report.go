@@ -35,7 +35,7 @@ const (
 const reportTimeout = 15 * time.Second
 
 // report describes the installed node and prints the next steps. m is the conversion, or nil.
-func report(ctx context.Context, ios *term.IO, i *installation, did outcome, m *datamove.Move) {
+func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags, did outcome, m *datamove.Move) {
 	say := func(format string, args ...any) {
 		term.PrintText(ios.Stdout, "", fmt.Sprintf(format, args...))
 	}
@@ -60,16 +60,17 @@ func report(ctx context.Context, ios *term.IO, i *installation, did outcome, m *
 		say("The node was drained before, and stays drained. To use it again: cvlab node resume %s", status.Answered.Name)
 	}
 	say("Installed %s. The node is running and starts automatically at boot", i.Path)
-	if s := serviceOf(ios, i.Unit); i.User {
-		s.linger(ctx)
+	i.host.apply(ctx, i.hostSteps(ctx, f))
+	if i.User {
+		i.host.linger(ctx)
 	} else if i.runsAs.UID != 0 {
-		s.delegate(ctx, i.Account)
+		i.host.delegate(ctx, i.Account)
 	}
 	if at := foreignPart(filepath.Dir(i.dir)); at != "" && !i.User && i.runsAs.UID == 0 {
 		_, _ = fmt.Fprintf(ios.Stderr, "warning: an account other than root can replace the node's data, because it can write to %s\n"+
 			"         Give that directory to root, or move the data: sudo cvlab install --move-to %s\n", at, systemData)
 	}
-	if sentence := status.Accounts.Sentence; sentence != "" {
+	if sentence := local.SudoPath(status.Accounts.Sentence); sentence != "" {
 		say("%s%s", strings.ToUpper(sentence[:1]), sentence[1:])
 	}
 	if err != nil {

@@ -80,30 +80,3 @@ func (s service) available(ctx context.Context) error {
 func (s service) active(ctx context.Context) bool {
 	return s.run(ctx, "is-active", "--quiet", s.name) == nil
 }
-
-// linger lets a user's services keep running while the user is logged out. Otherwise experiments
-// are killed when the last session closes.
-func (s service) linger(ctx context.Context) {
-	name := local.AccountName(os.Geteuid())
-	out, err := exec.CommandContext(ctx, "loginctl", "show-user", name, "--property=Linger").Output()
-	if err == nil && strings.TrimSpace(string(out)) == "Linger=yes" {
-		return
-	}
-	if err := s.execute(ctx, []string{"loginctl", "--no-ask-password", "enable-linger"}); err == nil {
-		fmt.Fprintf(s.ios.Stdout, "Enabled lingering: the node and its experiments keep running after %s logs out\n", name)
-		return
-	}
-	fmt.Fprintf(s.ios.Stderr, "warning: when %s logs out, this node stops and ALL of its experiments are killed\n"+
-		"         To prevent this, ask an administrator to run: sudo loginctl enable-linger %[1]s\n", name)
-}
-
-// delegate keeps an account's systemd instance running. A system service with User= may not create
-// scopes in the system instance, so its experiments get their cgroups from the account's.
-func (s service) delegate(ctx context.Context, account string) {
-	if err := s.execute(ctx, []string{"loginctl", "--no-ask-password", "enable-linger", account}); err != nil {
-		fmt.Fprintf(s.ios.Stderr, "warning: experiments will not have their own share of the CPU: %v\n"+
-			"         To fix this, run: sudo loginctl enable-linger %s\n", err, account)
-		return
-	}
-	fmt.Fprintf(s.ios.Stdout, "Enabled lingering for %s, so that systemd divides CPU and memory among its experiments\n", account)
-}
