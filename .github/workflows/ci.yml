@@ -28,9 +28,17 @@ jobs:
           fetch-depth: 0 # upgrade tests, apidiff and the linter use earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Allow the user namespaces that Ubuntu restricts
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - name: Let the tests use the container's cgroup controllers
         run: |
           cd /sys/fs/cgroup && mkdir cvlab-node
           for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
+      - uses: mamba-org/setup-micromamba@v2 # .ci/builds installs its linters with it
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run

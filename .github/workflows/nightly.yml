@@ -28,12 +28,16 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Allow the user namespaces that Ubuntu restricts
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       - name: Let the tests use the container's cgroup controllers
         run: |
           cd /sys/fs/cgroup && mkdir cvlab-node
           for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
-      - if: matrix.step == 'frameworks' || matrix.step == 'containers' || matrix.step == 'travel'
+      - if: matrix.step == 'frameworks' || matrix.step == 'containers' || matrix.step == 'lab' || matrix.step == 'travel'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
