@@ -60,7 +60,7 @@ func TestDoctorTestsCUDA(t *testing.T) {
 		"":                    {works + "1, 2 as nobody", "- CUDA            m1: not checked on GPU 0,", "✓ ports           in use by this machine's node, which runs as root"},
 		"STUB_CUDA_GPUS=abdc": {works + "1 as nobody", fails + "a job that is assigned GPU 2 (GPU-c" + zeros + ") sees the devices [d" + zeros + "]"},
 		"STUB_CUDA_ALL=1":     {fails + "a job that is assigned GPU 1 (GPU-b" + zeros + ") sees the devices [a" + zeros + ", b"},
-		"STUB_CUDA_INIT=999":  {fails + "failed on GPU 1 as nobody: exit code 1: cuInit: CUDA_ERROR_UNKNOWN (999)", "nvidia-modprobe"},
+		"STUB_CUDA_INIT=999":  {fails + "failed on GPU 1, 2 as nobody: exit code 1: cuInit: CUDA_ERROR_UNKNOWN (999)", "nvidia-modprobe"},
 	} {
 		l.must(os.WriteFile(variables, []byte("LD_LIBRARY_PATH="+driver+"\n"+setting+"\n"), 0o644))
 		out, _, code := ana.cvlab("doctor")

@@ -68,6 +68,8 @@ func (h *Host) whyNoCUDA(source string) message.Message {
 func (h *Host) testGPUs(ctx context.Context, gpus []gpu.GPU) (found []Finding) {
 	var works, busy, late []string
 	var user string
+	var errs []error
+	failing := map[string][]string{} // by the text of the error, which is often the same for all
 	for _, g := range gpus {
 		index := strconv.Itoa(g.Index)
 		switch {
@@ -81,18 +83,25 @@ func (h *Host) testGPUs(ctx context.Context, gpus []gpu.GPU) (found []Finding) {
 			continue
 		}
 		account, output, err := h.TestGPU(ctx, g.UUID, append(executor.OwnSupervisor(), ListCUDAFlag))
+		user = account
 		switch seen := devicesIn(output); {
 		case err != nil && ctx.Err() != nil:
 			late = append(late, index)
 		case err != nil:
-			detail := message.New("doctor.cuda_failed", "gpu", index, "account", account, "error", message.Of(err))
-			found = append(found, failed(checkCUDA, detail, message.New("doctor.cuda_failed_fix")))
+			if failing[err.Error()] == nil {
+				errs = append(errs, err)
+			}
+			failing[err.Error()] = append(failing[err.Error()], index)
 		case len(seen) != 1 || !isDevice(g, seen[0]):
 			detail := message.New("doctor.cuda_other", "gpu", index, "uuid", g.UUID, "seen", "["+strings.Join(seen, ", ")+"]")
 			found = append(found, failed(checkCUDA, detail, message.New("doctor.cuda_other_fix")))
 		default:
-			works, user = append(works, index), account
+			works = append(works, index)
 		}
+	}
+	for _, err := range errs {
+		detail := message.New("doctor.cuda_failed", "gpu", strings.Join(failing[err.Error()], ", "), "account", user, "error", message.Of(err))
+		found = append(found, failed(checkCUDA, detail, message.New("doctor.cuda_failed_fix")))
 	}
 	if works != nil {
 		found = append(found, passed(checkCUDA, message.New("doctor.cuda_works", "gpus", strings.Join(works, ", "), "account", user)))
