@@ -35,7 +35,8 @@ jobs:
       - name: Let the tests use the container's cgroup controllers
         run: |
           cd /sys/fs/cgroup && mkdir cvlab-node
-          for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
+          pids=$(cat cgroup.procs)
+          for pid in $pids; do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
       - uses: mamba-org/setup-micromamba@v2 # .ci/builds installs its linters with it
         with:

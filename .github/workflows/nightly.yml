@@ -35,7 +35,8 @@ jobs:
       - name: Let the tests use the container's cgroup controllers
         run: |
           cd /sys/fs/cgroup && mkdir cvlab-node
-          for pid in $(cat cgroup.procs); do echo "$pid" >cvlab-node/cgroup.procs || true; done
+          pids=$(cat cgroup.procs)
+          for pid in $pids; do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
       - if: matrix.step == 'frameworks' || matrix.step == 'containers' || matrix.step == 'lab' || matrix.step == 'travel'
         uses: mamba-org/setup-micromamba@v2
