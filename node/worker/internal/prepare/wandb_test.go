@@ -13,7 +13,7 @@ import (
 func TestWandbHook(t *testing.T) {
 	t.Parallel()
 	dir, python := t.TempDir(), needs.Python(t, "sys")
-	for name, text := range map[string]string{
+	files := map[string]string{
 		"wandb/__init__.py": `import os
 from wandb.sdk.lib.wbauth import prompt
 from wandb.sdk.wandb_run import Run
@@ -44,7 +44,8 @@ class Run:
     def _metric_callback(self, record): pass
     def _publish_file(self, name): pass
 `,
-	} {
+	}
+	for name, text := range files {
 		write(t, filepath.Join(dir, name), text)
 	}
 	out, err := pythonOfARun(t, barePreparer(t, Kit{}), python, dir, `
@@ -69,6 +70,23 @@ os.environ["WANDB_API_KEY"] = "key"
 assert wandb.login() and wandb.init("second").mode == "online"
 `, nil)
 	if err != nil || strings.Count(out, "W&B runs offline") != 1 || !strings.Contains(out, `{"log":{"a\"b":0.5},"commit":true}`) || !strings.Contains(out, "cannot record") {
+		t.Errorf("%v\n%s", err, out)
+	}
+
+	// Up to version 0.19.9, media files are published by another method.
+	write(t, filepath.Join(dir, "wandb/sdk/wandb_run.py"), strings.ReplaceAll(files["wandb/sdk/wandb_run.py"], "_publish_file", "_datatypes_callback"))
+	out, err = pythonOfARun(t, barePreparer(t, Kit{}), python, dir, `
+import glob, os
+os.environ["CVLAB_RUN_DIR"] = os.path.abspath("old")
+import wandb
+
+run = wandb.init("elsewhere/third", mode="offline")
+run._log({"a": 1})
+open(run.dir + "/x.png", "w").close()
+run._datatypes_callback("x.png")
+assert os.path.exists("old/wandb/third/files/x.png") and glob.glob("old/wandb/cvlab-*-third.jsonl")
+`, nil)
+	if err != nil || out != "" {
 		t.Errorf("%v\n%s", err, out)
 	}
 

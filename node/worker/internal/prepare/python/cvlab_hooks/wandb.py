@@ -203,16 +203,18 @@ def keep_journals(root: str) -> None:
         return method
 
     def log(journal: Journal, request: Any) -> None:
-        if request.HasField("step") and request.step.num < getattr(current.run, "_step", 0):
+        step = getattr(current.run, "_local_step", getattr(current.run, "_step", 0))  # by version
+        if request.HasField("step") and request.step.num < step:
             note("W&B drops values whose step= is below its current step, so they have no curve; log the step as a value and use define_metric")
         journal.log(request)
 
     # All methods are looked up before any is replaced, so an unknown version is left untouched.
+    publish = "_publish_file" if hasattr(run_type, "_publish_file") else "_datatypes_callback"  # up to 0.19.9
     patches = [
         (run_type, "_log", entered(run_type._log)),
         (run_type, "_summary_update_callback", entered(run_type._summary_update_callback)),
         (run_type, "_metric_callback", copied(run_type._metric_callback, Journal.define)),
-        (run_type, "_publish_file", copied(run_type._publish_file, Journal.keep)),
+        (run_type, publish, copied(getattr(run_type, publish), Journal.keep)),
         (interface, "_publish_partial_history", copied(interface._publish_partial_history, log)),
         (interface, "_publish_summary", copied(interface._publish_summary, Journal.summarize)),
     ]
