@@ -93,5 +93,5 @@ func (h *pythonHooks) enable(ctx context.Context, env map[string]string) {
 	if own := env["PYTHONPATH"]; own != "" { // an empty entry means the current directory
 		path += string(filepath.ListSeparator) + own
 	}
-	env["PYTHONPATH"] = path
+	env["PYTHONPATH"], env["CVLAB_HOOKS_DIR"] = path, dir
 }

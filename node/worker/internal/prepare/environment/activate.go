@@ -71,6 +71,7 @@ func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, c
 		}
 		stack = append(stack, e)
 	}
+	steps = copies.pinHooks()
 	var top pythonEnvironment
 	for _, top = range stack {
 		top.enter(env)

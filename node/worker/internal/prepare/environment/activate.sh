@@ -23,6 +23,16 @@ __cvlab_venv() {
 	[[ ${VIRTUAL_ENV-} == "$__cvlab_prefix" && :$PATH: == *":$VIRTUAL_ENV/bin:"* ]] || PATH=$__cvlab_prefix/bin:$PATH
 }
 
+# __cvlab_pin makes the Python in $1 load cvlab's hooks even if a script replaces PYTHONPATH. $1 must
+# be under the run's private layer, which a link may lead out of.
+__cvlab_pin() {
+	local dir line='import os, sys; sys.path[:0] = filter(None, [os.environ.get("CVLAB_HOOKS_DIR")])'
+	for dir in "$1"/lib/python3*/site-packages; do
+		[[ -L $1/lib || -L ${dir%/*} || -L $dir || -e $dir/cvlab-hooks.pth ]] ||
+			echo "$line" 2>/dev/null >"$dir/cvlab-hooks.pth"
+	done
+}
+
 # __cvlab_end restores the variables that its arguments name. A search path may have been extended.
 __cvlab_end() {
 	set +eu

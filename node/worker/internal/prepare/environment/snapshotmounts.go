@@ -22,12 +22,13 @@ import (
 
 // mountSnapshots adds the mounts that show copies at their original paths, and returns a relocation
 // for each copy. If this machine cannot do that, it leaves the job unchanged and returns the reason.
-func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor.Job, copies []copied) ([]*envtree.Relocation, error) {
+func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor.Job, copies []copied, provided *snapshots) ([]*envtree.Relocation, error) {
 	if h.CheckMounts == nil {
 		return nil, errors.ErrUnsupported
 	}
 	var list []executor.Mount
 	var moves []*envtree.Relocation
+	var layered []string
 	for _, c := range copies {
 		whole, err := h.layers.OverTree(ctx, o, c.input.Tree, o.Trees[c.input.Tree])
 		root, err := h.writable(o, c.input, c.dir, whole, err)
@@ -64,6 +65,9 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 				for _, name := range entries {
 					list = append(list, root.mount(filepath.Join(prefix.Dir, name), filepath.Join(t.dir, name)))
 				}
+				if root.layers != nil && slices.Contains(c.Subdirectories(prefix), "lib") {
+					layered = append(layered, t.dir)
+				}
 				if i == 0 && base != "" {
 					list = append(list, scripts.mount("", t.dir+"/bin"), source{dir: base}.mount(prefix.Dir+"/pyvenv.cfg", t.dir+"/pyvenv.cfg"))
 				}
@@ -73,7 +77,7 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 	if err := h.TryMounts(ctx, job.Account, list); err != nil {
 		return nil, err
 	}
-	job.Mounts = append(job.Mounts, list...)
+	job.Mounts, provided.layered = append(job.Mounts, list...), append(provided.layered, layered...)
 	return moves, nil
 }
 
@@ -102,12 +106,13 @@ func (h *Hook) writable(o hook.Request, in fsm.Input, dir string, l *layer.Layer
 
 // protectOriginal puts layers over an environment of which this machine has no copy, as with a shared
 // home. If it cannot protect the environment at all, it returns the reason.
-func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input) error {
+func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input, provided *snapshots) error {
 	var e *envtree.Environment
 	if err := job.Account.Try(func() (err error) { e, err = envtree.Inspect("/", in.Path); return err }); err != nil {
 		return err
 	}
 	var list []executor.Mount
+	var layered []string
 	for i, prefix := range e.Prefixes {
 		l, err := h.layers.OverDir(ctx, o, fmt.Sprint(in.Tree, "-", i), prefix.Dir, job.Account)
 		s, err := h.writable(o, in, prefix.Dir, l, err)
@@ -117,11 +122,14 @@ func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executo
 		m := s.mount("", prefix.Dir)
 		m.NoFollow = true
 		list = append(append(list, s.layers...), m)
+		if s.layers != nil {
+			layered = append(layered, prefix.Dir)
+		}
 	}
 	if err := h.TryMounts(ctx, job.Account, list); err != nil {
 		return err
 	}
-	job.Mounts = append(job.Mounts, list...)
+	job.Mounts, provided.layered = append(job.Mounts, list...), append(provided.layered, layered...)
 	return nil
 }
 

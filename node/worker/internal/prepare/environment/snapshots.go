@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -24,6 +25,8 @@ type snapshots struct {
 	conda string
 	// libraries are directories for LD_LIBRARY_PATH.
 	libraries []string
+	// layered are the directories of the environments whose changes only the job sees.
+	layered []string
 	// notes are printed at the start of the job's output.
 	notes []message.Message
 }
@@ -46,7 +49,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		case held == nil:
 			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
 		case held.Original:
-			if why := h.protectOriginal(ctx, o, job, in); why != nil {
+			if why := h.protectOriginal(ctx, o, job, in, &s); why != nil {
 				s.notes = append(s.notes, h.inPlace(in, why))
 			}
 		default:
@@ -60,7 +63,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 	if len(copies) == 0 {
 		return s, nil
 	}
-	moves, why := h.mountSnapshots(ctx, o, job, copies)
+	moves, why := h.mountSnapshots(ctx, o, job, copies, &s)
 	if ctx.Err() != nil {
 		return s, context.Cause(ctx)
 	}
@@ -121,6 +124,14 @@ func (s snapshots) open(dir string) (pythonEnvironment, error) {
 		return e, nil
 	}
 	return openEnvironment(dir)
+}
+
+// pinHooks returns the steps of activation that add the Python hooks to the layered environments.
+func (s snapshots) pinHooks() (steps string) {
+	for _, dir := range s.layered {
+		steps += "__cvlab_pin " + spec.ShellWord(dir) + "\n"
+	}
+	return steps
 }
 
 // addLibraries lets a job find the libraries of base interpreters that this machine lacks.
