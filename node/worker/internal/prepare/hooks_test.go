@@ -46,15 +46,16 @@ func TestLaunchersStayOnTheirPlacement(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"torch.py":                      "class cuda:\n    is_available = lambda: True\n",
-		"submitit/local/local.py":       "def start_controller(folder, cuda_devices=''):\n    return cuda_devices\n",
+		"torch.py": "class cuda:\n    is_available = lambda: True\n",
+		"submitit/local/local.py": "import subprocess\ndef start_controller(folder, cuda_devices=''):\n" +
+			"    return subprocess.check_output('printf %s $CUDA_VISIBLE_DEVICES', shell=True, text=True, env={'CUDA_VISIBLE_DEVICES': cuda_devices})\n",
 		"accelerate/commands/launch.py": "def launch_command(args):\n    return args\n",
 		"accelerate/commands/config.py": "import types\ndefault_config_file = ''\n" +
 			"def load_config_from_file(_):\n    return types.SimpleNamespace(gpu_ids='0,1,2,3', num_processes=4, num_machines=1)\n",
 	} {
 		write(t, filepath.Join(dir, name), text)
 	}
-	out, err := pythonOfARun(t, barePreparer(t, Kit{}), needs.Python(t, "sys"), dir, `
+	write(t, filepath.Join(dir, "launch.py"), `
 import argparse, os
 from accelerate.commands.launch import launch_command
 from submitit.local.local import start_controller
@@ -63,16 +64,15 @@ class Arguments(argparse.Namespace):
     def __getattr__(self, name):
         return () if name == "nondefault" else None
 
-os.environ["CUDA_VISIBLE_DEVICES"] = "5,7"
 assert [start_controller("", cuda_devices=d) for d in ("", "0", "0,1", "0,1,2")] == ["", "5", "5,7", "5,7"]
 a = launch_command(Arguments(config_file="mine.yaml"))
 assert (a.num_processes, a.gpu_ids, os.environ["CUDA_VISIBLE_DEVICES"]) == (2, "all", "5,7"), a
 os.environ.update(NNODES="3", NODE_RANK="2", MASTER_ADDR="192.0.2.1", MASTER_PORT="20001")
 a = launch_command(Arguments(config_file="mine.yaml"))
 assert (a.num_machines, a.num_processes, a.machine_rank, a.main_process_port, a.multi_gpu) == (3, 6, 2, 20001, True), a
-`, nil)
-	if err != nil || !strings.Contains(out, "submitit requests 3 GPUs, but this run has 2") {
-		t.Errorf("%v\n%s", err, out)
+`)
+	if out := output(t, attemptOn(t, "5,7", dir, needs.Python(t, "sys")+" launch.py", nil)); !strings.Contains(out, "submitit runs its jobs on this machine") {
+		t.Error(out)
 	}
 }
 

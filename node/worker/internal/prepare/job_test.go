@@ -87,7 +87,7 @@ func TestEnvironment(t *testing.T) {
 		gpus []string
 		want map[string]string
 	}{
-		{"two GPUs", nil, []string{"GPU-1", "GPU-3"}, map[string]string{"CUDA_VISIBLE_DEVICES": "GPU-1,GPU-3", "CUDA_DEVICE_ORDER": "PCI_BUS_ID"}},
+		{"two GPUs", nil, []string{"GPU-1", "GPU-3"}, map[string]string{"CUDA_VISIBLE_DEVICES": "GPU-1,GPU-3", "CVLAB_VISIBLE_DEVICES": "GPU-1,GPU-3", "CUDA_DEVICE_ORDER": "PCI_BUS_ID"}},
 		{"CPU: no card is seen", nil, nil, map[string]string{"CUDA_VISIBLE_DEVICES": ""}},
 		{"what jobs may know", nil, nil, map[string]string{
 			"CVLAB_EXPERIMENT": "7", "CVLAB_ATTEMPT": "2", "CVLAB_PROJECT": "vision", "CVLAB_NODE": "gpu1", "CVLAB_RUN_DIR": "/run",

@@ -47,6 +47,7 @@ func (p *Preparer) environment(ctx context.Context, o hook.Request, dir string, 
 		env["CVLAB_GPU_MEMORY"] = strconv.FormatUint(o.Attempt.Share, 10)
 	}
 	show(env, p.gpus(), o.Attempt.GPUs, p.naming(o.Spec.Env[hook.VisibleDevices]))
+	env[hook.AssignedDevices] = env[hook.VisibleDevices]
 	meeting.Tell(env, len(o.Attempt.GPUs))
 	groupReports(env, o)
 	if o.Spec.Interactive || o.Spec.TTY {

@@ -80,6 +80,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) e
 	}
 	if kind := plan.Runtime.Kind; (kind == container.Podman || kind == container.Docker) && len(job.GPUs) > 0 && !container.UsesAMD(job.GPUs) {
 		host[hook.VisibleDevices] = firstIndexes(len(job.GPUs)) // the container has only these GPUs
+		host[hook.AssignedDevices] = host[hook.VisibleDevices]
 	}
 	if err := h.portable.provide(plan); err != nil {
 		h.Logger.WarnContext(ctx, "the cvlab command will be missing in the container", "error", err)

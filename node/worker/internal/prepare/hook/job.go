@@ -8,10 +8,12 @@ import (
 )
 
 // VisibleDevices is the variable that restricts the GPUs a CUDA or ROCm program may use. HipDevices
-// is ROCm's own variable, which takes precedence.
+// is ROCm's own variable, which takes precedence. AssignedDevices repeats VisibleDevices for the
+// Python hooks, which correct a program that overwrites it.
 const (
-	VisibleDevices = "CUDA_VISIBLE_DEVICES"
-	HipDevices     = "HIP_VISIBLE_DEVICES"
+	VisibleDevices  = "CUDA_VISIBLE_DEVICES"
+	HipDevices      = "HIP_VISIBLE_DEVICES"
+	AssignedDevices = "CVLAB_VISIBLE_DEVICES"
 )
 
 // CodeRootVariable holds the root of a run's copy of the code. CVLAB_CODE_DIR holds the directory

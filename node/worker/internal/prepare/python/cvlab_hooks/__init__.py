@@ -1,11 +1,12 @@
 """The hooks that cvlab loads into every Python process of a run.
 
 They observe a training (see facts), apply the node's decision on how it continues (see resume), and
-adapt some libraries to a shared machine. They start no threads, use no network, and draw no random
-numbers. An error in a hook is printed once and is otherwise ignored.
+adapt programs to a shared machine (see devices and ports). They start no threads, open no network
+connections, and draw no random numbers. An error in a hook is printed once and is otherwise
+ignored.
 
-This module, imports, stacks and process load at startup, so they import only what Python has
-already loaded. The others load together with the library that they patch.
+This module, devices, imports, stacks and process load at startup, so they import only what Python
+has already loaded. The others load together with the library that they patch.
 """
 
 import os
@@ -25,7 +26,9 @@ PATCHES = {
     "cvlabkit.core.creator": ("kit", "install"),
     "lightning.pytorch.trainer.trainer": ("frameworks", "adapt_lightning"),
     "pytorch_lightning.trainer.trainer": ("frameworks", "adapt_lightning"),
-    "submitit.local.local": ("launchers", "guide_submitit"),
+    "submitit.local.local": ("launchers", "explain_submitit"),
+    "subprocess": ("devices", "confine_children"),
+    "torch.distributed": ("ports", "install"),
     "torch.optim.optimizer": ("optimizers", "install"),
     "torch.serialization": ("checkpoints", "install"),
     "torchvision.datasets": ("downloads", "take_turns"),
@@ -35,6 +38,9 @@ PATCHES = {
 }
 
 printed: "set[str]" = set()
+
+# A directory that the processes of this attempt on this machine share. It is deleted afterwards.
+attempt_dir = os.environ.get("CVLAB_SHELL_DIR", "")
 
 
 def note(text: str) -> None:
@@ -47,6 +53,18 @@ def note(text: str) -> None:
         sys.stderr.flush()
     except (AttributeError, OSError, ValueError):  # the program has closed stderr
         pass
+
+
+def note_once(topic: str, text: str) -> None:
+    """Print a message, unless a process of this attempt has printed one on the same topic."""
+    try:
+        if attempt_dir:
+            os.mkdir(os.path.join(attempt_dir, f"noted-{topic}"))
+    except FileExistsError:
+        return
+    except OSError:  # a repeated message is better than none
+        pass
+    note(text)
 
 
 class Guard:
@@ -109,6 +127,10 @@ def install() -> None:
     if installed:
         return
     installed = True
+    with Guard("keep the program on this run's GPUs"):
+        from . import devices
+
+        devices.install()
     origin, root = os.environ.get("CVLAB_CODE_ORIGIN"), os.environ.get("CVLAB_CODE_ROOT")
     if origin and root:
         with Guard("point editable installs at the uploaded code"):

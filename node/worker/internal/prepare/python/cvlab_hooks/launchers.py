@@ -1,4 +1,4 @@
-"""Keep accelerate and submitit on the machines and GPUs that cvlab assigned to a run.
+"""Fit accelerate and submitit to the machines and the number of GPUs that cvlab assigned to a run.
 
 Neither reads its placement from the environment, and both may be started by a script that cvlab
 cannot edit, so they are adjusted when they are imported.
@@ -7,12 +7,11 @@ cannot edit, so they are adjusted when they are imported.
 from __future__ import annotations
 
 import functools
-import inspect
 import os
 from argparse import Namespace
 from typing import Any
 
-from . import note
+from . import devices, note, ports
 
 
 def items(text: object) -> list[str]:
@@ -20,37 +19,17 @@ def items(text: object) -> list[str]:
 
 
 def visible_gpus() -> list[str]:
-    return items(os.environ.get("CUDA_VISIBLE_DEVICES", ""))
+    return devices.parse(os.environ.get(devices.CUDA, ""))
 
 
-def among(wanted: list[str], visible: list[str]) -> list[str]:
-    """Translate GPU numbers that were written for a whole machine into the run's GPUs."""
-    if set(wanted) == set(visible):
-        return wanted
-    if all(gpu.isdigit() and int(gpu) < len(visible) for gpu in wanted):
-        return [visible[int(gpu)] for gpu in wanted]
-    return wanted if set(wanted) <= set(visible) else visible[: len(wanted)]
-
-
-def guide_submitit(local: Any) -> None:
-    """Run the tasks of submitit's local executor, which counts GPUs from 0, on the run's GPUs."""
-    if hasattr(local, "cvlab_guided"):  # a run submitted by another run may load this module twice
-        return
-    local.cvlab_guided = True
+def explain_submitit(local: Any) -> None:
+    """Say what submitit's local executor does, since the script was probably written for Slurm."""
     plain = local.start_controller
-    signature = inspect.signature(plain)
 
     @functools.wraps(plain)
     def start_controller(*args: Any, **kwargs: Any) -> Any:
-        call = signature.bind(*args, **kwargs)
-        wanted = items(call.arguments.get("cuda_devices", ""))
-        if wanted:
-            gpus = among(wanted, visible_gpus())
-            call.arguments["cuda_devices"] = ",".join(gpus)
-            if len(gpus) < len(wanted):
-                note(f"submitit requests {len(wanted)} GPUs, but this run has {len(gpus)}; submit it with --gpus {len(wanted)}")
         note("submitit runs its jobs on this machine, on this run's GPUs; a failed job fails the run only if the script calls job.result()")
-        return plain(*call.args, **call.kwargs)
+        return plain(*args, **kwargs)
 
     local.start_controller = start_controller
 
@@ -126,15 +105,11 @@ def place(args: Namespace) -> None:
 
 def choose_gpus(args: Namespace, config: Any) -> int:
     """Apply gpu_ids within the run's GPUs, and return how many GPUs are left."""
-    gpus = visible_gpus()
     wanted = args.gpu_ids if args.gpu_ids is not None else getattr(config, "gpu_ids", None)
     if wanted not in (None, "all"):
-        gpus = among(items(wanted), gpus)
-        for name in ("CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"):
-            if name in os.environ and gpus:
-                os.environ[name] = ",".join(gpus)
+        os.environ[devices.CUDA] = ",".join(items(wanted))  # devices translates it
         args.gpu_ids = "all"
-    return len(gpus)
+    return len(visible_gpus())
 
 
 def span(args: Namespace, nodes: int, per_node: int) -> None:
@@ -156,6 +131,8 @@ def stay(args: Namespace, config: Any, gpus: int) -> None:
     args.num_machines, args.machine_rank = 1, 0
     if args.main_process_port is None and os.environ.get("MASTER_PORT"):
         args.main_process_port = int(os.environ["MASTER_PORT"])  # other runs may use the default
+    if args.main_process_port:  # accelerate checks the port before PyTorch opens it
+        args.main_process_port = ports.choose(int(args.main_process_port))
     if getattr(config, "num_machines", 1) > 1:
         note(f"accelerate's config is for {config.num_machines} machines, but this run has one; request more with --nodes")
     if not gpus or args.cpu or getattr(config, "use_cpu", False):

@@ -161,7 +161,7 @@ fi
 
 # task replaces the current shell with the task of a local index.
 task() {
-	local index=$1 own=("${step_devices[@]}")
+	local index=$1 foreign='' own=("${step_devices[@]}")
 	shift
 	export SLURM_LOCALID=$index SLURM_PROCID=$((step_rank + index)) SLURM_TASK_PID=$BASHPID
 	if ((${#own[@]} > 0)); then
@@ -169,6 +169,12 @@ task() {
 		printf -v step_value '%s,' "${own[@]}"
 		export CUDA_VISIBLE_DEVICES=${step_value%,} SLURM_STEP_GPUS=${step_value%,} SLURM_GPUS_ON_NODE=${#step_devices[@]}
 		((${#own[@]} == step_visible)) || export PET_NPROC_PER_NODE=${#own[@]}
+		# As under Slurm, a task that selects GPU 0 gets its own first one. If the script has selected
+		# other GPUs than the run's, the Python hooks must still translate them.
+		for step_value in "${own[@]}"; do
+			[[ ,${CVLAB_VISIBLE_DEVICES-}, == *",$step_value,"* ]] || foreign=1
+		done
+		[[ -n $foreign ]] || export CVLAB_VISIBLE_DEVICES=$CUDA_VISIBLE_DEVICES
 	fi
 	[[ -z $step_label ]] || exec > >(label) 2> >(label >&2)
 	exec -- "$@"
