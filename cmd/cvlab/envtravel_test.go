@@ -52,6 +52,9 @@ open(edited.__file__, "w").write("STATE = \"edited\"")
 os.symlink("/bin/echo", sys.prefix + "/bin/added")
 os.system("added install\"ed\"; python " + sys.argv[1])' train.py`
 
+// replacePythonPath ends a submission whose run sees no GPU only if the hooks load without PYTHONPATH.
+const replacePythonPath = ` --gpus 0 -- env PYTHONPATH=. CUDA_VISIBLE_DEVICES=0 python -c 'import os; print("sees [%s]" % os.getenv("CUDA_VISIBLE_DEVICES"))'`
+
 func needsVenv(t *testing.T) {
 	t.Helper()
 	needs.Program(t, systemPython, "python3")
@@ -189,7 +192,8 @@ func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
 	const train = " --device m2 --gpus 0 -- python train.py"
 	l.sh("cvlab run -f"+train, "result m2 42 submitted", "stdlib /usr/lib", "writable True")
 	l.sh("cvlab run -f --device m2"+editEnvironment, "result m2 42 edited", "installed")
-	l.mustOn(second, "grep submitted venv/lib/*/site-packages/edited.py; test ! -e venv/bin/added")
+	l.sh("cvlab run -f --device m2"+replacePythonPath, "sees []")
+	l.mustOn(second, "grep submitted venv/lib/*/site-packages/edited.py; test ! -e venv/bin/added; test ! -e venv/lib/*/site-packages/cvlab-hooks.pth")
 	if copies := l.mustOn(second, `find "$CVLAB_DATA_DIR" -name edited.py`); copies != "" {
 		t.Errorf("m2 has copies:\n%s", copies)
 	}
@@ -197,6 +201,7 @@ func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
 	id := word(l.idIn(l.sh("cvlab run --hold" + train)))
 	l.mustOn(second, "sed -i s/submitted/changed/ venv/lib/python3*/site-packages/edited.py")
 	l.sh("cvlab release "+id+"; cvlab logs -f "+id, "result m2 42 submitted", "writable True")
+	l.sh("cvlab run -f --device m2"+replacePythonPath, "sees []")
 }
 
 func TestSnapshotsNeverStopASubmission(t *testing.T) {

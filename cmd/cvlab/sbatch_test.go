@@ -74,7 +74,7 @@ func TestSlurmJobScripts(t *testing.T) {
 cd "$SLURM_SUBMIT_DIR" && test -e gang.sh || exit
 hosts=($(scontrol show hostnames "$SLURM_JOB_NODELIST"))
 echo "$SLURM_JOB_NAME $1 hosts=${#hosts[@]} random=$RANDOM"
-srun -u sh -c 'echo "task $SLURM_PROCID/$SLURM_NTASKS local $SLURM_LOCALID node $SLURM_NODEID gpu $CUDA_VISIBLE_DEVICES"'
+srun -u sh -c 'echo "task $SLURM_PROCID/$SLURM_NTASKS local $SLURM_LOCALID node $SLURM_NODEID gpu $CUDA_VISIBLE_DEVICES of $CVLAB_VISIBLE_DEVICES"'
 srun -N1 -n1 echo only once
 `,
 		"array.sh": "#SBATCH --array=1-5:2%1\necho \"task $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT in $SLURM_ARRAY_JOB_ID\"\n",
@@ -89,7 +89,7 @@ read -ru 5; read -ru 5; kill -USR1 $!; wait $!
 		"requeue.sh": "#!/bin/sh\n[ -n \"$SLURM_RESTART_COUNT\" ] || { scontrol requeue $SLURM_JOB_ID; sleep 600; }\necho \"restart $SLURM_RESTART_COUNT\"\n",
 	})
 	first := sh("cvlab run -f --sbatch gang.sh -- --fast", "line 3: #SBATCH --partition=gpu is ignored", "pair --fast hosts=2",
-		"task 0/4 local 0 node 0 gpu 0\n", "task 1/4 local 1 node 0 gpu 1\n", "only once")
+		"task 0/4 local 0 node 0 gpu 0 of 0\n", "task 1/4 local 1 node 0 gpu 1 of 1\n", "only once")
 	second := sh("cvlab logs 1 --rank 1", "task 2/4 local 0 node 1", "task 3/4 local 1 node 1", regexp.MustCompile(`random=\d+\n`).FindString(first))
 	if strings.Contains(second, "only once") {
 		t.Errorf("a step for one machine ran on both:\n%s", second)
