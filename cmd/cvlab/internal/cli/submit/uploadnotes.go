@@ -55,7 +55,7 @@ func (u upload) notes(s *ship.Snapshot) []string {
 		}
 	}
 	if len(shipped) > 0 && dropsHook(commands) {
-		notes = append(notes, "the command replaces PYTHONPATH or isolates Python, so editable installs import the original files and not the run's copy; extend it instead: PYTHONPATH=DIR:$PYTHONPATH")
+		notes = append(notes, "the command replaces PYTHONPATH or isolates Python, so editable installs may import the original files and not the run's copy; extend it instead: PYTHONPATH=DIR:$PYTHONPATH")
 	}
 	return append(notes, u.uvNotes(commands, s != nil)...)
 }
