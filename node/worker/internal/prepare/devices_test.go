@@ -50,7 +50,7 @@ func TestSelectionsBecomePositionsAmongTheRunsGPUs(t *testing.T) {
 		"1,2":               {"0,1": "1,2", "1,0": "2,1", "0": "2", "1": "1", "2": "2"},
 		"1,2,3,4":           {"0,1": "4,1", "2,3": "2,3", "4,5,6,7": "1,2,3,4"},
 		"2,3":               {"GPU-bb": "GPU-bb", "GPU-cccc": "2", "GPU-cccc,GPU-dddd": "2,3"},
-		"GPU-aaaa,GPU-bbbb": {"1": "GPU-bbbb", "0,1": "GPU-aaaa,GPU-bbbb"},
+		"GPU-aaaa,GPU-bbbb": {"1": "GPU-bbbb", "0,1": "GPU-aaaa,GPU-bbbb", "gpu-bbbb": "GPU-bbbb"},
 		"MIG-eeee":          {"0": "MIG-eeee", "MIG-ffff": "MIG-eeee", "MIG-eeee": "MIG-eeee"},
 		"":                  {"0": "", "0,1": "", "-1": "-1"},
 	} {

@@ -39,12 +39,17 @@ torch.cuda.get_device_properties = lambda _: types.SimpleNamespace(name="simulat
 for device in sys.argv[1:]:
     select_device(device, verbose=False)
     print(device, "is", *visible())
-if len(sys.argv) > 2:  # like the ranks that the trainer starts, which select their devices again
-    subprocess.run([sys.executable, "choose.py", sys.argv[-1]], check=True)
+if len(sys.argv) > 2:  # the trainer reads the variable back, and its ranks select that value
+    subprocess.run([sys.executable, "choose.py", os.environ["CUDA_VISIBLE_DEVICES"]], check=True)
 `)
-	out := output(t, attemptOn(t, "1,2", dir, "python choose.py 0 1 cuda cpu 0,1", withFrameworks(t)))
-	if !strings.Contains(out, "0 is 2\n1 is 1\ncuda is 2\ncpu is\n0,1 is 1 2\n0,1 is 1 2\n") || strings.Count(out, "cvlab: ") != 1 {
-		t.Error(out)
+	for gpus, want := range map[string]string{
+		"1,2":               "0 is 2\n1 is 1\ncuda is 2\ncpu is\n0,1 is 1 2\n1,2 is 1 2\n",
+		"GPU-aaaa,GPU-bbbb": "0,1 is GPU-aaaa GPU-bbbb\nGPU-aaaa,GPU-bbbb is GPU-aaaa GPU-bbbb\n",
+	} {
+		out := output(t, attemptOn(t, gpus, dir, "python choose.py 0 1 cuda cpu 0,1", withFrameworks(t)))
+		if !strings.Contains(out, want) || strings.Count(out, "cvlab: ") != 1 {
+			t.Errorf("on %s:\n%s", gpus, out)
+		}
 	}
 }
 

@@ -58,6 +58,7 @@ def positions(count: int) -> "list[str]":
 
 def translate(name: str, value: str) -> str:
     """Return the value that selects the same positions among the run's GPUs."""
+    value = value.replace("gpu-", "GPU-").replace("mig-", "MIG-")  # Ultralytics lowercases what it reads
     wanted = parse(value)
     if all(map(is_own, wanted)):
         return value
