@@ -35,7 +35,7 @@ def install(argparse: ModuleType) -> None:
             options = long_options(self)
             if isinstance(args, (list, tuple, type(None))):
                 words = sys.argv[1:] if args is None else list(args)
-            if not set(words) <= set(sys.argv):  # not the command line
+            if any(word not in sys.argv for word in words):  # not the command line
                 options = {}
             elif options.keys() & set(ACCEPTED):
                 added = additions(self)
