@@ -198,6 +198,8 @@ type Explanation struct {
 	// Stall and Slow are as in Progress.
 	Stall *Stall    `json:"stall,omitempty"`
 	Slow  *Slowdown `json:"slow,omitempty"`
+	// LoaderWait is as in Experiment.
+	LoaderWait *LoaderWait `json:"loader_wait,omitempty"`
 	// HasStacks reports that the stacks route shows where the run stalled: it is stalled now, or
 	// its last attempt stalled and did not complete.
 	HasStacks bool  `json:"has_stacks,omitempty"`

@@ -29,6 +29,8 @@ type Experiment struct {
 	// when a running one ends. Each is null if unknown, as for a stalled run or an offline machine.
 	ExpectedStart *Estimate `json:"expected_start"`
 	ExpectedEnd   *Estimate `json:"expected_end"`
+	// LoaderWait is set while a running experiment's GPU is underused because it waits for data.
+	LoaderWait *LoaderWait `json:"loader_wait,omitempty"`
 	// Paused is set while time-slicing has paused the experiment. Its Status is then pending.
 	// Pausing is set while a running experiment is to be paused after its next checkpoint.
 	Paused  *Pause `json:"paused"`
@@ -116,8 +118,11 @@ type Progress struct {
 	// Stall is set while the run makes no progress. Left is then null.
 	Stall *Stall `json:"stall,omitempty"`
 	// Slow is set while the run is much slower than the other runs of its sweep.
-	Slow  *Slowdown `json:"slow,omitempty"`
-	Codes Codes     `json:"codes,omitzero"`
+	Slow *Slowdown `json:"slow,omitempty"`
+	// LoaderWait is used only inside the server. Clients get it in Experiment, because it also
+	// applies to runs whose progress is unknown.
+	LoaderWait *LoaderWait `json:"-"`
+	Codes      Codes       `json:"codes,omitzero"`
 }
 
 // Value is what a list shows of one series of a run: its last value and its extremes. Each may be null: a run may have

@@ -279,6 +279,9 @@ func (t tools) why(ctx context.Context, in oneInput) (string, error) {
 	if w.Slow != nil {
 		l.line("%s", clean(w.Slow.Sentence))
 	}
+	if w.LoaderWait != nil {
+		l.line("%s", clean(w.LoaderWait.Sentence))
+	}
 	if w.HasStacks {
 		l.line("read_stacks shows where it stalled")
 	}

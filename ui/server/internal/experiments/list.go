@@ -111,7 +111,8 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, x)
 }
 
-// explainStall adds to x whether a started experiment is stalled or slow, or ended in a stall.
+// explainStall adds to x whether a started experiment is stalled, slow or waiting for data, or
+// ended in a stall.
 func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experiment, x *api.Explanation) {
 	if e.Status != fsm.Running {
 		a := v.Attempt(e.Token)
@@ -119,7 +120,7 @@ func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experime
 		return
 	}
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
-	if x.Stall, x.Slow = p.Stall, p.Slow; p.Stall != nil {
+	if x.Stall, x.Slow, x.LoaderWait = p.Stall, p.Slow, p.LoaderWait; p.Stall != nil {
 		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
 	}
 }

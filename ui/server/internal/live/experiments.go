@@ -71,7 +71,10 @@ func (s *Status) progress(ctx context.Context, list []api.Experiment) {
 	known := s.charts.Progress(ctx, ids)
 	for i := range list {
 		if p, ok := known[list[i].ID]; ok && list[i].Status == fsm.Running && !list[i].Hidden {
-			list[i].Progress = &p
+			list[i].LoaderWait, p.LoaderWait = p.LoaderWait, nil
+			if list[i].LoaderWait == nil || p.Epoch > 0 || p.Fraction > 0 { // else p has nothing more
+				list[i].Progress = &p
+			}
 		}
 	}
 }
