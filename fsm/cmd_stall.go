@@ -56,10 +56,14 @@ const (
 	maxStalls = 20
 )
 
+// VersionOfTimeouts is the state version from which an attempt may end as ClassStalled although its
+// experiment is not restarted after a stall.
+const VersionOfTimeouts = 18
+
 // restartsAfterStall reports whether an experiment whose attempt has just ended is requeued because
 // that attempt stalled. This uses no retry.
 func (t *tx) restartsAfterStall(e *Experiment, a *Attempt) bool {
-	if a.Class != ClassStalled {
+	if a.Class != ClassStalled || t.meta.version() >= VersionOfTimeouts && t.view().Spec(e).OnStall != StallRestart {
 		return false
 	}
 	if e.StallsInRow >= maxStallsInRow || e.Stalls >= maxStalls {

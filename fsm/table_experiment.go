@@ -49,7 +49,8 @@ const (
 	// ClassNeighbor is a run that failed because another run exhausted memory, /dev/shm or a disk.
 	// It counts as the infrastructure's.
 	ClassNeighbor Class = "neighbor"
-	// ClassStalled is a run that was stopped to be restarted, because it made no progress.
+	// ClassStalled is a run that was stopped to be restarted because it made no progress, or that
+	// a collective operation aborted with a timeout.
 	ClassStalled Class = "stalled"
 	// ClassPaused is a run that was stopped after a checkpoint to lend its slots to another one.
 	ClassPaused Class = "paused"

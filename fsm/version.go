@@ -67,6 +67,7 @@ import (
 //	   large files of earlier attempts are staged before GPUs are assigned;
 //	   administrators are notified of storage problems; a user's data can be transferred;
 //	   an imported run keeps its user, tags and notes;
+//	   an attempt that ends in a stall is restarted only with on_stall: restart;
 //	   later attempts get additional arguments, and stay with output outside the run directory;
 //	   a retry may change resources; cvlab-kit is copied to machines without a checkout;
 //	   GPUs that are used outside the queue can be avoided, and such use is recorded
