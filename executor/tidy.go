@@ -39,8 +39,9 @@ func (r *Runner) Tidy(ctx context.Context) error {
 
 // Files that the node adds to an attempt's records, and that are removed with them.
 const (
-	StallFile  = "stall.json"  // the pauses in its progress
-	StacksFile = "stacks.json" // its stacks at its last stall
+	StallFile       = "stall.json"        // the pauses in its progress
+	StacksFile      = "stacks.json"       // its stacks at its last stall
+	EarlyStacksFile = "early-stacks.json" // its stacks in a silence that is no stall yet
 )
 
 type settled struct {
@@ -90,7 +91,7 @@ func (r *Runner) tidy(now time.Time) (removed int, err error) {
 func dropRecords(dir string) error {
 	for _, name := range []string{
 		supervisor.SocketFile, supervisor.LifeFile, supervisor.PlanFile, supervisor.GroupsFile,
-		StallFile, StacksFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile,
+		StallFile, StacksFile, EarlyStacksFile, supervisor.OwnLogFile, supervisor.ExitFile, supervisor.RecordFile,
 	} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
