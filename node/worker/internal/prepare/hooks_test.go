@@ -124,8 +124,8 @@ print(os.path.exists("saved"))
 	}
 }
 
-// BenchmarkHooks reports what the hooks add to the start of a training, to each of its steps and to
-// a checkpoint. It uses the Python of CVLAB_FRAMEWORKS if that is set.
+// BenchmarkHooks reports what the hooks add to the start of a training, to each of its steps and
+// batches, and to a checkpoint. It uses the Python of CVLAB_FRAMEWORKS if that is set.
 func BenchmarkHooks(b *testing.B) {
 	python := needs.Python(b, "torch")
 	if dir := os.Getenv("CVLAB_FRAMEWORKS"); dir != "" {

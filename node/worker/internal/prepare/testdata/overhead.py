@@ -39,6 +39,12 @@ def save():
     torch.save({"model": model.state_dict(), "optimizer": adam.state_dict()}, "last.pt")
 
 
+def load():
+    for _ in torch.utils.data.DataLoader(range(100)):
+        pass
+
+
+batch = fastest(load, 3)
 whole, step, checkpoint = fastest(train, 3), fastest(start().step, 500), fastest(save, 3)
 began = time.perf_counter()
 sys.path.insert(0, sys.argv[1])
@@ -47,4 +53,5 @@ optimizer = start()
 started = time.perf_counter() - began
 step = fastest(optimizer.step, 500) - step
 figures = {"start-ms": started * 1e3, "step-µs": step * 1e6, "step-%": 100 * step / whole}
+figures["batch-µs"] = (fastest(load, 3) - batch) / 100 * 1e6
 print(json.dumps({**figures, "checkpoint-ms": (fastest(save, 3) - checkpoint) * 1e3}))

@@ -14,9 +14,9 @@ import faulthandler
 import os
 
 
-def replace_with_new_file(fd: int) -> "os.stat_result":
+def replace_with_new_file(fd: int, kind: str = "stack") -> "os.stat_result":
     """Make fd refer to a new anonymous file in memory, and return its status."""
-    name = f"cvlab-stack-{fd}"
+    name = f"cvlab-{kind}-{fd}"
     try:
         new = os.memfd_create(name)
     except (AttributeError, OSError):  # conda builds Python without it
