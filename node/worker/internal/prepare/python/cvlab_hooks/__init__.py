@@ -31,6 +31,7 @@ PATCHES = {
     "torch.distributed": ("ports", "install"),
     "torch.optim.optimizer": ("optimizers", "install"),
     "torch.serialization": ("checkpoints", "install"),
+    "torch.utils.data.dataloader": ("waits", "install"),
     "torchvision.datasets": ("downloads", "take_turns"),
     "transformers.trainer": ("frameworks", "adapt_transformers"),
     "ultralytics.engine.trainer": ("frameworks", "adapt_ultralytics"),
