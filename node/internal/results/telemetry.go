@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -157,6 +158,25 @@ func mean(list []moment, after int64) moment {
 		c.Utilization, c.Temperature, c.Power, c.MemoryUsed = float32(a[0].value()), float32(a[1].value()), float32(a[2].value()), a[3].value()
 	}
 	return out
+}
+
+// Utilization returns the mean utilization of each of the GPUs during a recent span of up to ten
+// minutes, between 0 and 1. It omits those that report none.
+func (t *Telemetry) Utilization(uuids []string, span time.Duration) (shares []float64) {
+	gpus := t.reading().GPUs
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := t.rings[0].list
+	if len(list) == 0 {
+		return nil
+	}
+	for _, g := range mean(list, list[len(list)-1].At-max(1, int64(span.Seconds()))).GPUs {
+		known := slices.ContainsFunc(gpus, func(now gpu.GPU) bool { return now.UUID == g.UUID && !now.LoadUnknown })
+		if share := float64(g.Utilization) / 100; known && slices.Contains(uuids, g.UUID) && !math.IsNaN(share) {
+			shares = append(shares, share)
+		}
+	}
+	return shares
 }
 
 type average struct {

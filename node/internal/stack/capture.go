@@ -40,6 +40,9 @@ type Target struct {
 	Session func(context.Context) (net.Conn, error)
 	// Timeout limits the capture. py-spy may use two thirds of it.
 	Timeout time.Duration
+	// Cautious is set if the run may be healthy. A process that is blocked on a file then gets no
+	// signal: on FUSE, its call would fail with EINTR, which native code may not handle.
+	Cautious bool
 }
 
 // entry is the result for one process.
@@ -72,7 +75,7 @@ func Capture(ctx context.Context, t Target) (groups []api.StackGroup, omitted in
 	var wg sync.WaitGroup
 	for _, e := range entries {
 		if e.unread() {
-			wg.Go(func() { e.askHandler(ctx, t.Account) })
+			wg.Go(func() { e.askHandler(ctx, t) })
 		}
 	}
 	wg.Wait()
@@ -93,7 +96,7 @@ func describe(processes []Process) []*entry {
 	byPID, workers := map[int]*entry{}, map[int]int{}
 	for _, p := range processes {
 		program, args := filepath.Base(strings.TrimSuffix(p.link("exe"), " (deleted)")), p.args()
-		e := &entry{process: p, python: strings.HasPrefix(program, "python") || p.dumpDescriptor() != ""}
+		e := &entry{process: p, python: strings.HasPrefix(program, "python") || len(p.hookDescriptors(dumpFile)) > 0}
 		e.shown = api.StackProcess{PID: p.PID, Command: p.Name}
 		e.shown.State, e.shown.File = p.State()
 		if rank, err := strconv.Atoi(cmp.Or(p.variable("RANK"), p.variable("LOCAL_RANK"))); err == nil {
@@ -160,12 +163,16 @@ func spyInSession(ctx context.Context, entries []*entry, dial func(context.Conte
 }
 
 // askHandler reads the stack with faulthandler, or explains why that is impossible.
-func (e *entry) askHandler(ctx context.Context, as *account.Account) {
-	if e.shown.State == api.ProcessStopped {
+func (e *entry) askHandler(ctx context.Context, t Target) {
+	if now, ok := readProcess(e.process.PID); ok && t.Cautious { // py-spy may have taken seconds
+		e.shown.State, e.shown.File = now.State()
+	}
+	blocked := e.shown.State == api.ProcessWaitsForFile || e.shown.State == api.ProcessBlocked
+	if e.shown.State == api.ProcessStopped || t.Cautious && blocked {
 		e.problem = message.New("stall.no_response")
 		return
 	}
-	threads, err := e.process.faulthandler(ctx, as)
+	threads, err := e.process.faulthandler(ctx, t.Account)
 	switch {
 	case err == nil:
 		e.threads, e.source = threads, "faulthandler"

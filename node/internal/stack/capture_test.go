@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/ui/api"
@@ -148,6 +149,35 @@ func TestProcessWithoutTheHandlerIsLeftAlone(t *testing.T) {
 			p.finish(t)
 		})
 	}
+}
+
+func TestCautiousCaptureLeavesFileAccessAlone(t *testing.T) {
+	needs.Root(t) // to read the system call of a process wherever ptrace is restricted
+	p := start(t, `
+os.mkfifo("data")
+if os.fork() == 0:
+    pipe = os.open("data", os.O_WRONLY)
+    wait()
+    os._exit(0)
+os.read(os.open("data", os.O_RDONLY), 1)
+os.wait()
+`, t.TempDir())
+	// The parent may not have reached its read yet, or even left its open.
+	for {
+		root, _ := readProcess(p.cmd.Process.Pid)
+		if _, file := root.State(); filepath.Base(file) == "data" {
+			break
+		}
+		if err := backoff.Sleep(t.Context(), time.Millisecond); err != nil {
+			t.Fatal(err)
+		}
+	}
+	root, _ := readProcess(p.cmd.Process.Pid)
+	groups, _ := Capture(t.Context(), Target{Processes: append([]Process{root}, ReadTable()[root.PID]...), Timeout: time.Minute, Cautious: true})
+	if len(groups) != 2 || groups[0].Source != "" || groups[0].Processes[0].State != api.ProcessWaitsForFile || groups[1].Source != "faulthandler" {
+		t.Errorf("want a stack of only the child, got %+v", groups)
+	}
+	p.finish(t)
 }
 
 // Dumping all threads would read frames while the other thread changes them.

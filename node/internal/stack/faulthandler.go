@@ -24,49 +24,6 @@ const maxDump = 1 << 20
 
 var errNoHandler = errors.New("the process has no handler for stack dumps")
 
-// isDumpFile reports whether target, the link of a descriptor in /proc, is the file that
-// cvlab_hooks/stacks.py created for that descriptor.
-func isDumpFile(target, fd string) bool {
-	return target == "/memfd:cvlab-stack-"+fd+" (deleted)" ||
-		strings.HasPrefix(target, "/dev/shm/cvlab-stack-"+fd+".") && strings.HasSuffix(target, " (deleted)")
-}
-
-// dumpDescriptor returns the descriptor to which the process's handler writes, or "".
-func (p Process) dumpDescriptor() string {
-	entries, _ := os.ReadDir(p.path("fd")) // the process may have exited
-	for _, e := range entries {
-		if isDumpFile(p.link("fd/"+e.Name()), e.Name()) {
-			return e.Name()
-		}
-	}
-	return ""
-}
-
-// openDump opens the file to which the process's handler writes. The process controls its
-// descriptors, so the file is pinned before its name is checked, and opened as the run's account.
-func (p Process) openDump(as *account.Account) (f *os.File, err error) {
-	fd := p.dumpDescriptor()
-	if fd == "" {
-		return nil, errNoHandler
-	}
-	pinned, err := os.OpenFile(p.path("fd/"+fd), unix.O_PATH, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = pinned.Close() }()
-	path := "/proc/self/fd/" + strconv.Itoa(int(pinned.Fd()))
-	if target, err := os.Readlink(path); err != nil || !isDumpFile(target, fd) {
-		return nil, errNoHandler
-	}
-	if info, err := pinned.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errNoHandler
-	}
-	if denied := as.Do(func() { f, err = os.OpenFile(path, os.O_RDWR|unix.O_NONBLOCK, 0) }); denied != nil {
-		return nil, denied
-	}
-	return f, err
-}
-
 // hasURG reports whether SIGURG is in a signal set of /proc/PID/status.
 func hasURG(status, set string) bool {
 	mask, err := strconv.ParseUint(Field(status, set), 16, 64)
@@ -76,7 +33,11 @@ func hasURG(status, set string) bool {
 // faulthandler makes the process dump the stack of its main thread, and waits until ctx is done
 // for the result. It returns errNoHandler, without sending a signal, if the process lacks the hook.
 func (p Process) faulthandler(ctx context.Context, as *account.Account) ([]api.StackThread, error) {
-	f, err := p.openDump(as)
+	fds := p.hookDescriptors(dumpFile)
+	if len(fds) == 0 {
+		return nil, errNoHandler
+	}
+	f, err := p.openHookFile(dumpFile, fds[0], os.O_RDWR, as)
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,6 @@
 // Package stack lists the processes of an attempt and reads their Python stacks, with py-spy or
-// with the faulthandler that prepare's cvlab_hooks/stacks.py registers.
+// with the faulthandler that prepare's cvlab_hooks/stacks.py registers. It also reads the counters
+// of their DataLoaders.
 package stack
 
 import (

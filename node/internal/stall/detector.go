@@ -1,5 +1,5 @@
 // Package stall detects runs that have stopped making progress, reports or restarts them, and
-// serves their Python stacks. See DESIGN.md.
+// serves their Python stacks. It also detects GPUs that wait for a DataLoader. See DESIGN.md.
 package stall
 
 import "time"
@@ -16,6 +16,8 @@ const (
 	youngFactor    = 3
 	// maxDoublings bounds how often restarts double the limit.
 	maxDoublings = 3
+	// watchdogTimeout is the default time after which NCCL's watchdog aborts a collective.
+	watchdogTimeout = 10 * time.Minute
 )
 
 // policy holds the inputs of a detector that do not come from samples.
@@ -63,6 +65,10 @@ func (d detector) stalled(p policy) bool { return d.Quiet >= d.limit(p) }
 // overdue reports whether the silence is too unusual for the run's pace to predict its end. It
 // holds for every stalled run, and usually much earlier.
 func (d detector) overdue(p policy) bool { return d.Quiet >= max(p.floor/10, pauseFactor*d.Longest) }
+
+// suspect reports whether the stacks of a distributed training are worth saving: it is overdue, or
+// will not be before the watchdog aborts it.
+func (d detector) suspect(p policy) bool { return d.overdue(p) || d.Quiet >= watchdogTimeout/2 }
 
 // fileWait tracks whether a run spends most of its time blocked on files.
 type fileWait struct {

@@ -111,7 +111,8 @@ type capture struct {
 }
 
 // capture reads the stacks of a running attempt. The result is shared and must not be modified.
-func (m *machine) capture(ctx context.Context, token fsm.Token) (capture, error) {
+// cautious is as in stack.Target.
+func (m *machine) capture(ctx context.Context, token fsm.Token, cautious bool) (capture, error) {
 	result, err, _ := m.captures.Do(token.String(), func() (any, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting
 		// The PIDs in the records of an ended attempt may have been reused.
@@ -123,7 +124,7 @@ func (m *machine) capture(ctx context.Context, token fsm.Token) (capture, error)
 			return capture{}, err
 		}
 		target := stack.Target{
-			Processes: processes, Account: rec.Account, Timeout: captureTimeout,
+			Processes: processes, Account: rec.Account, Timeout: captureTimeout, Cautious: cautious,
 			Session: func(ctx context.Context) (net.Conn, error) { return m.runner.Session(ctx, token.String()) },
 		}
 		if path, err := exec.LookPath("py-spy"); err == nil {

@@ -18,6 +18,9 @@ const (
 	recordPath   = "/stall/record"
 	capturePath  = "/stall/capture"
 	savedPath    = "/stall/saved"
+	// These two are their counterparts for the stacks of an attempt that is not stalled yet.
+	captureEarlyPath = "/stall/capture-early"
+	savedEarlyPath   = "/stall/saved-early"
 )
 
 // Mount registers the handlers for requests from other nodes.
@@ -26,8 +29,12 @@ func (w *Watcher) Mount(mux *http.ServeMux) {
 		return w.machine.sample(ctx, token, activity{})
 	})
 	handle(mux, recordPath, w.localRecord)
-	handle(mux, capturePath, w.machine.capture)
-	handle(mux, savedPath, w.localSaved)
+	for _, path := range []string{capturePath, captureEarlyPath} {
+		handle(mux, path, w.localCapture(path))
+	}
+	for _, path := range []string{savedPath, savedEarlyPath} {
+		handle(mux, path, w.localSaved(path))
+	}
 }
 
 func handle[T any](mux *http.ServeMux, path string, local func(context.Context, fsm.Token) (T, error)) {
@@ -65,8 +72,20 @@ func (w *Watcher) localRecord(_ context.Context, token fsm.Token) (*record, erro
 	return loadOptional[record](w.machine, token, recordFile)
 }
 
-func (w *Watcher) localSaved(_ context.Context, token fsm.Token) (*api.Stacks, error) {
-	return loadOptional[api.Stacks](w.machine, token, stacksFile)
+func (w *Watcher) localCapture(path string) func(context.Context, fsm.Token) (capture, error) {
+	return func(ctx context.Context, token fsm.Token) (capture, error) {
+		return w.machine.capture(ctx, token, path == captureEarlyPath)
+	}
+}
+
+func (w *Watcher) localSaved(path string) func(context.Context, fsm.Token) (*api.Stacks, error) {
+	name := stacksFile
+	if path == savedEarlyPath {
+		name = earlyStacksFile
+	}
+	return func(_ context.Context, token fsm.Token) (*api.Stacks, error) {
+		return loadOptional[api.Stacks](w.machine, token, name)
+	}
 }
 
 // loadOptional returns nil if the file does not exist.

@@ -28,12 +28,13 @@ type Measured struct {
 	Whole float64 `json:"whole_s,omitempty"`
 }
 
-// Annotate returns the progress of the given experiments, with their stalls and slowdowns. all
-// holds the progress of all running experiments. Statuses of earlier attempts are ignored.
+// Annotate returns the progress of the given experiments, with their stalls, slowdowns and waits
+// for data. all holds the progress of all running experiments. Statuses of earlier attempts are
+// ignored.
 func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Status, now time.Time) map[uint64]api.Progress {
 	byToken := map[fsm.Token]Status{}
-	for _, s := range statuses {
-		byToken[s.Token] = s
+	for _, s := range statuses { // each machine of a gang may report one
+		byToken[s.Token] = s.merge(byToken[s.Token])
 	}
 	wanted := map[uint64]api.Progress{}
 	for _, id := range ids {
@@ -45,12 +46,24 @@ func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Stat
 			} else if own, ok := epochTime(m); ok && (1-p.Fraction)*m.Whole >= minSlowLeft {
 				p.Slow = slowdown(own, twinEpochs(v, e, all), s.WaitsForFiles)
 			}
+			if p.Stall == nil {
+				p.LoaderWait = byToken[e.Token].Loader.show()
+			}
 		}
-		if known {
+		if known || p.LoaderWait != nil {
 			wanted[id] = p
 		}
 	}
 	return wanted
+}
+
+// merge combines the statuses that two machines report of one attempt.
+func (s Status) merge(other Status) Status {
+	s.Since, s.Longest, s.WaitsForFiles = max(s.Since, other.Since), max(s.Longest, other.Longest), s.WaitsForFiles || other.WaitsForFiles
+	if other.Loader.Percent > s.Loader.Percent {
+		s.Loader = other.Loader
+	}
+	return s
 }
 
 func (s Status) stall(now time.Time) *api.Stall {

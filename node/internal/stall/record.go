@@ -25,12 +25,15 @@ type record struct {
 	// Captured and Reported record what has been done about the current stall.
 	Captured bool `json:"captured,omitempty"`
 	Reported bool `json:"reported,omitempty"`
+	// EarlyFor is the number of samples with progress for which earlyStacksFile is still kept.
+	EarlyFor int `json:"early_for,omitempty"`
 }
 
 // Files in the directory of an attempt's records.
 const (
-	recordFile = executor.StallFile
-	stacksFile = executor.StacksFile
+	recordFile      = executor.StallFile
+	stacksFile      = executor.StacksFile
+	earlyStacksFile = executor.EarlyStacksFile
 )
 
 // maxFile limits the size of those files.

@@ -24,6 +24,9 @@ type Options struct {
 	Runner  Runner
 	Peers   *peer.Client
 	RunsDir string
+	// Utilization returns the mean utilization of each GPU during a recent span, between 0 and 1. It
+	// omits those that report none.
+	Utilization func(gpus []string, span time.Duration) []float64
 	// Floor is the shortest silence that counts as a stall; 0 means DefaultFloor.
 	Floor  time.Duration
 	Logger *slog.Logger
@@ -38,6 +41,8 @@ type Status struct {
 	Longest int64 `json:"l,omitempty"`
 	// WaitsForFiles reports that it spends most of its time blocked on files.
 	WaitsForFiles bool `json:"f,omitempty"`
+	// Loader is set if a GPU of the reporting machine waits for its DataLoader.
+	Loader LoaderWait `json:"d,omitzero"`
 }
 
 // verdict is the published state of a watched attempt.
@@ -54,6 +59,7 @@ type Watcher struct {
 
 	mu      sync.Mutex
 	watched map[fsm.Token]verdict
+	loaders map[fsm.Token]LoaderWait
 }
 
 const (
@@ -70,7 +76,7 @@ func New(o Options) *Watcher {
 	o.Floor = cmp.Or(o.Floor, DefaultFloor)
 	every := min(max(o.Floor/samplesPerFloor, 50*time.Millisecond), DefaultFloor/samplesPerFloor)
 	return &Watcher{
-		o: o, every: every, watched: map[fsm.Token]verdict{},
+		o: o, every: every, watched: map[fsm.Token]verdict{}, loaders: map[fsm.Token]LoaderWait{},
 		machine: &machine{runner: o.Runner, runsDir: o.RunsDir, maxAge: every},
 	}
 }
@@ -82,8 +88,11 @@ func (w *Watcher) Run(ctx context.Context) error {
 	defer wg.Wait()
 	for {
 		for a := range w.o.View().Open(w.o.Self) {
-			if _, _, ok := w.responsible(a.Token); ok && w.claim(a.Token) {
+			if _, _, ok := w.responsible(a.Token); ok && claim(w, w.watched, a.Token) {
 				wg.Go(func() { w.watch(ctx, a) })
+			}
+			if len(w.gpusHere(a.Token)) > 0 && claim(w, w.loaders, a.Token) {
+				wg.Go(func() { w.watchLoaders(ctx, a.Token) })
 			}
 		}
 		if err := backoff.Sleep(ctx, w.every); err != nil {
@@ -119,24 +128,33 @@ func running(a *fsm.Attempt) (nodes []string) {
 	return nodes
 }
 
-// claim reports whether an attempt was not watched yet, and marks it as watched.
-func (w *Watcher) claim(token fsm.Token) bool {
+// claim reports whether an attempt was not in one of w's maps yet, and adds it.
+func claim[V any](w *Watcher, verdicts map[fsm.Token]V, token fsm.Token) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, watched := w.watched[token]
-	if !watched {
-		w.watched[token] = verdict{}
-	}
+	v, watched := verdicts[token]
+	verdicts[token] = v
 	return !watched
 }
 
-// Statuses returns the attempts that are stalled or wait for files, ordered by token.
+func release[V any](w *Watcher, verdicts map[fsm.Token]V, token fsm.Token) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(verdicts, token)
+}
+
+// Statuses returns the attempts that are stalled or wait for files or data, ordered by token.
 func (w *Watcher) Statuses() (list []Status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, v := range w.watched {
-		if v.Since != 0 || v.WaitsForFiles {
+	for token, v := range w.watched {
+		if v.Loader = w.loaders[token]; v.Since != 0 || v.WaitsForFiles {
 			list = append(list, v.Status)
+		}
+	}
+	for token, l := range w.loaders {
+		if l.Percent > 0 && !slices.ContainsFunc(list, func(s Status) bool { return s.Token == token }) {
+			list = append(list, Status{Token: token, Loader: l})
 		}
 	}
 	slices.SortFunc(list, func(a, b Status) int { return cmp.Compare(a.Token.String(), b.Token.String()) })
@@ -153,11 +171,7 @@ func (w *Watcher) Overdue(token fsm.Token) bool {
 // watch samples an attempt until it ends or ctx is done.
 func (w *Watcher) watch(ctx context.Context, a *fsm.Attempt) {
 	token := a.Token
-	defer func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.watched, token)
-	}()
+	defer release(w, w.watched, token)
 	r := w.restore(ctx, a)
 	var wait fileWait
 	for n, last := 1, time.Now(); ; n++ {
@@ -179,6 +193,8 @@ func (w *Watcher) watch(ctx context.Context, a *fsm.Attempt) {
 			}
 			if r.Detector.stalled(p) {
 				w.handleStall(ctx, a, e, &r)
+			} else {
+				w.keepEarlyStacks(ctx, a, p, &r, s.progressed)
 			}
 		}
 		last = now

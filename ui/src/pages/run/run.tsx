@@ -221,6 +221,7 @@ function About({ run, goal, controls }: { run: Detail; goal: string; controls: C
       {run.reason && !run.paused && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
       {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href={`/runs/${run.id}`}>{it("stacks.see")}</a></span></p>}
       {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
+      {running && run.loader_wait && <p class="why" id="run-loader"><Icon name="warning" size={14} /> <span class="warn"><Said of={run.loader_wait} field="sentence" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}

@@ -60,6 +60,9 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 	if x.Slow != nil {
 		say("%s", x.Slow.Sentence)
 	}
+	if x.LoaderWait != nil {
+		say("%s", x.LoaderWait.Sentence)
+	}
 	printPlaces(ios, x, now)
 	if x.Start != "" {
 		say("To start it: %s", x.Start)

@@ -1,0 +1,14 @@
+//go:build integration
+
+package stall
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/needs"
+)
+
+func TestRealWaitsAreMeasured(t *testing.T) {
+	testWaitsAreMeasured(t, filepath.Join(needs.Frameworks(t), "bin", "python"))
+}
