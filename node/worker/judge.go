@@ -73,6 +73,28 @@ func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exi
 	return o.WithMemoryAdvice(x, o.Usage, spec.Memory)
 }
 
+// orStall turns a failure into a stall if a collective operation has timed out. NCCL's watchdog
+// usually aborts a hung training before the stall detector reports it.
+func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o outcome.Outcome) outcome.Outcome {
+	a, s := w.replica.SpecOf(token)
+	if a == nil || o.Class != fsm.ClassUserError {
+		return o
+	}
+	waited, found := outcome.CollectiveTimeout(tail)
+	restart := s.OnStall == fsm.StallRestart
+	if !found || !restart && w.replica.View().Version() < fsm.VersionOfTimeouts { // those restart after any stall
+		return o
+	}
+	if restart && waited > 0 && a.StallReported == 0 { // otherwise the owner hears of the failure
+		if _, err := w.replica.Propose(ctx, &fsm.ReportStall{Token: token, Quiet: fsm.Duration(waited)}); err != nil && ctx.Err() == nil {
+			w.logger.InfoContext(ctx, "could not report a stall", "token", token.String(), "error", err)
+		}
+	}
+	o.Class, o.Follows = fsm.ClassStalled, false
+	o.Message = message.New("stall.collective_timeout", "experiment", a.Experiment, "attempt", a.Number)
+	return o
+}
+
 // problemInOutput describes the first command of a script that failed, according to the output. It
 // returns zero if there is none.
 func (rp *reporter) problemInOutput(token fsm.Token) message.Message {
