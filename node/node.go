@@ -325,16 +325,17 @@ func (n *Node) openHandlers(context.Context) error {
 	})
 	n.attach = &attach.Proxy{Self: n.member.ID(), Runner: n.runner, Peers: n.peers, GPUs: n.monitor.Reading, Logger: logger.With("component", "interactive")}
 	n.memory = &health.GPUMemory{State: n.member.State(), Monitor: n.monitor, Owners: n.owners, Kill: n.runner.Revoke, Logger: logger.With("component", "GPU memory")}
+	telemetry := results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry"))
 	n.stalls = stall.New(stall.Options{
 		Self: n.member.ID(), View: n.member.State().View, Commit: n.member.Commit, Runner: n.runner, Peers: n.peers,
-		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.StallAfter, Logger: logger.With("component", "stalls"),
+		RunsDir: filepath.Join(n.o.DataDir, worker.RunsDir), Floor: n.o.StallAfter, Utilization: telemetry.Utilization, Logger: logger.With("component", "stalls"),
 	})
 	n.charts = &results.Charts{
 		Overdue: n.stalls.Overdue,
 		Running: n.runner.Running,
 		Self:    n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
 		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: roster{n.member}.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
-		Telemetry: results.NewTelemetry(n.monitor.Reading, filepath.Join(n.o.DataDir, "telemetry"), logger.With("component", "telemetry")),
+		Telemetry: telemetry,
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
 	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}

@@ -247,6 +247,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 		how.Usage = w.o.Meter.Final(token, exit)
 	}
 	how = w.refine(token, t, w.orShortage(ctx, token, exit, tail, how))
+	how = w.orStall(ctx, token, tail, how)
 	if _, s := w.replica.SpecOf(token); s != nil && s.Interactive {
 		how = how.OfInteractive()
 	} else if !cancelled && how.Class != fsm.ClassNodeLost && how.Class != fsm.ClassPaused && w.preparer.Requeued(t.about.experiment, t.about.number) {
