@@ -92,6 +92,18 @@ func TestStalledRunIsMarked(t *testing.T) {
 	x.picture("stalled-cluster")
 }
 
+func TestWaitForDataIsShown(t *testing.T) {
+	l := newLab(t)
+	id := l.submit("ana", "cvlab: {command: python train.py, gpus: 1}", spec.Request{Name: "vit"})[0]
+	l.plan()
+	wait := &api.LoaderWait{Fraction: 0.6, GPUUtilization: 35, Limit: api.LoaderWorkers}
+	wait.Sentence = wait.Codes.Say("sentence", message.New("stall.loader", "percent", 60, "utilization", 35, "advice", message.New("stall.loader_no_workers")))
+	l.change(func() { l.progress[id] = api.Progress{LoaderWait: wait} })
+	x := l.openAs("ana", fsm.Member, "/runs/1")
+	x.read("set num_workers above 0", "#run-loader")
+	x.picture("loader-wait")
+}
+
 // awaitTerminal waits until the page's terminal is connected and has the focus.
 func (x *tab) awaitTerminal() {
 	x.t.Helper()
