@@ -10,6 +10,7 @@ from __future__ import annotations
 import functools
 import mmap
 import os
+import sys
 import threading
 import time
 from types import ModuleType
@@ -76,6 +77,9 @@ meters: dict[int, Meter | None] = {}
 
 def current_meter() -> Meter | None:
     """Return None outside the main thread: when a prefetcher waits, the training may not."""
+    dynamo = sys.modules.get("torch.compiler")
+    if dynamo and hasattr(dynamo, "is_compiling") and dynamo.is_compiling():
+        return None  # torch.compile would warn about the calls below
     if threading.get_ident() != threading.main_thread().ident:
         return None
     pid = os.getpid()
