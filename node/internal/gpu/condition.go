@@ -108,6 +108,6 @@ func instanceIndex(card, instance int) int { return 100*(card+1) + instance }
 func instance(card GPU, uuid, profile string, number int) GPU {
 	return GPU{
 		UUID: uuid, Index: instanceIndex(card.Index, number), Name: card.Name + " MIG " + profile, Parent: card.UUID,
-		State: card.State, Trouble: card.Trouble, Temperature: card.Temperature,
+		State: card.State, Trouble: card.Trouble, Temperature: card.Temperature, Capability: card.Capability,
 	}
 }

@@ -63,6 +63,8 @@ type GPU struct {
 	Processes   []Process `json:"processes"`
 	// ProcessLoads is set if the driver has reported the utilization of each process.
 	ProcessLoads bool `json:"-"`
+	// Capability is NVIDIA's compute capability, such as "8.6", or empty if it is unknown.
+	Capability string `json:"capability,omitempty"`
 	// Parent is the UUID of the card of which this is an instance (MIG).
 	Parent string `json:"parent,omitempty"`
 	// Trouble says why the card gets no work and what to do, where the driver tells.

@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -29,7 +30,7 @@ func (v *inventory) answer(got []GPU) {
 			continue
 		}
 		old := v.gpus[i]
-		g.Index = old.Index
+		g.Index, g.Capability = old.Index, cmp.Or(g.Capability, old.Capability)
 		if g.State != OK && g.MemoryTotal == 0 {
 			state, trouble, name := g.State, g.Trouble, g.Name
 			g = old
@@ -106,6 +107,6 @@ func (v *inventory) freeIndex(want int) int {
 func sameCards(a, b []GPU) bool {
 	return slices.EqualFunc(a, b, func(x, y GPU) bool {
 		return x.UUID == y.UUID && x.Index == y.Index && x.Name == y.Name && x.State == y.State &&
-			x.MemoryTotal == y.MemoryTotal && x.Trouble == y.Trouble
+			x.MemoryTotal == y.MemoryTotal && x.Trouble == y.Trouble && x.Capability == y.Capability
 	})
 }

@@ -64,7 +64,7 @@ func TestNVMLTellsOfEightCards(t *testing.T) {
 		t.Fatalf("got %d cards, %v; want 8", len(gpus), err)
 	}
 	want := GPU{
-		UUID: devices[2].UUID, Index: 2, Name: "Mock NVIDIA A100-SXM4-40GB", State: OK, MemoryUsed: 3 * gib,
+		UUID: devices[2].UUID, Index: 2, Name: "Mock NVIDIA A100-SXM4-40GB", Capability: "8.0", State: OK, MemoryUsed: 3 * gib,
 		MemoryTotal: 40 * gib, Utilization: 12, Temperature: 45, Power: 61.5,
 		Processes: []Process{newPeople().describe(os.Getpid(), 2*gib), {PID: 1 << 30}},
 	}

@@ -78,7 +78,19 @@ func (s *nvmlSource) card(index int) (*nvmlCard, nvml.Return) {
 		whole.bus = fmt.Sprintf("%04x:%02x:%02x", pci.Domain, pci.Bus, pci.Device)
 	}
 	whole.hostPages = keepsHostPages(name)
-	return &nvmlCard{device: device, gpu: GPU{UUID: uuid, Index: index, Name: name}, whole: whole}, nvml.SUCCESS
+	return &nvmlCard{device: device, gpu: GPU{UUID: uuid, Index: index, Name: name, Capability: s.capability(device)}, whole: whole}, nvml.SUCCESS
+}
+
+// capability returns a GPU's compute capability, or "" if the driver does not report it.
+func (s *nvmlSource) capability(device nvml.Device) string {
+	if s.lib.Extensions().LookupSymbol("nvmlDeviceGetCudaComputeCapability") != nil {
+		return ""
+	}
+	major, minor, ret := device.GetCudaComputeCapability()
+	if ret != nvml.SUCCESS || major == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d.%d", major, minor)
 }
 
 // instances returns the instances of a GPU in MIG mode, and nil for other GPUs.
@@ -105,7 +117,7 @@ func (s *nvmlSource) instances(c *nvmlCard) []*nvmlCard {
 		if ret != nvml.SUCCESS {
 			continue
 		}
-		g := GPU{UUID: uuid, Index: instanceIndex(c.gpu.Index, i), Name: c.gpu.Name + " MIG", Parent: c.gpu.UUID}
+		g := GPU{UUID: uuid, Index: instanceIndex(c.gpu.Index, i), Name: c.gpu.Name + " MIG", Parent: c.gpu.UUID, Capability: c.gpu.Capability}
 		if name, ret := device.GetName(); ret == nvml.SUCCESS {
 			g.Name = name // includes the profile, such as "MIG 1g.10gb"
 		}

@@ -24,18 +24,20 @@ type simFile struct {
 
 // simGPU changes one pretended GPU; what it leaves out stays as it would be.
 type simGPU struct {
-	Index        int       `json:"index"`
-	UUID         string    `json:"uuid"`
-	Name         string    `json:"name"`
-	State        State     `json:"state"`
-	Missing      bool      `json:"missing"`
-	MemoryTotal  *uint64   `json:"memory_total"`
-	MemoryUsed   *uint64   `json:"memory_used"`
-	Utilization  *int      `json:"utilization"`
-	Temperature  *float64  `json:"temperature"`
-	Power        *float64  `json:"power"`
-	Processes    []Process `json:"processes"`
-	SharedMemory bool      `json:"shared_memory"`
+	Index       int       `json:"index"`
+	UUID        string    `json:"uuid"`
+	Name        string    `json:"name"`
+	Capability  string    `json:"capability"`
+	State       State     `json:"state"`
+	Missing     bool      `json:"missing"`
+	MemoryTotal *uint64   `json:"memory_total"`
+	MemoryUsed  *uint64   `json:"memory_used"`
+	Utilization *int      `json:"utilization"`
+	Temperature *float64  `json:"temperature"`
+	Power       *float64  `json:"power"`
+	Processes   []Process `json:"processes"`
+
+	SharedMemory bool `json:"shared_memory"`
 }
 
 // readSimFile reads a description; one that is not there describes nothing.
@@ -110,6 +112,9 @@ func (g simGPU) check() error {
 	}
 	if g.UUID != "" && !strings.HasPrefix(g.UUID, "GPU-") {
 		return fmt.Errorf("uuid is %q; it must start with GPU-", g.UUID)
+	}
+	if g.Capability != "" && !capabilityForm().MatchString(g.Capability) {
+		return fmt.Errorf("capability is %q; use a version such as 8.6", g.Capability)
 	}
 	if g.Utilization != nil && (*g.Utilization < 0 || *g.Utilization > 100) {
 		return fmt.Errorf("utilization is %d; use 0 to 100", *g.Utilization)

@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 const (
 	simMemory = 24 << 30 // bytes of a pretended GPU
 	simName   = "Simulated GPU"
+	// simCapability is one that all CUDA versions since 11 support.
+	simCapability = "8.6"
 	// simPoll is how often a pretended hang looks whether the description still wants it.
 	simPoll = 50 * time.Millisecond
 )
@@ -135,7 +138,7 @@ func (s *simulated) number(d simFile) int {
 func (s *simulated) gpu(index int, d simGPU, held map[string]bool, jobs map[string][]Process) GPU {
 	g := GPU{
 		UUID: d.UUID, Index: index, Name: simName, State: OK, MemoryTotal: simMemory, Processes: d.Processes,
-		SharedMemory: d.SharedMemory,
+		SharedMemory: d.SharedMemory, Capability: cmp.Or(d.Capability, simCapability),
 	}
 	for i := range g.Processes {
 		g.Processes[i].Simulated = true

@@ -44,8 +44,8 @@ func TestAPretendedGPUIsBusyWhileAJobHoldsIt(t *testing.T) {
 
 	idle := m.Measure(t.Context())
 	want := []GPU{
-		{UUID: "GPU-sim-ABCDEFGH-0", Index: 0, Name: "Simulated GPU", State: OK, MemoryTotal: 24 << 30, Temperature: 34, Power: 25, Processes: []Process{}},
-		{UUID: "GPU-sim-ABCDEFGH-1", Index: 1, Name: "Simulated GPU", State: OK, MemoryTotal: 24 << 30, Temperature: 34, Power: 25, Processes: []Process{}},
+		{UUID: "GPU-sim-ABCDEFGH-0", Index: 0, Name: "Simulated GPU", Capability: "8.6", State: OK, MemoryTotal: 24 << 30, Temperature: 34, Power: 25, Processes: []Process{}},
+		{UUID: "GPU-sim-ABCDEFGH-1", Index: 1, Name: "Simulated GPU", Capability: "8.6", State: OK, MemoryTotal: 24 << 30, Temperature: 34, Power: 25, Processes: []Process{}},
 	}
 	if diff := cmp.Diff(want, idle.GPUs); diff != "" || idle.Source != "simulated" {
 		t.Errorf("idle, source %s (-want +got):\n%s", idle.Source, diff)
@@ -117,10 +117,10 @@ func TestEditingTheFileBreaksGPUs(t *testing.T) {
 		t.Errorf("the broken file was logged %d times, want once", n)
 	}
 
-	got := measure(`{"gpus": [{"index": 0, "name": "A100", "memory_total": 1000, "memory_used": 900, "utilization": 50,
+	got := measure(`{"gpus": [{"index": 0, "name": "A100", "capability": "8.0", "memory_total": 1000, "memory_used": 900, "utilization": 50,
 		"temperature": 80, "power": 300, "processes": [{"pid": 9, "name": "python", "user": "bob", "memory_used": 100}]}]}`)[0]
 	want := GPU{
-		UUID: a, Name: "A100", State: OK, MemoryUsed: 900, MemoryTotal: 1000, Utilization: 50, Temperature: 80, Power: 300,
+		UUID: a, Name: "A100", Capability: "8.0", State: OK, MemoryUsed: 900, MemoryTotal: 1000, Utilization: 50, Temperature: 80, Power: 300,
 		Processes: []Process{{PID: 9, Name: "python", User: "bob", MemoryUsed: 100, Simulated: true}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -200,6 +200,7 @@ func TestDescriptionsThatAreRefused(t *testing.T) {
 		{"uuid", `{"gpus": [{"uuid": "MIG-1"}]}`, "start with GPU-"},
 		{"state", `{"gpus": [{"state": "broken"}]}`, "ok, suspect, bad or lost"},
 		{"use", `{"gpus": [{"utilization": 101}]}`, "0 to 100"},
+		{"capability", `{"gpus": [{"capability": "sm_86"}]}`, "such as 8.6"},
 		{"negative memory", `{"gpus": [{"memory_used": -1}]}`, "invalid JSON"},
 		{"huge", strings.Repeat(" ", maxSimFile+1), "larger"},
 	}

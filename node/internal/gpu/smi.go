@@ -46,10 +46,12 @@ type smi struct {
 	names   map[string]map[int]smiName // of instances, by card and number
 	named   string                     // the instances that names is of
 	kernel  *kernelLog
+
+	capabilities map[string]string // by UUID
 }
 
 func newSMI(path string) *smi {
-	return &smi{path: path, people: newPeople(), kernel: openKernelLog(kernelLogPath)}
+	return &smi{path: path, people: newPeople(), kernel: openKernelLog(kernelLogPath), capabilities: map[string]string{}}
 }
 
 // Name returns "nvidia-smi".
@@ -96,10 +98,11 @@ func (s *smi) probe(ctx context.Context) ([]GPU, error) {
 		}
 	}
 	s.look(ctx)
+	s.learnCapabilities(ctx, gpus)
 	s.kernel.read()
 	var all []GPU
 	for _, g := range gpus {
-		g.Processes = s.procs[g.UUID]
+		g.Processes, g.Capability = s.procs[g.UUID], s.capabilities[g.UUID]
 		d := s.details[g.UUID]
 		d.hostPages = d.hostPages || keepsHostPages(g.Name)
 		if g.State == Divided {

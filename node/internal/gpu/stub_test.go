@@ -150,3 +150,14 @@ func TestStubProcessRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestStubCapabilities(t *testing.T) {
+	withStub(t, func(string) {
+		r := wantReading(t, stubMonitor(t), allOK, "")
+		for i, want := range []string{"8.6", "8.6", "12.0", ""} {
+			if got := r.GPUs[i].Capability; got != want {
+				t.Errorf("GPU %d has capability %q, want %q", i, got, want)
+			}
+		}
+	})
+}

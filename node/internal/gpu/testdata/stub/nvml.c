@@ -37,6 +37,13 @@ int nvmlDeviceGetHandleByIndex_v2(unsigned index, char **device) {
 int nvmlDeviceGetUUID(char *device, char *text, unsigned size) { return snprintf(text, size, "GPU-%c%s", *device, setting("STUB_UUID", "")) < 0; }
 int nvmlDeviceGetName(char *device, char *text, unsigned size) { return snprintf(text, size, "Stub") < 0; }
 
+// GPU-a and GPU-b have compute capability 8.6, GPU-c has 12.0, and GPU-d reports none.
+int nvmlDeviceGetCudaComputeCapability(char *device, int *major, int *minor) {
+	if (*device == 'd') return NOT_SUPPORTED;
+	*major = *device == 'c' ? 12 : 8, *minor = *device == 'c' ? 0 : 6;
+	return OK;
+}
+
 int nvmlDeviceGetMemoryInfo(char *device, uint64_t *memory) {
 	memory[0] = 8ULL << 30, memory[1] = 7ULL << 30, memory[2] = 1ULL << 30; // total, free, used
 	return OK;
