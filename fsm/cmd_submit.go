@@ -159,6 +159,7 @@ func (t *tx) storeExperiment(e *Experiment) {
 	e.dropTerms()
 	t.noteQueued(e)
 	t.keepForRetry(e)
+	e.Halted = e.Halted && e.Status == Held
 	if e.Status != Pending {
 		e.Staging = nil
 	}

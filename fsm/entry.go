@@ -101,6 +101,8 @@ func newCommand(kind string) Command {
 		return new(Remove)
 	case "excuse":
 		return new(Excuse)
+	case "give-up":
+		return new(GiveUp)
 	case "grant":
 		return new(Grant)
 	case "revoke":

@@ -128,9 +128,14 @@ func someResults() fsm.Results {
 // grownCommands have the fields that came later. Their kinds' first goldens stay, since old logs have them.
 func grownCommands() map[string]fsm.Command {
 	return map[string]fsm.Command{
-		"storage":            &fsm.ReportStorage{Node: "NODEIDNODEIDNODEIDNODEIDNO", Problem: fsm.StorageShort, Detail: message.New("storage.runs", "count", 2)},
+		"storage":           &fsm.ReportStorage{Node: "NODEIDNODEIDNODEIDNODEIDNO", Problem: fsm.StorageShort, Detail: message.New("storage.runs", "count", 2)},
+		"give-up":           &fsm.GiveUp{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Reason: message.Plain("no other GPU suits")},
+		"finish-mismatch":   &fsm.Finish{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", Class: fsm.ClassUserError, Mismatch: fsm.MismatchKernels},
+		"update-capability": &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, GPUs: []fsm.GPU{{UUID: "GPU-1", Capability: "8.6"}}}},
+		"register-tree-targets": &fsm.RegisterTree{Node: "NODEIDNODEIDNODEIDNODEIDNO",
+			Tree: fsm.TreeInfo{ID: "t", Kind: fsm.TreeEnvironment, Owner: "ana", Platform: fsm.Platform{CUDA: "12.8", Targets: "sm_80 compute_90"}}},
+		"transfer": &fsm.Transfer{From: "ana", To: "bob"},
 		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
-		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"import-export": &fsm.Import{Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "export:7-20260101-0a1b2c", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch,
 			Class: fsm.ClassUserError, User: "bob", Tags: []string{"keep"}, Notes: "n", ExitCode: new(3)},
 		"assign-lease": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Lease: fsm.Duration(5 * time.Minute)},

@@ -91,6 +91,8 @@ type Batch struct {
 	ResumeKey string `json:"-"`
 	// Resumed is set if the latest verdict on an attempt of its experiments is VerdictResumed.
 	Resumed bool `json:"resumed,omitempty"`
+	// Halted is set once its experiments were seen to fail alike on two machines; see haltSweep.
+	Halted bool `json:"halted,omitempty"`
 	// FailureToldAt is when people were last told that some of a sweep fail.
 	FailureToldAt time.Time `json:"failure_told_at,omitzero"`
 }
@@ -162,6 +164,8 @@ type Experiment struct {
 	Lacks []Lack `json:"lacks,omitempty"`
 	// Excused says that it was put back once because its machine was broken.
 	Excused bool `json:"excused,omitempty"`
+	// Halted is set while it is held because its sweep fails. The hold ends at NotBefore.
+	Halted bool `json:"halted,omitempty"`
 	// Hidden marks the redacted copy that a restricted view gives; the state has none.
 	Hidden bool `json:"-"`
 	// After it ran out of GPU memory, WholeGPU says that it shares no GPU any more, and LeastMemory how many bytes its GPUs must have.
@@ -293,6 +297,8 @@ type Attempt struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// Fault is set if one of its machines caused it to fail.
 	Fault bool `json:"fault,omitempty"`
+	// Mismatch is set if its environment did not suit one of its machines.
+	Mismatch bool `json:"mismatch,omitempty"`
 	// Adopted says that the state of an earlier epoch made it, and this one took it up again.
 	Adopted bool `json:"adopted,omitempty"`
 	// DiskBytes is how much its files take on its machines, without copies; 0 until that is known. DiskFinal says that they were measured after its end.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -12,6 +13,8 @@ type GPU struct {
 	Index  int    `json:"index"`
 	Name   string `json:"name"`
 	Memory uint64 `json:"memory"` // bytes
+	// Capability is NVIDIA's compute capability, such as "8.6", or empty if it is unknown.
+	Capability string `json:"capability,omitempty" since:"18"`
 }
 
 // Node is one machine of the cluster, as it described itself last.
@@ -88,6 +91,12 @@ func FitNode(n Node, version int) Node {
 	}
 	if version < VersionOfResources {
 		n.Capacity = Resources{}
+	}
+	if version < VersionOfHardware {
+		n.GPUs = slices.Clone(n.GPUs)
+		for i := range n.GPUs {
+			n.GPUs[i].Capability = ""
+		}
 	}
 	return n
 }

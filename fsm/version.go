@@ -69,6 +69,7 @@ import (
 //	   an imported run keeps its user, tags and notes;
 //	   an attempt that ends in a stall is restarted only with on_stall: restart;
 //	   later attempts get additional arguments, and stay with output outside the run directory;
+//	   hardware that does not suit an environment is avoided, and a failing sweep is held;
 //	   a retry may change resources; cvlab-kit is copied to machines without a checkout;
 //	   GPUs that are used outside the queue can be avoided, and such use is recorded
 const (
