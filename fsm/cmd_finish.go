@@ -25,6 +25,9 @@ type Finish struct {
 	Lacks bool `json:"lacks,omitempty" since:"3"`
 	// Fault reports that the machine caused the failure, so that another one should run it.
 	Fault bool `json:"fault,omitempty" since:"13"`
+	// Mismatch reports that the error of ClassUserError shows that the environment does not suit the
+	// machine.
+	Mismatch Mismatch `json:"mismatch,omitempty" since:"18"`
 	// Load is what was measured of its GPUs there; nil if nothing was.
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
@@ -59,6 +62,9 @@ func (c *Finish) apply(t *tx) Result {
 	a.Lacks = c.Lacks && len(a.Gang) == 0
 	a.Refused = a.Refused || c.Refused
 	a.Fault = a.Fault || c.Fault
+	if c.Mismatch != "" && c.Class == ClassUserError {
+		t.strikeMismatch(a, c.Node, c.Mismatch)
+	}
 	if c.Load != nil {
 		a.noteLoad(c.Node, *c.Load)
 	}
@@ -146,7 +152,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.goElsewhere(e, a)
 	case spec.Interactive && !a.StartedAt.IsZero():
 		t.end(e, Failed)
-	case a.Fault && (a.Class == ClassGPUFault || a.Class == ClassStartFailed):
+	case a.Fault && (a.Class == ClassGPUFault || a.Class == ClassStartFailed), a.Mismatch && a.Class == ClassUserError:
 		t.afterFault(e, a)
 	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing

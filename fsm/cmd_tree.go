@@ -58,7 +58,7 @@ func (t *tx) register(info TreeInfo, node, original string) (*Tree, Result) {
 	switch {
 	case info.ID == "" || len(info.ID) > maxTreeID || info.Owner == "" || len(info.Lineage)+len(info.Path) > 3*maxTreePath,
 		info.Kind != TreeDataset && info.Kind != TreeEnvironment,
-		len(p.Arch)+len(p.Glibc)+len(p.CUDA) > maxTreeID,
+		len(p.Arch)+len(p.Glibc)+len(p.CUDA) > maxTreeID || len(p.Targets) > maxTreePath,
 		original != "" && !validTreePath(original):
 		return nil, refuse(Invalid, message.New("state.tree_invalid"))
 	case !t.isMember(node):

@@ -7,15 +7,18 @@ import "github.com/deveronica/cvlab/fsm/message"
 const maxFaults = 5
 
 // afterFault requeues an experiment whose machine caused its attempt to fail, without using a
-// retry. The scheduler avoids that machine for a while, as if it lacked a prerequisite.
+// retry. The scheduler avoids that machine for a while, as if it lacked a prerequisite. After
+// a mismatch, the strike specifies what to avoid, which may be only some of the machine's GPUs.
 func (t *tx) afterFault(e *Experiment, a *Attempt) {
 	if e.Faults >= maxFaults {
 		e.Message = message.New("exit.too_many_faults", "reason", a.Message, "count", e.Faults+1, "experiment", e.ID)
 		t.end(e, Failed)
 		return
 	}
-	node := a.Blamed().Node
 	e.Faults++
-	e.Status, e.AvoidNode = Pending, node
-	t.lacks(e, node, a.Message)
+	e.Status, e.AvoidNode = Pending, ""
+	if a.Class != ClassUserError {
+		e.AvoidNode = a.Blamed().Node
+		t.lacks(e, e.AvoidNode, a.Message)
+	}
 }

@@ -19,6 +19,31 @@ type Strike struct {
 	At         time.Time `json:"at"`
 	// Against is the strike's remaining scope, which narrows as other work succeeds on the node.
 	Against Against `json:"against,omitempty"`
+
+	// Mismatch is set if the error has named the cause. One such strike is evidence enough, and no
+	// success removes it. It applies to all runs of the snapshot Tree, or without one to its own
+	// submission. Model is the GPU.Model that is blamed, or empty for the whole machine.
+	Mismatch Mismatch `json:"mismatch,omitempty" since:"18"`
+	Tree     string   `json:"tree,omitempty" since:"18"`
+	Model    string   `json:"model,omitempty" since:"18"`
+}
+
+// replaces reports whether a new strike makes an older one redundant.
+func (s Strike) replaces(old Strike) bool {
+	if s.Mismatch == "" {
+		return old.Mismatch == "" && s.Experiment == old.Experiment
+	}
+	return s.Mismatch == old.Mismatch && s.Model == old.Model && s.Tree == old.Tree && (s.Tree != "" || s.Batch == old.Batch)
+}
+
+// StrikeError returns the last error of a strike's experiment on the node, or the zero message.
+func (v View) StrikeError(node string, s Strike) (last message.Message) {
+	for a := range v.Attempts(s.Experiment) {
+		if p := a.On(node); p != nil && !p.Message.IsZero() {
+			last = p.Message
+		}
+	}
+	return last
 }
 
 // Against is the scope of a strike: any work on the node, work with the same program, or only its
@@ -54,6 +79,9 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	if spec.Interactive { // a shell exits with the code of its last command
 		return
 	}
+	if a.Mismatch { // its strike is recorded already
+		return
+	}
 	// Its share was too small, which is not the machine's fault.
 	if a.Share > 0 && a.Class == ClassGPUOOM || spec.Memory > 0 && a.Class == ClassHostOOM {
 		return
@@ -70,6 +98,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 		n.Strikes = nil
 		for _, s := range old.Strikes {
 			switch {
+			case s.Mismatch != "":
 			case s.Batch == e.Batch:
 				continue
 			case s.Program == program:
@@ -81,6 +110,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 		}
 	case a.failedSoon() || a.Fault && a.soon():
 		t.strike(e, a.Node)
+		t.haltSweep(e, a)
 		return
 	default:
 		return
@@ -89,14 +119,17 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 }
 
 // strike records a failure that the node may have caused.
-func (t *tx) strike(e *Experiment, node string) {
+func (t *tx) strike(e *Experiment, node string) { t.addStrike(e, node, Strike{}) }
+
+// addStrike completes a strike of an experiment and records it.
+func (t *tx) addStrike(e *Experiment, node string, s Strike) {
 	old := t.view().Node(node)
 	if old == nil || old.Removed {
 		return
 	}
 	n := *old
-	n.Strikes = slices.DeleteFunc(slices.Clone(old.Strikes), func(s Strike) bool { return s.Experiment == e.ID })
-	n.Strikes = append(n.Strikes, Strike{Experiment: e.ID, Batch: e.Batch, Program: t.view().Spec(e).Program(), At: t.now})
+	s.Experiment, s.Batch, s.Program, s.At = e.ID, e.Batch, t.view().Spec(e).Program(), t.now
+	n.Strikes = append(slices.DeleteFunc(slices.Clone(old.Strikes), s.replaces), s)
 	n.Strikes = n.Strikes[max(0, len(n.Strikes)-maxStrikes):]
 	t.put(&n)
 }

@@ -32,6 +32,9 @@ type Platform struct {
 	// CUDA is a version such as "12.4": the newest that a machine's driver supports, or the one that
 	// an environment was built for.
 	CUDA string `json:"cuda,omitempty"`
+	// Targets lists the GPU architectures for which an environment's PyTorch was compiled, such as
+	// "sm_80 sm_90 compute_90". It is empty if they are unknown, and on a machine.
+	Targets string `json:"targets,omitempty" since:"18"`
 }
 
 // TreeInfo describes an immutable version of a directory.

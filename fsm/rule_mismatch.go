@@ -1,0 +1,115 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// VersionOfHardware is the state version from which GPUs have a compute capability, and strikes
+// record the hardware that does not suit an environment.
+const VersionOfHardware = 18
+
+// Mismatch is the way in which an attempt's environment does not suit its machine.
+type Mismatch string
+
+// Values of Mismatch.
+const (
+	// MismatchKernels is a GPU model for which the environment has no code, on any machine.
+	MismatchKernels Mismatch = "kernels"
+	// MismatchDriver is a GPU model for which this machine's driver cannot compile the code.
+	MismatchDriver Mismatch = "driver"
+	// MismatchLibrary is a machine that lacks a system library.
+	MismatchLibrary Mismatch = "library"
+)
+
+// Model returns a name that is equal for GPUs that run the same compiled code.
+func (g *GPU) Model() string { return cmp.Or(g.Capability, g.Name) }
+
+// Snapshot returns the ID of the environment's tree, or "" if there is none.
+func (s *Spec) Snapshot() string {
+	for _, in := range s.Inputs {
+		if in.Kind == TreeEnvironment {
+			return in.Tree
+		}
+	}
+	return ""
+}
+
+// strikeMismatch records that one machine's part of an attempt has failed with a mismatch. It
+// ignores a report that the machine cannot explain, which then counts as the program's error.
+func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
+	e, n := t.view().Experiment(a.Experiment), t.view().Node(node)
+	if e.Token != a.Token || n == nil {
+		return
+	}
+	spec := t.view().Spec(e).On(n)
+	s := Strike{Mismatch: kind}
+	switch {
+	case spec.Interactive:
+		return
+	case kind == MismatchLibrary && spec.Image == "": // an image has the same libraries everywhere
+	case kind == MismatchKernels || kind == MismatchDriver:
+		if s.Model = n.rarestModel(a.On(node).GPUs); s.Model == "" {
+			return
+		}
+	default:
+		return
+	}
+	if tree := t.trees.get(spec.Snapshot()); tree.CompleteOn(node) {
+		s.Tree = tree.ID
+	}
+	a.Mismatch = true
+	t.addStrike(e, node, s)
+}
+
+// rarestModel returns the model among some of a machine's GPUs of which it has the fewest, or "".
+// An error does not name its GPU, and blaming that model leaves the most GPUs to try.
+func (n *Node) rarestModel(uuids []string) (rarest string) {
+	count := map[string]int{}
+	for _, g := range n.GPUs {
+		count[g.Model()]++
+	}
+	for _, g := range n.GPUs {
+		if slices.Contains(uuids, g.UUID) && (rarest == "" || count[g.Model()] < count[rarest]) {
+			rarest = g.Model()
+		}
+	}
+	return rarest
+}
+
+// GiveUp fails an experiment that was requeued after a mismatch and has nowhere else to go.
+type GiveUp struct {
+	// Token is the attempt that ended with the mismatch.
+	Token  Token           `json:"token"`
+	Reason message.Message `json:"reason"`
+}
+
+// Kind implements Command.
+func (*GiveUp) Kind() string { return "give-up" }
+
+func (*GiveUp) since() int { return VersionOfHardware }
+
+func (c *GiveUp) apply(t *tx) Result {
+	a := t.view().Attempt(c.Token)
+	if a == nil {
+		return refuse(NotFound, message.New("state.attempt_not_found", "attempt", c.Token))
+	}
+	e := t.experiment(a.Experiment)
+	if t.view().Mismatched(e) != a {
+		return refuse(Conflict, message.New("state.experiment_already", "experiment", e.ID, "status", message.Word(e.Status)))
+	}
+	e.Message = c.Reason
+	t.end(e, Failed)
+	t.putExperiment(e)
+	return ok()
+}
+
+// Mismatched returns the attempt whose mismatch has put an experiment back in the queue, or nil.
+func (v View) Mismatched(e *Experiment) *Attempt {
+	if a := v.Attempt(e.Token); a != nil && a.Mismatch && e.Status == Pending && e.Class == ClassUserError {
+		return a
+	}
+	return nil
+}
