@@ -132,7 +132,7 @@ func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 }
 
 func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fsm.Lack) *need {
-	k.faultText = faultText(b.faults)
+	k.faultText = faultText(b.faults) + d.s.mismatchText(b.id)
 	if d.lastNeed != nil && d.lastNeed.needKey == k {
 		return d.lastNeed
 	}
@@ -140,6 +140,7 @@ func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fs
 	if n == nil {
 		n = newNeed(d.s.view, k, spec)
 		n.faults, n.lacks = b.faults, lacks
+		d.s.exclude(n, b.id, b.user, spec)
 		if k.inputText != "" {
 			d.s.require(n, b.user, spec)
 		}

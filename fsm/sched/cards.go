@@ -58,6 +58,9 @@ func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, se
 		return "index", 0, message.New("plan.gpu_other_index", "indexes", n.indexes)
 	case !n.named(c):
 		return "name", 0, message.New("plan.gpu_other_model", "model", n.where[fsm.WhereGPU])
+	case !n.suits(c):
+		why, _ := n.whyUnsuitable(c)
+		return "name", 0, why
 	case n.alone(c):
 		return "name", 0, message.New("plan.gpu_instance")
 	case n.small(c):

@@ -124,6 +124,14 @@ func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
 			return unable, why
 		}
 	}
+	for _, in := range n.inputs.waived {
+		// Without its snapshot, the run would get the same environment from a shared directory.
+		if h := in.Holder(m.ID); in.CompleteOn(m.ID) && h.Original && n.uses(in, m) {
+			if why := IncompatibleAtPath(in.Tree, m.Node, n.node != "", n.gpus > 0); !why.IsZero() {
+				return unable, why
+			}
+		}
+	}
 	pending := ""
 	for _, d := range n.inputs.directories {
 		switch has, checked := m.travel.Directories[d.key]; {

@@ -21,6 +21,8 @@ type need struct {
 	faults map[string]*Fault
 	// lacks are the machines that lacked something lately, by node ID.
 	lacks map[string]fsm.Lack
+	// excluded is the hardware that does not suit its environment.
+	excluded exclusions
 	// inputs is nil if it needs no dataset, environment or directory.
 	inputs *inputs
 	// full is set for the rest of a pass once no slot was found: during a pass slots are only taken.
@@ -169,7 +171,7 @@ func (n *need) standing(c *card) standing {
 
 // asked says whether the card is one of the sort that the need names: its index, its name, its size.
 func (n *need) asked(c *card) bool {
-	return !n.alone(c) && (len(n.indexes) == 0 || slices.Contains(n.indexes, c.Index)) && n.named(c) && !n.small(c)
+	return !n.alone(c) && (len(n.indexes) == 0 || slices.Contains(n.indexes, c.Index)) && n.named(c) && !n.small(c) && n.suits(c)
 }
 
 // askedOf gives those of a machine's cards. Never change the list: mostly it is the machine's own.
@@ -186,7 +188,7 @@ func (n *need) askedOf(m *machine) []*card {
 
 // anyCard says whether the need names no index, model or size.
 func (n *need) anyCard() bool {
-	return len(n.indexes) == 0 && len(n.where) == 0 && n.memory == 0 && n.leastMemory == 0
+	return len(n.indexes) == 0 && len(n.where) == 0 && n.memory == 0 && n.leastMemory == 0 && !n.excluded.any()
 }
 
 // avoids says whether there are machines that it takes only when no others could serve.

@@ -13,6 +13,7 @@ const (
 	noSlot cause = iota
 	starts
 	neverStarts
+	givenUp
 	afterParents
 	notYet
 	enoughSiblings
@@ -154,7 +155,7 @@ func (b *batch) isTypical(q *fsm.Queued) bool {
 func (p *pass) excuse() {
 	excused := map[uint64]bool{}
 	for _, f := range p.faults {
-		ids := slices.DeleteFunc(f.excuses(p.view), func(id uint64) bool { return excused[id] })
+		ids := slices.DeleteFunc(f.excuses(p.survey), func(id uint64) bool { return excused[id] })
 		for _, id := range ids {
 			excused[id] = true
 		}
@@ -197,6 +198,11 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 // place looks for the slots of an experiment that is ready.
 func (p *pass) place(q *fsm.Queued, o *outcome) {
 	n := p.demand.needOf(o.batch, q)
+	if why := p.givesUp(q, n); !why.IsZero() {
+		o.cause, o.need = givenUp, n
+		p.plan.GiveUps = append(p.plan.GiveUps, fsm.GiveUp{Token: q.Token, Reason: why})
+		return
+	}
 	if o.over = o.overLimit(n, q.ID); o.over != nil {
 		o.cause, o.need, o.ahead = atLimit, n, o.over.waiting
 		o.over.waiting++

@@ -52,6 +52,8 @@ type scenarioNode struct {
 	Closed   bool              `json:"closed"` // it is heard, and not reached
 	// Begins says how long ago the experiments in its hands got on that are not started; null: it says nothing of them.
 	Begins map[uint64]string `json:"begins"`
+	// Capabilities are those of its first GPUs.
+	Capabilities []string `json:"capabilities"`
 	scenarioTravel
 }
 
@@ -76,7 +78,8 @@ type step struct {
 	On         string             `json:"on"`
 	End        uint64             `json:"end"`
 	Class      fsm.Class          `json:"class"`
-	Lacks      uint64             `json:"lacks"` // whose machine has no image for it
+	Lacks      uint64             `json:"lacks"`    // whose machine has no image for it
+	Mismatch   fsm.Mismatch       `json:"mismatch"` // with End
 	Cancel     []uint64           `json:"cancel"`
 	Hold       []uint64           `json:"hold"`
 	Annotate   *fsm.Annotate      `json:"annotate"`
@@ -148,6 +151,9 @@ func (s scenario) join(t *testing.T, w *world, n scenarioNode) {
 	node.ID, node.CPUSlots, node.Labels, node.NoExec = n.id(), n.CPUSlots, n.Labels, n.NoExec
 	node.Kit, node.Platform = !n.NoKit, n.Platform
 	node.Capacity = fsm.Resources{CPUs: n.Cores, Memory: n.HostGiB * gib}
+	for i, capability := range n.Capabilities {
+		node.GPUs[i].Capability = capability
+	}
 	w.join(node)
 	h := w.health[node.ID]
 	h.CPU, h.Travel = n.CPU, n.travel()
@@ -182,6 +188,11 @@ func (st step) apply(t *testing.T, w *world) {
 		w.do(st.Ready)
 	case st.Finish != 0:
 		w.do(&fsm.Finish{Token: w.current(st.Finish).Token, Node: st.On, Class: cmp.Or(st.Class, fsm.ClassCompleted)})
+	case st.Mismatch != "":
+		a, finish := w.current(st.End), failure(noKernel, st.Mismatch)
+		w.start(a)
+		finish.Token, finish.Node = a.Token, a.Node
+		w.do(&finish)
 	case st.End != 0:
 		w.end(st.End, st.Class)
 	case st.Cancel != nil:

@@ -73,6 +73,8 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 		return message.New("plan.starts", "nodes", few(namesOf(o.on)))
 	case neverStarts:
 		return message.New("plan.will_be_cancelled", "reason", ex.s.lostParent(o.batch))
+	case givenUp:
+		return ex.s.givesUp(o.queued, o.need)
 	case afterParents:
 		return waitsFor(o.spec, o.parents)
 	case notYet:
@@ -192,7 +194,10 @@ func (ex *explainer) noSlot(n *need) said {
 		s.idle = idle[i]
 	}
 	// A free machine beside a waiting run needs an explanation.
-	excluded := func(v verdict) bool { return v.lacking == unable && v.enoughSlots(n) }
+	excluded := func(v verdict) bool {
+		unsuitable := !v.fits() && n.excluded.any() && n.freeButUnsuitable(v.machine)
+		return unsuitable || v.lacking == unable && v.enoughSlots(n)
+	}
 	if i := slices.IndexFunc(verdicts, excluded); i >= 0 {
 		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", verdicts[i].Name, "state", verdicts[i].unfit)
 	}

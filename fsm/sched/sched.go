@@ -175,6 +175,9 @@ type Plan struct {
 	Withdrawals []Withdrawal  `json:"withdrawals,omitempty"`
 	Excuses     []Excuse      `json:"excuses,omitempty"`
 	Preemptions []fsm.Preempt `json:"preemptions,omitempty"`
+	// GiveUps fails experiments that no hardware suits. Releases ends the hold of failing sweeps.
+	GiveUps  []fsm.GiveUp `json:"give_ups,omitempty"`
+	Releases []uint64     `json:"releases,omitempty"`
 	// Pauses are the pause requests to make or to pass to another experiment, and Unpauses those
 	// that are no longer needed.
 	Pauses   []fsm.RequestPause  `json:"pauses,omitempty"`
@@ -192,7 +195,7 @@ type Plan struct {
 
 // Empty says that there is nothing to do.
 func (p *Plan) Empty() bool {
-	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Stages) == 0 && p.Promise == nil
+	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.GiveUps)+len(p.Releases)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Stages) == 0 && p.Promise == nil
 }
 
 // wake makes sure that the next plan is made no later than at, unless that is not after now.
@@ -212,6 +215,7 @@ func (p *pass) makePlan() Plan {
 	p.most = MostAssignments
 	p.withdraw()
 	p.excuse()
+	p.releaseHalted()
 	queue := p.view.Queue()
 	if p.walk(queue); len(p.plan.Assignments) < p.most {
 		p.prefetch(queue)

@@ -144,6 +144,9 @@ type survey struct {
 	forecasts *fsm.Forecaster
 	promise   *fsm.Promise
 	overdueAt time.Time
+	// capabilities holds the compute capabilities of all GPUs, once unbuilt has needed them.
+	capabilities map[string]bool
+	mismatches   []mismatch
 	// In a look ahead, future says how long runs really take, and ended has the experiments that have completed.
 	future future
 	ended  map[uint64]bool
@@ -200,7 +203,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	}
 	s.outsiders = s.findOutsiders()
 	s.loadDeliveries()
-	s.faults = Faults(v, s.now)
+	s.faults, s.mismatches = Faults(v, s.now), mismatchesOf(v, s.now)
 	for _, f := range s.faults {
 		m := s.byID[f.Node.ID]
 		m.tries = m.tries || f.tried(v)

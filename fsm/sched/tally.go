@@ -19,14 +19,18 @@ type tally struct {
 	states                []string // of cards that are not ok
 	users                 []string // of foreign processes
 	foreign               int
-	vacated               []time.Duration // for those of foreign whose processes have exited, the time until they are free
-	astray                []uint64        // experiments on cards that they were not given
+	// vacated has the times until those of foreign whose processes have exited are free.
+	vacated []time.Duration
+	astray                []uint64 // experiments on cards that they were not given
+	// unsuitable lists the GPUs that do not suit the environment of need. They are not in total.
+	unsuitable []*card
+	need       *need
 	// last are the experiments after whose ends the held slots are free for the need: their holders, or those for whom they are kept.
 	last []uint64
 }
 
 func (n *need) tally(verdicts ...verdict) *tally {
-	t := &tally{}
+	t := &tally{need: n}
 	for _, v := range verdicts {
 		t.machines++
 		if n.gpus == 0 {
@@ -42,6 +46,9 @@ func (n *need) tally(verdicts ...verdict) *tally {
 		for _, c := range v.asked {
 			t.total++
 			t.add(n, c)
+		}
+		if n.gpus > 0 && n.excluded.any() {
+			t.unsuitable = append(t.unsuitable, slices.DeleteFunc(slices.Clone(v.cards), n.suits)...)
 		}
 	}
 	return t
@@ -125,6 +132,9 @@ func (t *tally) uses() []message.Message {
 	}
 	if t.short > 0 {
 		uses = append(uses, message.New("plan.gpus_low_on_memory", "count", t.short))
+	}
+	if why, count := t.need.whyUnsuitable(t.unsuitable...); count > 0 {
+		uses = append(uses, message.New("plan.gpus_unsuitable", "count", count, "reason", why))
 	}
 	states := slices.Sorted(slices.Values(t.states))
 	for len(states) > 0 {

@@ -58,6 +58,7 @@ type treeStep struct {
 	Sync        *sched.Copy   `json:"sync"`
 	Pin         *sched.Copy   `json:"pin"`
 	Complete    *sched.Copy   `json:"complete"`
+	Adopt       *sched.Copy   `json:"adopt"` // the machine finds an identical directory
 	Fail        *sched.Copy   `json:"fail"`
 }
 
@@ -79,6 +80,8 @@ func (st treeStep) change(w *world) bool {
 		w.do(&fsm.PinDataset{Dataset: datasetName(st.Pin.Tree), Nodes: []string{st.Pin.Node}})
 	case st.Complete != nil:
 		w.complete(*st.Complete)
+	case st.Adopt != nil:
+		w.report(st.Adopt.Node, &fsm.CompleteTree{Tree: st.Adopt.Tree, Node: st.Adopt.Node, Original: "/opt/" + st.Adopt.Tree})
 	case st.Fail != nil:
 		w.fail(*st.Fail)
 	default:

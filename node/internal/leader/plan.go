@@ -148,6 +148,12 @@ func (l *Leader) commands(in sched.Input, p sched.Plan) (list []fsm.Command, hel
 	for _, x := range p.Excuses {
 		list = append(list, &fsm.Excuse{Node: x.Node, Experiments: x.Experiments})
 	}
+	for _, c := range p.GiveUps {
+		list = append(list, &c)
+	}
+	if len(p.Releases) > 0 {
+		list = append(list, &fsm.Release{Experiments: p.Releases})
+	}
 	for _, c := range p.Preemptions {
 		list = append(list, &c)
 	}
