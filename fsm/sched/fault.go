@@ -59,7 +59,9 @@ type judge struct {
 }
 
 func (j judge) faultsOf(n *fsm.Node) []*Fault {
-	held := slices.DeleteFunc(slices.Clone(n.Strikes), func(s fsm.Strike) bool { return j.ownFault(s.Batch) || !j.elsewhere(n, s) })
+	held := slices.DeleteFunc(slices.Clone(n.Strikes), func(s fsm.Strike) bool {
+		return s.Mismatch != "" || j.ownFault(s.Batch) || !j.elsewhere(n, s)
+	})
 	against := func(a fsm.Against) []fsm.Strike {
 		return slices.DeleteFunc(slices.Clone(held), func(s fsm.Strike) bool { return s.Against != fsm.AgainstAll && s.Against != a })
 	}
@@ -144,7 +146,7 @@ func (j judge) failsByItself(batch uint64) bool {
 			}
 		}
 	}
-	return nodes > 1 && !j.worksSince(batch, first)
+	return nodes > 1 && !worksSince(j.view, j.now, batch, first)
 }
 
 // siblings is the number of a submission's experiments that are searched for one that works.
@@ -152,22 +154,60 @@ const siblings = 2000
 
 // worksSince reports whether an experiment of a submission has completed after since, or has been
 // running for longer than the failed ones did.
-func (j judge) worksSince(batch uint64, since time.Time) bool {
-	b := j.view.Batch(batch)
+func worksSince(v fsm.View, now time.Time, batch uint64, since time.Time) bool {
+	b := v.Batch(batch)
 	if b == nil {
 		return false
 	}
 	for i := range min(b.Count, siblings) {
-		e := j.view.Experiment(b.Member(i))
+		e := v.Experiment(b.Member(i))
 		if e == nil || e.Status != fsm.Completed && e.Status != fsm.Running {
 			continue
 		}
-		a := j.view.Attempt(e.Token)
-		if a != nil && (a.EndedAt.After(since) || a.State == fsm.AttemptStarted && j.now.Sub(a.StartedAt) > fsm.SoonFailed) {
+		a := v.Attempt(e.Token)
+		if a != nil && (a.EndedAt.After(since) || a.State == fsm.AttemptStarted && now.Sub(a.StartedAt) > fsm.SoonFailed) {
 			return true
 		}
 	}
 	return false
+}
+
+// count returns the number of a submission's experiments that have one of some statuses.
+func (s *survey) count(batch uint64, statuses ...fsm.Status) (count int) {
+	if b := s.view.Batch(batch); b != nil {
+		for i := range min(b.Count, siblings) {
+			if e := s.view.Experiment(b.Member(i)); e != nil && slices.Contains(statuses, e.Status) {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// undecided reports whether the rest of a submission is about to show if its program works on other
+// machines. The last experiment is not awaited, or the sweep would seem to have ended.
+func (s *survey) undecided(batch uint64) bool {
+	return !worksSince(s.view, s.now, batch, time.Time{}) && s.count(batch, fsm.Pending, fsm.Running) > 1
+}
+
+// releaseHalted ends the hold of a failing sweep when its time is over, or when one of its
+// experiments works after all.
+func (p *pass) releaseHalted() {
+	var batch uint64
+	var works bool
+	for e := range p.view.ByStatus(fsm.Held) {
+		if !e.Halted || p.view.Removed(e.User) {
+			continue
+		}
+		if e.Batch != batch {
+			batch, works = e.Batch, worksSince(p.view, p.now, e.Batch, time.Time{})
+		}
+		if works || !e.NotBefore.After(p.now) {
+			p.plan.Releases = append(p.plan.Releases, e.ID)
+		} else {
+			p.plan.wake(p.now, e.NotBefore)
+		}
+	}
 }
 
 // elsewhere reports whether another machine, busy or not, meets the requirements of a strike's
@@ -210,12 +250,18 @@ func (f *Fault) key() string {
 }
 
 // excuses returns the experiments that failed on the machine and have not yet been requeued for
-// that reason.
-func (f *Fault) excuses(v fsm.View) []uint64 {
+// that reason. It omits those whose program may yet turn out to be the cause, until the machine gets
+// a probe, whose success would remove their strikes.
+func (f *Fault) excuses(s *survey) []uint64 {
 	var ids []uint64
-	for _, s := range f.Strikes {
-		if e := v.Experiment(s.Experiment); e != nil && !e.Excused && f.Node.Failed(v, e) {
-			ids = append(ids, e.ID)
+	for _, group := range groups(f.Strikes, func(x fsm.Strike) uint64 { return x.Batch }) {
+		if f.Until.After(s.now) && s.undecided(group[0].Batch) {
+			continue
+		}
+		for _, x := range group {
+			if e := s.view.Experiment(x.Experiment); e != nil && !e.Excused && f.Node.Failed(s.view, e) {
+				ids = append(ids, e.ID)
+			}
 		}
 	}
 	return ids
@@ -234,12 +280,7 @@ func (f *Fault) What() message.Message {
 
 // Why describes the evidence for the fault, quoting the latest failure.
 func (f *Fault) Why(v fsm.View) message.Message {
-	last := message.Message{}
-	for a := range v.Attempts(f.Strikes[len(f.Strikes)-1].Experiment) {
-		if a.Node == f.Node.ID && !a.Message.IsZero() {
-			last = a.Message
-		}
-	}
+	last := v.StrikeError(f.Node.ID, f.Strikes[len(f.Strikes)-1])
 	if last.IsZero() {
 		return message.New("plan.fault", "experiments", len(f.Strikes))
 	}

@@ -2,6 +2,7 @@ package sched
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,15 @@ import (
 // version.
 const minorCompatible = 11
 
+// IncompatibleAtPath returns the reason why a run that has waived its snapshot must not use the
+// identical directory on a machine, or the zero message. A run that names its machine may.
+func IncompatibleAtPath(t *fsm.Tree, m *fsm.Node, named, gpu bool) message.Message {
+	if named {
+		return message.Message{}
+	}
+	return incompatible(t, m, gpu)
+}
+
 // incompatible returns the reason why a tree's programs cannot run on a machine, or the zero
 // message. Whatever is unknown on either side is allowed.
 func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
@@ -20,7 +30,7 @@ func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
 		return message.Message{}
 	}
 	// A user who submits from this very environment gets what they would get without cvlab.
-	if h := t.Holder(m.ID); h != nil && h.State == fsm.HolderComplete && (h.Original || h.Since.Equal(t.CreatedAt)) {
+	if took(t, m.ID) {
 		return message.Message{}
 	}
 	needs, has := t.Platform, m.Platform
@@ -38,6 +48,62 @@ func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
 		return message.New("plan.node_old_driver", "has", has.CUDA, "needs", needs.CUDA)
 	}
 	return message.Message{}
+}
+
+// took reports whether a machine has taken the first or the latest snapshot that resulted in a
+// tree, which may be nil. Having the same directory is not enough: with shared homes, all have it.
+func took(t *fsm.Tree, node string) bool {
+	return t != nil && (t.Taken.Node == node || t.CompleteOn(node) && t.Holder(node).Since.Equal(t.CreatedAt))
+}
+
+// notBuiltFor returns the reason why an environment has no code for GPUs of a compute capability,
+// or the zero message. Whatever is unknown on either side is allowed.
+func notBuiltFor(p fsm.Platform, capability string) message.Message {
+	gpu, cuda := parseVersion(capability), parseVersion(p.CUDA)
+	switch {
+	case gpu == version{} || cuda == version{}:
+	case p.Targets != "":
+		if targets := strings.Fields(p.Targets); !slices.ContainsFunc(targets, gpu.runs) {
+			return message.New("plan.gpu_not_built_for", "capability", capability, "targets", p.Targets)
+		}
+	case !cuda.supports(gpu):
+		return message.New("plan.gpu_probably_not_built_for", "capability", capability, "cuda", p.CUDA)
+	}
+	return message.Message{}
+}
+
+// runs reports whether a GPU of compute capability v runs code for a target. Machine code (sm_86)
+// runs on later GPUs of the same major version, and PTX (compute_86) on all later ones. The suffix f
+// limits either to the major version, and the suffix a to that very capability.
+func (v version) runs(target string) bool {
+	kind, name, _ := strings.Cut(target, "_")
+	number, err := strconv.Atoi(strings.TrimRight(name, "af"))
+	built := version{number / 10, number % 10}
+	switch {
+	case err != nil: // a later kind of target
+		return true
+	case strings.HasSuffix(name, "a"):
+		return v == built
+	case kind == "compute" && !strings.HasSuffix(name, "f"):
+		return !v.before(built)
+	}
+	return v.major == built.major && v.minor >= built.minor
+}
+
+// supports reports whether CUDA version v can produce machine code that runs on GPUs of a compute
+// capability. That is only a guess at what an environment contains, which may be less, or PTX.
+func (v version) supports(gpu version) bool {
+	switch {
+	case gpu.major >= 10:
+		return !v.before(version{12, 8})
+	case gpu.major == 9:
+		return !v.before(version{11, 8})
+	case gpu.major == 8:
+		return v.major >= 11
+	case gpu.major < 5:
+		return v.major < 12
+	}
+	return v.major < 13 || !gpu.before(version{7, 5})
 }
 
 // version is the start of a version number such as "2.35". It is zero if unknown.

@@ -73,6 +73,9 @@ func (n *need) unfit(m *machine) message.Message {
 	if l, lacks := n.lacks[m.ID]; lacks {
 		return message.New("plan.node_lacks", "reason", l.Reason)
 	}
+	if why := n.lacksLibrary(m); !why.IsZero() {
+		return why
+	}
 	for _, key := range sortedKeys(n.where) {
 		want := n.where[key]
 		switch got, labelled := m.Labels[key]; {
@@ -106,7 +109,9 @@ func (n *need) tooFew(v verdict) message.Message {
 		}
 		return t.because(message.New("plan.node_no_gpu_usable", "total", t.total))
 	}
-	switch {
+	switch why, unsuitable := n.whyUnsuitable(v.cards...); {
+	case unsuitable > 0 && len(v.cards) >= n.gpus:
+		return message.New("plan.gpus_unsuitable", "count", unsuitable, "reason", why)
 	case len(v.cards) >= n.gpus && slices.ContainsFunc(v.cards, n.alone):
 		return message.New("plan.node_gpus_are_instances")
 	case len(n.indexes) > 0:
