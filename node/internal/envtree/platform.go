@@ -19,6 +19,8 @@ type Platform struct {
 	Arch  string // as in GOARCH
 	Glibc string // the lowest version that can load its programs, such as 2.28
 	CUDA  string // the version that its frameworks were built for, such as 12.4
+	// Targets lists the GPU architectures of its PyTorch, such as "sm_80 sm_90 compute_90".
+	Targets string
 }
 
 // PlatformOf returns the platform of the environment dir, whose tree has been copied to copyDir.
@@ -29,7 +31,8 @@ func PlatformOf(ctx context.Context, copyDir, dir, glibc string) (Platform, erro
 	if err != nil {
 		return Platform{}, err
 	}
-	p := Platform{Arch: runtime.GOARCH, CUDA: e.cuda()}
+	p := Platform{Arch: runtime.GOARCH}
+	p.CUDA, p.Targets = e.cuda()
 	err = filepath.WalkDir(copyDir, func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -109,8 +112,8 @@ var (
 
 // cuda returns the environment's CUDA version. PyTorch's counts if it has one, since other runtimes
 // are often leftovers. Otherwise it is that of the oldest runtime, so that no machine is excluded
-// needlessly.
-func (e *Environment) cuda() string {
+// needlessly. targets are those of PyTorch.
+func (e *Environment) cuda() (version, targets string) {
 	oldest := ""
 	prefixes := e.Prefixes
 	if config := venvConfig(e.root.head(prefixes[0].Dir+"/pyvenv.cfg", maxConfig)); !strings.EqualFold(config["include-system-site-packages"], "true") {
@@ -120,7 +123,7 @@ func (e *Environment) cuda() string {
 		packages, _ := e.root.list(p.Dir + "/conda-meta") // a venv has none
 		for _, lib := range e.root.glob(p.Dir+"/lib", "py*[0-9]*") {
 			if m := torchCUDA().FindSubmatch(e.root.head(lib+"/site-packages/torch/version.py", maxConfig)); len(m) > 0 && len(m[1]) > 0 {
-				return string(m[1])
+				return string(m[1]), e.root.torchTargets(lib + "/site-packages/torch")
 			}
 			names, _ := e.root.list(lib + "/site-packages")
 			packages = append(packages, names...)
@@ -131,5 +134,5 @@ func (e *Environment) cuda() string {
 			}
 		}
 	}
-	return oldest
+	return oldest, ""
 }

@@ -153,6 +153,9 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 		if err != nil {
 			return r, err
 		}
+		if s.view().Version() < fsm.VersionOfHardware {
+			platform.Targets = ""
+		}
 		info.Platform = fsm.Platform(platform)
 		if usage, err := s.cache.Usage(ctx); known && err == nil {
 			info.SharedBytes = info.Occupied() - min(uint64(usage.Trees[result.ID].Exclusive), info.Occupied())
