@@ -49,6 +49,9 @@ func (o Outcome) MachineFault(class fsm.Class, why message.Message) Outcome {
 // ForVersion returns the outcome as a cluster of a state version accepts it. Older versions requeue
 // only the classes of the infrastructure for free.
 func (o Outcome) ForVersion(version int) Outcome {
+	if version < fsm.VersionOfHardware {
+		o.Mismatch = ""
+	}
 	if o.Fault && version < fsm.VersionOfResume {
 		if o.Fault = false; !o.Class.Infrastructure() {
 			o.Class = fsm.ClassPreempted

@@ -33,6 +33,8 @@ type Outcome struct {
 	Follows bool          // as fsm.Finish.Follows
 	Refused bool          // as fsm.Finish.Refused
 	Usage   *fsm.ResourceUsage
+	// Mismatch is as in fsm.Finish.
+	Mismatch fsm.Mismatch
 }
 
 // gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.
@@ -103,6 +105,11 @@ func (o *Outcome) classifyExit(x executor.Exit, tail []byte, cancelled bool) {
 		// Whoever shows it says the exit code; what helps is what the program complained of.
 		why := reasonOf(tail)
 		o.Class, o.Message, o.Follows = fsm.ClassUserError, message.Plain(why), consequence().MatchString(why)
+	}
+	if o.Class == fsm.ClassUserError {
+		if kind, line := mismatchOf(tail); kind != "" {
+			o.Mismatch, o.Message, o.Follows = kind, message.Plain(line), false
+		}
 	}
 }
 
