@@ -29,6 +29,7 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 	case o.Class == fsm.ClassPaused || o.Class == fsm.ClassPreempted:
 		// A program that handles the request has probably saved somewhere.
 		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
+	case o.Mismatch != "": // the machine is the cause, not the restart
 	case o.Class != fsm.ClassCompleted && o.Class != fsm.ClassUserError, len(ancestors) == 0, !a.Clean.IsZero():
 	case a.Node != w.replica.ID(): // only rank 0 has the facts, but it is stopped if another rank fails
 		if o.Class == fsm.ClassUserError && a.Addition.IsAutomatic() && a.Verdict == "" && o.Ran <= refusalTime {

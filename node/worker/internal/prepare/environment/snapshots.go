@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -47,6 +49,9 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		switch held := o.Trees[in.Tree]; {
 		case in.Kind != fsm.TreeEnvironment:
 		case held == nil:
+			if why := h.sharedButIncompatible(o, job, in); !why.IsZero() {
+				return s, h.unusable(in, &message.Error{Message: why})
+			}
 			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
 		case held.Original:
 			if why := h.protectOriginal(ctx, o, job, in, &s); why != nil {
@@ -100,6 +105,26 @@ func (h *Hook) inPlace(in fsm.Input, why error) message.Message {
 
 func (h *Hook) unusable(in fsm.Input, err error) error {
 	return hook.NotHere(message.Err("environment.unusable", "node", h.NodeName, "directory", in.Path, "error", err))
+}
+
+// sharedButIncompatible returns the reason why the job cannot use the directory at the path of a
+// snapshot that this machine lacks, if that is the snapshot's source. The planner learns of a shared
+// directory only after the machine has compared its files.
+func (h *Hook) sharedButIncompatible(o hook.Request, job *executor.Job, in fsm.Input) (why message.Message) {
+	v := h.Replica.View()
+	tree, self := v.Tree(in.Tree), v.Node(h.Replica.ID())
+	if tree == nil || self == nil {
+		return why
+	}
+	if found := sched.IncompatibleAtPath(tree, self, o.Spec.Device.Node != "", len(o.Attempt.GPUs) > 0); !found.IsZero() {
+		_ = job.Account.Try(func() error { // a directory that the job cannot read is not used
+			if localdata.HasMark(tree.Path, tree.Mark) {
+				why = found
+			}
+			return nil
+		})
+	}
+	return why
 }
 
 // add records the environments of a copy.
