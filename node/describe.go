@@ -49,7 +49,7 @@ func (a *announcer) Run(ctx context.Context) error {
 func inventory(r gpu.Reading) []fsm.GPU {
 	var gpus []fsm.GPU
 	for _, g := range r.GPUs {
-		gpus = append(gpus, fsm.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, Memory: g.MemoryTotal})
+		gpus = append(gpus, fsm.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, Memory: g.MemoryTotal, Capability: g.Capability})
 	}
 	return gpus
 }

@@ -94,6 +94,8 @@ type GPU struct {
 	UUID  string `json:"uuid"`
 	Index int    `json:"index"`
 	Name  string `json:"name"`
+	// Capability is NVIDIA's compute capability, such as "8.6". It is absent if unknown.
+	Capability string `json:"capability,omitempty"`
 	// State is one word of the backend's: idle, kept, busy, foreign, suspect, lost and so on.
 	State       string `json:"state"`
 	MemoryUsed  uint64 `json:"memory_used"`  // bytes

@@ -50,7 +50,7 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 
 // card combines a GPU from the registry with its machine's last health report.
 func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
-	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, MemoryTotal: g.Memory, State: string(b.unsaid()), Processes: []api.GPUProcess{}}
+	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, Capability: g.Capability, MemoryTotal: g.Memory, State: string(b.unsaid()), Processes: []api.GPUProcess{}}
 	gb, ok := b.gpu(g.Index)
 	if !ok {
 		return c

@@ -67,6 +67,7 @@ export const cluster = {
   "cluster.minute": "Since page load",
   "cluster.processes": "Processes outside cvlab",
   "cluster.holder": "Used by",
+  "cluster.capability": "Compute capability",
   "cluster.uuid": "UUID",
   "cluster.gpus": "{n} GPUs",
   "cluster.same": "same experiment as GPU {index}",

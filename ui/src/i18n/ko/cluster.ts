@@ -69,6 +69,7 @@ export const cluster = {
   "cluster.minute": "페이지를 연 뒤",
   "cluster.processes": "cvlab 외부 프로세스",
   "cluster.holder": "사용자",
+  "cluster.capability": "Compute capability",
   "cluster.uuid": "UUID",
   "cluster.gpus": "GPU {n}개",
   "cluster.same": "{index}번 GPU와 같은 실험",

@@ -149,6 +149,7 @@ export function CardDetails({ device: d, gpu, close }: { device: Device; gpu: GP
     <Dialog kind="side" title={`${named(d, g)} · ${model(g.name)}`} close={close}>
       <dl class="traits">
         <dt>{t("cluster.holder")}</dt><dd class="row"><Holder device={d} gpu={g} /></dd>
+        {g.capability && <><dt>{t("cluster.capability")}</dt><dd>{g.capability}</dd></>}
         <dt>{t("cluster.uuid")}</dt><dd class="row"><code>{g.uuid}</code><Copy text={g.uuid} /></dd>
       </dl>
       {mine ? (

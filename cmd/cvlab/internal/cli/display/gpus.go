@@ -28,8 +28,8 @@ func Used(used, total uint64) string {
 // GPUTable returns a table of all GPUs and their users for the terminal behind ios. Runs that are
 // among experiments are shown with their names.
 func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, now time.Time) *term.Table {
-	t := term.NewTable(ios.Stdout, "NODE", "GPU", "MODEL", "STATE", "UTIL", "LOAD", "MEMORY", "TEMP", "USER", "RUN")
-	t.Optional("TEMP", "LOAD", "MODEL").Truncated("MODEL", "USER", "RUN")
+	t := term.NewTable(ios.Stdout, "NODE", "GPU", "MODEL", "CAPABILITY", "STATE", "UTIL", "LOAD", "MEMORY", "TEMP", "USER", "RUN")
+	t.Optional("CAPABILITY", "TEMP", "LOAD", "MODEL").Truncated("MODEL", "USER", "RUN")
 	for _, d := range devices {
 		for _, g := range d.GPUs {
 			state, util, bar, memory, temperature := g.State, "-", "", "-", "-"
@@ -58,7 +58,7 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 				g.Processes, g.Outside = nil, nil
 			}
 			users, runs := gpuUsers(g, experiments, now)
-			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, state, util, bar, memory, temperature, users, runs)
+			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, cmp.Or(g.Capability, "-"), state, util, bar, memory, temperature, users, runs)
 		}
 	}
 	return t

@@ -56,7 +56,7 @@ func TestQueueTable(t *testing.T) {
 }
 
 func TestGPUTable(t *testing.T) {
-	busy := api.GPU{Name: "A100", State: "busy", Utilization: 96, MemoryUsed: 16 << 30, MemoryTotal: 24 << 30, Temperature: 70, Holders: []api.Holder{{Experiment: 7, User: "ana"}}}
+	busy := api.GPU{Name: "A100", Capability: "8.0", State: "busy", Utilization: 96, MemoryUsed: 16 << 30, MemoryTotal: 24 << 30, Temperature: 70, Holders: []api.Holder{{Experiment: 7, User: "ana"}}}
 	foreign := api.GPU{Index: 1, Name: "A100", State: "foreign", MemoryTotal: 24 << 30, Processes: []api.GPUProcess{{User: "bob"}, {User: "bob"}}}
 	devices := []api.Device{
 		{Name: "gpu1", State: "active", GPUs: []api.GPU{busy, foreign}},
@@ -64,9 +64,9 @@ func TestGPUTable(t *testing.T) {
 		{Name: "gpu3", State: "lost", GPUs: []api.GPU{foreign}},
 	}
 	wantCells(t, GPUTable(&term.IO{Stdout: &term.Buffer{Width: 120}}, devices, []api.Experiment{{ID: 7, Name: "vit"}}, time.Time{}),
-		"NODE GPU MODEL STATE UTIL LOAD MEMORY TEMP USER RUN",
-		"gpu1 0 A100 busy 96% ██████████ 16.0/24.0 GiB 70°C ana 7 vit",
-		"gpu1 1 A100 foreign 0% ░░░░░░░░░░ 0/24.0 GiB - bob outside the queue",
-		"gpu2 0 A100 stale - - - ana 7 vit",
-		"gpu3 1 A100 offline - - - - -")
+		"NODE GPU MODEL CAPABILITY STATE UTIL LOAD MEMORY TEMP USER RUN",
+		"gpu1 0 A100 8.0 busy 96% ██████████ 16.0/24.0 GiB 70°C ana 7 vit",
+		"gpu1 1 A100 - foreign 0% ░░░░░░░░░░ 0/24.0 GiB - bob outside the queue",
+		"gpu2 0 A100 8.0 stale - - - ana 7 vit",
+		"gpu3 1 A100 - offline - - - - -")
 }
