@@ -39,12 +39,28 @@ type Sweep struct {
 	Best    *SweepBest `json:"best"`
 	// Paused is the number of paused experiments. Counts includes them as pending.
 	Paused int `json:"paused"`
+	// Failure is absent unless several experiments have failed with the same error.
+	Failure *SweepFailure `json:"failure,omitempty"`
 	// ExpectedEnd is when the last experiment ends, or null if unknown. Left is the same in seconds
 	// from now; it is also null after an overrun.
 	ExpectedEnd *Estimate  `json:"expected_end"`
 	Left        *float64   `json:"left_s"`
 	CreatedAt   time.Time  `json:"created_at"`
 	EndedAt     *time.Time `json:"ended_at"`
+}
+
+// SweepFailure is the most frequent error of a sweep. Errors that differ only in numbers count as
+// the same.
+type SweepFailure struct {
+	// Error is that of Experiment, the first of the Count experiments that have it.
+	Error      string `json:"error"`
+	Experiment uint64 `json:"experiment"`
+	Count      int    `json:"count"`
+	// Nodes names the machines on which they failed.
+	Nodes []string `json:"nodes"`
+	// HeldUntil is when the rest of the sweep continues, or null unless it is held for failing.
+	HeldUntil *time.Time `json:"held_until"`
+	Codes     Codes      `json:"codes,omitzero"`
 }
 
 // SweepBest is the best experiment of a sweep so far.

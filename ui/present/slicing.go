@@ -31,7 +31,7 @@ func (s *Presenter) Pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
 // Requeued explains why an experiment is pending again. It is zero for a paused experiment, and
 // for one that has not run since it was submitted or retried by a user.
 func (s *Presenter) Requeued(e *fsm.Experiment) message.Message {
-	if e.Status != fsm.Pending || e.Class == "" || e.IsPaused() {
+	if e.Status != fsm.Pending || e.Class == "" && !e.Excused || e.IsPaused() {
 		return message.Message{}
 	}
 	a := s.View.Attempt(e.Token)
@@ -44,6 +44,8 @@ func (s *Presenter) Requeued(e *fsm.Experiment) message.Message {
 		why = message.New("api.went_offline", "nodes", s.place(a))
 	case a.Class == fsm.ClassPreempted && !a.Message.IsZero() || !a.Rejected.IsZero():
 		why = cmp.Or(a.Rejected, a.Message)
+	case !a.Message.IsZero() && (a.Fault || a.Class == fsm.ClassUserError || a.Class == fsm.ClassStartFailed):
+		why = message.New("api.ended_because", "outcome", why, "reason", a.Message)
 	}
 	return message.New("api.requeued", "reason", why)
 }

@@ -26,6 +26,7 @@ import (
 type selection struct {
 	project string
 	status  []string
+	sweep   uint64
 }
 
 func (s *selection) flags(c *cobra.Command) *cobra.Command {
@@ -49,9 +50,13 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 			Use:   a.verb + " ID… | " + a.verb + " --project P --status S",
 			Short: a.short,
 			RunE: func(cmd *cobra.Command, args []string) error {
+				if a.verb == "release" && s.sweep > 0 && len(s.status) == 0 {
+					s.status = []string{string(fsm.Held)}
+				}
 				return bulk(env, cmd, request, args, s, a.done, a.next)
 			},
 		})
+		c.Flags().Var(env.SweepFlag(&s.sweep), "sweep", "select all experiments of a sweep, given by name or by the ID of its first experiment")
 		if a.verb == "retry" {
 			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
 			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
@@ -130,12 +135,12 @@ func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string,
 	if err != nil {
 		return err
 	}
-	some := s.project != "" || len(selected) > 0
+	some := s.project != "" || len(selected) > 0 || s.sweep > 0
 	switch {
 	case some && len(r.IDs) > 0:
-		return exitcode.Usagef("Specify either experiment IDs or --project and --status, not both")
+		return exitcode.Usagef("Specify either experiment IDs or filters such as --project and --status, not both")
 	case some:
-		r.Select = &api.BulkSelect{Project: s.project, Status: selected}
+		r.Select = &api.BulkSelect{Project: s.project, Status: selected, Sweep: s.sweep}
 	case len(r.IDs) == 0:
 		return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
 	}
