@@ -1,7 +1,7 @@
 import { cancel, hold, priorities, prioritize, reserved, retry } from "../../actions/experiments";
 import { resumableItems } from "../../actions/resumable";
-import type { Sweep } from "../../api.gen";
-import { t } from "../../i18n/i18n";
+import type { Sweep, SweepFailure } from "../../api.gen";
+import { said, t } from "../../i18n/i18n";
 import { number, value, when } from "../../lib/format";
 import { health } from "../../live/health";
 import { Counts } from "../../parts/badge";
@@ -25,8 +25,26 @@ export function SweepBar({ sweep: s }: { sweep: Sweep }) {
       <span class="space" />
       <a href={`/queue?sweep=${s.id}`}>{t("sweeps.queue")}</a>
       <MenuButton label={t("sweeps.actions")} items={() => sweepMenu(s)}>{t("sweeps.actions")}</MenuButton>
+      {s.failure && <Failure sweep={s.id} failure={s.failure} />}
       {s.search && <div class="trials"><SearchStatus sweep={s.id} action={AddTrials} /></div>}
     </section>
+  );
+}
+
+/** The error that several experiments of a sweep share, and the hold that it has caused. */
+function Failure({ sweep, failure: f }: { sweep: number; failure: SweepFailure }) {
+  const release = () => withExperiments(`sweep=${sweep}`, ["held"], (list) => hold(list, false));
+  return (
+    <div class="failure row" role="status">
+      <a class="bad" href={`/runs/${f.experiment}`}>{t("sweeps.failure", { n: f.count, nodes: (f.nodes ?? []).join(", ") })}</a>
+      <code>{said(f, "error")}</code>
+      {f.held_until && (
+        <>
+          <span class="muted">{t("sweeps.halted", { when: when(f.held_until) })}</span>
+          <button type="button" class="small" disabled={!!health.value.closed} onClick={release}>{t("sweeps.continue")}</button>
+        </>
+      )}
+    </div>
   );
 }
 

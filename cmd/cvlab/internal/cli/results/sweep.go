@@ -108,6 +108,7 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
 	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, s.Name, term.Count(s.Total, "experiment"), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
+	printFailure(ios, s)
 	switch {
 	case s.EndedAt != nil:
 	case s.ExpectedEnd.Known():
@@ -141,6 +142,23 @@ func printSweep(ios *term.IO, r sweepReport) error {
 		printNextSweep(ios, a.Next, a.Outcomes.Open)
 	}
 	return nil
+}
+
+// printFailure shows the error that a sweep's experiments share. In a pipe it goes to standard
+// error, so that standard output keeps its format.
+func printFailure(ios *term.IO, s api.Sweep) {
+	f := s.Failure
+	if f == nil {
+		return
+	}
+	if !term.IsTerminal(ios.Stdout) {
+		ios = &term.IO{Stdout: ios.Stderr}
+	}
+	display.PrintField(ios, "error", f.Error)
+	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, "experiment"), strings.Join(f.Nodes, ", "), f.Experiment))
+	if f.HeldUntil != nil {
+		display.PrintField(ios, "held", fmt.Sprintf("the rest, until %s. Continue now: cvlab release --sweep %d", f.HeldUntil.Local().Format("15:04"), s.ID))
+	}
 }
 
 func outcomesText(o api.Outcomes) string {
