@@ -10,6 +10,10 @@ const maxFaults = 5
 // retry. The scheduler avoids that machine for a while, as if it lacked a prerequisite. After
 // a mismatch, the strike specifies what to avoid, which may be only some of the machine's GPUs.
 func (t *tx) afterFault(e *Experiment, a *Attempt) {
+	// A mismatch is forgotten after a day, so a long run may meet it again after each interruption.
+	if before := t.view().Attempt(a.Previous); a.Mismatch && before != nil && !before.Mismatch && !before.Fault && !before.soon() {
+		e.Faults = 0
+	}
 	if e.Faults >= maxFaults {
 		e.Message = message.New("exit.too_many_faults", "reason", a.Message, "count", e.Faults+1, "experiment", e.ID)
 		t.end(e, Failed)

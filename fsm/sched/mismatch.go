@@ -202,7 +202,11 @@ func (s *survey) givesUp(q *fsm.Queued, n *need) message.Message {
 	// The machine on which the user works with the environment is the most likely to run it.
 	source := func(m *machine) bool { return took(n.excluded.snapshot, m.ID) && n.couldUse(m.Node) }
 	nodes := s.unlikeFailures(n, q.Batch, a.Message)
-	if nodes == nil || slices.ContainsFunc(s.machines, source) || s.count(q.Batch, fsm.Running, fsm.Completed) > 0 {
+	worked := func(a *fsm.Attempt) bool {
+		return !a.Mismatch && !a.StartedAt.IsZero() && a.EndedAt.Sub(a.StartedAt) > fsm.SoonFailed
+	}
+	if nodes == nil || slices.ContainsFunc(s.machines, source) || s.count(q.Batch, fsm.Running, fsm.Completed) > 0 ||
+		slices.ContainsFunc(slices.Collect(s.view.Attempts(q.ID)), worked) {
 		return message.Message{}
 	}
 	return message.New("exit.same_on_unlike", "error", a.Message, "nodes", nodes)

@@ -237,6 +237,27 @@ func TestTheSameMismatchOnUnlikeMachinesIsThePrograms(t *testing.T) {
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 1})
 }
 
+func TestALongRunSurvivesMeetingMismatchesAgain(t *testing.T) {
+	w := mixedLab(t, fsm.Platform{}, "7.0", "12.0", "8.6")
+	w.submit(w.using(gpus(1), "env"), 1)
+	run := func(node string, length time.Duration, finish fsm.Finish) {
+		if p := w.plan(); len(p.GiveUps) > 0 {
+			t.Fatalf("the run is given up: %s", p.GiveUps[0].Reason)
+		}
+		finish.Token, finish.Node = w.do(&fsm.Assign{Experiment: 1, Node: node, GPUs: []string{node + "-0"}}).Token, node
+		w.start(w.current(1))
+		w.now = w.now.Add(length)
+		w.do(&finish)
+	}
+	for range 4 {
+		run("gpu3", 25*time.Hour, fsm.Finish{Class: fsm.ClassPreempted})
+		run("gpu1", time.Second, failure(noKernel, fsm.MismatchKernels))
+		run("gpu2", time.Second, failure(noKernel, fsm.MismatchKernels))
+	}
+	wantFailedAttempts(t, w.play(withoutKernelsFor("7.0", "12.0")), 0)
+	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 1})
+}
+
 func typo(a *fsm.Attempt, _ fsm.GPU) fsm.Finish {
 	return failure(fmt.Sprintf("train.py: error: unrecognized arguments: --learning_rat=%g", 1e-5*float64(a.Experiment*a.Experiment)), "")
 }
