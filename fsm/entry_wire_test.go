@@ -134,7 +134,7 @@ func grownCommands() map[string]fsm.Command {
 		"update-capability": &fsm.Update{Node: fsm.Node{ID: "NODEIDNODEIDNODEIDNODEIDNO", JoinedAt: epoch, GPUs: []fsm.GPU{{UUID: "GPU-1", Capability: "8.6"}}}},
 		"register-tree-targets": &fsm.RegisterTree{Node: "NODEIDNODEIDNODEIDNODEIDNO",
 			Tree: fsm.TreeInfo{ID: "t", Kind: fsm.TreeEnvironment, Owner: "ana", Platform: fsm.Platform{CUDA: "12.8", Targets: "sm_80 compute_90"}}},
-		"transfer": &fsm.Transfer{From: "ana", To: "bob"},
+		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
 		"import-export": &fsm.Import{Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "export:7-20260101-0a1b2c", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch,
 			Class: fsm.ClassUserError, User: "bob", Tags: []string{"keep"}, Notes: "n", ExitCode: new(3)},

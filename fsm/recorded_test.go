@@ -18,6 +18,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 var record = flag.Bool("record", false, "record logs of the newest state version; those of released versions are never written anew")
@@ -134,6 +135,7 @@ func recordLogs(t *testing.T, version int) {
 	keep("raise to scheduling", raisedLog(t))
 	keep("group", groupLog(t))
 	keep("compressed", compressedLog(t))
+	keep("hardware", hardwareLog(t))
 	for i, scenario := range resourceLogs() {
 		keep(fmt.Sprint("resources ", i), scenario(t).log)
 	}
@@ -149,6 +151,27 @@ func recordLogs(t *testing.T, version int) {
 	if err := errors.Join(pack.Close(), os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, b.Bytes(), 0o644)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// hardwareLog has work outside the queue, a mismatch, and a sweep that is held.
+func hardwareLog(t *testing.T) [][]byte {
+	l := foundedAs(t, fsm.VersionOfHardware)
+	l.ok(&fsm.Admit{Node: machine("b", 1), Access: "j"})
+	l.ok(&fsm.ReportOutside{Node: "a", Used: []fsm.OutsideTime{{Account: "bob", GPUTime: 60_000}, {GPUTime: 5}}})
+	l.ok(&fsm.SetScheduling{AvoidOutside: new(false)})
+	ids := l.submit(4)
+	fail := func(id uint64, node string, kind fsm.Mismatch) fsm.Token {
+		token := l.run(id, node, node+"-0")
+		l.ok(&fsm.Finish{Token: token, Node: node, Class: fsm.ClassUserError, Mismatch: kind, Message: message.Plain("error " + string(kind))})
+		return token
+	}
+	l.ok(&fsm.GiveUp{Token: fail(ids[0], "a", fsm.MismatchKernels), Reason: message.Plain("nothing suits")})
+	fail(ids[1], "a", "")
+	fail(ids[2], "b", "")
+	if !l.experiment(ids[3]).Halted {
+		t.Error("the sweep is not held")
+	}
+	return l.log
 }
 
 // limitsLog reaches the limits that random logs do not, because the constants in apply are rules

@@ -106,3 +106,6 @@ func (n *Node) onWrongGPU() []health.WrongGPU {
 
 // gpuFault returns the fault of one of the given GPUs, or zero if they work.
 func (n *Node) gpuFault(uuids []string) message.Message { return n.monitor.Reading().Fault(uuids) }
+
+// holds reports whether an experiment of this machine holds a GPU.
+func (n *Node) holds(uuid string) bool { return slices.Contains(n.heldGPUs(), uuid) }

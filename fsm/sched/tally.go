@@ -21,7 +21,7 @@ type tally struct {
 	foreign               int
 	// vacated has the times until those of foreign whose processes have exited are free.
 	vacated []time.Duration
-	astray                []uint64 // experiments on cards that they were not given
+	astray  []uint64 // experiments on cards that they were not given
 	// unsuitable lists the GPUs that do not suit the environment of need. They are not in total.
 	unsuitable []*card
 	need       *need
