@@ -600,6 +600,7 @@ export interface Detail {
   idle_gpu_seconds: number | null | null;
   index: number;
   like?: number;
+  loader_wait?: LoaderWait | null;
   message: string;
   metrics: Record<string, Value>;
   name: string;
@@ -853,6 +854,7 @@ export interface Experiment {
   id: number;
   idle_gpu_seconds: number | null | null;
   index: number;
+  loader_wait?: LoaderWait | null;
   message: string;
   metrics: Record<string, Value>;
   name: string;
@@ -904,6 +906,7 @@ export interface Explanation {
   id: number;
   left: Estimate | null;
   line: number;
+  loader_wait?: LoaderWait | null;
   no_estimate?: string;
   nodes: Array<NodeReason> | null;
   overrun?: boolean;
@@ -975,6 +978,7 @@ export interface Frozen {
 }
 
 export interface GPU {
+  capability?: string;
   experiment: number | null;
   holders: Array<Holder> | null;
   index: number;
@@ -982,6 +986,7 @@ export interface GPU {
   memory_total: number;
   memory_used: number;
   name: string;
+  outside?: OutsideUse | null;
   power: number;
   processes: Array<GPUProcess> | null;
   shared_memory?: boolean;
@@ -1004,6 +1009,7 @@ export interface GPUHistory {
 
 export interface GPUProcess {
   experiment?: number;
+  harmless?: boolean;
   memory: number;
   name: string;
   pid: number;
@@ -1260,6 +1266,15 @@ export interface LimitsAnswer {
   limits: Array<Limit> | null;
 }
 
+export interface LoaderWait {
+  codes?: Codes;
+  fraction: number;
+  gpu_utilization: number;
+  limit: string;
+  sentence: string;
+  workers: number;
+}
+
 export interface LogFound {
   count: number;
   epochs?: Array<number> | null;
@@ -1489,6 +1504,11 @@ export interface Outcomes {
   left_out: number;
   open: number;
   stopped: number;
+}
+
+export interface OutsideUse {
+  free_in_s: number;
+  users: Array<string> | null;
 }
 
 export interface Owned {
@@ -2192,6 +2212,8 @@ export interface ScannedTree {
 
 export interface Scheduling {
   available: boolean;
+  avoid_outside: boolean;
+  avoid_outside_available: boolean;
   min_slice_s: number;
   order: string;
   packing: boolean;
@@ -2200,6 +2222,7 @@ export interface Scheduling {
 }
 
 export interface SchedulingPatch {
+  avoid_outside?: boolean | null;
   min_slice?: number | string | null;
   order?: string;
   packing?: boolean | null;
@@ -2458,6 +2481,7 @@ export interface Sweep {
   created_at: string;
   ended_at: string | null;
   expected_end: Estimate | null;
+  failure?: SweepFailure | null;
   id: number;
   keys: Array<string> | null;
   left_s: number | null;
@@ -2475,6 +2499,15 @@ export interface SweepBest {
   id: number;
   name: string;
   value: number;
+}
+
+export interface SweepFailure {
+  codes?: Codes;
+  count: number;
+  error: string;
+  experiment: number;
+  held_until: string | null;
+  nodes: Array<string> | null;
 }
 
 export interface SweepsAnswer {
@@ -2722,6 +2755,7 @@ export interface UsageRow {
   idle_gpu_seconds: number | null | null;
   measured_gpu_seconds: number | null;
   month: string;
+  outside_gpu_seconds: number | null;
   project: string;
   runs: number;
   starts: number;
@@ -2735,6 +2769,7 @@ export interface UsageSum {
   gpu_seconds: number | null;
   idle_gpu_seconds: number | null | null;
   measured_gpu_seconds: number | null;
+  outside_gpu_seconds: number | null;
   runs: number;
   starts: number;
   waited_seconds: number | null;

@@ -16,4 +16,5 @@ export const check = {
   "certificate": "Certificate",
   "binary": "Binary",
   "accounts": "Accounts",
+  "scheduling": "Scheduling",
 };

@@ -18,4 +18,5 @@ export const check = {
   "certificate": "인증서",
   "binary": "바이너리",
   "accounts": "계정",
+  "scheduling": "스케줄링",
 } satisfies Record<keyof typeof english, string>;

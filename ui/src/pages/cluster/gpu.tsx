@@ -16,7 +16,7 @@ import { Bar, Spark } from "../../parts/spark";
 /** A card that does not say a value has none; it does not have 0. So do all of a machine that is not heard. */
 const known = (g: GPU) => !["lost", "unknown", "away"].includes(g.state);
 /** Returns a GPU without the last readings of its machine, unless they are current. */
-const current = (d: Device, g: GPU): GPU => (d.state === "active" ? g : { ...g, state: "away", utilization: 0, memory_used: 0, temperature: 0, power: 0, processes: [], outside: undefined });
+const current = (d: Device, g: GPU): GPU => (d.state === "active" ? g : { ...g, state: "away", utilization: 0, memory_used: 0, temperature: 0, power: 0, processes: [], outside: null });
 const heat = (g: GPU) => (known(g) && g.temperature ? `${number(g.temperature)} °C` : t("cluster.na"));
 const power = (g: GPU) => (known(g) && g.power ? `${number(g.power)} W` : t("cluster.na"));
 const used = (g: GPU) => (known(g) ? percent(g.utilization / 100) : t("cluster.na"));
