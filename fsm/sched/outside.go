@@ -91,6 +91,25 @@ func (c *card) outsideSentence() message.Message {
 	}
 }
 
+// awaitedOutsiders returns a message argument that names the users whose work outside the queue is
+// all that keeps a need from having enough machines, or nil.
+func (n *need) awaitedOutsiders(verdicts []verdict) any {
+	var accounts []string
+	fit, freed := 0, 0
+	for _, v := range verdicts {
+		switch t := n.tally(v); {
+		case v.fits():
+			fit++
+		case t.foreign > 0 && t.foreign+n.couldServe(v.asked) >= n.gpus:
+			freed, accounts = freed+1, append(accounts, t.users...)
+		}
+	}
+	if fit >= n.nodes || fit+freed < n.nodes {
+		return nil
+	}
+	return someUsers(accounts)
+}
+
 // someUsers returns a message argument that names a few of the given accounts.
 func someUsers(accounts []string) any {
 	switch named := slices.Compact(slices.Sorted(slices.Values(accounts))); len(named) {

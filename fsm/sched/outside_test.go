@@ -63,6 +63,9 @@ func TestWorkOutsideTheQueue(t *testing.T) {
 			if starts != (c.waits == "") || !strings.Contains(reason, c.waits) {
 				t.Errorf("starts: %t, reason: %s", starts, reason)
 			}
+			if why := sched.Why(w.input(), id); !starts && !strings.Contains(why.Start.String(), "the end of the work of bob") {
+				t.Errorf("to start it: %s", why.Start)
+			}
 		})
 	}
 }

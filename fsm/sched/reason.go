@@ -187,7 +187,11 @@ func (ex *explainer) noSlot(n *need) said {
 			s.onlyCopies = true
 			return s
 		}
-		return because(n.unfitNodes(verdicts), true)
+		status := n.unfitNodes(verdicts)
+		if users := n.awaitedOutsiders(verdicts); users != nil {
+			status = message.New("outside.awaited", "users", users, "status", status)
+		}
+		return because(status, true)
 	}
 	s := because(n.nearness(fit), false)
 	if i := slices.IndexFunc(idle, func(m *machine) bool { return ex.s.copying(n, m) == nil }); i >= 0 {

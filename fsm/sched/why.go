@@ -69,8 +69,8 @@ func Why(in Input, id uint64) Explanation {
 		if len(planned) == 0 {
 			planned = p.claimedBy(id)
 		}
-		ex.explain(e, o, planned, &x)
 		x.Estimate, x.StartsBy = &start, p.reserver.startsBy(id)
+		ex.explain(e, o, planned, &x)
 		if o.cause == noSlot && len(p.reserver.victims[id])+len(p.slicer.awaited[id]) == 0 && p.stager.waits[id] == nil {
 			x.Hints = append(ex.hints(in, queue, o), x.Hints...)
 		}
@@ -141,6 +141,13 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	case noSlot:
 		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e, verdicts)
 		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
+			return
+		}
+		if users := n.awaitedOutsiders(verdicts); users != nil {
+			x.Start, x.Estimate.Basis = message.New("outside.ends", "users", users), message.New("outside.unknown_end")
+			if ex.s.view.Scheduling().AvoidOutside && n.memory == 0 && !n.harmed {
+				x.Start = message.New("outside.ends_or_fits", "ends", x.Start)
+			}
 			return
 		}
 		x.Blocking, x.Start = ex.missing(n, verdicts, planned)
