@@ -86,26 +86,31 @@ func TestNVMLReportsTheLoadOfProcesses(t *testing.T) {
 	}
 	var samples []nvml.ProcessUtilizationSample
 	devices[0].GetProcessUtilizationFunc = func(uint64) ([]nvml.ProcessUtilizationSample, nvml.Return) { return samples, nvml.SUCCESS }
-	s := newNVML(server)
-	for i, step := range []struct {
-		sample nvml.ProcessUtilizationSample
-		known  bool
-		loads  [2]int
-	}{
-		{nvml.ProcessUtilizationSample{Pid: 1 << 30, TimeStamp: 5, SmUtil: 90}, false, [2]int{}}, // of unknown age
-		{nvml.ProcessUtilizationSample{Pid: 1<<30 + 1, TimeStamp: 6, SmUtil: 70}, true, [2]int{0, 70}},
-		{nvml.ProcessUtilizationSample{Pid: 7, TimeStamp: 7, SmUtil: 30}, true, [2]int{}}, // a desktop
-		{nvml.ProcessUtilizationSample{Pid: 1 << 30, TimeStamp: 8, SmUtil: 4000}, false, [2]int{}},
-	} {
-		samples = append(samples, step.sample)
-		gpus, err := s.Probe(t.Context())
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		s := newNVML(server)
+		for i, step := range []struct {
+			after, age time.Duration
+			pid, load  uint32
+			known      bool
+			loads      [2]int
+		}{
+			{0, time.Minute, 1 << 30, 90, false, [2]int{}},
+			{time.Second, 0, 1<<30 + 1, 70, true, [2]int{0, 70}},
+			{time.Second, 0, 7, 30, true, [2]int{}},         // a desktop
+			{time.Second, 0, 1 << 30, 4000, true, [2]int{}}, // no valid sample for a moment
+			{time.Minute, 0, 1 << 30, 4000, false, [2]int{}},
+		} {
+			<-time.After(step.after)
+			samples = append(samples, nvml.ProcessUtilizationSample{Pid: step.pid, SmUtil: step.load, TimeStamp: uint64(time.Now().Add(-step.age).UnixMicro())})
+			gpus, err := s.Probe(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if g := gpus[0]; g.ProcessLoads != step.known || [2]int{g.Processes[0].Utilization, g.Processes[1].Utilization} != step.loads {
+				t.Errorf("probe %d: got %+v", i, g)
+			}
 		}
-		if g := gpus[0]; g.ProcessLoads != step.known || [2]int{g.Processes[0].Utilization, g.Processes[1].Utilization} != step.loads {
-			t.Errorf("probe %d: got %+v", i, g)
-		}
-	}
+	})
 }
 
 func TestNVMLOfAnOldDriverTellsMemoryTheOldWay(t *testing.T) {
