@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
@@ -113,6 +114,17 @@ func TestUninstallKeepsEdits(t *testing.T) {
 	if got := m.read("etc/" + saved); got != "edited" {
 		t.Errorf("the saved unit is %q", got)
 	}
+}
+
+func TestPowerLossAfterAnEditedUnitIsSaved(t *testing.T) {
+	disk := powerloss.New(t)
+	h, err := openHost(service{ios: &term.IO{Stderr: t.Output()}}, filepath.Join(disk.Dir, "cvlab.service"))
+	must(t, err, os.WriteFile(filepath.Join(disk.Dir, "cvlab.service"), []byte("edited"), 0o644))
+	disk.Settle()
+	must(t, h.saveEditedUnit())
+	disk.WantDurable("cvlab.service." + digest([]byte("edited"))[:8] + ".saved")
+	must(t, h.save())
+	disk.WantDurable("cvlab.service.changes")
 }
 
 func TestUninstallKeepsWhatInstallDidNotMake(t *testing.T) {
