@@ -33,9 +33,8 @@ function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
 
 /** Names the users who work outside the queue on a GPU that a run holds. */
 function Beside({ gpu }: { gpu: GPU }) {
-  const users = [...new Set(gpu.processes?.filter((p) => !p.harmless).map((p) => p.user))].join(", ");
-  if (!gpu.processes?.some((p) => !p.harmless)) return null;
-  return <span class="warn badge beside" title={`${t("cluster.outside")}: ${users}`}><Icon name="warning" size={13} />{users} · {t("cluster.outside")}</span>;
+  const users = outsiders({ ...gpu, outside: null });
+  return users.length ? <span class="warn badge"><Icon name="warning" size={13} />{users.join(", ")} · {t("cluster.outside")}</span> : null;
 }
 
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */

@@ -3,7 +3,8 @@ import { outsiders } from "../../parts/gpus";
 
 /** The users of a GPU, whether through the queue or outside it. */
 export function usersOf(g: GPU): string[] {
-  return [...new Set([...(g.holders ?? []).map((h) => h.user), ...outsiders(g)].filter(Boolean))];
+  const holders = (g.holders ?? []).map((h) => h.user);
+  return [...new Set([...holders, ...outsiders(holders.length ? { ...g, outside: null } : g)].filter(Boolean))];
 }
 
 /** Whether one experiment holds both GPUs exclusively. */
