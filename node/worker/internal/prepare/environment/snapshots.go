@@ -46,12 +46,17 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 	s := snapshots{known: map[string]pythonEnvironment{}}
 	var copies []copied
 	for _, in := range o.Spec.Inputs {
-		switch held := o.Trees[in.Tree]; {
-		case in.Kind != fsm.TreeEnvironment:
-		case held == nil:
+		if in.Kind != fsm.TreeEnvironment {
+			continue
+		}
+		held := o.Trees[in.Tree]
+		if held == nil || held.Original {
 			if why := h.sharedButIncompatible(o, job, in); !why.IsZero() {
 				return s, h.unusable(in, &message.Error{Message: why})
 			}
+		}
+		switch {
+		case held == nil:
 			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
 		case held.Original:
 			if why := h.protectOriginal(ctx, o, job, in, &s); why != nil {
@@ -108,8 +113,8 @@ func (h *Hook) unusable(in fsm.Input, err error) error {
 }
 
 // sharedButIncompatible returns the reason why the job cannot use the directory at the path of a
-// snapshot that this machine lacks, if that is the snapshot's source. The planner learns of a shared
-// directory only after the machine has compared its files.
+// snapshot, if that is the snapshot's source. The planner learns of a shared directory only after
+// the machine has compared its files, which may be after the assignment.
 func (h *Hook) sharedButIncompatible(o hook.Request, job *executor.Job, in fsm.Input) (why message.Message) {
 	v := h.Replica.View()
 	tree, self := v.Tree(in.Tree), v.Node(h.Replica.ID())
