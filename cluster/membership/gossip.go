@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"log/slog"
 	"net"
 	"strconv"
@@ -35,6 +37,7 @@ type Gossip struct {
 	Bound      net.Addr
 	transport  *transport
 	list       *memberlist.Memberlist
+	listLog    *log.Logger
 	queue      *memberlist.TransmitLimitedQueue
 	Health     *HealthTable
 	in         chan []byte
@@ -162,7 +165,8 @@ func (g *Gossip) Open(o GossipOptions) error {
 	if config.Keyring, err = memberlist.NewKeyring(o.Cluster.GossipKeys, o.Cluster.GossipKeys[0]); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
-	g.transport.now, config.Transport, config.Logger = g.whereNow, g.transport, newGossipLog(g.log)
+	g.listLog = newGossipLog(g.log)
+	g.transport.now, config.Transport, config.Logger = g.whereNow, g.transport, g.listLog
 	d := delegate{g}
 	config.Delegate, config.Events, config.Conflict, config.Alive, config.Ping = d, d, d, d, d
 	g.queue = &memberlist.TransmitLimitedQueue{NumNodes: g.count, RetransmitMult: config.RetransmitMult}
@@ -293,6 +297,7 @@ func (g *Gossip) Close() error {
 	if err := g.list.Leave(500 * time.Millisecond); err != nil {
 		g.log.Debug("leave gossip", "error", err)
 	}
+	defer g.listLog.SetOutput(io.Discard) // Shutdown does not wait for probes, which then log failures
 	if err := g.list.Shutdown(); err != nil {
 		return fmt.Errorf("close gossip: %w", err)
 	}
