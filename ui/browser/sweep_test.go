@@ -261,7 +261,9 @@ func TestWhatASearchHasFound(t *testing.T) {
 	// A pending trial has no values, not even the config's.
 	x.until(`!/0\.5\b/.test(` + firstRow + `.innerText)`)
 	x.picture("search-table")
-	x.click(".nextsweep a")
+	// Parts of the page are still loading after goTo, and may move the link from under a mouse.
+	x.see(".sweepbar .search-status")
+	x.until(`(document.querySelector(".nextsweep a").click(), true)`)
 	x.until(`(text => text?.includes("lr: [") && !text.includes("search:"))(document.querySelector(".cm-content")?.innerText)`)
 }
 
