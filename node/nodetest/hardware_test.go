@@ -110,7 +110,10 @@ func TestASharedEnvironmentIsCheckedLikeACopy(t *testing.T) {
 		}
 	})
 	m := l.Leader()
-	until(t, "the driver's version", func(context.Context) bool { return m.View().Node(l.Nodes[1].ID()).Platform.CUDA != "" })
+	until(t, "the driver's version in m2's replica", func(context.Context) bool {
+		n := l.Nodes[1].View().Node(l.Nodes[1].ID())
+		return n != nil && n.Platform.CUDA != ""
+	})
 	request := api.AddRequest{Command: []string{"/bin/true"}, GPUs: new(1), Environment: "m1:" + filepath.Join(dir, "env")}
 	added, err := m.Client().Add(t.Context(), request)
 	if err != nil {

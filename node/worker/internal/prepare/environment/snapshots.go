@@ -51,7 +51,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		}
 		held := o.Trees[in.Tree]
 		if held == nil || held.Original {
-			if why := h.sharedButIncompatible(o, job, in); !why.IsZero() {
+			if why := h.sharedButIncompatible(ctx, o, job, in); !why.IsZero() {
 				return s, h.unusable(in, &message.Error{Message: why})
 			}
 		}
@@ -115,7 +115,10 @@ func (h *Hook) unusable(in fsm.Input, err error) error {
 // sharedButIncompatible returns the reason why the job cannot use the directory at the path of a
 // snapshot, if that is the snapshot's source. The planner learns of a shared directory only after
 // the machine has compared its files, which may be after the assignment.
-func (h *Hook) sharedButIncompatible(o hook.Request, job *executor.Job, in fsm.Input) (why message.Message) {
+func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input) (why message.Message) {
+	if h.Replica.View().Tree(in.Tree) == nil { // the leader's order may overtake the log
+		h.Replica.AwaitAttempt(ctx, o.Attempt.Token)
+	}
 	v := h.Replica.View()
 	tree, self := v.Tree(in.Tree), v.Node(h.Replica.ID())
 	if tree == nil || self == nil {
