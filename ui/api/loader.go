@@ -22,6 +22,6 @@ const (
 	LoaderWorkers  = "workers"  // the loader has too few workers
 	LoaderCores    = "cores"    // its workers have too few cores
 	LoaderStorage  = "storage"  // fetching a batch mostly blocks
-	LoaderRestarts = "restarts" // its workers are started anew for short epochs
+	LoaderRestarts = "restarts" // its workers are restarted for short epochs
 	LoaderUnknown  = "unknown"
 )
