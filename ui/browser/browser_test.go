@@ -230,26 +230,19 @@ func (x *tab) reload() {
 	x.see("header.top h1")
 }
 
-// goToPlain opens a page that is not one of these, such as the sign-in.
+// goToPlain opens a page outside the web UI, such as the sign-in. It waits for autofocus, which the
+// browser may apply only after the page has loaded; an earlier key press would be lost.
 func (x *tab) goToPlain(path string) {
 	x.t.Helper()
 	x.steps(chromedp.Navigate(x.lab.url + path))
+	x.until(`!document.querySelector("[autofocus]") || document.activeElement.autofocus`)
+	x.settle()
 }
 
 // arrive waits until the browser itself has gone to another document.
 func (x *tab) arrive(path string) {
 	x.t.Helper()
-	x.do(func(ctx context.Context) error {
-		for {
-			// A script fails while the document is being replaced.
-			if at, err := evaluate[string](ctx, x, "location.href"); err == nil && at == x.lab.url+path {
-				return nil
-			} else if ctx.Err() != nil {
-				return fmt.Errorf("%s: still at %s", path, at)
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
-	})
+	x.until("location.href === " + quoted(x.lab.url+path))
 	x.see("header.top h1")
 }
 
@@ -275,7 +268,7 @@ func evaluate[T any](ctx context.Context, x *tab, script string) (v T, err error
 
 func clip(s string) string { return s[:min(len(s), 200)] }
 
-// until waits for a condition in JavaScript; it is looked at with each frame.
+// until waits for a condition in JavaScript, also if the browser goes to another document meanwhile.
 func (x *tab) until(condition string) {
 	x.t.Helper()
 	script := fmt.Sprintf(`new Promise((done) => {
@@ -283,7 +276,18 @@ func (x *tab) until(condition string) {
 		const look = () => { let ok = false; try { ok = !!(%s) } catch {} ; ok ? done(true) : performance.now() > end ? done(false) : setTimeout(look, 15) };
 		look();
 	})`, (patience - 2*time.Second).Milliseconds(), condition)
-	if !eval[bool](x, script) {
+	ctx, cancel := context.WithTimeout(x.ctx, patience)
+	defer cancel()
+	holds, err := evaluate[bool](ctx, x, script)
+	for again := time.Tick(20 * time.Millisecond); err != nil; { // a script fails with its document
+		select {
+		case <-ctx.Done():
+			x.t.Fatalf("%s: %v", clip(condition), err)
+		case <-again:
+			holds, err = evaluate[bool](ctx, x, script)
+		}
+	}
+	if !holds {
 		x.t.Fatalf("never became true: %s\nthe page says: %s", condition, clip(eval[string](x, `(document.querySelector("dialog[open]") ?? document.querySelector("main") ?? document.body).innerText.replace(/\s+/g, " ")`)))
 	}
 }

@@ -16,7 +16,6 @@ func TestJourneyByKeyboard(t *testing.T) {
 	x := l.openAs("somebody", fsm.Viewer, "/")
 	eval[bool](x, `localStorage.setItem("language", "ko"), true`)
 	x.goToPlain("/login")
-	eval[bool](x, `document.querySelector("input[name=token]").focus(), true`)
 	x.write(text)
 	x.press("Enter")
 	x.arrive("/")

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -110,7 +109,7 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 	x.allow("401") // the event stream may reconnect before the page is gone
 	before := l.records(nil)
 	x.click("button", "Sign out")
-	x.steps(chromedp.WaitVisible(".signin"))
+	x.until(`document.querySelector(".signin")?.checkVisibility()`)
 	after := l.records(nil)
 	if deleted := len(before["access"]) - len(after["access"]); deleted != 1 {
 		t.Errorf("signing out deleted %d credentials, want 1", deleted)

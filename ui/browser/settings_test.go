@@ -144,6 +144,7 @@ func TestSignIn(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/")
 	x.allow("401")
+	x.goToPlain("/healthz") // without its cookie, the web UI would navigate by itself
 	x.do(func(ctx context.Context) error {
 		_, err := chromedp.Call(ctx, network.ClearBrowserCookies, cdp.Empty{})
 		return err
@@ -172,16 +173,12 @@ func TestSignIn(t *testing.T) {
 	x.click("input")
 	x.write("wrong")
 	x.press("Enter")
-	x.steps(chromedp.WaitVisible(`[role="alert"]`))
 	x.read("That token or link is not valid", `[role="alert"]`)
-	x.steps(chromedp.Navigate(l.url + l.srv.LoginLink()))
+	x.goToPlain(l.srv.LoginLink())
 	x.read("works once")
 	x.picture("signin")
 	x.press("Enter") // the link needs one key, or one click
-	x.steps(chromedp.WaitVisible("header.top h1"))
-	if at := eval[string](x, `location.href`); at != l.url+"/" {
-		t.Errorf("after signing in the address is %s", at)
-	}
+	x.arrive("/")
 }
 
 // Everybody finds what each person and project has used, month by month.

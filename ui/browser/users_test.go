@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/server/signin"
@@ -102,7 +100,7 @@ func TestAnInvitationLinkSignsIn(t *testing.T) {
 	x.read("You are invited as sua, with the member role")
 	x.picture("invitation")
 	x.click("button", "Accept invitation")
-	x.steps(chromedp.WaitVisible("#token"))
+	x.until(`document.querySelector("#token")?.checkVisibility()`)
 	x.picture("welcome")
 	signIn(t, l.url, eval[string](x, `document.querySelector("#token").innerText`))
 
