@@ -51,7 +51,7 @@ func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
 		return
 	case kind == MismatchLibrary && spec.Image == "": // an image has the same libraries everywhere
 	case kind == MismatchKernels || kind == MismatchDriver:
-		if s.Model = n.rarestModel(a.On(node).GPUs); s.Model == "" {
+		if s.Model, s.Guessed = n.rarestModel(a.On(node).GPUs); s.Model == "" {
 			return
 		}
 	default:
@@ -64,19 +64,24 @@ func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
 	t.addStrike(e, node, s)
 }
 
-// rarestModel returns the model among some of a machine's GPUs of which it has the fewest, or "".
-// An error does not name its GPU, and blaming that model leaves the most GPUs to try.
-func (n *Node) rarestModel(uuids []string) (rarest string) {
+// rarestModel returns the model among some of a machine's GPUs of which it has the fewest, or "",
+// and whether there was a choice. An error does not name its GPU, and blaming that model leaves the
+// most GPUs to try.
+func (n *Node) rarestModel(uuids []string) (rarest string, several bool) {
 	count := map[string]int{}
 	for _, g := range n.GPUs {
 		count[g.Model()]++
 	}
 	for _, g := range n.GPUs {
-		if slices.Contains(uuids, g.UUID) && (rarest == "" || count[g.Model()] < count[rarest]) {
+		if !slices.Contains(uuids, g.UUID) {
+			continue
+		}
+		several = several || rarest != "" && g.Model() != rarest
+		if rarest == "" || count[g.Model()] < count[rarest] {
 			rarest = g.Model()
 		}
 	}
-	return rarest
+	return rarest, several
 }
 
 // GiveUp fails an experiment that was requeued after a mismatch and has nowhere else to go.

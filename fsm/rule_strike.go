@@ -22,10 +22,12 @@ type Strike struct {
 
 	// Mismatch is set if the error has named the cause. One such strike is evidence enough, and no
 	// success removes it. It applies to all runs of the snapshot Tree, or without one to its own
-	// submission. Model is the GPU.Model that is blamed, or empty for the whole machine.
+	// submission. Model is the GPU.Model that is blamed, or empty for the whole machine. Guessed is
+	// set if the attempt had other models too.
 	Mismatch Mismatch `json:"mismatch,omitempty" since:"18"`
 	Tree     string   `json:"tree,omitempty" since:"18"`
 	Model    string   `json:"model,omitempty" since:"18"`
+	Guessed  bool     `json:"guessed,omitempty" since:"18"`
 }
 
 // replaces reports whether a new strike makes an older one redundant.

@@ -177,13 +177,23 @@ func (n *need) whyUnsuitable(cards ...*card) (why message.Message, count int) {
 		case count > 1:
 		case x == nil:
 			why = n.excluded.unbuilt[c.Capability]
-		case x.Mismatch == fsm.MismatchDriver:
-			why = message.New("plan.gpu_driver_failed", "model", c.Name, "experiment", x.Experiment)
 		default:
-			why = message.New("plan.gpu_kernels_failed", "model", c.Name, "experiment", x.Experiment)
+			why = x.reason(c)
 		}
 	}
 	return why, count
+}
+
+// reason returns why a mismatch excludes a GPU.
+func (x *mismatch) reason(c *card) message.Message {
+	why := message.New("plan.gpu_kernels_failed", "model", c.Name, "experiment", x.Experiment)
+	if x.Mismatch == fsm.MismatchDriver {
+		why = message.New("plan.gpu_driver_failed", "model", c.Name, "experiment", x.Experiment)
+	}
+	if x.Guessed {
+		return message.New("plan.gpu_model_guessed", "reason", why)
+	}
+	return why
 }
 
 // givesUp returns the reason why an experiment that a mismatch has requeued is not tried again, or

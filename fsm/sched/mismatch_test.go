@@ -344,3 +344,22 @@ func TestWhichGPUsAnEnvironmentIsBuiltFor(t *testing.T) {
 		}
 	}
 }
+
+func TestBlamingOneOfSeveralModelsIsLabelledAGuess(t *testing.T) {
+	for machine, guessed := range map[string]bool{"12.0 12.0": false, "12.0 8.6": true} {
+		w := mixedLab(t, fsm.Platform{}, machine)
+		spec := fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 2}}
+		id := w.submit(spec, 1)[0]
+		w.settle()
+		a, finish := w.current(id), failure(noKernel, fsm.MismatchKernels)
+		w.join(gpuNode("other", 2, "RTX 3090", 24*gib))
+		w.submit(spec, 1)
+		w.settle()
+		finish.Token, finish.Node = a.Token, a.Node
+		w.do(&finish)
+		reason := sched.Reasons(w.input(), []uint64{id})[id].String()
+		if !strings.Contains(reason, "no kernels for Model 12.0") || strings.Contains(reason, "a guess") != guessed {
+			t.Errorf("with GPUs %s: %s", machine, reason)
+		}
+	}
+}

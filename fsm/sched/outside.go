@@ -16,6 +16,8 @@ type OutsideUse struct {
 	Memory uint64
 	// Left is how long the GPU is still kept for them if all have exited, and otherwise 0.
 	Left time.Duration
+	// Guessed is set if who computes was inferred from the load of the whole GPU.
+	Guessed bool
 }
 
 // like reports whether two reports lead to the same plan. Either may be nil.
@@ -77,18 +79,26 @@ func (c *card) outsiders() []string {
 // vacated reports whether a GPU is only kept for processes that have exited.
 func (c *card) vacated() bool { return !c.foreign && c.outside != nil }
 
+// guessed reports whether it is a guess that someone computes on a GPU outside the queue.
+func (c *card) guessed() bool { return c.outside != nil && c.outside.Guessed }
+
 // outsideSentence describes a GPU from which a need is displaced.
 func (c *card) outsideSentence() message.Message {
+	var use message.Message
 	switch users := someUsers(c.outsiders()); {
 	case c.astray != 0:
 		return message.New("plan.gpu_used_astray", "experiment", c.astray, "free", bytes(c.free))
 	case c.vacated():
-		return message.New("plan.gpu_kept_outside", "user", users, "left", coarse(c.outside.Left))
+		use = message.New("plan.gpu_kept_outside", "user", users, "left", coarse(c.outside.Left))
 	case len(c.runs) > 0:
-		return message.New("plan.gpu_held_and_outside", "experiment", c.runs[0].experiment, "user", users)
+		use = message.New("plan.gpu_held_and_outside", "experiment", c.runs[0].experiment, "user", users)
 	default:
-		return message.New("plan.gpu_used_outside", "user", users, "free", bytes(c.free))
+		use = message.New("plan.gpu_used_outside", "user", users, "free", bytes(c.free))
 	}
+	if c.guessed() {
+		return message.New("plan.gpu_outside_guessed", "use", use)
+	}
+	return use
 }
 
 // awaitedOutsiders returns a message argument that names the users whose work outside the queue is

@@ -19,6 +19,8 @@ func TestWorkOutsideTheQueue(t *testing.T) {
 	exited := sched.GPUHealth{Outside: &sched.OutsideUse{Accounts: []string{"bob"}, Memory: 11 * gib, Left: 7 * time.Minute}}
 	idle, exclusive, unified, two := training(11), training(2), training(2), training(2)
 	idle.Outside, exclusive.Exclusive, unified.Shared, two.Outside.Accounts = nil, true, true, []string{"bob", "cy"}
+	guessed := training(11)
+	guessed.Outside.Guessed = true
 	for name, c := range map[string]struct {
 		gpu         sched.GPUHealth
 		user        string
@@ -27,6 +29,7 @@ func TestWorkOutsideTheQueue(t *testing.T) {
 		waits       string // part of the reason; "" if it starts
 	}{
 		"a training":                  {gpu: training(11), waits: "in use by bob outside the queue"},
+		"a guess":                     {gpu: guessed, waits: "outside the queue (who computes is a guess)"},
 		"memory that fits":            {gpu: training(18), memory: 4},
 		"memory that does not fit":    {gpu: training(11), memory: 16, waits: "bob"},
 		"the whole GPU":               {gpu: training(2), memory: 24, waits: "bob"},

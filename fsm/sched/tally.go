@@ -21,6 +21,7 @@ type tally struct {
 	foreign               int
 	// vacated has the times until those of foreign whose processes have exited are free.
 	vacated []time.Duration
+	guessed bool     // whether the use of one of foreign is a guess
 	astray  []uint64 // experiments on cards that they were not given
 	// unsuitable lists the GPUs that do not suit the environment of need. They are not in total.
 	unsuitable []*card
@@ -90,7 +91,7 @@ func (t *tally) add(n *need, c *card) {
 			return
 		}
 		t.foreign++
-		t.users = append(t.users, c.outsiders()...)
+		t.users, t.guessed = append(t.users, c.outsiders()...), t.guessed || c.guessed()
 		if c.vacated() {
 			t.vacated = append(t.vacated, c.outside.Left)
 		}
@@ -127,6 +128,9 @@ func (t *tally) uses() []message.Message {
 		use := message.New("plan.gpus_used_outside", "count", t.foreign, "users", someUsers(t.users))
 		if len(t.vacated) > 0 {
 			use = message.New("plan.gpus_kept_outside", "use", use, "left", coarse(slices.Min(t.vacated)))
+		}
+		if t.guessed {
+			use = message.New("plan.gpu_outside_guessed", "use", use)
 		}
 		uses = append(uses, use)
 	}

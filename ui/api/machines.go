@@ -126,6 +126,8 @@ type OutsideUse struct {
 	// FreeIn is the number of seconds for which the GPU is still kept if they have all exited, and
 	// otherwise 0.
 	FreeIn float64 `json:"free_in_s"`
+	// Guessed is set if who computes was inferred from the load of the whole GPU.
+	Guessed bool `json:"guessed,omitempty"`
 }
 
 // Holder is an experiment that holds a GPU.

@@ -19,13 +19,13 @@ func TestWorkOutsideTheQueueIsShown(t *testing.T) {
 		d := l.devices[node]
 		d.GPUs = slices.Clone(d.GPUs)
 		d.GPUs[0].Processes = []api.GPUProcess{{PID: 7, Name: "python", User: "bob", Memory: 11 * gib}}
-		d.GPUs[1].State, d.GPUs[1].Outside = "foreign", &api.OutsideUse{Users: []string{"cy"}, FreeIn: 420}
+		d.GPUs[1].State, d.GPUs[1].Outside = "foreign", &api.OutsideUse{Users: []string{"cy"}, FreeIn: 420, Guessed: true}
 		d.GPUs[2].Processes = []api.GPUProcess{{PID: 8, Name: "Xorg", User: "root", Harmless: true}}
 		l.devices[node] = d
 	})
 	x := l.open("/")
 	x.read("bob · outside cvlab", `[data-gpu="gpu-1:0"]`)
-	x.read("cy · free in 7m", `[data-gpu="gpu-1:1"]`)
+	x.read("cy (a guess) · free in 7m", `[data-gpu="gpu-1:1"]`)
 	x.read("1 of 3 GPUs free")
 	x.walk("/usage")
 	x.read("Outside the queue", ".usage thead")

@@ -1508,6 +1508,7 @@ export interface Outcomes {
 
 export interface OutsideUse {
   free_in_s: number;
+  guessed?: boolean;
   users: Array<string> | null;
 }
 

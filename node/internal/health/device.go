@@ -62,7 +62,7 @@ func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
 		c.Processes = append(c.Processes, api.GPUProcess{PID: p.PID, Name: p.Name, User: p.User, Memory: p.Used * mib, Experiment: p.Experiment, Harmless: p.Harmless})
 	}
 	if o := gb.Outside; o != nil && v.Scheduling().AvoidOutside {
-		c.Outside = &api.OutsideUse{Users: api.NonNil(o.Accounts), FreeIn: float64(o.Left)}
+		c.Outside = &api.OutsideUse{Users: api.NonNil(o.Accounts), FreeIn: float64(o.Left), Guessed: o.Guessed}
 	}
 	switch {
 	case gb.state() != gpu.OK:

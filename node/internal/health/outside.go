@@ -46,6 +46,8 @@ type watchedGPU struct {
 	// that they used together.
 	computedAt map[string]time.Time
 	peak       uint64
+	// guessed is set if the latest computation could have been that of another process.
+	guessed bool
 	// rival is the largest foreign process that mattered when one was last seen, at rivalAt.
 	rival   foreignProcess
 	rivalAt time.Time
@@ -160,6 +162,7 @@ func (w *watchedGPU) measure(g gpu.GPU, now time.Time) {
 		}
 		if computes && (!p.small || !isDesktop(p.Name)) {
 			p.computedAt, p.wasIdle = now, false
+			w.guessed = !g.ProcessLoads && (ambiguous || len(w.foreign) > 1)
 		} else {
 			p.idleWith, p.wasIdle = p.MemoryUsed, true
 		}

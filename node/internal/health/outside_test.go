@@ -63,6 +63,9 @@ func (w *watched) pass(d time.Duration, load int, processes []gpu.Process, want 
 	}
 	if o := b.Outside; o != nil {
 		got = append(got, fmt.Sprint(o.Accounts, " ", o.Left))
+		if o.use().Guessed {
+			got = append(got, "guessed")
+		}
 	}
 	if text := strings.Join(got, " "); text != want {
 		w.t.Errorf("after %v at %d%%: got %q, want %q", d, load, text, want)
@@ -103,8 +106,8 @@ func TestWhoComputes(t *testing.T) {
 	}{
 		"a small idle process":        {0, false, []gpu.Process{process("bob", 642)}, ""},
 		"a busy desktop":              {60, false, []gpu.Process{desktop}, ""},
-		"a small model":               {60, false, []gpu.Process{desktop, process("bob", 700)}, "foreign [bob] 0"},
-		"a notebook and a training":   {99, false, []gpu.Process{process("cy", 600), process("bob", 9000)}, "foreign [bob] 0"},
+		"a small model":               {60, false, []gpu.Process{desktop, process("bob", 700)}, "foreign [bob] 0 guessed"},
+		"a notebook and a training":   {99, false, []gpu.Process{process("cy", 600), process("bob", 9000)}, "foreign [bob] 0 guessed"},
 		"samples override that guess": {99, true, []gpu.Process{busy, process("bob", 9000)}, "foreign [cy] 0"},
 		"an invisible owner":          {99, false, []gpu.Process{{PID: noPID, MemoryUsed: 9 << 30}}, "foreign [] 0"},
 		"a process that has exited":   {99, false, []gpu.Process{{PID: noPID, Name: "python", User: "ana", MemoryUsed: 9 << 30}}, ""},
@@ -119,7 +122,7 @@ func TestWhoComputes(t *testing.T) {
 
 func TestUsersShareTheTimeOfAGPU(t *testing.T) {
 	w := newWatched(t)
-	w.pass(11*time.Second, 100, []gpu.Process{process("bob", 9000), process("cy", 2000)}, "foreign [bob cy] 0")
+	w.pass(11*time.Second, 100, []gpu.Process{process("bob", 9000), process("cy", 2000)}, "foreign [bob cy] 0 guessed")
 	w.wantUsed(fsm.OutsideTime{Account: "bob", GPUTime: 5000}, fsm.OutsideTime{Account: "cy", GPUTime: 5000})
 }
 
@@ -137,7 +140,7 @@ func TestTheLoadOfARunIsNotOutsideWork(t *testing.T) {
 
 	w.hold()
 	notebook.MemoryUsed *= 2
-	w.pass(time.Second, 95, []gpu.Process{own, notebook}, "foreign [bob] 0")
+	w.pass(time.Second, 95, []gpu.Process{own, notebook}, "foreign [bob] 0 guessed")
 }
 
 func TestCrowding(t *testing.T) {
@@ -153,11 +156,11 @@ func TestCrowding(t *testing.T) {
 	}
 	w.pass(time.Second, 90, []gpu.Process{process("cy", 600)}, "")
 	want(start, "")
-	w.pass(time.Second, 90, []gpu.Process{process("bob", 11264)}, "foreign [bob] 0")
-	w.pass(5*time.Second, 0, nil, "[bob] 595") // both ran out of memory
+	w.pass(time.Second, 90, []gpu.Process{process("bob", 11264)}, "foreign [bob] 0 guessed")
+	w.pass(5*time.Second, 0, nil, "[bob] 595 guessed") // both ran out of memory
 	want(start, "of bob outside the queue (11 GiB)")
 	want(w.now.Add(-time.Second), "")
-	w.pass(time.Minute, 90, nil, "[bob] 535")
+	w.pass(time.Minute, 90, nil, "[bob] 535 guessed")
 	want(start, "")
 }
 

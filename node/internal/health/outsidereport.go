@@ -19,13 +19,14 @@ type outsideReport struct {
 	Accounts []string `json:"a"`
 	Used     uint64   `json:"m,omitempty"` // MiB
 	Left     int64    `json:"l,omitempty"` // seconds
+	Guessed  bool     `json:"g,omitempty"`
 }
 
 func (o *outsideReport) use() *sched.OutsideUse {
 	if o == nil {
 		return nil
 	}
-	return &sched.OutsideUse{Accounts: o.Accounts, Memory: o.Used * mib, Left: time.Duration(o.Left) * time.Second}
+	return &sched.OutsideUse{Accounts: o.Accounts, Memory: o.Used * mib, Left: time.Duration(o.Left) * time.Second, Guessed: o.Guessed}
 }
 
 // maxForeign is the maximum number of foreign processes reported per GPU. A few are enough to know
@@ -62,7 +63,7 @@ func (w *watchedGPU) describe(b *GPUReport, now time.Time) {
 		}
 	}
 	if slices.Sort(accounts); len(accounts) > 0 {
-		b.Outside = &outsideReport{Accounts: slices.Compact(accounts), Used: w.peak / mib, Left: int64(left.Seconds())}
+		b.Outside = &outsideReport{Accounts: slices.Compact(accounts), Used: w.peak / mib, Left: int64(left.Seconds()), Guessed: w.guessed}
 	}
 }
 

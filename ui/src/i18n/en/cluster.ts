@@ -49,6 +49,7 @@ export const cluster = {
   "cluster.free": "free",
   "cluster.kept": "not schedulable",
   "cluster.outside": "outside cvlab",
+  "cluster.outside.guessed": "a guess",
   "cluster.outside.left": "free in {time}",
   "cluster.process": "{name} {pid}",
   "cluster.shared": "shared",

@@ -51,6 +51,7 @@ export const cluster = {
   "cluster.free": "사용 가능",
   "cluster.kept": "새 작업을 받지 않음",
   "cluster.outside": "cvlab 외부",
+  "cluster.outside.guessed": "추정",
   "cluster.outside.left": "{time} 뒤 사용 가능",
   "cluster.process": "{name} {pid}",
   "cluster.shared": "공유",

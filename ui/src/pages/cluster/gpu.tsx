@@ -66,7 +66,7 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
     return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{one.user} · {t("cluster.process", { name: one.name, pid: one.pid })}{others.length > 1 && ` +${others.length - 1}`}</span></>;
   }
   if (g.outside) {
-    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{outsiders(g).join(", ")} · {t("cluster.outside.left", { time: duration(g.outside.free_in_s, 1) })}</span></>;
+    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{outsiders(g).join(", ")}{g.outside.guessed && ` (${t("cluster.outside.guessed")})`} · {t("cluster.outside.left", { time: duration(g.outside.free_in_s, 1) })}</span></>;
   }
   if (kept && open(d) && !states[g.state]) return kept;
   if (free(d, g)) return <span class="good">{t("cluster.free")}</span>;
