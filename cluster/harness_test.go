@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"go.uber.org/goleak"
 
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/cluster/raftlog/raftlogtest"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
@@ -29,8 +29,7 @@ func TestMain(m *testing.M) {
 	if powerloss.Serve() {
 		return
 	}
-	// Who has met damage never returns to raft, which would panic; see checksummedLog.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/deveronica/cvlab/cluster/raftlog.(*ChecksummedLog).guard"))
+	leaks.VerifyTestMain(m)
 }
 
 // quick are timers that let a story of minutes pass in seconds, and are still calm beside a busy test machine.

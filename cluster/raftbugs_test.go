@@ -141,6 +141,36 @@ func TestAFailedTransferSucceedsOnceTheVoterHasCaughtUp(t *testing.T) {
 	}
 }
 
+// At shutdown, raft drops the futures that are still in its queue. Their callers must return anyway.
+func TestAQueuedWriteEndsWithItsNode(t *testing.T) {
+	t.Parallel()
+	leader, _ := votingLab(t, func(tuning *Tuning) {
+		calm(tuning)
+		tuning.SlowDisk, tuning.DeadDisk = time.Hour, time.Hour
+	})
+	node, ctx := leader.member.raft, t.Context()
+	release := leader.disk.Hang()
+	defer release()
+	node.Append(ctx, []byte("blocks raft's main loop"))
+	eventually(t, "the write hangs", func() bool {
+		op, _ := node.Log.Watch.Oldest(0)
+		return op.Name == "store entries"
+	})
+	wait := node.Append(ctx, []byte("stays in the queue"))
+	ended := make(chan error)
+	go func() {
+		_, err := wait(ctx)
+		ended <- err
+	}()
+	leader.mesh.Close()
+	leader.probe().Crash()
+	release()
+	_ = leader.stop() // it has crashed
+	if err := <-ended; !errors.Is(err, consensus.ErrUndecided) {
+		t.Errorf("the write returned %v, want ErrUndecided", err)
+	}
+}
+
 // keepSubmitting submits experiments on m until stop is called. Every submission must succeed.
 func keepSubmitting(t *testing.T, m *machine) (stop func()) {
 	var stopped atomic.Bool

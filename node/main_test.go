@@ -4,8 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
-
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
@@ -18,5 +17,5 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && os.Args[1] == "supervise" {
 		os.Exit(supervisor.Command(os.Args[2:], os.Stderr))
 	}
-	goleak.VerifyTestMain(m)
+	leaks.VerifyTestMain(m)
 }

@@ -9,19 +9,18 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/internal/joinproto"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		goleak.VerifyTestMain(m)
+		leaks.VerifyTestMain(m)
 	}
 }
 

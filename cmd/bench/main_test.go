@@ -11,9 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cmd/internal/history"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -28,7 +27,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "bare-raft" {
 		os.Exit(bareRaftServer(os.Args[2:], os.Stderr))
 	}
-	goleak.VerifyTestMain(m)
+	leaks.VerifyTestMain(m)
 }
 
 func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {

@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"testing"
 
-	"go.uber.org/goleak"
-
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		goleak.VerifyTestMain(m)
+		leaks.VerifyTestMain(m)
 	}
 }
 

@@ -7,7 +7,7 @@
 //		if nodetest.Supervise(os.Args[1:]) {
 //			return
 //		}
-//		goleak.VerifyTestMain(m)
+//		leaks.VerifyTestMain(m)
 //	}
 //
 //	lab := nodetest.Start(t, 3)

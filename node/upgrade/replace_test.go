@@ -11,8 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
@@ -20,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		goleak.VerifyTestMain(m)
+		leaks.VerifyTestMain(m)
 	}
 }
 

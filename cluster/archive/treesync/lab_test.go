@@ -15,13 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
 
 func check(t testing.TB, err error) {
 	t.Helper()

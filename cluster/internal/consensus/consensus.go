@@ -158,7 +158,8 @@ func (c *Node) bootstrap(config *raft.Config, store *raftlog.ChecksummedLog, sna
 	return nil
 }
 
-// await waits for a future, but not beyond ctx or the end of the member.
+// await waits for a future, but not beyond ctx or the end of the member. If raft drops the future
+// at shutdown, the goroutine that waits for it remains until the process exits.
 func (c *Node) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	if !c.waits.start(func() { done <- f.Error() }) {

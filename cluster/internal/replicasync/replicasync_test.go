@@ -15,18 +15,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 )
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		goleak.VerifyTestMain(m)
+		leaks.VerifyTestMain(m)
 	}
 }
 

@@ -96,8 +96,9 @@ func TestImportsFollowTheDiagram(t *testing.T) {
 	for _, s := range all {
 		for _, p := range s.imports() {
 			to, ours := strings.CutPrefix(p, module)
-			// Tests may use their own tree and package needs, and the browser tests start whole nodes.
-			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || to == "executor/lib/needs" || s.pkg == "ui/browser")
+			// Tests may use their own tree and the test helpers. Browser tests start whole nodes.
+			helper := to == "executor/lib/needs" || to == "executor/lib/leaks"
+			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || helper || s.pkg == "ui/browser")
 			if ours && !exempt && !d.allows(s.pkg, to) {
 				t.Errorf("%s imports %s, which is not below it in %s", s.name, to, guide)
 			}
@@ -142,6 +143,7 @@ var owners = map[string][]string{
 	"github.com/modelcontextprotocol":  {"ui/assistant"},
 	"github.com/c-bata/goptuna":        {"cluster/search"},
 	"github.com/jedib0t/go-pretty":     {"cmd/cvlab/internal/term"},
+	"go.uber.org/goleak":               {"executor/lib/leaks"},
 	"github.com/spf13/cobra":           {"cmd"},
 }
 

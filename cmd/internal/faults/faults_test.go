@@ -11,11 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cmd/internal/history"
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
@@ -28,7 +27,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "witness" {
 		os.Exit(history.Witness(os.Args[2:], os.Stdout, os.Stderr))
 	}
-	goleak.VerifyTestMain(m)
+	leaks.VerifyTestMain(m)
 }
 
 // TestFaultBed does every fault of the matrix that the bed knows, each in its short form, with all checks. That takes the machine

@@ -3,7 +3,7 @@ package lab
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }

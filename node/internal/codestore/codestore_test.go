@@ -10,18 +10,17 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
 
 func newCode(t *testing.T) *Store {
 	t.Helper()

@@ -13,12 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
 
 // systemd is a socket that notes what it is told.
 type systemd struct {

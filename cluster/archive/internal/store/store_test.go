@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"go.uber.org/goleak"
-
+	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/powerloss"
 )
 
@@ -19,7 +18,7 @@ func TestMain(m *testing.M) {
 	if powerloss.Serve() {
 		return
 	}
-	goleak.VerifyTestMain(m)
+	leaks.VerifyTestMain(m)
 }
 
 func noise(seed uint64, n int) []byte {
