@@ -1,5 +1,8 @@
 # The standard linters, for what is new since the first release: see .ci/run.
 version: "2"
+run:
+  # These tests need a cvlab-kit checkout, ML frameworks or a memory controller, so CI only lints them.
+  build-tags: [integration]
 linters:
   default: standard
   exclusions:

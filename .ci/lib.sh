@@ -53,3 +53,11 @@ check_layout() {
 
 # packages_with prints the packages that have a test file in which a pattern occurs.
 packages_with() { git grep -lE "$1" -- '*_test.go' | xargs -r dirname | sort -u | sed 's|^|./|'; }
+
+# tests_with prints the sorted names of the tests in the given packages whose code has a pattern.
+tests_with() {
+	local package
+	for package in "${@:2}"; do
+		awk -F'[ (]' -v pattern="$1" '/^func /{name=$2} $0 ~ pattern && name ~ /^Test/ {print name}' "$package"/*_test.go
+	done | sort -u
+}

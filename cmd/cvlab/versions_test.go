@@ -47,7 +47,7 @@ func releasedProgram(t *testing.T, commit string) string {
 	execute(t, root, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", dir)
 	execute(t, dir, "git", "checkout", "--quiet", commit)
 	// -trimpath lets later runs use the build cache.
-	execute(t, dir, "go", "build", "-trimpath", noDebugInfo, "-o", program, "./cmd/cvlab")
+	buildVersion(t, dir, "-trimpath", "-o", program, "./cmd/cvlab")
 	return program
 }
 
@@ -55,8 +55,16 @@ func releasedProgram(t *testing.T, commit string) string {
 func nextProgram(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cvlab.next")
-	execute(t, ".", "go", "build", noDebugInfo, "-tags", "cvlab_next", "-o", program, ".")
+	buildVersion(t, ".", "-tags", "cvlab_next", "-o", program, ".")
 	return program
+}
+
+// buildVersion builds another version of cvlab, whose own packages are not in the build cache.
+// Without optimizations and with a larger heap, the compiler takes a third less time.
+func buildVersion(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	const unoptimized = "-gcflags=github.com/deveronica/cvlab/...=-N -l -dwarf=false"
+	execute(t, dir, "env", append([]string{"GOGC=400", "go", "build", noDebugInfo, unoptimized}, args...)...)
 }
 
 func execute(t *testing.T, dir, name string, args ...string) {
