@@ -19,7 +19,11 @@ func TestJobIsNotProtectedFromOOM(t *testing.T) {
 	if err := os.WriteFile(file, []byte("-123"), 0); err != nil {
 		t.Fatalf("needs the right to be protected: %v", err)
 	}
-	t.Cleanup(func() { os.WriteFile(file, old, 0) })
+	t.Cleanup(func() {
+		if err := os.WriteFile(file, old, 0); err != nil {
+			t.Error(err)
+		}
+	})
 	b := newBench(t)
 	b.start(b.job("1-1", "sh", "-c", "cat "+file+"; sleep 1000"))
 	b.untilLog("1-1", "\n")

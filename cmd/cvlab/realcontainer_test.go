@@ -94,7 +94,7 @@ for name in $("$0" --list); do [ -e bin/$name ] || ln -s busybox bin/$name; done
 	}
 	var layer bytes.Buffer
 	zip := gzip.NewWriter(&layer)
-	zip.Write(files)
+	_, _ = zip.Write(files) // a buffer does not fail
 	zip.Close()
 	digest := func(data []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(data)) }
 	const media = "application/vnd.docker."
@@ -117,7 +117,7 @@ for name in $("$0" --list); do [ -e bin/$name ] || ln -s busybox bin/$name; done
 		}
 		w.Header().Set("Content-Type", media+"distribution.manifest.v2+json")
 		w.Header().Set("Docker-Content-Digest", digest(data))
-		w.Write(data)
+		_, _ = w.Write(data) // the pull reports a failure
 	}))
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
