@@ -77,7 +77,13 @@ func parentOf(pid int) (parent int, exists bool) {
 // inContainer reports whether a process runs in a container of Docker or containerd.
 func inContainer(pid int) bool {
 	groups, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
-	own, _ := os.ReadFile("/proc/self/cgroup") // the node may be in a container too
+	own, _ := os.ReadFile("/proc/self/cgroup")
+	return otherContainer(groups, own)
+}
+
+// otherContainer reports whether a process's control groups are those of a container, and not the
+// node's own, which may be in a container too.
+func otherContainer(groups, own []byte) bool {
 	return !bytes.Equal(groups, own) && (bytes.Contains(groups, []byte("docker")) || bytes.Contains(groups, []byte("containerd")))
 }
 
