@@ -10,7 +10,7 @@ import (
 )
 
 func TestWorkOutsideTheQueueIsShown(t *testing.T) {
-	l := newLab(t, machine("gpu-1", "RTX 4090", 3, 24*gib))
+	l := newLab(t, machine("gpu-1", "RTX 4090", 4, 24*gib))
 	l.submit("ana", "cvlab: {command: python train.py}", spec.Request{Device: "gpu-1:0"})
 	l.plan()
 	node := l.state.View().FindNode("gpu-1").ID
@@ -21,12 +21,15 @@ func TestWorkOutsideTheQueueIsShown(t *testing.T) {
 		d.GPUs[0].Processes = []api.GPUProcess{{PID: 7, Name: "python", User: "bob", Memory: 11 * gib}}
 		d.GPUs[1].State, d.GPUs[1].Outside = "foreign", &api.OutsideUse{Users: []string{"cy"}, FreeIn: 420, Guessed: true}
 		d.GPUs[2].Processes = []api.GPUProcess{{PID: 8, Name: "Xorg", User: "root", Harmless: true}}
+		d.GPUs[3].Processes = []api.GPUProcess{{PID: 9, Name: "python", User: "dee", Memory: 2 * gib}}
+		d.GPUs[3].State, d.GPUs[3].Outside = "foreign", &api.OutsideUse{Users: []string{"dee"}, Guessed: true}
 		l.devices[node] = d
 	})
 	x := l.open("/")
 	x.read("bob · outside cvlab", `[data-gpu="gpu-1:0"]`)
 	x.read("cy (a guess) · free in 7m", `[data-gpu="gpu-1:1"]`)
-	x.read("1 of 3 GPUs free")
+	x.read("dee (a guess) · python", `[data-gpu="gpu-1:3"]`)
+	x.read("1 of 4 GPUs free")
 	x.walk("/usage")
 	x.read("Outside the queue", ".usage thead")
 	x.match(`bob 0 0 2\.5 2\.5`, ".usage tbody")

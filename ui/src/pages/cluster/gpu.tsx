@@ -34,7 +34,12 @@ function KeptFor({ of: k, held }: { of: Kept; held: boolean }) {
 /** Names the users who work outside the queue on a GPU that a run holds. */
 function Beside({ gpu }: { gpu: GPU }) {
   const users = outsiders({ ...gpu, outside: null });
-  return users.length ? <span class="warn badge"><Icon name="warning" size={13} />{users.join(", ")} · {t("cluster.outside")}</span> : null;
+  return users.length ? <span class="warn badge"><Icon name="warning" size={13} />{users.join(", ")}{guess(gpu)} · {t("cluster.outside")}</span> : null;
+}
+
+/** Labels the owners of outside work if the driver does not say who computes. */
+function guess(gpu: GPU): string {
+  return gpu.outside?.guessed ? ` (${t("cluster.outside.guessed")})` : "";
 }
 
 /** Who has a card: an experiment with its owner, processes of others, or nobody. */
@@ -63,10 +68,10 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
   const others = g.processes?.filter((p) => !p.harmless) ?? [];
   if (others.length) {
     const one = others[0]!;
-    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{one.user} · {t("cluster.process", { name: one.name, pid: one.pid })}{others.length > 1 && ` +${others.length - 1}`}</span></>;
+    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{one.user}{guess(g)} · {t("cluster.process", { name: one.name, pid: one.pid })}{others.length > 1 && ` +${others.length - 1}`}</span></>;
   }
   if (g.outside) {
-    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{outsiders(g).join(", ")}{g.outside.guessed && ` (${t("cluster.outside.guessed")})`} · {t("cluster.outside.left", { time: duration(g.outside.free_in_s, 1) })}</span></>;
+    return <><span class="warn badge"><Icon name="warning" size={13} />{t("cluster.outside")}</span><span class="clip">{outsiders(g).join(", ")}{guess(g)} · {t("cluster.outside.left", { time: duration(g.outside.free_in_s, 1) })}</span></>;
   }
   if (kept && open(d) && !states[g.state]) return kept;
   if (free(d, g)) return <span class="good">{t("cluster.free")}</span>;
