@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if powerloss.Serve() {
 		return
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 // quick are timers that let a story of minutes pass in seconds, and are still calm beside a busy test machine.

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 			return
 		}
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 const patience = 20 * time.Second

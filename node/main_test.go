@@ -17,5 +17,5 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && os.Args[1] == "supervise" {
 		os.Exit(supervisor.Command(os.Args[2:], os.Stderr))
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }

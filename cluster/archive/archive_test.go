@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	if powerloss.Serve() {
 		return
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 // newMachine gives a machine that is alone, with a run.

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "bare-raft" {
 		os.Exit(bareRaftServer(os.Args[2:], os.Stderr))
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 func TestWrongUseIsRefusedBeforeAnythingIsStarted(t *testing.T) {

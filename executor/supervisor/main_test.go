@@ -2,13 +2,14 @@ package supervisor
 
 import (
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/leaks"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 const waitLimit = 10 * time.Second
 

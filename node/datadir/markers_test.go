@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"os"
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/leaks"
@@ -12,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		leaks.VerifyTestMain(m)
+		os.Exit(leaks.Verify(m.Run()))
 	}
 }
 

@@ -7,7 +7,7 @@
 //		if nodetest.Supervise(os.Args[1:]) {
 //			return
 //		}
-//		leaks.VerifyTestMain(m)
+//		os.Exit(leaks.Verify(m.Run()))
 //	}
 //
 //	lab := nodetest.Start(t, 3)

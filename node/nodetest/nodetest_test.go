@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == greetArgument {
 		log.Fatal(greet())
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 func TestExperimentSurvivesItsLeader(t *testing.T) {

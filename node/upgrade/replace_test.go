@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if !powerloss.Serve() {
-		leaks.VerifyTestMain(m)
+		os.Exit(leaks.Verify(m.Run()))
 	}
 }
 

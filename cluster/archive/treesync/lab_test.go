@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/leaks"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 func check(t testing.TB, err error) {
 	t.Helper()

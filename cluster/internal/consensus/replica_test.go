@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"os"
 	"testing"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // Raft reaches the replayed entries later, and must neither apply them twice nor snapshot them
 // under an older index.

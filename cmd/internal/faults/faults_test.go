@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "witness" {
 		os.Exit(history.Witness(os.Args[2:], os.Stdout, os.Stderr))
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 // TestFaultBed does every fault of the matrix that the bed knows, each in its short form, with all checks. That takes the machine

@@ -1,9 +1,10 @@
 package lab
 
 import (
+	"os"
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/leaks"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }

@@ -13,5 +13,5 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "example" {
 		os.Exit(Main(context.Background(), os.Args[2:], os.Stdout, os.Stderr))
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }

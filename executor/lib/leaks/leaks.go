@@ -23,13 +23,10 @@ var endless = []string{
 	"github.com/deveronica/cvlab/cluster/raftlog.(*ChecksummedLog).guard",
 }
 
-// VerifyTestMain runs the tests and exits. It fails if they pass but leave goroutines running.
-func VerifyTestMain(m interface{ Run() int }) {
-	os.Exit(Verify(m.Run()))
-}
-
-// Verify is for a TestMain that cleans up after its tests. It returns their exit code, or 1 if they
-// have passed but left goroutines running.
+// Verify returns the tests' exit code, or 1 if they have passed but left goroutines running. Call
+// it last in TestMain:
+//
+//	os.Exit(leaks.Verify(m.Run()))
 func Verify(code int) int {
 	if code != 0 {
 		return code

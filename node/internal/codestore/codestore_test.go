@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 func newCode(t *testing.T) *Store {
 	t.Helper()

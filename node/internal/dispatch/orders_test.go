@@ -3,6 +3,7 @@ package dispatch
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // got gives the orders that have come by now, as words.
 func got(orders <-chan worker.Order) []string {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -20,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // door is a front on a port of its own.
 type door struct {

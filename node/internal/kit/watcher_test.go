@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // A machine reports a working kit only after the kit has started. Once a missing dependency is
 // installed, it does so without a restart.

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // grantor is a cluster member that applies what is proposed.
 type grantor struct {

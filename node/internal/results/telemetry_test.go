@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // A day of seconds leaves what was promised, in bounded memory; a restart keeps the minutes.
 func TestTelemetryOfADay(t *testing.T) {

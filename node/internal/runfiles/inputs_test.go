@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 // newWritten returns an archive and a run in it that has some files.
 func newWritten(t *testing.T) (*archive.Archive, runs.Ref) {

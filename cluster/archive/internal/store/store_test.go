@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	if powerloss.Serve() {
 		return
 	}
-	leaks.VerifyTestMain(m)
+	os.Exit(leaks.Verify(m.Run()))
 }
 
 func noise(seed uint64, n int) []byte {

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
 
-func TestMain(m *testing.M) { leaks.VerifyTestMain(m) }
+func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
 const here, boot = "NODEHERE", "boot-1"
 
