@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -118,13 +119,14 @@ python -c 'import os; os.environ["CUDA_VISIBLE_DEVICES"] = ""; import show'`, "p
 	}
 }
 
-// unusedPort returns a port that was free a moment ago.
+// unusedPort returns a free port that the kernel assigns to no other socket while a program starts.
 func unusedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := processes.FreeAddress()
 	must(t, err)
-	defer l.Close()
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+	_, port, err := net.SplitHostPort(addr)
+	must(t, err)
+	return port
 }
 
 // The simulated store does not listen, like one whose rank 0 is still starting.

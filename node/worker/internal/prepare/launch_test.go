@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/csv"
 	"math"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -103,14 +102,7 @@ type launched struct {
 // launch runs the launcher as the worker does, on this and pretended other machines.
 func launch(t *testing.T, python, kit, config string, ranks, machines int) []launched {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a free port, as rank 0's node looks for one
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	port := unusedPort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	parts := make([]launched, machines)
