@@ -22,14 +22,12 @@ type look struct {
 
 func (k look) String() string { return fmt.Sprintf("%s-%s-%d", k.language, k.theme, k.width) }
 
+// looks returns both themes and both languages at two widths. A theme changes only colors and a
+// language only text, so their combination adds nothing.
 func looks() []look {
 	var all []look
 	for _, width := range []int64{1280, 390} {
-		for _, language := range []string{"en", "ko"} {
-			for _, theme := range []string{"light", "dark"} {
-				all = append(all, look{language, theme, width})
-			}
-		}
+		all = append(all, look{"en", "light", width}, look{"en", "dark", width}, look{"ko", "light", width})
 	}
 	return all
 }
@@ -59,7 +57,7 @@ func (x *tab) accessible() {
 		if wide := eval[float64](x, `document.documentElement.scrollWidth`); wide > float64(k.width) {
 			x.t.Errorf("%s: the page is %v pixels wide", k, wide)
 		}
-		if k.language != "ko" || k.theme != "light" {
+		if k.language != "ko" {
 			continue
 		}
 		if !eval[bool](x, `fetch("/ko.json").then((r) => r.json()).then(() => new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(true)))))`) {
@@ -75,12 +73,16 @@ func (x *tab) accessible() {
 	x.dress(looks()[0])
 }
 
-// examine lets axe look; what lies under a dialog cannot be reached. The dark page is the same document in other colours, so only those are looked at there.
+// examine runs axe on the open dialog, or else on the page. It checks only colors in the dark theme,
+// and skips the slow contrast check in Korean, which has the same colors as English.
 func (x *tab) examine(k look) {
 	x.t.Helper()
 	only := ""
-	if k.theme == "dark" {
+	switch {
+	case k.theme == "dark":
 		only = `runOnly: ["color-contrast", "link-in-text-block"],`
+	case k.language == "ko":
+		only = `rules: { "color-contrast": { enabled: false } },`
 	}
 	for _, found := range eval[[]string](x, `axe.run(document.querySelector("dialog[open]") ?? document, { `+only+` reporter: "no-passes", selectors: false, preload: false })
 		.then((r) => r.violations.flatMap((v) => v.nodes.slice(0, 3).map((n) => v.id + ": " + n.html.slice(0, 160) + " — " + (n.any[0] ?? n.all[0] ?? n.none[0])?.message)))`) {
