@@ -21,9 +21,6 @@ setup_full_run() {
 		tmux:tmux zsh:zsh                       # shells in runs
 		nginx:nginx                             # the manual's reverse proxy
 		etcd:etcd-server tsp:task-spooler       # peers in cmd/bench
-		# The release build for ARM.
-		aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu aarch64-linux-gnu-gcc:libc6-dev-arm64-cross
-		qemu-aarch64-static:qemu-user-static
 	)
 	for need in "${needs[@]}"; do
 		command -v "${need%%:*}" >/dev/null || missing+=("${need#*:}")

@@ -30,6 +30,8 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -qy --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross gh
+      - name: Check the binaries and packages
+        run: .ci/release
       - name: Build
         run: |
           go run ./cmd/release -out "$RUNNER_TEMP/release"
