@@ -19,7 +19,7 @@ type line struct {
 
 // door is the API behind the line.
 func (l *lab) door() http.Handler {
-	inner := l.srv.Handler()
+	inner := jittered(l.srv.Handler())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var now line
 		l.change(func() { now = l.line })
