@@ -207,17 +207,23 @@ func (x *tab) quiet() {
 	}
 }
 
+// ready waits until the page knows who is signed in, if anyone. Until then, it refuses all changes.
+func (x *tab) ready() {
+	x.t.Helper()
+	x.until(`document.querySelector("header.top h1") && document.querySelector(".rail .you, .banner a[href='/login']")`)
+}
+
 func (x *tab) goTo(path string) {
 	x.t.Helper()
 	x.steps(chromedp.Navigate(x.lab.url + path))
-	x.see("header.top h1")
+	x.ready()
 }
 
 // reload loads the page again, and keeps its entry in the history.
 func (x *tab) reload() {
 	x.t.Helper()
 	x.steps(chromedp.Reload())
-	x.see("header.top h1")
+	x.ready()
 }
 
 // goToPlain opens a page outside the web UI, such as the sign-in. It waits for autofocus, which the
@@ -233,7 +239,7 @@ func (x *tab) goToPlain(path string) {
 func (x *tab) arrive(path string) {
 	x.t.Helper()
 	x.until("location.href === " + quoted(x.lab.url+path))
-	x.see("header.top h1")
+	x.ready()
 }
 
 // eval runs JavaScript in the page and gives its value; a promise is waited for.
@@ -259,11 +265,12 @@ func evaluate[T any](ctx context.Context, x *tab, script string) (v T, err error
 func clip(s string) string { return s[:min(len(s), 200)] }
 
 // until waits for a condition in JavaScript, also if the browser goes to another document meanwhile.
+// If the condition is a promise, it is evaluated again only after it has settled.
 func (x *tab) until(condition string) {
 	x.t.Helper()
 	script := fmt.Sprintf(`new Promise((done) => {
 		const end = performance.now() + %d;
-		const look = () => { let ok = false; try { ok = !!(%s) } catch {} ; ok ? done(true) : performance.now() > end ? done(false) : setTimeout(look, 15) };
+		const look = async () => { let ok = false; try { ok = !!(await (%s)) } catch {} ; ok ? done(true) : performance.now() > end ? done(false) : setTimeout(look, 15) };
 		look();
 	})`, (patience - 2*time.Second).Milliseconds(), condition)
 	ctx, cancel := context.WithTimeout(x.ctx, patience)
@@ -347,6 +354,14 @@ func (x *tab) press(keys ...string) {
 		key = names[key]
 		x.steps(chromedp.KeyEvent(key, options...))
 	}
+}
+
+// undo presses Ctrl+Z once it applies to the toast with this text. The page can show a change before
+// the response that offers to undo it has arrived.
+func (x *tab) undo(text string) {
+	x.t.Helper()
+	x.read(text, ".toast:has(button[title='Ctrl+Z'])")
+	x.press("Ctrl+z")
 }
 
 // tap presses the key of one character as a keyboard does: a page that takes the key for itself keeps the character out of its fields.

@@ -76,10 +76,10 @@ func TestCluster(t *testing.T) {
 		x.until(`[...document.querySelectorAll("tr[data-node]")].filter((e) => e.innerText.includes("Drained")).map((e) => e.dataset.node).join() === "gpu-1"`)
 		x.goTo(clusterPage)
 		x.click("[aria-label='gpu-1'] header button", "Resume")
+		x.read("Resumed scheduling on gpu-1", ".toasts") // a later toast would be the one to undo
 		x.click("[aria-label='gpu-3'] header button", "Drain")
 		x.read("Drained: not accepting new experiments", "[aria-label='gpu-3']")
-		x.read("Drained gpu-3: no new experiments", ".toasts")
-		x.press("Ctrl+z")
+		x.undo("Drained gpu-3: no new experiments")
 		x.until(`!document.querySelector("[aria-label='gpu-3']").innerText.includes("Drained")`)
 	})
 	t.Run("a machine that is not heard says since when, and what becomes of its experiments", func(t *testing.T) {

@@ -55,7 +55,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 	x := l.open(fmt.Sprintf("/runs/%d", id))
 	stored := func(want string) {
 		t.Helper()
-		x.until(fmt.Sprintf(`(fetch("/api/queue/%d").then((r) => r.json()).then((e) => (window.stored = e.tags + "|" + e.notes)), window.stored === %s)`, id, quoted(want)))
+		x.until(fmt.Sprintf(`fetch("/api/queue/%d").then((r) => r.json()).then((e) => e.tags + "|" + e.notes === %s)`, id, quoted(want)))
 	}
 	x.read("Tags and notes", ".words")
 	x.click(".words input")
@@ -79,7 +79,7 @@ func TestNotesAreSavedAsOneTypes(t *testing.T) {
 	stored("paper,keep|warm-up is short")
 
 	// A concurrent edit by another user is not overwritten.
-	x.allow("422")
+	x.allow("422", "412") // 412 if the other edit falls between reading and saving
 	x.press("1")
 	x.read("Tags and notes", ".words")
 	x.click(".words textarea")

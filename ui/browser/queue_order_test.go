@@ -197,6 +197,7 @@ func TestQueueIsOrdered(t *testing.T) {
 		x.goTo("/queue?find=wait")
 		x.until(`[...document.querySelectorAll(".table tr:has(.grip) a[href^='/runs/']")].map((a) => a.pathname).join("") === "/runs/2/runs/4/runs/1/runs/3"`)
 		x.drag(3, 1, false, func() { x.read("#3 to position 4, before #1, #5 (jun)", ".lifted") })
+		x.read("Moved #3", ".toasts") // leaving earlier could abort the request
 		x.goTo("/queue")
 		x.stand(6, 2, 4, 3, 1, 5)
 	})
@@ -226,7 +227,7 @@ func TestQueuePriorityWithUndo(t *testing.T) {
 	x.click(".picked button", "Priority")
 	x.click(".menu button", "High")
 	x.stand(1, 3, 5, 2, 4, 6)
-	x.press("Ctrl+z")
+	x.undo("Priority set to High")
 	x.stand(5, 2, 3, 4, 6, 1)
 }
 

@@ -215,8 +215,7 @@ func TestTwoPeopleEditOneReport(t *testing.T) {
 	x.see(".menu button:focus")
 	x.press("End", "Enter")
 	x.read("아직 보고서가 없습니다")
-	x.read("삭제됨: 주간 회의", ".toasts")
-	x.press("Ctrl+z")
+	x.undo("삭제됨: 주간 회의")
 	x.read("주간 회의", ".table")
 	x.reportPictures("reports")
 	x.accessible()
@@ -272,6 +271,6 @@ func TestAViewIsSavedForTheLab(t *testing.T) {
 	x.read("mine", ".viewname")
 	menu("Delete mine")
 	x.read("고양이", ".viewname")
-	x.press("Ctrl+z")
+	x.undo("Deleted “mine”")
 	x.read("mine", ".viewname")
 }
