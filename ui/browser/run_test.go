@@ -150,7 +150,8 @@ func TestLongLog(t *testing.T) {
 	// The end is followed until somebody looks back; new lines are counted then.
 	l.print(token, "the 200001st\n")
 	x.read("the 200001st")
-	eval[bool](x, `document.querySelector(".log .lines").scrollTop -= 4000, true`)
+	// popstate renders the page before the scroll event fires, as output at that moment would.
+	eval[bool](x, `document.querySelector(".log .lines").scrollTop -= 4000, dispatchEvent(new PopStateEvent("popstate"))`)
 	x.see(".log .more")
 	l.print(token, strings.Repeat("later\n", 214))
 	x.read("214 new lines", ".log .more")

@@ -139,7 +139,9 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
   // After each change: the end stays in sight while it is followed, and rows of any height stand where the scroll bar says.
   useLayoutEffect(() => {
     const el = box.current!;
-    if (follow.value && el.scrollTop + el.clientHeight < el.scrollHeight - 1) {
+    // A position above the last one is the user's scrolling, whose event has not fired yet.
+    if (el.scrollTop + el.clientHeight >= el.scrollHeight - 1) last.current = el.scrollTop;
+    else if (follow.value && el.scrollTop >= last.current - 1) {
       el.scrollTop = el.scrollHeight;
       last.current = el.scrollTop;
       if (el.scrollTop !== at.top) scrolled({ top: el.scrollTop, room: el.clientHeight });
