@@ -40,49 +40,109 @@ func GuessMetric(metrics []string) (string, Goal) { return GuessMetricAmong(metr
 // GuessMetricAmong is like GuessMetric, but considers only the metrics that eligible accepts, or all
 // if it is nil. The others still help to recognize the splits.
 func GuessMetricAmong(metrics []string, eligible func(name string) bool) (string, Goal) {
-	var best string
-	var bestRank []int
+	type candidate struct {
+		name  string
+		words []string
+		rank  []int
+	}
+	var all []candidate
+	families := map[string]int{}
 	for i, split := range Splits(metrics) {
 		name := metrics[i]
-		words := nameWords(name)
-		if goalOf(words) == "" || eligible != nil && !eligible(name) {
-			continue
-		}
-		if rank := guessRank(words, split); best == "" || cmp.Or(slices.Compare(rank, bestRank), cmp.Compare(name, best)) < 0 {
-			best, bestRank = name, rank
+		if words := nameWords(name); goalOf(words) != "" {
+			all = append(all, candidate{name, words, guessRank(words, split)})
+			families[familyOf(words)]++
 		}
 	}
-	return best, GuessGoal(best)
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(slices.Compare(a.rank, b.rank), cmp.Compare(a.name, b.name)) })
+	unclear := false // the main metric has no single series, and a minor score must not pass for it
+	for _, c := range all {
+		switch kind := kindOfMetric(c.words); {
+		case eligible != nil && !eligible(c.name):
+		case kind != metricLoss && (repeated(c.name, metrics) || ofOneClass(c.name, c.words, families)):
+			unclear = true
+		case !unclear || kind != metricPartial && kind != metricVague:
+			return c.name, goalOf(c.words)
+		}
+	}
+	return "", ""
+}
+
+// repeated reports whether a metric is one of three or more that the program gave the same name.
+// The readers number them: miou, miou.1, miou.2.
+func repeated(name string, metrics []string) bool {
+	return slices.Contains(metrics, strings.TrimSuffix(strings.TrimSuffix(name, ".1"), ".2")+".2")
+}
+
+// familyOf returns what the metrics of several classes have in common: "val/IoU.road" and
+// "val/IoU.sky" both yield "val iou ?".
+func familyOf(words []string) string {
+	words = slices.Clone(words)
+	for i, word := range words {
+		if kindOf(word) == wordOther {
+			words[i] = "?"
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// ofOneClass reports whether a metric measures one class of many.
+func ofOneClass(name string, words []string, families map[string]int) bool {
+	const many = 6 // there may be five test sets, but hardly more
+	family := familyOf(words)
+	if hasKind(words, wordMean) || strings.Contains(name, "@") {
+		return false
+	}
+	return strings.Contains(family, "class ?") || strings.Contains(family, "?") && families[family] >= many
+}
+
+// Kinds of metrics, in the order in which they suit a goal.
+const (
+	metricScore   = iota
+	metricPartial // easy to maximize at the expense of its counterpart
+	metricError
+	metricVague // only called a score, or R²
+	metricLoss
+)
+
+func kindOfMetric(words []string) int {
+	switch {
+	case isLoss(words), hasWord(words, "ppl", "perplexity", "cost"):
+		return metricLoss
+	case hasWord(words, "fid"): // the main metric of generative models
+		return metricScore
+	case goalOf(words) == Min:
+		return metricError
+	case hasWord(words, "precision", "recall", "sensitivity", "specificity", "mar", "aacc", "macc") && !hasWord(words, "average"):
+		return metricPartial
+	case !slices.ContainsFunc(words, func(word string) bool { return kindOf(word) == wordHigher && word != "score" && word != "r2" }):
+		return metricVague
+	}
+	return metricScore
+}
+
+func hasWord(words []string, list ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool {
+		return slices.Contains(list, word) || slices.Contains(list, withoutNumber(word))
+	})
 }
 
 // guessRank returns the key by which candidates for the goal are sorted, best first.
 func guessRank(words []string, split Split) []int {
-	has := func(list ...string) bool {
-		return slices.ContainsFunc(words, func(word string) bool {
-			return slices.Contains(list, word) || slices.Contains(list, strings.TrimRight(word, "0123456789"))
-		})
-	}
-	const score, partialScore, errorRate, loss = 0, 1, 2, 3
-	kind := score
-	switch {
-	case isLoss(words), has("ppl", "perplexity"):
-		kind = loss
-	case goalOf(words) == Min:
-		kind = errorRate
-	case has("precision", "recall", "sensitivity", "specificity", "mar", "aacc", "macc") && !has("average"):
-		kind = partialScore // easy to maximize at the expense of its counterpart
-	}
+	has := func(list ...string) bool { return hasWord(words, list...) }
 	// COCO's main metric averages over IoU thresholds: mAP50-95 or mAP, but not mAP50.
 	length, averaged := len(words), has("map", "ap") && has("95")
 	oneThreshold := has("map", "ap") && !averaged && has("50", "75", "5", "map50", "map75", "ap50", "ap75")
-	if averaged {
-		length = 0
+	if averaged || words[len(words)-1] == "avg" { // acc_avg is over an epoch, and acc may be a batch's
+		length -= 2
 	}
 	// A task's own summary beats its parts: mIoU over IoU.road, WER over CER, loss over loss_bbox.
-	summary := has("map", "miou", "mdice", "wer", "total")
+	overlap := has("iou", "iu", "dice", "dsc") && !isLoss(words)
+	summary := has("map", "ap", "miou", "meaniou", "meaniu", "mdice", "wer", "total", "tot", "fid") || hasKind(words, wordMean) && (overlap || has("psnr"))
+	detail := hasKind(words, wordDetail) && (!summary || !has("class"))
 	return []int{
-		split.preference(), order(hasKind(words, wordDetail)), kind, order(oneThreshold), order(!summary),
-		order(has("top5", "acc5", "5")), length,
+		split.preference(), order(detail), kindOfMetric(words), order(oneThreshold), order(!summary), order(has("ap")),
+		order(has("top5", "acc5", "rank5", "5")), order(!overlap || hasKind(words, wordOther)), length, order(hasKind(words, wordMean)),
 	}
 }
 

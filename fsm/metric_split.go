@@ -36,7 +36,7 @@ func Splits(names []string) []Split {
 		split Split
 	}
 	splits, words := make([]Split, len(names)), make([][]string, len(names))
-	stated, heldOut := map[measured]bool{}, false
+	stated, heldOut, scored := map[measured]bool{}, false, false
 	// Release e41a3922 prefixed all of Ultralytics' names with its output directory, "train".
 	prefixed := slices.ContainsFunc(names, func(name string) bool {
 		return strings.HasPrefix(name, "train/val/") || strings.HasPrefix(name, "train/train/")
@@ -51,21 +51,22 @@ func Splits(names []string) []Split {
 		words[i] = nameWords(name)
 		splits[i] = statedSplit(name, words[i])
 		stated[measured{stemOf(words[i]), splits[i]}] = true
-		heldOut = heldOut || splits[i] == SplitValidation || splits[i] == SplitTest
+		heldOut = heldOut || splits[i].HeldOut()
+		scored = scored || splits[i] == SplitValidation && goalOf(words[i]) != "" && !isLoss(words[i])
 	}
 	for i := range names {
 		if splits[i] != SplitUnknown {
 			continue
 		}
 		switch stem := stemOf(words[i]); {
-		case stated[measured{stem, SplitValidation}]:
+		case stated[measured{stem, SplitValidation}], stated[measured{"summary " + stem, SplitUnknown}]:
 			splits[i] = SplitTrain
 		case isLoss(words[i]):
 			// A train_loss proves nothing: Hugging Face's is the mean of its plain loss.
 			if heldOut {
 				splits[i] = SplitTrain
 			}
-		case stated[measured{stem, SplitTrain}] && goalOf(words[i]) != "":
+		case stated[measured{stem, SplitTrain}] && goalOf(words[i]) != "" && !scored:
 			splits[i] = SplitValidation
 		case stated[measured{stem, SplitTest}]:
 			splits[i] = SplitTrain

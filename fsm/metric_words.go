@@ -20,6 +20,7 @@ const (
 	wordHigher  // higher is better
 	wordNeutral // a setting, cost or count, whatever else the name says: loss_scale, loss_weight
 	wordDetail  // a variant of a main metric: best_acc, acc_class_3, loss_step
+	wordMean    // over all classes or images
 )
 
 var vocabulary = func() map[string]wordKind {
@@ -30,13 +31,14 @@ var vocabulary = func() map[string]wordKind {
 		wordTest:       "test testing 테스트",
 		wordLoss:       "loss losses nll ce bce xent crossentropy logloss 손실",
 		wordLower: "err error errors mse rmse mae mape smape msle nmse ppl perplexity wer cer ter eer fid fvd kid lpips niqe epe rmsle " +
-			"regret distance dist hd hd95 assd hausdorff chamfer ece brier fpr fpr95 mpjpe nme ade fde absrel silog bpd bpb bpc cost 오차 오류율",
+			"regret distance dist hd hd95 assd hausdorff chamfer ece brier fpr fpr95 mpjpe nme ade fde absrel silog bpd bpb bpc cost sad 오차 오류율",
 		wordHigher: "acc accuracy top1 top5 map ap ap50 map50 mar iou miou macc aacc mdice dice dsc jaccard f1 fscore fmeasure auc auroc " +
 			"auprc aupr precision prec recall sensitivity specificity psnr ssim msssim bleu sacrebleu chrf rouge rougel rougelsum cider " +
 			"meteor ndcg mrr hits r2 pq pck nds mota hota idf1 reward rewards rew return score success kappa mcc matthews pearson " +
-			"pearsonr spearman spearmanr exactmatch fitness 정확도 정밀도 재현율 점수",
-		wordNeutral: "scale scaler weight lr time runtime second seconds sec std stddev variance count num threshold coef lambda norm 시간 가중치",
-		wordDetail:  "class classes best max min step iter batch running small medium large top5 aux",
+			"pearsonr spearman spearmanr exactmatch fitness iu meaniu meaniou roc oa rank1 rank5 nmi plcc srcc srocc 정확도 정밀도 재현율 점수",
+		wordNeutral: "scale scaler weight lr time runtime second seconds sec std stddev variance count num threshold thresh thr coef lambda norm 시간 가중치",
+		wordDetail:  "class classes best highest max min step iter batch running small medium large aux",
+		wordMean:    "mean avg average overall all total macro micro weighted",
 	} {
 		for _, word := range strings.Fields(list) {
 			if _, known := kinds[word]; !known {
@@ -47,12 +49,19 @@ var vocabulary = func() map[string]wordKind {
 	return kinds
 }()
 
-// kindOf classifies a lowercase word. Trailing digits are ignored, as in acc1 or val2017.
+// kindOf classifies a lowercase word. A trailing number is ignored, as in acc1, val2017 or fid50k.
 func kindOf(word string) wordKind {
 	if kind, known := vocabulary[word]; known {
 		return kind
 	}
-	return vocabulary[strings.TrimRight(word, "0123456789")]
+	return vocabulary[withoutNumber(word)]
+}
+
+func withoutNumber(word string) string {
+	if i := strings.IndexAny(word, "0123456789"); i >= 0 && strings.Trim(word[i:], "0123456789k") == "" {
+		return word[:i]
+	}
+	return word
 }
 
 func (k wordKind) isSplit() bool { return k == wordTrain || k == wordValidation || k == wordTest }
@@ -64,9 +73,9 @@ func nameWords(name string) []string {
 	for field := range strings.FieldsFuncSeq(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
 		words = appendWords(words, field)
 	}
-	// Two words that are known only together: exact_match, cross_entropy, std_dev.
+	// Two words that are known only together: exact_match, cross_entropy, std_dev, Rank-1.
 	for i := 0; i+1 < len(words); i++ {
-		if words[i] == "exact" || words[i] == "cross" || words[i] == "std" {
+		if slices.Contains([]string{"exact", "cross", "std", "rank", "top"}, words[i]) {
 			if both := words[i] + words[i+1]; kindOf(both) != wordOther {
 				words = slices.Replace(words, i, i+2, both)
 			}
