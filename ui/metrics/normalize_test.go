@@ -134,7 +134,7 @@ train_Loss: 4@4=0.5
 val/Acc: 4@4=82
 val_Loss: 4@4=0.75`, map[string]string{"Acc": "val/Acc", "val_Loss": "val_Loss"}},
 		{"labeled sections", "epoch 1 train: loss=1.5 acc=0.9 | val: loss=2.5 acc=0.8\n", "train/acc: 1@1=0.9\ntrain/loss: 1@1=1.5\nval/acc: 1@1=0.8\nval/loss: 1@1=2.5", nil},
-		{"a repeated name", "epoch 1 train_loss=1.5 acc=0.9 val_loss=2.5 acc=0.8\nepoch 2 G loss: 0.5 D loss: 0.25\n", `
+		{"a repeated name", "epoch 1 train_loss=1.5 acc=0.9 val_loss=2.5 acc=0.8\nepoch 2 loss: 0.5 loss: 0.25\n", `
 acc: 1@1=0.9
 loss.1: 2@2=0.25
 loss: 2@2=0.5

@@ -5,6 +5,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -16,7 +17,7 @@ const (
 	maxPrinted = 512 << 20
 	// printedStep is the number of bytes that one update scans of a running attempt's output.
 	printedStep = 8 << 20
-	// maxPrintedKeys is the maximum number of series taken from the output.
+	// maxPrintedKeys is the maximum number of series taken from the output, apart from evaluations.
 	maxPrintedKeys = 50
 )
 
@@ -44,10 +45,17 @@ type printedReader struct {
 	source   bool            // the next line is source code in a traceback
 	section  string          // split named by a heading, such as "Validation:"
 	running  map[string]bool // names printed with a position of their own
+	begun    bool            // an evaluation is under way, although no line had a position
+	partial  bool            // the latest batch of an evaluation was not its last
+	ownLine  []byte          // the latest line with a position; a label that it has is a logger's
+
+	words      lexicon
+	table      printedTable
+	evaluation evaluation
 }
 
 func newPrintedReader() *printedReader {
-	return &printedReader{norm: normalizer{printed: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}}
+	return &printedReader{norm: normalizer{printed: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}, words: lexicon{}}
 }
 
 // Feed consumes the next bytes of the output.
@@ -100,12 +108,20 @@ var (
 		return regexp.MustCompile(`^Epoch: \d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
 	})
 	stepped = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*(\d{1,12})(?:$|[^.\d]|\.\D)`)
+		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*([1-9]\d{0,2}(?:,\d{3}){1,3}|\d{1,12})(?:$|[^.\dms]|\.\D)`)
 	})
+	// Best: 29.3 @epoch 2, where the epoch is not that of the line
+	bestPosition = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(?:@ ?|\bat |\bin |best[ _])(?:epoch|iter|step)`)
+	})
+	// [50/1500] at the start of a line, in a program that names no epochs
+	leadingCount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[\s*(\d{1,12})/(\d{1,12})\]`) })
 	// 50/50 [===] and 50/50 - 1s from Keras
 	lead = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
 	})
+	// [====>...] Loss: 0.5 | Acc: 90% (90/100) 50/50, where the count follows the bar
+	afterBar = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[[=>.]{4}.*? (\d{1,12})/(\d{1,12})(?: |$)`) })
 	// [ 50/196], batch 3/20, | 200/ 2983 batches, and the count of a tqdm bar; the last in the line
 	batchCount = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)^.*(?:[\[|]|\bbatch:?)\s*(\d{1,12})\s*/\s*(\d{1,12})\s*(?:[\](\[,|:]|batches|[a-z]|$)`)
@@ -121,25 +137,46 @@ func (r *printedReader) line(text []byte, sink Sink) {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
-	if !r.placed && !mayBegin(text) {
+	if r.tabulated(text, sink) || !r.placed && !r.begun && !mayBegin(text) || bytes.Contains(text, []byte("Namespace(")) {
 		return
 	}
-	l := scanLine(text)
-	if len(l.values) == 0 && l.tag == "" && !containsEpoch(text) {
-		return
+	l := scanLine(text, r.words)
+	if len(l.values) == 0 {
+		if r.table.head(text, r.words) && r.table.classes {
+			r.evaluation.restart()
+		}
+		if l.tag == "" && !containsEpoch(text) {
+			return
+		}
 	}
-	at, own := r.place(text, &l)
+	if l.bestAt >= 0 && bestPosition().Match(text[l.bestAt:]) {
+		text = text[:max(l.bestAt, l.tagEnd)]
+	}
+	at, own := r.end, false
+	batch, evaluates := r.stepOfEvaluation(text, &l)
+	if !evaluates {
+		at, own = r.place(text, &l)
+	}
 	if own {
+		r.ownLine = append(r.ownLine[:0], text[:min(len(text), maxSign)]...)
+	}
+	if own || !r.placed && l.has(printedValue.isLoss) {
 		r.section = ""
 	}
-	if l.tag == "" && !slices.ContainsFunc(l.values, func(v printedValue) bool { return splitIn(v.name) != "" }) {
-		l.tag, l.tagEnd = r.section, 0
-	} else if r.section = ""; len(l.values) == 0 && r.placed {
-		r.section = l.tag
+	r.followSection(text, &l)
+	if !evaluates {
+		batch, evaluates = r.batchOfEvaluation(text, &l)
 	}
 	// The values of single validation batches are not results. After the last, averages are.
-	if c, is := pair(batchCount(), text[l.tagEnd:]); is && heldOut(l.tag) && c != (counted{done: r.epoch, all: r.epochs}) && !stepped().Match(text) {
-		if r.section = l.tag; c.done < c.all {
+	if evaluates {
+		r.evaluation.restart()
+		r.section, r.begun, r.partial = l.tag, true, batch.done < batch.all
+	} else if !own && heldOut(r.section) && r.partial {
+		// The report of a batch may take several lines. An asterisk marks the summary.
+		evaluates = l.has(func(v printedValue) bool { return v.running }) && !bytes.Contains(text, []byte("* "))
+	}
+	if evaluates {
+		if r.partial {
 			return
 		}
 		for i := range l.values {
@@ -152,37 +189,110 @@ func (r *printedReader) line(text []byte, sink Sink) {
 	r.record(&l, at, own, sink)
 }
 
+// followSection gives a line that names no split that of the latest heading, or takes it as one.
+func (r *printedReader) followSection(text []byte, l *printedLine) {
+	if l.tag == "" && !l.has(func(v printedValue) bool { return splitIn(v.name) != "" }) {
+		l.tag, l.tagEnd = r.section, 0
+		return
+	}
+	r.section = ""
+	// Before the first position, "test:" is a key of a config, but "Evaluating" is a heading.
+	if len(l.values) == 0 && (r.placed || heldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))) {
+		r.section, r.begun = l.tag, true
+	}
+}
+
+// stepOfEvaluation returns the counter of a line such as "step 10/88" below the heading of an
+// evaluation, if it does not count up to the same number as the training's steps.
+func (r *printedReader) stepOfEvaluation(text []byte, l *printedLine) (counted, bool) {
+	if !heldOut(r.section) || l.tag != "" || containsEpoch(text) {
+		return counted{}, false
+	}
+	c, is := pair(inEpoch(), text)
+	training, known := pair(inEpoch(), r.ownLine)
+	return c, is && known && c.all != training.all && stepped().Match(text)
+}
+
+// batchOfEvaluation returns the counter of a line that reports one batch of an evaluation.
+func (r *printedReader) batchOfEvaluation(text []byte, l *printedLine) (counted, bool) {
+	if !heldOut(l.tag) && !l.has(func(v printedValue) bool { return v.running && heldOut(splitIn(v.name)) }) {
+		return counted{}, false
+	}
+	c, is := pair(batchCount(), text[l.tagEnd:])
+	return c, is && c != (counted{done: r.epoch, all: r.epochs}) && !stepped().Match(text)
+}
+
+// tabulated reads a line that is a row of a table or of COCO's summary, and reports whether it is.
+func (r *printedReader) tabulated(text []byte, sink Sink) bool {
+	l, is := r.table.coco(text)
+	var counter []byte
+	if !is {
+		l, counter, is = r.table.row(text)
+	}
+	if !is {
+		return false
+	}
+	at, own := r.end, false
+	if counter != nil {
+		if at, own = r.place(counter, &l); !own {
+			return false
+		}
+		r.section = ""
+	}
+	if l.tag == "" || strings.HasPrefix(r.section, "test") {
+		l.tag = r.section
+	}
+	r.record(&l, at, own, sink)
+	return true
+}
+
 // mayBegin reports whether a line may have a position or a split. It is much faster than scanLine,
 // and many programs print nothing of the kind.
 func mayBegin(text []byte) bool {
 	text = bytes.ToLower(text)
-	return slices.ContainsFunc([]string{"epoch", "step", "iter", "updates", "train", "val", "test", "에", "검증", "테스트"}, func(word string) bool { return bytes.Contains(text, []byte(word)) })
+	return slices.ContainsFunc([]string{"epoch", "step", "iter", "updates", "train", "val", "test", "][", "map", "mae", "에", "검증", "테스트"}, func(word string) bool { return bytes.Contains(text, []byte(word)) })
 }
 
 // results returns the values of a line without a position, if it reports results.
 func (r *printedReader) results(l *printedLine) []printedValue {
-	other := func(v printedValue) bool {
-		split := splitIn(qualified(l.tag, "/", v.name))
-		if !r.placed { // settings are printed first
-			return split == "" || !isResult(v.name)
+	evaluates := func(v printedValue) bool { return splitIn(qualified(l.tag, "/", v.name)) != "" && v.result }
+	if !r.placed { // settings are printed first
+		if !l.has(evaluates) {
+			return nil
 		}
-		return (!isResult(v.name) || !v.decimal && split == "") && (!v.decimal || !heldOut(split))
+		return slices.DeleteFunc(l.values, func(v printedValue) bool { return !v.result })
 	}
-	if kept := slices.DeleteFunc(slices.Clone(l.values), other); !r.placed || len(kept) == 0 {
-		return kept
+	if l.has(func(v printedValue) bool {
+		return evaluates(v) || v.decimal && (v.result || heldOut(splitIn(qualified(l.tag, "/", v.name))))
+	}) {
+		return l.values
 	}
-	return l.values
+	return nil
 }
 
 // record passes the values of a line to the normalizer. at is their position in epochs.
 func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) {
 	n := &r.norm
+	if len(l.values) > 0 {
+		r.evaluation.enter(l, [3]float64{at, r.step, r.epoch}, r.placed)
+	}
 	for _, v := range l.values {
+		if v.label != "" && (own && !v.weak || !own && !bytes.Contains(r.ownLine, []byte(v.label))) {
+			v.name = v.label + "/" + v.name
+		}
+		v.name = r.evaluation.qualify(l, v)
 		key := n.key(l.tag, v.name)
 		if !own && r.running[key] && splitIn(key) == "" { // it may be the validation's
 			v.name, key = "summary/"+key, "summary/"+key
 		}
-		if !n.keys.known[key] && len(n.keys.known) >= maxPrintedKeys {
+		if !own && r.placed && v.score() {
+			suffix, keep := r.evaluation.repeated(key, v.value)
+			if !keep {
+				continue
+			}
+			v.name, key = v.name+suffix, key+suffix
+		}
+		if !n.keys.known[key] && len(n.keys.known) >= v.limit() {
 			n.keys.dropped++
 			continue
 		}
@@ -208,7 +318,7 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) 
 func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
 	s, is := readSign(text)
 	if is = is && s.epoch >= 0 && !s.planned; is {
-		heading := epochHeading().Match(text)
+		heading := epochHeading().Match(text) || r.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`))
 		if !heading && len(l.values) == 0 {
 			return r.end, false
 		}
@@ -216,7 +326,8 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 			r.epoch = epoch - 1 + s.bar.part()
 			r.end, r.step = r.epoch, math.NaN()
 		} else if epoch != r.epoch {
-			r.epoch, r.end, r.step, r.ahead, r.batches = epoch, epoch, math.NaN(), len(l.values) == 0, 0
+			r.epoch, r.end, r.step, r.batches = epoch, epoch, math.NaN(), 0
+			r.ahead = !l.has(func(v printedValue) bool { return v.result })
 		}
 		r.placed, r.indented, r.epochs = true, heading, max(r.epochs, float64(s.epochs))
 		if s.exact {
@@ -228,18 +339,25 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 		if len(l.values) == 0 {
 			return r.end, is
 		}
-		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || slices.ContainsFunc(l.values, func(v printedValue) bool { return v.decimal })) {
-			if r.placed, r.step = true, float64(number(m[1])); !is && !r.ahead {
+		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || l.has(func(v printedValue) bool { return v.decimal })) {
+			if r.placed, r.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil))); !is && !r.ahead {
 				r.epoch = math.NaN()
 			}
 			return r.end, true
 		}
+		if c, is := pair(leadingCount(), text); is && r.epochs == 0 && math.IsNaN(r.epoch) && l.has(printedValue.isLoss) {
+			r.placed, r.step = true, c.done
+			return r.end, true
+		}
 		var keras bool
 		if c, keras = pair(lead(), text); !keras {
+			c, keras = pair(afterBar(), text)
+		}
+		if !keras {
 			c, _ = pair(batchCount(), text)
 		} else if r.batches == 0 {
 			r.batches = c.all
-		} else if c.all != r.batches { // model.evaluate
+		} else if c.all != r.batches { // an evaluation, such as model.evaluate
 			return r.end, false
 		}
 		if c.all == 0 || math.IsNaN(r.epoch) || is && c == (counted{done: r.epoch, all: r.epochs}) || !is && heldOut(l.tag+r.section) {

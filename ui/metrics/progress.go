@@ -120,6 +120,9 @@ func (t *Tracker) named(s sign, epochs int) {
 		return // the best one, or the one that is resumed from
 	}
 	if epoch > t.epoch {
+		if t.epoch == 0 && t.bar.part() == 1 { // that bar counted something else, such as images
+			t.fraction = 0
+		}
 		t.epoch, t.inner = epoch, 0
 	}
 	t.exact = t.exact || s.exact

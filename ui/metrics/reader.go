@@ -98,7 +98,7 @@ func kindOf(names []string) kind {
 		}
 	}
 	for _, name := range names {
-		if name != "" && worth(name) == worthless {
+		if name != "" && worth(plainName(name)) == worthless {
 			return maybe
 		}
 	}

@@ -47,6 +47,10 @@ var (
 	epochTrain = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`\bTrain: \[?(\d{1,9})(?:/(\d{1,9})\])? ?\[\s*(\d{1,12})/(\d{1,12})\b`)
 	})
+	// [3/25][50/1583] at the start of a line
+	epochPair = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*\[\s*(\d{1,9})/(\d{1,9})\] ?\[\s*(\d{1,12})/(\d{1,12})\]`)
+	})
 	// Scheduled epochs: 310 from timm; Num Epochs = 3; Start training for 300 epochs
 	plannedEpochs = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\b(?:(?:scheduled|num|total) epochs\s*[:=]\s*(\d{1,9})\b|training for (?:up to )?(\d{1,9}) epochs)`)
@@ -113,7 +117,11 @@ func readSign(line []byte) (s sign, ok bool) {
 	if bytes.HasPrefix(line, []byte("cvlab: ")) || containsEpoch(line) && loadsFile().Match(line) {
 		return s, false
 	}
-	if m := epochTrain().FindSubmatch(line); m != nil {
+	m := epochTrain().FindSubmatch(line)
+	if m == nil {
+		m = epochPair().FindSubmatch(line)
+	}
+	if m != nil {
 		return sign{epoch: number(m[1]), epochs: number(m[2]), fromZero: true, bar: counted{done: float64(number(m[3])), all: float64(number(m[4]))}}, true
 	}
 	s.epoch = -1

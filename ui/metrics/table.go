@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -17,7 +18,7 @@ import (
 type tableReader struct {
 	lineReader
 	// strict is set for files that usually contain free text. They count as a table only if the
-	// header has a step column.
+	// header has a step column, or only training results that include a loss.
 	strict bool
 
 	held  []heldLine // lines buffered until the header is known
@@ -186,7 +187,7 @@ func (r *tableReader) begin(line []byte) bool {
 		if r.kind = kindOf(names); named && r.kind == curves {
 			r.kind = maybe
 		}
-		if r.strict {
+		if r.strict && (r.kind != curves || !slices.ContainsFunc(names, fsm.IsLoss)) {
 			r.kind = things
 		}
 	}
