@@ -34,6 +34,8 @@ type Metric struct {
 	Diverged *float64 `json:"diverged,omitempty" since:"3"`
 	// Unmeasured reports that a diverged series never had a finite value.
 	Unmeasured bool `json:"unmeasured,omitempty" since:"14"`
+	// Pattern is set if the values suggest that the series does not measure the model.
+	Pattern Pattern `json:"pattern,omitempty" since:"18"`
 }
 
 // Limits of Results.
@@ -41,6 +43,7 @@ const (
 	MaxMetrics    = 20
 	MaxRows       = 4
 	MaxMetricName = 100     // bytes
+	MaxSourceFile = 1 << 10 // bytes
 	MaxTail       = 4 << 10 // bytes
 	maxMeasured   = 256     // attempts in one Measure
 )
@@ -78,11 +81,11 @@ func (r *Results) Equal(o *Results) bool {
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&
 		slices.EqualFunc(r.Rows, o.Rows, func(a, b Row) bool {
 			return a.Metric == b.Metric && a.Goal == b.Goal && a.Step.equal(b.Step) && a.Epoch.equal(b.Epoch) && a.Final == b.Final &&
-				slices.EqualFunc(a.Values, b.Values, Real.equal)
+				a.Source == b.Source && slices.EqualFunc(a.Values, b.Values, Real.equal)
 		}) &&
 		slices.EqualFunc(r.Metrics, o.Metrics, func(a, b Metric) bool {
 			return a.Name == b.Name && a.Unmeasured == b.Unmeasured && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
-				(a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
+				a.Pattern == b.Pattern && (a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
 		})
 }
 
@@ -122,7 +125,8 @@ func (r *Results) malformed() message.Message {
 		seen[m.Name] = true
 	}
 	if len(r.Rows) > MaxRows || slices.ContainsFunc(r.Rows, func(row Row) bool {
-		return !seen[row.Metric] || row.Goal != Min && row.Goal != Max || len(row.Values) != len(r.Metrics)
+		return !seen[row.Metric] || row.Goal != Min && row.Goal != Max || len(row.Values) != len(r.Metrics) ||
+			len(row.Source.File) > MaxSourceFile
 	}) {
 		return message.New("state.result_rows_invalid", "most", MaxRows)
 	}

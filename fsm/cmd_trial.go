@@ -122,7 +122,8 @@ func (v View) Objective(b *Batch) (string, Goal) {
 	}
 	for i := 0; s.Metric == "" && i < len(s.Points); i++ {
 		if e := v.Experiment(b.Member(i)); e.Status == Completed && e.Results != nil {
-			return v.PickObjective(b, e.Results.Names(), func(name string) bool { return e.Results.Find(name).Measured() })
+			r := v.PickObjective(b, e.Results)
+			return r.Metric, r.Goal
 		}
 	}
 	if s.Metric == "" {
@@ -131,15 +132,18 @@ func (v View) Objective(b *Batch) (string, Goal) {
 	return s.Metric, s.Goal
 }
 
-// PickObjective picks a metric from names, which a trial has written, for a search that specifies
-// none: the project's metric, or else a guess among those that have a value according to measured.
-// If the search specifies a goal, metrics with the opposite goal are excluded.
-func (v View) PickObjective(b *Batch, names []string, measured func(name string) bool) (string, Goal) {
-	goal := b.Spec.Search.Goal
-	if p := v.Project(b.Spec.ProjectName()); p != nil && MatchMetric(p.Metric, names) != "" && (goal == "" || goal == p.Goal) {
-		return p.Metric, p.Goal
+// PickObjective picks a metric from a trial's results for a search that specifies none: the
+// project's metric, or else a guess among those that have a value. If the search specifies a goal,
+// metrics with the opposite goal are excluded.
+func (v View) PickObjective(b *Batch, r *Results) Ranking {
+	goal, project := b.Spec.Search.Goal, b.Spec.ProjectName()
+	if p := v.Project(project); p != nil && r.Find(p.Metric) != nil && (goal == "" || goal == p.Goal) {
+		return Ranking{Metric: p.Metric, Goal: p.Goal}
 	}
-	return GuessMetricAmong(names, func(name string) bool { return (goal == "" || GuessGoal(name) == goal) && measured(name) })
+	if guess := v.GuessRanking(project, r, goal); guess.Guessed && r.Find(guess.Metric).Measured() {
+		return guess
+	}
+	return Ranking{}
 }
 
 // Score returns the value of ResultFor for the objective of a trial's search. It also considers the

@@ -145,6 +145,10 @@ func grownCommands() map[string]fsm.Command {
 		"start-gang":    &fsm.Start{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot", Port: 29500},
 		"submit-gang":   &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 4, Nodes: 2}}},
 		"withdraw-gang": &fsm.Withdraw{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Reason: message.Plain("gpu2 was last heard 4 s ago"), Node: "NODEIDNODEIDNODEIDNODEIDN2"},
+		"measure-sources": &fsm.Measure{Node: "NODEIDNODEIDNODEIDNODEIDNO", Runs: []fsm.Measured{{Results: fsm.Results{
+			Metrics: []fsm.Metric{{Name: "acc", Pattern: fsm.Constant}},
+			Rows:    []fsm.Row{{Metric: "acc", Goal: fsm.Max, Values: []fsm.Real{0}, Source: fsm.RowSource{Attempt: 1, File: "output", Line: 3, End: 60}}},
+		}}}},
 		"import-results": &fsm.Import{
 			Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "cvlab-kit:0a1b", Spec: fsm.Spec{Project: "p"}, StartedAt: epoch, EndedAt: epoch, Class: fsm.ClassCompleted,
 			Results: &fsm.Results{Metrics: []fsm.Metric{{Name: "loss", Last: 0.5, Min: 0.25, Max: 1}}, Epoch: 2, Epochs: 2, Fraction: 1},

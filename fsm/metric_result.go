@@ -16,6 +16,21 @@ type Row struct {
 	Values []Real `json:"values"`
 	// Final has bit i set if Values[i] is a test result of the whole run instead of a value at Step.
 	Final uint32 `json:"final,omitempty"`
+	// Source is zero if it is unknown.
+	Source RowSource `json:"source,omitzero" since:"18"`
+}
+
+// VersionOfRowSources is the first state version with Row.Source and Metric.Pattern.
+const VersionOfRowSources = 18
+
+// RowSource locates the best value of a row. It omits the line's text, which depends on the secrets
+// that a reader may see.
+type RowSource struct {
+	Attempt int    `json:"attempt"`
+	File    string `json:"file"`
+	// Line counts from 1, and End is the offset after that line. Both are 0 for a metrics file.
+	Line int64 `json:"line,omitempty"`
+	End  int64 `json:"end,omitempty"`
 }
 
 // RunResult is what a run has reached for one goal.

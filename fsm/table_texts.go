@@ -58,6 +58,7 @@ func (m texts) ofResults(r *Results) {
 		row := &r.Rows[i]
 		m.share(&row.Metric)
 		m.share((*string)(&row.Goal))
+		m.share(&row.Source.File)
 		row.Values = slices.Clone(row.Values)
 	}
 }

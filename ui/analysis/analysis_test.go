@@ -277,15 +277,6 @@ func TestOptionsOfACommand(t *testing.T) {
 	}
 }
 
-func TestGuessNeedsACommonMetric(t *testing.T) {
-	if r := RankingOf(nil, map[string]int{"loss": 100, "val_acc": 2, "lr": 100}); *r != (api.Ranking{Metric: "loss", Goal: "min", Guessed: true}) {
-		t.Errorf("ranking %+v", r)
-	}
-	if r := RankingOf(nil, map[string]int{"lr": 3}); r != nil {
-		t.Errorf("ranking %+v", r)
-	}
-}
-
 // For any sweep, the analysis can be encoded, and its suggestions are lists of finite, distinct
 // values.
 func FuzzAnalyze(f *testing.F) {

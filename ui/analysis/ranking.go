@@ -29,23 +29,16 @@ func Reported(experiments []*fsm.Experiment) map[string]int {
 }
 
 // RankingOf returns the ranking that users chose for the project p, which may be nil, or else a
-// guess from the reported metrics. It returns nil if no metric name implies a goal.
-func RankingOf(p *fsm.Project, reported map[string]int) *api.Ranking {
+// guess from the experiments' metrics. It returns nil if no metric name implies a goal.
+func RankingOf(p *fsm.Project, experiments []*fsm.Experiment) *api.Ranking {
 	if p != nil && p.Metric != "" {
 		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
 	}
-	most := 0
-	for name, n := range reported {
-		if fsm.GuessGoal(name) != "" {
-			most = max(most, n)
-		}
+	runs := make([]*fsm.Results, len(experiments))
+	for i, e := range experiments {
+		runs[i] = e.Results
 	}
-	// A metric that only a few experiments have would leave all the others unranked.
-	metric, goal := fsm.GuessMetricAmong(slices.Collect(maps.Keys(reported)), func(name string) bool { return 4*reported[name] >= most })
-	if metric == "" {
-		return nil
-	}
-	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: true}
+	return api.NewRanking(fsm.GuessRanking(runs...))
 }
 
 // RankingFor returns the ranking for a subset of a project: the project's ranking, unless these
@@ -55,8 +48,7 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	if applies && !ofProject.Guessed {
 		return ofProject
 	}
-	reported := Reported(experiments)
-	guess, names := RankingOf(nil, reported), slices.Collect(maps.Keys(reported))
+	guess, names := RankingOf(nil, experiments), slices.Collect(maps.Keys(Reported(experiments)))
 	validates := func(r *api.Ranking) bool {
 		return r != nil && fsm.SplitOf(fsm.MatchMetric(r.Metric, names), names) == fsm.SplitValidation
 	}
@@ -82,7 +74,7 @@ func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
 		}
 		ranking, has := known[project]
 		if !has {
-			ranking = RankingOf(v.Project(project), Reported(byProject[project]))
+			ranking = RankingOf(v.Project(project), byProject[project])
 			known[project] = ranking
 		}
 		return ranking
@@ -102,14 +94,10 @@ func Members(v fsm.View, b *fsm.Batch) []*fsm.Experiment {
 
 // SweepRanking returns the ranking by a search's metric or, for a grid, the result of RankingFor.
 func SweepRanking(v fsm.View, b *fsm.Batch, members []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
-	metric, goal := v.Objective(b)
-	if metric == "" {
-		return RankingFor(members, ofProject)
+	if r := api.NewRanking(v.SearchRanking(b)); r != nil {
+		return r
 	}
-	if ofProject != nil && ofProject.Metric == metric && ofProject.Goal == string(goal) && !ofProject.Guessed {
-		return ofProject
-	}
-	return &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
+	return RankingFor(members, ofProject)
 }
 
 // ResultOf returns Experiment.ResultFor for a ranking, which may be nil.

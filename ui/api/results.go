@@ -93,6 +93,23 @@ type Result struct {
 	Diverged bool `json:"diverged"`
 	// Failed reports that the run failed after it had reached Value.
 	Failed bool `json:"failed"`
+	// Source is where Value was read. It is omitted if that is unknown.
+	Source *ResultSource `json:"source,omitempty"`
+}
+
+// OutputFile is the File of a series or a result that was read from a run's output.
+const OutputFile = "output"
+
+// ResultSource is the file, or the line of the output, that a result was read from.
+type ResultSource struct {
+	Attempt int `json:"attempt"`
+	// File is relative to the run directory, or OutputFile.
+	File string `json:"file"`
+	// Line is the number of the line in the output, from 1. It is omitted for other files.
+	Line int64 `json:"line,omitempty"`
+	// Text is up to 500 bytes of that line, with secrets masked. Only the details of a single
+	// experiment have it, and only while the caller can read the output.
+	Text string `json:"text,omitempty"`
 }
 
 // Analysis summarizes the results of a set of experiments.

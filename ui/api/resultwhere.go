@@ -7,14 +7,17 @@ import (
 )
 
 // Where locates the result row in English, such as "epoch 7, step 2100". It omits what is unknown,
-// and a step that only repeats the epoch.
+// and a step that is only a position in epochs, as in a log that counts no steps.
 func (r *Result) Where() string {
+	format := func(v float64) string { return strconv.FormatFloat(math.Round(v*100)/100, 'f', -1, 64) }
+	epoch, step := float64(r.Epoch), float64(r.Step)
 	var at []string
-	if !math.IsNaN(float64(r.Epoch)) {
-		at = append(at, "epoch "+strconv.FormatFloat(math.Round(float64(r.Epoch)*100)/100, 'f', -1, 64))
+	if !math.IsNaN(epoch) {
+		at = append(at, "epoch "+format(epoch))
 	}
-	if !math.IsNaN(float64(r.Step)) && r.Step != r.Epoch {
-		at = append(at, "step "+strconv.FormatFloat(math.Round(float64(r.Step)*100)/100, 'f', -1, 64))
+	inEpochs := math.Abs(step-epoch) <= 1 // the end of epoch 0 is at 1
+	if !math.IsNaN(step) && !inEpochs {
+		at = append(at, "step "+format(step))
 	}
 	return strings.Join(at, ", ")
 }

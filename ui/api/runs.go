@@ -172,6 +172,11 @@ type MetricSeries struct {
 	Name string `json:"name,omitempty"`
 	// Split is train, validation or test. It is omitted if it is unknown.
 	Split fsm.Split `json:"split,omitempty"`
+	// InEpochs reports that its steps count epochs, and are fractional within an epoch.
+	InEpochs bool `json:"in_epochs,omitempty"`
+	// BestSoFar reports that it is the running maximum or minimum of another series. It is set only
+	// if all series are requested without points.
+	BestSoFar bool `json:"best_so_far,omitempty"`
 	// Last and LastStep describe the newest value that is not a gap. Least and Most are the
 	// extremes, with their steps. A series that has diverged has no extremes.
 	Last      Number `json:"last"`

@@ -21,10 +21,12 @@ type Search struct {
 	// MaxParallel is how many trials run at once at most; 0 for no limit.
 	MaxParallel int           `json:"max_parallel"`
 	Ranges      []SearchRange `json:"ranges"`
-	// Metric and Goal are empty until they are known. Guessed says that the submission did not name the metric.
+	// Metric and Goal are empty until they are known. Guessed says that no user named the metric.
 	Metric  string   `json:"metric"`
 	Goal    fsm.Goal `json:"goal"`
 	Guessed bool     `json:"guessed"`
+	// Fallback is as in Ranking. Such a search stops only the trials that diverge.
+	Fallback bool `json:"fallback"`
 	// Stop is halving, median or none. Factor is that of halving, else 0.
 	Stop   string `json:"stop"`
 	Factor int    `json:"factor"`

@@ -14,6 +14,10 @@ type Ranking struct {
 	// Guessed reports whether the ranking was inferred from the metric names instead of chosen by a
 	// user.
 	Guessed bool `json:"guessed"`
+	// Fallback reports that the guess is a training metric, because no usable evaluation was found.
+	Fallback bool `json:"fallback"`
+	// Skipped is a metric that would have been guessed if its value had ever changed.
+	Skipped string `json:"skipped,omitempty"`
 }
 
 // SweepsAnswer lists sweeps, newest first.

@@ -166,6 +166,9 @@ func resultRow(r *api.Result) string {
 	if at := r.Where(); at != "" {
 		text += " at " + at
 	}
+	if r.Ranking.Fallback {
+		text += " (fallback to a training metric)"
+	}
 	var others []string
 	for _, name := range slices.Sorted(maps.Keys(r.Values)) {
 		if name != r.Ranking.Metric && !slices.Contains(r.Final, name) && len(others) < fsm.MaxMetrics {

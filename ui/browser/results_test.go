@@ -1,9 +1,12 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -113,6 +117,8 @@ func TestRunShowsItsResultRow(t *testing.T) {
 	x.read("test_acc 0.71", ".about")
 	x.column(".results", "At best step", "0.81", "0.71", "0.33")
 	x.column(".results", "Last", "0.64", "0.66", "0.24")
+	x.read("Read from: metrics.csv", ".results")
+	x.read("The goal val_acc is a guess", ".results")
 	x.picture("run-result")
 	x.chooseValues("last")
 	x.read("test_acc 0.66", ".about")
@@ -122,6 +128,34 @@ func TestRunShowsItsResultRow(t *testing.T) {
 	x.goTo("/runs/3")
 	x.read("diverged", ".about")
 	x.read("val_loss NaN", ".about")
+}
+
+func TestResultLeadsToItsLine(t *testing.T) {
+	l := newLab(t)
+	id := l.submit("minji", "project: gan\ncvlab: {command: train}\n", spec.Request{})[0]
+	token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{l.state.View().Node(l.leader).GPUs[0].UUID}}).Token
+	l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+	const output = "starting\nepoch 1 d_loss=0.9\nepoch 2 d_loss=0.4 <b>\nepoch 3 d_loss=0.6\n"
+	l.print(token, output)
+	dir := t.TempDir()
+	path := filepath.Join(dir, runs.Output)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(output), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	l.measureDir(token, dir)
+	l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)})
+
+	x := l.open("/projects/gan")
+	x.read("The goal d_loss is a fallback", ".caveats")
+	x.goTo("/runs/1")
+	x.read("(training metric)", ".about")
+	x.read("epoch 2 d_loss=0.4 <b>", ".results")
+	x.accessible()
+	x.picture("run-source")
+	x.click(".results a", "line 3 of the log")
+	x.read("d_loss=0.4", ".logline.chosen")
+	x.goTo("/runs/1?tab=charts")
+	x.read("Epoch", ".viewbar")
 }
 
 // The head of a running experiment follows its curves, although the stored summary is older.

@@ -45,6 +45,12 @@ func (l *lab) measure(token fsm.Token, steps int, began time.Time, columns []str
 	if err := f.Close(); err != nil || w.Error() != nil {
 		l.t.Fatal(err, w.Error())
 	}
+	l.measureDir(token, dir)
+}
+
+// measureDir reads the metrics of an attempt from a run directory.
+func (l *lab) measureDir(token fsm.Token, dir string) {
+	l.t.Helper()
 	run, err := metrics.Open(metrics.Dir(dir), l.t.TempDir())
 	if err == nil {
 		_, err = run.Update(context.Background(), time.Now(), true)

@@ -172,6 +172,7 @@ func continued(s, next api.MetricSeries, q MetricsRequest) api.MetricSeries {
 	}
 	all := next
 	all.Count, all.Gaps, all.FirstStep = s.Count+next.Count, s.Gaps+next.Gaps, s.FirstStep
+	all.InEpochs, all.BestSoFar = s.InEpochs && next.InEpochs, s.BestSoFar || next.BestSoFar
 	if next.Gaps == next.Count { // not measured since the interruption
 		all.Last, all.LastStep, all.Diverged = s.Last, s.LastStep, s.Diverged
 	}

@@ -46,6 +46,7 @@ func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal
 		return nil, m.err
 	}
 	row := &ResultRow{Metric: of.Metric, Goal: of.Goal, Step: m.best.Step, Epoch: m.best.Epoch, Values: map[string]float64{of.Metric: m.best.Value}}
+	row.Source = m.goal.SourceOf(m.best.Value)
 	for i := range all {
 		s := &all[i]
 		if s == m.goal || s.File == SystemFile || s.All.Finite == 0 {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sync/errgroup"
 
@@ -35,6 +36,8 @@ type ResultRow struct {
 	Values map[string]float64
 	// Final lists the Values that are test results of the whole run instead of values at Step.
 	Final []string
+	// Source is where the goal's value was read, or zero if that is unknown.
+	Source fsm.RowSource
 }
 
 // wireRow is the form in which a node sends the row of one attempt.
@@ -43,18 +46,19 @@ type wireRow struct {
 	Step   fsm.Real           `json:"step"`
 	Epoch  fsm.Real           `json:"epoch"`
 	Values map[string]float64 `json:"values"`
+	Source fsm.RowSource      `json:"source,omitzero"`
 }
 
 // MarshalJSON encodes an unknown step or epoch as null.
 func (r *ResultRow) MarshalJSON() ([]byte, error) {
-	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values})
+	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values, r.Source})
 }
 
 // UnmarshalJSON decodes the output of MarshalJSON.
 func (r *ResultRow) UnmarshalJSON(data []byte) error {
 	var w wireRow
 	err := json.Unmarshal(data, &w)
-	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values}
+	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values, Source: w.Source}
 	return err
 }
 
@@ -135,6 +139,9 @@ func (b *Before) Rows(ctx context.Context, charts Charts, all []api.MetricSeries
 				if shift := p.shift[r.Metric]; shift != 0 { // its epochs have restarted, too
 					r.Step, r.Epoch = r.Step+shift, math.NaN()
 				}
+				if r.Source.File != "" { // nodes of earlier releases send none
+					r.Source.Attempt = p.of.Number
+				}
 				rows = append(rows, r)
 			}
 		}
@@ -177,6 +184,9 @@ func (r *ResultRow) addFinal(all []api.MetricSeries) {
 // Compact returns the form in which the state stores the row next to the given metrics.
 func (r *ResultRow) Compact(list []fsm.Metric) fsm.Row {
 	row := fsm.Row{Metric: r.Metric, Goal: r.Goal, Step: fsm.Real(r.Step), Epoch: fsm.Real(r.Epoch), Values: make([]fsm.Real, len(list))}
+	if len(r.Source.File) <= fsm.MaxSourceFile && utf8.ValidString(r.Source.File) {
+		row.Source = r.Source
+	}
 	for i, m := range list {
 		v, has := r.Values[m.Name]
 		if !has {
@@ -192,6 +202,7 @@ func (r *ResultRow) Compact(list []fsm.Metric) fsm.Row {
 // Expand is the inverse of ResultRow.Compact.
 func Expand(row *fsm.Row, list []fsm.Metric) *ResultRow {
 	r := &ResultRow{Metric: row.Metric, Goal: row.Goal, Step: float64(row.Step), Epoch: float64(row.Epoch), Values: map[string]float64{}}
+	r.Source = row.Source
 	for i, v := range row.Values {
 		if !finite(float64(v)) {
 			continue

@@ -101,6 +101,8 @@ type Point struct {
 	Wall float64
 	// Value may be NaN or an infinity: that a training has diverged is worth knowing.
 	Value float64
+
+	line outputLine // set while the output is read; columns do not store it
 }
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }

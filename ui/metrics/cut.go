@@ -134,6 +134,8 @@ func (r *Run) follow(s *Series, k *key, file *source) {
 	}
 	s.extend(part{k.Column, k.N, file.Clock}, &k.All.Bucket, k.Trail)
 	s.Unsorted, s.erratic = s.Unsorted || k.Unsorted, s.erratic || k.Erratic
+	s.Stepped = s.Stepped || k.Stepped
+	s.extremes = append(s.extremes, extreme{k.All.Min, file.File, k.MinLine}, extreme{k.All.Max, file.File, k.MaxLine})
 }
 
 // Later describes an attempt that resumed from a checkpoint of the attempt being cut. Its program

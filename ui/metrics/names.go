@@ -33,8 +33,14 @@ type Series struct {
 	Since float64
 	// First holds the finite ones among the first values.
 	First []float64
-	parts []part
-	trail trail
+	// Stepped is set unless all steps are positions in epochs.
+	Stepped bool
+	// BestSoFar is set by Run.MarkBestSoFar.
+	BestSoFar bool
+
+	parts    []part
+	trail    trail
+	extremes []extreme
 }
 
 // part is a column, or a prefix of one, from which a series is read.

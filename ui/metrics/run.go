@@ -63,7 +63,7 @@ type saved struct {
 
 // indexFile changes whenever the records or what the readers produce change. A binary that does not
 // find its own index rebuilds the columns.
-const indexFile = "index-2"
+const indexFile = "index-3"
 
 func (r *Run) indexPath() string { return filepath.Join(r.cache, indexFile) }
 

@@ -46,6 +46,7 @@ type source struct {
 	Replaced bool `json:"replaced,omitempty"`
 
 	reader  reader
+	line    outputLine   // of the output, the one being read
 	mlflow  *storeReader // instead of reader
 	rest    time.Time    // until then it is not read whole again
 	pending map[string][]Point
@@ -68,6 +69,11 @@ type key struct {
 	// unknown. Either rules out a binary search.
 	Unsorted bool `json:"unsorted,omitempty"`
 	Erratic  bool `json:"erratic,omitempty"`
+	// Stepped is set if a step is ever something other than a position in epochs.
+	Stepped bool `json:"stepped,omitempty"`
+	// MinLine and MaxLine are the lines of the output that first had the extremes.
+	MinLine outputLine `json:"min_line,omitzero"`
+	MaxLine outputLine `json:"max_line,omitzero"`
 
 	epoch float64 // of the last point
 }
@@ -95,6 +101,8 @@ func (s *source) key(name string) *key {
 // sum adds points to the summary of the series.
 func (k *key) sum(points []Point) {
 	for _, p := range points {
+		k.noteLine(p)
+		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
 		if b := bucketOf(p); k.N == 0 {
 			k.All.Bucket = b
 		} else {
@@ -176,6 +184,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 			s.skip[name] = runs.Prefix{Values: left - 1}
 			return
 		}
+		p.line = s.line
 		s.pending[name] = append(s.pending[name], p)
 		s.waiting++
 	}
@@ -187,7 +196,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 			}
 			return fmt.Errorf("read metrics: %w", err)
 		}
-		s.reader.Feed(buf[:n], sink)
+		s.feed(buf[:n], sink)
 		s.Offset += int64(n)
 		if s.reader.Told().Kind == things {
 			s.Offset = size // whatever comes is no curve

@@ -16,25 +16,22 @@ type naming struct {
 	guess  *api.Ranking
 }
 
-func (s *Presenter) namingOf(r *fsm.Results) *naming {
+func (s *Presenter) namingOf(e *fsm.Experiment) *naming {
 	var key strings.Builder
-	for i := range r.Metrics {
-		key.WriteString(r.Metrics[i].Name)
-		if key.WriteByte(0); !r.Metrics[i].Measured() {
+	key.WriteString(e.Project)
+	for i := range e.Results.Metrics {
+		m := &e.Results.Metrics[i]
+		key.WriteByte(0)
+		key.WriteString(m.Name)
+		key.WriteByte(0)
+		key.WriteString(string(m.Pattern))
+		if !m.Measured() {
 			key.WriteByte(1)
 		}
 	}
 	n := s.namings[key.String()]
 	if n == nil {
-		names := r.Names()
-		n = &naming{splits: fsm.Splits(names)}
-		metric, goal := fsm.GuessMetricAmong(names, func(name string) bool { return r.Find(name).Measured() })
-		if metric == "" {
-			metric, goal = fsm.GuessMetric(names) // so that a loss that was always NaN shows as diverged
-		}
-		if metric != "" {
-			n.guess = &api.Ranking{Metric: metric, Goal: string(goal), Guessed: true}
-		}
+		n = &naming{splits: fsm.Splits(e.Results.Names()), guess: api.NewRanking(s.View.GuessRanking(e.Project, e.Results, ""))}
 		s.namings[key.String()] = n
 	}
 	return n
@@ -42,7 +39,7 @@ func (s *Presenter) namingOf(r *fsm.Results) *naming {
 
 // results fills in an experiment's metrics and its result row from the state alone.
 func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
-	splits := s.namingOf(e.Results).splits
+	splits := s.namingOf(e).splits
 	for i, m := range e.Results.Metrics {
 		x.Metrics[m.Name] = api.Value{
 			Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(splits[i]),
@@ -52,8 +49,7 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 }
 
 // Ranking returns the goal of a single run: that of its search or else its project, if the run has
-// that metric, or else a guess from its own metrics. It returns nil if there is none. Unlike the
-// guess for a whole project, it does not visit other runs.
+// that metric, or else a guess from its own metrics. It returns nil if there is none.
 func (s *Presenter) Ranking(e *fsm.Experiment) *api.Ranking {
 	if e.Results == nil {
 		return nil
@@ -64,7 +60,7 @@ func (s *Presenter) Ranking(e *fsm.Experiment) *api.Ranking {
 	if p := s.View.Project(e.Project); p != nil && e.Results.Find(p.Metric) != nil {
 		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
 	}
-	return s.namingOf(e.Results).guess
+	return s.namingOf(e).guess
 }
 
 // objective returns the ranking of a search, or nil for other submissions.
@@ -75,9 +71,7 @@ func (s *Presenter) objective(batch uint64) *api.Ranking {
 	}
 	r, known := s.objectives[batch]
 	if !known {
-		if metric, goal := s.View.Objective(b); metric != "" {
-			r = &api.Ranking{Metric: metric, Goal: string(goal), Guessed: b.Spec.Search.Guessed || b.Spec.Search.Metric == ""}
-		}
+		r = api.NewRanking(s.View.SearchRanking(b))
 		s.objectives[batch] = r
 	}
 	return r
@@ -108,6 +102,9 @@ func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Resu
 		// The curves of a running experiment are ahead of the state.
 		x.Ranking.Metric, x.Value = row.Metric, api.Number(row.Values[row.Metric])
 		x.Step, x.Epoch, x.Final = api.Number(row.Step), api.Number(row.Epoch), row.Final
+		if from := row.Source; from.File != "" {
+			x.Source = &api.ResultSource{Attempt: from.Attempt, File: from.File, Line: from.Line}
+		}
 		for name, v := range row.Values {
 			x.Values[name] = api.Number(v)
 		}

@@ -43,7 +43,11 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 		return nil
 	}
 	x.Sweep = b.ID
-	x.Metric, x.Goal = s.View.Objective(b)
+	r := s.View.SearchRanking(b)
+	x.Metric, x.Goal, x.Guessed, x.Fallback = r.Metric, r.Goal, r.Guessed || r.Metric == "", r.Fallback
+	if r.Fallback && b.Spec.Search.Stop != "" {
+		x.Warning = x.Codes.Say("warning", message.New("ranking.search_fallback", "metric", r.Metric, "project", trial.Project))
+	}
 	var best, completed *fsm.Experiment
 	bestScore := math.NaN()
 	for id := range b.Members() {

@@ -191,7 +191,7 @@ func (s *Server) wire(o Options) {
 	s.prometheus = &prometheus.Exporter{
 		Base: base, Live: status, Storage: o.Storage.Gauges, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
 	}
-	s.results = &results.Handlers{Base: base, Live: status, Metrics: s.metrics, Code: s.code}
+	s.results = &results.Handlers{Base: base, Live: status, Metrics: s.metrics, Code: s.code, Logs: s.logs}
 	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts, Tables: s.results}
 	s.experiments.Results = s.results
 	s.scheduling = &scheduling.Handlers{Base: base, Live: status}

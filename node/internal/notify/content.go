@@ -307,7 +307,15 @@ func (w writer) result(r *api.Result, e *fsm.Experiment) []string {
 			words = append(words, m.Name+" "+number(fsm.Real(v)))
 		}
 	}
-	return []string{w.say("notify.at_best", "metric", r.Ranking.Metric, "where", where, "metrics", words)}
+	return append([]string{w.say("notify.at_best", "metric", r.Ranking.Metric, "where", where, "metrics", words)}, w.caveats(&r.Ranking)...)
+}
+
+// caveats returns the reasons to doubt a guessed ranking.
+func (w writer) caveats(r *api.Ranking) (lines []string) {
+	for _, m := range r.Caveats() {
+		lines = append(lines, m.In(w.language))
+	}
+	return lines
 }
 
 // position formats a step or an epoch without an exponent.
@@ -368,6 +376,7 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	}
 	if best, value := analysis.Best(members, ranking); best != nil {
 		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID, Failed: best.Status == fsm.Failed}
+		lines = append(lines, w.caveats(ranking)...)
 	}
 	if s.Diverged > 0 {
 		lines = append(lines, w.say("notify.diverged_count", "count", s.Diverged))

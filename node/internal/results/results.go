@@ -44,7 +44,9 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 // seriesOf lists what a run has measured, without the figures of its machine.
 func seriesOf(run *metrics.Run) curves.Curves {
 	c := curves.Curves{First: map[string][]float64{}}
-	for _, s := range run.Series() {
+	all := run.Series()
+	run.MarkBestSoFar(all)
+	for _, s := range all {
 		if s.File != curves.SystemFile {
 			c.Series = append(c.Series, curves.SumSeries(&s))
 			c.First[s.Key] = s.First
@@ -69,9 +71,7 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own cu
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
 	}
-	for _, row := range rows {
-		r.Rows = append(r.Rows, row.Compact(r.Metrics))
-	}
+	addRows(r, rows, v.Version())
 	if !before.Complete && e != nil && e.Earlier != nil && a.Continues() {
 		recall(r, e.Earlier)
 	}

@@ -35,7 +35,7 @@ const (
 	// metric is inferred, unless the search specifies otherwise.
 	firstCheckShare = 0.1
 	// validationShare is the fraction of training for which a search waits for a validation metric
-	// before it settles for another one.
+	// before it settles for another evaluation.
 	validationShare = 0.5
 	// nearlyDone is the fraction of training after which stopping a trial would save too little.
 	nearlyDone = 0.8
@@ -138,13 +138,15 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		return nil, nil
 	}
 	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
+	// A guess must not discard progress unless it is an evaluation, or the trial has diverged.
+	fallback := !v.NamesObjective(b, s.Metric) && fsm.IsFallback(key, curves.Keys(all))
 	// A fast trial passes several checks per poll.
 	for i := 0; i < reached && report.Stop.IsZero(); i++ {
 		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))
 		if i == reached-1 && lossDiverged(all) {
 			report.Checks[i].Best = fsm.Real(math.NaN())
 		}
-		if stoppable && i >= len(e.Checks()) {
+		if stoppable && i >= len(e.Checks()) && (!fallback || math.IsNaN(float64(report.Checks[i].Best))) {
 			report.Stop = search.Judge(s, report.Checks[i], search.Others(v, b, e.ID, i))
 		}
 	}
@@ -157,17 +159,18 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progress, completed bool) (*fsm.Search, uint64) {
 	s := *b.Spec.Search
 	farEnough := completed || at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare
-	counts := map[string]uint64{}
+	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool { return len(s.Key) > fsm.MaxMetricName })
+	counts, names := map[string]uint64{}, curves.Keys(all)
 	for i := range all {
-		if len(all[i].Key) <= fsm.MaxMetricName {
-			counts[all[i].Key] = all[i].Count - all[i].Gaps
-		}
+		counts[all[i].Key] = all[i].Count - all[i].Gaps
 	}
-	names := slices.Collect(maps.Keys(counts))
 	if s.Metric == "" && farEnough {
-		metric, goal := v.PickObjective(b, names, func(name string) bool { return counts[name] > 0 })
-		if metric != "" && (completed || at.Fraction >= validationShare || isFinalChoice(v, b, metric, names)) {
-			s.Metric, s.Goal = metric, goal
+		r := v.PickObjective(b, unabridged(all))
+		// A score that has not changed yet may be slow to start, and an evaluation may come only
+		// after the training.
+		final := !r.Guessed || r.Skipped == "" && fsm.SplitOf(r.Metric, names).HeldOut()
+		if r.Metric != "" && (completed || final || at.Fraction >= validationShare && !r.Fallback) {
+			s.Metric, s.Goal = r.Metric, r.Goal
 		}
 	}
 	values := counts[fsm.MatchMetric(s.Metric, names)]
@@ -183,12 +186,6 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 		s.FirstCheck = max(1, int(math.Round(inAll*firstCheckShare)))
 	}
 	return &s, values
-}
-
-// isFinalChoice reports whether a search need not wait for a better metric than this one.
-func isFinalChoice(v fsm.View, b *fsm.Batch, metric string, names []string) bool {
-	p, split := v.Project(b.Spec.ProjectName()), fsm.SplitOf(metric, names)
-	return p != nil && p.Metric == metric || split == fsm.SplitValidation || split == fsm.SplitTest
 }
 
 // lossDiverged reports whether a running trial's loss has been NaN or infinite for more than one

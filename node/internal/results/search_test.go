@@ -10,16 +10,18 @@ import (
 )
 
 func TestSearchWaitsForAValidationMetric(t *testing.T) {
-	loss := api.MetricSeries{Key: "loss", Count: 4}
+	loss, nan := api.MetricSeries{Key: "loss", Count: 4}, api.Number(math.NaN())
 	for name, c := range map[string]struct {
 		other    api.MetricSeries
 		fraction float64
 		want     string
 	}{
 		"validation has run":      {api.MetricSeries{Key: "val_acc", Count: 4, Gaps: 3}, 0.2, "val_acc"},
-		"validation is still NaN": {api.MetricSeries{Key: "val_acc", Count: 4, Gaps: 4}, 0.2, ""},
+		"validation is still NaN": {api.MetricSeries{Key: "val_acc", Count: 4, Gaps: 4, Last: nan, Least: nan, Most: nan}, 0.2, ""},
 		"no validation yet":       {api.MetricSeries{Key: "lr", Count: 4}, 0.2, ""},
-		"no validation at all":    {api.MetricSeries{Key: "lr", Count: 4}, 0.6, "loss"},
+		"a test may still follow": {api.MetricSeries{Key: "lr", Count: 4}, 0.6, ""},
+		"no split at all":         {api.MetricSeries{Key: "psnr", Count: 4}, 0.6, "psnr"},
+		"no change yet":           {api.MetricSeries{Key: "val_acc", Count: 4, LastStep: 4}, 0.6, ""},
 	} {
 		b := &fsm.Batch{Spec: fsm.Spec{Project: "p", Search: &fsm.Search{}}}
 		s, _ := settled(fsm.New().View(), b, []api.MetricSeries{loss, c.other}, metrics.Progress{Epoch: 4, Epochs: 20, Fraction: c.fraction}, false)

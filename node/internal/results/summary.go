@@ -29,7 +29,7 @@ func goalsOf(v fsm.View, s *fsm.Spec) []curves.Goal {
 }
 
 // summary returns what lists show of a run, or nil for nothing. It also returns the goals whose rows
-// are worth storing: the given ones under the run's own names, and the guessed one.
+// are worth storing: the given ones under the run's own names, and the guessed ones.
 func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool {
 		unmeasured := s.Diverged == nil && s.Gaps == s.Count
@@ -38,8 +38,11 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	names := curves.Keys(all)
 	var own []curves.Goal
 	var keys []string
-	guess, direction := fsm.GuessMetric(names)
-	for _, g := range append(slices.Clip(goals), curves.Goal{Metric: guess, Goal: direction}) {
+	// The guess by names alone applies if other runs refute a pattern, or the state stores none.
+	guess := fsm.GuessRanking(unabridged(all))
+	byName, direction := fsm.GuessMetric(names)
+	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: direction}}
+	for _, g := range slices.Concat(goals, guesses) {
 		if g.Metric = fsm.MatchMetric(g.Metric, names); g.Metric != "" {
 			keys = append(keys, g.Metric)
 			if (g.Goal == fsm.Min || g.Goal == fsm.Max) && !slices.Contains(own, g) {
@@ -47,7 +50,7 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 			}
 		}
 	}
-	keys = append(keys, losses(all)...)
+	keys = slices.Concat(keys, losses(all), counterpart(guess.Metric, names))
 	chosen := map[string]bool{}
 	for _, key := range keys {
 		chosen[key] = true
@@ -69,6 +72,41 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	return r, own
 }
 
+// unabridged returns results with all series, however many there are.
+func unabridged(all []api.MetricSeries) *fsm.Results {
+	r := new(fsm.Results)
+	for i := range all {
+		r.Metrics = append(r.Metrics, metricOf(&all[i], fsm.Newest))
+	}
+	return r
+}
+
+// counterpart returns the metric from which another gets its split, if there is one. Without
+// train_acc among the stored metrics, acc would no longer be known as a validation metric.
+func counterpart(metric string, names []string) []string {
+	split := fsm.SplitOf(metric, names)
+	if split == fsm.SplitOf(metric, nil) {
+		return nil
+	}
+	for _, name := range names {
+		if fsm.SplitOf(metric, []string{name}) == split {
+			return []string{name}
+		}
+	}
+	return nil
+}
+
+// addRows stores rows in r, as far as the state version allows.
+func addRows(r *fsm.Results, rows []*curves.ResultRow, version int) {
+	for _, row := range rows {
+		stored := row.Compact(r.Metrics)
+		if version < fsm.VersionOfRowSources {
+			stored.Source = fsm.RowSource{}
+		}
+		r.Rows = append(r.Rows, stored)
+	}
+}
+
 // losses returns the losses that decide whether a run has diverged: the main training loss, and the
 // main one among those that have diverged.
 func losses(all []api.MetricSeries) []string {
@@ -86,9 +124,27 @@ func losses(all []api.MetricSeries) []string {
 	return append(metrics.Choose(training, 1), metrics.Choose(diverged, 1)...)
 }
 
+// constantValues is the number of equal values from which a series counts as constant.
+const constantValues = 3
+
+func patternOf(s *api.MetricSeries) fsm.Pattern {
+	switch {
+	case s.BestSoFar:
+		return fsm.BestSoFar
+	// Several processes may each print one final evaluation at the same step.
+	case s.Least == s.Most && s.Count-s.Gaps >= constantValues && s.FirstStep != s.LastStep:
+		return fsm.Constant
+	}
+	return ""
+}
+
 func metricOf(s *api.MetricSeries, version int) fsm.Metric {
 	if s.Diverged == nil {
-		return fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
+		m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
+		if version >= fsm.VersionOfRowSources {
+			m.Pattern = patternOf(s)
+		}
+		return m
 	}
 	nan := fsm.Real(math.NaN())
 	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan}
@@ -155,8 +211,6 @@ func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, d
 	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Spec{Project: project}))
 	alone := curves.Alone(&fsm.Attempt{Number: 1})
 	rows, rowsErr := alone.Rows(ctx, openRun{run: run}, all, goals)
-	for _, row := range rows {
-		r.Rows = append(r.Rows, row.Compact(r.Metrics))
-	}
+	addRows(r, rows, v.Version())
 	return r, errors.Join(err, rowsErr)
 }

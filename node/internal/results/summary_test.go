@@ -38,6 +38,25 @@ func TestSummaryKeepsGoalsAndLosses(t *testing.T) {
 	}
 }
 
+func TestStoredMetricsGiveTheSameGuess(t *testing.T) {
+	all := []api.MetricSeries{
+		{Key: "val_iou", Count: 5, LastStep: 5}, // constant
+		{Key: "accuracy", Count: 5, Most: 1}, {Key: "training_accuracy", Count: 5, Most: 1},
+	}
+	for i := range 30 {
+		all = append(all, api.MetricSeries{Key: fmt.Sprint("test_acc_", i), Count: 5, Most: 1})
+	}
+	r, _ := summary(all, metrics.Progress{}, fsm.Newest, nil)
+	if got, want := fsm.GuessRanking(r), fsm.GuessRanking(unabridged(all)); got != want || got.Metric != "accuracy" {
+		t.Errorf("the stored metrics give %+v, and all give %+v", got, want)
+	}
+	r, _ = summary(all, metrics.Progress{}, fsm.VersionOfRowSources-1, nil)
+	addRows(r, []*curves.ResultRow{{Source: fsm.RowSource{File: "log.csv"}}}, fsm.VersionOfRowSources-1)
+	if r.Find("val_iou").Pattern != "" || r.Rows[0].Source.File != "" {
+		t.Errorf("an older cluster gets %+v", r)
+	}
+}
+
 // If the best value is only known from the state, so is its row.
 func TestRecallKeepsRowsWithTheirValues(t *testing.T) {
 	results := func(best, loss fsm.Real) *fsm.Results {

@@ -11,7 +11,7 @@ const weightOf = (at: number) => (at === 0 ? 0 : Math.min(maxSmoothing, 1 - (1 -
 const placeOf = (weight: number) => Math.round(100 * (1 - Math.sqrt(1 - weight)));
 
 /** How all charts of a page are drawn. */
-export function ViewBar({ axes, ranked, coloring, children }: { axes: readonly Axis[]; ranked: boolean; coloring: ComponentChildren; children?: ComponentChildren }) {
+export function ViewBar({ axes, inEpochs, ranked, coloring, children }: { axes: readonly Axis[]; inEpochs: boolean; ranked: boolean; coloring: ComponentChildren; children?: ComponentChildren }) {
   const v = view.value;
   const [at, slide] = useState(placeOf(v.smoothing));
   const said = useRef(v.smoothing); // what comes back from here must not move a slider that somebody still holds
@@ -33,7 +33,7 @@ export function ViewBar({ axes, ranked, coloring, children }: { axes: readonly A
       {children}
       <label>{t("charts.x")}
         <select value={v.axis} onChange={(e) => setView({ axis: e.currentTarget.value as Axis })}>
-          {axes.map((a) => <option key={a} value={a}>{t(`charts.axis.${a}`)}</option>)}
+          {axes.map((a) => <option key={a} value={a}>{t(`charts.axis.${a === "step" && inEpochs ? "epoch" : a}`)}</option>)}
         </select>
       </label>
       <span class="flips" role="group" aria-label={t("charts.scales")}>

@@ -103,6 +103,7 @@ export function Charts(p: Props) {
   useEffect(() => p.onKeys?.(keys), [keys.join("\n")]);
   if (!found && !error) return <div class="charts" aria-busy="true"><Skeleton height={320} /></div>;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
+  const inEpochs = !epochs && (found?.runs ?? []).every((r) => (r.series ?? []).every((s) => s.in_epochs));
   const timed = (found?.runs ?? []).length > 0;
   const axes: Axis[] = ["step", ...(epochs ? ["epoch" as const] : []), ...(timed ? ["relative" as const, "wall" as const] : [])];
   const wanted = keys.filter((k) => (k !== epochs || keys.length === 1) && k.toLowerCase().includes(word.trim().toLowerCase()));
@@ -111,7 +112,7 @@ export function Charts(p: Props) {
   const sections = arrange(wanted, p.goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const ranked = p.runs.length > 1 && keys.some((key) => p.goals?.[key]);
-  const tools = <ViewBar axes={axes} ranked={ranked} coloring={p.coloring} />;
+  const tools = <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring} />;
   const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
@@ -119,7 +120,7 @@ export function Charts(p: Props) {
   }
   return (
     <div class="charts">
-      <ViewBar axes={axes} ranked={ranked} coloring={p.coloring}>
+      <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring}>
         {keys.length > 6 && <input type="search" placeholder={t("charts.search", { n: keys.length })} aria-label={t("charts.search", { n: keys.length })} value={word} onInput={(e) => search(e.currentTarget.value)} />}
       </ViewBar>
       {(p.grouped || p.runs.length > 1) && <Legend entries={entriesOf(p)} lit={p.lit} most={narrow.value ? 4 : colors} />}

@@ -1,7 +1,7 @@
 import type { MetricSeries } from "../api.gen";
 
 /** What a line is drawn from: a series as the API gives it, or anything of the same form. Missing values are null. */
-export type Points = Pick<MetricSeries, "steps" | "values" | "wall" | "min" | "max" | "smooth"> & Partial<Pick<MetricSeries, "diverged" | "key">>;
+export type Points = Pick<MetricSeries, "steps" | "values" | "wall" | "min" | "max" | "smooth"> & Partial<Pick<MetricSeries, "diverged" | "key" | "in_epochs">>;
 
 /** What the x axis counts. */
 export type Axis = "step" | "epoch" | "relative" | "wall";
@@ -93,6 +93,11 @@ function placer(line: Line, axis: Axis): (i: number) => number | null {
   const start = axis === "wall" ? 0 : (line.start ?? wall?.find((w) => w !== null) ?? 0);
   return (i) => (wall?.[i] == null ? null : wall[i]! - start);
 }
+
+const inEpochs = (line: Line): boolean => (line.members ? line.members.every(inEpochs) : !!line.points.in_epochs);
+
+/** Returns the axis to name, since the steps of a run that counts only epochs are epochs. */
+export const unitOf = (lines: readonly Line[], axis: Axis): Axis => (axis === "step" && lines.length > 0 && lines.every(inEpochs) ? "epoch" : axis);
 
 /** The steps that lie in a part of an axis, with one more at each side. */
 export function stepsIn(lines: readonly Line[], axis: Axis, [low, high]: readonly [number, number]): [number, number] {

@@ -8,7 +8,7 @@ import { number, value } from "../lib/format";
 import { Dialog } from "../parts/dialog";
 import { MenuButton, type Item } from "../parts/menu";
 import { looks } from "./colors";
-import { draw, nearest, type Line, type Trace } from "./data";
+import { draw, unitOf, nearest, type Line, type Trace } from "./data";
 import { saveCSV } from "./export";
 import { focusRange, type Direction } from "./focus";
 import { Legend } from "./legend";
@@ -53,6 +53,7 @@ export function LineChart(p: Props) {
   const { axis, logX, logY, calm, zoom } = p.view;
   const drawn = useMemo(() => draw(p.lines, axis, logX, logY), [p.lines, axis, logX, logY]);
   const traces = drawn.traces;
+  const unit = unitOf(p.lines, axis);
   const say = p.format ?? value;
   const box = useRef<HTMLDivElement>(null);
   const chart = useRef<uPlot | null>(null);
@@ -66,10 +67,10 @@ export function LineChart(p: Props) {
   const [full, showFull] = useState(false);
 
   // New data goes into the same chart; another chart is made only when its form changes.
-  const form = JSON.stringify([axis, logX, logY, calm, direction, looks.value, language.value, p.range, traces.map((x) => [x.line.id, x.line.color, !!x.raw, !!x.low, !!x.line.points.smooth])]);
+  const form = JSON.stringify([axis, unit, logX, logY, calm, direction, looks.value, language.value, p.range, traces.map((x) => [x.line.id, x.line.color, !!x.raw, !!x.low, !!x.line.points.smooth])]);
   useLayoutEffect(() => {
     const el = box.current!;
-    const u = plot(el, { axis, logX, logY, calm, range: p.range, say, title: p.title, focus: () => newest.current.focus }, () => newest.current.traces);
+    const u = plot(el, { axis: unit, logX, logY, calm, range: p.range, say, title: p.title, focus: () => newest.current.focus }, () => newest.current.traces);
     chart.current = u;
     const see = new ResizeObserver(() => el.clientWidth > 0 && u.setSize({ width: el.clientWidth, height: el.clientHeight }));
     see.observe(el);
@@ -122,7 +123,7 @@ export function LineChart(p: Props) {
         {!p.full && <h2 class="clip" title={p.title}>{p.heading || p.title}</h2>}
         {p.extra}
         <span class="space" />
-        <Readout traces={traces} lit={lit} say={say} axis={axis} />
+        <Readout traces={traces} lit={lit} say={say} axis={unit} />
         {focus && p.onUnfocus && <button type="button" class="link small unfocus" title={rt("chart.unfocus.why")} onClick={p.onUnfocus}>{rt("chart.unfocus")}</button>}
         {p.full ? downloads.map((d) => <button key={d.text} type="button" class="bare" onClick={() => void d.run()}>{d.text}</button>) : (
           <>
@@ -140,11 +141,11 @@ export function LineChart(p: Props) {
       </header>
       <div class="plot" style={p.high && !p.full ? { height: `${p.high}px` } : {}}>
         <div class="canvas" ref={box} />
-        <Tip by={own} traces={traces} lit={lit} say={say} axis={axis} />
+        <Tip by={own} traces={traces} lit={lit} say={say} axis={unit} />
         {traces.length === 0 && <p class="none muted">{t("charts.empty")}</p>}
       </div>
       {notes.length > 0 && <figcaption class="muted small">{notes.join(" · ")}</figcaption>}
-      {table && <Numbers title={p.title} axis={axis} traces={traces} say={say} close={() => showTable(false)} />}
+      {table && <Numbers title={p.title} axis={unit} traces={traces} say={say} close={() => showTable(false)} />}
       {full && (
         <Dialog title={p.title} kind="wide" close={() => showFull(false)}>
           <div class="fullscreen">
@@ -186,7 +187,7 @@ function guide(u: uPlot, own: object, lit: Signal<Line["id"] | null>, newest: { 
     const { p, traces } = newest.current;
     const x = at?.by === own ? at.x : (u.scales.x!.max ?? 0);
     const words = traces.slice(0, 8).map((l) => `${traces.length > 1 ? `${l.line.name} ` : ""}${l.ys[nearest(l.xs, x)] == null ? "–" : say(l.ys[nearest(l.xs, x)]!)}`);
-    for (const [name, text] of Object.entries({ valuemin: u.scales.x!.min ?? 0, valuemax: u.scales.x!.max ?? 1, valuenow: x, valuetext: `${placeName(p.view.axis, x)}: ${words.join(", ")}` })) {
+    for (const [name, text] of Object.entries({ valuemin: u.scales.x!.min ?? 0, valuemax: u.scales.x!.max ?? 1, valuenow: x, valuetext: `${placeName(unitOf(p.lines, p.view.axis), x)}: ${words.join(", ")}` })) {
       over.setAttribute(`aria-${name}`, String(text));
     }
   };

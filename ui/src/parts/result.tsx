@@ -1,4 +1,4 @@
-import type { Experiment, Result } from "../api.gen";
+import type { Experiment, Ranking, Result } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { latest, value } from "../lib/format";
 
@@ -14,6 +14,17 @@ export function Flag({ of }: { of: Marks | null }) {
   return text ? <span class={of!.diverged ? "warn" : "bad"}> ({text})</span> : null;
 }
 
+/** Fallback marks a value whose goal is a training metric, for lack of an evaluation. */
+export function Fallback({ of }: { of: Pick<Ranking, "fallback"> | null | undefined }) {
+  return of?.fallback ? <span class="warn"> ({t("result.fallback")})</span> : null;
+}
+
+/** Returns the step of a result, or null if it is only a position in epochs. */
+export function stepOf({ step, epoch }: Result): number | null {
+  const inEpochs = step !== null && epoch !== null && Math.abs(step - epoch) <= 1;
+  return inEpochs ? null : step;
+}
+
 /** The run's goal metric or, if it has none, any metric that is not a counter. */
 export const mainMetric = (e: Experiment): string | undefined => e.result?.ranking.metric ?? Object.keys(e.metrics).find((n) => !/^(epoch|step|lr)$/.test(n));
 
@@ -21,5 +32,5 @@ export const mainMetric = (e: Experiment): string | undefined => e.result?.ranki
 export function Headline({ of: e, metric }: { of: Experiment; metric: string }) {
   const best = e.result?.value ?? null;
   const last = e.metrics[metric];
-  return <>{t(best === null ? "result.last.of" : "sweep.row.best", { metric })}{"\u00a0"}<b>{best === null && last ? latest(last) : value(best)}</b><Flag of={e.result} /></>;
+  return <>{t(best === null ? "result.last.of" : "sweep.row.best", { metric })}{"\u00a0"}<b>{best === null && last ? latest(last) : value(best)}</b><Flag of={e.result} />{best !== null && <Fallback of={e.result?.ranking} />}</>;
 }

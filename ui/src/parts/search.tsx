@@ -3,7 +3,7 @@ import type { Preview, Search, SearchAnswer, SearchRange } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
 import { useRead } from "../live/read";
-import { Flag } from "./result";
+import { Fallback, Flag } from "./result";
 import { Said } from "./said";
 
 const pace = 3000;
@@ -25,6 +25,7 @@ function metricText(s: Search): string {
 
 function stopText(s: Search): string {
   if (s.stop === "none") return t("trials.stop.none");
+  if (s.fallback) return t("trials.stop.diverged");
   return s.stop === "halving" ? t("trials.stop.halving", { factor: s.factor }) : t("trials.stop.median");
 }
 
@@ -36,7 +37,7 @@ function Plan({ of: s }: { of: Search }) {
       <dt>{t("trials.method")}</dt>
       <dd>{method}{s.max_parallel > 0 && s.max_parallel < s.trials && ` · ${t("trials.parallel", { n: s.max_parallel })}`}</dd>
       <dt>{t("trials.metric")}</dt>
-      <dd>{metricText(s)}</dd>
+      <dd>{metricText(s)}<Fallback of={s} /></dd>
       <dt>{t("trials.stop")}</dt>
       <dd>{stopText(s)}</dd>
       {s.ranges?.map((r) => [<dt key={r.key} class="mono">{r.key}</dt>, <dd>{rangeText(r)}</dd>])}

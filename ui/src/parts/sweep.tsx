@@ -2,7 +2,7 @@ import type { Experiment, Sweep } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
 import type { Status } from "./badge";
-import { Flag } from "./result";
+import { Fallback, Flag } from "./result";
 
 type State = Status | "paused" | "stopped";
 type Counts = Partial<Record<State, number>>;
@@ -45,7 +45,7 @@ export function StateBar({ counts }: { counts: Counts }) {
 
 /** The best value of a sweep so far, with a link to its experiment. */
 export function SweepBest({ sweep: { best, ranking } }: { sweep: Sweep }) {
-  return best && ranking && <a class="name" href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b><Flag of={best} /></a>;
+  return best && ranking && <a class="name" href={`/runs/${best.id}`} title={`#${best.id} ${best.name}`}>{t("sweep.row.best", { metric: ranking.metric })} <b>{value(best.value)}</b><Flag of={best} /><Fallback of={ranking} /></a>;
 }
 
 /** The newest experiment with the most common failure in a list. */

@@ -250,7 +250,7 @@ const maxRecords = 50
 func (p *summary) rank() {
 	reported := analysis.Reported(p.experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
-	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), reported)
+	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), p.experiments)
 	var latest *fsm.Experiment
 	var open *fsm.Batch
 	best := math.NaN()

@@ -124,12 +124,12 @@ func (p *page) ranking(b *block, all []*fsm.Experiment) *api.Ranking {
 func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 	first := all[0]
 	if batch := p.View.Batch(first.Batch); batch != nil && first.Batch == all[len(all)-1].Batch {
-		if metric, goal := p.View.Objective(batch); metric != "" {
-			return &api.Ranking{Metric: metric, Goal: string(goal)}
+		if r := api.NewRanking(p.View.SearchRanking(batch)); r != nil {
+			return r
 		}
 	}
 	if slices.ContainsFunc(all, func(e *fsm.Experiment) bool { return e.Project != first.Project }) {
-		return analysis.RankingOf(nil, analysis.Reported(all))
+		return analysis.RankingOf(nil, all)
 	}
 	ofProject, known := p.rankings[first.Project]
 	if !known {
@@ -139,7 +139,7 @@ func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 				members = append(members, e)
 			}
 		}
-		ofProject = analysis.RankingOf(p.View.Project(first.Project), analysis.Reported(members))
+		ofProject = analysis.RankingOf(p.View.Project(first.Project), members)
 		p.rankings[first.Project] = ofProject
 	}
 	return analysis.RankingFor(all, ofProject)

@@ -106,6 +106,9 @@ func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []m
 	if !t.described {
 		return t.notes
 	}
+	if t.at == api.AtBest {
+		t.notes = append(t.notes, b.Ranking.Caveats()...)
+	}
 	return slices.Insert(t.notes, 0, table.Describe(t.at, b.Ranking, slices.Sorted(maps.Keys(analysis.Reported(t.runs)))))
 }
 

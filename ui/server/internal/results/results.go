@@ -22,6 +22,7 @@ import (
 type Handlers struct {
 	*handler.Base
 	Live    *live.Status
+	Logs    *output.Logs
 	Metrics *output.Metrics
 	Code    *code.Service
 

@@ -16,21 +16,32 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// ResultOf returns the result row of one run, and reads its curves if necessary. If they cannot be
-// read in time, the row is partial.
+// ResultOf returns the result row of one run with the text of its line, and reads its curves if
+// necessary. If they cannot be read in time, the row is partial.
 func (s *Handlers) ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result {
 	by := presenter.Ranking(e)
+	row := s.rowOf(ctx, presenter.View, e, by)
+	result := present.Result(e, by, row)
+	if row != nil && result.Source != nil && result.Source.Line > 0 {
+		ctx, cancel := context.WithTimeout(ctx, liveRowTimeout)
+		defer cancel()
+		result.Source.Text = s.Logs.LineOf(ctx, presenter.View, e, row.Source)
+	}
+	return result
+}
+
+func (s *Handlers) rowOf(ctx context.Context, v fsm.View, e *fsm.Experiment, by *api.Ranking) *curves.ResultRow {
 	if by == nil || e.Status != fsm.Running {
-		return present.Result(e, by, s.rowsOf(ctx, presenter.View, []*fsm.Experiment{e}, by)[e.ID])
+		return s.rowsOf(ctx, v, []*fsm.Experiment{e}, by)[e.ID]
 	}
 	// The stored row of a running experiment lags behind its charts.
 	ctx, cancel := context.WithTimeout(ctx, liveRowTimeout)
 	defer cancel()
-	row, err := curves.Row(ctx, s.Metrics.Charts, presenter.View, e, by.Metric, fsm.Goal(by.Goal))
+	row, err := curves.Row(ctx, s.Metrics.Charts, v, e, by.Metric, fsm.Goal(by.Goal))
 	if err != nil {
 		s.Log.DebugContext(ctx, "cannot read a result row", "experiment", e.ID, "error", err)
 	}
-	return present.Result(e, by, row)
+	return row
 }
 
 // liveRowTimeout limits how long an unreachable machine delays an experiment's details.

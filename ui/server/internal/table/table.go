@@ -326,6 +326,9 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
 		b.notes = append(b.notes, message.New("table.single"))
 	}
+	if b.out.At == api.AtBest {
+		b.notes = append(b.notes, b.out.Ranking.Caveats()...)
+	}
 	if b.out.At == api.AtBest && fsm.SplitOf(fsm.MatchMetric(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == fsm.SplitTest {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}

@@ -23,6 +23,7 @@ export const search = {
   "trials.stop": "Early stopping",
   "trials.stop.none": "off",
   "trials.stop.halving": "successive halving (1 in {factor} trials continues at each check)",
+  "trials.stop.diverged": "Only when a trial diverges",
   "trials.stop.median": "median rule (stops trials worse than the median at a check)",
   "trials.range": "{min} to {max}",
   "trials.range.whole": "integers from {min} to {max}",

@@ -117,6 +117,7 @@ export const shell = {
   "count.paused": "{n} paused",
   "result.failed": "failed",
   "result.diverged": "diverged",
+  "result.fallback": "training metric",
   "result.last.of": "last {metric}",
   "sweep.row.best": "best {metric}",
   "nav.home": "Home",

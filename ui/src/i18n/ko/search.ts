@@ -25,6 +25,7 @@ export const search = {
   "trials.stop": "조기 종료",
   "trials.stop.none": "사용 안 함",
   "trials.stop.halving": "비교할 때마다 {factor}개 중 1개만 남김 (successive halving)",
+  "trials.stop.diverged": "발산한 후보만 종료",
   "trials.stop.median": "비교 지점에서 중앙값보다 나쁘면 종료",
   "trials.range": "{min}~{max}",
   "trials.range.whole": "{min}~{max} 정수",

@@ -119,6 +119,7 @@ export const shell = {
   "count.paused": "일시 정지 {n}",
   "result.failed": "실패",
   "result.diverged": "발산",
+  "result.fallback": "학습 지표",
   "result.last.of": "최근 {metric}",
   "sweep.row.best": "최고 {metric}",
   "nav.home": "홈",

@@ -16,6 +16,7 @@ import { go, place, setQuery } from "../../lib/router";
 import { zone } from "../../lib/search";
 import { SampleComparison } from "../../media/compare";
 import { Empty } from "../../parts/empty";
+import { GoalCaveats } from "../../parts/goal";
 import { Icon } from "../../parts/icon";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
@@ -113,6 +114,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
             <span class="space" />
             {drawn.length > 0 && <a class="button" href={`/reports/new?runs=${drawn.map((e) => e.id).join(",")}`}>{t("projects.report")}</a>}
           </div>
+          <GoalCaveats of={ranking} look="remark" />
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
               {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}

@@ -19,6 +19,7 @@ import { Counts } from "../../parts/badge";
 import { Dialog } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
 import { Icon } from "../../parts/icon";
+import { GoalCaveats } from "../../parts/goal";
 import { MenuButton } from "../../parts/menu";
 import { Flag } from "../../parts/result";
 import { Refusal } from "../../parts/said";
@@ -172,6 +173,7 @@ function Project({ name }: { name: string }) {
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>
+          <GoalCaveats of={ranking} look="remark" />
           {!!error && rows.length > 0 && <p class="remark warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
           {parallel
             ? <div class="above"><Parallel rows={rows} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} paint={shade(rows, traits.find((x) => x.id === goal))} set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} /></div>

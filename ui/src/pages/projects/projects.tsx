@@ -79,7 +79,7 @@ export default function Projects() {
   );
 }
 
-const goal = (p: Project) => (p.ranking ? t(p.ranking.goal === "min" ? "projects.min" : "projects.max", { name: p.ranking.metric }) : "");
+const goal = (p: Project) => (p.ranking ? t(p.ranking.goal === "min" ? "projects.min" : "projects.max", { name: p.ranking.metric }) + (p.ranking.fallback ? ` (${t("result.fallback")})` : "") : "");
 
 /**
  * The running best value over a project's experiments, in submission order. A long flat tail shows

@@ -2,6 +2,7 @@ import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
 import { arrange, driven } from "../../charts/order";
 import { t } from "../../i18n/i18n";
 import { column, number, value } from "../../lib/format";
+import { stepOf } from "../../parts/result";
 import type { Values } from "../../parts/values";
 
 /** A config value or a metric value. */
@@ -80,8 +81,9 @@ function metricNames(results: ResultTable | null): string[] {
 /** The position of the result row and every value of every metric, as traits. */
 export function metricTraits(results: ResultTable | null): Trait[] {
   const r = results?.ranking;
-  const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => e.result?.[unit] != null))
-    .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => e.result?.[unit] ?? null }));
+  const at = (e: ResultRow, unit: "epoch" | "step") => e.result && (unit === "step" ? stepOf(e.result) : e.result.epoch);
+  const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => at(e, unit) != null))
+    .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => at(e, unit) }));
   return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => {
     const of = (e: ResultRow): number | null => (`${how}:${name}` === goalOf(r) ? e.value : how === "at" ? e.result?.values[name] : e.metrics?.[name]?.[how]) ?? null;
     let format: Trait["format"]; // computed only for the columns that are shown

@@ -1,8 +1,10 @@
-import type { Detail, Metrics, Result, ResultTable, Value } from "../../api.gen";
+import type { Detail, Metrics, Result, ResultSource, ResultTable, Value } from "../../api.gen";
 import { t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { latest, number, value } from "../../lib/format";
 import { useRead } from "../../live/read";
-import { Flag } from "../../parts/result";
+import { GoalCaveats } from "../../parts/goal";
+import { Fallback, Flag, stepOf } from "../../parts/result";
 import { chosenValues, ValuesSelect } from "../../parts/values";
 import { byImportance, mainCharts } from "./order";
 
@@ -22,9 +24,10 @@ const rowOf = (run: Detail): Result | null => (run.result?.value != null ? run.r
 
 /** Formats the position of a result row, such as "epoch 3, step 1,200". */
 function position(r: Result): string {
+  const step = stepOf(r);
   return [
     r.epoch !== null && t("run.epochalone", { epoch: number(r.epoch, 2) }),
-    r.step !== null && r.step !== r.epoch && t("result.step.n", { n: number(r.step, 2) }),
+    step !== null && t("result.step.n", { n: number(step, 2) }),
   ].filter(Boolean).join(", ");
 }
 
@@ -44,6 +47,7 @@ export function MainValues({ run, goal }: { run: Detail; goal: string }) {
     <div class="glance mainvalues">
       {values === "best" ? <BestOfEach run={run} names={names} /> : names.map((name) => <Named key={name} name={name} text={at ? valueIn(at, name) : latest(run.metrics[name]!)} />)}
       {run.result?.diverged && <Flag of={run.result} />}
+      {at && <Fallback of={at.ranking} />}
       <ValuesSelect ranked={!!row} />
       {at && position(at) && <span class="muted position">{position(at)}</span>}
     </div>
@@ -79,6 +83,24 @@ export function Results({ run, goal }: { run: Detail; goal: string }) {
         </tbody>
       </table>
       {row && <p class="muted small">{[t(row.ranking.goal === "min" ? "projects.min" : "projects.max", { name: row.ranking.metric }), position(row)].filter(Boolean).join(": ")}{row.partial && ` · ? ${t("result.unknown")}`}</p>}
+      {row?.source && <Source run={run} of={row.source} />}
+      {row?.ranking.guessed && (
+        <p class="muted small">
+          {rt("goal.guessed", { metric: row.ranking.metric })} <a href={`/projects/${encodeURIComponent(run.project)}`}>{rt("goal.choose")}</a>
+          {row.source?.file === "output" && ` ${rt("goal.teach")}`}
+        </p>
+      )}
+      <GoalCaveats of={row?.ranking} look="small" />
     </section>
   );
+}
+
+/** Source links to the line of the log, or to the file, that the result was read from. */
+function Source({ run, of }: { run: Detail; of: ResultSource }) {
+  const log = `/runs/${run.id}?tab=log&attempt=${of.attempt}`;
+  const file = `/api/queue/${run.id}/files/${of.file.split("/").map(encodeURIComponent).join("/")}?attempt=${of.attempt}`;
+  const link = of.line ? <a href={`${log}#L${of.line}`}>{rt("source.line", { n: String(of.line) })}</a>
+    : of.file === "output" ? <a href={log}>{t("run.log")}</a>
+    : <a href={file} download>{of.file}</a>;
+  return <p class="small source"><span class="muted">{rt("source.from")}</span> {link}{of.text && <samp class="mono">{of.text}</samp>}</p>;
 }

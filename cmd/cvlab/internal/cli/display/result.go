@@ -2,11 +2,13 @@ package display
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -32,6 +34,75 @@ func Result(r *api.Result) string {
 	}
 	if r.Failed {
 		text += ", before it failed"
+	}
+	return text + Fallback(&r.Ranking)
+}
+
+// Fallback returns the mark for a value of a ranking, which may be nil, or "" if it needs none.
+func Fallback(r *api.Ranking) string {
+	if r != nil && r.Fallback {
+		return " (fallback to a training metric)"
+	}
+	return ""
+}
+
+// Aside returns the writer for notes about what a command prints: standard output on a terminal, and
+// otherwise standard error, so that piped output keeps its format.
+func Aside(ios *term.IO) io.Writer {
+	if term.IsTerminal(ios.Stdout) {
+		return ios.Stdout
+	}
+	return ios.Stderr
+}
+
+// PrintCaveats prints the reasons to doubt a guessed ranking, which may be nil.
+func PrintCaveats(ios *term.IO, r *api.Ranking) {
+	for _, m := range r.Caveats() {
+		term.PrintText(Aside(ios), "", m.String())
+	}
+}
+
+// PrintSource prints where an experiment's result was read and, if its goal was guessed, how to
+// correct it.
+func PrintSource(ios *term.IO, e api.Experiment) {
+	r, w := e.Result, Aside(ios)
+	if r == nil {
+		return
+	}
+	field := func(key, value string) {
+		term.PrintText(w, term.Paint(w, term.Bold, fmt.Sprintf("%-10s ", key)), value)
+	}
+	if s := r.Source; s != nil {
+		field("read from", sourceText(s, e.Attempt))
+		if s.Text != "" {
+			field("", s.Text)
+		}
+	}
+	if !r.Ranking.Guessed {
+		return
+	}
+	goal := []string{r.Ranking.Metric + " is a guess."}
+	for _, m := range r.Ranking.Caveats() {
+		goal = append(goal, m.String())
+	}
+	field("goal", strings.Join(goal, " "))
+	set := "cvlab project set " + term.ShellLine([]string{e.Project})
+	field("", "Choose another: "+set+" --metric NAME")
+	if r.Source != nil && r.Source.File == api.OutputFile {
+		field("", "Read another line: "+set+" --read 'TEXT {NAME}'")
+	}
+}
+
+func sourceText(s *api.ResultSource, newest int) string {
+	text := s.File
+	switch {
+	case s.Line > 0:
+		text = fmt.Sprintf("line %d of the output", s.Line)
+	case s.File == api.OutputFile:
+		text = "the output"
+	}
+	if s.Attempt != newest {
+		text += fmt.Sprintf(" of attempt %d", s.Attempt)
 	}
 	return text
 }

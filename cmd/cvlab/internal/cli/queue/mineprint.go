@@ -70,7 +70,8 @@ func (x overview) best(e api.Experiment) string {
 		if s.Best == nil || s.Ranking == nil {
 			return ""
 		}
-		return fmt.Sprintf("best %s %s (experiment %s)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed))
+		return fmt.Sprintf("best %s %s (experiment %s)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed)) +
+			display.Fallback(s.Ranking)
 	}
 	return display.Result(e.Result)
 }

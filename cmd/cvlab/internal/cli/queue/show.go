@@ -64,6 +64,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("restart", restart)
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
+	display.PrintSource(ios, d.Experiment)
 	line("project", d.Project)
 	line("user", d.User)
 	line("priority", d.Priority.String())

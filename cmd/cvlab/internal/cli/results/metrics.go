@@ -59,12 +59,30 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 					return err
 				}
 			}
+			if !asCSV && !env.JSON && attempt == 0 && len(args) == 1 {
+				d, err := c.Get(cmd.Context(), id)
+				if err != nil {
+					return err
+				}
+				printResult(env.IO, d.Experiment)
+			}
 			return showMetrics(env.IO, id, m, args[1:], asCSV)
 		}),
 	}
 	c.Flags().BoolVar(&asCSV, "csv", false, "print the series as CSV, one column per metric")
 	c.Flags().IntVar(&attempt, "attempt", 0, "attempt number (default: all attempts that the run resumed from, as one series)")
 	return c
+}
+
+// printResult prints an experiment's result and its source above the table of metrics.
+func printResult(ios *term.IO, e api.Experiment) {
+	if e.Result == nil {
+		return
+	}
+	w := display.Aside(ios)
+	searchLine(&term.IO{Stdout: w}, "result", display.Result(e.Result))
+	display.PrintSource(ios, e)
+	fmt.Fprintln(w)
 }
 
 func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bool) error {
@@ -91,7 +109,11 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 	case asCSV:
 		return metricsCSV(ios, m)
 	}
-	t := term.NewTable(ios.Stdout, "METRIC", "LAST", "AT STEP", "MIN", "MAX", "VALUES", "BEST", "AT STEP", "SPLIT", "")
+	at := "AT STEP"
+	if term.IsTerminal(ios.Stdout) && !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return !s.InEpochs }) {
+		at = "AT EPOCH"
+	}
+	t := term.NewTable(ios.Stdout, "METRIC", "LAST", at, "MIN", "MAX", "VALUES", "BEST", at, "SPLIT", "")
 	t.Optional("SPLIT", "VALUES", "", "MAX", "MIN")
 	for _, s := range m.Series {
 		value, step := bestValue(s)

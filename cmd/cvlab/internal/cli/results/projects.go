@@ -95,6 +95,9 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	if err := t.Flush(); err != nil || len(list) == 0 {
 		return err
 	}
+	for _, x := range list {
+		noteFallback(ios, "project "+x.Name, x.Ranking)
+	}
 	ios.Hint("Details: cvlab project show %s\nExperiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
 	return nil
 }
@@ -172,6 +175,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	display.PrintCaveats(env.IO, &by)
 	if by.Guessed {
 		env.Hint("The ranking metric %s is a guess. Set it: cvlab project set %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
 		return nil

@@ -124,14 +124,19 @@ func PrintSearchPlan(ios *term.IO, s *api.Search) {
 	switch {
 	case s.Metric == "":
 		metric = "guessed from the first results"
+	case s.Fallback:
+		metric += " (guessed; a fallback to a training metric)"
 	case s.Guessed:
 		metric += " (guessed)"
 	}
 	searchLine(ios, "metric", metric)
 	stop := "never"
-	if s.Factor > 0 {
+	switch {
+	case s.Fallback && s.Stop != "none":
+		stop = "only when a trial diverges"
+	case s.Factor > 0:
 		stop = fmt.Sprintf("successive halving: 1 in %d trials continues at each check", s.Factor)
-	} else if s.Stop == string(fsm.StopMedian) {
+	case s.Stop == string(fsm.StopMedian):
 		stop = "when a trial is worse than the median at a check"
 	}
 	searchLine(ios, "stop early", stop)

@@ -84,8 +84,18 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	for _, s := range found.Sweeps {
+		noteFallback(ios, "sweep "+term.ID(s.ID), s.Ranking)
+	}
 	ios.Hint("Analyze a sweep: cvlab sweep %d", found.Sweeps[0].ID)
 	return nil
+}
+
+// noteFallback says below a table that one of its rows is ranked by a training metric.
+func noteFallback(ios *term.IO, row string, r *api.Ranking) {
+	if mark := display.Fallback(r); mark != "" {
+		term.PrintText(display.Aside(ios), "", "The goal of "+row+" is "+r.Metric+mark+".")
+	}
 }
 
 func bestOfSweep(s api.Sweep) string {
@@ -125,6 +135,10 @@ func printSweep(ios *term.IO, r sweepReport) error {
 		goal += " (guessed from its name; change it with cvlab project set)"
 	}
 	display.PrintField(ios, "goal", goal)
+	display.PrintCaveats(ios, s.Ranking)
+	if s.Search && s.Ranking.Fallback {
+		term.PrintText(display.Aside(ios), "", fmt.Sprintf("No trial is stopped for being behind on it. Details: cvlab search %d", s.ID))
+	}
 	display.PrintField(ios, "best", bestOfSweep(s))
 	if len(r.Best) > 0 {
 		if row := r.Best[0].Result; display.ResultValues(row) != "" {

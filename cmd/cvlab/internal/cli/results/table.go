@@ -130,7 +130,11 @@ func writeTable(ios *term.IO, t api.MeanTable, q api.TableQuery, output string) 
 	case ios.JSON:
 		return ios.PrintJSON(t)
 	case q.Format == "":
-		return printTable(ios.Stdout, t, language)
+		err = printTable(ios.Stdout, t, language)
+		if r := t.Ranking; t.At == api.AtBest && r != nil && r.Guessed {
+			ios.Hint("The goal %s is a guess. Choose another with --rank, or set it: cvlab project set PROJECT --metric NAME", term.Plain(r.Metric))
+		}
+		return err
 	case output != "":
 		err = ios.Done(t, "Wrote %s", output)
 	default:

@@ -1,0 +1,151 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+)
+
+// This file guesses the goal of a run, a search and a project. apply must not use it.
+
+// Pattern is a shape of a series that rules it out as a guessed goal.
+type Pattern string
+
+// Values of Pattern.
+const (
+	// Constant is a series that has the same value at several steps.
+	Constant Pattern = "constant"
+	// BestSoFar is the running maximum or minimum of another series.
+	BestSoFar Pattern = "best_so_far"
+)
+
+// refutes reports whether the values of a metric rule out a pattern that another run has shown. An
+// accuracy that is stuck in one run still moves in others.
+func (m *Metric) refutes(p Pattern) bool {
+	if p == Constant {
+		return m.Min < m.Max
+	}
+	return m.Min < m.Last && m.Last < m.Max
+}
+
+// Ranking is a goal and how it was chosen. Metric is "" if there is none. See api.Ranking.
+type Ranking struct {
+	Metric            string
+	Goal              Goal
+	Guessed, Fallback bool
+	Skipped           string
+}
+
+// candidate is what a set of runs shows about one metric.
+type candidate struct {
+	measured int     // runs with a value
+	pattern  Pattern // BestSoFar prevails, since such a series may also be constant
+}
+
+// GuessRanking guesses the goal of the runs with the given results, which may include nil.
+func GuessRanking(runs ...*Results) Ranking {
+	return guess(runs, "", func(name string, p Pattern) bool {
+		return slices.ContainsFunc(runs, func(r *Results) bool { return r.refutes(name, p) })
+	})
+}
+
+// GuessRanking guesses the goal of one run of a project. If goal is set, only metrics with that
+// direction qualify. It visits the project's other runs only if a pattern would change the guess.
+func (v View) GuessRanking(project string, r *Results, goal Goal) Ranking {
+	return guess([]*Results{r}, goal, func(name string, p Pattern) bool {
+		for e := range v.Newest() {
+			if e.Project == project && e.Results.refutes(name, p) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (r *Results) refutes(name string, p Pattern) bool {
+	return r != nil && slices.ContainsFunc(r.Metrics, func(m Metric) bool { return m.Name == name && m.refutes(p) })
+}
+
+func candidatesOf(runs []*Results) map[string]candidate {
+	all := map[string]candidate{}
+	for _, r := range runs {
+		for i := 0; r != nil && i < len(r.Metrics); i++ {
+			m := &r.Metrics[i]
+			c := all[m.Name]
+			if m.Measured() {
+				c.measured++
+			}
+			if c.pattern == "" || m.Pattern == BestSoFar {
+				c.pattern = m.Pattern
+			}
+			all[m.Name] = c
+		}
+	}
+	return all
+}
+
+// guess returns the metric with the most likely name among those without an unrefuted pattern. If
+// all have one, it ignores the patterns, since any result is better than none.
+func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool) Ranking {
+	all := candidatesOf(runs)
+	names := slices.Sorted(maps.Keys(all))
+	eligible, most := map[string]bool{}, 0
+	for _, name := range names {
+		if own := GuessGoal(name); own != "" && (goal == "" || own == goal) {
+			eligible[name], most = true, max(most, all[name].measured)
+		}
+	}
+	next := func() (string, Goal) {
+		// A metric that only a few runs have would leave all the others unranked.
+		return GuessMetricAmong(names, func(name string) bool { return eligible[name] && 4*all[name].measured >= most })
+	}
+	var r Ranking
+	r.Metric, r.Goal = next()
+	byName := r
+	for skips := 0; all[r.Metric].pattern != "" && !refuted(r.Metric, all[r.Metric].pattern); skips++ {
+		if r.Skipped == "" && all[r.Metric].pattern == Constant {
+			r.Skipped = r.Metric
+		}
+		eligible[r.Metric] = false
+		if skips == maxSkips {
+			maps.DeleteFunc(eligible, func(name string, _ bool) bool { return all[name].pattern != "" })
+		}
+		r.Metric, r.Goal = next()
+	}
+	if r.Metric == "" {
+		r = byName
+	}
+	r.Guessed = r.Metric != ""
+	r.Fallback = r.Guessed && IsFallback(r.Metric, names)
+	return r
+}
+
+// maxSkips is the number of patterns that guess checks one by one. A run may have hundreds of
+// constant series, and each check ranks all names again.
+const maxSkips = 4
+
+// SearchRanking returns the Objective of a search and how it was chosen. A metric that the search
+// took from its project is not a guess.
+func (v View) SearchRanking(b *Batch) Ranking {
+	var r Ranking
+	if r.Metric, r.Goal = v.Objective(b); r.Metric == "" || v.NamesObjective(b, r.Metric) {
+		return r
+	}
+	var results *Results
+	for id := range b.Members() {
+		if e := v.Experiment(id); e != nil && slices.Contains(e.Results.Names(), r.Metric) {
+			results = e.Results
+			break
+		}
+	}
+	if now := v.GuessRanking(b.Spec.ProjectName(), results, ""); now.Metric == r.Metric {
+		r.Skipped = now.Skipped
+	}
+	r.Guessed, r.Fallback = true, IsFallback(r.Metric, results.Names())
+	return r
+}
+
+// NamesObjective reports whether a user chose the metric of a search, in it or in its project.
+func (v View) NamesObjective(b *Batch, metric string) bool {
+	s, p := b.Spec.Search, v.Project(b.Spec.ProjectName())
+	return s.Metric != "" && !s.Guessed || p != nil && p.Metric == metric
+}

@@ -1,0 +1,30 @@
+package output
+
+import (
+	"context"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// lineWindow is the number of bytes that are read to find the start of a line.
+const lineWindow = 16 << 10
+
+// LineOf returns the line of the output that a result came from, as the caller may read it. It
+// returns "" if the output is denied, deleted or unreachable, since the result is valid without it.
+func (s *Logs) LineOf(ctx context.Context, v fsm.View, e *fsm.Experiment, at fsm.RowSource) string {
+	a := v.Attempt(e.Token)
+	for a != nil && a.Number != at.Attempt {
+		a = v.Attempt(a.Previous)
+	}
+	if a == nil || a.FilesDeleted {
+		return ""
+	}
+	from := max(0, at.End-lineWindow)
+	c, err := s.output(ctx, a, runs.Part{From: from, Most: int(at.End - from)})
+	if err != nil || c.Next != at.End {
+		return ""
+	}
+	return metrics.LastLine(c.Data)
+}
