@@ -1,7 +1,5 @@
 package fsm
 
-import "slices"
-
 // IsFallback reports whether a guessed goal measures the training instead of evaluating the model,
 // given the names of the other metrics. A loss or perplexity does unless its split says otherwise.
 // apply must not use it.
@@ -9,6 +7,5 @@ func IsFallback(metric string, all []string) bool {
 	if split := SplitOf(metric, all); split != SplitUnknown {
 		return split == SplitTrain
 	}
-	words := nameWords(metric)
-	return IsLoss(metric) || slices.Contains(words, "ppl") || slices.Contains(words, "perplexity")
+	return kindOfMetric(nameWords(metric)) == metricLoss
 }

@@ -16,6 +16,9 @@ const (
 	Constant Pattern = "constant"
 	// BestSoFar is the running maximum or minimum of another series.
 	BestSoFar Pattern = "best_so_far"
+	// PerBatch is a score without a split that is printed as often as the loss of each batch, and
+	// so measures the training.
+	PerBatch Pattern = "per_batch"
 )
 
 // refutes reports whether the values of a metric rule out a pattern that another run has shown. An
@@ -24,7 +27,7 @@ func (m *Metric) refutes(p Pattern) bool {
 	if p == Constant {
 		return m.Min < m.Max
 	}
-	return m.Min < m.Last && m.Last < m.Max
+	return p == BestSoFar && m.Min < m.Last && m.Last < m.Max
 }
 
 // Ranking is a goal and how it was chosen. Metric is "" if there is none. See api.Ranking.
@@ -63,6 +66,12 @@ func (v View) GuessRanking(project string, r *Results, goal Goal) Ranking {
 
 func (r *Results) refutes(name string, p Pattern) bool {
 	return r != nil && slices.ContainsFunc(r.Metrics, func(m Metric) bool { return m.Name == name && m.refutes(p) })
+}
+
+// IsFallback is like the function IsFallback, but also considers the metric's values. r may be nil.
+func (r *Results) IsFallback(metric string) bool {
+	m := r.Find(metric)
+	return m != nil && m.Pattern == PerBatch || IsFallback(metric, r.Names())
 }
 
 func candidatesOf(runs []*Results) map[string]candidate {
@@ -111,11 +120,12 @@ func guess(runs []*Results, goal Goal, refuted func(name string, p Pattern) bool
 		}
 		r.Metric, r.Goal = next()
 	}
-	if r.Metric == "" {
+	perBatch := all[byName.Metric].pattern == PerBatch
+	if r.Metric == "" || perBatch && IsFallback(r.Metric, names) {
 		r = byName
 	}
 	r.Guessed = r.Metric != ""
-	r.Fallback = r.Guessed && IsFallback(r.Metric, names)
+	r.Fallback = r.Guessed && (all[r.Metric].pattern == PerBatch || IsFallback(r.Metric, names))
 	return r
 }
 
@@ -140,7 +150,7 @@ func (v View) SearchRanking(b *Batch) Ranking {
 	if now := v.GuessRanking(b.Spec.ProjectName(), results, ""); now.Metric == r.Metric {
 		r.Skipped = now.Skipped
 	}
-	r.Guessed, r.Fallback = true, IsFallback(r.Metric, results.Names())
+	r.Guessed, r.Fallback = true, results.IsFallback(r.Metric)
 	return r
 }
 

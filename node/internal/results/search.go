@@ -139,7 +139,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	}
 	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
 	// A guess must not discard progress unless it is an evaluation, or the trial has diverged.
-	fallback := !v.NamesObjective(b, s.Metric) && fsm.IsFallback(key, curves.Keys(all))
+	fallback := !v.NamesObjective(b, s.Metric) && unabridged(all).IsFallback(key)
 	// A fast trial passes several checks per poll.
 	for i := 0; i < reached && report.Stop.IsZero(); i++ {
 		report.Checks = append(report.Checks, checkOf(&got.Series[0], s.Goal, search.CheckAt(s, i)))

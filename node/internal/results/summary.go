@@ -57,11 +57,15 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	}
 	rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return chosen[name] })
 	keys = append(keys, metrics.Choose(rest, fsm.MaxMetrics-len(chosen))...)
+	// One class of many must not become the goal because the others are not stored.
+	for stored, _ := fsm.GuessMetric(keys); stored != "" && !chosen[stored]; stored, _ = fsm.GuessMetric(keys) {
+		keys = slices.DeleteFunc(keys, func(key string) bool { return key == stored })
+	}
 	slices.Sort(keys)
 
 	r := &fsm.Results{Epoch: at.Epoch, Epochs: at.Epochs, Fraction: min(max(at.Fraction, 0), 1)}
 	for _, key := range slices.Compact(keys) {
-		r.Metrics = append(r.Metrics, metricOf(&all[slices.Index(names, key)], version))
+		r.Metrics = append(r.Metrics, metricOf(&all[slices.Index(names, key)], all, version))
 	}
 	if len(r.Metrics) == 0 && r.Epoch == 0 && r.Fraction == 0 {
 		return nil, nil
@@ -76,7 +80,7 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 func unabridged(all []api.MetricSeries) *fsm.Results {
 	r := new(fsm.Results)
 	for i := range all {
-		r.Metrics = append(r.Metrics, metricOf(&all[i], fsm.Newest))
+		r.Metrics = append(r.Metrics, metricOf(&all[i], all, fsm.Newest))
 	}
 	return r
 }
@@ -127,22 +131,40 @@ func losses(all []api.MetricSeries) []string {
 // constantValues is the number of equal values from which a series counts as constant.
 const constantValues = 3
 
-func patternOf(s *api.MetricSeries) fsm.Pattern {
+func patternOf(s *api.MetricSeries, all []api.MetricSeries) fsm.Pattern {
 	switch {
 	case s.BestSoFar:
 		return fsm.BestSoFar
 	// Several processes may each print one final evaluation at the same step.
 	case s.Least == s.Most && s.Count-s.Gaps >= constantValues && s.FirstStep != s.LastStep:
 		return fsm.Constant
+	case perBatch(s, all):
+		return fsm.PerBatch
 	}
 	return ""
 }
 
-func metricOf(s *api.MetricSeries, version int) fsm.Metric {
+// perBatch reports whether a score without a split is printed together with a training loss, and
+// more often than evaluations are made.
+func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
+	const perEpoch, mostEvaluations = 3, 300
+	often := s.Count > mostEvaluations
+	if s.InEpochs {
+		often = float64(s.Count) >= perEpoch*(float64(s.LastStep-s.FirstStep)+1)
+	}
+	if !often || s.File != api.OutputFile || fsm.GuessGoal(s.Key) == "" || fsm.IsLoss(s.Key) || fsm.SplitOf(s.Key, nil) != fsm.SplitUnknown {
+		return false
+	}
+	return slices.ContainsFunc(all, func(loss api.MetricSeries) bool {
+		return math.Abs(float64(loss.Count)-float64(s.Count)) <= float64(s.Count)/20 && fsm.IsFallback(loss.Key, nil) && fsm.IsLoss(loss.Key)
+	})
+}
+
+func metricOf(s *api.MetricSeries, all []api.MetricSeries, version int) fsm.Metric {
 	if s.Diverged == nil {
 		m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
 		if version >= fsm.VersionOfRowSources {
-			m.Pattern = patternOf(s)
+			m.Pattern = patternOf(s, all)
 		}
 		return m
 	}

@@ -57,6 +57,31 @@ func TestStoredMetricsGiveTheSameGuess(t *testing.T) {
 	}
 }
 
+func TestGuessOfPrintedSeries(t *testing.T) {
+	series := func(key string, count uint64) api.MetricSeries {
+		return api.MetricSeries{Key: key, File: api.OutputFile, Count: count, InEpochs: true, LastStep: 9, Most: 1}
+	}
+	classes := []api.MetricSeries{series("loss", 10), series("val_IoU_a", 10), series("val_IoU_b", 10)}
+	for i := range 17 {
+		classes = append(classes, series(fmt.Sprint("val_loss_", i), 10), series(fmt.Sprint("val_IoU_someclass", i), 10))
+	}
+	for name, c := range map[string]struct {
+		all      []api.MetricSeries
+		metric   string
+		fallback bool
+	}{
+		"per epoch":                  {[]api.MetricSeries{series("loss", 10), series("acc", 10)}, "acc", false},
+		"per batch":                  {[]api.MetricSeries{series("loss", 90), series("acc", 90)}, "acc", true},
+		"per batch, and evaluations": {[]api.MetricSeries{series("loss", 90), series("acc", 90), series("mae", 10)}, "mae", false},
+		"more classes than fit":      {classes, "val_loss_0", false},
+	} {
+		r, _ := summary(c.all, metrics.Progress{}, fsm.Newest, nil)
+		if got := fsm.GuessRanking(r); got.Metric != c.metric || got.Fallback != c.fallback {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
 // If the best value is only known from the state, so is its row.
 func TestRecallKeepsRowsWithTheirValues(t *testing.T) {
 	results := func(best, loss fsm.Real) *fsm.Results {
