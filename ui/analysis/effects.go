@@ -26,6 +26,9 @@ const (
 	maxBins   = 6
 	// smallShare is the share of variance below which a setting matters little.
 	smallShare = 0.05
+	// leastShown is the largest share that is displayed as 0%. A setting does not matter for certain
+	// while its interval includes that.
+	leastShown = 0.0055
 )
 
 // factor is the model's representation of a setting.
@@ -58,7 +61,11 @@ func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 			out[i].Share, out[i].Low, out[i].High, out[i].Verdict = rounded(s.share), rounded(s.low), rounded(s.high), verdict(s)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b api.Effect) int { return cmp.Compare(b.Share, a.Share) })
+	// A large share that may be noise does not outrank a smaller one that is not.
+	place := map[string]int{matters: -1}
+	slices.SortStableFunc(out, func(a, b api.Effect) int {
+		return cmp.Or(place[a.Verdict]-place[b.Verdict], cmp.Compare(b.Share, a.Share))
+	})
 	if shares == nil {
 		return out, nil
 	}
@@ -73,7 +80,7 @@ func verdict(s interval) string {
 	switch {
 	case s.high < smallShare || s.significant && s.share < smallShare && s.high < 2*smallShare:
 		return little
-	case s.significant:
+	case s.significant && s.low > leastShown:
 		return matters
 	}
 	return unclear

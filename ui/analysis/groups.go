@@ -57,12 +57,15 @@ func doubt(o api.Outcomes) int {
 	return 0
 }
 
-// tied reports whether Welch's t-test finds no significant difference. It is false if a group has
-// too few results to estimate its variance.
+// tied reports whether the means are equal, or Welch's t-test finds no significant difference. The
+// test needs enough results to estimate the variance of each group.
 func tied(a, b api.Spread) bool {
 	na, nb := float64(a.Outcomes.Completed), float64(b.Outcomes.Completed)
-	if na < 2 || nb < 2 || doubt(a.Outcomes) != doubt(b.Outcomes) {
+	if doubt(a.Outcomes) != doubt(b.Outcomes) {
 		return false
+	}
+	if na < 2 || nb < 2 {
+		return a.Mean == b.Mean
 	}
 	va, vb := float64(a.Deviation*a.Deviation)/na, float64(b.Deviation*b.Deviation)/nb
 	if va+vb == 0 {

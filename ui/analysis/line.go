@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -167,7 +168,7 @@ func edgeName(side int) string {
 }
 
 // tidied rounds values to the fewest digits that keep them distinct, and returns them sorted
-// together with the best value.
+// together with the best value, without near-duplicates.
 func (l line) tidied(values []float64, best float64) (out []float64) {
 	for digits := 2; digits <= 6; digits++ {
 		out = []float64{best}
@@ -181,8 +182,27 @@ func (l line) tidied(values []float64, best float64) (out []float64) {
 			break
 		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.SortStableFunc(out, func(a, b float64) int { return cmp.Compare(math.Abs(a-best), math.Abs(b-best)) })
+	var kept []float64
+	for _, v := range out {
+		if !slices.ContainsFunc(kept, func(other float64) bool { return l.near(min(v, other), max(v, other)) }) {
+			kept = append(kept, v)
+		}
+	}
+	slices.Sort(kept)
+	return kept
+}
+
+// near reports whether a <= b are too close to be worth a run each: within a tenth of their size or,
+// as for a momentum, of their distance from 1. Integers must also be close for the tried range.
+func (l line) near(a, b float64) bool {
+	size := max(math.Abs(a), math.Abs(b))
+	if l.integer {
+		size = min(size, l.tried[len(l.tried)-1]-l.tried[0])
+	} else if a > 0 && b <= 1 {
+		size = min(size, 1-a)
+	}
+	return a == b || b-a < size/10
 }
 
 func (l line) tidy(v float64, digits int) float64 {
