@@ -51,6 +51,9 @@ const OutputTimes = Records + "/out.times"
 // Packages is the path of the list of Python packages with which the run started. Listings omit it.
 const Packages = Records + "/packages.txt"
 
+// PackagesGuessed is the heading of a list in Packages if the run's Python is not known.
+const PackagesGuessed = "the first Python on the run's PATH; the run may have used another one"
+
 // File is one file of a run.
 type File struct {
 	Path     string    `json:"path"` // slash-separated; in the run directory or Records

@@ -34,13 +34,13 @@ func Differing(rows ...api.DiffValue) []api.DiffValue {
 // ConfigDiff returns the differences between the submissions of two experiments.
 func (s *Presenter) ConfigDiff(a, b *fsm.Experiment) ([]api.DiffValue, error) {
 	specA, specB := s.Spec(a), s.Spec(b)
-	flatA, err := spec.Flat(specA, a.Ordinal)
+	flatA, err := Settings(specA, a.Ordinal)
 	if err != nil {
-		return nil, fmt.Errorf("compare configs: %w", err)
+		return nil, err
 	}
-	flatB, err := spec.Flat(specB, b.Ordinal)
+	flatB, err := Settings(specB, b.Ordinal)
 	if err != nil {
-		return nil, fmt.Errorf("compare configs: %w", err)
+		return nil, err
 	}
 	rows := Differing(
 		diffOf(message.New("api.diff_command"), message.Plain(commandOf(specA, a.Ordinal)), message.Plain(commandOf(specB, b.Ordinal))),
@@ -49,6 +49,9 @@ func (s *Presenter) ConfigDiff(a, b *fsm.Experiment) ([]api.DiffValue, error) {
 	)
 	configs := Differences([]uint64{a.ID, b.ID}, [][]fsm.Param{flatA, flatB})
 	for _, key := range configs.Keys {
+		if key == "command" && commandOf(specA, a.Ordinal) != commandOf(specB, b.Ordinal) {
+			continue // already the first row
+		}
 		rows = append(rows, DiffRow(key, valueOf(configs.Runs[0].Values, key), valueOf(configs.Runs[1].Values, key)))
 	}
 	return rows, nil

@@ -162,10 +162,15 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	fmt.Fprintln(env.Stdout)
 	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(by.Metric)), "PARAMS")
 	t.Optional("PARAMS").Truncated("NAME")
+	var tied []uint64
 	for _, e := range page.Experiments {
 		value := "-"
 		if v, known := e.Metrics[fsm.MatchMetric(by.Metric, slices.Collect(maps.Keys(e.Metrics)))]; known {
-			value = display.Number(map[string]api.Number{"min": v.Min, "max": v.Max}[by.Goal])
+			reached := map[string]api.Number{"min": v.Min, "max": v.Max}[by.Goal]
+			value = display.Number(reached)
+			if x.Top != nil && float64(reached) == x.Top.Value {
+				tied = append(tied, e.ID)
+			}
 		}
 		if e.Result != nil && e.Result.Diverged {
 			value = "diverged"
@@ -176,6 +181,10 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return err
 	}
 	display.PrintCaveats(env.IO, &by)
+	if len(tied) > 1 {
+		slices.Sort(tied)
+		fmt.Fprintf(env.Stderr, "Tied for the best %s: %s\n", term.Plain(by.Metric), display.IDs(tied))
+	}
 	if by.Guessed {
 		env.Hint("The ranking metric %s is a guess. Set it: cvlab project set %s --metric %s --goal %s", term.Plain(by.Metric), term.Plain(name), term.Plain(by.Metric), by.Goal)
 		return nil

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/envtree"
@@ -30,7 +31,7 @@ func listPackages(o hook.Request, job *executor.Job, program string) string {
 	}
 	heading := "the Python that the run started"
 	if !strings.HasPrefix(filepath.Base(program), "python") {
-		program, heading = "python3", "the first Python on the run's PATH; the run may have used another one"
+		program, heading = "python3", runs.PackagesGuessed
 	}
 	_ = job.Account.Try(func() error { // the list is optional
 		if python := hook.FindProgram(program, hook.EnvMap(job.Env)["PATH"], job.Dir); python != "" {
