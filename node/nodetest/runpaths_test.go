@@ -36,6 +36,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/metrics":                     {"/api/metrics?id={id}"},
 		"GET /api/media":                       {"/api/media?id={id}"},
 		"GET /api/differences":                 {"/api/differences?id={id}&id={other}"},
+		"GET /api/comparison":                  {"/api/comparison?id={id}&id={other}"},
 		"GET /api/results":                     {"/api/results?id={id}&points=5&analysis=1"},
 		"GET /api/table":                       {"/api/table?id={id}&format=csv"},
 		"GET /api/code/{digest}":               {"/api/code/{code}"},

@@ -232,6 +232,38 @@ func TestUncertaintyIsHonest(t *testing.T) {
 	}
 }
 
+func TestVerdictsAgreeWithOrderAndIntervals(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		result := func(p point) float64 { return p["hidden"] + p["lr"] + random.NormFloat64() }
+		effects := analyze(grid(result, axis{"lr", []float64{1, 2, 3}}, axis{"hidden", []float64{1, 3}})).Effects
+		for i, e := range effects {
+			if e.Verdict == matters && (e.Low <= 0.005 || i > 0 && effects[i-1].Verdict != matters) {
+				t.Fatalf("seed %d: %+v", seed, effects)
+			}
+		}
+	}
+}
+
+func TestNextValuesAreDistinct(t *testing.T) {
+	for seed := range uint64(50) {
+		values := analyze(search(seed, 0.03)).Next.Keys[0].Values
+		for i := 1; i < len(values); i++ {
+			if values[i] < 1.1*values[i-1] {
+				t.Errorf("seed %d: %v", seed, values)
+			}
+		}
+	}
+}
+
+func TestEqualResultsAreTied(t *testing.T) {
+	for limit, want := range map[float64]bool{2: true, 3: false} {
+		if a := analyze(grid(func(p point) float64 { return min(p["x"], limit) }, axis{"x", []float64{1, 2, 3}})); a.Tied != want {
+			t.Errorf("results up to %v: tied is %v", limit, a.Tied)
+		}
+	}
+}
+
 func TestNoiseAsksForMoreSeeds(t *testing.T) {
 	values := []float64{0.5, 0.9, 0.1, 0.2, 0.6, 0.8, 0.7, 0.3, 0.4}
 	a := analyze(grid(func(point) float64 {

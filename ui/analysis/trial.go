@@ -26,6 +26,7 @@ type Trial struct {
 	// Options lists the keys in Settings that come from the command, where a rerun cannot change
 	// them.
 	Options []string
+	Setup   api.Setup
 	Outcome Outcome
 	Value   float64
 }

@@ -8,6 +8,11 @@ type Diff struct {
 	Code    CodeDiff    `json:"code"`
 	Machine []DiffValue `json:"machine"`
 	Results []DiffValue `json:"results"` // how they ended, and the last value of each metric
+	// Best holds the best values of the goal metric, also if they are equal. It is null if neither
+	// experiment has one.
+	Best *DiffValue `json:"best"`
+	// Parts is the RunComparison of the two.
+	Parts []ComparedPart `json:"parts"`
 	// Notes say what could not be compared, and why.
 	Notes []string `json:"notes"`
 	Codes Codes    `json:"codes,omitzero"`
@@ -23,7 +28,7 @@ type DiffValue struct {
 
 // CodeDiff compares the code of two experiments.
 type CodeDiff struct {
-	Same bool `json:"same"`
+	Same bool `json:"same"` // false where nothing is known of it
 	// A and B say in a few words what code each has; empty where nothing is known of it.
 	A     string       `json:"a"`
 	B     string       `json:"b"`

@@ -62,6 +62,7 @@ type ResultRow struct {
 	// Settings holds the experiment's values for ResultTable.Keys.
 	Settings Params           `json:"settings"`
 	Metrics  map[string]Value `json:"metrics"`
+	Setup    Setup            `json:"setup"`
 	// Value is the experiment's best value according to the ranking, or null.
 	Value Number `json:"value"`
 	// Result holds all metrics at the step of Value, or null.
@@ -119,15 +120,18 @@ type Analysis struct {
 	Seeds []string `json:"seeds"`
 	// Groups lists the 20 best combinations of settings, best first.
 	Groups []SeedGroup `json:"groups"`
-	// Tied reports whether the difference between the first two groups is within the noise of their
-	// seeds (Welch's test, 95%).
+	// Tied reports whether the first two groups have the same mean, or a difference within the noise
+	// of their seeds (Welch's test, 95%).
 	Tied bool `json:"tied"`
-	// Effects lists the settings that differ, most important first.
+	// Effects lists the settings that differ: those that matter first, and then by share.
 	Effects []Effect `json:"effects"`
 	// Unexplained is the share of the variance that is due to seeds and to interactions between
 	// settings. It is null if there are too few results.
 	Unexplained *float64   `json:"unexplained"`
 	Next        *NextSweep `json:"next"`
+	// Notes says if the analyzed experiments differ, or may differ, in their Setup.
+	Notes []string `json:"notes"`
+	Codes Codes    `json:"codes,omitzero"`
 }
 
 // Outcomes counts the experiments of an analysis by outcome.
@@ -161,6 +165,8 @@ type SeedGroup struct {
 	Spread
 	// Best is the group's best completed experiment, or 0.
 	Best uint64 `json:"best"`
+	// Mixed lists the parts of Setup in which the averaged experiments differ.
+	Mixed []string `json:"mixed,omitempty"`
 }
 
 // Effect describes how much the result depends on one setting.

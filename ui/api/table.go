@@ -97,6 +97,8 @@ type TableRow struct {
 	// Excluded lists the group's other experiments by outcome: failed, diverged, stopped,
 	// cancelled, unfinished or no_value.
 	Excluded map[string][]uint64 `json:"excluded"`
+	// Mixed lists the parts of Setup in which Runs differ.
+	Mixed []string `json:"mixed,omitempty"`
 	// Count is the number of Runs with any exceptions, such as "2 (1 failed)".
 	Count string      `json:"count"`
 	Cells []TableCell `json:"cells"`

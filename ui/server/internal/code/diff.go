@@ -40,14 +40,18 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 		return out, err
 	}
 	out.A, out.B = out.Codes.Say("a", codeA), out.Codes.Say("b", codeB)
-	out.Same = digestA == digestB && out.A == out.B
+	scriptA, scriptB := presenter.Spec(a).Script, presenter.Spec(b).Script
+	if scriptA != scriptB {
+		out.Files = append(out.Files, withPatch(api.CodeChange{Path: "(script)", Change: "changed"}, scriptA, scriptB))
+	}
+	out.Same = digestA == digestB && out.A == out.B && out.A+scriptA != "" && scriptA == scriptB
 	if out.Same || treeA == nil || treeB == nil {
 		return out, nil
 	}
 	room := maxPatches
 	all := changes(treeA.Files, treeB.Files)
 	// The same code in two checkouts differs only in its origin.
-	out.Same = out.A == out.B && len(all) > 0 && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
+	out.Same = out.A == out.B && scriptA == scriptB && len(all) > 0 && !slices.ContainsFunc(all, func(c [2]api.CodeFile) bool {
 		return !strings.HasPrefix(cmp.Or(c[0].Path, c[1].Path), fsm.CodeOriginDir+"/")
 	})
 	for _, c := range all {
@@ -141,7 +145,13 @@ func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, diges
 		}
 		texts[i] = string(data)
 	}
-	shown.Patch = udiff.Unified("a/"+shown.Path, "b/"+shown.Path, texts[0], texts[1])
+	*shown = withPatch(*shown, texts[0], texts[1])
+	return nil
+}
+
+// withPatch adds the changed lines between two texts to a change.
+func withPatch(shown api.CodeChange, a, b string) api.CodeChange {
+	shown.Patch = udiff.Unified("a/"+shown.Path, "b/"+shown.Path, a, b)
 	for i, line := range strings.Split(shown.Patch, "\n") {
 		switch {
 		case i < 2: // the file name headers
@@ -151,5 +161,5 @@ func (s *Service) compareLines(ctx context.Context, shown *api.CodeChange, diges
 			shown.Removed++
 		}
 	}
-	return nil
+	return shown
 }

@@ -107,6 +107,10 @@ func (files) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, _ *api.
 	return rows
 }
 
+func (files) Setups(_ context.Context, _ *present.Presenter, runs []*fsm.Experiment) []api.Setup {
+	return make([]api.Setup, len(runs))
+}
+
 func (files) Summaries(context.Context, *present.Presenter, []*fsm.Experiment) [][]api.MetricSeries {
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
@@ -29,7 +30,8 @@ func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	out := api.Diff{A: a.ID, B: b.ID}
+	out := api.Diff{A: a.ID, B: b.ID, Best: bestValues(presenter.View, a, b)}
+	out.Parts = s.compare(r.Context(), presenter, []*fsm.Experiment{a, b})
 	if out.Config, err = presenter.ConfigDiff(a, b); err != nil {
 		return err
 	}
@@ -46,6 +48,32 @@ func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Notes = out.Codes.SayAll("notes", notes)
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// bestValues returns the results of two experiments by their common goal, or nil if they have none.
+func bestValues(v fsm.View, a, b *fsm.Experiment) *api.DiffValue {
+	ranking := rankingOfAll(v, []*fsm.Experiment{a, b}, present.Query{})
+	text := func(e *fsm.Experiment) message.Message {
+		switch result := analysis.ResultOf(e, ranking); {
+		case result.Diverged:
+			return message.New("table.diverged")
+		case math.IsNaN(result.Value):
+			return message.Message{}
+		default:
+			return message.Plain(strconv.FormatFloat(result.Value, 'g', 6, 64))
+		}
+	}
+	var row api.DiffValue
+	row.A, row.B = row.Codes.Say("a", text(a)), row.Codes.Say("b", text(b))
+	if ranking == nil || row.A+row.B == "" {
+		return nil
+	}
+	key := message.New("comparison.best", "metric", ranking.Metric)
+	if ranking.Guessed {
+		key = message.New("comparison.best_guessed", "metric", ranking.Metric)
+	}
+	row.Key = row.Codes.Say("key", key)
+	return &row
 }
 
 // metricDiff compares the last values.

@@ -26,8 +26,9 @@ type Handlers struct {
 	Metrics *output.Metrics
 	Code    *code.Service
 
-	settings settingsCache
-	rows     curves.Rows
+	settings     settingsCache
+	rows         curves.Rows
+	fingerprints fingerprintCache
 }
 
 // Table serves a table of results. The analysis covers all matches, regardless of the table's
@@ -51,10 +52,10 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out := api.ResultTable{Ranking: ranking, Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
-	trials := make([]analysis.Trial, len(found))
+	trials, setups := make([]analysis.Trial, len(found)), s.Setups(r.Context(), presenter, found)
 	for i, e := range found {
 		reached := analysis.ResultOf(e, out.Ranking)
-		trials[i] = analysis.Trial{ID: e.ID, Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached)}
+		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached)}
 		trials[i].Settings, trials[i].Options = s.settings.of(presenter, e)
 	}
 	table := analysis.NewTable(trials)
@@ -146,6 +147,6 @@ func resultOf(presenter *present.Presenter, e *fsm.Experiment, t analysis.Trial,
 	x := presenter.Experiment(e)
 	return api.ResultRow{
 		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(t.Outcome), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
-		Settings: settings, Metrics: x.Metrics, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
+		Settings: settings, Metrics: x.Metrics, Setup: t.Setup, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
 	}
 }

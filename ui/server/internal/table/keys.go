@@ -1,6 +1,7 @@
 package table
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -38,10 +39,10 @@ func fieldOf(p *present.Presenter, e *fsm.Experiment, name string) fsm.Param {
 }
 
 // settings returns the settings of the runs, and sets the table's Keys and By.
-func (b *builder) settings(source Source, p *present.Presenter) (*analysis.Table, error) {
-	trials := make([]analysis.Trial, len(b.runs))
+func (b *builder) settings(ctx context.Context, source Source, p *present.Presenter) (*analysis.Table, error) {
+	trials, setups := make([]analysis.Trial, len(b.runs)), source.Setups(ctx, p, b.runs)
 	for i, e := range b.runs {
-		trials[i].Settings = source.Settings(p, e)
+		trials[i] = analysis.Trial{ID: e.ID, Settings: source.Settings(p, e), Setup: setups[i]}
 	}
 	settings := analysis.NewTable(trials)
 	var usual []string

@@ -32,6 +32,8 @@ const (
 type Source interface {
 	// Settings returns the settings of an experiment, including the options of its command.
 	Settings(p *present.Presenter, e *fsm.Experiment) []fsm.Param
+	// Setups returns the setup of each run.
+	Setups(ctx context.Context, p *present.Presenter, runs []*fsm.Experiment) []api.Setup
 	// Rows returns result rows by experiment ID. It omits those that cannot be read in time.
 	Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[uint64]*curves.ResultRow
 	// Summaries returns, for each run, its series without points, or none if they cannot be read.
@@ -83,7 +85,7 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 	if err != nil {
 		return api.MeanTable{}, err
 	}
-	settings, err := b.settings(source, p)
+	settings, err := b.settings(ctx, source, p)
 	if err != nil {
 		return api.MeanTable{}, err
 	}
@@ -232,6 +234,10 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 				others = append(others, message.New("table.count", "count", n, "outcome", x.label))
 			}
 		}
+		// Unlike notes, the count is visible in every format.
+		if row.Mixed = settings.Mixed(groups[g]); len(row.Mixed) > 0 {
+			others = append(others, message.New("comparison.count_mixed", "parts", analysis.PartNames(row.Mixed...)))
+		}
 		if row.Count = fmt.Sprint(len(row.Runs)); len(others) > 0 {
 			row.Count = row.Codes.Say("count", message.New("table.count_with", "count", len(row.Runs), "others", others))
 		}
@@ -239,9 +245,9 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 	}
 	for _, x := range kinds {
 		if ids := all[x.outcome]; len(ids) > 0 && b.averages(x.outcome) {
-			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", listIDs(ids)))
+			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", ListIDs(ids)))
 		} else if len(ids) > 0 {
-			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", listIDs(ids)))
+			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", ListIDs(ids)))
 		}
 	}
 	return groups
@@ -320,8 +326,9 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	if len(others) > 0 {
 		b.notes = append(b.notes, message.New("table.averaged", "keys", Offer(others)))
 	}
+	b.notes = append(b.notes, settings.MixedNotes(groups...)...)
 	if ids := b.repeated(settings); ids != nil {
-		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", listIDs(ids)))
+		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", ListIDs(ids)))
 	}
 	if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
 		b.notes = append(b.notes, message.New("table.single"))
@@ -358,8 +365,8 @@ func (b *builder) repeated(settings *analysis.Table) []uint64 {
 	return nil
 }
 
-// listIDs formats the lowest of ids, and the number of the others.
-func listIDs(ids []uint64) string {
+// ListIDs formats the lowest of ids, and the number of the others.
+func ListIDs(ids []uint64) string {
 	const most = 10
 	var words []string
 	for _, id := range slices.Sorted(slices.Values(ids))[:min(len(ids), most)] {

@@ -30,6 +30,7 @@ type study struct {
 	runs     []*fsm.Experiment
 	settings map[uint64][]fsm.Param
 	values   map[uint64]logged
+	setups   map[uint64]api.Setup
 	offline  uint64 // a run whose files cannot be read
 }
 
@@ -58,6 +59,13 @@ func (s *study) add(values logged, settings ...any) *fsm.Experiment {
 
 func (s *study) Settings(_ *present.Presenter, e *fsm.Experiment) []fsm.Param {
 	return s.settings[e.ID]
+}
+
+func (s *study) Setups(_ context.Context, _ *present.Presenter, runs []*fsm.Experiment) (all []api.Setup) {
+	for _, e := range runs {
+		all = append(all, s.setups[e.ID])
+	}
+	return all
 }
 
 func (s *study) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[uint64]*curves.ResultRow {
@@ -173,6 +181,27 @@ func TestNothingIsAveragedOrOmittedSilently(t *testing.T) {
 	s.check(t, api.TableOptions{Include: []string{"failed"}}, "| 4 (incl. 1 failed, ", "| 0.700 ± 0.216 |", "Averaged although failed: #4.")
 	s.add(logged{"val_f1": {0.5}}, "seed", 0)
 	s.check(t, api.TableOptions{}, "same settings and seed, such as #1, #9;", "test_f1 was not logged in #9.")
+}
+
+func TestMixedSetupsAreVisibleInEveryFormat(t *testing.T) {
+	s := overfitting() // the odd IDs are one row, and the even IDs the other
+	s.setups = map[uint64]api.Setup{
+		1: {"code": "a", "data": "x"}, 3: {"code": "a", "data": "x"}, 5: {"code": "b", "data": "y"},
+		2: {"code": "c", "packages": "p"}, 4: {"code": "c", "packages": "?q"}, 6: {"code": "c", "packages": "p"},
+	}
+	s.check(t, api.TableOptions{}, "| deep | 3 |", "different code and data, such as #1 and #5", "cvlab diff 1 5", "packages could not be compared, such as #2 and #4")
+	table, err := s.build(t, api.TableOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{markdown(&table, message.English), latex(&table, message.English), spreadsheet(&table, message.English)} {
+		if strings.Count(text, "3 (different code and data)") != 1 {
+			t.Errorf("exactly one row should be marked in\n%s", text)
+		}
+	}
+	if table, _ = s.build(t, api.TableOptions{By: []string{"arch", "seed"}}); strings.Contains(markdown(&table, message.English), "cvlab diff") {
+		t.Errorf("nothing is averaged, but the notes are %q", table.Notes)
+	}
 }
 
 func TestFinalTestResult(t *testing.T) {

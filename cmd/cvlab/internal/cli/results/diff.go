@@ -3,7 +3,9 @@ package results
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,9 +19,10 @@ import (
 func diffCommand(env *cli.Env) *cobra.Command {
 	var patch bool
 	c := &cobra.Command{
-		Use:   "diff A B",
-		Short: "Compare the config, code, machine and results of two experiments",
-		Args:  cli.ExactArgs(2, "experiment ID"),
+		Use:     "diff A B",
+		Aliases: []string{"compare"},
+		Short:   "Compare the config, code, packages, data and results of two experiments",
+		Args:    cli.ExactArgs(2, "experiment ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := env.ExperimentID(cmd.Context(), args[0])
 			if err != nil {
@@ -47,12 +50,23 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 		}
 	}
 	add("config", d.Config)
-	if !d.Code.Same {
+	if !d.Code.Same && d.Code.A+d.Code.B != "" {
 		add("code", []api.DiffValue{{Key: "version", A: d.Code.A, B: d.Code.B}})
 	}
+	var unknown []string
+	for _, part := range d.Parts {
+		unknown = append(unknown, part.Notes...)
+		if part.Kind != api.PartCode && part.Kind != api.PartParameters { // listed above
+			add(part.Kind, partRows(part))
+		}
+	}
 	add("machine", d.Machine)
-	add("result", d.Results)
-	if rows == 0 {
+	unknown = append(unknown, d.Notes...)
+	results, explanation := resultRows(d, term.IsTerminal(ios.Stdout), rows)
+	add("result", results)
+	if rows+len(d.Code.Files) == 0 && len(unknown) > 0 {
+		fmt.Fprintf(ios.Stdout, "No differences between %d and %d in what could be compared\n", d.A, d.B)
+	} else if rows+len(d.Code.Files) == 0 {
 		fmt.Fprintf(ios.Stdout, "No differences between %d and %d\n", d.A, d.B)
 	} else if err := t.Flush(); err != nil {
 		return err
@@ -69,11 +83,51 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	if d.Code.More > 0 {
 		fmt.Fprintf(ios.Stdout, "and %d more files\n", d.Code.More)
 	}
-	for _, n := range d.Notes {
+	for _, n := range append(explanation, unknown...) {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(n))
 	}
 	if len(d.Code.Files) > 0 && !patch {
 		ios.Hint("Show the changed lines: cvlab diff -p %d %d", d.A, d.B)
 	}
 	return nil
+}
+
+// partRows returns the differences in a part of two experiments whose values are strings.
+func partRows(part api.ComparedPart) (rows []api.DiffValue) {
+	for _, key := range part.Keys {
+		var texts [2]string
+		for i, variant := range part.Variants {
+			for _, v := range variant.Values {
+				if v.Key == key {
+					_ = json.Unmarshal(v.Value, &texts[i]) // always a string
+				}
+			}
+		}
+		rows = append(rows, api.DiffValue{Key: key, A: texts[0], B: texts[1]})
+	}
+	return rows
+}
+
+// resultRows returns the results with the best value first, and labels the last values. A pipe keeps
+// its rows, and gets both as notes instead. others is the number of rows of other kinds.
+func resultRows(d api.Diff, terminal bool, others int) (rows []api.DiffValue, notes []string) {
+	rows = slices.Clone(d.Results)
+	for i, row := range rows {
+		switch _, fixed := row.Codes["key"]; {
+		case fixed: // not a metric
+		case terminal:
+			rows[i].Key = "last " + row.Key
+		default:
+			notes = []string{"The metrics in the table are last values."}
+		}
+	}
+	switch empty := others+len(rows) == 0; {
+	case d.Best == nil || empty && d.Best.A == d.Best.B:
+	case terminal || empty:
+		rows = slices.Insert(rows, 0, *d.Best)
+	default:
+		best := fmt.Sprintf("%s: %s in %d, %s in %d", d.Best.Key, cmp.Or(d.Best.A, "-"), d.A, cmp.Or(d.Best.B, "-"), d.B)
+		notes = slices.Insert(notes, 0, best)
+	}
+	return rows, notes
 }

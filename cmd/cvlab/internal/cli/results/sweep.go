@@ -152,6 +152,9 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	if err := printEffects(ios, a); err != nil {
 		return err
 	}
+	for _, note := range a.Notes {
+		term.PrintText(ios.Stderr, "note: ", note)
+	}
 	if a.Next != nil {
 		printNextSweep(ios, a.Next, a.Outcomes.Open)
 	}
@@ -216,12 +219,18 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 	}
 	t := term.NewTable(ios.Stdout, term.Plain(title), "N", "DIVERGED", best, "SETTINGS")
 	for _, g := range a.Groups[:min(len(a.Groups), shownOfSweep)] {
-		t.Row(spreadText(g.Spread), fmt.Sprint(g.Outcomes.Completed), fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
+		count := fmt.Sprint(g.Outcomes.Completed)
+		if len(g.Mixed) > 0 {
+			count += " (different " + strings.Join(g.Mixed, ", ") + ")"
+		}
+		t.Row(spreadText(g.Spread), count, fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if a.Tied {
+	if a.Tied && a.Groups[0].Mean == a.Groups[1].Mean {
+		fmt.Fprintln(ios.Stdout, "The top two are tied")
+	} else if a.Tied {
 		fmt.Fprintln(ios.Stdout, "The top two differ by less than the variation between seeds")
 	}
 	return nil
