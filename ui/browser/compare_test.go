@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -67,12 +68,14 @@ func TestCompareTwelveRuns(t *testing.T) {
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "12"`)
 	x.read("#13 vit_0.001_0 seed=1", ".legend.names li")
 
-	// At first, the y axis separates the best runs. The choice of the full range is in the URL.
+	// At first, the y axis hides nothing. The choice to fit the best runs is in the URL.
 	const low = `Number(document.querySelector(".plot .u-over").dataset.low)`
-	x.until(low + ` > 0.6`)
+	x.until(low + ` < 0.2`)
+	x.click(".viewbar button", "Fit best")
+	x.until(low + ` > 0.6 && location.search.includes("y=best")`)
 	x.pictures("compare")
 	x.click(".chart .unfocus")
-	x.until(low + ` < 0.2 && location.search.includes("y=full")`)
+	x.until(low + ` < 0.2 && !location.search.includes("y=best")`)
 	x.until(paint + `.every((n) => n > 30)`) // eight colours, each seen
 
 	// A row under the pointer leaves only its own line in full colour, and a line under the pointer marks its row.
@@ -112,6 +115,52 @@ func TestCompareTwelveRuns(t *testing.T) {
 		x.dress(look{"en", theme, 1280})
 		x.until(paint + `.slice(0, 3).every((n) => n > 100)`)
 	}
+}
+
+func TestCompareCodeAndPackages(t *testing.T) {
+	l := newLab(t)
+	for i, version := range []string{"1.0", "2.0", "2.0"} {
+		made, err := spec.Make(spec.Request{Config: fmt.Sprintf("project: augs\nlr: %d\nseed: %d\ncvlab: {command: python train.py}\n", 1+i/2, i)}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		made.Spec.Code, made.Spec.Rerun = version, uint64(i)
+		id := l.apply("minji", &fsm.Submit{Spec: made.Spec}).Experiments[0]
+		token := l.plan()[0]
+		l.change(func() {
+			l.files[token] = map[string]written{runs.Packages: {data: "augs==" + version + "\nnumpy==2.1\n"}}
+		})
+		l.measure(token, 10, time.Now().Add(-time.Hour), []string{"val_acc"}, func(_, step int) float64 { return 0.09*float64(step) + 0.02*float64(i%2) })
+		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+		l.finish(id, fsm.ClassCompleted, 0, "")
+	}
+	x := l.open("/projects/augs?group=lr")
+	x.read("different code and packages", ".winner")
+	x.read("2 different code and packages", ".table tbody tr")
+	x.read("combine experiments with different code and packages", ".mixed")
+	x.pictures("project-mixed")
+	x.click(".mixed a")
+	differences := func() {
+		t.Helper()
+		x.read("augs 1.0 2.0", "[data-part=packages] tbody tr")
+		x.read("-scale = 1.0", "[data-part=code] .removed")
+		x.read("+scale = 2.0", "[data-part=code] .added")
+	}
+	differences()
+	x.pictures("compare-code")
+	x.goTo("/compare?id=1,2,3&group=lr")
+	x.read("Compare #1 and #2", ".mixed")
+	x.read("#1 #2, #3", "[data-part=packages] thead")
+
+	// A rerun is compared with its original, and another run shows what it used.
+	x.goTo("/runs/2?tab=config")
+	differences()
+	x.pictures("config-code")
+	x.accessible()
+	x.goTo("/runs/1?tab=config")
+	x.read("4f2c81d (main)", "[data-part=code]")
+	x.read("numpy", "[data-part=packages]")
+	x.pictures("config-used")
 }
 
 func TestChartSettingsSurvive(t *testing.T) {
@@ -288,7 +337,7 @@ func TestFittedChartShowsAnEarlyBest(t *testing.T) {
 			func(_, step int) float64 { return overfitting[step-1] + 0.1*float64(i) })
 		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 	}
-	x := l.open(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
+	x := l.open(fmt.Sprintf("/compare?id=%d,%d&y=best", ids[0], ids[1]))
 	x.see(".chart .unfocus")
 	x.until(`Number(document.querySelector(".plot .u-over[data-lines='2']").dataset.low) < 0.2`)
 }

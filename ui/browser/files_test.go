@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
 )
 
@@ -71,5 +73,13 @@ type held struct{ *bytes.Reader }
 // Close implements io.Closer.
 func (held) Close() error { return nil }
 
-// codeOf keeps no code: no page asks for any.
+// codeOf has a snapshot for every digest, with one file that contains the digest.
 type codeOf struct{ server.Code }
+
+func (codeOf) Snapshot(_ context.Context, digest string) (*api.CodeSnapshot, error) {
+	return &api.CodeSnapshot{Commit: "4f2c81d0", Branch: "main", Files: []api.CodeFile{{Path: "train.py", SHA256: digest}}}, nil
+}
+
+func (codeOf) File(_ context.Context, digest, _ string) (io.ReadCloser, error) {
+	return held{bytes.NewReader([]byte("import augs\nscale = " + digest + "\n"))}, nil
+}

@@ -106,7 +106,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 	x.until(`location.pathname === "/reports/1"`)
 	x.read("학습률 0.0003 <b>채택</b>", ".report-text li")
 	drawn(8)
-	x.see(".report-text .unfocus") // the y axis fits the best runs
+	x.read("Fit best", ".report-text button") // the y axis hides no run
 	x.reportPictures("report")
 	x.accessible()
 

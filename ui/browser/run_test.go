@@ -70,7 +70,7 @@ func (l *lab) print(token fsm.Token, text string) {
 // What a line looks like, and where it lies, is worked out by functions that need no page.
 func TestLinesOfLogs(t *testing.T) {
 	x := newLab(t).open("/")
-	x.module("log", `export { spans, plain } from "./log/line"; export { Blocks, blockSize } from "./log/blocks"; export { placeOf, tall, windowOf } from "./log/scroll"; export { diff } from "./pages/run/diff"`)
+	x.module("log", `export { spans, plain } from "./log/line"; export { Blocks, blockSize } from "./log/blocks"; export { placeOf, tall, windowOf } from "./log/scroll"`)
 	for _, c := range []struct{ line, want string }{
 		{"plain", "plain"}, {"\x1b[31mred\x1b[0m and \x1b[1;92mgreen\x1b[m", "c1:red| and |c2 bold:green"}, {"\x1b[38;5;196mred\x1b[38;2;20;20;250mblue", "c1:red|c4:blue"},
 		{"\x1b[41mon red\x1b[49m off", "c1 turned:on red| off"}, {"\x1b[30mblack is text\x1b[97m, white too", "black is text, white too"}, {"10%\r20%\r 30%", " 30%"},
@@ -121,9 +121,6 @@ func TestLinesOfLogs(t *testing.T) {
 		if reached[0] != 0 || reached[1] != lines || reached[2] > 100 {
 			t.Errorf("of %d lines, those from %d to %d can be seen, %d at once", lines, reached[0], reached[1], reached[2])
 		}
-	}
-	if got := eval[string](x, `log.diff(["a", "b", "c", "e"], ["a", "x", "c", "d", "e"]).map((e) => ({ same: " ", added: "+", removed: "-" })[e.kind] + e.text).join("")`); got != " a-b+x c+d e" {
-		t.Errorf("the difference is %q", got)
 	}
 }
 
@@ -310,8 +307,7 @@ func TestRun(t *testing.T) {
 	x.write("lr=0.0003")
 	x.see("#run-others option")
 	x.press("Enter")
-	x.read("+lr: 0.001", ".config .added")
-	x.read("−lr: 0.0003", ".config .removed")
+	x.read("lr 0.0003 0.001", "[data-part=parameters] tbody tr")
 
 	x.click(".tabs a", "System")
 	x.until(`document.querySelectorAll(".charts canvas").length === 6`)

@@ -93,8 +93,6 @@ export const projects = {
   "compare.away": "Not found or private: {ids}",
   "compare.runs": "Differences between experiments",
   "compare.show": "Show experiment {id} in charts",
-  "compare.same": "These experiments have identical configs.",
-  "compare.alike": "{n} identical {n|parameter|parameters}",
   "compare.allhidden": "All experiments are hidden or excluded.",
   "compare.newest": "No results yet. Showing the latest {shown} of {all}.",
   "compare.biased": "These means exclude the lower-ranked experiments. See the project page for means over all experiments.",

@@ -81,7 +81,6 @@ export const run = {
   "run.tags.how": "baseline, paper",
   "run.notes.how": "Add notes about this experiment",
   "run.with": "Compare with",
-  "run.same": "Config is identical to experiment {id}",
   "run.noconfig": "This experiment was submitted as a command, without a config.",
   "run.file": "File",
   "run.kind": "Type",

@@ -95,8 +95,6 @@ export const projects = {
   "compare.away": "없거나 비공개인 실험: {ids}",
   "compare.runs": "실험별로 다른 값",
   "compare.show": "차트에 실험 {id} 표시",
-  "compare.same": "이 실험들의 Config는 모두 같습니다.",
-  "compare.alike": "동일한 파라미터 {n}개",
   "compare.allhidden": "모든 실험이 숨겨졌거나 제외되었습니다.",
   "compare.newest": "결과가 아직 없어 {all}개 중 최근 {shown}개를 표시합니다.",
   "compare.biased": "나머지는 이 평균에서 빠져 있습니다. 전체 평균은 프로젝트 페이지에 있습니다.",

@@ -83,7 +83,6 @@ export const run = {
   "run.tags.how": "기준, 논문",
   "run.notes.how": "이 실험에 대한 메모를 입력하세요",
   "run.with": "비교할 실험",
-  "run.same": "실험 #{id}의 Config와 같습니다",
   "run.noconfig": "Config 없이 명령어로 제출한 실험입니다.",
   "run.file": "파일",
   "run.kind": "종류",

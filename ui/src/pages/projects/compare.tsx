@@ -15,6 +15,7 @@ import { number } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
 import { zone } from "../../lib/search";
 import { SampleComparison } from "../../media/compare";
+import { Comparison } from "../../parts/comparison";
 import { Empty } from "../../parts/empty";
 import { GoalCaveats } from "../../parts/goal";
 import { Icon } from "../../parts/icon";
@@ -25,10 +26,11 @@ import type { Key } from "../../parts/table";
 import { chosenValues, ValuesSelect } from "../../parts/values";
 import { ColorBy, coloringOf } from "./coloring";
 import { groupingOf, groupName, overSeeds } from "./grouping";
+import { MixedNote } from "./mixed";
 import { useNamed } from "./names";
 import { clonePath, projectPath, useLastChange, useResults, useSteady } from "./results";
 import { Outcome, TraitCell, useColors } from "./split";
-import { bestFirst, directions, goalOf, keyTraits, labelsOf, mainKeys, metricTraits, nextSort, otherResults, positionOf, sortRows, word } from "./values";
+import { bestFirst, directions, goalOf, keyTraits, labelsOf, mainKeys, metricTraits, nextSort, otherResults, positionOf, sortRows } from "./values";
 
 /** The maximum number of runs drawn together. The rest are only counted. */
 const most = 100;
@@ -87,14 +89,14 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const [pointed, point] = useState(false);
   const sort = inURL.sort ?? (bestFirst(ranking) || "id");
   const rows = useSteady(useMemo(() => sortRows(all, [...keys, ...traits], sort, ranking), [results, sort]), (e) => e.id, pointed, sort);
-  const best = all[0]?.value != null ? all[0].id : 0;
+  const best = all[0]?.value ?? undefined;
 
   const head = (id: string, name: string, end = false) => (
     <th key={id} scope="col" class={end ? "end" : ""} aria-sort={sort === id ? "ascending" : sort === `-${id}` ? "descending" : undefined}>
       <button type="button" class="bare" onClick={() => setQuery({ sort: nextSort(sort, id, results?.goals) })}>{name}{sort.replace(/^-/, "") === id && <Icon name={sort === id ? "up" : "down"} size={10} />}</button>
     </th>
   );
-  const same = Object.entries(results?.same ?? {});
+  const compared = all.toSorted((a, b) => a.id - b.id);
   return (
     <>
       <Head title={all.length > 1 ? t("compare.of", { n: all.length }) : t("compare")} help="sweeps" sum={[...new Set(all.map((e) => e.project))].map((p, i) => <span key={p}>{i > 0 && ", "}<a href={projectPath(p)}>{p}</a></span>)} />
@@ -109,12 +111,13 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
               </select>
             </label>
             <ValuesSelect ranked={!!ranking} />
-            {results.total > all.length && <span class="warn" role="status">{t(best ? "compare.some" : "compare.newest", { shown: all.length, all: number(results.total), metric: ranking?.metric ?? "" })} {grouping && t("compare.biased")}</span>}
+            {results.total > all.length && <span class="warn" role="status">{t(best !== undefined ? "compare.some" : "compare.newest", { shown: all.length, all: number(results.total), metric: ranking?.metric ?? "" })} {grouping && t("compare.biased")}</span>}
             {!!results.missing?.length && <span class="warn">{t("compare.away", { ids: results.missing.slice(0, 20).map((id) => `#${id}`).join(", ") })}</span>}
             <span class="space" />
             {drawn.length > 0 && <a class="button" href={`/reports/new?runs=${drawn.map((e) => e.id).join(",")}`}>{t("projects.report")}</a>}
           </div>
           <GoalCaveats of={ranking} look="remark" />
+          {grouping && <MixedNote groups={[...Map.groupBy(drawn.filter((e) => e.attempt > 0), line).values()]} />}
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
               {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
@@ -143,13 +146,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                   ))}
                 </tbody>
               </table>
-              {all.length > 1 && keys.length === 0 && <p class="same muted">{t("compare.same")}</p>}
-              {same.length > 0 && (
-                <details class="same">
-                  <summary>{t("compare.alike", { n: same.length })}</summary>
-                  <dl>{same.map(([k, v]) => <div key={k}><dt>{k}</dt><dd><code>{word(v)}</code></dd></div>)}</dl>
-                </details>
-              )}
+              {all.length > 0 && <Comparison ids={compared.map((e) => e.id)} version={JSON.stringify(compared.map((e) => [e.setup, e.status]))} hasParameters={keys.length > 0} />}
             </section>
           </div>
         </div>

@@ -43,3 +43,6 @@ export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Rank
   });
   return all.sort((a, b) => a.doubt - b.doubt || order(a.mean, b.mean, ranking?.goal === "max") || order(a.g.name, b.g.name, false)).map(({ g }) => g);
 }
+
+/** Returns the runs of a group's mean curve. */
+export const drawnOf = (g: Group): ResultRow[] => (g.completed.length > 0 ? g.completed : g.rows.filter((e) => e.attempt > 0));

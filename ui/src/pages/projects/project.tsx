@@ -28,9 +28,10 @@ import type { Key } from "../../parts/table";
 import { chosenValues, ValuesSelect, type Values } from "../../parts/values";
 import { Views } from "../../parts/views";
 import { Findings } from "./findings";
-import { groupingOf, groupsOf, overSeeds } from "./grouping";
+import { drawnOf, groupingOf, groupsOf, overSeeds } from "./grouping";
 import { Groups } from "./groups";
 import { columnMenu, goalMenu, keepMenu, keepWord, markedMenu, Notes, saveRuns, type Noted } from "./menus";
+import { MixedNote } from "./mixed";
 import { useNamed } from "./names";
 import { PaperTable } from "./paper";
 import { Readers } from "./readers";
@@ -123,6 +124,8 @@ function Project({ name }: { name: string }) {
   ]);
 
   const best = rows[0]?.value != null ? rows[0] : undefined;
+  const analysis = !parallel && results?.analysis?.groups?.length && rows.length > 1 ? results.analysis : null;
+  const combined = [...(groups ?? []).map(drawnOf), analysis ? rows.filter((e) => e.outcome !== "open" && e.outcome !== "left_out") : []];
   const ready = (results || error) && (projects.answer || projects.error) && (sweeps.answer || sweeps.error);
   const empty = (
     <Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : text ? t("projects.nomatch", { word: text }) : t(!summary ? "projects.unknown" : sweepID ? "sweeps.unknown" : "projects.norun")}>
@@ -175,10 +178,11 @@ function Project({ name }: { name: string }) {
           </div>
           <GoalCaveats of={ranking} look="remark" />
           {!!error && rows.length > 0 && <p class="remark warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
+          <MixedNote groups={combined} />
           {parallel
             ? <div class="above"><Parallel rows={rows} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} paint={shade(rows, traits.find((x) => x.id === goal))} set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} /></div>
-            : results?.analysis && ranking && !!results.analysis.groups?.length && rows.length > 1 && <Findings analysis={results.analysis} ranking={ranking} rows={rows} keys={keys} />}
-          {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} goals={results?.goals} best={best?.id} note={note} />}
+            : analysis && ranking && <Findings analysis={analysis} ranking={ranking} rows={rows} keys={keys} />}
+          {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} goals={results?.goals} best={best?.value ?? undefined} note={note} />}
           <footer class="row">
             <button type="button" class={marked.length > 1 ? "comparing main" : "comparing"} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
             <a class="button" href={`/reports/new?${marked.length > 0 ? `runs=${marked.slice(0, 100).map((e) => e.id).join(",")}` : scope}`}>{t("projects.report")}</a>

@@ -115,11 +115,11 @@ export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
   return <span class={`badge ${outcome === "diverged" ? "warn" : "muted"}`} title={text}><Icon name={outcome === "diverged" ? "warning" : "cancelled"} size={14} /><span class={bare ? "unseen" : ""}>{text}</span></span>;
 }
 
-/** A run's value of a trait. The goal's column marks the best run, and failed and diverged ones. */
+/** A run's value of a trait. The goal's column marks the runs with the best value, and failed and diverged ones. */
 export function TraitCell({ x, e, goal, best }: { x: Trait; e: ResultRow; goal: string; best: number | undefined }) {
   return (
     <span title={unknown(x, e) ? t("result.unknown") : String(x.of(e) ?? "")}>
-      <Marked best={x.id === goal && e.id === best}>{cellText(x, e)}</Marked>{x.id === goal && <Flag of={e.result} />}
+      <Marked best={x.id === goal && e.value === best}>{cellText(x, e)}</Marked>{x.id === goal && <Flag of={e.result} />}
     </span>
   );
 }

@@ -73,7 +73,7 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
   const lit = useMemo(() => signal<Line["id"] | null>(null), []);
   const [zoom, setZoom] = useState<View["zoom"]>(null);
   useEffect(() => setZoom(null), [b.x, b.log_x]);
-  const [focus, setFocus] = useState(true);
+  const [focus, setFocus] = useState(false);
   const results = useRead<ResultTable>(`/api/results?id=${idsOf(runs)}`, 0).answer;
   const direction = (metric: string) => (results?.ranking?.metric === metric ? results.ranking.goal : results?.goals?.[metric]) as Direction | undefined;
   const view: View = { axis: b.x === "time" ? "relative" : b.x === "epoch" ? "epoch" : "step", logX: !!b.log_x, logY: !!b.log_y, smoothing: b.smoothing ?? 0, calm: false, focus, zoom };

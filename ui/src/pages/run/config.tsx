@@ -6,10 +6,9 @@ import { rt } from "../../i18n/results";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
 import { useRead } from "../../live/read";
+import { Comparison } from "../../parts/comparison";
 import { Copy } from "../../parts/copy";
 import { Refusal } from "../../parts/said";
-import { Skeleton } from "../../parts/skeleton";
-import { diff, type Edit } from "./diff";
 
 async function textOf(id: number, signal: AbortSignal): Promise<string> {
   const answer = await fetch(`/api/queue/${id}/config`, { signal });
@@ -17,49 +16,36 @@ async function textOf(id: number, signal: AbortSignal): Promise<string> {
   return answer.text();
 }
 
-/** A config as it was handed on, and what is different in another run's. */
+/**
+ * What a run used, compared with another run, and its config as it was handed on. A rerun is
+ * compared with its original unless the URL says with=0.
+ */
 export function Config({ run }: { run: Detail }) {
-  const other = Number(place.value.searchParams.get("with")) || 0;
+  const other = Number(place.value.searchParams.get("with") ?? run.rerun_of) || 0;
   const [mine, setMine] = useState<string | null>(null);
-  const [theirs, setTheirs] = useState<string | null>(null);
   const [error, fail] = useState<unknown>(null);
   useEffect(() => {
     const stop = new AbortController();
     textOf(run.id, stop.signal).then(setMine, (e) => stop.signal.aborted || fail(e));
     return () => stop.abort();
   }, [run.id]);
-  useEffect(() => {
-    setTheirs(null);
-    fail(null);
-    if (!other) return;
-    const stop = new AbortController();
-    textOf(other, stop.signal).then(setTheirs, (e) => stop.signal.aborted || fail(e));
-    return () => stop.abort();
-  }, [other]);
-  const edits = useMemo(() => (mine === null || theirs === null ? null : diff(theirs.trimEnd().split("\n"), mine.trimEnd().split("\n"))), [mine, theirs]);
   const values = useMemo(() => valuesOf(mine ?? "", run), [mine, run.id]);
-  const same = edits?.every((e) => e.kind === "same");
   return (
     <div class="config">
       <div class="tools">
         <Other run={run} chosen={other} />
         {!!error && <span class="bad" role="alert"><Refusal error={error} silent={t("charts.silent")} /></span>}
-        {same && <span class="muted" role="status">{t("run.same", { id: other })}</span>}
         <span class="space" />
         {mine && <Copy text={mine} label={t("copy")} />}
         <a class="button bare" href={`/api/queue/${run.id}/config`} download={`run-${run.id}.yaml`}>{t("log.download")}</a>
       </div>
-      {mine === null && !error && <Skeleton rows={8} />}
-      <pre tabIndex={0} aria-label={t("run.config")}>
-        {(edits ?? (mine ?? "").trimEnd().split("\n").map((text): Edit => ({ kind: "same", text }))).map((e, i) => (
-          <div key={i} class={e.kind}>
-            {edits && <span class="mark" aria-hidden={e.kind === "same"}>{{ same: " ", added: "+", removed: "−" }[e.kind]}</span>}
-            <Yaml line={e.text} />
-            {e.kind !== "removed" && <Resolved line={e.text} values={values} />}
-          </div>
-        ))}
-        {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}
-      </pre>
+      <div class="sides">
+        <Comparison ids={other && other !== run.id ? [other, run.id] : [run.id]} version={`${run.status} ${run.started_at} ${run.attempt}`} />
+        <pre tabIndex={0} aria-label={t("run.config")}>
+          {mine?.trim() && mine.trimEnd().split("\n").map((line, i) => <div key={i}><Yaml line={line} /><Resolved line={line} values={values} /></div>)}
+          {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}
+        </pre>
+      </div>
     </div>
   );
 }
@@ -76,7 +62,7 @@ function Other({ run, chosen }: { run: Detail; chosen: number }) {
     const number = numbered.exec(text);
     const id = number ? Number(number[1] ?? number[2]) : text.trim() ? (others.find((e) => e.name === text.trim()) ?? (words ? others[0] : undefined))?.id : 0;
     if (id === undefined) return;
-    setQuery({ with: id ? String(id) : null });
+    setQuery({ with: id || run.rerun_of ? String(id) : null });
     type(null);
   };
   return (
