@@ -126,10 +126,11 @@ type EarlierFile struct {
 	// Reason explains how Experiment and Path were chosen, unless the user spelled them out.
 	Reason message.Message `json:"reason,omitzero" since:"14"`
 
-	// BestRun requests the best run of Experiment's sweep, and BestCheckpoint the run's best
-	// checkpoint. The API resolves both before it proposes a submission, so they are never stored.
+	// BestRun requests the best run of Experiment's sweep, and the others a checkpoint of the run.
+	// The API resolves them before it proposes a submission, so they are never stored.
 	BestRun        bool `json:"-"`
 	BestCheckpoint bool `json:"-"`
+	LastCheckpoint bool `json:"-"`
 }
 
 // Axis is one swept key of a config.

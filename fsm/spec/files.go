@@ -13,11 +13,12 @@ import (
 // maxFiles is the maximum number of files from earlier runs that one experiment may name.
 const maxFiles = 100
 
-// The prefix and suffix of a run's ID that select the best run of its sweep and the best checkpoint,
-// as in sweep:17:best. They are not part of the path, where "best" may be a file's name.
+// The prefix and suffixes of a run's ID that select the best run of its sweep and a checkpoint, as in
+// sweep:17:best. They are not part of the path: 17/best is a file with that name.
 const (
-	bestRun        = "sweep:"
+	BestRun        = "sweep:"
 	bestCheckpoint = ":best"
+	lastCheckpoint = ":last"
 )
 
 // readFiles parses a map such as {init.pt: 17/checkpoints/latest.pt}. An entry replaces an earlier
@@ -48,17 +49,29 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 	if !fs.ValidPath(name) || name == "." || hasControl(name) || slices.Contains([]string{ConfigFile, JSONFile}, name) {
 		return fsm.EarlierFile{}, message.Err("config.invalid_file_name", "value", quote(name))
 	}
-	source, path, _ := strings.Cut(from, "/")
-	f := fsm.EarlierFile{Name: name, Path: strings.TrimSuffix(path, "/")}
-	source, f.BestRun = strings.CutPrefix(strings.TrimSpace(source), bestRun)
-	source, f.BestCheckpoint = strings.CutSuffix(source, bestCheckpoint)
+	f, err := ParseSource(from)
+	f.Name = name
+	return f, err
+}
+
+// ParseSource parses [sweep:]ID followed by :best, :last, /PATH or :PATH.
+func ParseSource(source string) (fsm.EarlierFile, error) {
+	var f fsm.EarlierFile
+	run, rest := strings.TrimLeft(source, " "), ""
+	run, f.BestRun = strings.CutPrefix(run, BestRun)
+	if i := strings.IndexAny(run, ":/"); i >= 0 {
+		run, rest = run[:i], run[i:]
+		f.Path = strings.TrimSuffix(strings.TrimPrefix(rest[1:], "./"), "/")
+	}
 	valid := fs.ValidPath(f.Path) && f.Path != "." && !hasControl(f.Path)
-	if f.BestCheckpoint {
-		valid = f.Path == ""
+	if word, _, _ := strings.Cut(strings.TrimSpace(rest), "/"); word == bestCheckpoint || word == lastCheckpoint {
+		f.BestCheckpoint, f.LastCheckpoint = word == bestCheckpoint, word == lastCheckpoint
+		valid, f.Path = strings.TrimRight(rest, "/ ") == word, ""
 	}
 	var err error
-	if f.Experiment, err = strconv.ParseUint(strings.TrimPrefix(source, "#"), 10, 63); err != nil || f.Experiment == 0 || !valid {
-		return fsm.EarlierFile{}, message.Err("config.not_earlier_file", "value", quote(from))
+	f.Experiment, err = strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(run), "#"), 10, 63)
+	if err != nil || f.Experiment == 0 || !valid {
+		return fsm.EarlierFile{}, message.Err("config.not_earlier_file", "value", quote(source))
 	}
 	return f, nil
 }
@@ -67,10 +80,13 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 func SourceOf(f fsm.EarlierFile) string {
 	run := strconv.FormatUint(f.Experiment, 10)
 	if f.BestRun {
-		run = bestRun + run
+		run = BestRun + run
 	}
 	if f.BestCheckpoint {
 		return run + bestCheckpoint
+	}
+	if f.LastCheckpoint {
+		return run + lastCheckpoint
 	}
 	return run + "/" + f.Path
 }

@@ -91,6 +91,22 @@ func (o Origin) FromStart(name string) (string, bool) {
 	return path.Join("code", o.Start, rest), ok && o.Start != ""
 }
 
+// Spellings returns the paths in a run directory that name may stand for, the most literal first.
+// The run's program writes relative to the start directory.
+func (o Origin) Spellings(name string) []string {
+	all := []string{name}
+	if other, ok := o.FromStart(name); ok {
+		all = append(all, other)
+	}
+	if o.shipped != nil || fs.ValidPath(name) { // only a run with code has a directory above its own
+		all = append(all, path.Join("code", o.Start, name))
+	}
+	if o.Start != "" && fs.ValidPath(name) {
+		all = append(all, path.Join("code", name))
+	}
+	return slices.DeleteFunc(all, func(p string) bool { return !fs.ValidPath(p) || p == "." })
+}
+
 // MaxRoots is the maximum length of Origin.Roots.
 const MaxRoots = 16
 
