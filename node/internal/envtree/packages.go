@@ -3,41 +3,15 @@ package envtree
 import (
 	"encoding/json"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/deveronica/cvlab/executor/lib/pypackages"
 )
 
-// Installers name each package's metadata after the package and its version.
-var (
-	pythonMetadata = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^([\w.]+)-([\w.+!]+)(?:-py[\d.]+)?\.(?:dist|egg)-info$`)
-	})
-	condaMetadata = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([\w.+-]+)-([\w.+!]+)-([\w.+]+)\.json$`) })
-)
-
-// Packages returns the packages that are installed under a prefix, as lines of a requirements file.
-// Those of conda follow as comments. rootDir is as in Inspect. Packages opens no file.
+// Packages is pypackages.List for a prefix below rootDir, which is as in Inspect.
 func Packages(rootDir, prefix string) []string {
-	r := root(strings.TrimSuffix(rootDir, "/"))
-	list := func(dir string, pattern *regexp.Regexp, line string) (lines []string) {
-		names, _ := r.list(dir) // most do not exist
-		for _, name := range names {
-			if pattern.MatchString(name) {
-				lines = append(lines, pattern.ReplaceAllString(name, line))
-			}
-		}
-		return lines
-	}
-	var lines []string
-	for _, lib := range slices.Concat(r.glob(path.Join(prefix, "lib"), "python*"), r.glob(path.Join(prefix, "local/lib"), "python*")) {
-		for _, dir := range r.glob(lib, "*-packages") {
-			lines = append(lines, list(dir, pythonMetadata(), "$1==$2")...)
-		}
-	}
-	slices.Sort(lines) // conda links lib/python3.1 to lib/python3.10
-	return append(slices.Compact(lines), list(path.Join(prefix, "conda-meta"), condaMetadata(), "# conda: $1=$2=$3")...)
+	return pypackages.List(prefix, root(strings.TrimSuffix(rootDir, "/")).glob)
 }
 
 // Editable returns the projects outside a prefix that it has installed in editable mode.
