@@ -154,6 +154,11 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 	config, err := x.ConfigCopy(ctx, id)
 	c.check("ConfigCopy", config, err, strings.Contains(config, "lr: 0.1"))
 
+	planned, err := x.PreviewRerun(ctx, id, api.RerunRequest{Command: []string{"echo", "again"}})
+	c.check("PreviewRerun", planned, err, planned.Count == 1 && slices.Equal(planned.Spec.Command, []string{"echo", "again"}))
+	located, err := x.Locate(ctx, fmt.Sprint(id, ":config.yaml"))
+	c.check("Locate", located, err, located.Path == "config.yaml" && located.Attempt == 1)
+
 	again, err := x.Rerun(ctx, id, api.RerunRequest{Set: []string{"lr=0.2"}, Where: map[string]string{"room": "none"}})
 	c.check("Rerun", again, err, len(again.Experiments) == 1 && again.Experiments[0].Status == fsm.Pending)
 	waiting := again.Experiments[0].ID

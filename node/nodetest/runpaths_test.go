@@ -50,6 +50,8 @@ func routesWithRunBytes() map[string][]string {
 		"POST /api/queue/preview":              {`/api/queue/preview {"command": ["true"], "code": "{code}"}`},
 		"POST /api/queue/check":                {`/api/queue/check {"command": ["true"], "files": {"x": "{id}/env.txt"}}`},
 		"POST /api/queue/{id}/rerun":           {"/api/queue/{id}/rerun {}"},
+		"POST /api/queue/{id}/rerun/preview":   {"/api/queue/{id}/rerun/preview {}", `/api/queue/{id}/rerun/preview {"command": ["env"]}`},
+		"GET /api/locate":                      {"/api/locate?source={id}:best", "/api/locate?source={id}/*.*&optional=1"},
 		"POST /api/queue/{id}/like":            {`/api/queue/{id}/like {"command": ["sh", "-c", "env; find . -type f -exec cat {} +"]}`},
 		"POST /api/queue/{id}/clone":           {`/api/queue/{id}/clone {"command": ["sh", "-c", "env; cat *.*; true"], "device": "cpu", "code": "{code}"}`, `/api/queue/{id}/clone {"command": ["env"], "keep_env": ["MY_KEY"]}`},
 		// The new trials belong to the search's owner.

@@ -23,8 +23,8 @@ type ActionBody struct {
 	RetryOptions
 }
 
-// RerunRequest resubmits an experiment with different options or config values (Set). Config and
-// Command come from the original experiment.
+// RerunRequest resubmits an experiment with different options, config values (Set) or Command. Config
+// comes from the original experiment.
 type RerunRequest spec.Request
 
 // LikeRequest submits an interactive experiment with the code, environment, datasets and files of

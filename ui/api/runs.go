@@ -50,9 +50,11 @@ type RunFile struct {
 	// otherwise.
 	View string `json:"view"`
 	// Input is set for shipped code and other files that cvlab supplied, while they are unchanged.
-	Input  bool   `json:"input,omitempty"`
-	Node   string `json:"node"` // the node on which the run wrote it
-	NodeID string `json:"node_id"`
+	Input bool `json:"input,omitempty"`
+	// Auxiliary is set for inputs and Python's bytecode caches. Listings have them after the results.
+	Auxiliary bool   `json:"auxiliary,omitempty"`
+	Node      string `json:"node"` // the node on which the run wrote it
+	NodeID    string `json:"node_id"`
 	// Link is set if the path is a symbolic link to another file of the run. It is the path of that
 	// file, whose size, time and content the link has.
 	Link string `json:"link,omitempty"`

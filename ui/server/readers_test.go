@@ -127,7 +127,7 @@ func privatePaths(t testing.TB, row route) []string {
 	if strings.Contains(paths[0], "{") {
 		t.Errorf("%s: add an example of its parameter that leads to the private project", row.path)
 	}
-	examples := map[string]string{"id": "4,1,2", "project": privateProject, "user": "ana", "owner": "ana", "sort": "name", "text": "a", "by": "project", "status": "failed"}
+	examples := map[string]string{"id": "4,1,2", "project": privateProject, "user": "ana", "owner": "ana", "sort": "name", "text": "a", "by": "project", "status": "failed", "source": "2/*.pt"}
 	for _, path := range slices.Clone(paths) {
 		for _, name := range row.query {
 			value, has := examples[name]
@@ -303,6 +303,8 @@ func TestOnlyReadersUseAPrivateProject(t *testing.T) {
 		{"POST", "/api/queue/add", `{"command": ["true"], "files": {"x": "2/a/b.pt"}}`, 403, 201},
 		{"POST", "/api/queue/4/rerun", `{"files": {"x": "2/a/b.pt"}}`, 403, 201},
 		{"POST", "/api/queue/add", `{"command": ["true"], "code": "code1"}`, 404, 201},
+		{"POST", "/api/queue/2/rerun/preview", `{}`, 403, 200},
+		{"GET", "/api/locate?source=2/a/b.pt", "", 403, 200},
 		{"POST", "/api/queue/4/rerun", `{"code": "code1"}`, 404, 201},
 		{"POST", "/api/queue/2/rerun", `{"project": "cats"}`, 403, 201},
 		{"PATCH", "/api/projects/skunkworks", `{"notes": "x"}`, 404, 200},

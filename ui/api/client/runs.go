@@ -50,6 +50,11 @@ func (c *Client) Files(ctx context.Context, q FilesQuery) (api.RunFiles, error) 
 	return Get[api.RunFiles](ctx, c, api.QueuePath(q.ID, "/files"), q.values())
 }
 
+// Locate finds the file or directory that a source selects, such as 17:best or 17/last.pt.
+func (c *Client) Locate(ctx context.Context, source string) (api.Located, error) {
+	return Get[api.Located](ctx, c, "/api/locate", url.Values{"source": {source}})
+}
+
 // OpenFile returns the content of a file starting at an offset, and the file's current total size.
 // An offset at or past the end results in an *api.Error with status 416.
 func (c *Client) OpenFile(ctx context.Context, q FilesQuery, file string, from int64) (io.ReadCloser, int64, error) {

@@ -119,7 +119,8 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	cursor := r.URL.Query().Get("cursor")
-	if _, err := base64.RawURLEncoding.DecodeString(cursor); err != nil {
+	_, after := splitCursor(cursor)
+	if _, err := base64.RawURLEncoding.DecodeString(after); err != nil {
 		return present.BadCursor()
 	}
 	out := api.RunFiles{Files: []api.RunFile{}}
@@ -132,7 +133,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.Outside = slices.Compact(slices.Sorted(slices.Values(out.Outside)))
 	id, name := q.node()
-	page, err := s.files(r.Context()).List(r.Context(), q.run(), cursor, limit)
+	page, err := listResultsFirst(r.Context(), s.files(r.Context()), q.run(), cursor, limit)
 	switch {
 	case Refusal(err) != nil:
 		return Refusal(err)
@@ -164,7 +165,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	describe := func(f runs.File, link string) api.RunFile {
 		return api.RunFile{
 			Path: f.Path, Size: f.Size, ModifiedAt: f.Modified, Attempt: q.attempt.Number, Kind: kindOf(f.Path, published), View: media.KindOf(f.Path), Node: name, NodeID: id,
-			Link: link, Input: f.Input,
+			Link: link, Input: f.Input, Auxiliary: isAuxiliary(f),
 		}
 	}
 	for _, f := range page.Files {
@@ -233,8 +234,10 @@ func (s *Files) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = s.send(w, r, q, name)
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusNotFound {
-		if other, ok := s.originOf(r, q.presenter.View.Spec(q.e).Code).FromStart(name); ok && s.send(w, r, q, other) == nil {
-			return nil
+		for _, other := range s.originOf(r, q.presenter.View.Spec(q.e).Code).Spellings(name) {
+			if other != name && s.send(w, r, q, other) == nil {
+				return nil
+			}
 		}
 	}
 	return err

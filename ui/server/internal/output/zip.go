@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,11 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	all, err := s.listAll(r, q)
 	if err != nil {
 		return s.fileError(r, q, ".", err)
+	}
+	if only := r.URL.Query().Get("directory"); only != "" {
+		if all = s.below(r, q, all, only); len(all.Files)+len(all.Missing) == 0 {
+			return s.fileError(r, q, only, fs.ErrNotExist)
+		}
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
@@ -64,6 +70,17 @@ func (s *Files) listAll(r *http.Request, q asked) (runs.Page, error) {
 		}
 	}
 	return all, nil
+}
+
+// below returns the part of a listing that is in a directory, which may be a link.
+func (s *Files) below(r *http.Request, q asked, all runs.Page, dir string) runs.Page {
+	dir = strings.TrimSuffix(dir, "/")
+	if target, err := s.files(r.Context()).Resolve(r.Context(), q.run(), dir); err == nil {
+		dir = target
+	}
+	outside := func(f runs.File) bool { return !strings.HasPrefix(f.Path, dir+"/") }
+	all.Files, all.Missing = slices.DeleteFunc(all.Files, outside), slices.DeleteFunc(all.Missing, outside)
+	return all
 }
 
 func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all runs.Page) error {

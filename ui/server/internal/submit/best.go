@@ -44,6 +44,9 @@ func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message
 	if best == nil {
 		return nil, nil, unusable(message.New("pick.no_best_run", "sweep", e.Batch), message.New("pick.hint_no_best_run", "sweep", e.Batch, "project", e.Project))
 	}
+	if r.Guessed {
+		c.guessGoal(r.Metric, e)
+	}
 	why := []message.Message{message.New("pick.best_run", "sweep", e.Batch, "metric", r.Metric, "value", figure(value))}
 	if top, topValue := analysis.Best(members, r); analysis.Better(r, topValue, value) {
 		why = append(why, message.New("pick.passed_over", "experiment", top.ID, "value", figure(topValue)))
@@ -68,32 +71,48 @@ func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (name s
 			return name, a.Number, append(why, message.New("pick.of_attempt", "attempt", a.Number, "metric", r.Metric, "value", figure(value))), nil
 		}
 	}
-	// An attempt that started from scratch is another training than those before it.
-	var attempts []*fsm.Attempt
-	files := listing{}
-	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
-		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
-			return "", 0, nil, c.unreadable(ctx, e, err)
-		}
-		if attempts = append(attempts, a); !a.StartedAt.IsZero() && a.Resumed == nil {
-			break
-		}
+	attempts, files, err := c.lastTraining(ctx, e)
+	if err != nil {
+		return "", 0, nil, err
 	}
 	name, why, err = c.bestAmong(ctx, e, attempts, files, math.NaN())
 	return name, 0, why, err
 }
 
-// bestAmong picks from the files of some attempts. value is their best result, or NaN if it is that
-// of the experiment.
-func (c *chooser) bestAmong(ctx context.Context, e *fsm.Experiment, attempts []*fsm.Attempt, files listing, value float64) (string, []message.Message, error) {
+// lastTraining returns the attempts since a run last started from scratch, newest first, and their
+// files.
+func (c *chooser) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts []*fsm.Attempt, _ listing, _ error) {
+	files := listing{}
+	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
+		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
+			return nil, nil, c.unreadable(ctx, e, err)
+		}
+		if attempts = append(attempts, a); !a.StartedAt.IsZero() && a.Resumed == nil {
+			break
+		}
+	}
+	return attempts, files, nil
+}
+
+// checkpoints returns the checkpoints among a run's files, or an error if there are none.
+func (c *chooser) checkpoints(e *fsm.Experiment, names checkpointNames, files listing) ([]checkpoint, error) {
 	var published []string
 	for _, k := range c.view.Checkpoints(e.ID) {
 		published = append(published, k.Path)
 	}
+	if all := names.checkpoints(files, published); len(all) > 0 {
+		return all, nil
+	}
+	return nil, unusable(message.New("pick.no_checkpoints", "experiment", e.ID), message.New("api.list_earlier_files", "experiment", e.ID))
+}
+
+// bestAmong picks from the files of some attempts. value is their best result, or NaN if it is that
+// of the experiment.
+func (c *chooser) bestAmong(ctx context.Context, e *fsm.Experiment, attempts []*fsm.Attempt, files listing, value float64) (string, []message.Message, error) {
 	names, r := newCheckpointNames(), c.ranking(e)
-	all := names.checkpoints(files, published)
-	if len(all) == 0 {
-		return "", nil, unusable(message.New("pick.no_checkpoints", "experiment", e.ID), message.New("api.list_earlier_files", "experiment", e.ID))
+	all, err := c.checkpoints(e, names, files)
+	if err != nil {
+		return "", nil, err
 	}
 	trainer, err := c.trainersBest(ctx, attempts, files, names)
 	if err != nil {
@@ -115,7 +134,8 @@ func (c *chooser) bestAmong(ctx context.Context, e *fsm.Experiment, attempts []*
 		return "", nil, unusable(what, message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", candidates(pathsOf(all))))
 	}
 	why := []message.Message{reason}
-	if !sound(e, r) {
+	c.noteGuesses(e, names, all, p, reason)
+	if e.Status.Ended() && !sound(e, r) {
 		why = append(why, message.New("pick.not_completed", "experiment", e.ID))
 	}
 	return name, why, nil

@@ -78,7 +78,7 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 		if err != nil {
 			return err
 		}
-		if f.BestCheckpoint {
+		if f.BestCheckpoint || f.LastCheckpoint {
 			continue // it has no path yet
 		}
 		if refusal := output.Refusal(s.Gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {

@@ -32,21 +32,17 @@ import (
 // Patterns and best checkpoints are resolved here rather than at the start, because ui/runaccess
 // derives the privacy of a copy from the stored path of its source.
 func (s *Handlers) earlier(r *http.Request, submitted *fsm.Spec, resolved []fsm.EarlierFile) error {
-	v, caller := s.View(r), handler.CallerOf(r)
+	v := s.View(r)
 	if err := s.maySubmit(v, r, submitted); err != nil || len(submitted.Files) == 0 {
 		return err
 	}
-	c := chooser{
-		view: v, charts: s.Charts, log: s.Log, rankings: analysis.ProjectRankings(v),
-		files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)), forJob: s.Gate.ForJob(caller.User),
-		origin: func(e *fsm.Experiment) spec.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
-	}
+	c := s.chooser(r)
 	submitted.Files = slices.Clone(submitted.Files)
 	for i, f := range submitted.Files {
 		if slices.Contains(resolved, f) {
 			continue
 		}
-		if v.Experiment(f.Experiment).Status.Ended() || f.BestRun || f.BestCheckpoint || isPattern(f.Path) {
+		if v.Experiment(f.Experiment).Status.Ended() || f.BestRun || f.BestCheckpoint || f.LastCheckpoint || isPattern(f.Path) {
 			var err error
 			if submitted.Files[i], err = c.choose(r.Context(), f); err != nil {
 				return err
@@ -79,6 +75,19 @@ type chooser struct {
 	files, forJob runaccess.Files
 	rankings      func(project string) *api.Ranking
 	origin        func(*fsm.Experiment) spec.Origin
+	// soFar allows a choice among the files that an unfinished run has written so far.
+	soFar bool
+	// guesses names the guesses on which the choices rest.
+	guesses []message.Message
+}
+
+func (s *Handlers) chooser(r *http.Request) *chooser {
+	v, caller := s.View(r), handler.CallerOf(r)
+	return &chooser{
+		view: v, charts: s.Charts, log: s.Log, rankings: analysis.ProjectRankings(v),
+		files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)), forJob: s.Gate.ForJob(caller.User),
+		origin: func(e *fsm.Experiment) spec.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
+	}
 }
 
 // choose returns f with the run and the exact path that it stands for.
@@ -92,7 +101,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	}
 	name, attempt := f.Path, 0
 	switch {
-	case !e.Status.Ended():
+	case !e.Status.Ended() && !c.soFar:
 		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
 			message.New("pick.hint_wait_run", "experiment", e.ID))
 	case e.FilesDeleted != nil:
@@ -101,6 +110,8 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 		if name, attempt, more, err = c.bestCheckpoint(ctx, e); !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
 			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
 		}
+	case f.LastCheckpoint:
+		name, more, err = c.lastCheckpoint(ctx, e)
 	default:
 		if name, err = c.find(ctx, e, f.Path); name != f.Path {
 			more = append(more, message.New("pick.matches", "pattern", f.Path))
@@ -114,17 +125,17 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 
 // find returns the path of the file or directory of a finished run that a path or pattern names.
 func (c *chooser) find(ctx context.Context, e *fsm.Experiment, pattern string) (string, error) {
-	spellings := []string{pattern}
-	if other, ok := c.origin(e).FromStart(pattern); ok {
-		spellings = append(spellings, other)
-	}
+	spellings := c.origin(e).Spellings(pattern)
 	for _, name := range spellings {
 		if isPattern(name) {
 			continue
 		}
 		if found, refusal := mayHave(ctx, c.forJob, c.view, e.ID, name); found {
-			return pattern, refusal
+			return name, refusal
 		}
+	}
+	if len(spellings) > 1 && !strings.HasPrefix(pattern, "code/") {
+		spellings = spellings[:1] // it matches the end of a path
 	}
 	all := listing{}
 	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
@@ -167,35 +178,40 @@ func alternatives(files listing, pattern string) []string {
 // is lost in the newest attempt that had it.
 func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, experiment uint64, name string) (found bool, refusal error) {
 	for _, a := range slices.Backward(slices.Collect(v.Attempts(experiment))) {
-		file, err := files.Open(ctx, runs.Of(a), name)
-		if err == nil {
-			_ = file.Close() // opened only to check access
-			return true, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
-			return true, output.Refusal(err)
-		}
-		dir, err := files.Resolve(ctx, runs.Of(a), name)
-		if err != nil {
-			dir = name
-		}
-		below := func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }
-		for after, listed, more := "", 0, true; more; more = after != "" {
-			page, err := files.List(ctx, runs.Of(a), after, output.MaxFiles)
-			if listed += len(page.Files); err != nil || listed > maxListed {
-				return true, nil
-			}
-			i := slices.IndexFunc(page.Missing, below)
-			if i >= 0 && page.Lost {
-				return true, api.NewError(http.StatusGone, runaccess.Lost(v, runs.Of(a), page.Missing[i].Path))
-			}
-			found, after = found || i >= 0 || slices.ContainsFunc(page.Files, below), page.Next
-		}
-		if found {
-			return true, nil
+		if found, _, refusal := attemptHas(ctx, files, v, a, name); found {
+			return true, refusal
 		}
 	}
 	return false, nil
+}
+
+// attemptHas is mayHave for one attempt. isFile is false for a directory.
+func attemptHas(ctx context.Context, files runaccess.Files, v fsm.View, a *fsm.Attempt, name string) (found, isFile bool, refusal error) {
+	file, err := files.Open(ctx, runs.Of(a), name)
+	if err == nil {
+		_ = file.Close() // opened only to check access
+		return true, true, nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, runs.ErrNotRegular) {
+		return true, true, output.Refusal(err)
+	}
+	dir, err := files.Resolve(ctx, runs.Of(a), name)
+	if err != nil {
+		dir = name
+	}
+	below := func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }
+	for after, listed, more := "", 0, true; more; more = after != "" {
+		page, err := files.List(ctx, runs.Of(a), after, output.MaxFiles)
+		if listed += len(page.Files); err != nil || listed > maxListed {
+			return true, false, nil
+		}
+		i := slices.IndexFunc(page.Missing, below)
+		if i >= 0 && page.Lost {
+			return true, false, api.NewError(http.StatusGone, runaccess.Lost(v, runs.Of(a), page.Missing[i].Path))
+		}
+		found, after = found || i >= 0 || slices.ContainsFunc(page.Files, below), page.Next
+	}
+	return found, false, nil
 }
 
 // unreadable converts an error from reading a run's files to a response.

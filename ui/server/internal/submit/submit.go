@@ -188,6 +188,11 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	return s.preview(w, r, q, kit, made, restricted, blocked)
+}
+
+// preview responds with what made would create. blocked says why no machine could start it.
+func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequest, kit *spec.Inventory, made *spec.Result, restricted, blocked []api.Problem) error {
 	later, err := s.prepareResume(r, &made.Spec)
 	if err != nil {
 		return err
@@ -318,7 +323,14 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, 
 }
 
 // Rerun resubmits an experiment's spec on behalf of the caller.
-func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
+func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error { return s.rerun(w, r, false) }
+
+// PreviewRerun responds with what Rerun would create.
+func (s *Handlers) PreviewRerun(w http.ResponseWriter, r *http.Request) error {
+	return s.rerun(w, r, true)
+}
+
+func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) error {
 	var q api.RerunRequest
 	if err := handler.ReadBody(r, &q, true); err != nil {
 		return err
@@ -327,7 +339,10 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if q.Config != "" || len(q.Command) > 0 {
+	if dryRun {
+		key = "" // see resolveSource
+	}
+	if q.Config != "" {
 		return api.NewError(http.StatusBadRequest, message.New("api.rerun_has_config"), message.New("api.set_or_add"))
 	}
 	again := spec.Request(q)
@@ -336,7 +351,14 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	presenter := present.New(s.View(r))
-	made, err := spec.Again(old, e.Ordinal, again)
+	ordinal := e.Ordinal
+	if len(again.Command) > 0 {
+		if old, err = spec.WithCommand(old, ordinal, again.Command); err != nil {
+			return handler.SpecProblem(http.StatusBadRequest, err)
+		}
+		ordinal, again.Command = 0, nil
+	}
+	made, err := spec.Again(old, ordinal, again)
 	if err != nil {
 		return rerunProblem(presenter.View.Batch(e.Batch), again, err)
 	}
@@ -351,6 +373,10 @@ func (s *Handlers) Rerun(w http.ResponseWriter, r *http.Request) error {
 	warnings, err := s.inherit(r, e, made, again)
 	if err != nil {
 		return err
+	}
+	if dryRun {
+		made.Warnings = nil // they are among warnings
+		return s.preview(w, r, api.AddRequest(q), nil, made, warnings, nil)
 	}
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, api.Added{Snapshot: scan, Warnings: warnings}, false)
 }
