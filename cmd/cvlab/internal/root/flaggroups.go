@@ -5,7 +5,7 @@ import "github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 var submissionFlags = []help.FlagGroup{
 	{Title: "General", Flags: "name project follow dry-run like yes key"},
 	{Title: "Resource", Flags: "gpus gpu-memory cpus memory nodes launcher device where time-limit idle-limit"},
-	{Title: "Code and environment", Flags: "code no-code with environment no-snapshot image env sbatch interactive"},
+	{Title: "Code and environment", Flags: "current code no-code with environment no-snapshot image env sbatch interactive"},
 	{Title: "Data", Flags: "dataset local-data file"},
 	{Title: "Config and sweep", Flags: "set search hydra-sweep max-parallel fill"},
 	{Title: "Scheduling", Flags: "priority hold after after-any after-failure preemptible resumable"},
@@ -29,6 +29,11 @@ var flagGroups = map[string][]help.FlagGroup{
 		{Title: "SSH configuration", Flags: "host ssh-file print remove"},
 		{Title: "Resource", Flags: "gpus gpu-memory cpus memory device where time-limit idle-limit project priority"},
 		{Title: "Environment and data", Flags: "environment image env dataset local-data"},
+	},
+	"retry": {
+		{Title: "Selection", Flags: "project status sweep"},
+		{Title: "Code and data", Flags: "current dataset resume on-resume"},
+		{Title: "Resource", Flags: "gpus gpu-memory cpus memory nodes device where time-limit"},
 	},
 	"queue": {
 		{Title: "Filter", Flags: "all mine status project user sweep text since until"},

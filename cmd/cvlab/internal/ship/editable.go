@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/pypackages"
 )
 
 // Editable lists what a Python environment imports from source directories.
@@ -120,6 +123,17 @@ func glob(dir, pattern string) []string {
 		found[i] = filepath.Join(dir, filepath.FromSlash(name))
 	}
 	return found
+}
+
+// Packages returns the packages of an environment on this computer, as a run would record them. It
+// leaves out those that were installed before since.
+func Packages(prefix string, since time.Time) []string {
+	return pypackages.List(prefix, func(dir, pattern string) []string {
+		return slices.DeleteFunc(glob(dir, pattern), func(file string) bool {
+			info, err := os.Lstat(file)
+			return pattern == "*" && (err != nil || info.ModTime().Before(since))
+		})
+	})
 }
 
 // readText returns a file's content, or "" if it is unreadable, in which case Python skips it too.

@@ -59,6 +59,9 @@ type Tree struct {
 	Editable []string
 	// FormerRoots are paths of an earlier version of the tree, which the command may contain.
 	FormerRoots []string
+	// FormerFiles are the files of that version. Those that still exist are included even if Git
+	// ignores them.
+	FormerFiles []api.CodeFile
 	// Datasets are the absolute paths of registered datasets, which are not uploaded.
 	Datasets []string
 }
@@ -72,7 +75,9 @@ func Take(ctx context.Context, t Tree) (*Snapshot, error) {
 	s := &Snapshot{dir: dir, start: t.Start, placeNotes: map[string]string{}, linked: map[string]bool{}}
 	mentioned, with := s.fromRoot(t.Mentioned), s.fromRoot(t.With)
 	named := slices.Concat(mentioned, with)
-	s.CodeSnapshot, err = readWorktree(ctx, t.Dir, func(files []string) []string { return s.withoutDatasets(files, t.Datasets, with) })
+	s.CodeSnapshot, err = readWorktree(ctx, t.Dir, func(files []string) []string {
+		return s.withoutDatasets(s.withFormer(files, t.FormerFiles), t.Datasets, with)
+	})
 	if err != nil {
 		return nil, err
 	}

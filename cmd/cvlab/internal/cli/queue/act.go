@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/submit"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
@@ -45,6 +46,7 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 		{"release", "Return held experiments to the queue", "released:", "View the queue: cvlab queue"},
 	} {
 		var s selection
+		var current bool
 		request := api.BulkRequest{Action: a.verb}
 		c := s.flags(&cobra.Command{
 			Use:   a.verb + " ID… | " + a.verb + " --project P --status S",
@@ -53,6 +55,9 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 				if a.verb == "release" && s.sweep > 0 && len(s.status) == 0 {
 					s.status = []string{string(fsm.Held)}
 				}
+				if current {
+					return retryCurrent(env, cmd, request, args, s)
+				}
 				return bulk(env, cmd, request, args, s, a.done, a.next)
 			},
 		})
@@ -60,6 +65,7 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 		if a.verb == "retry" {
 			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
 			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
+			c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new experiments, like rerun --current")
 			retryFlags(c.Flags(), &request.RetryOptions)
 		}
 		list = append(list, c)
@@ -126,7 +132,8 @@ func tagCommand(env *cli.Env) *cobra.Command {
 	return c
 }
 
-func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection, done, next string) error {
+// addTo sets the experiments of r: numbers, or those that s selects.
+func (s selection) addTo(env *cli.Env, cmd *cobra.Command, r *api.BulkRequest, numbers []string) error {
 	var err error
 	if r.IDs, err = env.ExperimentIDs(cmd.Context(), numbers); err != nil {
 		return err
@@ -144,10 +151,20 @@ func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string,
 	case len(r.IDs) == 0:
 		return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
 	}
+	return nil
+}
+
+func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection, done, next string) error {
+	if err := s.addTo(env, cmd, &r, numbers); err != nil {
+		return err
+	}
 	missing := false
-	err = cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
+	err := cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
 		changed, err := c.Bulk(ctx, r)
 		missing = slices.ContainsFunc(changed.Unchanged, func(x api.Unchanged) bool { return x.Status == nil })
+		if err == nil && r.Action == "retry" {
+			submit.NoteRetried(ctx, env, c, changed.Experiments)
+		}
 		return changed, err
 	}, func(ios *term.IO, changed api.Changed) error {
 		display.PrintWarnings(ios, changed.Warnings)

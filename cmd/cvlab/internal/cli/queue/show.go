@@ -156,7 +156,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 			ios.Hint("View its output: cvlab logs %d", d.ID)
 		}
 		if d.Status == fsm.Failed {
-			ios.Hint("Debug it in a shell: cvlab shell --like %d", d.ID)
+			ios.Hint("Debug it in a shell: cvlab shell --like %d\nRun it with your fix: cvlab rerun %[1]d --current", d.ID)
 		}
 	}
 	return nil

@@ -3,10 +3,13 @@ package results
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
@@ -38,12 +41,45 @@ If it cannot be renamed, mark it as complete after writing it:
 	return c
 }
 
-func ckptListCommand(env *cli.Env) *cobra.Command {
-	ask := func(ctx context.Context, c *client.Client, id uint64) (api.CheckpointsAnswer, error) {
-		return c.Checkpoints(ctx, id)
+// checkpoints holds an experiment's latest published checkpoints, and the others among the files of
+// its newest attempt. Both are sorted newest first.
+type checkpoints struct {
+	api.CheckpointsAnswer
+	Unpublished []api.Checkpoint `json:"unpublished,omitempty"`
+}
+
+func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found checkpoints, err error) {
+	if found.CheckpointsAnswer, err = c.Checkpoints(ctx, id); err != nil {
+		return found, err
 	}
-	return cli.ExperimentCommand(env, "ls", "List an experiment's latest checkpoints", ask, func(ios *term.IO, id uint64, found api.CheckpointsAnswer) error {
-		if len(found.Checkpoints) == 0 {
+	index := map[string]int{} // in Unpublished, by path
+	for q, more := (client.FilesQuery{ID: id, Limit: 10_000}), true; more; more = q.Cursor != "" {
+		page, err := c.Files(ctx, q)
+		if err != nil && len(found.Checkpoints) == 0 { // published ones are known while the machine is offline
+			return found, err
+		}
+		for _, f := range page.Files {
+			published := slices.ContainsFunc(found.Checkpoints, func(k api.Checkpoint) bool { return strings.HasPrefix(f.Path+"/", k.Path+"/") })
+			if f.Kind != "checkpoint" || f.Auxiliary || published {
+				continue
+			}
+			name := saves.WholeSave(f.Path)
+			if _, seen := index[name]; !seen {
+				index[name] = len(found.Unpublished)
+				found.Unpublished = append(found.Unpublished, api.Checkpoint{Attempt: f.Attempt, Node: f.Node, NodeID: f.NodeID, Path: name, At: f.ModifiedAt})
+			}
+			k := &found.Unpublished[index[name]]
+			k.Files, k.Size = k.Files+1, k.Size+uint64(f.Size)
+		}
+		q.Cursor = page.Next
+	}
+	slices.SortStableFunc(found.Unpublished, func(a, b api.Checkpoint) int { return b.At.Compare(a.At) })
+	return found, nil
+}
+
+func ckptListCommand(env *cli.Env) *cobra.Command {
+	return cli.ExperimentCommand(env, "ls", "List an experiment's checkpoints", findCheckpoints, func(ios *term.IO, id uint64, found checkpoints) error {
+		if len(found.Checkpoints)+len(found.Unpublished) == 0 {
 			fmt.Fprintf(ios.Stdout, "Experiment %d has no checkpoints\n", id)
 			ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
 			return nil
@@ -54,10 +90,13 @@ func ckptListCommand(env *cli.Env) *cobra.Command {
 			t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
 				k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])
 		}
+		for _, k := range found.Unpublished {
+			t.Row(fmt.Sprint(k.Attempt), "-", k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size), "-", "-")
+		}
 		if err := t.Flush(); err != nil {
 			return err
 		}
-		ios.Hint("See which one each attempt resumed from: cvlab show %d", id)
+		ios.Hint("Download the best one: cvlab get %d:best\nSee which one each attempt resumed from: cvlab show %[1]d", id)
 		return nil
 	})
 }

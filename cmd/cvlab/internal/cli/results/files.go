@@ -20,6 +20,7 @@ import (
 
 func filesCommand(env *cli.Env) *cobra.Command {
 	var attempt, rank int
+	var all bool
 	c := &cobra.Command{
 		Use:   "files ID",
 		Short: "List an experiment's files",
@@ -29,11 +30,22 @@ func filesCommand(env *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return listFiles(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank})
+			return listFiles(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank}, all || env.JSON || !term.IsTerminal(env.Stdout))
 		}),
 	}
 	runFlags(c, &attempt, &rank)
+	c.Flags().BoolVar(&all, "all", false, allFilesUsage+" (default unless the output is a terminal)")
 	return c
+}
+
+const allFilesUsage = "include the shipped code, other inputs and __pycache__"
+
+func isAuxiliary(f api.RunFile) bool { return f.Auxiliary }
+
+func noteAuxiliary(ios *term.IO, count int) {
+	if count > 0 && !ios.JSON {
+		fmt.Fprintf(ios.Stderr, "note: left out %s of shipped code, other inputs and __pycache__; to include them, pass --all\n", term.Count(count, "file"))
+	}
 }
 
 func runFlags(c *cobra.Command, attempt, rank *int) {
@@ -44,13 +56,18 @@ func runFlags(c *cobra.Command, attempt, rank *int) {
 // filesShown is how many files a terminal gets; scripts get all.
 const filesShown = 1000
 
-func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
+func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, auxiliary bool) error {
+	skipped := 0
 	all := api.RunFiles{Files: []api.RunFile{}}
 	dirLinks := map[string]string{}
 	for {
 		page, err := c.Files(ctx, q)
 		if err != nil {
 			return err
+		}
+		if listed := len(page.Files); !auxiliary {
+			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
+			skipped += listed - len(page.Files)
 		}
 		page.Files, page.Passed, page.Copies = append(all.Files, page.Files...), all.Passed+page.Passed, all.Copies+page.Copies
 		maps.Copy(dirLinks, page.DirLinks)
@@ -64,6 +81,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 			break
 		}
 	}
+	defer noteAuxiliary(ios, skipped)
 	defer noteEnvironments(ios, all.Environments)
 	if len(all.Outside) > 0 && !ios.JSON {
 		defer fmt.Fprintf(ios.Stderr, "note: it has also written to %s, outside its run directory; cvlab neither lists nor copies those files\n", term.Plain(strings.Join(all.Outside, ", ")))

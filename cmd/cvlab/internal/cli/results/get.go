@@ -19,8 +19,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/ui/api"
@@ -28,39 +26,26 @@ import (
 )
 
 func getCommand(env *cli.Env) *cobra.Command {
-	var attempt, rank int
-	var dir string
+	var d download
 	c := &cobra.Command{
-		Use:   "get ID [PATH] [-o DIR]",
+		Use:   "get ID [PATH] [-o DIR] | get [sweep:]ID:best [-o DIR]",
 		Short: "Download an experiment's files",
-		Long: `Download one file, one directory or all files of an experiment. Each file appears only after it
-is complete and its checksum is verified. Rerun the command to resume an interrupted download;
-files that are up to date are skipped.`,
-		Example: `  cvlab get 17                        # all files, into ./cvlab-17
+		Long: `Download one file, one directory or all files that an experiment wrote. PATH is as its program wrote
+it, as "cvlab files" lists it, or a pattern. Every source of "cvlab run --file" works too.
+
+Each file appears only after it is complete and its checksum is verified. Rerun the command to resume
+an interrupted download; files that are up to date are skipped.`,
+		Example: `  cvlab get 17                        # all that it wrote, into ./cvlab-17
   cvlab get 17 checkpoints -o /data   # one directory, as /data/checkpoints
-  cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt`,
+  cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt
+  cvlab get 17:best                   # its best checkpoint; 17:last is the last one
+  cvlab get sweep:16:best             # that of the best run of a sweep`,
 		Args: cli.RangeArgs(1, 2, "experiment ID"),
-		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
-			wanted := ""
-			if len(args) == 2 {
-				if wanted = path.Clean(strings.TrimSuffix(args[1], "/")); !fs.ValidPath(wanted) {
-					return exitcode.Usagef("Invalid path %q: expected a path inside the run directory. List files with: cvlab files %d", args[1], id)
-				}
-			}
-			if dir == "" {
-				if dir = "."; wanted == "" || wanted == "." {
-					dir = fmt.Sprintf("cvlab-%d", id)
-				}
-			}
-			c, err := env.ConnectAll(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return get(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank}, wanted, dir)
-		}),
+		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), env, args) },
 	}
-	runFlags(c, &attempt, &rank)
-	c.Flags().StringVarP(&dir, "output", "o", "", "destination directory (default: the current one, or ./cvlab-ID for all files)")
+	runFlags(c, &d.query.Attempt, &d.query.Rank)
+	c.Flags().StringVarP(&d.dir, "output", "o", "", "destination directory (default: the current one, or ./cvlab-ID for all files)")
+	c.Flags().BoolVar(&d.all, "all", false, allFilesUsage)
 	return c
 }
 
@@ -78,7 +63,9 @@ func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) str
 }
 
 // get fetches the file or directory wanted ("" is all) into a directory, which nothing leaves.
-func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, wanted, dir string) error {
+// It returns errNoSuchFile if the attempt has nothing at that path.
+func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wanted string) error {
+	q, dir, skipped := d.query, d.dir, 0
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create the directory: %w", err)
 	}
@@ -95,6 +82,10 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		page, err := c.Files(ctx, q)
 		if err != nil {
 			return err
+		}
+		if listed := len(page.Files); wanted == "" && !d.all {
+			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
+			skipped += listed - len(page.Files)
 		}
 		for _, f := range page.Files {
 			if _, ok := placed(f.Path, source, wanted); ok {
@@ -147,16 +138,11 @@ func get(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuer
 		if wanted == "" {
 			return fmt.Errorf("experiment %d has no files yet", q.ID)
 		}
-		// The path may be relative to the subdirectory in which the run started.
-		if origin, _ := ship.OriginOfExperiment(ctx, c, q.ID); !strings.HasPrefix(wanted+"/", "code/"+origin.Start+"/") {
-			if other, ok := origin.FromStart(wanted); ok {
-				return get(ctx, ios, c, q, other, dir)
-			}
-		}
-		return fmt.Errorf("experiment %d has no file or directory %s\n%s", q.ID, term.Plain(wanted), listingHint(ctx, c, q))
+		return errNoSuchFile
 	}
 	if wanted == "" {
 		noteEnvironments(ios, g.environments)
+		noteAuxiliary(ios, skipped)
 	}
 	if g.passed > 0 && wanted == "" {
 		fmt.Fprintf(ios.Stderr, "Skipped %d pipes, devices or links that leave the run\n", g.passed)

@@ -112,6 +112,9 @@ func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, 
 	if w := final.Experiment.Warning; w != "" {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
 	}
+	if final.Status == fsm.Failed {
+		ios.Hint("Run it with your fix: cvlab rerun %d --current", id)
+	}
 	return outcome(id, final)
 }
 

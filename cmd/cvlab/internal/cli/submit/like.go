@@ -20,11 +20,11 @@ func placeLike(ctx context.Context, env *cli.Env, c *client.Client, p *report, f
 		return api.Added{}, exitcode.Usagef("--like uses the code and environment of experiment %d; remove --with and --no-snapshot", id)
 	}
 	if dir := f.request.Code; dir != "" {
-		u, err := rerunUpload(ctx, c, id, dir)
+		o, err := readOriginal(ctx, env, c, id, nil)
 		if err != nil {
 			return api.Added{}, err
 		}
-		if r.Code, _, err = shipDir(ctx, p, c, u); err != nil {
+		if r.Code, _, err = shipDir(ctx, p, c, o.upload(ctx, dir)); err != nil {
 			return api.Added{}, err
 		}
 	}

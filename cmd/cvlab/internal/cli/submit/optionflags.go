@@ -70,41 +70,20 @@ func optionFlags(env *cli.Env, flags *pflag.FlagSet, r *spec.Request) {
 // by its ID, and passes the value to set.
 func fileFlag(env *cli.Env, set func(text string) error) *cli.NameFlag {
 	hasName := func(text string) bool {
-		_, run, _ := splitSource(text)
-		return cli.IsName(run)
+		_, source, _ := strings.Cut(text, "=")
+		return cli.SourceHasName(source)
 	}
 	return &cli.NameFlag{Kind: "KEY=VALUE", HasName: hasName, Store: func(ctx context.Context, text string) error {
-		before, run, after := splitSource(text)
-		if !cli.IsName(run) {
+		if !hasName(text) {
 			return set(text)
 		}
-		resolve := env.ExperimentID
-		if strings.HasSuffix(before, "=sweep:") {
-			resolve = env.SweepID
-		}
-		id, err := resolve(ctx, run)
+		file, source, _ := strings.Cut(text, "=")
+		source, err := env.ResolveSource(ctx, source)
 		if err != nil {
 			return err
 		}
-		return set(before + strconv.FormatUint(id, 10) + after)
+		return set(file + "=" + source)
 	}}
-}
-
-// splitSource splits FILE=[sweep:]RUN/PATH or FILE=[sweep:]RUN:best around RUN. run is empty if
-// text has neither form.
-func splitSource(text string) (before, run, after string) {
-	file, source, _ := strings.Cut(text, "=")
-	before = file + "="
-	source, ofSweep := strings.CutPrefix(strings.TrimSpace(source), "sweep:")
-	if ofSweep {
-		before += "sweep:"
-	}
-	run, _, hasPath := strings.Cut(source, "/")
-	run, best := strings.CutSuffix(strings.TrimSpace(run), ":best")
-	if !hasPath && !best {
-		return text, "", ""
-	}
-	return before, run, strings.TrimPrefix(source, run)
 }
 
 // textFlag is a flag that is parsed by a function.

@@ -38,6 +38,11 @@ func preview(ctx context.Context, p *report, c *client.Client, r api.AddRequest,
 	if s != nil {
 		fmt.Fprintf(ios.Stderr, "Would upload %s: %s\n", term.Plain(code), term.Plain(s.Summary()))
 	}
+	return p.printPreview(made)
+}
+
+func (p *report) printPreview(made api.Preview) error {
+	ios := p.ios
 	if ios.JSON {
 		return ios.PrintJSON(made)
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -45,6 +47,9 @@ func runCommand(env *cli.Env) *cobra.Command {
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runSubmit(env, cmd, f, args) },
 	}
+	c.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return cmp.Or(missingDashes(cmd.Flags().Args()), cli.FlagError(cmd, err))
+	})
 	flags := c.Flags()
 	optionFlags(env, flags, &f.request)
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
@@ -191,10 +196,28 @@ func buildRequest(ios *term.IO, cmd *cobra.Command, f *submitFlags, args []strin
 		}
 	case r.Resumable != nil && slices.ContainsFunc(args[:max(dash, min(len(args), 2))], isChoice):
 		err = cli.UsageError(cmd, "--resumable takes its value after an equals sign, such as --resumable=false")
+	case dash < 0 && missingDashes(args) != nil:
+		err = missingDashes(args)
 	default:
 		err = cli.UsageError(cmd, "Expected one FILE.yaml, or -- followed by a command")
 	}
 	return request, err
+}
+
+// missingDashes returns an error if args begin with a program, which must follow "--".
+func missingDashes(args []string) error {
+	if len(args) == 0 || !slices.Contains(os.Args, args[0]) {
+		return nil
+	}
+	_, err := exec.LookPath(args[0])
+	if err != nil && !spec.IsScript(args[0]) && !slices.ContainsFunc(args[1:], spec.IsScript) || spec.IsConfig(args[0]) {
+		return nil
+	}
+	words := []string{"cvlab"}
+	for _, word := range slices.Insert(slices.Clone(os.Args), slices.Index(os.Args, args[0]), "--")[1:] {
+		words = append(words, spec.ShellWord(word))
+	}
+	return exitcode.Usagef("Put -- before the command, and cvlab's own flags before that: %s", term.Plain(strings.Join(words, " ")))
 }
 
 func isChoice(word string) bool {
@@ -223,39 +246,6 @@ func add(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, 
 	}
 	r.Ask = ""
 	return c.Add(ctx, r)
-}
-
-func rerunCommand(env *cli.Env) *cobra.Command {
-	var q spec.Request
-	c := &cobra.Command{
-		Use:   "rerun ID [flags]",
-		Short: "Submit a new experiment with the config and code of an earlier one",
-		Args:  cli.ExactArgs(1, "experiment ID"),
-		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			p := newReport(env.IO, c)
-			if code := q.Code; code != "" {
-				u, err := rerunUpload(cmd.Context(), c, id, code)
-				if err != nil {
-					return err
-				}
-				if q.Code, _, err = shipDir(cmd.Context(), p, c, u); err != nil {
-					return err
-				}
-			}
-			added, err := p.submit(&q.Key, func() (api.Added, error) { return c.Rerun(cmd.Context(), id, api.RerunRequest(q)) })
-			if err != nil {
-				return err
-			}
-			return p.printAdded(added, q.Key)
-		}),
-	}
-	optionFlags(env, c.Flags(), &q)
-	c.Flags().StringVar(&q.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
-	return c
 }
 
 // followAll shows the output of what was submitted, of a sweep one after another, and ends with the first exit code that

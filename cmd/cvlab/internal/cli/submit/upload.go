@@ -28,12 +28,13 @@ type upload struct {
 	env     map[string]string
 	// editable describes the run's Python environment, as far as it exists on this machine.
 	editable ship.Editable
-	// former is the origin of the code that a rerun replaces.
-	former spec.Origin
+	// former is the origin of the code that a rerun replaces, and formerFiles are its files.
+	former      spec.Origin
+	formerFiles []api.CodeFile
 	// current reports whether all nodes honor a snapshot's origin. Older ones would start in the
 	// root of the tree.
 	current func() bool
-	// data searches the submission for data directories. It is nil for a rerun.
+	// data searches the submission for data directories.
 	data *dataSearch
 }
 
@@ -43,12 +44,6 @@ func newUpload(ctx context.Context, c *client.Client, f *submitFlags, r api.AddR
 		u.editable = editableFor(r, h)
 	}
 	return u
-}
-
-// rerunUpload returns the upload of dir in place of an experiment's code.
-func rerunUpload(ctx context.Context, c *client.Client, id uint64, dir string) (upload, error) {
-	former, err := ship.OriginOfExperiment(ctx, c, id)
-	return upload{dir: dir, fixed: true, former: former, current: honorsOrigin(ctx, c)}, err
 }
 
 func honorsOrigin(ctx context.Context, c *client.Client) func() bool {
@@ -120,7 +115,7 @@ func (u upload) takeWidest(ctx context.Context, t ship.Tree) (*ship.Snapshot, er
 
 func (u upload) tree(dir, start string) ship.Tree {
 	mentioned := append(u.command.pieces(), valuesOf(u.command.text)...)
-	return ship.Tree{Dir: dir, Start: start, Mentioned: mentioned, With: u.with, Editable: u.editable.Paths, FormerRoots: u.former.Roots, Datasets: u.data.directories()}
+	return ship.Tree{Dir: dir, Start: start, Mentioned: mentioned, With: u.with, Editable: u.editable.Paths, FormerRoots: u.former.Roots, FormerFiles: u.formerFiles, Datasets: u.data.directories()}
 }
 
 // fallback returns the directory to ship if t cannot be, or "".
@@ -133,7 +128,7 @@ func (u upload) fallback(t ship.Tree) string {
 
 // widest returns the tree that holds all the code of the command, if that is not simply u.dir.
 func (u upload) widest(ctx context.Context) (ship.Tree, bool) {
-	if start := u.former.Start; start != "" {
+	if start := u.former.Start; start != "" && u.dir != "" {
 		if info, err := os.Stat(filepath.Join(u.dir, start)); err == nil && info.IsDir() {
 			return u.tree(ship.Resolve(u.dir), start), true
 		}
