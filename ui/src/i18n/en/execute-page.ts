@@ -70,6 +70,7 @@ export const executePage = {
   "clone.code": "Code snapshot",
   "clone.code.gone": "No reachable machine has this snapshot. Resubmit with cvlab run --code.",
   "clone.code.drop": "Run without this snapshot",
+  "clone.current": "Later changes to your code and packages are not included. To use them:",
   "clone.env": "Variables",
   "clone.env.drop": "Run without {name}",
   "clone.env.foreign": "Not copied because the values belong to {user}: {names}. Set your own under cvlab.env.",

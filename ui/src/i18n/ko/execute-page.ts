@@ -72,6 +72,7 @@ export const executePage = {
   "clone.code": "코드 스냅샷",
   "clone.code.gone": "연결된 머신에 이 코드가 없습니다. cvlab run --code로 다시 제출하세요.",
   "clone.code.drop": "이 코드 없이 실행",
+  "clone.current": "그 뒤에 바꾼 코드와 패키지는 포함되지 않습니다. 이를 쓰려면:",
   "clone.env": "환경 변수",
   "clone.env.drop": "{name} 없이 실행",
   "clone.env.foreign": "{user} 님의 값이므로 복사하지 않았습니다: {names}. cvlab.env에 직접 입력하세요.",

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { et } from "../../i18n/execute";
 import { number } from "../../lib/format";
+import { Command } from "../../parts/copy";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 import { revise, type Origin } from "./draft";
@@ -37,6 +38,8 @@ export function Kept({ from }: { from: Origin }) {
           <Line title={et("clone.code")}>
             {from.code_summary ? <span><Said of={from} field="code_summary" /></span> : <span class="bad">{et("clone.code.gone")}</span>}
             <Drop label={et("clone.code.drop")} run={() => revise({ from: { ...from, code: "" } })} />
+            <span class="muted">{et("clone.current")}</span>
+            <Command text={`cvlab rerun ${from.id} --current`} />
           </Line>
         )}
         {env.length > 0 && (

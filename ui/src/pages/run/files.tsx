@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Detail, RunFile, RunFiles } from "../../api.gen";
+import type { Detail, Located, RunFile, RunFiles } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { mt } from "../../i18n/media";
 import { rt } from "../../i18n/results";
@@ -14,6 +14,7 @@ import { Icon } from "../../parts/icon";
 import { Refusal, Said } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
 import { Table, type Column } from "../../parts/table";
+import { BestMark } from "./best";
 import { rowsOf, treeOf, type Row } from "./tree";
 
 /** The maximum number of files in the first response, in each later one, and in total. */
@@ -78,7 +79,7 @@ function Missing({ pages }: { pages: readonly RunFiles[] }) {
 }
 
 /** The files of an attempt, for viewing and downloading. */
-export function Files({ run, rank, query }: { run: Detail; rank: number; query: string }) {
+export function Files({ run, rank, query, best }: { run: Detail; rank: number; query: string; best: Located | null }) {
   const [round, again] = useState(0);
   const found = useFiles(run, query, round);
   const files = found?.files;
@@ -90,7 +91,10 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
   const [word, search] = useState("");
   const from = { id: run.id, rank };
   const want = word.trim().normalize().toLowerCase();
-  const matching = useMemo(() => (want ? files?.filter((f) => f.path.normalize().toLowerCase().includes(want)) : files) ?? [], [files, want]);
+  // Shipped code would bury the results, so it is listed only on request or if it matches the filter.
+  const [withInputs, showInputs] = useState(false);
+  const inputs = useMemo(() => files?.filter((f) => f.auxiliary).length ?? 0, [files]);
+  const matching = useMemo(() => files?.filter((f) => (want ? f.path.normalize().toLowerCase().includes(want) : withInputs || !f.auxiliary)) ?? [], [files, want, withInputs]);
   const tree = useMemo(() => treeOf(matching, sort), [matching, sort]);
   // Folders are open if there are few files or a filter, until the user opens or closes them.
   const [choice, choose] = useState<{ all?: boolean; of: ReadonlyMap<string, boolean> }>({ of: new Map() });
@@ -107,6 +111,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
       {r.file ? <a class="clip" href={fileAddress(from, "files", r.file)} download={baseName(r.path)} title={r.path}>{r.name}</a> : (
         <button type="button" class="bare" tabIndex={-1} aria-expanded={r.open} onClick={() => flip(r)}><Icon name="down" size={12} /><b class="clip">{r.name}</b></button>
       )}
+      <BestMark best={best} path={r.path} />
     </span>
   );
   const kind = (r: Row): string => (r.file ? kindName(r.file) : rt("folder.files", { n: number(r.count) }));
@@ -126,6 +131,7 @@ export function Files({ run, rank, query }: { run: Detail; rank: number; query: 
         <input type="search" value={word} placeholder={t("run.files.filter")} aria-label={t("run.files.filter")} onInput={(e) => (search(e.currentTarget.value), choose({ of: new Map() }))} />
         <span class="muted" role="status">{more && files.length < limits.all ? mt("media.listing") : t("run.files.sum", { count: number(matching.length), size: bytes(size) })}</span>
         <span class="space" />
+        {inputs > 0 && !want && <label class="row"><input type="checkbox" checked={withInputs} onChange={() => showInputs(!withInputs)} />{st("files.inputs", { count: number(inputs) })}</label>}
         {tree.some((e) => !e.file) && <button type="button" class="bare" onClick={() => choose({ all: closed, of: new Map() })}>{rt(closed ? "folder.expand" : "folder.collapse")}</button>}
         {run.status === "running" && <button type="button" onClick={() => again(round + 1)}>{t("run.files.refresh")}</button>}
         {files.length > 0 && <a class="button" href={`/api/queue/${run.id}/zip?${query}`} download>{t("run.files.all")}</a>}

@@ -1,6 +1,8 @@
 import { change } from "../../actions/change";
+import type { Detail } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { st } from "../../i18n/slicing";
+import { Command } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
 
 const fields = ["gpus", "gpu_memory", "cpus", "memory"] as const;
@@ -21,5 +23,16 @@ export function RetryWith({ path, close }: { path: string; close: () => void }) 
         <button type="submit" class="main">{t("run.retry")}</button>
       </form>
     </Dialog>
+  );
+}
+
+/** Says what a retry reuses, and how to run a fix instead. */
+export function RunAFix({ run }: { run: Detail }) {
+  const reuses = !!run.spec.code || !!run.spec.inputs?.some((x) => x.kind === "environment");
+  return (
+    <p class="run-fix">
+      {reuses && <><span class="muted">{st("retry.reuses")}</span><Command text={`cvlab rerun ${run.id} --current`} /></>}
+      <a href={`/execute?from=${run.id}`}>{st("retry.edit")}</a>
+    </p>
   );
 }

@@ -1,6 +1,6 @@
 import "../../base";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Changed, Detail, Metrics } from "../../api.gen";
+import type { Changed, Detail, Located, Metrics } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
 import { Charts } from "../../charts/charts";
@@ -30,12 +30,13 @@ import { Ended, Said } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
 import { Bar } from "../../parts/spark";
 import { toast } from "../../parts/toast";
+import { BestCheckpoint, useBest } from "./best";
 import { Config } from "./config";
 import { Files } from "./files";
 import { Overview } from "./overview";
 import { MainValues, withLiveValues } from "./results";
 import { debug, mayNotSubmit, Shell } from "./shell";
-import { RetryWith } from "./retry";
+import { RetryWith, RunAFix } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
 import { runTime, sweepAddress, where } from "./words";
@@ -126,12 +127,13 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
   const chosen = attempt < run.attempt ? attempt : 0; // else curves and media are those of all attempts together
   const rank = Math.min(Number(query.get("rank")) || 0, Math.max(0, run.spec.nodes - 1));
   const controls: Controls = { run, off: whyNotChange(run), refresh };
+  const best = useBest(run);
   const which = `attempt=${attempt}&rank=${rank}`;
   return (
     <>
       <Head title={`#${id} ${run.name}`} help="results"><Actions run={run} /></Head>
       <div key="run" class="body whole run">
-        <About run={run} goal={goal} controls={controls} />
+        <About run={run} best={best} goal={goal} controls={controls} />
         <nav class="tabs" aria-label={t("run.parts")}>
           {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
           {tab !== "overview" && tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}<Ranks run={run} attempt={attempt} now={rank} /></>}
@@ -143,7 +145,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
           : <LogView key={`${attempt} ${rank}`} id={id} attempt={attempt} rank={rank} wrong={run.error_line} />)}
         {tab === "charts" && <div class="pane"><Charts runs={drawn} goal={goal} {...(chosen > 0 && { attempt })} /></div>}
-        {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} />}
+        {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} best={rank === 0 && best?.attempt === attempt ? best : null} />}
         {tab === "system" && <System run={run} query={which} attempt={run.attempts?.find((a) => a.number === attempt)} />}
         {tab === "config" && <Config run={run} />}
         <Shell key={`shell ${id}`} run={run} rank={rank} mine={mayChange(run)} hidden={tab !== "shell"} />
@@ -191,7 +193,7 @@ function Ranks({ run, attempt, now: chosen }: { run: Detail; attempt: number; no
 }
 
 /** What people want to know first: how it is, where, whose, how far. */
-function About({ run, goal, controls }: { run: Detail; goal: string; controls: Controls }) {
+function About({ run, best, goal, controls }: { run: Detail; best: Located | null; goal: string; controls: Controls }) {
   const p = run.progress;
   const running = run.status === "running";
   const stall = stallOf(run);
@@ -225,6 +227,8 @@ function About({ run, goal, controls }: { run: Detail; goal: string; controls: C
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
+      {run.status === "failed" && <RunAFix run={run} />}
+      {best && <BestCheckpoint best={best} />}
     </section>
   );
 }
