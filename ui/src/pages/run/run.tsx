@@ -227,7 +227,7 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
-      {run.status === "failed" && <RunAFix run={run} />}
+      {(run.status === "failed" || (run.status === "cancelled" && !run.stopped_early && !!run.spec.code)) && <RunAFix run={run} />}
       {best && <BestCheckpoint best={best} />}
     </section>
   );
