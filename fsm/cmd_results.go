@@ -22,6 +22,8 @@ type Results struct {
 	Fraction float64 `json:"fraction,omitempty"`
 	// Tail is the end of the output of one that failed.
 	Tail string `json:"tail,omitempty"`
+	// Rules is the RulesTag of the reading rules with which the output was read.
+	Rules string `json:"rules,omitempty" since:"18"`
 }
 
 // Metric is the last and the extreme values of one series. One that has diverged has none of them: what it was once ranks nowhere.
@@ -77,6 +79,9 @@ func (r *Real) UnmarshalJSON(data []byte) error {
 func (r *Results) Equal(o *Results) bool {
 	if r == nil || o == nil {
 		return r == o
+	}
+	if r.Rules != o.Rules {
+		return false
 	}
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&
 		slices.EqualFunc(r.Rows, o.Rows, func(a, b Row) bool {
