@@ -14,6 +14,9 @@ type Project struct {
 	Goal   Goal     `json:"goal,omitempty"`
 	Tags   []string `json:"tags,omitempty"`
 	Notes  string   `json:"notes,omitempty"`
+	// Rules say where its runs print metrics. MetricOfRule is set if Metric follows from them.
+	Rules        []string `json:"rules,omitempty" since:"18"`
+	MetricOfRule bool     `json:"metric_of_rule,omitempty" since:"18"`
 	// Defaults holds each user's own defaults.
 	Defaults map[string]Defaults `json:"defaults,omitempty"`
 	Keeping
@@ -77,6 +80,10 @@ type SetProject struct {
 	// OnResume and Environment change the Defaults of the user who sends the command.
 	OnResume    *string `json:"on_resume,omitempty" since:"18"`
 	Environment *string `json:"environment,omitempty" since:"18"`
+	// RemoveRules is applied before AddRules. MetricOfRule describes Metric.
+	AddRules     []string `json:"add_rules,omitempty" since:"18"`
+	RemoveRules  []string `json:"remove_rules,omitempty" since:"18"`
+	MetricOfRule bool     `json:"metric_of_rule,omitempty" since:"18"`
 	// AddTags, RemoveTags and Seen are as in Annotate.
 	AddTags    []string `json:"add_tags,omitempty" since:"6"`
 	RemoveTags []string `json:"remove_tags,omitempty" since:"6"`
@@ -101,8 +108,11 @@ func (c *SetProject) apply(t *tx) Result {
 		p.Keep = *c.Keep
 	}
 	p.setDefaults(t.by, c.OnResume, c.Environment)
+	if why := p.changeRules(c.AddRules, c.RemoveRules); !why.IsZero() {
+		return refuse(Invalid, why)
+	}
 	if c.Metric != nil {
-		p.Metric = *c.Metric
+		p.Metric, p.MetricOfRule = *c.Metric, c.MetricOfRule
 	}
 	if c.Goal != nil {
 		p.Goal = *c.Goal

@@ -17,6 +17,7 @@ func additionCommands() map[string]fsm.Command {
 		"annotate-on-resume":  &fsm.Annotate{Experiments: []uint64{7}, OnResume: fsm.OnResumeNone},
 		"retry-datasets":      &fsm.Retry{Experiments: []uint64{7}, Datasets: []fsm.DatasetChoice{{Dataset: pets, Version: 2, Replaces: "/data"}}},
 		"retry-needs":         &fsm.Retry{Experiments: []uint64{7}, OnResume: "-r", Needs: map[uint64]fsm.Needs{7: {Device: fsm.Device{Kind: fsm.DeviceCPU}, CPUs: 2}}},
+		"project-rules":       &fsm.SetProject{Name: "p", AddRules: []string{"AP {AP}"}, RemoveRules: []string{"F {f1}"}, MetricOfRule: true},
 		"project-environment": &fsm.SetProject{Name: "p", Environment: new("a:~/env")},
 		"submit-exported":     &fsm.Submit{Spec: fsm.Spec{Project: "p", Exported: map[string]string{"FOLD": "3"}, Unstartable: true}},
 		"tree-home":           &fsm.RegisterTree{Node: "a", Home: "/home/ana"},

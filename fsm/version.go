@@ -66,7 +66,7 @@ import (
 //	18 an undeclared experiment is resumable only after the same program has resumed;
 //	   large files of earlier attempts are staged before GPUs are assigned;
 //	   administrators are notified of storage problems; a user's data can be transferred;
-//	   an imported run keeps its user, tags and notes;
+//	   an imported run keeps its user, tags and notes; projects have rules for reading output;
 //	   an attempt that ends in a stall is restarted only with on_stall: restart;
 //	   later attempts get additional arguments, and stay with output outside the run directory;
 //	   hardware that does not suit an environment is avoided, and a failing sweep is held;

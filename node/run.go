@@ -109,6 +109,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"credentials", keys.Run},
 			{"health reports", reports.Run},
 			{"metrics", n.charts.Run},
+			{"reading rules", n.charts.FollowRules},
 			{"stalls", n.stalls.Run},
 			{"telemetry", n.charts.Telemetry.Run},
 			{"GPU load", n.gpuLoads.Run},

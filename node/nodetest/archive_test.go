@@ -50,12 +50,23 @@ func TestRunsOfAGoneMachineAreReadAgain(t *testing.T) {
 		}
 		return false
 	})
+	// A new rule is applied to the copy, and again to the original when its machine returns.
+	rules := []string{"]: {done}%"}
+	other.Propose("ana", &fsm.SetProject{Name: "default", AddRules: rules})
+	readWith := func(tag string) {
+		until(t, "results with the rules "+tag, func(context.Context) bool {
+			e := other.View().Experiment(id)
+			return e.ReadWith() == tag && e.ResultFor("done", fsm.Max).Value == 50
+		})
+	}
+	readWith(fsm.RulesTag(rules) + fsm.FromCopies)
 
 	index := filepath.Join(maker.DataDir(), "archive", "packs", "index")
 	if err := errors.Join(os.Remove(index), os.Mkdir(index, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	maker.Start()
+	readWith(fsm.RulesTag(rules))
 	until(t, "the others to hear of the damage", func(ctx context.Context) bool {
 		devices, err := other.Client().Devices(ctx)
 		for _, d := range devices {

@@ -249,6 +249,8 @@ func (c calls) projects(x *client.Client) {
 	ctx := c.t.Context()
 	project, err := x.PatchProject(ctx, oddProject, api.ProjectPatch{Notes: new("noted")})
 	c.check("PatchProject", project, err, project.Name == oddProject)
+	preview, previewErr := x.PreviewRules(ctx, api.RulesRequest{Project: oddProject, Rules: []string{"AP = {AP}"}})
+	c.check("PreviewRules", preview, previewErr, len(preview.Rules) == 1 && preview.Metric == "AP")
 	project, err = x.Project(ctx, oddProject)
 	c.check("Project", project, err, project.Notes == "noted")
 	project, err = x.ProjectDefaults(ctx, oddProject)

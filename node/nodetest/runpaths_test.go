@@ -47,6 +47,7 @@ func routesWithRunBytes() map[string][]string {
 		"GET /api/reports/{id}/export":         {"/api/reports/{report}/export"},
 		"GET /api/reports/pictures":            {"/api/reports/pictures?id={id}"},
 		"POST /api/reports/preview":            {"/api/reports/preview {\"text\": \"```table\\nruns: {id}\\n```\"}"},
+		"POST /api/rules/preview":              {`/api/rules/preview {"project": "default", "rules": ["... {x}"]}`},
 		"POST /api/queue/preview":              {`/api/queue/preview {"command": ["true"], "code": "{code}"}`},
 		"POST /api/queue/check":                {`/api/queue/check {"command": ["true"], "files": {"x": "{id}/env.txt"}}`},
 		"POST /api/queue/{id}/rerun":           {"/api/queue/{id}/rerun {}"},

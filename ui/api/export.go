@@ -51,6 +51,7 @@ type ExportedProject struct {
 	Metric  string   `json:"metric,omitempty"`
 	Goal    fsm.Goal `json:"goal,omitempty"`
 	Notes   string   `json:"notes,omitempty"`
+	Rules   []string `json:"rules,omitempty"`
 	Private bool     `json:"private,omitempty"`
 	Readers []string `json:"readers,omitempty"`
 }

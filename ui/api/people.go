@@ -245,7 +245,15 @@ type Project struct {
 	// Metric is what its experiments are compared by, with Goal min or max; both are empty until somebody chose.
 	Metric string `json:"metric"`
 	Goal   string `json:"goal"`
-	// Best is the experiment that is best by that; null when none has such a value.
+	// Rules say where its runs print metrics. Rereading is the number of runs whose results do not
+	// reflect them yet.
+	Rules     []string `json:"rules,omitempty"`
+	Rereading int      `json:"rereading,omitempty"`
+	// Preview is set in the response to a patch that adds rules.
+	Preview *RulesPreview `json:"preview,omitempty"`
+	// Warnings says if no run has the metric that was chosen.
+	Warnings []Problem `json:"warnings,omitempty"`
+	// Best is the experiment that is best by Metric; null when none has such a value.
 	Best *Best `json:"best"`
 	// Ranking is that choice, or else a guess from the names of the metrics; null when no name tells a goal. Top is the best by it.
 	Ranking *Ranking `json:"ranking"`
@@ -328,6 +336,10 @@ type ProjectPatch struct {
 	// AddTags and RemoveTags are as in Patch.
 	AddTags    *[]string `json:"add_tags,omitempty"`
 	RemoveTags *[]string `json:"remove_tags,omitempty"`
+	// AddRules and RemoveRules change the reading rules, as in RulesRequest. Unless a user has chosen
+	// a metric, that of the first rule becomes the goal.
+	AddRules    *[]string `json:"add_rules,omitempty"`
+	RemoveRules *[]string `json:"remove_rules,omitempty"`
 	// OnResume and Environment are the caller's own defaults for later submissions. auto removes one.
 	OnResume    *string `json:"on_resume,omitempty"`
 	Environment *string `json:"environment,omitempty"`

@@ -71,7 +71,7 @@ func (r *Run) seriesLocked() []Series {
 	byName, byMetric := map[string][]*entry{}, map[string][]*entry{}
 	var kept []*entry
 	for _, e := range all {
-		if e.File == SystemFile {
+		if e.File == SystemFile || r.isRuled(e) {
 			kept = append(kept, e)
 			continue
 		}
@@ -115,9 +115,8 @@ func (r *Run) seriesLocked() []Series {
 func (r *Run) entries() []*entry {
 	var files []*source
 	events := map[string]bool{} // directories with event files, and whether their tags name splits
-	measured := r.measured()
 	for _, s := range r.sources {
-		if !s.drawn() || measured && s.File == outputFile {
+		if !s.drawn() {
 			continue
 		}
 		files = append(files, s)
@@ -170,7 +169,7 @@ func (r *Run) entries() []*entry {
 			all = append(all, e)
 		}
 	}
-	return slices.DeleteFunc(all, func(e *entry) bool { return len(e.parts) == 0 })
+	return r.preferRuled(slices.DeleteFunc(all, func(e *entry) bool { return len(e.parts) == 0 }))
 }
 
 // SystemFile is the file in a run directory where the node records GPU and machine usage during the

@@ -34,6 +34,10 @@ type Run struct {
 	columns map[int]*column
 	next    int // number of the next column
 	left    int // files of metrics that are not read, since there are too many
+
+	rules  []string // with which the output was read
+	parsed []*Rule
+	ruled  []string // the metrics of rules
 }
 
 // Open takes up the metrics of an attempt with its columns in cache. Columns that are damaged are
@@ -59,6 +63,7 @@ func (r *Run) forget() error {
 type saved struct {
 	Next    int       `json:"next"`
 	Sources []*source `json:"sources"`
+	Rules   []string  `json:"rules,omitempty"`
 }
 
 // indexFile changes whenever the records or what the readers produce change. A binary that does not
@@ -88,6 +93,7 @@ func (r *Run) load() error {
 		return errDamaged
 	}
 	r.next = s.Next
+	r.setRules(s.Rules)
 	for _, src := range s.Sources {
 		r.sources[src.File] = src
 		for _, k := range src.Keys {
@@ -102,7 +108,7 @@ func (r *Run) load() error {
 }
 
 func (r *Run) save() error {
-	s := saved{Next: r.next}
+	s := saved{Next: r.next, Rules: r.rules}
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		s.Sources = append(s.Sources, r.sources[name])
 	}
@@ -136,7 +142,9 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	r.left = left
 	r.mu.Unlock()
 	changed, err = r.lookAtStores(ctx, files, now, complete)
-	all := []error{err}
+	adopted, rulesErr := r.adoptRules()
+	changed = changed || adopted
+	all := []error{err, rulesErr}
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return changed, fmt.Errorf("read metrics: %w", err)
@@ -147,7 +155,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 			all = append(all, err)
 		}
 	}
-	if !r.measured() { // it may print them
+	if !r.measured() || len(r.ruled) > 0 { // it may print them
 		news, err := r.look(ctx, outputFile, now, complete)
 		changed = changed || news
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -197,6 +205,9 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			return false, nil
 		}
 		s, anew = newSource(name), true
+		if printed && len(r.parsed) > 0 {
+			s.reader = newRuledReader(r.parsed)
+		}
 		s.Replaced = old != nil && old.Replaced
 		if err := s.skipInherited(ctx, r.files, f); err != nil {
 			return false, err
@@ -312,7 +323,9 @@ func (r *Run) Notes() []Note {
 	defer r.mu.RUnlock()
 	var all []Note
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
-		all = append(all, r.sources[name].Notes...)
+		if name != outputFile || !r.measured() {
+			all = append(all, r.sources[name].Notes...)
+		}
 	}
 	if r.left > 0 {
 		all = append(all, Note{Text: message.New("metrics.too_many_files", "left", r.left, "limit", MaxFiles)})

@@ -187,7 +187,7 @@ func (s *Server) wire(o Options) {
 	s.kit = &kitapi.Handlers{Base: base, Charts: o.Charts}
 	s.logs = output.NewLogs(base, gate, status)
 	s.notifications = &notifications.Handlers{Base: base, Notifier: o.Notifier, Secrets: o.Secrets}
-	s.projects = &projects.Handlers{Base: base, Live: status}
+	s.projects = &projects.Handlers{Base: base, Live: status, Gate: gate}
 	s.prometheus = &prometheus.Exporter{
 		Base: base, Live: status, Storage: o.Storage.Gauges, NodeID: o.NodeID, NodeName: o.NodeName, Version: o.Version,
 	}

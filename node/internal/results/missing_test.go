@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
@@ -34,13 +35,21 @@ func (p partialRun) Open(ctx context.Context, _ runs.Ref, name string) (*runs.Re
 	return p.dir.Open(ctx, name)
 }
 
+// replicaMember is a member that has only a state.
+type replicaMember struct {
+	member
+	state *fsm.State
+}
+
+func (m replicaMember) State() *fsm.State { return m.state }
+
 func TestMissingMetricsAreNamed(t *testing.T) {
 	for want, cause := range map[string]error{"val.csv of experiment 1 is lost": runs.ErrLost, "val.csv is unreachable": io.EOF} {
 		f, dir := fixture.NewReplica(t), t.TempDir()
 		a := f.Assign(fixture.NodeA)
 		f.Start(a)
 		gate := runaccess.New(partialRun{dir: metrics.Dir(dir), err: cause}, f.View, nil)
-		c := &Charts{Files: gate.Shared(), CacheDir: t.TempDir(), Logger: fixture.Quiet(), Away: func(string) bool { return true }}
+		c := &Charts{Member: replicaMember{state: f.State}, Files: gate.Shared(), CacheDir: t.TempDir(), Logger: fixture.Quiet(), Away: func(string) bool { return true }}
 		q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
 		if _, err := c.Metrics(t.Context(), q); err == nil || errors.Is(err, runs.ErrLost) != errors.Is(cause, runs.ErrLost) {
 			t.Errorf("%s, and there is no other file: %v", want, err)

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -63,9 +64,14 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own cu
 	if e != nil {
 		goals = goalsOf(v, v.Spec(e))
 	}
-	r, goals := summary(all, at, v.Version(), goals)
-	if r == nil {
+	rules := rulesOf(v, a)
+	r, goals := summary(all, at, v.Version(), append(goals, ruledGoals(rules, curves.Keys(all))...))
+	if r == nil && len(rules) == 0 {
 		return nil
+	}
+	r = cmp.Or(r, &fsm.Results{})
+	if ctx.Err() == nil { // otherwise FollowRules reads the rest of the output
+		r.Rules = fsm.RulesTag(rules)
 	}
 	rows, err := before.Rows(ctx, c, all, goals)
 	if err != nil { // a missing row is computed on demand
@@ -87,6 +93,7 @@ type earlierCurves struct {
 type earlierCurve struct {
 	first   map[string]beginning // of the later attempt's series, for which this was cut
 	verdict fsm.Verdict          // on that attempt
+	rules   string               // as a tag
 	before  curves.Before
 }
 
@@ -112,10 +119,11 @@ func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.At
 		first[s.Key] = beginning{s.FirstStep, min(s.Count, 8)}
 	}
 	q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
+	rules := fsm.RulesTag(rulesOf(v, a))
 	k.mu.Lock()
 	known, is := k.known[a.Token]
 	k.mu.Unlock()
-	if is && known.verdict == a.Verdict && maps.Equal(known.first, first) {
+	if is && known.verdict == a.Verdict && known.rules == rules && maps.Equal(known.first, first) {
 		return known.before
 	}
 	before := curves.Earlier(ctx, c, v, q, own)
@@ -125,7 +133,7 @@ func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.At
 		if k.known == nil || len(k.known) >= maxOpened {
 			k.known = map[fsm.Token]earlierCurve{}
 		}
-		k.known[a.Token] = earlierCurve{first, a.Verdict, before}
+		k.known[a.Token] = earlierCurve{first, a.Verdict, rules, before}
 	}
 	return before
 }

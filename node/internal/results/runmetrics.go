@@ -28,7 +28,11 @@ type runFiles struct {
 	// inherited lists the files that the attempt started with.
 	inherited *inheritedList
 	assigned  time.Time
+	rules     func() []string
 }
+
+// Rules implements metrics.WithRules.
+func (f runFiles) Rules() []string { return f.rules() }
 
 // Began implements metrics.Dated.
 func (f runFiles) Began() time.Time { return f.assigned }
@@ -81,6 +85,7 @@ func nameOf(a *fsm.Attempt) string {
 
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 	f := runFiles{runs: c.Files, run: runs.Of(a), inherited: new(inheritedList), assigned: a.AssignedAt}
+	f.rules = func() []string { return rulesOf(c.Member.State().View(), a) }
 	if a.Node == c.Self {
 		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
 	}

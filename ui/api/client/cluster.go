@@ -167,6 +167,11 @@ func (c *Client) PatchProject(ctx context.Context, name string, p api.ProjectPat
 	return answer[api.Project](ctx, c, call{method: http.MethodPatch, path: "/api/projects/", name: name, body: p})
 }
 
+// PreviewRules returns what reading rules would find in a project's output. It changes nothing.
+func (c *Client) PreviewRules(ctx context.Context, q api.RulesRequest) (api.RulesPreview, error) {
+	return answer[api.RulesPreview](ctx, c, call{method: http.MethodPost, path: "/api/rules/preview", body: q})
+}
+
 // PatchReaders changes who may read a project.
 func (c *Client) PatchReaders(ctx context.Context, p api.ReadersPatch) (api.Readers, error) {
 	return answer[api.Readers](ctx, c, call{method: http.MethodPatch, path: "/api/readers", body: p})

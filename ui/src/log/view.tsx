@@ -16,6 +16,7 @@ import { toast } from "../parts/toast";
 import { Found, useSearch } from "./find";
 import { plain, spans } from "./line";
 import { useRows, type Mode } from "./rows";
+import { ReadNumber } from "./rules";
 import { anchored, placeOf, rowHeight, tall, windowOf } from "./scroll";
 import { Source } from "./source";
 import { tracePart } from "./traceback";
@@ -33,6 +34,7 @@ function named(): [number, number] | null {
 
 interface Props {
   id: number;
+  project: string;
   attempt: number;
   /** Of the machine, when several run it together. */
   rank?: number;
@@ -41,7 +43,7 @@ interface Props {
 }
 
 /** The output of an attempt. */
-export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
+export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
   const source = useMemo(() => new Source({ id, attempt, rank }), [id, attempt, rank]);
   useEffect(() => () => source.close(), [source]);
   const box = useRef<HTMLDivElement>(null);
@@ -198,6 +200,7 @@ export function LogView({ id, attempt, rank = 0, wrong = "" }: Props) {
         <button type="button" class="bare" onClick={() => void error()}>{t("log.error")}</button>
         <button type="button" class="bare" aria-pressed={stamps.value} onClick={() => (stamps.value = !stamps.value)}>{rt("log.times")}</button>
         <button type="button" class="bare" aria-pressed={wrap.value} onClick={() => (wrap.value = !wrap.value)}>{t("log.wrap")}</button>
+        <ReadNumber project={project} id={id} source={source} line={search.now ?? (chosen && chosen[0] - 1)} />
         <a class="button bare" href={source.url()} download={`run-${id}-attempt-${attempt}${rank ? `-rank-${rank}` : ""}.log`}>{t("log.download")}</a>
       </div>
       <div ref={box} class={`lines ${wrap.value ? "wrap" : ""}`} role="log" aria-live="off" aria-label={t("log.name")} tabIndex={0} onScroll={(e) => {

@@ -148,10 +148,10 @@ func narrowProjects(c *cobra.Command) {
 		c.Use, c.Short = "show NAME", "Show a project, best experiments first"
 		c.Args = cli.ExactArgs(1, "project name\nList projects with: cvlab project list")
 	default:
-		c.Use, c.Short = "set [NAME] [flags]", "Set a project's ranking metric, file retention or your defaults"
+		c.Use, c.Short = "set [NAME] [flags]", "Set a project's ranking metric, reading rules, file retention or your defaults"
 		c.Args = cobra.MatchAll(c.Args, func(cmd *cobra.Command, _ []string) error {
-			if !slices.ContainsFunc([]string{"metric", "keep", "environment", "on-resume"}, cmd.Flags().Changed) {
-				return cli.UsageError(cmd, "Missing --metric or --keep, or a default: --environment or --on-resume")
+			if !slices.ContainsFunc([]string{"metric", "read", "unread", "keep", "environment", "on-resume"}, cmd.Flags().Changed) {
+				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --environment or --on-resume")
 			}
 			return nil
 		})

@@ -134,7 +134,7 @@ func TestUsageErrors(t *testing.T) {
 		"logs 3 --nonsense": "unknown flag: --nonsense. See cvlab logs --help",
 		"logs":              "Missing experiment ID. Usage: cvlab logs ID",
 		"exp logs":          "Missing experiment ID. Usage: cvlab experiment logs ID",
-		"project set p":     "Missing --metric or --keep, or a default: --environment or --on-resume. Usage: cvlab project set [NAME] [flags]",
+		"project set p":     "Missing --metric, --read, --unread or --keep, or a default: --environment or --on-resume. Usage: cvlab project set [NAME] [flags]",
 		"project list p":    `Unexpected argument "p". Usage: cvlab project list`,
 	} {
 		if _, err := execute(line); err == nil || err.Error() != want || cli.ExitCode(err) != exitcode.Usage {

@@ -87,7 +87,7 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 		record.Results.Tail = record.Run.Tail
 	}
 	if p := x.v.Project(x.e.Project); p != nil {
-		record.Project = api.ExportedProject{Metric: p.Metric, Goal: p.Goal, Notes: p.Notes, Private: p.Private, Readers: p.Readers}
+		record.Project = api.ExportedProject{Metric: p.Metric, Goal: p.Goal, Notes: p.Notes, Rules: p.Rules, Private: p.Private, Readers: p.Readers}
 	}
 	last := 0
 	for a := range x.v.Attempts(x.e.ID) {

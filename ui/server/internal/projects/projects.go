@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
+	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/live"
 	"github.com/deveronica/cvlab/ui/server/internal/results"
@@ -27,6 +28,7 @@ import (
 type Handlers struct {
 	*handler.Base
 	Live *live.Status
+	Gate *runaccess.Gate
 }
 
 func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
@@ -40,7 +42,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	found := s.overviews(r, name)
 	if len(found) == 0 {
-		if s.View(r).Defaults(name, handler.CallerOf(r).User) == (fsm.Defaults{}) {
+		if s.View(r).Defaults(name, handler.CallerOf(r).User) == (fsm.Defaults{}) && len(s.View(r).Rules(name)) == 0 {
 			return handler.NoProject(name)
 		}
 		found = append(found, s.brief(r, name))
@@ -49,13 +51,13 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, found[0])
 }
 
-// brief returns a project with nothing but the caller's defaults.
+// brief returns a project with nothing but its rules and the caller's defaults.
 func (s *Handlers) brief(r *http.Request, name string) api.Project {
 	own := s.View(r).Defaults(name, handler.CallerOf(r).User)
 	return api.Project{
 		Name: name, OnResume: own.OnResume, Environment: own.Environment, KeepDefault: present.KeepWords(s.View(r).DefaultKeep()),
 		Counts: map[fsm.Status]int{}, Users: []string{}, Tags: []string{}, Readers: []string{}, Metrics: []string{},
-		Records: []api.BestSoFar{}, Activity: make([]int, activeDays),
+		Records: []api.BestSoFar{}, Activity: make([]int, activeDays), Rules: s.View(r).Rules(name),
 	}
 }
 
@@ -79,12 +81,13 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 	}
 	name := mux.Vars(r)["name"]
 	found := projects(s.View(r), name, s.Cluster.Now())
-	if p.OnResume != nil || p.Environment != nil {
+	changesRules := p.AddRules != nil || p.RemoveRules != nil
+	if p.OnResume != nil || p.Environment != nil || changesRules {
 		if err := checkDefaults(s.View(r), name, p.Environment); err != nil {
 			return err
 		}
-		if p == (api.ProjectPatch{OnResume: p.OnResume, Environment: p.Environment}) {
-			found = append(found, s.brief(r, name)) // defaults may precede the first experiment
+		if p == (api.ProjectPatch{OnResume: p.OnResume, Environment: p.Environment}) || changesRules {
+			found = append(found, s.brief(r, name)) // defaults and rules may precede the first experiment
 		}
 	}
 	if len(found) == 0 {
@@ -94,6 +97,10 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
 	}
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment}
+	rules, err := patchRules(c, p, s.saidOf(r, name))
+	if err != nil {
+		return err
+	}
 	inferGoal(c, s.saidOf(r, name))
 	if err := inferMetric(c, found[0].Ranking); err != nil {
 		return err
@@ -109,7 +116,6 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 			c.OnResume = &edit.OnResume
 		}
 	}
-	var err error
 	if c.Seen, err = handler.SeenTag(r); err != nil {
 		return err
 	}
@@ -128,7 +134,11 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	handler.SetEditTag(w, s.saidOf(r, name))
-	return handler.Answer(w, http.StatusOK, append(s.overviews(r, name), s.brief(r, name))[0])
+	project := append(s.overviews(r, name), s.brief(r, name))[0]
+	if len(rules) > 0 {
+		project.Preview = new(s.preview(r.Context(), s.View(r), api.RulesRequest{Project: name, Rules: c.AddRules}, rules))
+	}
+	return handler.Answer(w, http.StatusOK, project)
 }
 
 // inferGoal takes the direction from the metric's name if a change does not specify one. If the name
@@ -165,6 +175,7 @@ type summary struct {
 	experiments []*fsm.Experiment
 	presenter   *present.Presenter
 	expiries    *fsm.Expiries
+	rulesTag    string
 }
 
 // overviews returns the result of projects with the expected ends of their sweeps.
@@ -203,6 +214,7 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 		}
 		p.Users = api.NonNil(slices.Sorted(maps.Keys(p.users)))
 		p.rank()
+		p.Warnings = goalWarnings(&p.Project)
 		out = append(out, p.Project)
 	}
 	slices.SortFunc(out, func(a, b api.Project) int { return cmp.Or(b.LastAt.Compare(a.LastAt), strings.Compare(a.Name, b.Name)) })
@@ -217,6 +229,7 @@ func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
 	if said := presenter.View.Project(first.Project); said != nil {
 		p.Metric, p.Goal, p.Tags, p.Notes, p.Keep = said.Metric, string(said.Goal), api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
 		p.Private, p.Readers, p.Owner = said.Private, api.NonNil(said.Readers), said.Owner
+		p.Rules, p.rulesTag = said.Rules, fsm.RulesTag(said.Rules)
 	}
 	return p
 }
@@ -228,6 +241,9 @@ func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	p.LastAt = e.CreatedAt
 	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
 		p.Activity[activeDays-1-ago]++
+	}
+	if p.presenter.View.AwaitsRules(e, p.rulesTag) && !p.presenter.View.HidesProject(p.Name) {
+		p.Rereading++
 	}
 	p.users[e.User] = true
 	p.DiskBytes += e.DiskBytes

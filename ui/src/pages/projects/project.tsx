@@ -15,6 +15,7 @@ import { go, place, setQuery } from "../../lib/router";
 import { zone } from "../../lib/search";
 import { anew } from "../../live/live";
 import { useRead } from "../../live/read";
+import { Rules } from "../../log/rules";
 import { Counts } from "../../parts/badge";
 import { Dialog } from "../../parts/dialog";
 import { Empty } from "../../parts/empty";
@@ -22,7 +23,7 @@ import { Icon } from "../../parts/icon";
 import { GoalCaveats } from "../../parts/goal";
 import { MenuButton } from "../../parts/menu";
 import { Flag } from "../../parts/result";
-import { Refusal } from "../../parts/said";
+import { Refusal, Said } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
 import type { Key } from "../../parts/table";
 import { chosenValues, ValuesSelect, type Values } from "../../parts/values";
@@ -71,6 +72,7 @@ function Project({ name }: { name: string }) {
   const sweep = sweeps.answer?.sweeps?.find((s) => s.id === sweepID);
   const reload = () => [again, projects.again, sweeps.again].forEach((f) => f());
   const [defaults, showDefaults] = useState(false);
+  const [rules, showRules] = useState(false);
   const [readers, showReaders] = useState(false);
   const [options, showOptions] = useState(false);
   const [noted, note] = useState<Noted | null>(null);
@@ -142,6 +144,7 @@ function Project({ name }: { name: string }) {
         <div class="body workspace">
           {sweep && <SweepBar sweep={sweep} />}
           {(summary?.notes || !!summary?.tags?.length) && <p class="remark">{(summary.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)} {summary.notes}</p>}
+          {summary?.warnings?.map((w) => <p key={w.message} class="remark warn" role="status"><Said of={w} field="message" /> · <Said of={w} field="hint" how /></p>)}
           {summary?.expiring && <p class="remark warn" role="status">{t("files.expiring", { when: when(summary.expiring.at), n: number(summary.expiring.runs), size: bytes(summary.expiring.bytes) })} {t("files.keep.how")}</p>}
           <div class={options ? "sieve" : "sieve folded"}>
             <input ref={search} type="search" placeholder={t("projects.search")} title={t("projects.grammar")} aria-label={t("projects.filter")} value={text} onInput={(e) => setQuery({ text: e.currentTarget.value })} />
@@ -173,6 +176,7 @@ function Project({ name }: { name: string }) {
               { text: t("projects.csv"), run: () => saveRuns(name, sorted, exported()) },
               { text: t("files.export"), run: () => location.assign(`/api/export?project=${encodeURIComponent(name)}`) },
               summary && { text: `${st("defaults")}…`, run: () => showDefaults(true) },
+              summary && { text: `${rt("rules.title")}…`, run: () => showRules(true) },
               summary && { text: t("projects.about"), run: () => note({ title: name, at: `/api/projects/${encodeURIComponent(name)}`, was: summary, done: reload }) },
             ]} />
           </div>
@@ -194,6 +198,7 @@ function Project({ name }: { name: string }) {
           </footer>
         </div>
       )}
+      {rules && <Rules project={name} done={reload} close={() => showRules(false)} />}
       {readers && summary && <Readers of={summary} done={reload} close={() => showReaders(false)} />}
       {defaults && summary && (
         <Dialog title={st("defaults")} close={() => showDefaults(false)}>

@@ -143,7 +143,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
         {tab === "log" && <EarlierOutput run={run} attempt={attempt} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
-          : <LogView key={`${attempt} ${rank}`} id={id} attempt={attempt} rank={rank} wrong={run.error_line} />)}
+          : <LogView key={`${attempt} ${rank}`} id={id} project={run.project} attempt={attempt} rank={rank} wrong={run.error_line} />)}
         {tab === "charts" && <div class="pane"><Charts runs={drawn} goal={goal} {...(chosen > 0 && { attempt })} /></div>}
         {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} best={rank === 0 && best?.attempt === attempt ? best : null} />}
         {tab === "system" && <System run={run} query={which} attempt={run.attempts?.find((a) => a.number === attempt)} />}

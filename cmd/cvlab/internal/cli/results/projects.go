@@ -23,10 +23,13 @@ import (
 
 func projectsCommand(env *cli.Env) *cobra.Command {
 	var metric, goal, keep, onResume, environment string
+	var read, unread []string
+	var dryRun bool
 	c := &cobra.Command{
 		Use:   "projects [NAME]",
 		Short: "List projects, or show or configure one",
 		Example: `  cvlab project set digits --metric val_loss   # set its ranking metric for all users
+  cvlab project set digits --read 'mAP@all = {val/mAP}'   # read a metric from printed lines
   cvlab project set digits --keep 90d          # delete files 90 days after a run, except the best run's
   cvlab project set --keep 1y                  # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
@@ -34,6 +37,12 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 			switch {
 			case goal != "" && goal != "min" && goal != "max":
 				return exitcode.Usagef("Invalid --goal: expected min or max")
+			case dryRun && len(read) == 0:
+				return cli.UsageError(cmd, "Missing --read for --dry-run")
+			case len(read)+len(unread) > 0 && len(args) == 0:
+				return cli.UsageError(cmd, "Missing project name for --read or --unread")
+			case dryRun:
+				return previewRules(env, cmd, args[0], read)
 			case len(args) == 1:
 				if metric != "" && goal == "" && fsm.GuessGoal(metric) == "" {
 					fmt.Fprintf(env.Stderr, "Assuming that higher %s is better. If lower is better, add --goal min.\n", term.Plain(metric))
@@ -45,7 +54,10 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				if cmd.Flags().Changed("environment") {
 					patch.Environment = &environment
 				}
-				return showProject(env, cmd, args[0], patch)
+				if len(read) > 0 {
+					patch.AddRules = &read
+				}
+				return showProject(env, cmd, args[0], patch, unread)
 			case cmd.Flags().Changed("environment"):
 				return cli.UsageError(cmd, "Missing project name for --environment")
 			case cmd.Flags().Changed("on-resume"):
@@ -70,6 +82,9 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
 	c.Flags().StringVar(&goal, "goal", "", "whether higher or lower values are better: max or min; by default it follows from the metric's name, or else is max")
+	c.Flags().StringArrayVar(&read, "read", nil, "add a rule that reads metrics from the output: a piece of a line with {NAME} for each number, {epoch} or {step} for its position, {} to skip a number, ... to skip text and \\n to continue in a later line")
+	c.Flags().StringArrayVar(&unread, "unread", nil, "remove the rule with this number or text, or all")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what --read would match, and change nothing")
 	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
 	c.Flags().StringVar(&environment, "environment", "", "your own default of cvlab run --environment in this project, such as gpu1:~/envs/vision; auto removes it")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
@@ -117,10 +132,17 @@ func rankingOf(x api.Project) api.Ranking {
 }
 
 // showProject tells of one project, and lists its experiments from the best one down where it is known what is good.
-func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.ProjectPatch) error {
+func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.ProjectPatch, unread []string) error {
 	c, err := env.Connect()
 	if err != nil {
 		return err
+	}
+	if len(unread) > 0 {
+		rules, err := findRules(cmd.Context(), c, name, unread)
+		if err != nil {
+			return err
+		}
+		patch.RemoveRules = new(api.NonNil(rules))
 	}
 	var x api.Project
 	if patch == (api.ProjectPatch{}) {
@@ -131,13 +153,26 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if err != nil {
 		return err
 	}
+	if patch.AddRules != nil || patch.RemoveRules != nil {
+		x = awaitRereading(cmd.Context(), c, x)
+		if x.Rereading > 0 {
+			fmt.Fprintf(env.Stderr, "The results of %s are still being updated.\n", term.Count(x.Rereading, "run"))
+		}
+	}
 	if env.JSON {
 		return env.PrintJSON(x)
 	}
+	if x.Preview != nil {
+		if err := printPreview(env.IO, x.Preview); err != nil {
+			return err
+		}
+	}
+	display.PrintWarnings(env.IO, x.Warnings)
 	if x.Experiments == 0 {
 		fmt.Fprintf(env.Stdout, "%s: no experiments yet\n", term.Plain(x.Name))
 		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
 		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
+		printRules(env.IO, x)
 		return nil
 	}
 	fmt.Fprintf(env.Stdout, "%s: %d experiments by %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
@@ -150,6 +185,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 			display.PrintField(env.IO, line.name, line.text)
 		}
 	}
+	printRules(env.IO, x)
 	q := api.QueueQuery{Project: name, Limit: 10}
 	by := rankingOf(x)
 	if by.Metric != "" {

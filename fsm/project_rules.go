@@ -1,0 +1,83 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Limits of a project's reading rules.
+const (
+	MaxRules      = 30
+	MaxRuleLength = 500 // bytes
+)
+
+// changeRules removes and adds rules, and returns the reason if the result exceeds a limit. The
+// state does not interpret rules, so that their syntax can grow without a state version.
+func (p *Project) changeRules(add, remove []string) message.Message {
+	if len(add)+len(remove) == 0 {
+		return message.Message{}
+	}
+	if p.Rules = Retag(p.Rules, add, remove); len(p.Rules) == 0 {
+		p.Rules = nil
+	}
+	if len(p.Rules) > MaxRules || slices.ContainsFunc(add, func(rule string) bool { return rule == "" || len(rule) > MaxRuleLength }) {
+		return message.New("rules.too_many", "limit", MaxRules, "length", MaxRuleLength)
+	}
+	return message.Message{}
+}
+
+// Rules returns the reading rules of a project.
+func (v View) Rules(project string) []string {
+	if p := v.Project(project); p != nil {
+		return p.Rules
+	}
+	return nil
+}
+
+// RulesTag returns a short digest of a list of rules, or "" if it is empty.
+func RulesTag(rules []string) string {
+	if len(rules) == 0 {
+		return ""
+	}
+	return editTag(rules)
+}
+
+// RulesTags returns the RulesTag of each project that has rules.
+func (v View) RulesTags() map[string]string {
+	tags := map[string]string{}
+	for _, p := range v.projects.all() {
+		if len(p.Rules) > 0 && !v.HidesProject(p.Name) {
+			tags[p.Name] = RulesTag(p.Rules)
+		}
+	}
+	return tags
+}
+
+// FromCopies is appended to Results.Rules if the files were read while their machine was away.
+// Copies may be incomplete, so that machine reads its own files when it returns.
+const FromCopies = "+copies"
+
+// ReadWith returns the value of Results.Rules, or "" if the experiment has no results.
+func (e *Experiment) ReadWith() string {
+	if e.Results == nil {
+		return ""
+	}
+	return e.Results.Rules
+}
+
+// ResultAttempt returns the attempt whose output holds an experiment's results, or nil if it has not
+// started or its files were deleted.
+func (v View) ResultAttempt(e *Experiment) *Attempt {
+	if a := v.Attempt(e.Token); a != nil && !a.StartedAt.IsZero() && !a.FilesDeleted {
+		return a
+	}
+	return nil
+}
+
+// AwaitsRules reports whether an experiment's results have yet to be computed with the rules that
+// have the given tag.
+func (v View) AwaitsRules(e *Experiment, tag string) bool {
+	return strings.TrimSuffix(e.ReadWith(), FromCopies) != tag && v.ResultAttempt(e) != nil
+}

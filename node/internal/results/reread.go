@@ -1,0 +1,141 @@
+package results
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+const (
+	// rereadEvery is the interval between searches for outdated results while no rule changes. They
+	// find imported runs, those of machines that have left, and those whose reading failed.
+	rereadEvery = 20 * time.Second
+	// rulesEvery is the shortest interval between checks for changed rules.
+	rulesEvery = 250 * time.Millisecond
+	// maxRuledResults is the number of ruled metrics that take precedence in a run's results. The
+	// other places are for goals and losses.
+	maxRuledResults = 12
+)
+
+// FollowRules recomputes results that were read with other rules than their project has, until ctx
+// ends. Results record their rules, so a machine that was offline finds its work when it returns.
+func (c *Charts) FollowRules(ctx context.Context) error {
+	tick := time.NewTicker(rereadEvery)
+	defer tick.Stop()
+	var tags map[string]string
+	for due := true; ; {
+		changed, v := c.Member.State().Changed(), c.Member.State().View()
+		if now := v.RulesTags(); due || !maps.Equal(now, tags) {
+			tags = now
+			if err := c.rereadOutdated(ctx, v, tags); err != nil {
+				c.Logger.DebugContext(ctx, "could not apply reading rules", "error", err)
+			}
+		}
+		if err := backoff.Sleep(ctx, rulesEvery); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+			due = false
+		case <-tick.C:
+			due = true
+		}
+	}
+}
+
+// rereadOutdated recomputes the outdated results of this machine's runs, newest first. The leader
+// also reads the copies of ended runs whose machine is away.
+func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string]string) error {
+	leader, _ := c.Member.Leader()
+	batch, sent := &fsm.Measure{}, time.Now()
+	for e := range v.Newest() {
+		tag := tags[e.Project]
+		if e.ReadWith() == tag {
+			continue
+		}
+		a := v.ResultAttempt(e)
+		if a == nil {
+			continue
+		}
+		if a.Node != c.Self {
+			if leader != c.Self || a.Open() || !v.AwaitsRules(e, tag) || !c.Away(a.Node) {
+				continue
+			}
+			tag += fsm.FromCopies
+		}
+		// Without Again, a late entry cannot replace the final results of a run that has just ended.
+		if a.Node != batch.Node || a.Open() == batch.Again || len(batch.Runs) == toldAtOnce || time.Since(sent) > time.Second {
+			if err := c.tell(ctx, batch); err != nil {
+				return err
+			}
+			batch.Node, batch.Again, sent = a.Node, !a.Open(), time.Now()
+		}
+		r, err := c.reread(ctx, v, e, a)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			c.Logger.DebugContext(ctx, "could not read a run with its project's rules", "token", a.Token.String(), "error", err)
+			continue
+		}
+		r.Rules = tag
+		batch.Runs = append(batch.Runs, fsm.Measured{Token: a.Token, Results: r})
+	}
+	return c.tell(ctx, batch)
+}
+
+// reread returns the results of a run under the current rules. A run whose files are gone keeps
+// the results that it has.
+func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *fsm.Attempt) (fsm.Results, error) {
+	o, err := c.of(a)
+	if err != nil {
+		return fsm.Results{}, err
+	}
+	output, err := o.files.Open(ctx, runs.Output)
+	if err == nil {
+		output.Close()
+		_, err = o.run.Update(ctx, time.Now(), !a.Open())
+	}
+	if a.Node != c.Self {
+		defer c.tidy(c.columns(a))
+	}
+	r := e.Results
+	if err == nil {
+		r = c.results(ctx, v, a, seriesOf(o.run), c.progressNow(ctx, v, a, o))
+	} else if !isGone(err) {
+		return fsm.Results{}, fmt.Errorf("read the output again: %w", err)
+	}
+	if r == nil {
+		return fsm.Results{}, nil
+	}
+	return *r, nil
+}
+
+// ruledGoals returns the ruled metrics among names as goals without a direction, which a summary
+// keeps however many series a run has.
+func ruledGoals(rules, names []string) (goals []curves.Goal) {
+	for _, name := range metrics.RuledMetrics(rules) {
+		if slices.Contains(names, name) && len(goals) < maxRuledResults {
+			goals = append(goals, curves.Goal{Metric: name})
+		}
+	}
+	return goals
+}
+
+// rulesOf returns the reading rules of an attempt's project.
+func rulesOf(v fsm.View, a *fsm.Attempt) []string {
+	if e := v.Experiment(a.Experiment); e != nil {
+		return v.Rules(e.Project)
+	}
+	return nil
+}

@@ -1,0 +1,192 @@
+package metrics
+
+import (
+	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// WithRules is implemented by the Files of a run whose project may have reading rules.
+type WithRules interface {
+	// Rules returns the project's current rules.
+	Rules() []string
+}
+
+// adoptRules drops what was read from the output if the project's rules have changed since.
+func (r *Run) adoptRules() (changed bool, err error) {
+	with, is := r.files.(WithRules)
+	if !is {
+		return false, nil
+	}
+	rules := with.Rules()
+	if slices.Equal(rules, r.rules) {
+		return false, nil
+	}
+	if s := r.sources[outputFile]; s != nil {
+		err = r.drop(s, false)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setRules(rules)
+	return true, err
+}
+
+func (r *Run) setRules(rules []string) {
+	r.rules, r.parsed, r.ruled = rules, parseRules(rules), RuledMetrics(rules)
+}
+
+// isRuled reports whether a series was read by a rule.
+func (r *Run) isRuled(e *entry) bool { return e.File == outputFile && slices.Contains(r.ruled, e.Key) }
+
+// preferRuled removes the series that rules replace, and the guessed ones if files have metrics.
+func (r *Run) preferRuled(all []*entry) []*entry {
+	ruled, measured := map[string]bool{}, r.measured()
+	for _, e := range all {
+		ruled[e.Key] = ruled[e.Key] || r.isRuled(e)
+	}
+	return slices.DeleteFunc(all, func(e *entry) bool {
+		return !r.isRuled(e) && e.File != SystemFile && (ruled[e.Key] || measured && e.File == outputFile)
+	})
+}
+
+// ruledReader reads a run's output by rules, and lets a printedReader guess at the other lines.
+type ruledReader struct {
+	scanner *RuleScanner
+	guess   *printedReader
+	rules   []*Rule
+	names   []string // of the metrics of all rules
+	sink    Sink
+	// text is the line of the point that sink is receiving.
+	text []byte
+
+	steps  []stepCount    // by rule
+	counts map[string]int // number of values, by metric
+	// declared is the position from rules without a metric. Its fields are NaN until one matches.
+	declared Point
+	// guessedStep is the step of the guessing reader's latest point, and guessedAt was its position
+	// then. They differ if it accumulates steps or counts parts of epochs.
+	guessedStep, guessedAt float64
+}
+
+func newRuledReader(rules []*Rule) *ruledReader {
+	r := &ruledReader{
+		guess: newPrintedReader(), rules: rules, steps: make([]stepCount, len(rules)), counts: map[string]int{},
+		declared: Point{Step: math.NaN(), Epoch: math.NaN()}, guessedAt: math.NaN(),
+	}
+	for _, rule := range rules {
+		r.names = fsm.Retag(r.names, rule.Metrics, nil)
+	}
+	r.scanner = NewRuleScanner(rules, r.line)
+	return r
+}
+
+// Feed consumes the next bytes of the output.
+func (r *ruledReader) Feed(data []byte, sink Sink) {
+	r.sink = sink
+	r.scanner.Scan(data)
+}
+
+// Flush parses any data after the last newline. The output must be complete.
+func (r *ruledReader) Flush(sink Sink) {
+	r.sink = sink
+	r.scanner.EndLine()
+	r.guess.Flush(r.guessed)
+}
+
+// Told implements reader.
+func (r *ruledReader) Told() told {
+	t := r.guess.Told()
+	t.Long = r.scanner.long
+	return t
+}
+
+// line emits the points of a line. The guessing reader also sees ruled lines, for their position.
+func (r *ruledReader) line(text []byte, matches []RuleMatch) {
+	ruled := false
+	for _, m := range matches {
+		if len(r.rules[m.Rule].Metrics) == 0 {
+			r.declared = r.locate(m)
+		} else {
+			ruled = true
+		}
+	}
+	r.text, r.guessedStep = text, math.Ceil(r.guessedStep) // a later line follows the whole epoch
+	switch {
+	case len(text) > maxRest:
+	case ruled:
+		r.guess.line(text, r.notePosition)
+	default:
+		r.guess.line(text, r.guessed)
+	}
+	var done []string
+	for _, m := range slices.Backward(matches) { // of two rules for a metric, the later one counts
+		p := r.locate(m)
+		for _, name := range r.rules[m.Rule].Metrics {
+			if !slices.Contains(done, name) {
+				done, r.text = append(done, name), m.Text
+				r.emit(name, p, m.Values[name])
+			}
+		}
+	}
+}
+
+// locate returns the position that rules declare for a match. Its fields are NaN if unknown.
+func (r *ruledReader) locate(m RuleMatch) Point {
+	p := r.declared
+	if epoch, has := m.Values[epochName]; has && finite(epoch) {
+		p.Epoch = epoch
+	}
+	if step, has := m.Values[stepName]; has && finite(step) {
+		if p.Step = step; finite(p.Epoch) {
+			p.Step = r.steps[m.Rule].train(step, p.Epoch)
+		}
+	}
+	return p
+}
+
+// emit passes on a ruled value. Without a declared position it has the guessed one, or its ordinal.
+func (r *ruledReader) emit(name string, p Point, value float64) {
+	r.counts[name]++
+	p.Value, p.Wall = value, noTime()
+	switch at := r.guessedPosition(); {
+	case finite(p.Step):
+	case finite(p.Epoch):
+		p.Step = p.Epoch
+	case !finite(at):
+		p.Step = float64(r.counts[name])
+	case at == r.guessedAt:
+		p.Step, p.Epoch = r.guessedStep, r.guess.epoch
+	default:
+		p.Step, p.Epoch = at, r.guess.epoch
+	}
+	r.sink(name, p)
+}
+
+// guessedPosition returns the guessing reader's step, or else its epoch, or NaN.
+func (r *ruledReader) guessedPosition() float64 {
+	if finite(r.guess.step) {
+		return r.guess.step
+	}
+	return r.guess.epoch
+}
+
+func (r *ruledReader) notePosition(_ string, p Point) {
+	r.guessedStep, r.guessedAt = p.Step, r.guessedPosition()
+}
+
+// guessed passes on a guessed point at the declared position, unless a rule reads its series.
+func (r *ruledReader) guessed(name string, p Point) {
+	r.notePosition(name, p)
+	if finite(r.declared.Epoch) {
+		if p.Epoch = r.declared.Epoch; !finite(r.guessedAt) {
+			p.Step = p.Epoch
+		}
+	}
+	if finite(r.declared.Step) {
+		p.Step = r.declared.Step
+	}
+	if !slices.Contains(r.names, name) {
+		r.sink(name, p)
+	}
+}

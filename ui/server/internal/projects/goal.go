@@ -1,0 +1,41 @@
+package projects
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// maxNearest is the number of metrics that a warning about an unknown goal suggests.
+const maxNearest = 5
+
+// goalWarnings returns a warning if a project's goal is set but none of its runs has that metric.
+func goalWarnings(p *api.Project) []api.Problem {
+	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments || fsm.MatchMetric(p.Metric, p.Metrics) != "" {
+		return nil
+	}
+	hint := message.New("rules.add_rule", "metric", p.Metric)
+	if len(p.Metrics) > 0 {
+		names := slices.Clone(p.Metrics)
+		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(similarity(p.Metric, b), similarity(p.Metric, a)) })
+		hint = message.New("rules.nearest", "names", strings.Join(names[:min(len(names), maxNearest)], ", "), "otherwise", hint)
+	}
+	return []api.Problem{api.NewProblem("", message.New("rules.unknown_goal", "project", p.Name, "metric", p.Metric), hint)}
+}
+
+// similarity returns the share of letter pairs that two names have in common. Unlike an edit
+// distance, it also finds "AP" in "eval/bbox_mAP".
+func similarity(a, b string) float64 {
+	a, b = strings.ToLower(a), strings.ToLower(b)
+	shared := 0
+	for i := 1; i < len(a); i++ {
+		if strings.Contains(b, a[i-1:i+1]) {
+			shared++
+		}
+	}
+	return float64(shared) / float64(len(a)+len(b))
+}

@@ -1,0 +1,178 @@
+package projects
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// Limits of a preview.
+const (
+	previewRuns    = 10
+	previewTime    = 5 * time.Second
+	previewSamples = 4
+	sampleLength   = 300
+)
+
+// PreviewRules responds with what rules would find, and changes nothing. An invalid rule is not an
+// error, because an editor sends unfinished ones.
+func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request) error {
+	var q api.RulesRequest
+	if err := handler.ReadBody(r, &q, false); err != nil {
+		return err
+	}
+	v := s.View(r)
+	if err := checkDefaults(v, q.Project, nil); err != nil {
+		return err
+	}
+	rules, err := parseRules(q.Rules)
+	if err != nil {
+		problem := api.NewProblem("", message.Of(err), ruleExample())
+		return handler.Answer(w, http.StatusOK, api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}, Problem: &problem})
+	}
+	preview := s.preview(r.Context(), v, q, rules)
+	if metric, changes := ruledGoal(s.saidOf(r, q.Project), q.Rules, nil); changes {
+		preview.Metric, preview.Goal = metric, string(fsm.GuessGoal(metric))
+	}
+	return handler.Answer(w, http.StatusOK, preview)
+}
+
+func ruleExample() message.Message { return message.New("rules.example", "rule", metrics.ExampleRule) }
+
+func parseRules(texts []string) (rules []*metrics.Rule, err error) {
+	if len(texts) > fsm.MaxRules {
+		return nil, message.Err("rules.too_many", "limit", fsm.MaxRules, "length", fsm.MaxRuleLength)
+	}
+	for _, text := range texts {
+		rule, err := metrics.ParseRule(text)
+		if err != nil {
+			return nil, message.Err("rules.invalid", "rule", message.Clip(text, 60), "problem", message.Of(err))
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// ruledGoal returns the metric that a project's goal gets from a change of its rules, and reports
+// whether that differs from the current one. A goal that a user chose never changes.
+func ruledGoal(p *fsm.Project, add, remove []string) (metric string, changes bool) {
+	metric = metrics.RuledGoal(fsm.Retag(p.Rules, add, remove))
+	return metric, metric != p.Metric && (p.MetricOfRule || p.Metric == "" && len(add) > 0)
+}
+
+// patchRules adds the rules of a patch to c, with the goal that follows from them. It returns the
+// added rules.
+func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]*metrics.Rule, error) {
+	c.AddRules, c.RemoveRules = *cmp.Or(p.AddRules, new([]string)), *cmp.Or(p.RemoveRules, new([]string))
+	c.RemoveRules = slices.DeleteFunc(c.RemoveRules, func(rule string) bool { return !slices.Contains(current.Rules, rule) })
+	rules, err := parseRules(c.AddRules)
+	if err != nil {
+		return nil, api.NewError(http.StatusUnprocessableEntity, message.Of(err), ruleExample())
+	}
+	metric, changes := ruledGoal(current, c.AddRules, c.RemoveRules)
+	if c.Metric != nil || !changes {
+		return rules, nil
+	}
+	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), fsm.GuessGoal(metric))
+	if goal == "" {
+		if slices.Contains(metrics.RuledMetrics(c.AddRules), metric) {
+			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("rules.no_direction", "metric", metric), message.New("rules.give_direction"))
+		}
+		metric = "" // the goal's rule was removed
+	}
+	c.Metric, c.Goal, c.MetricOfRule = &metric, &goal, metric != ""
+	return rules, nil
+}
+
+// preview searches the output of a project's newest runs.
+func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, rules []*metrics.Rule) api.RulesPreview {
+	ctx, cancel := context.WithTimeout(ctx, previewTime)
+	defer cancel()
+	out := api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}}
+	for _, text := range q.Rules {
+		out.Rules = append(out.Rules, api.RulePreview{Rule: text, Samples: []api.RuleSample{}})
+	}
+	for _, a := range previewAttempts(v, q) {
+		scanner := metrics.NewRuleScanner(rules, func(_ []byte, matches []metrics.RuleMatch) {
+			for _, m := range matches {
+				addSample(&out.Rules[m.Rule], a.Experiment, m)
+			}
+		})
+		if err := s.scanOutput(ctx, a, scanner); err == nil {
+			out.Runs++
+		} else {
+			out.Warnings = append(out.Warnings, api.NewProblem("", message.New("rules.not_searched", "experiment", a.Experiment)))
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	for _, rule := range out.Rules {
+		if rule.Matches == 0 {
+			out.Warnings = append(out.Warnings, api.NewProblem("", message.New("rules.no_match", "rule", rule.Rule, "runs", out.Runs), message.New("rules.copy_line")))
+		}
+	}
+	return out
+}
+
+// previewAttempts returns the attempts whose output a preview searches.
+func previewAttempts(v fsm.View, q api.RulesRequest) (list []*fsm.Attempt) {
+	add := func(e *fsm.Experiment) {
+		if e == nil || e.Hidden || e.Project != q.Project {
+			return
+		}
+		if a := v.ResultAttempt(e); a != nil && !slices.ContainsFunc(list, func(b *fsm.Attempt) bool { return b.Token == a.Token }) {
+			list = append(list, a)
+		}
+	}
+	add(v.Experiment(q.Experiment))
+	for e := range v.Newest() {
+		if add(e); len(list) == previewRuns {
+			break
+		}
+	}
+	return list
+}
+
+// scanOutput passes an attempt's output to a scanner, masked as it is for the reader of metrics.
+func (s *Handlers) scanOutput(ctx context.Context, a *fsm.Attempt, scanner *metrics.RuleScanner) error {
+	f, err := s.Gate.Shared().Open(ctx, runs.Of(a), runs.Output)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	buf := make([]byte, 256<<10)
+	for offset := int64(0); offset < f.Size; {
+		n, err := f.ReadAt(buf[:min(int64(len(buf)), f.Size-offset)], offset)
+		if n == 0 || ctx.Err() != nil {
+			return errors.Join(io.ErrUnexpectedEOF, err, ctx.Err())
+		}
+		scanner.Scan(buf[:n])
+		offset += int64(n)
+	}
+	scanner.EndLine()
+	return nil
+}
+
+// addSample counts a match, and keeps it if it is among the first or is the latest.
+func addSample(p *api.RulePreview, experiment uint64, m metrics.RuleMatch) {
+	text := strings.TrimSpace(strings.ToValidUTF8(string(m.Text), "?"))
+	sample := api.RuleSample{Experiment: experiment, Line: m.Line, Text: message.Clip(text, sampleLength), Values: map[string]api.Number{}}
+	for name, value := range m.Values {
+		sample.Values[name] = api.Number(value)
+	}
+	p.Matches++
+	p.Samples = append(p.Samples[:min(len(p.Samples), previewSamples-1)], sample)
+}
