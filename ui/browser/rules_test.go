@@ -55,7 +55,7 @@ func TestReadANumberFromTheLog(t *testing.T) {
 
 	l.apply("minji", &fsm.SetProject{Name: "vit-small", Metric: new("AP")})
 	x.goTo("/projects/vit-small")
-	x.click(".sieve button", "More")
+	x.click(`.sieve [aria-label="More"]`)
 	x.click("[role=menuitem]", "Reading rules")
 	x.submitUntouched("log/rules.tsx", "dialog [name=rule]")
 	x.click("dialog .stored button", "Remove")

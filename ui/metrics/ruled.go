@@ -57,8 +57,6 @@ type ruledReader struct {
 	rules   []*Rule
 	names   []string // of the metrics of all rules
 	sink    Sink
-	// text is the line of the point that sink is receiving.
-	text []byte
 
 	steps  []stepCount    // by rule
 	counts map[string]int // number of values, by metric
@@ -111,7 +109,7 @@ func (r *ruledReader) line(text []byte, matches []RuleMatch) {
 			ruled = true
 		}
 	}
-	r.text, r.guessedStep = text, math.Ceil(r.guessedStep) // a later line follows the whole epoch
+	r.guessedStep = math.Ceil(r.guessedStep) // a later line follows the whole epoch
 	switch {
 	case len(text) > maxRest:
 	case ruled:
@@ -124,7 +122,7 @@ func (r *ruledReader) line(text []byte, matches []RuleMatch) {
 		p := r.locate(m)
 		for _, name := range r.rules[m.Rule].Metrics {
 			if !slices.Contains(done, name) {
-				done, r.text = append(done, name), m.Text
+				done = append(done, name)
 				r.emit(name, p, m.Values[name])
 			}
 		}

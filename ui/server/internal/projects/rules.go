@@ -119,6 +119,10 @@ func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, 
 			break
 		}
 	}
+	if out.Runs == 0 && len(out.Warnings) == 0 {
+		out.Warnings = append(out.Warnings, api.NewProblem("", message.New("rules.no_output", "project", q.Project)))
+		return out
+	}
 	for _, rule := range out.Rules {
 		if rule.Matches == 0 {
 			out.Warnings = append(out.Warnings, api.NewProblem("", message.New("rules.no_match", "rule", rule.Rule, "runs", out.Runs), message.New("rules.copy_line")))
