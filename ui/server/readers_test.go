@@ -189,6 +189,8 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 		return []string{`{"before": 3}`}
 	case api.ReserveRequest:
 		return []string{`{"nodes": ["gpu1"], "to": "2001-01-01T00:00:00Z"}`}
+	case api.RulesRequest:
+		return []string{`{"project": "skunkworks", "rules": ["... {x}"]}`, `{"project": "default", "rules": ["... {x}"], "experiment": 2}`}
 	case api.ReadersPatch:
 		return []string{`{"project": "skunkworks", "add": ["bob"]}`}
 	case api.SecretRequest:

@@ -50,6 +50,7 @@ export const results = {
   "rules.pick": "The number to read",
   "rules.rule": "Rule",
   "rules.syntax": "A piece of the line, with {name} for a metric and {epoch} or {step} for its position. {} skips a number, ... skips text, and \\n continues in a later line.",
+  "rules.examples": "Examples",
   "rules.matches": "Matching lines: {n}. Runs searched: {runs}.",
   "rules.goal": "{metric} becomes the project's goal",
   "rules.direction": "Choose a direction",
