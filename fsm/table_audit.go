@@ -146,6 +146,9 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		case AccessSession:
 			return message.New("state.audit_sign_in")
 		case AccessLogin:
+			if c.Access.User == t.by && t.meta.version() >= versionOfOwnLinks {
+				return message.New("welcome.audit_link")
+			}
 			return message.New("state.audit_invite", "user", c.Access.User, "role", message.Word(c.Access.Role))
 		case AccessJoin:
 			return message.New("state.audit_join_token", "token", c.Access.ID, "uses", c.Access.Uses)
@@ -272,6 +275,10 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 		}
 	}
 }
+
+// versionOfOwnLinks is the state version from which the audit log distinguishes a user's own
+// sign-in link from an invitation.
+const versionOfOwnLinks = 18
 
 // versionOfAuditedPriority is the state version from which the audit log records the new priority.
 const versionOfAuditedPriority = 8

@@ -346,6 +346,8 @@ func (c calls) users(x *client.Client) {
 	ctx := c.t.Context()
 	me, err := x.Me(ctx)
 	c.check("Me", me, err, me.User == "boss" && me.Role == fsm.Admin)
+	code, err := x.LoginCode(ctx)
+	c.check("LoginCode", code, err, code.Token != "")
 	var made api.NewToken
 	for range 2 {
 		made, err = x.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessUser, User: name, Role: fsm.Member})

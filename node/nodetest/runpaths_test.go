@@ -103,7 +103,7 @@ const routesWithoutRunBytes = `
 	GET /api/availability  DELETE /api/resumable/{id}
 	GET /api/sessions  DELETE /api/sessions/{session}  GET /api/me  GET /api/me/tokens  POST /api/me/tokens
 	DELETE /api/me/tokens/{token}  GET /api/openapi.json  GET /healthz  GET /readyz  GET /login  GET /login/provider
-	GET /join.sh  GET /join/{token}/cvlab
+	GET /join.sh  GET /join/{token}/cvlab  GET /api/cluster/binary  POST /api/me/links
 	GET /api/datasets  POST /api/datasets  GET /api/datasets/{name}  DELETE /api/datasets/{name}  POST /api/datasets/{name}/update
 	POST /api/datasets/{name}/share  POST /api/datasets/{name}/sync  POST /api/datasets/{name}/pin  POST /api/datasets/{name}/unpin
 	POST /api/environments  GET /api/scans/{scan}  DELETE /api/scans/{scan}

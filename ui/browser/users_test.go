@@ -101,6 +101,9 @@ func TestAnInvitationLinkSignsIn(t *testing.T) {
 	x.picture("invitation")
 	x.click("button", "Accept invitation")
 	x.until(`document.querySelector("#token")?.checkVisibility()`)
+	x.click("#token + button", "Copy")
+	x.read("Copied", "#token + button")
+	x.read("Download for Linux", "a[href='/api/cluster/binary']")
 	x.picture("welcome")
 	signIn(t, l.url, eval[string](x, `document.querySelector("#token").innerText`))
 

@@ -152,3 +152,39 @@ func TestExpiryIsInheritedWithoutOrigins(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnLinkGrantsNoMoreThanItsToken(t *testing.T) {
+	acrossIdentityUpgrade(t, func(t *testing.T, l *lab) {
+		for _, role := range []fsm.Role{fsm.Viewer, fsm.Member} {
+			// The user's other token must not lend its role or its lifetime.
+			l.mint(rootHeader, "/api/tokens", `{"kind":"user","user":"kim","role":"admin"}`)
+			token := l.mint(rootHeader, "/api/tokens", `{"kind":"user","user":"kim","role":"`+string(role)+`","ttl":"5m"}`)
+			link := l.mint(bearerOf(token), "/api/me/links", `{"user":"root","role":"admin","ttl":"48h"}`)
+			unspent := l.mint(bearerOf(token), "/api/me/links", "")
+			browser := cookieOf(t, l, `{"code":"`+link.Token+`"}`)
+			child := bearerOf(l.mint(browser, "/api/me/tokens", ""))
+			for _, header := range []string{browser, child} {
+				me := decoded[api.Me](t, l.ask("GET", "/api/me", "", "", header))
+				if me.User != "kim" || me.Role != role || me.Expires == nil || !me.Expires.Equal(*token.Expires) || !link.Expires.Equal(*token.Expires) {
+					t.Errorf("%s: %+v by a link until %s, want kim until %s", role, me, link.Expires, token.Expires)
+				}
+			}
+			refused := func(what string, want int, path, body string, headers ...string) {
+				t.Helper()
+				if w := l.ask("POST", path, "", body, headers...); w.Code != want {
+					t.Errorf("%s, %s: status %d, want %d", role, what, w.Code, want)
+				}
+			}
+			const asJSON = "Content-Type: application/json"
+			refused("an administrator's route", http.StatusForbidden, "/api/tokens", `{"kind":"user","user":"kim","role":"admin"}`, browser)
+			refused("a link for a session", http.StatusUnprocessableEntity, "/api/me/links", "", browser)
+			refused("a code as a token", http.StatusUnauthorized, "/api/me/tokens", "", bearerOf(unspent))
+			refused("a second use", http.StatusUnauthorized, "/login", `{"code":"`+link.Token+`"}`, asJSON)
+
+			l.ask("DELETE", "/api/me/tokens/"+token.ID, token.Token, "")
+			refused("the session after the revocation", http.StatusUnauthorized, "/api/me/tokens", "", browser)
+			refused("its token after the revocation", http.StatusUnauthorized, "/api/me/tokens", "", child)
+			refused("a link after the revocation", http.StatusUnauthorized, "/login", `{"code":"`+unspent.Token+`"}`, asJSON)
+		}
+	})
+}

@@ -161,7 +161,7 @@ func TestRolesEndWhereTheTableSays(t *testing.T) {
 // Every changing route needs at least a member: nobody can add one for viewers by mistake. What is left changes nothing, is about
 // one's own browsers and tokens, or asks the other routes with the same token.
 func TestViewersChangeNothing(t *testing.T) {
-	own := []string{"/api/queue/preview", "/api/queue/check", "/api/reports/preview", "/api/sessions/{session}", "/api/me/tokens", "/api/me/tokens/{token}", api.AssistantPath}
+	own := []string{"/api/queue/preview", "/api/queue/check", "/api/reports/preview", "/api/sessions/{session}", "/api/me/links", "/api/me/tokens", "/api/me/tokens/{token}", api.AssistantPath}
 	for _, row := range (&Server{}).routes() {
 		if row.method == "GET" || row.role.Allows(fsm.Member) || row.role == signin.Anyone || slices.Contains(own, row.path) {
 			continue

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -133,6 +134,20 @@ func (c *Client) Me(ctx context.Context) (api.Me, error) {
 // the response is lost, since that would create a second token.
 func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest) (api.NewToken, error) {
 	return answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: "/api/tokens", body: r, once: true})
+}
+
+// LoginCode creates a one-time code that signs a browser in with the permissions of the client's
+// token. Servers of older releases give one only to administrators.
+func (c *Client) LoginCode(ctx context.Context) (api.NewToken, error) {
+	code, err := answer[api.NewToken](ctx, c, call{method: http.MethodPost, path: "/api/me/links", once: true})
+	if refusal, ok := errors.AsType[*api.Error](err); !ok || refusal.Status != http.StatusNotFound {
+		return code, err
+	}
+	me, err := c.Me(ctx)
+	if err != nil {
+		return api.NewToken{}, err
+	}
+	return c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: me.User, Role: me.Role})
 }
 
 // Tokens lists the tokens without their secrets.

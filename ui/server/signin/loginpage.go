@@ -2,9 +2,12 @@ package signin
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"html/template"
 	"net/http"
 	"net/url"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -81,7 +84,12 @@ func (s *Handlers) signInAgain(w http.ResponseWriter, r *http.Request, got crede
 func (s *Handlers) showSignIn(w http.ResponseWriter, r *http.Request, status int, p signInPage) {
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'")
+	policy := "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
+	if p.Token != "" {
+		sum := sha256.Sum256([]byte(copyScript))
+		policy += "; script-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+	}
+	h.Set("Content-Security-Policy", policy)
 	// Not no-referrer: with that, browsers send the form with "Origin: null", which plain HTTP cannot tell from a foreign one.
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Vary", "Accept-Language")
@@ -137,11 +145,23 @@ func signInTexts(l message.Language) map[string]string {
 		"out": message.New("api.page_sign_out"), "in": message.New("api.page_sign_in"), "link": message.New("api.page_link"),
 		"token": message.New("api.page_token"), "where": message.New("api.page_where"), "or": message.New("api.page_terminal_link"), "help": message.New("api.page_help"),
 		"accept": message.New("api.page_accept"), "save": message.New("api.page_welcome_token"), "cli": message.New("api.page_welcome_cli"), "continue": message.New("api.page_continue"),
+		"copy": message.New("welcome.copy"), "copied": message.New("welcome.copied"), "download": message.New("welcome.download", "arch", runtime.GOARCH),
+		"install": message.New("welcome.install"), "others": message.New("welcome.other_systems"),
 	} {
 		texts[name] = m.In(l)
 	}
 	return texts
 }
+
+// copyScript enables the copy buttons of the welcome page. It uses execCommand, because
+// navigator.clipboard does not exist over plain HTTP.
+const copyScript = `for (const button of document.querySelectorAll(".copyable button")) {
+  button.hidden = false;
+  button.onclick = () => {
+    getSelection().selectAllChildren(button.previousElementSibling);
+    if (document.execCommand("copy")) button.textContent = button.dataset.copied;
+  };
+}`
 
 func signInTemplate() *template.Template {
 	return template.Must(template.New("login").Parse(`<!doctype html>
@@ -151,8 +171,10 @@ func signInTemplate() *template.Template {
 <img src="/icon.svg" width="40" height="40" alt="">
 <h1>cvlab</h1><p class="muted">{{.Text.on}} {{.Node}}</p>
 {{if .Token}}<h2>{{.Welcome}}</h2>
-<p>{{.Text.save}}</p><p class="copyable"><code id="token">{{.Token}}</code></p>
-{{if .Login}}<p>{{.Text.cli}}</p><p class="copyable"><code id="login">CVLAB_TOKEN={{.Token}} {{.Login}}</code></p>{{end}}
+<p>{{.Text.save}}</p><p class="copyable"><code id="token">{{.Token}}</code>{{template "copy" .}}</p>
+{{if .Login}}<p>{{.Text.cli}}</p><p class="copyable"><code id="login">CVLAB_TOKEN={{.Token}} {{.Login}}</code>{{template "copy" .}}</p>{{end}}
+<p class="small">{{.Text.install}} <a href="/api/cluster/binary" download>{{.Text.download}}</a> · <a href="/help/install" target="_blank">{{.Text.others}}</a></p>
+<script>` + copyScript + `</script>
 <p><a class="button main" href="{{.Next}}">{{.Text.continue}}</a></p>
 {{else}}{{if .User}}<form method="post" action="/logout"><p>{{.Text.as}} <strong>{{.User}}</strong></p><button>{{.Text.out}}</button></form>{{end}}
 <form method="post" action="/login">
@@ -167,5 +189,5 @@ func signInTemplate() *template.Template {
 <p class="muted small">{{.Text.or}}</p>
 <p class="small"><a href="/help/sharing#invite-a-colleague">{{.Text.help}}</a></p>{{end}}</form>{{end}}
 </main></body></html>
-`))
+{{define "copy"}}<button type="button" hidden aria-live="polite" data-copied="{{.Text.copied}}">{{.Text.copy}}</button>{{end}}`))
 }

@@ -42,6 +42,25 @@ func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: loginCommand(r.Context(), s.Cluster)})
 }
 
+// CreateOwnLink creates a one-time code that signs a browser in as the caller. The code and its
+// session derive from the caller's token. A browser session is refused, because it may have no token
+// that would limit them.
+func (s *Users) CreateOwnLink(w http.ResponseWriter, r *http.Request) error {
+	who, view := handler.CallerOf(r), s.Cluster.State().View()
+	if who.Access.Kind != fsm.AccessUser {
+		return api.NewError(http.StatusUnprocessableEntity, message.New("welcome.link_needs_token"))
+	}
+	code, a := newAccess(fsm.AccessLogin, loginPrefix, who.User, who.Role, s.Cluster.Ends(linkLife))
+	if err := derive(view, s.Local, &a, who.Access); err != nil {
+		return err
+	}
+	grant := &fsm.Grant{Access: a, Tidy: manyExpired(view, s.Cluster.Now())}
+	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: grant}); err != nil {
+		return err
+	}
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: code, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt)})
+}
+
 // RevokeOwnToken revokes one of the caller's tokens.
 func (s *Users) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
 	a := s.Cluster.State().View().AccessByID(handler.PathValue(r, "token"))

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -86,11 +85,11 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 		return fmt.Errorf("submit the example sweep: %w", err)
 	}
 	fmt.Fprintf(ios.Stdout, "Ready in %s. Sign in within 15 minutes; the link works once.\n", time.Since(began).Round(100*time.Millisecond))
-	code, err := access.LoginCode(ctx, c)
+	code, err := c.LoginCode(ctx)
 	if err != nil {
 		return fmt.Errorf("create a sign-in link: %w", err)
 	}
-	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code)
+	fmt.Fprintf(ios.Stdout, "  web UI  %s/login?code=%s\n", strings.TrimSuffix(cluster.nodes[0].running.HTTP, "/"), code.Token)
 	fmt.Fprintf(ios.Stdout, "  shell   %s\n\n", cluster.shellSetup())
 	final, err := watch(ctx, ios, c, added)
 	if err != nil {

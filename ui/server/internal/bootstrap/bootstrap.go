@@ -135,8 +135,16 @@ func (h *Handlers) binaryDigest() (string, error) {
 // Binary serves the node's binary to callers who know the ID of a join token that is still valid.
 func (h *Handlers) Binary(w http.ResponseWriter, r *http.Request) error {
 	a := h.Cluster.State().View().AccessByID(mux.Vars(r)["token"])
-	if h.source == nil || a == nil || a.Kind != fsm.AccessJoin || a.Uses < 1 || a.Expired(h.Cluster.Now()) {
+	if a == nil || a.Kind != fsm.AccessJoin || a.Uses < 1 || a.Expired(h.Cluster.Now()) {
 		return api.NewError(http.StatusNotFound, message.New("api.join_binary_denied"))
+	}
+	return h.Download(w, r)
+}
+
+// Download serves the node's binary, which is also the command line.
+func (h *Handlers) Download(w http.ResponseWriter, r *http.Request) error {
+	if h.source == nil {
+		return api.NewError(http.StatusNotFound, message.New("welcome.no_binary"))
 	}
 	f, err := os.Open(h.source.Binary)
 	if err != nil {
@@ -145,6 +153,7 @@ func (h *Handlers) Binary(w http.ResponseWriter, r *http.Request) error {
 	defer func() { _ = f.Close() }()
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(api.CodeTime)) // tests' recorders have none
 	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Disposition", `attachment; filename="cvlab"`)
 	http.ServeContent(w, r, "", time.Time{}, f)
 	return nil
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
@@ -20,7 +18,8 @@ func openCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "open [ID]",
 		Short: "Get a sign-in link to the web UI, or open an experiment there",
-		Long: `Print a one-time link that signs you in to the web UI.
+		Long: `Print a one-time link that signs you in to the web UI. The browser gets the role of your token,
+and is signed out when that token expires or is revoked.
 
 With an experiment, the link leads to its page. On a desktop, the page also opens in your browser,
 or in the one that BROWSER names. Use the link if that browser is not signed in.`,
@@ -56,19 +55,6 @@ or in the one that BROWSER names. Use the link if that browser is not signed in.
 	return c
 }
 
-// LoginCode creates a login code for the calling user.
-func LoginCode(ctx context.Context, c *client.Client) (string, error) {
-	me, err := c.Me(ctx)
-	if err != nil {
-		return "", err
-	}
-	code, err := c.CreateToken(ctx, api.TokenRequest{Kind: fsm.AccessLogin, User: me.User, Role: me.Role})
-	if err != nil {
-		return "", err
-	}
-	return code.Token, nil
-}
-
 // SignInLink creates a sign-in link for the calling user, pointing to the web UI of the machine
 // that responded.
 func SignInLink(ctx context.Context, c *client.Client) (string, error) {
@@ -79,7 +65,7 @@ func SignInLink(ctx context.Context, c *client.Client) (string, error) {
 // signInLink returns the text to print, whose links lead to page unless that is empty. It also
 // returns the page's plain URL for a browser's command line, where other users could read a code.
 func signInLink(ctx context.Context, c *client.Client, page string) (text, link string, err error) {
-	code, err := LoginCode(ctx, c)
+	code, err := c.LoginCode(ctx)
 	if err != nil {
 		return "", "", err
 	}
@@ -93,7 +79,7 @@ func signInLink(ctx context.Context, c *client.Client, page string) (text, link 
 			remote = "https://" + n.HTTP
 		}
 	}
-	server, login := strings.TrimSuffix(c.URL(), "/"), "/login?code="+code
+	server, login := strings.TrimSuffix(c.URL(), "/"), "/login?code="+code.Token
 	if page != "" {
 		login += "&next=" + page
 	}
