@@ -17,7 +17,8 @@ import (
 
 // activity is a sample of what an attempt has written on one machine.
 type activity struct {
-	Output stamp `json:"output"`
+	Output stamp  `json:"output"`
+	Redraw redraw `json:"redraw,omitzero"`
 	// Files is a hash of the names, sizes and times of the files in the run directory.
 	Files uint64 `json:"files"`
 	// Writes holds the counters of its processes, which also cover files elsewhere.
@@ -46,13 +47,20 @@ type writes struct {
 // timers of event loops and drivers write a few bytes to pipes even in a deadlock.
 const bulkWrite = 64 << 10
 
-// progressedSince reports whether anything was written after an earlier sample.
+// printedSince reports whether the output has something new after an earlier sample.
+func (a activity) printedSince(old activity) bool {
+	return a.Output != old.Output && !a.Redraw.repeats(old.Redraw)
+}
+
+// progressedSince reports whether anything new was written after an earlier sample.
 func (a activity) progressedSince(old activity) bool {
-	if a.Output != old.Output || a.Files != old.Files {
+	if a.printedSince(old) || a.Files != old.Files {
 		return true
 	}
+	// Redraws are writes too, and storage counts them in pages of an unknown size.
+	redrawn := uint64(max(0, a.Output.Size-old.Output.Size))
 	for pid, now := range a.Writes {
-		if was := old.Writes[pid]; now.Stored > was.Stored || now.All >= was.All+bulkWrite {
+		if was := old.Writes[pid]; redrawn == 0 && now.Stored > was.Stored || now.All >= was.All+redrawn+bulkWrite {
 			return true
 		}
 	}

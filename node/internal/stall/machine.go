@@ -70,7 +70,7 @@ func (m *machine) job(token fsm.Token, table stack.Table) (supervisor.Record, []
 	return rec, table.Job(rec, life), nil
 }
 
-// sample returns the activity of a running attempt. If its output differs from old's, that already
+// sample returns the activity of a running attempt. If it has printed since old, that already
 // proves progress, and the costlier fields keep their old values.
 func (m *machine) sample(ctx context.Context, token fsm.Token, old activity) (activity, error) {
 	standing, err := m.runner.Standing(ctx, token.String())
@@ -88,11 +88,13 @@ func (m *machine) sample(ctx context.Context, token fsm.Token, old activity) (ac
 		return state == api.ProcessWaitsForFile
 	})
 	if info, err := os.Lstat(m.runner.LogPath(token.String())); err == nil {
-		now.Output = stampOf(info)
+		if now.Output = stampOf(info); now.Output != old.Output {
+			now.Redraw = readRedraw(m.runner.LogPath(token.String()), info.Size())
+		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return old, err
 	}
-	if now.Output != old.Output && old.Output != (stamp{}) {
+	if now.printedSince(old) && old.Output != (stamp{}) {
 		return now, nil
 	}
 	now.Writes = readWrites(processes)
