@@ -73,9 +73,12 @@ func (t *Table) measure() (columns []column) {
 			c.preferred, c.least = min(c.full, wrappedWidth), min(c.full, minWidth)
 		case c.truncated:
 			c.preferred, c.least = min(c.full, truncatedWidth), min(c.full, minWidth)
+		case c.full == longest[i] && c.full <= longWord && slices.Contains(t.optional, c.name):
+			// An identifier is shown whole or not at all.
 		case c.full > rigidWidth:
 			c.preferred, c.least = min(c.full, max(wrappedWidth, min(longest[i], longWord))), minWidth
 		}
+		c.preferred = max(c.preferred, min(c.full, t.preferred[c.name]))
 		c.truncated = c.truncated || t.OneLine
 	}
 	return columns

@@ -26,6 +26,7 @@ type Table struct {
 	header              []string
 	rows                [][]cell // including the header
 	optional, truncated []string
+	preferred           map[string]int
 }
 
 type cell struct {
@@ -53,6 +54,15 @@ func (t *Table) Optional(columns ...string) *Table {
 // Truncated names the columns whose long text ends in an ellipsis instead of wrapping.
 func (t *Table) Truncated(columns ...string) *Table {
 	t.truncated = append(t.truncated, columns...)
+	return t
+}
+
+// Prefer sets the width that a column gets before less important optional columns are shown.
+func (t *Table) Prefer(column string, width int) *Table {
+	if t.preferred == nil {
+		t.preferred = map[string]int{}
+	}
+	t.preferred[column] = width
 	return t
 }
 

@@ -107,14 +107,38 @@ func (r Row) Name() string {
 	return Name(r.Members[0])
 }
 
+// noteWidth is the width of a reason for waiting that takes precedence over less useful columns.
+const noteWidth = 60
+
+// waits reports whether the row's note gives a reason for waiting.
+func (r Row) waits() bool {
+	e := r.Lead()
+	return e.Reason != "" && (e.Status == fsm.Pending || e.Status == fsm.Held)
+}
+
+func (r Row) note() string {
+	if r.Folded() {
+		return r.summary()
+	}
+	return ShortNote(r.Lead())
+}
+
 // QueueTable returns a table of rows for the terminal behind ios. If title is not empty, the table
 // has a further column with that title and the value of each row's lead.
 func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value func(api.Experiment) string) *term.Table {
 	header := []string{"ID", "NAME", "PARAMS", title, "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "EXPECTED", "DISK", "NOTE"}
-	t := term.NewTable(ios.Stdout, header...).Truncated("NAME", "NODE", "NOTE")
+	t := term.NewTable(ios.Stdout, header...).Truncated("NAME", "NODE")
 	var leads []api.Experiment
+	reasons := 0 // the width of the longest reason for waiting
 	for _, r := range rows {
 		leads = append(leads, r.Lead())
+		if r.waits() {
+			reasons = max(reasons, term.Columns(r.note()))
+		}
+	}
+	t.Prefer("NOTE", min(reasons, noteWidth))
+	if reasons == 0 {
+		t.Truncated("NOTE") // a reason wraps instead
 	}
 	// Experiments of one sweep differ only in their parameters, which then need a column.
 	unfolded := len(BySweep(leads)) < len(leads)
@@ -127,6 +151,9 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 		cells, params, figure := r.cells(now), "", ""
 		if unfolded && !r.Folded() {
 			cells[1], params = leads[i].Name, Params(leads[i].Params)
+		}
+		if note := &cells[len(cells)-1]; reasons > 0 && !r.waits() {
+			*note = term.Ellipsize(*note, noteWidth)
 		}
 		if title != "" {
 			figure = value(leads[i])
@@ -141,10 +168,9 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 
 func (r Row) cells(now time.Time) []string {
 	e := r.Lead()
-	id, where, left, note := term.ID(e.ID), Where(e), Expected(e, now), ShortNote(e)
+	id, where, left := term.ID(e.ID), Where(e), Expected(e, now)
 	if r.Folded() {
-		ids := r.IDs()
-		id, where, note = fmt.Sprintf("%d-%d", ids[0], ids[len(ids)-1]), r.nodes(), r.summary()
+		id, where = "sweep "+term.ID(*e.Sweep), r.nodes()
 		if e.Status == fsm.Running {
 			left = r.left(now)
 		}
@@ -153,7 +179,7 @@ func (r Row) cells(now time.Time) []string {
 	if e.Priority != fsm.Normal {
 		priority = e.Priority.String()
 	}
-	return []string{id, r.Name(), Condition(e), priority, e.User, where, Since(e, now), left, r.disk(), note}
+	return []string{id, r.Name(), Condition(e), priority, e.User, where, Since(e, now), left, r.disk(), r.note()}
 }
 
 // left returns the remaining time of a running sweep.

@@ -47,12 +47,26 @@ func TestQueueTable(t *testing.T) {
 	wantCells(t, QueueTable(ios, Fold(list, sweeps), now, "", nil),
 		"ID NAME STATUS EXPECTED NOTE",
 		"1 vit unreachable - gpu2 is unreachable",
-		"4-6 wrn-seeds running 41m left 1 running, 2 pending of 4",
+		"sweep 3 wrn-seeds running 41m left 1 running, 2 pending of 4",
 		"9 ddp\ufffd[2J pending starts in 19m 0 of 4 free")
 	wantCells(t, QueueTable(ios, Unfold(list[3:]), now, "LOSS", func(api.Experiment) string { return "0.5" }),
 		"ID NAME PARAMS LOSS STATUS",
 		"5 wrn seed=5 0.5 pending",
 		"6 wrn seed=6 0.5 pending")
+}
+
+func TestQueueTableKeepsTheReason(t *testing.T) {
+	const reason = "Needs 2 GPUs on one machine; gpu1 has only 1 free"
+	list := []api.Experiment{
+		{ID: 1, Name: "resnet-baseline", User: "ana", Status: fsm.Running, Node: "gpu1", DiskBytes: 1 << 30, Priority: fsm.High},
+		{ID: 2, Name: "vit-large-patch16", User: "bob", Status: fsm.Pending, Reason: reason, ExpectedStart: &api.Estimate{At: time.Now().Add(time.Hour)}},
+	}
+	for _, width := range []int{80, 120} {
+		text := strings.Join(QueueTable(&term.IO{Stdout: &term.Buffer{Width: width}}, Unfold(list), time.Now(), "", nil).Lines(), " ")
+		if text = strings.Join(strings.Fields(text), " "); !strings.Contains(text, reason) || strings.Contains(text, "DISK") {
+			t.Errorf("%d columns: %s", width, text)
+		}
+	}
 }
 
 func TestGPUTable(t *testing.T) {

@@ -225,6 +225,12 @@ func certificateWarnings(devices []api.Device) (list []string) {
 	return list
 }
 
+// byName orders machines by name, with gpu2 before gpu10.
+func byName(a, b api.ClusterNode) int {
+	stem := func(name string) string { return strings.TrimRight(name, "0123456789") }
+	return cmp.Or(cmp.Compare(stem(a.Name), stem(b.Name)), cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
+}
+
 func printCluster(ios *term.IO, found clusterReport) error {
 	s, out := found.ClusterStatus, ios.Stdout
 	leader := "none (changes are rejected until a quorum of voters is reachable)"
@@ -242,7 +248,7 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	display.PrintField(ios, "upgrade", upgradeText(s))
 	fmt.Fprintln(out)
 	t := term.NewTable(out, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
-	for _, n := range s.Nodes {
+	for _, n := range slices.SortedFunc(slices.Values(s.Nodes), byName) {
 		state := n.State + diskWords(n.Disk)
 		if len(n.Closed) > 0 {
 			state += " at " + strings.Join(n.Closed, ", ")

@@ -2,6 +2,7 @@ package machines
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,6 +67,25 @@ func TestSilentMachineShowsNoFigures(t *testing.T) {
 		}
 		if got := screen.String(); strings.Contains(got, "%") || strings.Contains(got, "idle") || !strings.Contains(got, "12s ago") {
 			t.Errorf("a %s machine:\n%s", state, got)
+		}
+	}
+}
+
+func TestClusterSortsByNameAndKeepsIDsWhole(t *testing.T) {
+	const id = "4ao3ambkfccsemzuz25bhp6ybo"
+	var found clusterReport
+	for _, name := range []string{"office", "gpu10", "gpu2"} {
+		found.Nodes = append(found.Nodes, api.ClusterNode{Name: name, ID: id, Role: "voter", State: "alive", Version: "v1.0.0", Mesh: "192.168.0.11:8001"})
+	}
+	for width, ids := range map[int]int{80: 0, 120: 3} {
+		screen := &term.Buffer{Width: width}
+		if err := printCluster(&term.IO{Stdout: screen, Stderr: screen}, found); err != nil {
+			t.Fatal(err)
+		}
+		text := screen.String()
+		sorted := slices.IsSorted([]int{strings.Index(text, "gpu2"), strings.Index(text, "gpu10"), strings.Index(text, "office")})
+		if !sorted || strings.Count(text, id) != ids || strings.Count(text, id[:10]) != ids {
+			t.Errorf("%d columns:\n%s", width, text)
 		}
 	}
 }
