@@ -49,8 +49,8 @@ type Span struct {
 	Pauses bool `json:"pauses"`
 }
 
-// Availability shows when a new experiment could get each number of GPUs on one machine, if
-// nothing else is submitted.
+// Availability shows when a new experiment of the caller could get each number of GPUs on one
+// machine, if nothing else is submitted.
 type Availability struct {
 	Now time.Time `json:"now"`
 	// Free is sorted by GPUs. It omits a number whose time is unknown or the same as that of a

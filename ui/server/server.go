@@ -194,7 +194,7 @@ func (s *Server) wire(o Options) {
 	s.results = &results.Handlers{Base: base, Live: status, Metrics: s.metrics, Code: s.code, Logs: s.logs}
 	s.reports = &reportapi.Handlers{Base: base, Files: s.files, Charts: o.Charts, Tables: s.results}
 	s.experiments.Results = s.results
-	s.scheduling = &scheduling.Handlers{Base: base, Live: status}
+	s.scheduling = &scheduling.Handlers{Base: base, Live: status, Machines: o.Machines}
 	s.secrets = &secrets.Handlers{Base: base, Secrets: o.Secrets, NodeID: o.NodeID}
 	s.signin = signin.New(base, o.NodeName, o.Secrets)
 	s.stacks = output.NewStacks(base, gate, o.Stacks)

@@ -4,6 +4,7 @@ package scheduling
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -19,7 +20,10 @@ import (
 // Handlers serves the scheduling routes.
 type Handlers struct {
 	*handler.Base
-	Live *live.Status
+	Live     *live.Status
+	Machines interface {
+		Fits(ctx context.Context, user string, spec *fsm.Spec, count int) (api.Fits, error)
+	}
 }
 
 func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
@@ -102,14 +106,47 @@ func (s *Handlers) Usage(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, present.Usage(s.View(r), q, now))
 }
 
-// Availability serves the times from which a new experiment could get each number of GPUs.
+// Availability serves the times from which a new experiment of the caller could get each number of
+// GPUs.
 func (s *Handlers) Availability(w http.ResponseWriter, r *http.Request) error {
 	free := s.Live.Outlook(r.Context()).Free
+	if s.View(r).Counts()[fsm.Pending] > 0 {
+		free = s.inTurn(r, free)
+	}
 	out := api.Availability{Now: s.NowOf(s.View(r)), Free: []api.FreeGPUs{}}
 	for _, f := range free {
 		out.Free = append(out.Free, api.FreeGPUs{GPUs: f.GPUs, From: present.AsOf(f.From, out.Now)})
 	}
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+// inTurn replaces the times after the whole queue with those of a preview, which Execute shows too:
+// fair share may put the caller ahead of others. It keeps a time that the preview does not know.
+func (s *Handlers) inTurn(r *http.Request, afterQueue []api.FreeGPUs) (free []api.FreeGPUs) {
+	if len(afterQueue) > 0 && afterQueue[0].GPUs > 1 {
+		afterQueue = slices.Concat([]api.FreeGPUs{{GPUs: 1, From: afterQueue[0].From}}, afterQueue)
+	}
+	for _, f := range afterQueue {
+		if f.From != nil {
+			probe := &fsm.Spec{Shell: "true", Priority: fsm.Normal, Device: fsm.Device{Kind: fsm.DeviceGPU, Count: f.GPUs}}
+			fits, err := s.Machines.Fits(r.Context(), handler.CallerOf(r).User, probe, 1)
+			if err == nil && (fits.Now > 0 || fits.ExpectedStart != nil) {
+				f.From = fits.ExpectedStart
+			}
+		}
+		if n := len(free); n > 0 && sameTime(free[n-1].From, f.From) {
+			free = free[:n-1]
+		}
+		free = append(free, f)
+	}
+	return free
+}
+
+func sameTime(a, b *api.Estimate) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.At.Sub(b.At).Abs() < time.Minute
 }
 
 func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
