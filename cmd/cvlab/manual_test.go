@@ -41,7 +41,8 @@ const manual = "../../ui/docs"
 // Each page gets its own lab: an empty directory ~/vision, in which its blocks run in order, and a
 // node "gpu1" with two simulated GPUs, unless the page starts that node itself. Its first
 // experiment therefore has ID 1. Configs run on the built-in example. http://127.0.0.1:8000 refers
-// to that node. Pages that use Python are skipped if it is not installed.
+// to that node. Pages that use Python are skipped if it is not installed. The tutorial runs as an
+// ordinary member, with python3 but no python.
 //
 // In all other blocks and in the text, commands and their flags must exist, and cvlab must accept
 // the configs.
@@ -66,7 +67,7 @@ func TestManual(t *testing.T) {
 				b.check(t)
 			}
 			if slices.ContainsFunc(all, func(b block) bool { return b.has("run") }) {
-				runPage(t, all)
+				runPage(t, all, filepath.Base(file) == "tutorial.md")
 			}
 		})
 	}
@@ -202,8 +203,27 @@ func checkSpans(t *testing.T, page string) {
 	}
 }
 
-// runPage runs the blocks of a page.
-func runPage(t *testing.T, page []block) {
+// python3Only returns a directory with the system's programs, but no command "python", as on a new
+// Debian or Ubuntu machine.
+func (l *lab) python3Only() string {
+	python, err := exec.LookPath(needs.Python(l.t, "json"))
+	l.must(err)
+	bin := filepath.Join(l.dir, "bin")
+	l.must(os.Mkdir(bin, 0o755))
+	l.must(os.Symlink(python, filepath.Join(bin, "python3")))
+	for _, dir := range []string{"/usr/bin", "/bin"} {
+		programs, _ := os.ReadDir(dir) // one of them may be missing
+		for _, p := range programs {
+			if !strings.HasPrefix(p.Name(), "python") {
+				_ = os.Symlink(filepath.Join(dir, p.Name()), filepath.Join(bin, p.Name())) // both may have it
+			}
+		}
+	}
+	return bin
+}
+
+// runPage runs the blocks of a page. A newcomer is an ordinary member without a Python environment.
+func runPage(t *testing.T, page []block, newcomer bool) {
 	l := &lab{t: t, dir: t.TempDir()}
 	t.Cleanup(l.end)
 	home := filepath.Join(l.dir, "home")
@@ -211,7 +231,9 @@ func runPage(t *testing.T, page []block) {
 	l.must(os.MkdirAll(dir, 0o700))
 	env := append(processes.Environment(), "HOME="+home, "XDG_CONFIG_HOME="+home+"/.config", "XDG_DATA_HOME="+home+"/.local/share", "XDG_CACHE_HOME="+home+"/.cache")
 	path := filepath.Dir(testProgram.path) + ":" + os.Getenv("PATH")
-	if slices.ContainsFunc(page, func(b block) bool {
+	if newcomer {
+		path = filepath.Dir(testProgram.path) + ":" + l.python3Only()
+	} else if slices.ContainsFunc(page, func(b block) bool {
 		return (b.has("run") || b.has("file")) && strings.Contains(b.info+b.text, "python")
 	}) {
 		venv := filepath.Join(l.dir, "venv") // provides the usual command name, python
@@ -230,7 +252,7 @@ func runPage(t *testing.T, page []block) {
 	if !slices.ContainsFunc(page, func(b block) bool { return b.has("node") }) {
 		l.startNode("gpu1", "cvlab up")
 	}
-	var printed string
+	var printed, token string
 	for _, b := range page {
 		if name, is := b.mark("node"); is {
 			l.startNode(name, b.withoutComments())
@@ -242,8 +264,11 @@ func runPage(t *testing.T, page []block) {
 		if code, is := b.mark("run"); is {
 			want, _ := strconv.Atoi(code)
 			on, _ := b.mark("on")
+			if newcomer && token == "" {
+				token = l.machines[0].token("ana", "member")
+			}
 			var got int
-			if printed, got = l.runBlock(dir, on, b.text); got != want {
+			if printed, got = l.runBlock(dir, on, token, b.text); got != want {
 				t.Fatalf("line %d: exit code %d, want %d\n%s%s", b.line, got, want, b.text, printed)
 			}
 		}
@@ -277,7 +302,8 @@ func (l *lab) startNode(name, text string) {
 	}
 }
 
-func (l *lab) runBlock(dir, on, text string) (printed string, code int) {
+// runBlock runs a block with a token, or as the administrator if that is empty.
+func (l *lab) runBlock(dir, on, token, text string) (printed string, code int) {
 	l.t.Helper()
 	i := max(0, slices.IndexFunc(l.machines, func(m *machine) bool { return m.name == on }))
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
@@ -285,6 +311,9 @@ func (l *lab) runBlock(dir, on, text string) (printed string, code int) {
 	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", strings.ReplaceAll(text, "127.0.0.1:8000", l.machines[i].http))
 	cmd.Dir = dir
 	cmd.Env = append(slices.Clone(l.env), "CVLAB_DATA_DIR="+l.machines[i].dir)
+	if token != "" {
+		cmd.Env = append(cmd.Env, "CVLAB_TOKEN="+token)
+	}
 	cmd.WaitDelay = time.Second
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out

@@ -188,6 +188,12 @@ func locate(rec Record) (string, error) {
 	if denied != nil {
 		return "", denied
 	}
+	if name == "python" {
+		rec.Argv = []string{"python3"}
+		if _, err := locate(rec); err == nil {
+			return "", &startError{codeNotFound, errors.New(`"python" is not installed, but "python3" is; run that, or activate an environment before you submit`)}
+		}
+	}
 	return "", &startError{codeNotFound, fmt.Errorf("%q is not in the PATH %s", name, search)}
 }
 

@@ -62,9 +62,9 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 	if !slices.ContainsFunc(nodes, eligible) {
 		return nil // the planner explains that
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), surveyTime)
+	survey, cancel := context.WithTimeout(r.Context(), surveyTime)
 	defer cancel()
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(survey)
 	sources := make([]string, len(nodes))
 	for i, n := range nodes {
 		g.Go(func() error {
@@ -80,6 +80,13 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 	}
 	if g.Wait() != nil {
 		return nil
+	}
+	if q.Program == "python" {
+		q.Program = "python3"
+		found, err := s.Environments.FindEnvironment(survey, nodes[slices.IndexFunc(nodes, eligible)].ID, q)
+		if err == nil && found.Path != "" {
+			return []api.Problem{api.NewProblem("", absent, message.New("source.hint_python3"))}
+		}
 	}
 	if t := s.latestSnapshot(v, q.User, func(*fsm.Tree) bool { return true }); t != nil {
 		sources = append(sources, spec.ShellWord(v.EnvironmentSource(t)))
