@@ -67,7 +67,8 @@ func (c *Expire) apply(t *tx) Result {
 		name = n.Name
 	}
 	t.closePart(old.clone(), node, ending{
-		class: ClassNodeLost, message: message.New("state.node_silent", "node", name, "silent", time.Duration(c.Silent).Round(time.Second)),
+		at: t.lastContact(old, c.Silent), class: ClassNodeLost,
+		message: message.New("state.node_silent", "node", name, "silent", time.Duration(c.Silent).Round(time.Second)),
 	})
 	return ok()
 }

@@ -145,6 +145,8 @@ type Remove struct {
 	Node string `json:"node"`
 	// Off is a person's word that the machine is switched off and runs nothing any more.
 	Off bool `json:"off,omitempty"`
+	// Silent is the time since the last contact with a machine that is off, or 0 if it is unknown.
+	Silent Duration `json:"silent,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -170,7 +172,10 @@ func (c *Remove) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.node_may_run", "node", old.Name, "experiments", started))
 	}
 	for _, a := range open {
-		t.closePart(a.clone(), c.Node, ending{class: ClassNodeLost, message: message.New("state.node_removed_by", "node", old.Name, "user", t.by)})
+		t.closePart(a.clone(), c.Node, ending{
+			at: t.lastContact(a, c.Silent), class: ClassNodeLost,
+			message: message.New("state.node_removed_by", "node", old.Name, "user", t.by),
+		})
 	}
 	n := *old
 	n.Removed = true

@@ -141,6 +141,7 @@ func grownCommands() map[string]fsm.Command {
 		"assign-lease": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", Lease: fsm.Duration(5 * time.Minute)},
 		"assign-gang": &fsm.Assign{Experiment: 7, Node: "NODEIDNODEIDNODEIDNODEIDNO", GPUs: []string{"GPU-1"},
 			Others: []fsm.Slot{{Node: "NODEIDNODEIDNODEIDNODEIDN2", GPUs: []string{"GPU-2"}}, {Node: "NODEIDNODEIDNODEIDNODEIDN3"}}},
+		"remove-silent": &fsm.Remove{Node: "NODEIDNODEIDNODEIDNODEIDN2", Off: true, Silent: fsm.Duration(time.Hour)},
 		"expire-gang":   &fsm.Expire{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDN2", LeaderEpoch: 40, Silent: fsm.Duration(331 * time.Second)},
 		"start-gang":    &fsm.Start{Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot", Port: 29500},
 		"submit-gang":   &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 4, Nodes: 2}}},

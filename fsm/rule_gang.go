@@ -160,6 +160,7 @@ func (a *Attempt) outcome() ending {
 // closePart ends one node's part of an open attempt. The attempt ends with its last part (rule L12); one that is not
 // started ends with its first, since nothing of it runs anywhere.
 func (t *tx) closePart(a *Attempt, node string, how ending) {
+	t.noteOutage(a, how)
 	if len(a.Gang) == 0 {
 		a.ExitCode, a.EndedAt = how.exit, how.at
 		t.closeAttempt(a, how.class, how.message)

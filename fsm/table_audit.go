@@ -133,6 +133,8 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		return message.New("state.audit_undrain", "node", t.nameOf(c.Node))
 	case *Excuse:
 		return message.New("state.audit_excuse", "experiments", numbers(r.Experiments), "node", t.nameOf(c.Node))
+	case *Expire:
+		return t.outageDeed(c)
 	case *Remove:
 		return message.New("state.audit_remove", "node", t.nameOf(c.Node))
 	case *Raise:

@@ -310,6 +310,9 @@ type Attempt struct {
 	ReportedIdle bool `json:"reported_idle,omitempty"`
 	// StallReported is how long it had run when its last stall was reported, or 0 if none was.
 	StallReported Duration `json:"stall_reported,omitempty"`
+	// Offline is the time from the last contact with a lost machine, at which its part ended, until
+	// the cluster recorded that. It is 0 if the last contact is unknown.
+	Offline Duration `json:"offline,omitempty"`
 	// Usage is nil until it has ended, and if nothing was measured. A gang has it in its parts.
 	Usage *ResourceUsage `json:"usage,omitempty"`
 	// Waited is how long its experiment had waited in the queue when it started.

@@ -71,7 +71,8 @@ import (
 //	   later attempts get additional arguments, and stay with output outside the run directory;
 //	   hardware that does not suit an environment is avoided, and a failing sweep is held;
 //	   a retry may change resources; cvlab-kit is copied to machines without a checkout;
-//	   GPUs that are used outside the queue can be avoided, and such use is recorded
+//	   GPUs that are used outside the queue can be avoided, and such use is recorded;
+//	   an attempt on a lost machine ends at the last contact, and its expiry is audited
 const (
 	Oldest = 1
 	Newest = 18 + testVersions

@@ -253,7 +253,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	} else if !cancelled && how.Class != fsm.ClassNodeLost && how.Class != fsm.ClassPaused && w.preparer.Requeued(t.about.experiment, t.about.number) {
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
-	how = w.orRefusal(ctx, token, exit, w.orReboot(t, w.orBrokenKit(ctx, token, how, tail)))
+	how = w.orRefusal(ctx, token, exit, w.orReboot(token, t, exit, w.orBrokenKit(ctx, token, how, tail)))
 	how = w.judgeRestart(ctx, token, t, exit, how)
 	how = how.WithRemarks(w.preparer.Remarks(t.about.experiment, t.about.number), tail)
 	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk

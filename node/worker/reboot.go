@@ -1,10 +1,15 @@
 package worker
 
 import (
+	"os"
+	"path/filepath"
+	"time"
+
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
+	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Interrupted returns the attempts that an earlier boot left behind, and whose end a worker reports
@@ -25,10 +30,25 @@ func (w *Worker) rebooted(t *task) bool { return t.about.bootID != "" && t.about
 
 // orReboot classes an attempt that ended with its machine, without an exit record, as the cluster
 // does when it hears of the reboot first.
-func (w *Worker) orReboot(t *task, o outcome.Outcome) outcome.Outcome {
+func (w *Worker) orReboot(token fsm.Token, t *task, exit executor.Exit, o outcome.Outcome) outcome.Outcome {
 	v := w.replica.View()
 	if n := v.Node(w.replica.ID()); n != nil && o.Class == fsm.ClassSupervisorLost && w.rebooted(t) && v.Version() >= fsm.VersionOfResume {
 		o.Class, o.Message = fsm.ClassNodeLost, message.New("state.node_restarted", "node", n.Name)
+		if last := w.lastSignOfLife(token, t); last.After(exit.StartedAt) {
+			o.Ran = min(o.Ran, last.Sub(exit.StartedAt))
+		}
 	}
 	return o
+}
+
+// lastSignOfLife returns when an attempt last printed or the node last recorded its system metrics,
+// which it does at least once a minute. It returns zero if there are no such files.
+func (w *Worker) lastSignOfLife(token fsm.Token, t *task) (last time.Time) {
+	system := filepath.Join(w.preparer.Dirs.RunDir(t.about.experiment, t.about.number), metrics.SystemFile)
+	for _, name := range []string{w.o.Records.LogPath(token.String()), system} {
+		if info, err := os.Lstat(name); err == nil && info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+	}
+	return last
 }

@@ -191,10 +191,11 @@ type Explanation struct {
 	// Overrun reports that the cause is a run that has outlasted its forecast.
 	NoEstimate string `json:"no_estimate,omitempty"`
 	Overrun    bool   `json:"overrun,omitempty"`
-	// Paused, Pausing and Requeued are as in Experiment.
-	Paused   *Pause `json:"paused,omitempty"`
-	Pausing  *Pause `json:"pausing,omitempty"`
-	Requeued string `json:"requeued,omitempty"`
+	// Outage, Paused, Pausing and Requeued are as in Experiment.
+	Outage   *Outage `json:"outage,omitempty"`
+	Paused   *Pause  `json:"paused,omitempty"`
+	Pausing  *Pause  `json:"pausing,omitempty"`
+	Requeued string  `json:"requeued,omitempty"`
 	// Stall and Slow are as in Progress.
 	Stall *Stall    `json:"stall,omitempty"`
 	Slow  *Slowdown `json:"slow,omitempty"`

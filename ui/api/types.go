@@ -100,6 +100,8 @@ type Experiment struct {
 	Codes Codes  `json:"codes,omitzero"`
 	// Restart is nil unless its newest attempt follows one that had work to continue.
 	Restart *Restart `json:"restart,omitempty"`
+	// Outage is nil unless its newest attempt, or the one before, was lost with its machine.
+	Outage *Outage `json:"outage,omitempty"`
 }
 
 // Stalled reports whether the experiment is running without making progress.
@@ -237,6 +239,9 @@ type Attempt struct {
 	// KitCode is the code of cvlab-kit that it ran, as in Device; "" for a command of its own.
 	KitCode  string `json:"kit_code"`
 	Sentence string `json:"sentence"` // how it ended, or that it has not
+	// GivenUpAt is when the cluster recorded the loss of a machine, if the attempt, or its part,
+	// ended earlier, at the last contact.
+	GivenUpAt *time.Time `json:"given_up_at,omitempty"`
 	// FrozenSince is since when it stands still; null when it does not.
 	FrozenSince *time.Time `json:"frozen_since"`
 	// Parts are what each machine does of a gang, in the order of ranks; empty for an attempt on one machine.

@@ -148,7 +148,9 @@ func summary(e api.Experiment) string {
 	if pause := cmp.Or(e.Paused, e.Pausing); pause != nil {
 		parts = append(parts, clean(pause.Reason))
 	}
-	if e.Requeued != "" {
+	if e.Outage != nil {
+		parts = append(parts, clean(e.Outage.Text(time.Now().UTC())))
+	} else if e.Requeued != "" {
 		parts = append(parts, clean(e.Requeued))
 	}
 	if why := cmp.Or(e.Reason, e.ErrorLine, e.Message); why != "" {

@@ -108,12 +108,16 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 	x.read("Unavailable 2", ".gpu-sum")
 	x.read("time left unknown", ".machine.away")
 
-	l.finish(id, fsm.ClassNodeLost, 0, "")
+	x.walk("/runs/1")
+	x.read("Unreachable", ".about .badge")
 	x.walk("/queue")
+	x.read("Unreachable", ".table .badge")
+
+	l.finish(id, fsm.ClassNodeLost, 0, "")
 	x.read("Requeued: gpu-2 went offline", ".table")
 	x.pictures("requeued")
 	x.walk("/runs/1")
-	x.read("Requeued: gpu-2 went offline", ".about")
+	x.read("gpu-2 went offline", "#run-outage")
 }
 
 // Runs of minutes next to one of days keep their labels, and a distant reservation hides no name.

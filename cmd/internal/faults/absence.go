@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,7 +72,7 @@ func (a *absence) notEarly(d api.Detail, booted time.Time) error {
 		return fmt.Errorf("experiment %d restarted on another node while attempt %d was open", d.ID, d.Attempts[i].Number)
 	}
 	earliest := booted.Add(a.cut - shortLease/3 + leaseWait)
-	if early := earliest.Sub(*d.Attempts[i].EndedAt); early > 0 {
+	if early := earliest.Sub(*cmp.Or(d.Attempts[i].GivenUpAt, d.Attempts[i].EndedAt)); early > 0 {
 		return fmt.Errorf("attempt %d of experiment %d expired %v too early", d.Attempts[i].Number, d.ID, early.Round(time.Millisecond))
 	}
 	return nil

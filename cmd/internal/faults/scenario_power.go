@@ -2,6 +2,7 @@ package faults
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -47,7 +48,7 @@ func powerCut(ctx context.Context, b *bed, _ times) {
 		b.jobs.WaitRequeuedOnce(ctx, id, fsm.ClassNodeLost, fsm.ClassSupervisorLost)
 		d, err := b.l.Detail(ctx, b.l.Nodes[0], id)
 		b.Must(err)
-		closed := d.Attempts[0].EndedAt.Sub(back)
+		closed := cmp.Or(d.Attempts[0].GivenUpAt, d.Attempts[0].EndedAt).Sub(back)
 		b.got.add(closed)
 		b.within(closed, 10*time.Second, "the time until a restarted node's attempt was closed")
 	}

@@ -88,6 +88,9 @@ func (b NodeAlerts) show(d *api.Device, v fsm.View, heard time.Duration, everHea
 		if a.State != fsm.AttemptStarted || lease <= 0 || heard < lease || told[a.Token] {
 			continue
 		}
+		if e := v.Experiment(a.Experiment); e != nil && v.Spec(e).OnContactLoss == "kill" {
+			continue
+		}
 		d.Frozen = append(d.Frozen, api.Frozen{
 			Token: a.Token, Experiment: a.Experiment, Since: time.Now().Add(lease - heard).UTC().Truncate(time.Second), Lease: lease.Seconds(), Presumed: true,
 		})

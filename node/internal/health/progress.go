@@ -51,8 +51,9 @@ func ShowProgress(p metrics.Progress) stall.Measured {
 	return x
 }
 
-// HeardProgress returns the progress received through health reports and gossip.
-func HeardProgress(reports []membership.Health) map[uint64]stall.Measured {
+// HeardProgress returns the progress received through health reports and gossip. A dead machine's
+// last report remains, so only the machine of the current attempt counts.
+func HeardProgress(v fsm.View, reports []membership.Health) map[uint64]stall.Measured {
 	all := map[uint64]stall.Measured{}
 	for _, h := range reports {
 		b, err := Decode(h.Payload)
@@ -60,8 +61,20 @@ func HeardProgress(reports []membership.Health) map[uint64]stall.Measured {
 			continue
 		}
 		for _, r := range b.Runs {
-			all[r.Experiment] = ShowProgress(r.progress())
+			if RunsOn(v, r.Experiment, h.Node) {
+				all[r.Experiment] = ShowProgress(r.progress())
+			}
 		}
 	}
 	return all
+}
+
+// RunsOn reports whether an experiment's current attempt is running, with its first rank on node.
+func RunsOn(v fsm.View, experiment uint64, node string) bool {
+	e := v.Experiment(experiment)
+	if e == nil {
+		return false
+	}
+	a := v.Attempt(e.Token)
+	return a != nil && a.State == fsm.AttemptStarted && a.Node == node
 }

@@ -91,6 +91,11 @@ func (l *Leader) expire(ctx context.Context, v fsm.View, due []*fsm.Expire) {
 	for _, c := range due {
 		g.Go(func() error {
 			a := v.Attempt(c.Token)
+			// Health reports are more frequent than renewals, and predate this leader. If they
+			// still arrive, only the renewals fail.
+			if heard := fsm.Duration(l.o.Health.Health()[cmp.Or(c.Node, a.Node)].Heard); heard > c.Silent/2 {
+				c.Silent = heard
+			}
 			l.o.Logger.Warn("a lease has expired", "token", c.Token, "experiment", a.Experiment, "node", cmp.Or(c.Node, a.Node), "silent", time.Duration(c.Silent))
 			l.propose(ctx, c)
 			return nil

@@ -20,7 +20,8 @@ import (
 )
 
 // progressNow derives an attempt's progress from its output, or else from its metrics. Until an
-// attempt that continues another reports any, it has the other's.
+// attempt that continues another reports any, it has the other's, unless the other was lost with its
+// machine and so could not save how far it got.
 func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
 	p, _ := c.progressOf(ctx, v, a, o)
 	return p
@@ -40,7 +41,10 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
 	}
 	if past != nil && p == (metrics.Progress{}) {
-		return past.progress(epochs), false
+		if old := v.Predecessor(a); old == nil || old.Class != fsm.ClassNodeLost {
+			p = past.progress(epochs)
+		}
+		return p, false
 	}
 	return p, true
 }
@@ -173,17 +177,19 @@ func (c *Charts) Progress(ctx context.Context, ids []uint64) map[uint64]api.Prog
 	if len(ids) == 0 {
 		return nil
 	}
-	all := map[uint64]stall.Measured{}
+	v, all := c.Member.State().View(), map[uint64]stall.Measured{}
 	if !c.Peers.AskLeader(ctx, c.Member, "/progress", nil, &all) {
-		all = health.HeardProgress(c.Member.Health())
+		all = health.HeardProgress(v, c.Member.Health())
 	}
 	for id, p := range c.Here() {
-		all[id] = health.ShowProgress(p)
+		if health.RunsOn(v, id, c.Self) {
+			all[id] = health.ShowProgress(p)
+		}
 	}
 	// Changes of these statuses are gossiped at once, so the leader is not needed.
-	return stall.Annotate(c.Member.State().View(), ids, all, health.HeardStalls(c.Member.Health()), time.Now())
+	return stall.Annotate(v, ids, all, health.HeardStalls(c.Member.Health()), time.Now())
 }
 
 func (c *Charts) serveProgress(w http.ResponseWriter, _ *http.Request) {
-	peer.Respond(w, health.HeardProgress(c.Member.Health()))
+	peer.Respond(w, health.HeardProgress(c.Member.State().View(), c.Member.Health()))
 }

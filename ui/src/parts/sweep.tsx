@@ -1,14 +1,14 @@
 import type { Experiment, Sweep } from "../api.gen";
 import { t } from "../i18n/i18n";
 import { number, value } from "../lib/format";
-import type { Status } from "./badge";
+import { unreachable, type Status } from "./badge";
 import { Fallback, Flag } from "./result";
 
-type State = Status | "paused" | "stopped";
+type State = Status | "unreachable" | "paused" | "stopped";
 type Counts = Partial<Record<State, number>>;
 
 const ended: State[] = ["completed", "stopped", "failed", "cancelled"];
-const inOrder: State[] = [...ended, "running", "paused", "held", "pending"];
+const inOrder: State[] = [...ended, "unreachable", "running", "paused", "held", "pending"];
 
 /**
  * The number of experiments in each state. Trials that a search stopped early are counted
@@ -17,14 +17,17 @@ const inOrder: State[] = [...ended, "running", "paused", "held", "pending"];
 export function countsOf(list: Iterable<Experiment>): Counts {
   const counts: Counts = {};
   for (const e of list) {
-    const state = e.stopped_early ? "stopped" : e.paused ? "paused" : e.status;
+    const state = e.stopped_early ? "stopped" : e.paused ? "paused" : unreachable(e) ? "unreachable" : e.status;
     counts[state] = (counts[state] ?? 0) + 1;
   }
   return counts;
 }
 
-/** Like countsOf, from the summary of a sweep. */
-export const sweepCounts = ({ counts, paused }: Sweep): Counts => ({ ...counts, paused, pending: (counts.pending ?? 0) - paused });
+/** Like countsOf, from the summary of a sweep and those of its experiments that are known. */
+export function sweepCounts({ counts, paused }: Sweep, known: readonly Experiment[] = []): Counts {
+  const away = known.filter(unreachable).length;
+  return { ...counts, paused, pending: (counts.pending ?? 0) - paused, unreachable: away, running: Math.max(0, (counts.running ?? 0) - away) };
+}
 
 /** Formats counts, such as "12 completed · 2 failed". States without experiments are omitted. */
 export function countsText(counts: Counts, states: readonly State[] = inOrder): string {

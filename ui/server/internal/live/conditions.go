@@ -55,6 +55,18 @@ func silent(d api.Device) bool {
 	return d.LastHeard != nil && (d.State == "stale" || d.State == "lost")
 }
 
+// Silence returns the time since a machine's last report. It returns 0 if the machine still
+// reports, or was never heard.
+func (s *Status) Silence(ctx context.Context, node string) time.Duration {
+	devices, _ := s.Devices(ctx)
+	for _, d := range devices {
+		if d.ID == node && silent(d) {
+			return time.Duration(*d.LastHeard * float64(time.Second))
+		}
+	}
+	return 0
+}
+
 // of reports why an open attempt is frozen (and since when), is unreachable, or shares a GPU by
 // mistake.
 func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {

@@ -118,7 +118,11 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 	if out.Lost, err = s.Release(r, n, d); err != nil {
 		return err
 	}
-	if _, err := s.Commit(w, r, &fsm.Remove{Node: n.ID, Off: d.Off}); err != nil {
+	remove := &fsm.Remove{Node: n.ID, Off: d.Off}
+	if started > 0 && s.View(r).Version() >= fsm.VersionOfOutages {
+		remove.Silent = fsm.Duration(s.Live.Silence(r.Context(), n.ID))
+	}
+	if _, err := s.Commit(w, r, remove); err != nil {
 		return err
 	}
 	out.Message = out.Codes.Say("message", message.New("api.machine_removed", "node", n.Name))

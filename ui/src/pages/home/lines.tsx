@@ -5,7 +5,7 @@ import { duration, latest, percent } from "../../lib/format";
 import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
-import { Badge, shownStatus, stallOf, type Shown } from "../../parts/badge";
+import { Badge, shownStatus, stallOf, unreachable, type Shown } from "../../parts/badge";
 import { Left, Start } from "../../parts/estimate";
 import { inLine } from "../../parts/forecast";
 import { places } from "../../parts/gpus";
@@ -67,8 +67,8 @@ export function Running({ group }: { group: Group }) {
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
   const stall = group.map(stallOf).find(Boolean);
   if (e.sweep !== null) {
-    return <Line sign={stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
-      below={sweep && <><StateBar counts={sweepCounts(sweep)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep), ["running", "paused", "pending", "failed"])}</a></span></>} />;
+    return <Line sign={group.some(unreachable) ? "unreachable" : stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
+      below={sweep && <><StateBar counts={sweepCounts(sweep, group)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep, group), ["unreachable", "running", "paused", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
   const reached = p && (p.epochs > 0 || p.epoch === 0 ? percent(p.fraction) : t("home.epoch", { n: p.epoch }));

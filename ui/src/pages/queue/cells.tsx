@@ -2,7 +2,7 @@ import type { Experiment } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { age, duration, exactly, now, percent } from "../../lib/format";
 import { devices } from "../../live/live";
-import { Badge, shownStatus, stallOf } from "../../parts/badge";
+import { Badge, shownStatus, stallOf, unreachable } from "../../parts/badge";
 import { Left, Start } from "../../parts/estimate";
 import { places } from "../../parts/gpus";
 import { RestartState } from "../../parts/restart";
@@ -24,7 +24,7 @@ export function State({ experiment: e, fresh }: { experiment: Experiment; fresh?
   const p = (e.status === "running" && !stallOf(e)) || e.paused ? e.progress : null;
   return (
     <span class="state">
-      <Badge status={shownStatus(e)} bare={(!e.frozen_since && !!p || !!e.transfer) && e.priority !== "normal"} />
+      <Badge status={shownStatus(e)} bare={(!e.frozen_since && !unreachable(e) && !!p || !!e.transfer) && e.priority !== "normal"} />
       {e.transfer && <><Bar share={e.transfer.fraction} high={2} /><span>{percent(e.transfer.fraction)}</span></>}
       {p && p.epochs === 0 && p.epoch > 0 && <span>{t("run.epochalone", { epoch: p.epoch })}</span>}
       {p && (p.epochs > 0 || p.epoch === 0) && <><Bar share={p.fraction} high={2} /><span>{percent(p.fraction)}</span></>}

@@ -100,8 +100,8 @@ export default function Queue() {
     return terms.length || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e, terms)) : ordered;
   }, [ordered, find, who, mine, sweep]);
   const counted = useMemo(() => {
-    const { stopped = 0, cancelled = 0, paused = 0, pending = 0, ...others } = countsOf(found);
-    return { ...others, cancelled: cancelled + stopped, pending: pending + paused }; // each pair shares one tab
+    const { stopped = 0, cancelled = 0, paused = 0, pending = 0, unreachable = 0, running = 0, ...others } = countsOf(found);
+    return { ...others, cancelled: cancelled + stopped, pending: pending + paused, running: running + unreachable }; // each pair shares one tab
   }, [found]);
   const known: Partial<Record<string, number>> = (!whole && (filter ? asked.counts : open.counts)) || counted;
   const count = (of: readonly Status[]) => (of.length ? of : [...now, ...ends]).reduce((n, s) => n + (known[s] ?? 0), 0);

@@ -44,13 +44,13 @@ export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boole
 export function SweepState({ of }: { of: Known }) {
   const sweep = useSummary(of);
   const open = of.all.find((e) => !e.ended_at);
-  return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweepCounts(sweep) : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
+  return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweepCounts(sweep, of.all) : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
 }
 
 /** A sweep's details: its best value, its remaining time, and why it is waiting or failing. */
 export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Experiment[]; why?: (id: number) => void }) {
   const sweep = useSummary(of);
-  const counts = sweep && sweep.total > of.all.length ? sweepCounts(sweep) : countsOf(of.all);
+  const counts = sweep && sweep.total > of.all.length ? sweepCounts(sweep, of.all) : countsOf(of.all);
   const next = listed.find((e) => e.status === "pending" || e.status === "held");
   const failure = listed.every((e) => e.ended_at) ? commonFailure(listed) : undefined;
   return (
@@ -58,7 +58,7 @@ export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Ex
       <span class="clip">
         {sweep?.best && <><SweepBest sweep={sweep} /> · </>}
         {sweep && !!(counts.running || sweep.expected_end) && <><Left of={sweep.expected_end} /> · </>}
-        <span class="muted">{countsText(counts, ["running", "paused", "pending", "held", "failed"]) || countsText(counts)}</span>
+        <span class="muted">{countsText(counts, ["unreachable", "running", "paused", "pending", "held", "failed"]) || countsText(counts)}</span>
       </span>
       {failure && !failure.hidden && <a class="bad clip" href={`/runs/${failure.id}#error`}><Ended experiment={failure} /></a>}
       {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><WaitReason experiment={next} /></button>}

@@ -39,7 +39,7 @@ import { debug, mayNotSubmit, Shell } from "./shell";
 import { RetryWith, RunAFix } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
-import { runTime, sweepAddress, where } from "./words";
+import { outageText, runTime, sweepAddress, where } from "./words";
 
 const tabs = ["overview", "log", "charts", "config", "files", "system", "media", "shell"] as const;
 /** As they stand on the page; their keys are in the order above. */
@@ -219,7 +219,8 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       </div>
       <MainValues run={run} goal={goal} />
       <PauseNotices {...controls} />
-      {run.requeued && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
+      {run.outage && <p class="why" id="run-outage"><Icon name="warning" size={14} /> <span class="warn">{outageText(run.outage)}</span></p>}
+      {run.requeued && (!run.outage || run.outage.restarted_at) && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
       {run.reason && !run.paused && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
       {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href={`/runs/${run.id}`}>{it("stacks.see")}</a></span></p>}
       {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}

@@ -1,10 +1,10 @@
 import type { ClusterNode } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
-import { duration, number, when } from "../../lib/format";
+import { duration, now, number, when } from "../../lib/format";
 import { go } from "../../lib/router";
 import { change } from "../../actions/change";
-import { cluster, devices, me } from "../../live/live";
+import { cluster, devices, heardAt, me } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
 import { MenuButton, type Item } from "../../parts/menu";
@@ -28,7 +28,8 @@ export function Machines() {
             <tbody>
               {(c.nodes ?? []).map((n) => {
                 const d = devices.value?.find((x) => x.id === n.id);
-                const heard = n.last_heard_s ?? d?.last_heard_s;
+                const at = heardAt.value.get(n.id);
+                const heard = at ? Math.max(0, now.value - at) / 1000 : n.last_heard_s;
                 return (
                   <tr key={n.id} data-node={n.name}>
                     <td><a href={`/?machine=${encodeURIComponent(n.name)}`}><b>{n.name}</b></a></td>

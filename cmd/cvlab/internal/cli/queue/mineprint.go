@@ -119,7 +119,7 @@ func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
 	e, progress, left := line[0], "-", line[0].ExpectedEnd.LeftText(now)
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress, left = fmt.Sprintf("%d of %d finished, %d running", ended, s.Total, len(line)), s.ExpectedEnd.LeftText(now)
+		progress, left = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(line)), s.ExpectedEnd.LeftText(now)
 	} else if e.Progress != nil {
 		progress = display.Progress(*e.Progress)
 	}
@@ -137,6 +137,15 @@ func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
 		}
 	}
 	return []string{progress, left, strings.TrimSpace(strings.Join([]string{display.Sparkline(x.Curves[e.ID]), x.best(e), note}, " "))}
+}
+
+// runningCounts counts running experiments, separately from those on unreachable machines.
+func runningCounts(line []api.Experiment) string {
+	reachable := len(slices.DeleteFunc(slices.Clone(line), display.Unreachable))
+	if reachable == len(line) {
+		return fmt.Sprintf("%d running", reachable)
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%d unreachable, %d running", len(line)-reachable, reachable), ", 0 running")
 }
 
 func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {

@@ -60,7 +60,11 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("status", status)
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
 	d.Restart = nil // it has a line of its own
+	if d.Outage != nil && d.Outage.RestartedAt == nil {
+		d.Requeued = "" // the outage says more
+	}
 	line("why", display.Note(d.Experiment))
+	line("outage", d.Outage.Text(time.Now()))
 	line("restart", restart)
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))

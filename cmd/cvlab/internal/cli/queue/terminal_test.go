@@ -81,3 +81,24 @@ func TestWatchInPipePrintsChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyGroupsIdenticalLines(t *testing.T) {
+	at := time.Now()
+	x := api.Explanation{Outage: &api.Outage{Node: "gpu4", OfflineAt: &at}, Requeued: "Requeued: gpu4 went offline"}
+	for _, name := range []string{"gpu1", "gpu2", "gpu3"} {
+		x.Nodes = append(x.Nodes, api.NodeReason{Node: name, Name: name, Sentence: "too small"})
+		for i := range 2 {
+			x.GPUs = append(x.GPUs, api.GPUReason{Node: name, Index: i, Sentence: "has 24 GiB"})
+		}
+	}
+	x.GPUs[3].Sentence = "has 12 GiB"
+	screen := &term.Buffer{Width: 80}
+	if err := printWhy(&term.IO{Stdout: screen, Stderr: screen}, 7, explanation{Explanation: x}); err != nil {
+		t.Fatal(err)
+	}
+	want := "gpu4 went offline at " + api.ClockText(at, time.Now()) +
+		" 2 machines too small (gpu1, gpu3) GPU 0,1 has 24 GiB gpu2 too small GPU 0 has 24 GiB GPU 1 has 12 GiB"
+	if got := strings.Join(strings.Fields(screen.String()), " "); got != want {
+		t.Errorf("got\n%s\nwant %s", screen, want)
+	}
+}

@@ -3,7 +3,9 @@ package queue
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -50,8 +52,14 @@ func Explain(ctx context.Context, c *client.Client, id uint64) (func(*term.IO) e
 func printWhy(ios *term.IO, id uint64, why explanation) error {
 	now, x := time.Now(), why.Explanation
 	say := func(format string, args ...any) { term.PrintText(ios.Stdout, "", fmt.Sprintf(format, args...)) }
+	if x.Outage != nil && x.Outage.RestartedAt == nil {
+		x.Requeued = "" // the outage says more
+	}
 	for _, text := range append([]string{x.Headline(now)}, x.Details()...) {
 		say("%s", text)
+	}
+	if x.Outage != nil {
+		say("%s", x.Outage.Text(now))
 	}
 	if x.Stall != nil {
 		say("%s", x.Stall.Sentence)
@@ -110,10 +118,31 @@ func printStacks(ios *term.IO, x explanation, now time.Time) {
 	}
 }
 
-// printPlaces prints whether each machine and each of its GPUs can run the experiment.
+// group is a set of machines or GPUs of which the same is said.
+type group struct {
+	names    []string
+	sentence string
+	gpus     []group
+}
+
+// add appends g to list. If merge is set, it joins an entry that says the same instead.
+func (g group) add(list []group, merge bool) []group {
+	for i, old := range list {
+		if merge && old.sentence == g.sentence && reflect.DeepEqual(old.gpus, g.gpus) {
+			list[i].names = append(old.names, g.names...)
+			return list
+		}
+	}
+	return append(list, g)
+}
+
+// printPlaces prints whether each machine and each of its GPUs can run the experiment. On a
+// terminal, those with the same answer share a line.
 func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
+	var machines []group
+	merge := term.IsTerminal(ios.Stdout)
 	for _, n := range x.Nodes {
-		term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("  %-12s ", n.Name)), n.Sentence)
+		m := group{names: []string{n.Name}, sentence: n.Sentence}
 		for _, g := range x.GPUs {
 			if g.Node != n.Node || g.Code == "node" {
 				continue
@@ -121,7 +150,18 @@ func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 			if g.Kept != nil {
 				g.Sentence = g.Kept.Text(now)
 			}
-			term.PrintText(ios.Stdout, fmt.Sprintf("    GPU %-6d ", g.Index), g.Sentence)
+			m.gpus = group{names: []string{strconv.Itoa(g.Index)}, sentence: g.Sentence}.add(m.gpus, merge)
+		}
+		machines = m.add(machines, merge)
+	}
+	for _, m := range machines {
+		label, text := m.names[0], m.sentence
+		if len(m.names) > 1 {
+			label, text = term.Count(len(m.names), "machine"), text+" ("+strings.Join(m.names, ", ")+")"
+		}
+		term.PrintText(ios.Stdout, term.Paint(ios.Stdout, term.Bold, fmt.Sprintf("  %-12s ", label)), text)
+		for _, g := range m.gpus {
+			term.PrintText(ios.Stdout, fmt.Sprintf("    GPU %-6s ", strings.Join(g.names, ",")), g.sentence)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func waitUntil(v fsm.View, old *fsm.Attempt) time.Time {
 		return time.Time{}
 	}
 	worked := old.EndedAt.Sub(old.StartedAt)
-	if old.Class == fsm.ClassNodeLost { // the loss was noticed later
+	if old.Class == fsm.ClassNodeLost && old.Offline == 0 { // the loss was noticed later
 		worked -= time.Duration(old.Lease) + time.Minute
 	}
 	for a := range v.Attempts(old.Experiment) {
