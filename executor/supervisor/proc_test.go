@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -156,7 +157,7 @@ func TestSweepFindsByMark(t *testing.T) {
 
 func TestLocateProgram(t *testing.T) {
 	dir := t.TempDir()
-	for name, mode := range map[string]os.FileMode{"bin/tool": 0o755, "denied/tool": 0o644, "here": 0o755} {
+	for name, mode := range map[string]os.FileMode{"bin/tool": 0o755, "denied/tool": 0o644, "here": 0o755, "bin/python3": 0o755} {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, nil, mode)); err != nil {
 			t.Fatal(err)
@@ -185,6 +186,12 @@ func TestLocateProgram(t *testing.T) {
 		}
 		if got != c.want || err != nil {
 			t.Errorf("%s: got %q, %v", name, got, err)
+		}
+	}
+	for path, suggests := range map[string]bool{dir + "/bin": true, dir + "/denied": false} {
+		_, err := locate(Record{Dir: dir, Argv: []string{"python"}, Env: []string{"PATH=" + path}})
+		if err == nil || strings.Contains(err.Error(), "python3") != suggests || strings.Contains(err.Error(), path) == suggests {
+			t.Errorf("python in %s: %v", path, err)
 		}
 	}
 }

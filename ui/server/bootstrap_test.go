@@ -98,4 +98,7 @@ func TestJoinLine(t *testing.T) {
 	if w := l.ask("GET", "/join/"+token.ID+"/cvlab", "", ""); w.Code != http.StatusNotFound {
 		t.Errorf("a used token gets the status %d", w.Code)
 	}
+	if w := l.ask("GET", "/api/cluster/binary", tokenViewer, ""); w.Code != http.StatusOK || !strings.HasPrefix(w.Body.String(), "#!") {
+		t.Errorf("a viewer downloads %d %q", w.Code, w.Body)
+	}
 }

@@ -79,13 +79,20 @@ func TestEveryRouteShowsTheSameTimes(t *testing.T) {
 			"35m": {list[2].ExpectedStart, last.Estimate, span(spans[2].From)},
 			"55m": {
 				sweep.ExpectedEnd, seconds(sweep.Left), read[api.Project](l, tokenViewer, "/api/projects/cats").Sweep.ExpectedEnd,
-				preview.Fits.ExpectedStart, read[api.Availability](l, tokenViewer, "/api/availability").Free[0].From,
+				preview.Fits.ExpectedStart, read[api.Availability](l, tokenAna, "/api/availability").Free[0].From,
 			},
 		} {
 			for i, e := range all {
 				if got := e.LeftText(now); got != want {
 					t.Errorf("source %d of %s shows %s", i, want, got)
 				}
+			}
+		}
+		// Fair share puts a user without usage ahead of the sweep.
+		own := decoded[api.Preview](t, l.want(200, "POST", "/api/queue/preview", tokenViewer, `{"command": ["true"], "gpus": 1}`))
+		for _, e := range []*api.Estimate{own.Fits.ExpectedStart, read[api.Availability](l, tokenViewer, "/api/availability").Free[0].From} {
+			if got := e.LeftText(now); got != "15m" {
+				t.Errorf("another user's run would start in %s", got)
 			}
 		}
 		if last.Line != 2 || list[2].Position != 2 {
