@@ -135,6 +135,9 @@ func TestKilledWorkersExperimentGoesOnElsewhere(t *testing.T) {
 	l.beating(id, 20*time.Second)
 	l.letGo()
 	d := l.waitStatus(others[0], id, fsm.Completed)
+	if o := d.Outage; o == nil || o.OfflineAt == nil || o.RestartedAt == nil || o.RestartedAt.Sub(*o.OfflineAt) < 6*time.Second {
+		t.Errorf("the outage is %+v, want the last contact at least a lease before the restart", o)
+	}
 	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, "went offline (no response for") {
 		t.Errorf("attempts %+v", d.Attempts)
 	}

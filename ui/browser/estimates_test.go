@@ -124,7 +124,7 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 func TestShortRunsAndDistantReservations(t *testing.T) {
 	l := newLab(t)
 	l.submit("ana", "cvlab: {command: python a.py, time_limit: 10h}", spec.Request{Name: "wrn28-10 cutmix, long schedule"})
-	l.submit("ana", "cvlab: {command: python b.py, time_limit: 1h}", spec.Request{})
+	l.submit("demo-multi-gpu", "cvlab: {command: python b.py, time_limit: 1h}", spec.Request{})
 	l.plan()
 	l.submit("bob", "seed: [1, 2, 3]\ncvlab: {command: python c.py, time_limit: 2m}", spec.Request{})
 	l.apply("minji", &fsm.Reserve{Nodes: []string{l.attempt(1).Node}, For: "tom", From: time.Now().Add(11 * time.Hour), To: time.Now().Add(13 * time.Hour)})
@@ -136,7 +136,7 @@ func TestShortRunsAndDistantReservations(t *testing.T) {
 	x.pictures("timeline-short")
 	x.walk("/")
 	x.read("wrn28-10 cutmix, long schedule", ".gpu")
-	x.until(`!document.querySelector(".gpu .kept") && [...document.querySelectorAll(".gpu .what a")].every((e) => e.scrollWidth <= e.clientWidth)`)
+	x.until(`!document.querySelector(".gpu .kept") && [...document.querySelectorAll(".gpu .what a, .gpu .person")].every((e) => e.scrollWidth <= e.clientWidth)`)
 }
 
 // Experiments for different machines share one queue, so every page counts their positions alike.

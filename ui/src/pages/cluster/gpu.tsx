@@ -53,9 +53,9 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
     const count = e?.gpus?.length ?? 1;
     return (
       <>
-        <span class="person clip">{g.holders?.[0]?.user}</span>
+        <span class="person clip" title={g.holders?.[0]?.user}>{g.holders?.[0]?.user}</span>
         <span class="what">
-          <a class="clip name" href={`/runs/${g.experiment}`} title={e?.name}><span class="muted">#{g.experiment}</span> {e?.name}</a>
+          <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e?.name}</a>
           {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
           <Beside gpu={g} />
           {kept}
