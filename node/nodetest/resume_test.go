@@ -279,6 +279,25 @@ func TestRebootKeepsTheLastCheckpoint(t *testing.T) {
 	}
 }
 
+func TestTheTimeUntilARebootIsNotCharged(t *testing.T) {
+	t.Parallel()
+	l := newSharedLab(t, 24)
+	// The job takes its supervisor down with it, as a power cut does.
+	id := l.start("ana", `[ $CVLAB_ATTEMPT = 2 ] && exit; await cut; echo last; kill -9 $PPID`, api.AddRequest{})
+	first := l.attempts(id)[0]
+	l.Stop()
+	l.open(id, "cut")
+	until(t, "the end of the supervisor", func(context.Context) bool {
+		alive, err := supervisor.Alive(filepath.Join(l.DataDir(), "attempts", first.Token.String()))
+		return err == nil && !alive
+	})
+	l.Reboot()
+	until(t, "the end of the first attempt", func(context.Context) bool { return !l.attempts(id)[0].Open() })
+	if a := l.attempts(id)[0]; a.Class != fsm.ClassNodeLost || a.Offline <= 0 {
+		t.Errorf("it ended as %q after being offline for %d ns", a.Class, a.Offline)
+	}
+}
+
 func TestARetryGetsChangesToTheShippedCode(t *testing.T) {
 	t.Parallel()
 	l := newSharedLab(t, 24)

@@ -35,7 +35,7 @@ func (w *Worker) orReboot(token fsm.Token, t *task, exit executor.Exit, o outcom
 	if n := v.Node(w.replica.ID()); n != nil && o.Class == fsm.ClassSupervisorLost && w.rebooted(t) && v.Version() >= fsm.VersionOfResume {
 		o.Class, o.Message = fsm.ClassNodeLost, message.New("state.node_restarted", "node", n.Name)
 		if last := w.lastSignOfLife(token, t); last.After(exit.StartedAt) {
-			o.Ran = min(o.Ran, last.Sub(exit.StartedAt))
+			o.Ran = last.Sub(exit.StartedAt)
 		}
 	}
 	return o
