@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
