@@ -77,6 +77,13 @@ func (v View) OutputHolder(e *Experiment) *Attempt {
 // MaxOutside is the number of paths that an attempt records.
 const MaxOutside = 5
 
+// MaxReceived is the size limit of Experiment.Received, in bytes.
+const MaxReceived = 8 << 10
+
+// VersionOfReceived is the state version from which the state records which parameters a program
+// receives.
+const VersionOfReceived = 18
+
 // Observe records what a machine has observed of an attempt. Empty fields change nothing.
 type Observe struct {
 	Token Token  `json:"token"`
@@ -89,6 +96,8 @@ type Observe struct {
 	// Outside and Unsaved are as in Attempt.
 	Outside []string `json:"outside,omitempty"`
 	Unsaved bool     `json:"unsaved,omitempty"`
+	// Received is as in Experiment. It is ignored if it is too long.
+	Received string `json:"received,omitempty" since:"18"`
 }
 
 // Kind implements Command.
@@ -105,6 +114,11 @@ func (c *Observe) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.attempt_ended", "attempt", a.Token))
 	case a.State != AttemptStarted:
 		return refuse(Conflict, message.New("state.attempt_not_started", "attempt", a.Token))
+	}
+	if c.Received != "" && len(c.Received) <= MaxReceived {
+		e := t.experiment(a.Experiment)
+		e.Received = c.Received
+		t.putExperiment(e)
 	}
 	a.Unsaved = a.Unsaved || c.Unsaved
 	for _, path := range c.Outside {

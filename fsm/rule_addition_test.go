@@ -10,6 +10,8 @@ import (
 func additionCommands() map[string]fsm.Command {
 	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
 	return map[string]fsm.Command{
+		"observe-received":    &fsm.Observe{Token: token, Node: node, Received: "train\nlr\t0.1\t--lr"},
+		"submit-unused":       &fsm.Submit{Spec: fsm.Spec{Project: "p", Unused: []string{"lr"}, ReadsConfig: true}},
 		"observe":             &fsm.Observe{Token: token, Node: node, Rejected: message.New("resume.rejected_idle"), Outside: []string{"/exp"}, Unsaved: true},
 		"copy-kit":            &fsm.CopyKit{Batch: 7, Code: "c", Tree: "t"},
 		"start-addition":      &fsm.Start{Token: token, Node: node, Addition: &fsm.Addition{Via: fsm.ViaOption, Args: []string{"--resume"}, Program: "train 1", Automatic: true, Tentative: true}},

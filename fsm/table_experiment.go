@@ -187,6 +187,9 @@ type Experiment struct {
 	Results *Results `json:"results,omitempty"`
 	// Earlier are the metrics of the attempts before, for one that goes on from them when their files are gone.
 	Earlier *Results `json:"earlier,omitempty"`
+	// Received holds the parameters that its program was seen to receive; see spec.DecodeReceived.
+	// As one string, it takes a fraction of the memory that a list would.
+	Received string `json:"received,omitempty"`
 	// Trial is nil unless its search has compared it with the other trials.
 	Trial *Trial `json:"trial,omitempty"`
 

@@ -104,6 +104,10 @@ type Spec struct {
 	// Places maps each directory of LocalData that a dataset may replace later to the path by which
 	// the run reaches it.
 	Places map[string]string `json:"places,omitempty" since:"18"`
+	// Unused lists the keys that the request set, but that the program does not receive.
+	Unused []string `json:"unused,omitempty" since:"18"`
+	// ReadsConfig is set if the shipped code refers to the config file, although the command does not.
+	ReadsConfig bool `json:"reads_config,omitempty" since:"18"`
 	// Rerun is the experiment that this one repeats; 0 for none.
 	Rerun uint64 `json:"rerun,omitempty"`
 	// Like is the experiment with whose files an interactive run starts; 0 for none.

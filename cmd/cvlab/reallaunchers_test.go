@@ -67,6 +67,17 @@ func TestRealLaunchers(t *testing.T) {
 			}
 		})
 	}
+	t.Run("Hydra's values", func(t *testing.T) {
+		first := m.added(t, "--code", dir, "--environment", frameworks, "--", "python", "app.py", "+trainer.max_epochs=7")
+		l.ended(m, first, fsm.Completed)
+		m.must("rerun", first, "--name", "hydra", "--set", "model.lr=1e-3", "--set", "trainer.max_epochs=9")
+		if out := m.must("logs", "-f", "hydra"); !strings.Contains(out, "{'lr': 0.001}, 'layers': [], 'trainer': {'max_epochs': 9}") {
+			t.Error(out)
+		}
+		if got := receivedText(t, m, "hydra"); got != "model.lr=0.001 trainer.max_epochs=9 layers=[]" {
+			t.Error(got)
+		}
+	})
 	t.Run("Hydra", func(t *testing.T) {
 		const command = "-- python app.py -m model.lr=range(0.1,0.3,0.1) layers=[1,2],[3] +tag=choice('a,b')"
 		own, swept := run(t, command), run(t, "--hydra-sweep "+command)

@@ -75,6 +75,7 @@ func TestStory(t *testing.T) {
 	t.Run("output", func(t *testing.T) { storyOutput(t, l, m) })
 	t.Run("terminal", func(t *testing.T) { storyTerminal(t, m) })
 	t.Run("tables", func(t *testing.T) { storyTables(t, l, m) })
+	t.Run("parameters", func(t *testing.T) { storyParameters(t, l, m) })
 	t.Run("top", func(t *testing.T) { storyTop(t, l, m) })
 	t.Run("people", func(t *testing.T) { storyPeople(t, m) })
 	t.Run("json", func(t *testing.T) { storyJSON(t, m) })

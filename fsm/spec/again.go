@@ -41,11 +41,17 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 			return nil, err
 		}
 	}
+	if bound := WithOptions(&made.Spec, r.settings(), Received{}); bound != &made.Spec {
+		if made, err = remade(bound, bound.Config); err != nil {
+			return nil, err
+		}
+	}
 	m := maker{request: &r, spec: merged(old, &before.Spec, &made.Spec)}
 	if old.Like != 0 { // its config may hold the command of its original
 		m.spec.Command, m.spec.Shell = old.Command, ""
 	}
 	m.askAgain()
+	m.spec.Unused = unusedKeys(&m.spec, r.settings(), old.Unused)
 	for _, w := range m.finish() {
 		if !slices.Contains(made.Warnings, w) {
 			made.Warnings = append(made.Warnings, w)

@@ -33,6 +33,7 @@ const WholeBatch = -1
 // DraftOf returns one experiment of a batch (ordinal from 0) as a draft, with key=value overrides
 // applied. It omits dependencies. The error is an *Error.
 func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
+	old = WithOptions(old, sets, Received{})
 	inText, err := remade(old, old.Config)
 	if err != nil {
 		return Draft{}, err
@@ -78,8 +79,8 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	}
 	for _, set := range sets {
 		key, _, _ := strings.Cut(set, "=")
-		key = strings.TrimSpace(key)
-		if !has(d.Config, key) && !slices.ContainsFunc(options(), func(o Option) bool { return o.Config == key }) {
+		key = strings.TrimLeft(strings.TrimSpace(key), "+")
+		if !has(d.Config, key) && !usesKey(old, key) && !slices.ContainsFunc(options(), func(o Option) bool { return o.Config == key }) {
 			d.Unknown = append(d.Unknown, key)
 		}
 	}

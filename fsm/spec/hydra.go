@@ -113,7 +113,7 @@ func warnMultirun(s *fsm.Spec, r *report) {
 // HydraSweep proposes a config in which the Hydra multirun of its command is a sweep. It returns
 // nil if there is none.
 func HydraSweep(s *fsm.Spec) *Proposal {
-	if !has(s.Config, blockKey+".command") {
+	if !HasCommand(s.Config) {
 		return nil
 	}
 	swept, changes, err := withHydraSweep(s)
@@ -129,13 +129,18 @@ func (m *maker) hydraSwept(s *fsm.Spec) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return m.remake(swept)
+}
+
+// remake returns the result for the request with the config and the command of s.
+func (m *maker) remake(s *fsm.Spec) (_ *Result, err error) {
 	request := *m.request
 	if len(request.Command) > 0 {
-		request.Command = swept.Command
+		request.Command = s.Command
 	}
 	whole := maker{request: &request}
-	whole.spec.Config, whole.warnings = swept.Config, slices.Clone(m.tidying)
-	if whole.root, err = load(swept.Config); err != nil {
+	whole.spec.Config, whole.warnings = s.Config, slices.Clone(m.tidying)
+	if whole.root, err = load(s.Config); err != nil {
 		return nil, err
 	}
 	return whole.make()
@@ -161,18 +166,28 @@ func withHydraSweep(s *fsm.Spec) (_ *fsm.Spec, changes []string, err error) {
 		}
 		replacements[a.word], changes = a.key+"={"+key+"}", append(changes, key+": "+list)
 	}
-	var command string
 	if s.Shell != "" {
 		out.Shell = m.script(s.Shell, replacements)
-		command = blockKey + ".command=" + strconv.Quote(out.Shell)
 	} else {
 		out.Command = m.argv(replacements)
-		command = setting(blockKey+".command", out.Command)
 	}
-	if has(s.Config, blockKey+".command") {
-		out.Config, err = withSets(out.Config, []string{command}, false)
-	}
+	err = storeCommand(&out)
 	return &out, changes, err
+}
+
+// HasCommand reports whether a config specifies the command.
+func HasCommand(config string) bool { return has(config, blockKey+".command") }
+
+// storeCommand updates the command in the config of s, if it is there.
+func storeCommand(s *fsm.Spec) (err error) {
+	command := setting(blockKey+".command", s.Command)
+	if s.Shell != "" {
+		command = blockKey + ".command=" + strconv.Quote(s.Shell)
+	}
+	if HasCommand(s.Config) {
+		s.Config, err = withSets(s.Config, []string{command}, false)
+	}
+	return err
 }
 
 func (m *multirun) argv(replacements map[int]string) []string {

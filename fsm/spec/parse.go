@@ -88,11 +88,22 @@ func (m *maker) makeComplete() (*Result, error) {
 	made, err := m.make()
 	switch {
 	case err != nil:
-		return nil, err
 	case m.request.HydraSweep:
-		return m.hydraSwept(&made.Spec)
+		made, err = m.hydraSwept(&made.Spec)
+	default:
+		made, err = m.filled(made)
 	}
-	return m.filled(made)
+	if err != nil {
+		return nil, err
+	}
+	sets := m.request.settings()
+	if bound := WithOptions(&made.Spec, sets, Received{}); bound != &made.Spec {
+		if made, err = m.remake(bound); err != nil {
+			return nil, err
+		}
+	}
+	made.Spec.Unused = unusedKeys(&made.Spec, sets, nil)
+	return made, nil
 }
 
 // withSettings gives a text with the settings of a request, and its data.

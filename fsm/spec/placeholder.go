@@ -71,7 +71,7 @@ func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
 		return "", false, false
 	}
 	for _, key := range []string{a.key, strings.TrimPrefix(a.key, "no-"), strings.TrimPrefix(a.key, "no_")} {
-		for _, key := range []string{key, strings.ReplaceAll(key, "-", "_")} {
+		for _, key := range []string{key, strings.ReplaceAll(key, "-", "_"), strings.ReplaceAll(key, "_", "-")} {
 			if known[key] != nil {
 				return key, len(key) < len(a.key), true
 			}
@@ -81,7 +81,7 @@ func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
 }
 
 // words returns the expansion of a placeholder, or false if it is left unexpanded.
-func (a *asked) words(v *value, negated, chosen bool) ([]string, bool) {
+func (a *asked) words(v *value, negated bool) ([]string, bool) {
 	truth := v.isScalar() && v.pythonKind() == "bool"
 	switch {
 	case a.option && truth:
@@ -100,7 +100,7 @@ func (a *asked) words(v *value, negated, chosen bool) ([]string, bool) {
 	case a.spread:
 		return v.words(), true
 	}
-	return []string{v.shown()}, v.isScalar() || chosen
+	return []string{v.shown()}, true
 }
 
 // words returns the items of a list, or the value as a single word.
@@ -132,15 +132,15 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	known, picked := map[string]*value{}, map[string]bool{}
+	known := map[string]*value{}
 	flatten(r.root, "", func(key string, v *value) { known[key] = v })
 	for _, p := range r.picks {
-		known[p.key], picked[p.key] = p.value, true
+		known[p.key] = p.value
 	}
 	filled := map[string][]string{}
 	for _, a := range all {
 		if key, negated, ok := a.find(known); ok {
-			if words, ok := a.words(known[key], negated, picked[key]); ok {
+			if words, ok := a.words(known[key], negated); ok {
 				filled[a.text] = words
 			}
 		} else if a.isFile() {
@@ -188,7 +188,13 @@ func AsJSON(s *fsm.Spec, handed string) (string, error) {
 
 // readsConfig matches commands that read their values from a file or the environment, so that the
 // keys they use are unknown.
-var readsConfig = pattern(`config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
+var readsConfig = pattern(`(?:^|[\s="'{<])(?:\.\.?/|\$\{?PWD\}?/)*config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
+
+// mentionsConfig reports whether a command, its job script or its variables refer to the config file.
+func mentionsConfig(s *fsm.Spec) bool {
+	texts := slices.Concat([]string{s.Shell}, s.Command, slices.Sorted(maps.Values(s.Env)))
+	return slices.ContainsFunc(texts, readsConfig().MatchString) || SourceReadsConfig(s.Script)
+}
 
 // warnPlaceholders warns about placeholders that look like a misspelled config key, and about swept
 // keys that have no effect.
@@ -226,7 +232,7 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 			warn(Problem{Key: blockKey + ".command", Message: message.New("config.unknown_placeholder", "key", message.Clip(a.key, 60)), Hint: message.New("config.hint_nearest_placeholder", "key", near)})
 		}
 	}
-	if len(s.Axes) == 0 && s.Search == nil || slices.ContainsFunc(append([]string{s.Shell}, s.Command...), readsConfig().MatchString) {
+	if len(s.Axes) == 0 && s.Search == nil || mentionsConfig(s) {
 		return
 	}
 	unused := func(key string, count int) {

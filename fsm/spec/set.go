@@ -28,7 +28,9 @@ func withSets(text string, sets []string, kit bool) (string, error) {
 	}
 	for _, set := range sets {
 		key, val, ok := strings.Cut(set, "=")
-		key = strings.TrimSpace(key)
+		if key = strings.TrimSpace(key); !kit {
+			key = strings.TrimLeft(key, "+") // as in an override of Hydra
+		}
 		if !ok || key == "" || slices.Contains(strings.Split(key, "."), "") || hasControl(key) {
 			return "", refuse(Problem{Message: message.New("config.setting_not_key_value", "setting", quote(set)), Hint: message.New("config.hint_setting")})
 		}
@@ -47,6 +49,9 @@ func withSet(text, key, val string, kit bool) (string, error) {
 	}
 	parts := strings.Split(key, ".")
 	if text == "" {
+		if len(parts) > 1 && v.plain && strings.ContainsAny(inline, ",[]{}?") {
+			inline = doubleQuoted(v.text) // between braces, these characters would end it
+		}
 		return entryText(parts, inline) + "\n", nil
 	}
 	root, err := load(text)

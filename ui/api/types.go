@@ -164,6 +164,22 @@ type Detail struct {
 	NewerDatasets []string `json:"newer_datasets,omitempty"`
 	// Like is the experiment whose code, environment and files this shell started with, if any.
 	Like uint64 `json:"like,omitempty"`
+	// CommandLine is the command with this experiment's values, quoted as in a shell.
+	CommandLine string `json:"command_line,omitempty"`
+	// Received holds the values that the program's argparse or Hydra produced, defaults included.
+	Received Params `json:"received,omitempty"`
+	// Mismatches are the submitted values that the program did not receive.
+	Mismatches []Mismatch `json:"mismatches,omitempty"`
+}
+
+// Mismatch is a submitted value that a program did not receive.
+type Mismatch struct {
+	Key       string `json:"key"`
+	Submitted string `json:"submitted"`
+	// Received is what it received instead, or null if the command does not use the key.
+	Received *string `json:"received"`
+	Sentence string  `json:"sentence"`
+	Codes    Codes   `json:"codes,omitempty"`
 }
 
 // Spec is what an experiment asks for, in words people use.

@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
+	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -67,6 +68,7 @@ func TestCloneRunsTheShippedCode(t *testing.T) {
 	m.WaitStatus(2, fsm.Completed)
 
 	x := openNode(l, m, "/runs/2")
+	x.read("sh train.sh 0.01 --api-key hidden_value", ".overview .setup")
 	x.click("a[href='/execute?from=2']")
 	x.read("lr: 0.01", ".cm-content")
 	x.read("1 file, 1 KiB, commit 4f2c81d on main", ".origin")
@@ -91,4 +93,19 @@ func TestCloneRunsTheShippedCode(t *testing.T) {
 	if got := m.Output(4); got != "lr 0.003, mode fast, key of 13 letters, more: again\n" {
 		t.Errorf("the clone of the clone printed %q", got)
 	}
+
+	// The run's page shows what the program has parsed. For argparse, bool("False") is true.
+	_, err = m.Client().Add(t.Context(), api.AddRequest{
+		Command: []string{needs.Python(t, "argparse"), "train.py", "--amp", "False"},
+		Code:    ship(t, m, "train.py", "import argparse\np = argparse.ArgumentParser()\np.add_argument('--amp', type=bool)\np.add_argument('--lr', default=0.5)\np.parse_args()\n"),
+	})
+	x.must(err)
+	m.WaitStatus(5, fsm.Completed)
+	x.walk("/runs/5")
+	x.read("amp was submitted as False, but the program received true", ".received")
+	x.click(".received summary")
+	x.read("lr 0.5", ".received details")
+	x.picture("received")
+	x.walk("/execute?from=5&set=lr%3D0.003")
+	x.read("train.py --lr 0.003 --amp False", ".plan .command")
 }

@@ -16,10 +16,11 @@ import (
 // response is internally consistent.
 type Presenter struct {
 	View       fsm.View
-	until      time.Time             // see used
-	names      map[string]string     // node names, by ID
-	batches    map[uint64]*fsm.Batch // cache; swept values have secrets hidden
-	specs      map[uint64]*fsm.Spec  // by batch, without secrets
+	until      time.Time               // see used
+	names      map[string]string       // node names, by ID
+	batches    map[uint64]*fsm.Batch   // cache; swept values have secrets hidden
+	specs      map[uint64]*fsm.Spec    // by batch, without secrets
+	passed     map[uint64]*spec.Passed // by batch
 	texts      map[message.Message]string
 	expiries   *fsm.Expiries           // built on first use
 	namings    map[string]*naming      // by metric names
@@ -42,7 +43,7 @@ func progressOf(r *fsm.Results, status fsm.Status) *api.Progress {
 func New(v fsm.View) *Presenter {
 	return &Presenter{
 		View: v, names: map[string]string{}, batches: map[uint64]*fsm.Batch{}, specs: map[uint64]*fsm.Spec{}, texts: map[message.Message]string{},
-		namings: map[string]*naming{}, objectives: map[uint64]*api.Ranking{},
+		namings: map[string]*naming{}, objectives: map[uint64]*api.Ranking{}, passed: map[uint64]*spec.Passed{},
 	}
 }
 
@@ -132,7 +133,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	b := s.batch(e.Batch)
 	x := api.Experiment{
 		ID: e.ID, Name: s.Name(e), Project: e.Project, User: e.User, Status: e.Status, Priority: e.Priority,
-		Params: api.Params(b.Spec.Params(e.Ordinal)), Nodes: []string{}, GPUs: []string{}, Attempt: e.Attempts,
+		Params: api.Params(s.swept(e)), Nodes: []string{}, GPUs: []string{}, Attempt: e.Attempts,
 		ExitCode: e.ExitCode, Class: e.Class, Message: s.text(e.Message), Cancelling: e.Cancelling, Tags: api.NonNil(e.Tags),
 		CreatedAt: e.CreatedAt, StartedAt: api.TimeOrNull(e.StartedAt), EndedAt: api.TimeOrNull(e.EndedAt), Index: e.ModifyIndex,
 		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes, Hidden: e.Hidden, StoppedEarly: e.StoppedEarly(),
@@ -193,6 +194,7 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	d.Resumable, d.NewerDatasets = s.resumable(e), s.newerDatasets(e)
+	s.parameters(e, &d)
 	if e.Data != nil {
 		d.DataHistory = d.Codes.SayAll("data_history", e.Data.History)
 	}

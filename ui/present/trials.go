@@ -65,7 +65,7 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 	}
 	switch {
 	case best != nil:
-		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: b.Spec.Params(best.Ordinal), Failed: best.Status == fsm.Failed}
+		x.Best = &api.BestTrial{ID: best.ID, Name: s.Name(best), Value: api.Number(bestScore), Params: s.swept(best), Failed: best.Status == fsm.Failed}
 	case completed != nil && (x.Method != string(fsm.SearchRandom) || b.Spec.Search.Stop != ""):
 		x.Warning = x.Codes.Say("warning", noScores(x.Metric, completed.Results))
 	}

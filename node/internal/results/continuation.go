@@ -64,7 +64,7 @@ func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *open
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
 	defer cancel()
-	p, err := c.readPast(ctx, v, a, configuredEpochs(v, a))
+	p, err := c.readPast(ctx, v, a, o.observation.totalsOf(v, a).epochs)
 	if err != nil {
 		k.backoff = min(max(pastRetry, 2*k.backoff), maxPastRetry)
 		k.retryAt = time.Now().Add(k.backoff)

@@ -32,6 +32,10 @@ type observation struct {
 	// declared holds the outputs in the command, and outputsAt is when they are checked next.
 	declared  []string
 	outputsAt time.Time
+	// parameters are those of the facts, and received is their encoding.
+	parameters spec.Received
+	received   string
+	totals     *totals
 }
 
 // outputsEvery is the interval between checks of whether an attempt writes outside its directory.
@@ -75,6 +79,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		if v.Version() >= fsm.VersionOfAdditions && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
 			c.commitOnce(ctx, x, seen)
 		}
+		c.commitReceived(ctx, v, a, x)
 	}
 }
 

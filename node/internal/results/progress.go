@@ -15,7 +15,6 @@ import (
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/metrics"
 )
 
@@ -29,7 +28,8 @@ func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o 
 
 // progressOf is like progressNow, and also reports whether the progress is the attempt's own.
 func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p metrics.Progress, own bool) {
-	epochs, past := configuredEpochs(v, a), c.pastOf(ctx, v, a, o)
+	total, past := o.observation.totalsOf(v, a), c.pastOf(ctx, v, a, o)
+	epochs := total.epochs
 	observed, known := o.observation.progress()
 	if known {
 		epochs = observed.Epochs
@@ -40,6 +40,12 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 	} else if !own {
 		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
 	}
+	// Steps that do not exceed the epoch may be epochs themselves.
+	if p.Fraction == 0 && p.Epochs == 0 && total.steps > 0 {
+		if last := lastStep(o.run.Series()); last > float64(p.Epoch) && last <= float64(total.steps) {
+			p.Fraction = last / float64(total.steps)
+		}
+	}
 	if past != nil && p == (metrics.Progress{}) {
 		if old := v.Predecessor(a); old == nil || old.Class != fsm.ClassNodeLost {
 			p = past.progress(epochs)
@@ -47,14 +53,6 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 		return p, false
 	}
 	return p, true
-}
-
-// configuredEpochs returns the number of epochs in an attempt's config, or 0.
-func configuredEpochs(v fsm.View, a *fsm.Attempt) int {
-	if e := v.Experiment(a.Experiment); e != nil {
-		return v.Spec(e).Epochs
-	}
-	return 0
 }
 
 func fromMetrics(series []metrics.Series, announced, configured int) metrics.Progress {
@@ -153,12 +151,7 @@ func loggedEpoch(series []metrics.Series, announced, configured int) (metrics.Pr
 
 // reached derives a run's progress from the last step of its metrics, treating steps as epochs.
 func reached(series []metrics.Series, epochs int) metrics.Progress {
-	last := 0.0
-	for _, s := range series {
-		if s.File != curves.SystemFile {
-			last = max(last, s.All.To)
-		}
-	}
+	last := lastStep(series)
 	if last < 1 || last > float64(epochs) {
 		return metrics.Progress{}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // Fact is one line of runs.FactsFile. The job can write anything there, so facts only ever affect
@@ -55,6 +56,9 @@ type Fact struct {
 
 	// Dir is a directory outside the run directory to which the program has saved.
 	Dir string `json:"dir,omitempty"`
+
+	// Values are all the parameters that Program has parsed so far.
+	Values []spec.Parameter `json:"values,omitempty"`
 }
 
 // The kinds of Fact.
@@ -68,6 +72,8 @@ const (
 	kindSaved     = "saved"     // torch.save has written a checkpoint
 	kindBest      = "best"      // a framework ranks the file Name first
 	kindOutput    = "output"    // a checkpoint was saved outside the run directory
+
+	kindParameters = "parameters" // argparse or Hydra has produced values
 )
 
 // The values of Fact.Origin.
@@ -89,6 +95,7 @@ const (
 // Facts holds the facts of one attempt. The zero value has none.
 type Facts struct {
 	saves, others []Fact
+	parameters    []Fact
 	epoch, best   Fact
 	offset        int64
 }
@@ -116,6 +123,8 @@ func (f *Facts) add(fact Fact) {
 		f.epoch = fact
 	case fact.Kind == kindBest:
 		f.best = fact
+	case fact.Kind == kindParameters:
+		f.addParameters(fact)
 	case fact.Kind == kindSaved:
 		f.saves = append(f.saves[max(0, len(f.saves)+1-maxSaves):], fact)
 	case len(f.others) < maxOthers:

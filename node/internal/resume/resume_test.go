@@ -109,3 +109,24 @@ func FuzzFacts(f *testing.F) {
 		}
 	})
 }
+
+func TestReceivedIsThatOfTheMainProgram(t *testing.T) {
+	const (
+		prepare = `{"kind":"parameters","program":"prepare 1","values":[{"key":"a","value":1},{"key":"b","value":1},{"key":"c","value":1}]}` + "\n"
+		first   = `{"kind":"parameters","program":"train 1","values":[{"key":"lr","value":1},{"key":"seed","value":1}]}` + "\n"
+		second  = `{"kind":"parameters","program":"train 2","values":[{"key":"lr","value":1},{"key":"seed","value":2}]}` + "\n"
+		step    = `{"kind":"step","program":"train 1"}` + "\n"
+	)
+	for text, want := range map[string]string{first + prepare: "prepare a b c", prepare + first + step: "train lr seed", first + second: "train lr"} {
+		var facts Facts
+		facts.Read(strings.NewReader(text), int64(len(text)))
+		got := facts.Received()
+		words := []string{got.Program}
+		for _, p := range got.Parameters {
+			words = append(words, p.Key)
+		}
+		if strings.Join(words, " ") != want {
+			t.Errorf("%s: got %q, want %s", text, words, want)
+		}
+	}
+}

@@ -153,3 +153,30 @@ func BenchmarkHooks(b *testing.B) {
 		}
 	}
 }
+
+// Only the parsers of the program count, including its subcommands.
+func TestParametersOfLaunchersAndLibrariesAreIgnored(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const parser = "import argparse\np = argparse.ArgumentParser()\np.add_argument('--foreign')\n"
+	write(t, filepath.Join(dir, "deepspeed/run.py"), parser+"p.add_argument('rest', nargs='...')\np.parse_args()\n")
+	write(t, filepath.Join(dir, "deepspeed/__init__.py"), "")
+	write(t, filepath.Join(dir, "site-packages/library.py"), parser+"p.parse_known_args()\n")
+	out, err := pythonOfARun(t, barePreparer(t, Kit{}), needs.Python(t, "sys"), dir, `
+import argparse, os, pathlib, sys
+from cvlab_hooks import process
+process.facts_path = os.path.abspath("facts")
+sys.argv[1:] = "fit", "--data", "d"
+sys.path.append(os.path.abspath("site-packages"))
+import library, deepspeed.run
+p = argparse.ArgumentParser()
+p.set_defaults(function=print, limit=float("inf"))
+p.add_subparsers(dest="mode").add_parser("fit").add_argument("--data", type=pathlib.Path)
+p.parse_args()
+print(open("facts").readlines()[-1])
+`, nil)
+	const want = `[{"key": "data", "value": "d", "options": "--data"}, {"key": "mode", "value": "fit", "options": ""}, {"key": "limit", "value": "inf", "options": ""}]`
+	if err != nil || !strings.Contains(out, want) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -35,3 +35,26 @@ func (s *Service) Inventory(r *http.Request, digest string) *spec.Inventory {
 		return string(text)
 	})
 }
+
+// maxSearched is the number of bytes of source code that ReadsConfig reads.
+const maxSearched = 32 << 20
+
+// ReadsConfig reports whether a script in a snapshot refers to the config file of its run.
+func (s *Service) ReadsConfig(r *http.Request, digest string) bool {
+	code, err := s.Snapshot(r, digest)
+	if err != nil {
+		return false
+	}
+	read := 0
+	for _, f := range code.Files {
+		if !spec.IsScript(f.Path) || read > maxSearched {
+			continue
+		}
+		text, err := s.codeFile(r.Context(), digest, f.Path)
+		if err == nil && spec.SourceReadsConfig(string(text)) {
+			return true
+		}
+		read += len(text)
+	}
+	return false
+}

@@ -54,7 +54,8 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 	if handler.Flag(r, "whole") {
 		ordinal = spec.WholeBatch
 	}
-	d, err := spec.DraftOf(presenter.Spec(e), ordinal, r.URL.Query()["set"])
+	sets := r.URL.Query()["set"]
+	d, err := spec.DraftOf(spec.WithOptions(presenter.Spec(e), sets, spec.DecodeReceived(e.Received)), ordinal, sets)
 	if err != nil {
 		return handler.SpecProblem(http.StatusBadRequest, err)
 	}
@@ -131,6 +132,6 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	made.Spec.Rerun = e.ID
+	made.Spec.Rerun, made.Spec.Unused = e.ID, spec.UnusedInClone(&made.Spec, s.View(r).Spec(e), e.Ordinal)
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, more...)), made.Lists)
 }

@@ -96,6 +96,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 		return err
 	}
 	waitForArrays(view, &c.Spec)
+	out.Warnings = s.warnUnused(r, &c.Spec, out.Warnings)
 	out.ChosenFiles, out.Inputs = present.ChosenFiles(&c.Spec), present.Inputs(&c.Spec)
 	dropReasons(view, &c.Spec)
 	user := handler.CallerOf(r).User
@@ -205,6 +206,7 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 		Mistake: mistaken(s.View(r), made), Secrets: secrets.ForSubmission(s.View(r), r, &made.Spec),
 		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
+	out.Warnings = s.warnUnused(r, &made.Spec, out.Warnings)
 	if made.Spec.NeedsKit() {
 		if p := spec.Fill(q.Config, q.Set, kit); p != nil {
 			out.Proposal = &api.Proposal{Config: p.Config, Changes: p.Changes}
@@ -357,6 +359,8 @@ func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) er
 			return handler.SpecProblem(http.StatusBadRequest, err)
 		}
 		ordinal, again.Command = 0, nil
+	} else {
+		old = spec.WithOptions(old, again.Set, spec.DecodeReceived(e.Received))
 	}
 	made, err := spec.Again(old, ordinal, again)
 	if err != nil {

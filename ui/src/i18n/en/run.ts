@@ -78,6 +78,8 @@ export const run = {
   "run.code": "Code",
   "run.directory": "Run directory",
   "run.command": "Command",
+  "run.received": "Received",
+  "run.received.all": "All parsed values, including defaults ({count})",
   "run.interactive": "Connect",
   "run.interactive.terminal": "Terminal",
   "run.interactive.port": "Port forwarding",

@@ -80,6 +80,8 @@ export const run = {
   "run.code": "코드",
   "run.directory": "실험 디렉터리",
   "run.command": "명령어",
+  "run.received": "받은 값",
+  "run.received.all": "기본값을 포함해 파싱된 모든 값 ({count}개)",
   "run.interactive": "대화형 작업",
   "run.interactive.terminal": "터미널",
   "run.interactive.port": "포트 포워딩",

@@ -18,6 +18,7 @@ import { ReceivedSecrets } from "../../parts/secrets";
 import { Skeleton } from "../../parts/skeleton";
 import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
+import { Parameters } from "./parameters";
 import { Resources } from "./resources";
 import { Results } from "./results";
 import { pausedBefore, Resumability, type Controls } from "./slicing";
@@ -28,9 +29,7 @@ import { ending, resumed, sweepAddress, where } from "./words";
 /** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
 export function Overview({ run, goal, known, controls }: { run: Detail; goal: string; known: Known; controls: Controls }) {
   const [ready, set] = useState(run.attempt === 0);
-  const params = Object.entries(run.params);
   const s = run.spec;
-  const command = s.shell || (s.command ?? []).join(" ");
   const datasets = inputsOf(s, "dataset");
   const environments = inputsOf(s, "environment");
   return (
@@ -38,12 +37,7 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
       {!ready && <Skeleton height={258} />}
       {run.status === "pending" && <Waiting run={run} />}
       {stuck(run) && <Stacks run={run} />}
-      {(params.length > 0 || command) && (
-        <dl class="part pairs setup">
-          {params.length > 0 && <Pair name={t("run.params")}>{params.map(([key, v]) => <code key={key}><span class="muted">{key}</span> {typeof v === "string" ? v : JSON.stringify(v)}</code>)}</Pair>}
-          {command && <Pair name={t("run.command")}><code>{command}</code><Copy text={command} /></Pair>}
-        </dl>
-      )}
+      <Parameters run={run} />
       {run.attempt > 0 && <Glance run={run} goal={goal} known={known} ready={() => set(true)} />}
       <div class="details">
         {s.options.interactive === true && run.status === "running" && (

@@ -43,7 +43,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case value == "":
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
-		case slices.Contains([]string{"command", "directory", "added", "restart", "outside"}, key): // unfolded, so that they can be copied
+		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "outside"}, key): // unfolded, so that they can be copied
 			fmt.Fprintln(out, prefix+strings.ReplaceAll(term.PlainLines(strings.TrimRight(value, "\n")), "\n", "\n"+strings.Repeat(" ", 11)))
 		default:
 			term.PrintText(out, prefix, value)
@@ -79,14 +79,14 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if d.Sweep != nil {
 		line("sweep", fmt.Sprintf("%d  %s", *d.Sweep, display.Params(d.Params)))
 	}
-	line("command", cmp.Or(d.Spec.Shell, strings.Join(d.Spec.Command, " "), "cvlab-kit"))
+	printCommand(ios, line, &d.Detail)
 	if d.RerunOf != nil {
 		line("repeats", fmt.Sprintf("%d; compare with: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
 	}
 	if d.Like != 0 {
 		line("like", term.ID(d.Like))
 	}
-	line("options", display.Params(d.Spec.Options))
+	printOptions(ios, line, d.Spec.Options)
 	for _, f := range d.Spec.ChosenFiles {
 		line("file", display.ChosenFile(f))
 	}

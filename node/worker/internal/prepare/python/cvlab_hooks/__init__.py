@@ -24,6 +24,7 @@ PATCHES = {
     "accelerate.commands.utils": ("launchers", "guide_accelerate_parser"),
     "argparse": ("options", "install"),
     "cvlabkit.core.creator": ("kit", "install"),
+    "hydra._internal.hydra": ("parameters", "observe_hydra"),
     "lightning.pytorch.trainer.trainer": ("frameworks", "adapt_lightning"),
     "pytorch_lightning.trainer.trainer": ("frameworks", "adapt_lightning"),
     "submitit.local.local": ("launchers", "explain_submitit"),

@@ -1,4 +1,4 @@
-"""Observe the resume option of a program's argparse parser, and insert it in a later attempt."""
+"""Observe a program's argparse parser, and insert its resume option in a later attempt."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import sys
 from types import ModuleType
 
-from . import Guard
+from . import Guard, process
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,11 +31,13 @@ def install(argparse: ModuleType) -> None:
         options: dict[str, tuple[str, Action]] = {}
         words: list[str] = []
         added: list[str] = []
+        is_command_line = False
         with Guard("observe the program's options"):
             options = long_options(self)
             if isinstance(args, (list, tuple, type(None))):
                 words = sys.argv[1:] if args is None else list(args)
-            if any(word not in sys.argv for word in words):  # not the command line
+            is_command_line = all(word in sys.argv for word in words)
+            if not is_command_line:
                 options = {}
             elif options.keys() & set(ACCEPTED):
                 added = additions(self)
@@ -43,6 +45,11 @@ def install(argparse: ModuleType) -> None:
         if any(name.startswith(SUGGESTED + ACCEPTED) for name in options):
             with Guard("observe the program's options"):
                 report(options, parsed[0], words, bool(added))
+        if is_command_line and process.facts_path:
+            with Guard("observe the program's parameters"):
+                from . import parameters
+
+                parameters.report_parsed(self, parsed[0], words, parsed[1])
         return parsed
 
     argparse.ArgumentParser.parse_known_args = parse_known_args

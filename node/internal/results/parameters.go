@@ -1,0 +1,59 @@
+package results
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/metrics"
+)
+
+// commitReceived records the parameters that an attempt's program has received. What people type in
+// an interactive run is private, and the arguments with which an attempt resumes are not parameters.
+// The caller holds x.mu.
+func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation) {
+	e := v.Experiment(a.Experiment)
+	s, resumes := v.Spec(e), a.Addition != nil && len(a.Addition.Args) > 0
+	if v.Version() < fsm.VersionOfReceived || s.NeedsKit() || s.Interactive || resumes && e.Received != "" {
+		return
+	}
+	if got := x.facts.Received(); !reflect.DeepEqual(got, x.parameters) {
+		x.parameters, x.received = got, got.Encode(s)
+	}
+	if x.received != "" && x.received != e.Received {
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Received: x.received})
+	}
+}
+
+// totals are the numbers of epochs and steps that an experiment trains for, or 0.
+type totals struct {
+	epochs, steps int
+	received      string // from which they were derived
+}
+
+// totalsOf returns the totals of an attempt, according to its parameters.
+func (x *observation) totalsOf(v fsm.View, a *fsm.Attempt) totals {
+	e := v.Experiment(a.Experiment)
+	if e == nil {
+		return totals{}
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.totals == nil || x.totals.received != e.Received {
+		x.totals = &totals{received: e.Received}
+		x.totals.epochs, x.totals.steps = spec.Totals(v.Spec(e), e.Ordinal, spec.DecodeReceived(e.Received))
+	}
+	return *x.totals
+}
+
+// lastStep returns the greatest step of a run's own metrics.
+func lastStep(series []metrics.Series) (last float64) {
+	for _, s := range series {
+		if s.File != curves.SystemFile {
+			last = max(last, s.All.To)
+		}
+	}
+	return last
+}
