@@ -40,7 +40,7 @@ func WithCommand(settings []fsm.Param, words []string) (all []fsm.Param, options
 			i++
 			text, joined = words[i], true
 		}
-		if text == "{"+key+"}" {
+		if strings.ReplaceAll(strings.Replace(text, "...}", "}", 1), "-", "_") == "{"+strings.ReplaceAll(key, "-", "_")+"}" {
 			continue
 		}
 		if joined {

@@ -47,7 +47,9 @@ func (s *Presenter) ConfigDiff(a, b *fsm.Experiment) ([]api.DiffValue, error) {
 		diffOf(message.New("api.diff_device"), deviceMessage(specA.Device), deviceMessage(specB.Device)),
 		diffOf(message.New("api.diff_environment"), message.Plain(strings.Join(Spec(specA).Env, " ")), message.Plain(strings.Join(Spec(specB).Env, " "))),
 	)
-	configs := Differences([]uint64{a.ID, b.ID}, [][]fsm.Param{flatA, flatB})
+	flat := [][]fsm.Param{flatA, flatB}
+	s.Actual([]*fsm.Experiment{a, b}, flat)
+	configs := Differences([]uint64{a.ID, b.ID}, flat)
 	for _, key := range configs.Keys {
 		if key == "command" && commandOf(specA, a.Ordinal) != commandOf(specB, b.Ordinal) {
 			continue // already the first row

@@ -83,6 +83,7 @@ func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []m
 		settings, _ := present.Settings(p.presenter.Spec(e), e.Ordinal)
 		t.settings = append(t.settings, settings)
 	}
+	p.presenter.Actual(shown, t.settings)
 	if len(shown) == 0 {
 		return nil
 	}

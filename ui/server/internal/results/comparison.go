@@ -48,7 +48,7 @@ func (s *Handlers) Comparison(w http.ResponseWriter, r *http.Request) error {
 
 // compare compares experiments that the caller may read.
 func (s *Handlers) compare(ctx context.Context, p *present.Presenter, list []*fsm.Experiment) (parts []api.ComparedPart) {
-	for _, x := range append(s.setupParts(), part{api.PartParameters, nil, readParameters}) {
+	for _, x := range append(s.setupParts(), parametersOf(p, list)) {
 		records := s.records(ctx, p, list, x, compareTime, nil)
 		out := api.ComparedPart{Kind: x.kind, Variants: []api.Variant{}}
 		var ids []string

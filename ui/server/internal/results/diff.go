@@ -108,16 +108,18 @@ func (s *Handlers) Differences(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	presenter := present.New(s.View(r))
-	flat := make([][]fsm.Param, len(ids))
+	runs, flat := make([]*fsm.Experiment, len(ids)), make([][]fsm.Param, len(ids))
 	for i, id := range ids {
 		e, err := handler.Readable(presenter.View, id)
 		if err != nil {
 			return err
 		}
+		runs[i] = e
 		if flat[i], err = present.Settings(presenter.Spec(e), e.Ordinal); err != nil {
 			return err
 		}
 	}
+	presenter.Actual(runs, flat)
 	return handler.Answer(w, http.StatusOK, present.Differences(ids, flat))
 }
 

@@ -201,8 +201,17 @@ func readImage(_ context.Context, p *present.Presenter, e *fsm.Experiment) recor
 	return recordOf(map[string]string{"name": p.View.Spec(e).Image})
 }
 
-func readParameters(_ context.Context, p *present.Presenter, e *fsm.Experiment) record {
-	settings, err := present.Settings(p.Spec(e), e.Ordinal)
+// parametersOf returns the part for the values that runs received. Which defaults it has depends on
+// the whole list.
+func parametersOf(p *present.Presenter, list []*fsm.Experiment) part {
+	settings, errs := make([][]fsm.Param, len(list)), make([]error, len(list))
+	for i, e := range list {
+		settings[i], errs[i] = present.Settings(p.Spec(e), e.Ordinal)
+	}
+	p.Actual(list, settings)
 	byKey := func(a, b fsm.Param) int { return strings.Compare(a.Key, b.Key) }
-	return record{id: fingerprint(slices.SortedStableFunc(slices.Values(settings), byKey)), entries: settings, err: err}
+	return part{kind: api.PartParameters, read: func(_ context.Context, _ *present.Presenter, e *fsm.Experiment) record {
+		i := slices.Index(list, e)
+		return record{id: fingerprint(slices.SortedStableFunc(slices.Values(settings[i]), byKey)), entries: settings[i], err: errs[i]}
+	}}
 }

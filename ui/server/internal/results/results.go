@@ -52,11 +52,16 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out := api.ResultTable{Ranking: ranking, Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
-	trials, setups := make([]analysis.Trial, len(found)), s.Setups(r.Context(), presenter, found)
+	trials, settings := make([]analysis.Trial, len(found)), make([][]fsm.Param, len(found))
+	setups := s.Setups(r.Context(), presenter, found)
 	for i, e := range found {
 		reached := analysis.ResultOf(e, out.Ranking)
 		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached)}
-		trials[i].Settings, trials[i].Options = s.settings.of(presenter, e)
+		settings[i], trials[i].Options = s.settings.of(presenter, e)
+	}
+	presenter.Actual(found, settings)
+	for i := range trials {
+		trials[i].Settings = settings[i]
 	}
 	table := analysis.NewTable(trials)
 	out.Keys, out.Same = table.Keys(), table.Same()

@@ -40,9 +40,13 @@ func fieldOf(p *present.Presenter, e *fsm.Experiment, name string) fsm.Param {
 
 // settings returns the settings of the runs, and sets the table's Keys and By.
 func (b *builder) settings(ctx context.Context, source Source, p *present.Presenter) (*analysis.Table, error) {
-	trials, setups := make([]analysis.Trial, len(b.runs)), source.Setups(ctx, p, b.runs)
+	trials, lists := make([]analysis.Trial, len(b.runs)), make([][]fsm.Param, len(b.runs))
 	for i, e := range b.runs {
-		trials[i] = analysis.Trial{ID: e.ID, Settings: source.Settings(p, e), Setup: setups[i]}
+		lists[i] = source.Settings(p, e)
+	}
+	p.Actual(b.runs, lists)
+	for i, setup := range source.Setups(ctx, p, b.runs) {
+		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup}
 	}
 	settings := analysis.NewTable(trials)
 	var usual []string
