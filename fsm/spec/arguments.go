@@ -79,6 +79,18 @@ func innerScript(argv []string) int {
 	return 0
 }
 
+// CommandWords returns the words of a command, with its placeholders. A script of sh -c that starts
+// a program is split too.
+func CommandWords(s *fsm.Spec) []string {
+	if s.Shell != "" {
+		return strings.Fields(s.Shell)
+	}
+	if i := innerScript(s.Command); i > 0 && slices.ContainsFunc(strings.Fields(s.Command[i]), IsScript) {
+		return slices.Concat(s.Command[:i], strings.Fields(s.Command[i]), s.Command[i+1:])
+	}
+	return s.Command
+}
+
 var redirection = pattern(`^\d*[<>]`)
 
 func (c *commandLine) addCall(words []commandWord) {

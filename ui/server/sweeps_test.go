@@ -65,6 +65,17 @@ func TestASweepFromItsStartToTheNextOne(t *testing.T) {
 	})
 }
 
+// A rerun with another value differs from its original only in that value.
+func TestRerunDiffersOnlyInItsSetting(t *testing.T) {
+	l := newLab(t)
+	l.submit("ana", fsm.Spec{Project: "cats", Command: []string{"sh", "-c", "cd src && python train.py --batch-size 8"}})
+	l.want(201, "POST", "/api/queue/1/rerun", tokenAna, `{"set": ["batch_size=64", "unused=1"]}`)
+	table := decoded[api.ResultTable](t, l.want(200, "GET", "/api/results?id=1,2", tokenBob, ""))
+	if len(table.Keys) != 1 || table.Keys[0].Key != "batch-size" || len(table.Runs[0].Settings) != 1 || len(table.Runs[1].Settings) != 1 {
+		t.Errorf("the table is %+v", table)
+	}
+}
+
 func TestResultsOfCommandsAndOfNumbersThatAreGone(t *testing.T) {
 	l := newLab(t)
 	for i, lr := range []string{"0.1", "1e-2"} {
