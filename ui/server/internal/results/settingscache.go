@@ -62,11 +62,7 @@ func readSettings(shown *fsm.Spec, e *fsm.Experiment, sweep bool) sharedSettings
 	if err != nil {
 		flat = nil
 	}
-	words := shown.Command
-	if shown.Shell != "" {
-		words = strings.Fields(shown.Shell)
-	}
-	settings, options := analysis.WithCommand(flat, words)
+	settings, options := analysis.WithCommand(flat, spec.CommandWords(shown))
 	swept := sweptKeys(shown)
 	settings = slices.DeleteFunc(settings, func(p fsm.Param) bool {
 		return sweep && slices.ContainsFunc(swept, func(key string) bool { return p.Key == key || strings.HasPrefix(p.Key, key+".") })
