@@ -103,9 +103,11 @@ export interface Admission {
 }
 
 export interface Analysis {
+  codes?: Codes;
   effects: Array<Effect> | null;
   groups: Array<SeedGroup> | null;
   next: NextSweep | null;
+  notes: Array<string> | null;
   outcomes: Outcomes;
   seeds: Array<string> | null;
   tied: boolean;
@@ -144,6 +146,7 @@ export interface Attempt {
   evidence?: string;
   exit_code: number | null;
   frozen_since: string | null;
+  given_up_at?: string | null;
   gpus: Array<string> | null;
   kit_code: string;
   node: string;
@@ -454,6 +457,16 @@ export interface CodeSnapshot {
 
 export type Codes = Record<string, Message>;
 
+export interface ComparedPart {
+  codes?: Codes;
+  keys: Array<string> | null;
+  kind: string;
+  notes: Array<string> | null;
+  same: Record<string, unknown>;
+  variants: Array<Variant> | null;
+  verdict: string;
+}
+
 export interface Comparison {
   runs: Array<Metrics> | null;
 }
@@ -579,6 +592,7 @@ export interface Detail {
   checkpoints: Array<Checkpoint> | null;
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
+  command_line?: string;
   config: string;
   created_at: string;
   data_history?: Array<string> | null;
@@ -603,6 +617,7 @@ export interface Detail {
   loader_wait?: LoaderWait | null;
   message: string;
   metrics: Record<string, Value>;
+  mismatches?: Array<Mismatch> | null;
   name: string;
   newer_datasets?: Array<string> | null;
   node: string;
@@ -610,6 +625,7 @@ export interface Detail {
   nodes: Array<string> | null;
   notes: string;
   order: number;
+  outage?: Outage | null;
   params: Record<string, unknown>;
   paused: Pause | null;
   pauses: number;
@@ -619,6 +635,7 @@ export interface Detail {
   progress: Progress | null;
   project: string;
   reason: string;
+  received?: Record<string, unknown>;
   requeued: string;
   rerun_of: number | null;
   restart?: Restart | null;
@@ -676,11 +693,13 @@ export interface DevicesAnswer {
 export interface Diff {
   a: number;
   b: number;
+  best: DiffValue | null;
   code: CodeDiff;
   codes?: Codes;
   config: Array<DiffValue> | null;
   machine: Array<DiffValue> | null;
   notes: Array<string> | null;
+  parts: Array<ComparedPart> | null;
   results: Array<DiffValue> | null;
 }
 
@@ -863,6 +882,7 @@ export interface Experiment {
   nodes: Array<string> | null;
   notes: string;
   order: number;
+  outage?: Outage | null;
   params: Record<string, unknown>;
   paused: Pause | null;
   pauses: number;
@@ -909,6 +929,7 @@ export interface Explanation {
   loader_wait?: LoaderWait | null;
   no_estimate?: string;
   nodes: Array<NodeReason> | null;
+  outage?: Outage | null;
   overrun?: boolean;
   paused?: Pause | null;
   pausing?: Pause | null;
@@ -1275,6 +1296,17 @@ export interface LoaderWait {
   workers: number;
 }
 
+export interface Located {
+  attempt: number;
+  codes?: Codes;
+  experiment: number;
+  guessed: boolean;
+  path: string;
+  problem?: Error | null;
+  reason: string;
+  url: string;
+}
+
 export interface LogFound {
   count: number;
   epochs?: Array<number> | null;
@@ -1398,11 +1430,13 @@ export interface MetricNote {
 }
 
 export interface MetricSeries {
+  best_so_far?: boolean;
   count: number;
   diverged?: number | null | null;
   file: string;
   first_step: number | null;
   gaps?: number;
+  in_epochs?: boolean;
   key: string;
   last: number | null;
   last_step: number | null;
@@ -1429,6 +1463,14 @@ export interface Metrics {
   experiment: number;
   notes?: Array<MetricNote> | null;
   series: Array<MetricSeries> | null;
+}
+
+export interface Mismatch {
+  codes?: Codes;
+  key: string;
+  received: string | null;
+  sentence: string;
+  submitted: string;
 }
 
 export interface Moment {
@@ -1495,6 +1537,14 @@ export interface NotificationTest {
 export interface Notifications {
   delivery: Delivery;
   subscriptions: Array<Subscription> | null;
+}
+
+export interface Outage {
+  node: string;
+  nodes: Array<string> | null;
+  offline_at: string | null;
+  restarted_at: string | null;
+  state: string;
 }
 
 export interface Outcomes {
@@ -1663,17 +1713,22 @@ export interface Project {
   notes: string;
   on_resume?: string;
   owner: string;
+  preview?: RulesPreview | null;
   private: boolean;
   ranking: Ranking | null;
   readers: Array<string> | null;
   records: Array<BestSoFar> | null;
+  rereading?: number;
+  rules?: Array<string> | null;
   sweep: Sweep | null;
   tags: Array<string> | null;
   top: Best | null;
   users: Array<string> | null;
+  warnings?: Array<Problem> | null;
 }
 
 export interface ProjectPatch {
+  add_rules?: Array<string> | null | null;
   add_tags?: Array<string> | null | null;
   environment?: string | null;
   goal?: string | null;
@@ -1681,6 +1736,7 @@ export interface ProjectPatch {
   metric?: string | null;
   notes?: string | null;
   on_resume?: string | null;
+  remove_rules?: Array<string> | null | null;
   remove_tags?: Array<string> | null | null;
   tags?: Array<string> | null | null;
 }
@@ -1708,9 +1764,11 @@ export interface QueueEvent {
 }
 
 export interface Ranking {
+  fallback: boolean;
   goal: string;
   guessed: boolean;
   metric: string;
+  skipped?: string;
 }
 
 export interface Rates {
@@ -2038,6 +2096,7 @@ export interface Result {
   final?: Array<string> | null;
   partial: boolean;
   ranking: Ranking;
+  source?: ResultSource | null;
   step: number | null;
   value: number | null;
   values: Record<string, number | null>;
@@ -2055,12 +2114,20 @@ export interface ResultRow {
   project: string;
   result: Result | null;
   settings: Record<string, unknown>;
+  setup: Record<string, string>;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   sweep: number | null;
   tags: Array<string> | null;
   user: string;
   value: number | null;
+}
+
+export interface ResultSource {
+  attempt: number;
+  file: string;
+  line?: number;
+  text?: string;
 }
 
 export interface ResultTable {
@@ -2106,6 +2173,34 @@ export interface RolePatch {
   subject?: string | null;
 }
 
+export interface RulePreview {
+  matches: number;
+  rule: string;
+  samples: Array<RuleSample> | null;
+}
+
+export interface RuleSample {
+  experiment: number;
+  line: number;
+  text: string;
+  values: Record<string, number | null>;
+}
+
+export interface RulesPreview {
+  goal: string;
+  metric: string;
+  problem?: Problem | null;
+  rules: Array<RulePreview> | null;
+  runs: number;
+  warnings: Array<Problem> | null;
+}
+
+export interface RulesRequest {
+  experiment?: number;
+  project: string;
+  rules: Array<string> | null;
+}
+
 export interface RunAtRisk {
   bytes: number;
   files: number;
@@ -2115,8 +2210,13 @@ export interface RunAtRisk {
   user: string;
 }
 
+export interface RunComparison {
+  parts: Array<ComparedPart> | null;
+}
+
 export interface RunFile {
   attempt: number;
+  auxiliary?: boolean;
   input?: boolean;
   kind: string;
   link?: string;
@@ -2237,6 +2337,7 @@ export interface Search {
   counts: Record<string, number>;
   diverged: number;
   factor: number;
+  fallback: boolean;
   goal: string;
   guessed: boolean;
   max_parallel: number;
@@ -2295,6 +2396,7 @@ export interface SeedGroup {
   best: number;
   deviation: number | null;
   mean: number | null;
+  mixed?: Array<string> | null;
   outcomes: Outcomes;
   settings: Record<string, unknown>;
 }
@@ -2547,6 +2649,7 @@ export interface TableRow {
   count: string;
   excluded: Record<string, Array<number> | null>;
   labels: Array<string> | null;
+  mixed?: Array<string> | null;
   runs: Array<number> | null;
   settings: Record<string, unknown>;
 }
@@ -2826,4 +2929,9 @@ export interface Value {
   max: number | null;
   min: number | null;
   split?: string;
+}
+
+export interface Variant {
+  runs: Array<number> | null;
+  values: Record<string, unknown>;
 }
