@@ -15,6 +15,7 @@ import (
 //  3. The same, after dropping a prefix that only named a log file or its directory:
 //     trainer_state/eval_loss finds eval_loss, and train/metrics/mAP50(B) finds metrics/mAP50(B).
 //  4. The same words on the same split: eval/loss finds eval_loss.
+//  5. The same with a word such as "mean": eval/IoU finds eval/mean_IoU.
 //
 // The result depends on the names alone, not on their order or values. A name that states a split
 // never finds a metric of another one. apply must not use MatchMetric.
@@ -31,7 +32,7 @@ func MatchMetric(name string, available []string) string {
 			return after
 		}
 		if after == "" || !isLogName(prefix) {
-			return matchWords(rest, available)
+			return cmp.Or(matchWords(rest, available), matchMean(rest, available))
 		}
 		rest = after
 	}
@@ -81,6 +82,24 @@ func matchWords(name string, available []string) string {
 	}
 	splits := Splits(available)
 	return preferred(available, slices.DeleteFunc(found, func(i int) bool { return splits[i] != split }))
+}
+
+func matchMean(name string, available []string) string {
+	words := nameWords(name)
+	split, stem := statedSplit(name, words), withoutSplit(words)
+	last := stem[strings.LastIndexByte(stem, ' ')+1:]
+	var found []int
+	for i, other := range available {
+		if stem == "" || !strings.HasSuffix(strings.ToLower(other), last) {
+			continue
+		}
+		own := nameWords(other)
+		plain := slices.DeleteFunc(slices.Clone(own), func(word string) bool { return kindOf(word) == wordMean })
+		if len(plain) < len(own) && withoutSplit(plain) == stem && (split == SplitUnknown || statedSplit(other, own) == split) {
+			found = append(found, i)
+		}
+	}
+	return preferred(available, found)
 }
 
 // preferred returns the best of the names with the given indexes, or "" if there are none.

@@ -67,6 +67,9 @@ func TestMetricNamesResolve(t *testing.T) {
 		{"train/seg/loss", "val/seg/loss", ""},
 		{"ema/val_acc", "val_acc", ""},
 		{"val_acc", "val_acc_top5", ""},
+		{"eval/IoU", "eval/road_IoU train/mean_IoU eval/mean_IoU", "eval/mean_IoU"},
+		{"PSNR", "loss Average_PSNR", "Average_PSNR"},
+		{"test/IoU", "eval/mean_IoU", ""},
 		{"", trainer, ""},
 	} {
 		available := strings.Fields(c[1])
