@@ -25,6 +25,7 @@ type Import struct {
 	Tags     []string `json:"tags,omitempty" since:"18"`
 	Notes    string   `json:"notes,omitempty" since:"18"`
 	ExitCode *int     `json:"exit_code,omitempty" since:"18"`
+	Received string   `json:"received,omitempty" since:"18"`
 }
 
 // maxOrigin is the length of an origin in bytes.
@@ -66,6 +67,9 @@ func (c *Import) apply(t *tx) Result {
 	e.Origin, e.Attempts, e.Token, e.Class, e.Message = c.Origin, 1, a.Token, c.Class, c.Message
 	e.CreatedAt, e.StartedAt, e.EndedAt, e.Status = a.StartedAt, a.StartedAt, a.EndedAt, Failed
 	e.Tags, e.Notes, e.ExitCode = c.Tags[:min(len(c.Tags), MaxTags)], c.Notes, c.ExitCode
+	if len(c.Received) <= MaxReceived {
+		e.Received = c.Received
+	}
 	if c.Results != nil && c.Results.malformed().IsZero() {
 		t.texts.ofResults(c.Results)
 		e.Results = c.Results

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,14 @@ func storyParameters(t *testing.T, l *lab, m *machine) {
 	l.must(json.Unmarshal([]byte(m.must("table", "received", "--json")), &table))
 	if keys := strings.Join(table.Keys, " "); keys != "lr batch_size" {
 		t.Errorf("the runs differ in %s", keys)
+	}
+
+	nas := t.TempDir()
+	m.must("project", "export", "received", "-o", nas)
+	m.must("delete", first, "--yes")
+	back := regexp.MustCompile(`imported as experiment (\d+)`).FindStringSubmatch(m.must("project", "import", exportedFile(t, nas, first, "."), "--project", "back"))
+	if got := receivedText(t, m, back[1]); !strings.HasPrefix(got, "lr=0.01 batch_size=8") {
+		t.Errorf("after an export and an import, it has received %s", got)
 	}
 
 	// For argparse, bool("False") is true.

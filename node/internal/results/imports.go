@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/codestore"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
@@ -326,6 +327,11 @@ func (m *importing) command(ctx context.Context, a *arrival) *fsm.Import {
 	var err error
 	if x := r.export; x != nil {
 		c.Results, c.User, c.Tags, c.Notes, c.ExitCode = x.Results, x.Run.User, x.Run.Tags, x.Run.Notes, x.Run.ExitCode
+		var got spec.Received
+		for _, p := range x.Run.Received {
+			got.Parameters = append(got.Parameters, spec.Parameter{Key: p.Key, Value: p.Value})
+		}
+		c.Received = got.Encode(&c.Spec)
 		if c.Spec.Code, err = m.restoreCode(ctx, x); err != nil {
 			a.line.Warning = fmt.Sprint("its code could not be restored: ", err)
 		}
