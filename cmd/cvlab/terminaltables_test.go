@@ -41,7 +41,7 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 		}
 	}
 
-	if got := term.Unstyle(u.onTerminalOf(120, "queue", "--mine")); !strings.Contains(got, "\n"+held+"-") || !strings.Contains(got, "3 held") {
+	if got := term.Unstyle(u.onTerminalOf(120, "queue", "--mine")); !strings.Contains(got, "\nsweep "+held+" ") || !strings.Contains(got, "3 held") {
 		t.Errorf("the sweep is not folded into one row:\n%s", got)
 	}
 	for command, extra := range map[string]string{"limit": " of ∞", "user list": "ACCESS"} {

@@ -16,7 +16,7 @@ import (
 )
 
 // The configs of cvlab-kit's tutorial train as printed, for one epoch on a small dataset. They are
-// submitted to a machine without a kit, like the tutorial's central server.
+// submitted by a member to a machine without a kit, like the tutorial's central server.
 func TestTheKitsTutorialTrains(t *testing.T) {
 	python, kit := realKit(t)
 	smallData(t, python, kit)
@@ -39,6 +39,7 @@ func TestTheKitsTutorialTrains(t *testing.T) {
 			t.Fatalf("no machine offers the kit: %v", err)
 		}
 	}
+	member := newPerson(t, server, "ana")
 	read := func(name string) string {
 		text, err := os.ReadFile("../../fsm/spec/testdata/fill/" + name + ".yaml")
 		if err != nil {
@@ -53,7 +54,7 @@ func TestTheKitsTutorialTrains(t *testing.T) {
 		{"libraries", "model: squeezenet1_1(num_classes=10)\noptimizer: rmsprop(lr=0.001)\nloss: multi_margin\ndataset: {train: CIFAR10(split=train), val: CIFAR10(split=test)}\ntransform: unchecked\n", "using torchvision.datasets.cifar.CIFAR10"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			added, err := server.Client().Add(t.Context(), api.AddRequest{Config: c.config, Ask: api.AskMistakes})
+			added, err := member.Add(t.Context(), api.AddRequest{Config: c.config, Ask: api.AskMistakes})
 			if err != nil || len(added.Filled) == 0 {
 				t.Fatalf("%+v, %v", added, err)
 			}
@@ -61,7 +62,7 @@ func TestTheKitsTutorialTrains(t *testing.T) {
 			if d := finished(t, server, id); d.Status != fsm.Completed || !strings.Contains(server.Output(id), c.output) {
 				t.Fatalf("%s: %s\n%s", d.Status, d.Message, server.Output(id))
 			}
-			if got, err := server.Client().Metrics(t.Context(), id, 0, 100, "train_loss", "accuracy"); err != nil || len(got.Series) != 2 {
+			if got, err := member.Metrics(t.Context(), id, 0, 100, "train_loss", "accuracy"); err != nil || len(got.Series) != 2 {
 				t.Errorf("curves: %+v, %v", got, err)
 			}
 		})

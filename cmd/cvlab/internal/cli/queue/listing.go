@@ -105,7 +105,7 @@ func (x listing) printHint(ios *term.IO) {
 		}
 	}
 	if slices.ContainsFunc(x.rows, display.Row.Folded) {
-		hint += "\nA range of IDs is a sweep. To list its experiments, add --unfold"
+		hint += "\nTo list the experiments of a sweep, add --unfold"
 	}
 	ios.Hint("%s", hint)
 }
