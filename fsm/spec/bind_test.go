@@ -138,6 +138,7 @@ func TestMismatches(t *testing.T) {
 		"cvlab: {command: sh wrapper.sh --seed 1}":                                            "[{seed 1 0 false}]",
 		"lr: 0.5\ncvlab: {command: python t.py}":                                              "[{lr 0.5 0.001 false}]",
 		"lr: 0.5\ncvlab: {command: 'python t.py {config.yaml}'}":                              "[]",
+		"lr: 0.5\ncvlab: {command: 'python t.py --head-lr {lr}'}":                             "[]",
 		"wd: 0.5\ncvlab: {command: other --wd 1}":                                             "[{wd 0.5 1 false}]",
 		"data: c\ncvlab: {command: 'python t.py --data /d/{data}ats'}":                        "[]",
 	} {

@@ -80,7 +80,8 @@ func (p *Passed) observed(key string, got Received) *Parameter {
 	if known == nil || string(known.Value) == hiddenParameter || isOwnKey(p.spec, key) || key == "command" {
 		return nil
 	}
-	if len(p.args[name]) == 0 && !p.used[name] && p.readsConfig { // it may read the file after parsing
+	// The value may go to another option, as in --head-lr {lr}, or be read from the file later.
+	if len(p.args[name]) == 0 && (p.used[name] || p.readsConfig) {
 		return nil
 	}
 	started := slices.ContainsFunc(p.command.calls, func(c programCall) bool { return c.program == got.Program })

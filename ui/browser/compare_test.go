@@ -59,9 +59,9 @@ func TestCompareTwelveRuns(t *testing.T) {
 	l := study(t)
 	x := l.open("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32")
 	x.read("Compare 12 experiments", "h1")
-	x.until(`document.querySelectorAll(".runs tbody tr").length === 12`)
+	x.until(`document.querySelectorAll(".runs > table tbody tr").length === 12`)
 	// Only what differs is a column; what is the same is folded away.
-	x.until(`[...document.querySelectorAll(".runs th")].map((e) => e.innerText.trim()).join("|").includes("val_acc (max)|lr|wd|seed|")`)
+	x.until(`[...document.querySelectorAll(".runs > table th")].map((e) => e.innerText.trim()).join("|").includes("val_acc (max)|lr|wd|seed|")`)
 	if head := eval[string](x, `document.querySelector(".runs thead").innerText`); strings.Contains(head, "image") || strings.Contains(head, "epochs") || strings.Contains(head, "command") {
 		t.Errorf("columns %q: what all have alike tells nothing", head)
 	}

@@ -88,9 +88,9 @@ func TestTablesShowTheResultRow(t *testing.T) {
 	x.column(".table", "test_acc (max)", "0.7300", "0.7900", "0.4300", "0.4200")
 	x.read("val_loss (min)", ".table")
 	x.press("v")
-	x.column(".runs", "test_acc (max)", "0.7300", "0.7900", "0.4300", "0.4200")
+	x.column(".runs > table", "test_acc (max)", "0.7300", "0.7900", "0.4300", "0.4200")
 	x.chooseValues("result")
-	x.column(".runs", "test_acc (at best)", "0.7300", "0.7100", "0.4300", "")
+	x.column(".runs > table", "test_acc (at best)", "0.7300", "0.7100", "0.4300", "")
 	x.read("0.7500 (failed)", ".runs")
 
 	x.goTo("/projects/paper?curves=no&group=width")

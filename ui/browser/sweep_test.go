@@ -153,7 +153,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		x.press("v")
 		x.read(c.best100)
 		x.drawn(100)
-		x.until(`/★.*\s0\.003\s/s.test(document.querySelector(".runs tbody tr").innerText)`)
+		x.until(`/★.*\s0\.003\s/s.test(document.querySelector(".runs > table tbody tr").innerText)`)
 		x.picture("compare-100-" + c.language)
 	}
 }
