@@ -49,6 +49,7 @@ func TestPrintedNamesAndNumbers(t *testing.T) {
 		{"samples", "Epoch 1\nSample: 7, val mIoU: 0.9\n[a.py:12] Test: [1/4] EPE 0.5\nTop1 90.0 (80.5)\n * EPE 1.5\nAccuracy on Val-Set: 11.5%\n", "test/EPE: 1@1=1.5\nval/Accuracy: 1@1=11.5"},
 		{"a position before the number", "[Eval] AUC at epoch 10: 0.75\n", "eval/AUC: 10@10=0.75"},
 		{"a shorter bar after the training's", "Epoch: 0\n [=====>] Acc: 90.5% (905/1000) 40/40 \n [=====>] Step: 34ms | Acc: 70.5% (141/200) 8/8 \n", "Acc: 1@0=90.5\nsummary/Acc: 1@0=70.5"},
+		{"batches in parentheses", "Epoch[1](1/4): Loss: 0.5\nAvg. PSNR: 13.5 dB\n", "Avg_PSNR: 1@1=13.5\nLoss: 0.25@1=0.5"},
 		{"constants", "Epoch 1\nTesting\nSet HYDRA_FULL_ERROR=1 for a trace\nMIN_SCORE_TEST: 0.5\n", ""},
 		{"COCO's summary", `Epoch 4
 IoU metric: bbox

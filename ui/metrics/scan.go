@@ -241,7 +241,7 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 		if q.lower == "ema" {
 			v.name = "ema_" + v.name
 		} else {
-			v.name = q.text + "_" + v.name
+			v.name = strings.TrimSuffix(q.text, ".") + "_" + v.name
 		}
 		v.result, v.loss = true, v.loss || q.loss
 		v.special = v.special || !q.result && !q.summarizes()

@@ -81,9 +81,9 @@ var (
 	barAfter = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[[=>.]|[━╸╺─])`)
 	})
-	// Step [100/600], batch 3/20, [640/60000 (1%)], the second bracket of [3][ 50/5005]
+	// Step [100/600], batch 3/20, [640/60000 (1%)], the second part of [3][ 50/5005] and [3](5/20)
 	inEpoch = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:\b(?:step|batch|iter|iteration)s?\s*:?\s*\[?|\[)\s*(\d{1,12})\s*/\s*(\d{1,12})\b`)
+		return regexp.MustCompile(`(?i)(?:\b(?:step|batch|iter|iteration)s?\s*:?\s*\[?|\[|^\()\s*(\d{1,12})\s*/\s*(\d{1,12})\b`)
 	})
 
 	// Loading checkpoint-epoch1.pth, where the epoch is no position of this attempt
