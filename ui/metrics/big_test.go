@@ -3,7 +3,6 @@ package metrics
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -96,9 +95,16 @@ func BenchmarkBig(b *testing.B) {
 		for _, scale := range []float64{0.1, 1} {
 			b.Run(fmt.Sprintf("%s/%v", name, scale), func(b *testing.B) {
 				dir := b.TempDir()
-				b.SetBytes(writeBig(b, filepath.Join(dir, name), scale, write))
+				file := filepath.Join(dir, name)
+				if name == outputFile {
+					file = filepath.Join(dir, runs.Output)
+				}
+				if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+					b.Fatal(err)
+				}
+				b.SetBytes(writeBig(b, file, scale, write))
 				for b.Loop() {
-					b.ReportMetric(readBig(b, dir, name), "MB-held")
+					b.ReportMetric(readBig(b, dir), "MB-held")
 				}
 			})
 		}
@@ -125,16 +131,11 @@ func writeBig(tb testing.TB, path string, scale float64, write func(*bufio.Write
 }
 
 // readBig reads a run and returns the peak memory use in MB.
-func readBig(tb testing.TB, dir, name string) float64 {
+func readBig(tb testing.TB, dir string) float64 {
 	tb.Helper()
 	r, err := Open(Dir(dir), tb.TempDir())
 	if err != nil {
 		tb.Fatal(err)
-	}
-	if name == outputFile {
-		if err := errors.Join(os.MkdirAll(filepath.Join(dir, runs.Records), 0o700), os.Rename(filepath.Join(dir, name), filepath.Join(dir, runs.Output))); err != nil {
-			tb.Fatal(err)
-		}
 	}
 	runtime.GC()
 	var before runtime.MemStats

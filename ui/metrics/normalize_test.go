@@ -296,6 +296,9 @@ func TestNamesAcrossFiles(t *testing.T) {
 func FuzzPrinted(f *testing.F) {
 	f.Add("Epoch 1/2\ntrain Loss: 1.0 Acc: 5/10 (50%)\nTest: [1/2] loss 0.5 (0.4)\n", 3)
 	f.Add("| epoch 1 step 2 | Loss(val): nan | best acc=0.5\r{'epoch': 1.5, 'loss': '3'}", 7)
+	f.Add("Epoch [1/2][3/4] G loss: 1,250.5 (best 0.5 at epoch 1)\nEvaluating\n[a] Top 5 acc (%) is 9.5dB\n", 3)
+	f.Add("Class  Box(P  mAP50): 9%\n all 1 0.5\n| epoch | loss |\n| 1 | 2 |\nx: AP,AP50,AR\nx: 1,2,3\n", 3)
+	f.Add("Task: segm\n(AP) @[ IoU=0.5 | area=all | maxDets=1 ] = 0.5\nTest: [1/4] EPE 1 (2)\nAUC at step 1: 0.5", 3)
 	f.Fuzz(func(t *testing.T, text string, piece int) {
 		if piece < 1 || len(text) > maxRest {
 			return

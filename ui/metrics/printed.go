@@ -142,7 +142,7 @@ func (r *printedReader) line(text []byte, sink Sink) {
 	}
 	l := scanLine(text, r.words)
 	if len(l.values) == 0 {
-		if r.table.head(text, r.words) && r.table.classes {
+		if l.mentions && r.table.head(text, r.words) && r.table.classes {
 			r.evaluation.restart()
 		}
 		if l.tag == "" && !containsEpoch(text) {

@@ -12,10 +12,11 @@ import (
 
 // printedLine holds the named numbers in a line of output.
 type printedLine struct {
-	values []printedValue
-	tag    string // split that applies to the whole line, as in "[val] epoch 1 acc=0.9"
-	tagEnd int    // offset after the tag
-	bestAt int    // offset of the first word such as "best", or -1
+	values   []printedValue
+	tag      string // split that applies to the whole line, as in "[val] epoch 1 acc=0.9"
+	tagEnd   int    // offset after the tag
+	mentions bool   // it names a result, with or without a number
+	bestAt   int    // offset of the first word such as "best", or -1
 }
 
 type printedValue struct {
@@ -101,7 +102,8 @@ func scanLine(text []byte, words lexicon) printedLine {
 			s.phrase, s.begin = s.phrase[:0], start
 		}
 		at = wordEnd(text, start)
-		w := words.word(bytes.ReplaceAll(text[start:at], []byte(" "), nil))
+		w := words.word(text[start:at])
+		s.mentions = s.mentions || w.result
 		if w.role == roleBest && s.bestAt < 0 {
 			s.bestAt = start
 		}
@@ -165,7 +167,7 @@ func (s *lineScanner) word(w *word, start, end int) {
 
 // value reads the number after a word and returns its length, or 0 if the word names no number.
 func (s *lineScanner) value(w *word, rest []byte) int {
-	if next := bytes.TrimLeft(rest, " \t'\")=:："); len(next) == 0 || !bytes.ContainsAny(next[:1], "0123456789+-nNiIt(") {
+	if !mayAssign(rest) {
 		return 0
 	}
 	if w.role == roleCounter && s.subject != nil { // AUC at epoch 10: 0.8
@@ -212,6 +214,19 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 		s.add(v, adjacent)
 	}
 	return len(m[0])
+}
+
+// mayAssign reports whether the text after a word may begin with a number. It spares most words the
+// regular expression.
+func mayAssign(rest []byte) bool {
+	next := bytes.TrimPrefix(bytes.TrimLeft(rest, " \t'\")=:"), []byte("："))
+	if next = bytes.TrimLeft(next, " "); len(next) == 0 {
+		return false
+	}
+	if strings.IndexByte("0123456789+-(", next[0]) >= 0 {
+		return true
+	}
+	return len(next) >= 3 && slices.ContainsFunc([]string{"nan", "inf", "ten", "np."}, func(start string) bool { return strings.EqualFold(string(next[:3]), start) })
 }
 
 // repeatsBest reports whether the value named by w is the best so far instead of a measurement. If

@@ -68,8 +68,8 @@ func (l lexicon) word(text []byte) *word {
 	if len(l) >= most {
 		clear(l)
 	}
-	w = newWord(string(text))
-	l[w.text] = w
+	w = newWord(strings.ReplaceAll(string(text), " ", "")) // Top 5
+	l[string(text)] = w
 	return w
 }
 

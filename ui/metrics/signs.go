@@ -141,7 +141,7 @@ func readSign(line []byte) (s sign, ok bool) {
 	} else if c, is := pair(epochFirst(), line); is {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 	} else if m := epochBracket().FindSubmatch(line); m != nil {
-		s.epoch, s.fromZero = number(m[2]), len(m[1]) == 0
+		s.epoch, s.fromZero = number(m[2]), len(m[1]) == 0 && !bytes.Contains(line, []byte("]("))
 	} else if m := epochAlone().FindSubmatch(line); m != nil && string(m[2]) != "%" {
 		s.epoch, s.fromZero = number(m[1]), bytes.HasPrefix(m[2], []byte(":"))
 		if len(m[2]) > 0 && m[2][0] == '.' { // the number of completed epochs
