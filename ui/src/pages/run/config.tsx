@@ -41,7 +41,7 @@ export function Config({ run }: { run: Detail }) {
       </div>
       <div class="sides">
         <Comparison ids={other && other !== run.id ? [other, run.id] : [run.id]} version={`${run.status} ${run.started_at} ${run.attempt}`} />
-        <pre tabIndex={0} aria-label={t("run.config")}>
+        <pre role="group" tabIndex={0} aria-label={t("run.config")}>
           {mine?.trim() && mine.trimEnd().split("\n").map((line, i) => <div key={i}><Yaml line={line} /><Resolved line={line} values={values} /></div>)}
           {mine !== null && !mine.trim() && <div class="muted">{t("run.noconfig")}</div>}
         </pre>
