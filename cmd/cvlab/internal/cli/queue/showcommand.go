@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -17,9 +17,9 @@ import (
 const shownParameters = 20
 
 // printCommand prints an experiment's command, and what its program received. A pipe gets the
-// command with its placeholders, as in earlier releases.
+// command unquoted and with its placeholders, as in earlier releases.
 func printCommand(ios *term.IO, line func(key, value string), d *api.Detail) {
-	submitted := cmp.Or(d.Spec.Shell, spec.TypedWords(d.Spec.Command), "cvlab-kit")
+	submitted := cmp.Or(d.Spec.Shell, strings.Join(d.Spec.Command, " "), "cvlab-kit")
 	if !term.IsTerminal(ios.Stdout) {
 		line("command", submitted)
 		for _, m := range d.Mismatches {
