@@ -23,8 +23,8 @@ const (
 type Trial struct {
 	ID       uint64
 	Settings []fsm.Param
-	// Options lists the keys in Settings that come from the command, where a rerun cannot change
-	// them.
+	// Options lists the keys in Settings that come from the command, which a suggested sweep
+	// does not vary.
 	Options []string
 	Setup   api.Setup
 	Outcome Outcome

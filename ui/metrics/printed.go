@@ -189,7 +189,8 @@ func (r *printedReader) line(text []byte, sink Sink) {
 	r.record(&l, at, own, sink)
 }
 
-// followSection gives a line that names no split that of the latest heading, or takes it as one.
+// followSection applies the latest heading's split to a line without one. A line that has a split
+// but no values becomes the new heading.
 func (r *printedReader) followSection(text []byte, l *printedLine) {
 	if l.tag == "" && !l.has(func(v printedValue) bool { return splitIn(v.name) != "" }) {
 		l.tag, l.tagEnd = r.section, 0
