@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 
 	"github.com/hashicorp/raft"
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestAFollowerOnAHungDiskTakesOnlyHeartbeatsOfItsTerm(t *testing.T) {

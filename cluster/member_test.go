@@ -13,7 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/internal/consensus"
 	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 

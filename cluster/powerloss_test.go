@@ -9,7 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/recovery"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 func poweredMachine(t *testing.T) (*powerloss.TestDisk, *machine) {

@@ -20,9 +20,9 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/executor/terminal"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // screen is the user's side of a terminal.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // playClock is a job that writes the time since boot into a file every few milliseconds, and so does a child of it in a

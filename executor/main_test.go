@@ -22,9 +22,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // TestMain lets the test binary be three programs: the tests, the supervisor, and the jobs and daemons the tests need.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // One attempt is prepared and finishes, and another is discarded. No power cut leaves a damaged

@@ -15,7 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/raftlog"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 

@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // TestMain lets the test binary be the supervisor, too, since a node starts its own program as one. Otherwise each would run all tests again.

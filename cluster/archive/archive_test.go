@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/leaks"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 )
 

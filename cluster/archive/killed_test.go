@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
 	"github.com/deveronica/cvlab/cluster/archive/internal/publish"

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // writeLater writes what comes after all that is there now, also by a clock that has coarse steps.

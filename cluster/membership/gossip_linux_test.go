@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func bind(t *testing.T, addr string) *Gossip {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }

@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

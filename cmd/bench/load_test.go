@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // TestAClusterUnderLoadStaysCalm is the load in short: nothing that ran all the time was touched, and everything was counted.

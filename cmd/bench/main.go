@@ -30,7 +30,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/internal/history"
 	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 func main() {

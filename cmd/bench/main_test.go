@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/internal/history"
-	"github.com/deveronica/cvlab/executor/lib/leaks"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 // TestMain lets the test binary be the job that nodes run, as the real program is.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestTravelIsMeasuredInTurnsWithRsync(t *testing.T) {

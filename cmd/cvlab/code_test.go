@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A working tree that was shipped through one machine runs on another, as it was when it was shipped, also after the first has died. What it

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // dailyProject creates a repository with a training in a subdirectory, and activates a venv. has

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // trainsFourEpochs logs epochs from 1 and names checkpoints from 0. The accuracy peaks in the second

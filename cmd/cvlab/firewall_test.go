@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A cache holds one dataset. No run uses them, so nothing else makes m1 look at the originals.

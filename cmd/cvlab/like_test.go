@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestShellLikeFromATerminal(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

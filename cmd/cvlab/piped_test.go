@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 var recordPiped = flag.String("record-piped", "",

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A script on another machine that uses plain HTTP is told which lines to add, and they work.

@@ -23,8 +23,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // writeCertificate stores and returns a self-signed certificate that expires in three days.

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // useCaches loads a dataset with the libraries that write their caches beside it.

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // inConda activates the environment as conda does.

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // trackedRun defines submit, which runs a script to its end, and curves and series, which print what

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // loadWeights loads a file of each repository that it is given, and a torch hub checkpoint and entry

@@ -14,8 +14,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // isolatedVariable names the binary under test in a process started by isolated.

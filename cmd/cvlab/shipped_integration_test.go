@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // project writes a package with a console script for a build backend, and activates a venv that

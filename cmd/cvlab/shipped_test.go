@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // terminal runs a bash script as a user would type it, in a new directory with its own home, and

@@ -4,7 +4,7 @@
 //
 // It finds every sync in the product, removes one at a time, and expects the test that syncs.txt
 // names for it to fail. PATTERN is a regular expression that selects a subset. Run it as root from
-// the module root; the tests mount an executor/lib/powerloss disk.
+// the module root; the tests mount an executor/testlib/powerloss disk.
 //
 // Each package is compiled only once: an overlay puts every sync behind a condition, and an
 // environment variable names the one to skip. The sources are not changed.

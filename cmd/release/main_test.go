@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // TestNewSymbolsAreFound shows that the check can fail: a program linked against the host's glibc

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // smallDisk gives a file on a disk of 8 MiB, and fills what is left when asked to.

@@ -4,7 +4,7 @@ import (
 	"log"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func TestMain(m *testing.M) {

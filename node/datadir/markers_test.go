@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/nodetest"

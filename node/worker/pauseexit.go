@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // leaveTime is the longest time that a program takes to exit once it has saved in order to exit.

@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Interrupted returns the attempts that an earlier boot left behind, and whose end a worker reports

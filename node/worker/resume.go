@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -12,7 +13,6 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // refusalTime is the longest time that a program takes to import its packages, load its data and

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
@@ -33,7 +34,6 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
-	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // TestPictures takes the pictures of the manual: CVLAB_PICTURES=$PWD/ui/docs/pictures go test ./ui/browser -run TestPictures

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // measure gives an attempt a metrics file of its own, read as a node reads it. value gives a cell by column and step, NaN for

@@ -3,9 +3,9 @@ package browser
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/analysis/search"
 )
 
 const searchConfig = `project: tuned

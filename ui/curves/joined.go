@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // earlierTime is the timeout for reading earlier attempts. The user is mainly waiting for the

@@ -5,8 +5,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // This file decides which value of each series belongs to the best value of the goal.

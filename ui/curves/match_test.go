@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // mmengine numbers its validation rows by epoch and its training rows by iteration.

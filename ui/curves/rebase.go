@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // This file joins the curves of programs that resume from a checkpoint but restart their step

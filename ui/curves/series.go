@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // ReadSeries returns the requested series of a run whose files are on this machine.

@@ -5,9 +5,9 @@ import (
 	"math"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis/search"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

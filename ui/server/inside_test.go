@@ -13,7 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/deveronica/cvlab/cluster"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

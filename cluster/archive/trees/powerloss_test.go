@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // checkCopy returns what a data directory has of a tree, or an error if that is damaged.

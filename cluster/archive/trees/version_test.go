@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func copyOf(t *testing.T, from *Cache, id ID) files {

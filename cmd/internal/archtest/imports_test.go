@@ -97,7 +97,7 @@ func TestImportsFollowTheDiagram(t *testing.T) {
 		for _, p := range s.imports() {
 			to, ours := strings.CutPrefix(p, module)
 			// Tests may use their own tree and the test helpers. Browser tests start whole nodes.
-			helper := to == "executor/lib/needs" || to == "executor/lib/leaks"
+			helper := to == "executor/testlib/needs" || to == "executor/testlib/leaks"
 			exempt := s.test && (treeOf(to) == treeOf(s.pkg) || helper || s.pkg == "ui/browser")
 			if ours && !exempt && !d.allows(s.pkg, to) {
 				t.Errorf("%s imports %s, which is not below it in %s", s.name, to, guide)
@@ -131,7 +131,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/memberlist":  {"cluster/membership"},
 	"github.com/opencontainers":        {"executor/cgroup"},
 	"github.com/tidwall/btree":         {"fsm"},
-	"github.com/ncruces/go-sqlite3":    {"ui/metrics/internal/mlflow"},
+	"github.com/ncruces/go-sqlite3":    {"cluster/metrics/internal/mlflow"},
 	"github.com/gorilla/mux":           {"ui/server"},
 	"github.com/NVIDIA/go-nvml":        {"node/internal/gpu"},
 	"github.com/evanw/esbuild":         {"ui/build"},
@@ -141,9 +141,9 @@ var owners = map[string][]string{
 	"lukechampine.com/blake3":          {"cluster/archive/internal/store"},
 	"github.com/wneessen/go-mail":      {"node/internal/notify"},
 	"github.com/modelcontextprotocol":  {"ui/assistant"},
-	"github.com/c-bata/goptuna":        {"cluster/search"},
+	"github.com/c-bata/goptuna":        {"ui/analysis/search"},
 	"github.com/jedib0t/go-pretty":     {"cmd/cvlab/internal/term"},
-	"go.uber.org/goleak":               {"executor/lib/leaks"},
+	"go.uber.org/goleak":               {"executor/testlib/leaks"},
 	"github.com/spf13/cobra":           {"cmd"},
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/history"
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
-	"github.com/deveronica/cvlab/executor/lib/leaks"
-	"github.com/deveronica/cvlab/executor/lib/needs"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // TestMain lets the test binary serve as the jobs and disks of a cluster, as the commands do.

@@ -17,8 +17,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
 	"github.com/deveronica/cvlab/executor/lib/processes"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

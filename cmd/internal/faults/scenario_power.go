@@ -14,7 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }

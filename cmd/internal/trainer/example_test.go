@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // printedScript returns the plain PyTorch example as it is shown to users.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 // TestMain lets the test binary be the example itself, since signals and exit codes are those of a process.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // python gives a Python that can import what is named. CVLAB_TEST_PYTHON names one more to try.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 func TestMain(m *testing.M) {

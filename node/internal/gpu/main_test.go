@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }

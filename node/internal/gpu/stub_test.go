@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 const stubVariable = "CVLAB_TEST_NVML_STUB"

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 func newRunReport(id uint64, p metrics.Progress) runReport {

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/stall"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Report is the status that a machine sends to the leader once a second. JSON field names are one

@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/resources"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Reporter tells the others how this machine feels: the leader once a second and at once when something changed, all

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cluster/search"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/ui/analysis/search"
 )
 
 // atOnce is how many assignments are in flight together. They share Raft's group commit, so a sweep that starts on a

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // inheritedRetry is how long a missing list of inherited files is not requested again from other

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/curves"
-	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
@@ -19,7 +20,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/ui/curves"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // observation holds what the Python hooks of a running attempt have reported.

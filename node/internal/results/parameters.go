@@ -4,10 +4,10 @@ import (
 	"context"
 	"reflect"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/curves"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // commitReceived records the parameters that an attempt's program has received. What people type in

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/deveronica/cvlab/ui/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics"
 )
 
 func TestLoggedEpoch(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // resultsTime bounds the last look at an attempt's files: its end is reported after it.

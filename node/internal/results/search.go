@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/search"
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/analysis/search"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // TrialWatcher follows the metrics of the trials that run on this machine. It reports their scores

@@ -4,9 +4,9 @@ import (
 	"math"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 func TestSearchWaitsForAValidationMetric(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/node/internal/stack"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // activity is a sample of what an attempt has written on one machine.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/node/internal/stack"
 	"github.com/deveronica/cvlab/ui/api"
 )

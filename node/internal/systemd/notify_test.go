@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/executor/lib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )
 
 func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func must(t testing.TB, err error) {

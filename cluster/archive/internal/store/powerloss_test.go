@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // promises maps single chunks to the moment from which each must survive a power cut.

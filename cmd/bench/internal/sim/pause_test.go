@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 func play(t *testing.T, trace Trace, lab Lab, o Options) Outcome {

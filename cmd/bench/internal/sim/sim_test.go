@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 const small = "submit_s,run_s,gpus,user,limit_s\n0,100,1,ana,100\n1,50,2,bob,50\n2,200,1,kim,200\n3,10.5,1,kim,20\n"

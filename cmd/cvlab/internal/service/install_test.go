@@ -19,8 +19,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/daemon"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/datamove"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/executor/lib/needs"
-	"github.com/deveronica/cvlab/executor/lib/powerloss"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 // Install accepts every flag of up and passes it to the node unchanged, including flags carried

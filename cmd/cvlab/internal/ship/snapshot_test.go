@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A run's copy contains everything that the program finds in its directory, or the submission

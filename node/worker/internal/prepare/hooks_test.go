@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // A component that the kit lacks comes from PyTorch, with the config's arguments. The kit's own wins.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // withFrameworks returns the variables of a run in the environment with the real frameworks. For

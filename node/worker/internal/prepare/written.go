@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Written says what an attempt has written to its directory.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // Limits of a chart.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // TypeOf returns the media type of a file that a browser can display or an HTML page may load, and

@@ -3,9 +3,9 @@ package output
 import (
 	"context"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // lineWindow is the number of bytes that are read to find the start of a line.

@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/docs"
-	"github.com/deveronica/cvlab/ui/metrics"
 	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // notes describes how a run will differ from the same command in the terminal. s is nil if no code

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 )
 

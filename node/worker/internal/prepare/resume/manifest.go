@@ -12,12 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
-	"github.com/deveronica/cvlab/ui/metrics"
 )
 
 // maxParsedBytes bounds how much of the supplied, and of the inherited, metrics files is parsed

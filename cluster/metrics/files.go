@@ -9,8 +9,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // Files provides the files of one run, wherever they are stored.

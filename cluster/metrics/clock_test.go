@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // cvlab-kit writes no times; a run that is watched has them all the same.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // Limits of the search for metrics files in one run directory.

@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // Dated is implemented by the Files of an attempt. An MLflow store outlives attempts and may be

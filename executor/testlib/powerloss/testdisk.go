@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/bootid"
-	"github.com/deveronica/cvlab/executor/lib/needs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
 // TestDisk is a Disk that belongs to one test and records every crash point.

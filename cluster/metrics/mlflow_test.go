@@ -12,8 +12,8 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // mlflowSchema has the columns of MLflow's tables that are read.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/ui/metrics/internal/mlflow"
 )
 
 // An attempt starts with the metrics files that were shipped with its code and, if it resumes in
