@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const guide = "ui/docs/en/code.md"
+const guide = "ui/docs/dev/code.md"
 
 // entry is a name in the layout diagram of the code guide.
 type entry struct {
