@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
+	helpers "github.com/deveronica/cvlab/ui/api/python"
 )
 
 // Each script is asked to pause as epoch 3 begins, and waits at epoch 4. It must be paused there,
@@ -23,9 +24,7 @@ import (
 func TestRealFrameworksPause(t *testing.T) {
 	python, code := filepath.Join(needs.Frameworks(t), "bin", "python"), t.TempDir()
 	fixture.Must(t, os.CopyFS(code, os.DirFS("../../cmd/cvlab/testdata/unmodified")))
-	helper, err := os.ReadFile("../../cmd/internal/trainer/cvlab_run.py")
-	fixture.Must(t, err)
-	fixture.WriteFiles(t, code, map[string]string{"cvlab_run.py": string(helper)})
+	fixture.WriteFiles(t, code, map[string]string{"cvlab_run.py": helpers.Run})
 	weights := regexp.MustCompile(`"weights": "\w+"`)
 	for _, script := range []string{"plain.py", "with_lightning.py", "with_trainer.py"} {
 		terminal := exec.CommandContext(t.Context(), python, filepath.Join(code, script))

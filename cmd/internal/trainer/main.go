@@ -14,17 +14,9 @@ import (
 	"syscall"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/deveronica/cvlab/ui/api/python"
 )
-
-// runPy is for scripts of people's own: PyTorch, Lightning and Hugging Face.
-//
-//go:embed cvlab_run.py
-var runPy string
-
-// clientPy asks a lab from notebooks and scripts.
-//
-//go:embed cvlab_client.py
-var clientPy string
 
 const usageText = `usage: cvlab example --config FILE [--fast]     train from a config, using cvlab-kit's flags
        cvlab example train [flags]             train from flags, which override --config FILE
@@ -52,10 +44,10 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprint(stdout, searchYAML)
 		return 0
 	case len(args) == 1 && args[0] == "python":
-		fmt.Fprint(stdout, runPy)
+		fmt.Fprint(stdout, python.Run)
 		return 0
 	case len(args) == 1 && args[0] == "client":
-		fmt.Fprint(stdout, clientPy)
+		fmt.Fprint(stdout, python.Client)
 		return 0
 	}
 	path, set, err := parseArgs(args, train)

@@ -1,6 +1,6 @@
 //go:build integration
 
-package trainer
+package python
 
 import "testing"
 

@@ -41,7 +41,19 @@ import uuid
 import warnings
 from datetime import datetime, timezone
 from pathlib import Path
-from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Tuple, Union, overload
+from typing import (
+    Any,
+    Dict,
+    Iterator,
+    List,
+    Mapping,
+    NamedTuple,
+    Optional,
+    Sequence,
+    Tuple,
+    Union,
+    overload,
+)
 from urllib.parse import quote, urlencode, urlsplit
 
 __all__ = ["Lab", "Run", "Sweep", "Curve", "Estimate", "File", "Result", "Refused", "Unreachable"]
@@ -355,7 +367,8 @@ class Sweep(Sequence[Run]):
         """Returns the server's table of results, best run first."""
         if goal not in (None, "max", "min"):
             raise ValueError('goal is "max" or "min"')
-        return self.lab.request("GET", "/api/results", {"sweep": self.id, "metric": metric, "goal": goal, "limit": 10000})
+        table: Dict[str, Any] = self.lab.request("GET", "/api/results", {"sweep": self.id, "metric": metric, "goal": goal, "limit": 10000})
+        return table
 
     def best(self, metric: Optional[str] = None, goal: Optional[str] = None) -> Run:
         """Returns the best run by a metric, or by the sweep's own. Warns if that run has failed.
@@ -517,11 +530,13 @@ class Lab:
     def _submit(self, what: Union[str, "os.PathLike[str]", Sequence[str]], values: Optional[Mapping[str, Any]], code: Optional[str], options: Dict[str, Any], one: bool) -> Sweep:
         command, config = _read_what(what)
         sets = [f"{key}={json.dumps(value)}" for key, value in (values or {}).items()]
-        if code is not None:
-            send = lambda dry: self._by_program(command, config, sets, code, options, dry)  # noqa: E731
-        else:
+
+        def send(dry: bool) -> Any:
+            if code is not None:
+                return self._by_program(command, config, sets, code, options, dry)
             body = {**options, **({"command": command} if command else {"config": config}), **({"set": sets} if sets else {})}
-            send = lambda dry: self.request("POST", "/api/queue/preview" if dry else "/api/queue/add", body=body)  # noqa: E731
+            return self.request("POST", "/api/queue/preview" if dry else "/api/queue/add", body=body)
+
         if one:
             count = send(True)["count"]
             if count != 1:
@@ -551,7 +566,8 @@ class Lab:
         done = subprocess.run(args, input=config, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, universal_newlines=True)
         if done.returncode != 0:
             raise RuntimeError(done.stderr.strip())
-        return json.loads(done.stdout)
+        added: Dict[str, Any] = json.loads(done.stdout)
+        return added
 
     def _open(self, method: str, path: str, query: Optional[Mapping[str, Any]] = None, body: Any = None, headers: Optional[Mapping[str, str]] = None, timeout: float = 30, once: bool = False) -> http.client.HTTPResponse:
         """Tries each server until one responds conclusively. An idempotency key makes writes safe to retry."""
@@ -653,7 +669,7 @@ class Lab:
             waiting = {"index": index, "wait": f"{left:.3f}s"} if index else {}
             try:
                 with self._open("GET", path, {**query, **waiting}, timeout=left + 15) as answer:
-                    now = json.loads(answer.read())
+                    now: Dict[str, Any] = json.loads(answer.read())
             except (OSError, http.client.HTTPException, Refused) as e:
                 silent = not isinstance(e, Refused) or e.status == 503
                 if not silent or time.monotonic() > (heard + 600 if end is None else min(end, heard + 600)):

@@ -1,9 +1,7 @@
-package trainer
+package python
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -41,12 +39,8 @@ else:
 // and resumes an interrupted transfer.
 func TestClientOnABadDay(t *testing.T) {
 	interpreter := python(t)
-	var printed bytes.Buffer
-	if code := Main(t.Context(), []string{"client"}, &printed, io.Discard); code != 0 {
-		t.Fatal(code)
-	}
 	dir := t.TempDir()
-	for name, text := range map[string]string{"cvlab_client.py": printed.String(), "script.py": badDay} {
+	for name, text := range map[string]string{"cvlab_client.py": Client, "script.py": badDay} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

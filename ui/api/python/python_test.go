@@ -1,7 +1,6 @@
-package trainer
+package python
 
 import (
-	"bytes"
 	"encoding/json"
 	"io"
 	"math"
@@ -35,12 +34,8 @@ type place struct {
 
 func newPlace(t *testing.T) place {
 	t.Helper()
-	var printed bytes.Buffer
-	if code := Main(t.Context(), []string{"python"}, &printed, io.Discard); code != 0 || printed.Len() == 0 {
-		t.Fatalf("exit code %d, %d bytes", code, printed.Len())
-	}
 	p := place{t, t.TempDir()}
-	p.write("cvlab_run.py", printed.String())
+	p.write("cvlab_run.py", Run)
 	return p
 }
 
