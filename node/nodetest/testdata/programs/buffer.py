@@ -5,6 +5,7 @@ import io
 import pathlib
 
 import torch
+
 from common import Training
 
 parser = argparse.ArgumentParser()

@@ -1,6 +1,7 @@
 """Rejects --resume together with --tuning."""
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume={}, tuning={"action": "store_true"}), Training()

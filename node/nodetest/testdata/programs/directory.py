@@ -3,6 +3,7 @@
 import os
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume_from_checkpoint={}), Training()

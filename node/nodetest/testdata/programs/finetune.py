@@ -3,6 +3,7 @@
 import os
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume={"action": "store_true"}), Training()

@@ -1,6 +1,7 @@
 """Takes a boolean --auto_resume, beside options with similar names."""
 
 import torch
+
 from common import Training, parse
 
 flag = {"action": "store_true"}

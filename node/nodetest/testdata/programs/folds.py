@@ -1,6 +1,7 @@
 """Runs two trainings, both of which would load the checkpoint."""
 
 import torch
+
 from common import Training, parse
 
 args = parse(resume={})

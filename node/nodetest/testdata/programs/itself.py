@@ -3,6 +3,7 @@
 import os
 
 import torch
+
 from common import Training
 
 training = Training()

@@ -1,6 +1,7 @@
 """Has only options whose names resemble a resume option."""
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume_evolve={}, no_resume={"action": "store_true"}), Training()

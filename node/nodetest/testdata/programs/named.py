@@ -4,6 +4,7 @@ import os
 import sys
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume={}), Training()

@@ -1,6 +1,7 @@
 """Saves to the directory in --output_dir."""
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume={}, output_dir={}), Training()

@@ -3,6 +3,7 @@
 import sys
 
 import torch
+
 from common import Training
 
 options, training = dict(word.split("=", 1) for word in sys.argv[1:]), Training()

@@ -1,6 +1,7 @@
 """Takes --resume PATH, saves its options with its state, and forgets its best score."""
 
 import torch
+
 from common import Training, parse
 
 args, training, best = parse(resume={"default": ""}, start_epoch={"type": int}), Training(), 0

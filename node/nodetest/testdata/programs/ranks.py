@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import torch
+
 from common import Training, parse
 
 

@@ -3,6 +3,7 @@
 import os
 
 import torch
+
 from common import EPOCHS, begin, parse
 
 args = parse(use={}, resume_from_checkpoint={})

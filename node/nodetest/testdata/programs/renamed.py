@@ -4,6 +4,7 @@ import os
 import time
 
 import torch
+
 from common import Training, parse
 
 args, training, out = parse(resume={}), Training(), f"output/{time.time_ns()}"

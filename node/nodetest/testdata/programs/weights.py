@@ -1,6 +1,7 @@
 """Saves only weights, and would train all its epochs again on top of them."""
 
 import torch
+
 from common import Training, parse
 
 args, training = parse(resume={"action": "store_true"}), Training()

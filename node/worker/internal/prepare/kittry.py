@@ -24,7 +24,7 @@ def main() -> None:
         sys.path[0] = os.path.dirname(os.path.abspath(path))
     with open(path, "rb") as f:
         tree = ast.parse(f.read(), path)
-    imports = [x for x in tree.body if isinstance(x, (ast.Import, ast.ImportFrom)) and not getattr(x, "level", 0)]
+    imports: "list[ast.stmt]" = [x for x in tree.body if isinstance(x, (ast.Import, ast.ImportFrom)) and not getattr(x, "level", 0)]
     exec(compile(ast.Module(body=imports, type_ignores=[]), path, "exec"), {"__name__": "kittry"})
 
 

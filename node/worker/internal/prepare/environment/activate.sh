@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Activates a run's environments, and then runs its command. The node appends the steps, between
 # calls of __cvlab_begin and __cvlab_end.
 
@@ -15,6 +16,7 @@ __cvlab_begin() {
 # __cvlab_venv reads the script of the venv $1 for what users have added to it. The path that the
 # script itself contains is wrong in a venv that was moved.
 __cvlab_venv() {
+	# shellcheck disable=SC2034 # the venv's script reads it
 	local VIRTUAL_ENV_DISABLE_PROMPT=1 __cvlab_prefix=$1
 	unset _OLD_VIRTUAL_PATH
 	PATH=${PATH#"$1/bin:"}
@@ -45,12 +47,12 @@ __cvlab_end() {
 		fi
 	done
 	[[ -z $hooks || $PYTHONPATH: == "$hooks":* ]] || export PYTHONPATH=$hooks${PYTHONPATH:+:$PYTHONPATH}
-	cd "$__cvlab_directory"
+	[[ $PWD == "$__cvlab_directory" ]] || cd "$__cvlab_directory" || exit
 	for name in $(compgen -e -X '*PWD'); do
 		[[ ${!name} == "${__cvlab_before[$name]}" || $name == PS1 ]] || CVLAB_KEPT_VARIABLES+=" $name"
 	done
-	if [[ $__cvlab_command != */* ]] && ! type -P -- "$__cvlab_command" >/dev/null; then
-		echo "cvlab: $__cvlab_command: command not found in the run's PATH ($PATH); install it in the environment" >&2
+	if [[ ${__cvlab_command[0]} != */* ]] && ! type -P -- "${__cvlab_command[0]}" >/dev/null; then
+		echo "cvlab: ${__cvlab_command[0]}: command not found in the run's PATH ($PATH); install it in the environment" >&2
 		exit 127
 	fi
 	exec -- "${__cvlab_command[@]}"

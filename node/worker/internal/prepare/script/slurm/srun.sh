@@ -9,7 +9,9 @@ fail() {
 
 # count validates the value of the current option and stores it in the named variable.
 count() {
-	[[ $2 =~ ^[0-9]{1,6}$ ]] && ((10#$2 >= ${3:-1})) || fail "invalid value for $step_option: '$step_value'"
+	if [[ ! $2 =~ ^[0-9]{1,6}$ ]] || ((10#$2 < ${3:-1})); then
+		fail "invalid value for $step_option: '$step_value'"
+	fi
 	printf -v "$1" %d $((10#$2))
 }
 

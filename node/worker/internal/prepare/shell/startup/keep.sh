@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions for bash and zsh that undo what startup files do to a run's variables. A shell gets back
 # the values that it was started with, so a nested shell follows a deliberate change in its parent.
 

@@ -1,7 +1,6 @@
 """Train for a fixed number of steps per epoch, with two loaders whose passes span epochs."""
 
 import torch
-
 from cvlabkit.agent import supervised
 
 
