@@ -2,9 +2,7 @@ package sim
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"strconv"
 	"strings"
@@ -34,37 +32,6 @@ func scenarios() []scenario {
 		all = append(all, s, reporting)
 	}
 	return all
-}
-
-// recorded holds the mean and longest wait, in seconds, under the planner of state version 16 for
-// the default traces of the reported and the tuning set, with limits on all jobs.
-//
-//go:embed version16.csv
-var recorded string
-
-// fingerprint identifies a trace in a lab.
-func fingerprint(t Trace, lab Lab) string {
-	text := fmt.Append(nil, lab.Nodes, lab.GPUs)
-	for _, j := range t {
-		text = fmt.Appendln(text, int64(j.Submit), int64(j.Run), int64(j.Limit), j.GPUs, j.User)
-	}
-	h := fnv.New64a()
-	_, _ = h.Write(text) // a hash never fails
-	return fmt.Sprintf("%016x", h.Sum64())
-}
-
-// version16 returns the recorded figures of the traces, or false if any of them has none.
-func version16(traces []Trace, lab Lab) (Row, bool) {
-	var row Row
-	for _, t := range traces {
-		_, rest, _ := strings.Cut(recorded, "\n"+fingerprint(t, lab)+",")
-		var f Figures
-		if _, err := fmt.Sscanf(rest, "%f,%f", &f.MeanWait, &f.LongestWait); err != nil {
-			return Row{}, false
-		}
-		row.Traces = append(row.Traces, f)
-	}
-	return row, true
 }
 
 // Target is a measured figure and its bound.
@@ -103,16 +70,7 @@ func (c *Config) assess(ctx context.Context, chosen []scenario) (*assessment, er
 		if err != nil {
 			return nil, fmt.Errorf("scenario %s: %w", s.name, err)
 		}
-		r := result{s, rows[0], rows[1]}
-		a.add(r)
-		if s.Shares != (Shares{Limits: 1}) {
-			continue
-		}
-		if before, ok := version16(base, c.Lab); ok {
-			a.compare(r, "state version 16's", before, 1, 1)
-		} else {
-			a.notes = append(a.notes, s.name+": the figures of state version 16 are recorded only for the default traces")
-		}
+		a.add(result{s, rows[0], rows[1]})
 	}
 	return a, nil
 }

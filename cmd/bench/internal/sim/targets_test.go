@@ -33,19 +33,6 @@ func TestInvalidFlagsAreNamed(t *testing.T) {
 	}
 }
 
-// A change to the generators would silently end the comparison.
-func TestTheDefaultTracesAreRecorded(t *testing.T) {
-	for _, args := range []string{"--targets --traces 6", "--targets --traces 6 --tuning", "--targets --traces 1 --nodes 3"} {
-		c, err := configure(t, args)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if row, ok := version16(c.generate(), c.Lab); ok != (c.Lab.Nodes == 4) || ok && row.Mean(meanWait) < 60 {
-			t.Errorf("%s: %v, %v", args, row, ok)
-		}
-	}
-}
-
 func TestTargetsAreJudged(t *testing.T) {
 	row := func(mean, longest float64) Row { return Row{Traces: []Figures{{MeanWait: mean, LongestWait: longest}}} }
 	all, easy, sliced := scenarios(), row(100, 1000), row(40, 1300)
@@ -93,7 +80,7 @@ func TestTargetsAsJSON(t *testing.T) {
 	for _, target := range got.Targets {
 		names = append(names, target.Scenario)
 	}
-	if !slices.Equal(slices.Compact(names), []string{"r50", "l100"}) || !strings.Contains(text.String(), "recorded only for the default traces") {
+	if !slices.Equal(slices.Compact(names), []string{"r50", "l100"}) || !strings.Contains(text.String(), "mean delay / EASY's") {
 		t.Errorf("%s\n%s", &data, &text)
 	}
 }
