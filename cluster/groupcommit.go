@@ -47,11 +47,11 @@ func newGroupCommit(commit func(context.Context, fsm.Entry) (fsm.Result, error))
 // entry needs an idempotency key, because a group is retried when its outcome is unknown.
 func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 	c, submits := e.Command.(*fsm.Submit)
-	if !submits || version < fsm.VersionOfGroups || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
+	if !submits || version < fsm.Version9 || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
 		return s, false
 	}
 	size, digest := c.Measure()
-	if version < fsm.VersionOfCompression {
+	if version < fsm.Version10 {
 		digest = nil
 	}
 	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Digest: digest, Submit: *c}, size <= groupedBytes

@@ -100,10 +100,10 @@ func (p *proposals) Commit(ctx context.Context, e fsm.Entry) (fsm.Result, error)
 func (p *proposals) commitEntry(ctx context.Context, e fsm.Entry) (fsm.Result, error) {
 	e.At = p.clock.Now() // for a leader of an older version; others date it themselves
 	version := p.replica.State.View().Version()
-	if version < fsm.VersionOfJobs {
+	if version < fsm.Version5 {
 		e.Experiment = 0 // older machines do not know the field
 	}
-	if version < fsm.VersionOfAssistants {
+	if version < fsm.Version6 {
 		e.Assistant = ""
 	}
 	var err error

@@ -112,7 +112,7 @@ func (r *registration) Reannounce(ctx context.Context) error {
 
 func (r *registration) describe(ctx context.Context, self fsm.Node) error {
 	update := &fsm.Update{Node: self}
-	if r.state.View().Version() >= fsm.VersionOfResume {
+	if r.state.View().Version() >= fsm.Version17 {
 		update.Finishing = r.finishing
 	}
 	result, err := r.proposals.Propose(ctx, fsm.Entry{By: r.id, Command: update})

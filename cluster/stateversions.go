@@ -99,7 +99,7 @@ func (v *stateVersions) RaiseVersion(ctx context.Context, by, key string) (int, 
 
 // raiseSteps returns the sequence of versions to commit to get from one state version to another.
 func raiseSteps(from, to int) []int {
-	if to >= fsm.VersionOfDirectRaise {
+	if to >= fsm.Version17 {
 		return []int{to}
 	}
 	var steps []int

@@ -82,7 +82,7 @@ func TestTheStateIsRaisedInOneStep(t *testing.T) {
 func TestARaiseForOlderProgramsSkipsNoVersion(t *testing.T) {
 	t.Parallel()
 	target := commonVersion([]MemberStatus{
-		{Registered: true, Newest: 12}, {Registered: true, Newest: 11}, {Registered: true}, {Newest: 1},
+		{Registered: true, Newest: 17}, {Registered: true, Newest: 11}, {Registered: true}, {Newest: 1},
 	})
 	m := newMachine(t, "m0")
 	m.start(ofBefore)

@@ -49,7 +49,7 @@ func (c *Grant) apply(t *tx) Result {
 		}
 		t.drop(code)
 	}
-	if t.meta.version() >= VersionOfIdentity && a.Kind != AccessJoin {
+	if t.meta.version() >= Version17 && a.Kind != AccessJoin {
 		if why := cmp.Or(t.inherit(&a), t.readmit(&a)); !why.IsZero() {
 			return refuse(Forbidden, why)
 		}
@@ -96,17 +96,17 @@ func (c *SetRole) apply(t *tx) Result {
 			theirs = append(theirs, a)
 		}
 	}
-	if c.Role == "" && t.meta.version() >= VersionOfIdentity {
+	if c.Role == "" && t.meta.version() >= Version17 {
 		return t.removeUser(c.User, theirs)
 	}
-	if p := t.view().Person(c.User); c.Role == "" && p != nil && p.Subject != "" && t.meta.version() >= VersionOfProviders {
+	if p := t.view().Person(c.User); c.Role == "" && p != nil && p.Subject != "" && t.meta.version() >= Version6 {
 		blocked := *p
 		blocked.Blocked = true
 		t.put(&blocked)
 	} else if len(theirs) == 0 {
 		return refuse(NotFound, message.New("state.user_without_token"))
 	}
-	if c.Role == "" && t.meta.version() >= versionOfSecrets {
+	if c.Role == "" && t.meta.version() >= Version5 {
 		t.dropSecretsOf(c.User)
 	}
 	for _, a := range theirs {
@@ -118,7 +118,7 @@ func (c *SetRole) apply(t *tx) Result {
 		changed.Role = c.Role
 		t.put(&changed)
 	}
-	if t.meta.version() >= VersionOfReaders {
+	if t.meta.version() >= Version7 {
 		if c.Role == "" {
 			t.dropReader(c.User)
 		}
@@ -144,13 +144,13 @@ func (c *Revoke) apply(t *tx) Result {
 	return ok()
 }
 
-// revoke drops a token and its descendants; before VersionOfIdentity, only its own sessions.
+// revoke drops a token and its descendants; before Version17, only its own sessions.
 func (t *tx) revoke(a *Access) {
-	if t.meta.version() >= VersionOfIdentity {
+	if t.meta.version() >= Version17 {
 		for _, d := range t.view().Descendants(a.ID) {
 			t.drop(d)
 		}
-	} else if t.meta.version() >= VersionOfOrigins && a.Kind == AccessUser {
+	} else if t.meta.version() >= Version5 && a.Kind == AccessUser {
 		for _, s := range slices.Collect(t.view().SessionsFrom(a.ID)) {
 			t.drop(s)
 		}

@@ -12,10 +12,6 @@ const (
 	AccountOfPerson AccountRule = "person" // the submitter's account
 )
 
-// VersionOfAccounts is the state version that introduced account rules. Clusters created earlier
-// keep AccountOfNode.
-const VersionOfAccounts = 5
-
 // IDRange is an inclusive range of user IDs.
 type IDRange struct {
 	First uint32 `json:"first"`
@@ -75,8 +71,6 @@ type SetAccounts struct {
 
 // Kind implements Command.
 func (*SetAccounts) Kind() string { return "accounts" }
-
-func (*SetAccounts) since() int { return VersionOfAccounts }
 
 func (c *SetAccounts) apply(t *tx) Result {
 	if c.Rule != "" && c.Rule != AccountOfNode && c.Rule != AccountOfPerson {
@@ -140,13 +134,11 @@ type SetPerson struct {
 	SignsInAs *string `json:"signs_in_as,omitempty" since:"6"`
 	Blocked   *bool   `json:"blocked,omitempty" since:"6"`
 	// Subject binds the user to an identity; see Identity.
-	Subject string `json:"subject,omitempty" since:"12"`
+	Subject string `json:"subject,omitempty" since:"17"`
 }
 
 // Kind implements Command.
 func (*SetPerson) Kind() string { return "person" }
-
-func (*SetPerson) since() int { return VersionOfAccounts }
 
 func (c *SetPerson) apply(t *tx) Result {
 	switch {

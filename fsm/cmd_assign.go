@@ -75,7 +75,7 @@ func (c *Assign) apply(t *tx) Result {
 	if why = t.lacksResources(slots, spec.Resources()); !why.IsZero() {
 		return refuse(Conflict, why)
 	}
-	if why = t.view().Denied(e.User, spec); !why.IsZero() && t.meta.version() >= VersionOfDataChanges {
+	if why = t.view().Denied(e.User, spec); !why.IsZero() && t.meta.version() >= Version18 {
 		return refuse(Conflict, why)
 	}
 	for _, s := range slots {

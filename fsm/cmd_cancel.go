@@ -96,9 +96,9 @@ type Retry struct {
 	Hold   bool            `json:"hold,omitempty"`
 	Reason message.Message `json:"reason,omitzero"`
 	// Resume overrides the resume option of the experiments, unless it is empty.
-	Resume string `json:"resume,omitempty" since:"13"`
+	Resume string `json:"resume,omitempty" since:"17"`
 	// TimeLimit replaces their time limit; 0 removes it.
-	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
+	TimeLimit *Duration `json:"time_limit,omitempty" since:"17"`
 	// OnResume replaces their on_resume option, unless it is empty.
 	OnResume string `json:"on_resume,omitempty" since:"18"`
 	// Needs replaces the resources of the experiments, by ID.
@@ -127,7 +127,7 @@ func (c *Retry) apply(t *tx) Result {
 				return why
 			}
 		}
-		if why := t.view().Stranded(e); !why.IsZero() && !waits && t.meta.version() >= VersionOfDataChanges {
+		if why := t.view().Stranded(e); !why.IsZero() && !waits && t.meta.version() >= Version18 {
 			return why
 		}
 		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {
@@ -148,7 +148,7 @@ func (c *Retry) apply(t *tx) Result {
 		t.putExperiment(e)
 		return message.Message{}
 	})
-	if t.meta.version() < versionOfDependents {
+	if t.meta.version() < Version3 {
 		return r
 	}
 	back := t.bringBack(r.Experiments)
@@ -191,8 +191,8 @@ type Annotate struct {
 	Seen string `json:"seen,omitempty" since:"6"`
 	// TimeLimit replaces their time limit; 0 removes it. Overrule, which is for administrators,
 	// extends a running attempt even into time that was promised to others.
-	TimeLimit *Duration `json:"time_limit,omitempty" since:"13"`
-	Overrule  bool      `json:"overrule,omitempty" since:"13"`
+	TimeLimit *Duration `json:"time_limit,omitempty" since:"17"`
+	Overrule  bool      `json:"overrule,omitempty" since:"17"`
 	// Resumable changes their resumable option, unless it is empty.
 	Resumable ResumableChoice `json:"resumable,omitempty" since:"17"`
 	// OnResume replaces their on_resume option, unless it is empty.
@@ -249,7 +249,7 @@ func (c *Annotate) apply(t *tx) Result {
 			e.Name = *c.Name
 		}
 		if c.Tags != nil {
-			if t.meta.version() >= VersionOfFiles && slices.Contains(e.Tags, KeepTag) && !slices.Contains(*c.Tags, KeepTag) {
+			if t.meta.version() >= Version6 && slices.Contains(e.Tags, KeepTag) && !slices.Contains(*c.Tags, KeepTag) {
 				e.UntaggedAt = t.now
 			}
 			e.Tags = *c.Tags

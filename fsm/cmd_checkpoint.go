@@ -32,9 +32,6 @@ type Checkpoint struct {
 	Kept bool `json:"kept,omitempty"`
 }
 
-// VersionOfContents is from when on all machines can read a manifest that has the archive's digests of its files.
-const VersionOfContents = 5
-
 // Publish makes a checkpoint known that an attempt has written whole. Only the current attempt may publish, while it is
 // started: what a replaced one writes is never resumed from (rule L8).
 type Publish struct {
@@ -49,7 +46,7 @@ type Publish struct {
 	Written time.Time `json:"written,omitzero" since:"4"`
 	// Late marks a checkpoint that the node found after a reboot. It is accepted from an attempt that
 	// was closed meanwhile, until a later attempt starts.
-	Late bool `json:"late,omitempty" since:"13"`
+	Late bool `json:"late,omitempty" since:"17"`
 }
 
 // Limits of published checkpoints.

@@ -7,14 +7,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfClock is the state version from which the state's time can be set back, and tokens
-// expire by the entry's time alone.
-const VersionOfClock = 4
-
 // expired reports whether a token has expired. A state whose time is ahead does not expire tokens
 // early.
 func (t *tx) expired(a *Access) bool {
-	if t.meta.version() >= VersionOfClock {
+	if t.meta.version() >= Version4 {
 		return a.Expired(t.at)
 	}
 	return a.Expired(t.now)
@@ -27,7 +23,7 @@ const farAhead = time.Minute
 // DatedAhead reports whether the state's time is so far ahead of now that the leader should set it
 // back.
 func (v View) DatedAhead(now time.Time) bool {
-	return v.Version() >= VersionOfClock && v.Time().Sub(now) > farAhead
+	return v.Version() >= Version4 && v.Time().Sub(now) > farAhead
 }
 
 // SetClock sets the state's time back to the entry's time, along with all timestamps recorded while
@@ -37,8 +33,6 @@ type SetClock struct{}
 
 // Kind implements Command.
 func (*SetClock) Kind() string { return "clock" }
-
-func (*SetClock) since() int { return VersionOfClock }
 
 func (*SetClock) apply(t *tx) Result {
 	if t.at.IsZero() || !t.view().DatedAhead(t.at) {

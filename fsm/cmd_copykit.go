@@ -6,10 +6,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfKitCopies is the state version from which cvlab-kit runs in a named environment, and
-// follows its configs to machines that have no checkout.
-const VersionOfKitCopies = 18
-
 // CopyKit attaches a snapshot of one machine's checkout to a batch of cvlab-kit configs, so that
 // machines without a checkout can run it.
 type CopyKit struct {
@@ -21,8 +17,6 @@ type CopyKit struct {
 
 // Kind implements Command.
 func (*CopyKit) Kind() string { return "copy-kit" }
-
-func (*CopyKit) since() int { return VersionOfKitCopies }
 
 func (c *CopyKit) apply(t *tx) Result {
 	old, tree := t.batches.get(c.Batch), t.tree(c.Tree)

@@ -29,8 +29,6 @@ type AddDataset struct {
 // Kind implements Command.
 func (*AddDataset) Kind() string { return "add-dataset" }
 
-func (*AddDataset) since() int { return VersionOfTrees }
-
 func (c *AddDataset) apply(t *tx) Result {
 	if !ValidDatasetName(c.Name) {
 		return refuse(Invalid, message.New("state.dataset_name_invalid", "most", MaxDatasetName))
@@ -150,8 +148,6 @@ type UpdateDataset struct {
 // Kind implements Command.
 func (*UpdateDataset) Kind() string { return "update-dataset" }
 
-func (*UpdateDataset) since() int { return VersionOfTrees }
-
 func (c *UpdateDataset) apply(t *tx) Result {
 	d, refusal := t.ownDataset(c.Dataset, false)
 	if d == nil {
@@ -175,8 +171,6 @@ type ShareDataset struct {
 
 // Kind implements Command.
 func (*ShareDataset) Kind() string { return "share-dataset" }
-
-func (*ShareDataset) since() int { return VersionOfTrees }
 
 func (c *ShareDataset) apply(t *tx) Result {
 	d, refusal := t.ownDataset(c.Dataset, false)
@@ -226,8 +220,6 @@ type PinDataset struct {
 // Kind implements Command.
 func (*PinDataset) Kind() string { return "pin-dataset" }
 
-func (*PinDataset) since() int { return VersionOfTrees }
-
 func (c *PinDataset) apply(t *tx) Result {
 	d, refusal := t.ownDataset(c.Dataset, c.Admin)
 	switch {
@@ -260,15 +252,13 @@ type RemoveDataset struct {
 // Kind implements Command.
 func (*RemoveDataset) Kind() string { return "remove-dataset" }
 
-func (*RemoveDataset) since() int { return VersionOfTrees }
-
 func (c *RemoveDataset) apply(t *tx) Result {
 	d, refusal := t.ownDataset(c.Dataset, c.Admin)
 	if d == nil {
 		return refusal
 	}
 	var users []uint64
-	enforced := t.meta.version() >= VersionOfDataChanges
+	enforced := t.meta.version() >= Version18
 	for _, use := range t.view().DatasetUses(d.DatasetName) {
 		if !enforced || use.Status == Running || t.view().MayUseDataset(use.User, d) {
 			users = append(users, use.ID)

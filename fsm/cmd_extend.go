@@ -7,9 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfExtensions is the state version from which a search can be extended.
-const VersionOfExtensions = 14
-
 // Extension is a range of consecutive IDs that was added to a batch after its submission. It ends
 // where the next extension starts, or with the batch.
 type Extension struct {
@@ -49,8 +46,6 @@ type ExtendSearch struct {
 
 // Kind implements Command.
 func (*ExtendSearch) Kind() string { return "extend-search" }
-
-func (*ExtendSearch) since() int { return VersionOfExtensions }
 
 func (c *ExtendSearch) apply(t *tx) Result {
 	old := t.view().Batch(c.Sweep)

@@ -6,10 +6,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfFiles is the state version from which the state tracks the size of run files and
-// supports deleting them.
-const VersionOfFiles = 6
-
 // FilesDeleted records when and why a run's files were deleted. The run's record is retained.
 type FilesDeleted struct {
 	At time.Time `json:"at"`
@@ -30,8 +26,6 @@ type DeleteFiles struct {
 
 // Kind implements Command.
 func (*DeleteFiles) Kind() string { return "delete-files" }
-
-func (*DeleteFiles) since() int { return VersionOfFiles }
 
 func (c *DeleteFiles) apply(t *tx) Result {
 	if c.Expired > 0 && c.Expired < t.meta.KeepIndex {
@@ -135,8 +129,6 @@ const MaxRunSizes = 500
 
 // Kind implements Command.
 func (*ReportSizes) Kind() string { return "sizes" }
-
-func (*ReportSizes) since() int { return VersionOfFiles }
 
 func (c *ReportSizes) apply(t *tx) Result {
 	if len(c.Runs) == 0 || len(c.Runs) > MaxRunSizes {

@@ -24,16 +24,16 @@ type Finish struct {
 	// Lacks says that it could not start because the machine lacks something: another one is to take it.
 	Lacks bool `json:"lacks,omitempty" since:"3"`
 	// Fault reports that the machine caused the failure, so that another one should run it.
-	Fault bool `json:"fault,omitempty" since:"13"`
+	Fault bool `json:"fault,omitempty" since:"17"`
 	// Mismatch reports that the error of ClassUserError shows that the environment does not suit the
 	// machine.
 	Mismatch Mismatch `json:"mismatch,omitempty" since:"18"`
 	// Load is what was measured of its GPUs there; nil if nothing was.
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
-	Refused bool `json:"refused,omitempty" since:"13"`
+	Refused bool `json:"refused,omitempty" since:"17"`
 	// Usage is what it used of the machine's cores, memory and disks; nil if nothing was measured.
-	Usage *ResourceUsage `json:"usage,omitempty" since:"16"`
+	Usage *ResourceUsage `json:"usage,omitempty" since:"17"`
 }
 
 // Kind implements Command.
@@ -115,12 +115,12 @@ func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 	t.endParts(a, ending{class: class, message: why})
 	a.State, a.EndedAt, a.Class, a.Message = AttemptEnded, cmp.Or(a.EndedAt, t.now), class, why
 	a.EndIndex = t.endIndex()
-	if class == ClassCompleted || t.meta.version() < VersionOfSlicing {
+	if class == ClassCompleted || t.meta.version() < Version17 {
 		a.Pace = nil // otherwise it forecasts the attempt that continues this one
 	}
 	t.putAttempt(a)
 	t.tally(a)
-	if t.meta.version() >= VersionOfScheduling {
+	if t.meta.version() >= Version7 {
 		t.learn(a)
 		if class == ClassPreempted || class == ClassPaused {
 			t.meta.PreemptedAt = t.now
@@ -154,7 +154,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		t.end(e, Failed)
 	case a.Fault && (a.Class == ClassGPUFault || a.Class == ClassStartFailed), a.Mismatch && a.Class == ClassUserError:
 		t.afterFault(e, a)
-	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= versionOfNights && !a.soon()):
+	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= Version4 && !a.soon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
 	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec), t.restartsAfterStall(e, a):
 		e.Status = Pending
@@ -169,7 +169,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	case !a.Class.Infrastructure() && e.Failures < spec.Retries:
 		e.Failures++
 		e.Status = Pending
-		if t.meta.version() >= versionOfStrikes {
+		if t.meta.version() >= Version3 {
 			e.AvoidNode = node // the machine may be the cause
 			if a.soon() {
 				e.NotBefore = t.now // and most likely is, so another one is worth some minutes of waiting
@@ -185,11 +185,8 @@ func (t *tx) end(e *Experiment, s Status) {
 	e.EndIndex = t.endIndex()
 }
 
-// VersionOfEnds is from when on attempts and experiments know the place of their end in the log, so that readers of events are told of each.
-const VersionOfEnds = 6
-
 func (t *tx) endIndex() uint64 {
-	if t.meta.version() < VersionOfEnds {
+	if t.meta.version() < Version6 {
 		return 0
 	}
 	return t.index

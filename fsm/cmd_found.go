@@ -27,14 +27,14 @@ func (c *Found) apply(t *tx) Result {
 	if c.Version > Oldest {
 		t.meta.Version = c.Version
 	}
-	if t.meta.version() >= VersionOfAccounts && c.Accounts == AccountOfPerson {
+	if t.meta.version() >= Version5 && c.Accounts == AccountOfPerson {
 		t.meta.Rule = c.Accounts
 	}
-	if c.Version >= VersionOfLimits {
+	if c.Version >= Version6 {
 		t.meta.FoundedAs = c.Version
 	}
-	t.meta.Scheduling.TimeSlicing = c.Version >= VersionOfSlicing
-	if c.Version >= VersionOfOutside {
+	t.meta.Scheduling.TimeSlicing = c.Version >= Version17
+	if c.Version >= Version18 {
 		t.meta.Scheduling.AvoidOutside, t.meta.Scheduling.OutsideDecided = true, true
 	}
 	t.mark()

@@ -2,9 +2,6 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfGroups is the state version from which submissions may share a log entry.
-const VersionOfGroups = 9
-
 // MaxGroup is the maximum number of submissions in one entry.
 const MaxGroup = 128
 
@@ -33,8 +30,6 @@ type Grouped struct {
 
 // Kind implements Command.
 func (*Group) Kind() string { return "group" }
-
-func (*Group) since() int { return VersionOfGroups }
 
 // Submit rejects a submission before it writes anything. All submissions can therefore share one
 // copy of the tables, which accounts for most of the savings.

@@ -22,7 +22,7 @@ func (l *lab) group(all ...fsm.Grouped) []fsm.Result {
 
 // groupLog returns a log with a group that produces each kind of result.
 func groupLog(t *testing.T) [][]byte {
-	l := foundedAs(t, fsm.VersionOfGroups)
+	l := foundedAs(t, fsm.Version9)
 	first := l.apply(fsm.Entry{By: "ana", Key: "before", Command: &fsm.Submit{Spec: sweep(1)}})
 	orphan := sweep(1)
 	orphan.After = []uint64{99}
@@ -64,7 +64,7 @@ func TestEachSubmissionOfAGroupHasItsOwnAnswer(t *testing.T) { groupLog(t) }
 
 func TestGroupsThatAreRefused(t *testing.T) {
 	one := grouped("ana", "a", sweep(1))
-	for _, c := range []struct{ version, size int }{{fsm.VersionOfGroups - 1, 1}, {fsm.Newest, 0}, {fsm.Newest, fsm.MaxGroup + 1}} {
+	for _, c := range []struct{ version, size int }{{fsm.Version8, 1}, {fsm.Newest, 0}, {fsm.Newest, fsm.MaxGroup + 1}} {
 		if r := foundedAs(t, c.version).do(&fsm.Group{Submissions: slices.Repeat([]fsm.Grouped{one}, c.size)}); !r.Refused() {
 			t.Errorf("version %d takes a group of %d", c.version, c.size)
 		}

@@ -58,8 +58,6 @@ type SetKeep struct {
 // Kind implements Command.
 func (*SetKeep) Kind() string { return "keep" }
 
-func (*SetKeep) since() int { return VersionOfFiles }
-
 func (c *SetKeep) apply(t *tx) Result {
 	if why := c.Keep.malformed(); !why.IsZero() {
 		return refuse(Invalid, why)
@@ -75,7 +73,7 @@ func (t *tx) keepAnew(p *Project, old *Project) {
 	if old == nil {
 		old = &Project{}
 	}
-	if t.meta.version() < VersionOfFiles || old.Keep == p.Keep && old.Metric == p.Metric && old.Goal == p.Goal {
+	if t.meta.version() < Version6 || old.Keep == p.Keep && old.Metric == p.Metric && old.Goal == p.Goal {
 		return
 	}
 	p.KeepSince, t.meta.KeepIndex = t.now, t.index
@@ -212,7 +210,7 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 	best := math.NaN()
 	for _, e := range ended {
 		value := e.ResultFor(said.Metric, said.Goal).Value
-		if v.Version() < VersionOfRows {
+		if v.Version() < Version17 {
 			value = formerValue(e.Results, said)
 		}
 		if !said.Goal.Better(value, best) {
@@ -225,7 +223,7 @@ func (p *projectExpiry) findBest(v View, said *Project) {
 	}
 }
 
-// formerValue returns the value by which releases before VersionOfRows protect a run: the best
+// formerValue returns the value by which releases before Version17 protect a run: the best
 // of all metrics that end in the project's, even if the loss diverged. It applies until the raise,
 // which starts a notice period for runs that lose their protection.
 func formerValue(r *Results, p *Project) float64 {

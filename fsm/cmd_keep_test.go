@@ -21,7 +21,7 @@ type calendar struct {
 }
 
 func newCalendar(t fataler) *calendar {
-	return &calendar{lab: foundedAs(t, fsm.VersionOfFiles), deleted: map[uint64]int{}}
+	return &calendar{lab: foundedAs(t, fsm.Version6), deleted: map[uint64]int{}}
 }
 
 func (c *calendar) today() int { return int(c.now.Sub(epoch) / day) }

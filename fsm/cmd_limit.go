@@ -8,9 +8,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfLimits is the state version that introduced limits for users and projects.
-const VersionOfLimits = 6
-
 // Unlimited is a limit that allows any amount.
 const Unlimited = -1
 
@@ -68,8 +65,6 @@ type SetLimit struct {
 // Kind implements Command.
 func (*SetLimit) Kind() string { return "limit" }
 
-func (*SetLimit) since() int { return VersionOfLimits }
-
 func (c *SetLimit) apply(t *tx) Result {
 	if c.Limit.User != "" && c.Limit.Project != "" {
 		return refuse(Invalid, message.New("state.limit_of_two"))
@@ -108,7 +103,7 @@ func (c *SetLimit) apply(t *tx) Result {
 		case LimitUrgent:
 			l.Urgent = nil
 		case LimitHigh:
-			if t.meta.version() < VersionOfSlicing { // as on the nodes that have not been upgraded
+			if t.meta.version() < Version17 { // as on the nodes that have not been upgraded
 				return refuse(Invalid, message.New("state.limit_unknown", "limit", name))
 			}
 			l.High = nil
@@ -154,7 +149,7 @@ func (v View) LimitsOf(s Subject) Limits {
 	in := Limits{GPUs: Bound{Most: Unlimited}, Waiting: Bound{Most: Unlimited}, Disk: Bound{Most: Unlimited}}
 	if s.Project == "" {
 		// Older clusters allow it for all users by default.
-		in.Urgent = v.meta.FoundedAs < VersionOfLimits
+		in.Urgent = v.meta.FoundedAs < Version6
 		in.High = true
 		in.heed(v.limits.get(Subject{}))
 	}

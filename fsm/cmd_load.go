@@ -21,8 +21,6 @@ type AttemptLoad struct {
 // Kind implements Command.
 func (*ReportLoad) Kind() string { return "load" }
 
-func (*ReportLoad) since() int { return VersionOfUsage }
-
 // apply accepts the loads of attempts that are running on the node. It rejects the command if there
 // are none.
 func (c *ReportLoad) apply(t *tx) Result {

@@ -16,8 +16,6 @@ type ReportLost struct {
 // Kind implements Command.
 func (*ReportLost) Kind() string { return "lost" }
 
-func (*ReportLost) since() int { return VersionOfNotifications }
-
 func (c *ReportLost) apply(t *tx) Result {
 	old := t.view().Node(c.Node)
 	if old == nil || old.Removed {
@@ -58,8 +56,6 @@ type ReportIdle struct {
 
 // Kind implements Command.
 func (*ReportIdle) Kind() string { return "idle" }
-
-func (*ReportIdle) since() int { return VersionOfNotifications }
 
 func (c *ReportIdle) apply(t *tx) Result {
 	old := t.view().Attempt(c.Token)

@@ -2,10 +2,6 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfSealedMail is the state version from which the mail server's password is stored as a
-// cluster secret.
-const VersionOfSealedMail = 7
-
 // MailPassword returns the name of the secret that holds the password of Delivery.MailServer.
 func MailPassword() SecretName { return SecretName{Name: "mail server"} }
 
@@ -35,8 +31,6 @@ type SealMailPassword struct {
 
 // Kind implements Command.
 func (*SealMailPassword) Kind() string { return "seal-mail-password" }
-
-func (*SealMailPassword) since() int { return VersionOfSealedMail }
 
 func (c *SealMailPassword) apply(t *tx) Result {
 	switch {

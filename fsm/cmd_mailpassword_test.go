@@ -10,7 +10,7 @@ import (
 func TestMailPassword(t *testing.T) { mailPasswordLog(t) }
 
 func mailPasswordLog(t *testing.T) [][]byte {
-	l := foundedAs(t, fsm.VersionOfSealedMail-1)
+	l := foundedAs(t, fsm.Version6)
 	sealed := func(text string) []fsm.SealedCopy { return []fsm.SealedCopy{{Node: "a", Data: []byte(text)}} }
 	stranger := []fsm.SealedCopy{{Node: "stranger", Data: []byte("x")}}
 	for i, c := range []struct {
@@ -22,7 +22,7 @@ func mailPasswordLog(t *testing.T) [][]byte {
 		{&fsm.SetDelivery{MailServer: ptr("smtp://me:one@a")}, "", false, "smtp://me:one@a"},
 		{&fsm.SetDelivery{MailServer: ptr("smtp://me@b"), MailPassword: sealed("2")}, "", true, "smtp://me:one@a"},
 		{&fsm.SealMailPassword{Server: "smtp://me@a", Copies: sealed("1")}, "", true, "smtp://me:one@a"},
-		{&fsm.Raise{Version: fsm.VersionOfSealedMail}, "", false, "smtp://me:one@a"},
+		{&fsm.Raise{Version: fsm.Version7}, "", false, "smtp://me:one@a"},
 		{&fsm.SealMailPassword{Server: "smtp://me@a"}, "", true, "smtp://me:one@a"},
 		{&fsm.SealMailPassword{Server: "smtp://me@a", Copies: sealed("1")}, "", false, "smtp://me@a 1"},
 		{&fsm.SetDelivery{MailFrom: ptr("cvlab@lab")}, "", false, "smtp://me@a 1"},

@@ -53,7 +53,7 @@ type Update struct {
 	Node Node `json:"node"`
 	// Finishing lists the attempts of an earlier boot whose end the node is about to report. They
 	// stay open until then, so that their last checkpoint and their exit record count.
-	Finishing []Token `json:"finishing,omitempty" since:"13"`
+	Finishing []Token `json:"finishing,omitempty" since:"17"`
 }
 
 // Kind implements Command.

@@ -155,7 +155,7 @@ func (t *tx) setPlace(e *Experiment, place int64, how Moved) {
 // earlier place in that priority.
 func (t *tx) movedBack(e *Experiment) Moved {
 	switch {
-	case t.meta.version() < VersionOfScheduling || e.Place == 0:
+	case t.meta.version() < Version7 || e.Place == 0:
 		return NotMoved
 	case e.Place < 0:
 		return MovedToFront

@@ -10,9 +10,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfNotifications is the state version that introduced notifications.
-const VersionOfNotifications = 5
-
 // Notification is a message waiting to be sent to one notification channel. It collects events
 // until sending starts.
 type Notification struct {
@@ -102,7 +99,7 @@ const (
 
 // noteEvents queues the notifications for the experiments that an entry has changed.
 func (t *tx) noteEvents(before View) {
-	if t.meta.version() < VersionOfNotifications {
+	if t.meta.version() < Version5 {
 		return
 	}
 	var sweeps []uint64
@@ -273,8 +270,6 @@ type BeginNotification struct {
 // Kind implements Command.
 func (*BeginNotification) Kind() string { return "notify" }
 
-func (*BeginNotification) since() int { return VersionOfNotifications }
-
 func (c *BeginNotification) apply(t *tx) Result {
 	old := t.view().Notification(c.Number)
 	if old == nil {
@@ -303,8 +298,6 @@ const (
 
 // Kind implements Command.
 func (*EndNotification) Kind() string { return "notified" }
-
-func (*EndNotification) since() int { return VersionOfNotifications }
 
 func (c *EndNotification) apply(t *tx) Result {
 	old := t.view().Notification(c.Number)

@@ -7,10 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfOutside is the state version from which the queue can avoid GPUs that are used outside
-// it, and records such use.
-const VersionOfOutside = 18
-
 // OutsideProject stands in for the project in the usage of processes outside the queue.
 const OutsideProject = "(outside the queue)"
 
@@ -35,8 +31,6 @@ const (
 
 // Kind implements Command.
 func (*ReportOutside) Kind() string { return "outside" }
-
-func (*ReportOutside) since() int { return VersionOfOutside }
 
 func (c *ReportOutside) apply(t *tx) Result {
 	valid := t.view().Node(c.Node) != nil && len(c.Used) > 0 && len(c.Used) <= maxOutsideAccounts

@@ -33,12 +33,12 @@ func TestOutsideTimeCountsForTheAccountsUser(t *testing.T) {
 }
 
 func TestOnlyNewClustersAvoidOutsideWork(t *testing.T) {
-	if s := foundedAs(t, fsm.VersionOfOutside).state.View().Scheduling(); !s.AvoidOutside {
+	if s := foundedAs(t, fsm.Version18).state.View().Scheduling(); !s.AvoidOutside {
 		t.Errorf("a new cluster has %+v", s)
 	}
-	l := foundedAs(t, fsm.VersionOfOutside-1)
+	l := foundedAs(t, fsm.Version17)
 	l.refuses(&fsm.SetScheduling{AvoidOutside: new(true)}, "state.version_too_low")
-	l.ok(&fsm.Raise{Version: fsm.VersionOfOutside})
+	l.ok(&fsm.Raise{Version: fsm.Version18})
 	if s := l.state.View().Scheduling(); s.AvoidOutside || s.OutsideDecided {
 		t.Errorf("an upgraded cluster has %+v", s)
 	}

@@ -7,9 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfSlicing is the state version that introduced time-slicing.
-const VersionOfSlicing = 17
-
 // Bounds and default of Scheduling.MinSlice.
 const (
 	ShortestSlice   = time.Second
@@ -92,7 +89,7 @@ func (v View) Pausable(a *Attempt) bool {
 	}
 	e := v.Experiment(a.Experiment)
 	_, stops := e.Stop(a)
-	return stops == "" && v.Resumable(e).OK() && (v.Version() < VersionOfDataChanges || v.Stranded(e).IsZero())
+	return stops == "" && v.Resumable(e).OK() && (v.Version() < Version18 || v.Stranded(e).IsZero())
 }
 
 // PausesFor reports whether the priorities allow pausing attempt a of e for an experiment with
@@ -143,8 +140,6 @@ type RequestPause struct {
 // Kind implements Command.
 func (*RequestPause) Kind() string { return "request-pause" }
 
-func (*RequestPause) since() int { return VersionOfSlicing }
-
 func (c *RequestPause) apply(t *tx) Result {
 	v := t.view()
 	old, waiting := v.Attempt(c.Token), v.Experiment(c.Experiment)
@@ -175,8 +170,6 @@ type WithdrawPause struct {
 // Kind implements Command.
 func (*WithdrawPause) Kind() string { return "withdraw-pause" }
 
-func (*WithdrawPause) since() int { return VersionOfSlicing }
-
 func (c *WithdrawPause) apply(t *tx) Result {
 	old := t.view().Attempt(c.Token)
 	switch {
@@ -203,8 +196,6 @@ type ConfirmPause struct {
 
 // Kind implements Command.
 func (*ConfirmPause) Kind() string { return "confirm-pause" }
-
-func (*ConfirmPause) since() int { return VersionOfSlicing }
 
 func (c *ConfirmPause) apply(t *tx) Result {
 	v := t.view()

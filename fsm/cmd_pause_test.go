@@ -346,16 +346,16 @@ func slicingCommands() map[string]fsm.Command {
 }
 
 func TestSlicingNeedsItsVersion(t *testing.T) {
-	l := foundedAs(t, fsm.VersionOfSlicing-1)
+	l := foundedAs(t, fsm.Version11)
 	for name, c := range slicingCommands() {
-		if _, err := fsm.Fit(c, fsm.VersionOfSlicing-1); err == nil {
+		if _, err := fsm.Fit(c, fsm.Version11); err == nil {
 			t.Errorf("%s fits an older cluster", name)
 		}
 		l.refuses(c, "state.version_too_low")
 	}
 	id := l.submitWith(func(s *fsm.Spec) { s.Priority = fsm.Low })
 	l.refuses(&fsm.Finish{Token: l.run(id, "a", "a-0"), Node: "a", Class: fsm.ClassPaused}, "state.class_unknown")
-	l.ok(&fsm.Raise{Version: fsm.VersionOfSlicing})
+	l.ok(&fsm.Raise{Version: fsm.Version17})
 	l.ok(&fsm.Annotate{Experiments: []uint64{id}, Priority: new(fsm.High)})
 	wantEqual(t, "standing of a run from before the upgrade", l.experiment(id).Standing(), fsm.Low)
 	wantEqual(t, "time-slicing after an upgrade", l.state.View().Scheduling().TimeSlicing, false)

@@ -36,7 +36,7 @@ func (v View) Stoppable(e *Experiment, s *Spec) bool {
 // Protected reports whether an experiment is never preempted, because it predates preemption
 // support or is interactive.
 func (v View) Protected(e *Experiment, s *Spec) bool {
-	return v.Version() < VersionOfScheduling || e.ID <= v.meta.Protected || s.Interactive
+	return v.Version() < Version7 || e.ID <= v.meta.Protected || s.Interactive
 }
 
 // YieldsTo reports whether a running experiment that got its slots with the given backfill may be
@@ -72,8 +72,6 @@ type Preempt struct {
 
 // Kind implements Command.
 func (*Preempt) Kind() string { return "preempt" }
-
-func (*Preempt) since() int { return VersionOfScheduling }
 
 func (c *Preempt) apply(t *tx) Result {
 	v := t.view()

@@ -23,8 +23,6 @@ type Promise struct {
 // Kind implements Command.
 func (*Promise) Kind() string { return "promise" }
 
-func (*Promise) since() int { return VersionOfScheduling }
-
 func (c *Promise) apply(t *tx) Result {
 	e := t.view().Experiment(c.Experiment)
 	switch {

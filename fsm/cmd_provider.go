@@ -10,10 +10,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfProviders is the state version from which users can sign in through an external identity
-// provider.
-const VersionOfProviders = 6
-
 // IdentityProvider configures sign-in through OpenID Connect, for example with a university
 // account.
 type IdentityProvider struct {
@@ -67,8 +63,6 @@ type SetIdentityProvider struct {
 // Kind implements Command.
 func (*SetIdentityProvider) Kind() string { return "identity-provider" }
 
-func (*SetIdentityProvider) since() int { return VersionOfProviders }
-
 func (c *SetIdentityProvider) apply(t *tx) Result {
 	if c.Provider == nil {
 		t.meta.Provider = nil
@@ -111,8 +105,6 @@ type SignIn struct {
 // Kind implements Command.
 func (*SignIn) Kind() string { return "sign-in" }
 
-func (*SignIn) since() int { return VersionOfProviders }
-
 func (c *SignIn) apply(t *tx) Result {
 	if c.Name == "" || c.Subject == "" {
 		return refuse(Invalid, message.New("state.person_without_name"))
@@ -125,7 +117,7 @@ func (c *SignIn) apply(t *tx) Result {
 	}
 	p := t.person(c.Name)
 	taken := t.view().Knows
-	if t.meta.version() >= VersionOfIdentity {
+	if t.meta.version() >= Version17 {
 		taken = t.view().NameTaken
 		p.SelfNamed = p.SelfNamed || !p.announced(c.As)
 	}

@@ -7,9 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfReaders is the state version from which a project can restrict its readers.
-const VersionOfReaders = 7
-
 // MaxReaders is the maximum number of readers of a project.
 const MaxReaders = 500
 
@@ -45,8 +42,6 @@ type SetReaders struct {
 
 // Kind implements Command.
 func (*SetReaders) Kind() string { return "readers" }
-
-func (*SetReaders) since() int { return VersionOfReaders }
 
 func (c *SetReaders) apply(t *tx) Result {
 	if c.Project == "" {
@@ -155,7 +150,7 @@ func (t *tx) dropReader(user string) {
 	for _, old := range slices.Collect(t.view().PrivateProjects()) {
 		if old.readBy(user) {
 			p := *old
-			if p.Owner == user && t.meta.version() >= VersionOfStorage {
+			if p.Owner == user && t.meta.version() >= Version18 {
 				p.FormerOwner = user
 			}
 			p.changeReaders(nil, []string{user})

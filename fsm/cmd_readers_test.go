@@ -59,8 +59,8 @@ func readersLog(t *testing.T, version int) [][]byte {
 }
 
 func TestReaders(t *testing.T) {
-	readersLog(t, fsm.VersionOfReaders)
-	if _, err := fsm.Fit(&fsm.SetReaders{Project: "p"}, fsm.VersionOfReaders-1); !errors.Is(err, fsm.ErrNotYet) {
+	readersLog(t, fsm.Version7)
+	if _, err := fsm.Fit(&fsm.SetReaders{Project: "p"}, fsm.Version6); !errors.Is(err, fsm.ErrNotYet) {
 		t.Errorf("a cluster whose machines could not hide anything: %v", err)
 	}
 }
@@ -68,7 +68,7 @@ func TestReaders(t *testing.T) {
 func TestOldAuditLinesHidePrivateProjects(t *testing.T) {
 	l := foundedLab(t)
 	l.ok(&fsm.Submit{Spec: one("skunkworks")})
-	for version := fsm.Oldest + 1; version <= fsm.VersionOfReaders; version++ {
+	for version := fsm.Oldest + 1; version <= fsm.Version7; version++ {
 		l.ok(&fsm.Raise{Version: version})
 	}
 	l.ok(&fsm.SetReaders{Project: "skunkworks"})

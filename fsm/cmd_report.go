@@ -57,8 +57,6 @@ type SaveReport struct {
 // Kind implements Command.
 func (*SaveReport) Kind() string { return "save-report" }
 
-func (*SaveReport) since() int { return VersionOfReports }
-
 func (c *SaveReport) apply(t *tx) Result {
 	old := &Report{ID: t.meta.Reports + 1, Authored: t.newAuthored()}
 	if c.ID != 0 {
@@ -157,8 +155,6 @@ type DeleteReport struct {
 
 // Kind implements Command.
 func (*DeleteReport) Kind() string { return "delete-report" }
-
-func (*DeleteReport) since() int { return VersionOfReports }
 
 func (c *DeleteReport) apply(t *tx) Result {
 	old, refusal := t.readableReport(c.ID, c.Admin)

@@ -53,8 +53,6 @@ const (
 // Kind implements Command.
 func (*Reserve) Kind() string { return "reserve" }
 
-func (*Reserve) since() int { return VersionOfScheduling }
-
 func (c *Reserve) apply(t *tx) Result {
 	r := &Reservation{ID: t.meta.Reservations + 1, Reserve: *c, By: t.by, Made: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}}
 	r.Nodes, r.From, r.To = slices.Compact(slices.Sorted(slices.Values(c.Nodes))), c.From.UTC(), c.To.UTC()
@@ -106,8 +104,6 @@ type Unreserve struct {
 
 // Kind implements Command.
 func (*Unreserve) Kind() string { return "unreserve" }
-
-func (*Unreserve) since() int { return VersionOfScheduling }
 
 func (c *Unreserve) apply(t *tx) Result {
 	switch old := t.view().Reservation(c.ID); {

@@ -15,7 +15,7 @@ import (
 type Results struct {
 	Metrics []Metric `json:"metrics,omitempty"` // each name once
 	// Rows holds the result rows for the goals by which the run is likely to be ranked.
-	Rows []Row `json:"rows,omitempty" since:"14"`
+	Rows []Row `json:"rows,omitempty" since:"17"`
 	// Epoch of Epochs is under way or was the last; both are 0 where nobody counts. Fraction is of the whole run, 0 to 1.
 	Epoch    int     `json:"epoch,omitempty"`
 	Epochs   int     `json:"epochs,omitempty"`
@@ -35,7 +35,7 @@ type Metric struct {
 	// Diverged is the step from which on all values are NaN or infinite; nil while the last one is a number.
 	Diverged *float64 `json:"diverged,omitempty" since:"3"`
 	// Unmeasured reports that a diverged series never had a finite value.
-	Unmeasured bool `json:"unmeasured,omitempty" since:"14"`
+	Unmeasured bool `json:"unmeasured,omitempty" since:"17"`
 	// Pattern is set if the values suggest that the series does not measure the model.
 	Pattern Pattern `json:"pattern,omitempty" since:"18"`
 }
@@ -100,13 +100,9 @@ func (r Real) equal(o Real) bool {
 	return r == o || missing(r) && missing(o)
 }
 
-// VersionOfDiverged is from when on results may say where a metric diverged, and an experiment remembers what its earlier attempts
-// have reached.
-const VersionOfDiverged = 3
-
 // begins makes room for the results and files of a new attempt.
 func (e *Experiment) begins(version int) {
-	if version >= VersionOfDiverged && e.Results != nil && len(e.Results.Metrics) > 0 {
+	if version >= Version3 && e.Results != nil && len(e.Results.Metrics) > 0 {
 		e.Earlier = &Results{Metrics: e.Results.Metrics, Rows: e.Results.Rows}
 	}
 	e.Results, e.FilesDeleted = nil, nil

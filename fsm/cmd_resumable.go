@@ -24,7 +24,7 @@ const (
 	ResumableStartedOver Resumability = "started-over"
 	ResumableInteractive Resumability = "interactive"
 	ResumableClean       Resumability = "clean"          // it has resume: clean
-	ResumableOld         Resumability = "before-upgrade" // it predates VersionOfSlicing
+	ResumableOld         Resumability = "before-upgrade" // it predates Version17
 )
 
 // OK reports whether the experiment may be paused.
@@ -89,7 +89,7 @@ func (v View) ResumableIn(e *Experiment, b *Batch) Resumability {
 		return ResumableUnknown
 	case b.Spec.Interactive:
 		return ResumableInteractive
-	case v.Version() < VersionOfSlicing || e.ID <= v.meta.Unsliced:
+	case v.Version() < Version17 || e.ID <= v.meta.Unsliced:
 		return ResumableOld
 	case e.ResumeMode(&b.Spec) == ResumeClean:
 		return ResumableClean
@@ -209,8 +209,6 @@ type ReportResume struct {
 // Kind implements Command.
 func (*ReportResume) Kind() string { return "report-resume" }
 
-func (*ReportResume) since() int { return VersionOfSlicing }
-
 func (c *ReportResume) apply(t *tx) Result {
 	if c.Verdict != VerdictResumed && c.Verdict != VerdictStartedOver {
 		return refuse(Invalid, message.New("state.verdict_unknown", "verdict", message.Clip(string(c.Verdict), 50)))
@@ -243,11 +241,11 @@ func (c *ReportResume) apply(t *tx) Result {
 	return ok()
 }
 
-// tellStartedOver notifies the owner of an attempt that started over. Before VersionOfAdditions it
+// tellStartedOver notifies the owner of an attempt that started over. Before Version18 it
 // does so only if pauses are concerned. It must be called before the verdict is recorded.
 func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
 	v := t.view()
-	if v.Version() < VersionOfAdditions && !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
+	if v.Version() < Version18 && !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
 		return
 	}
 	// Following a run in the terminal does not show this, so its owner never counts as watching.
@@ -310,8 +308,6 @@ type ForgetResume struct {
 
 // Kind implements Command.
 func (*ForgetResume) Kind() string { return "forget-resume" }
-
-func (*ForgetResume) since() int { return VersionOfSlicing }
 
 func (c *ForgetResume) apply(t *tx) Result {
 	e := t.experiment(c.Experiment)

@@ -77,7 +77,7 @@ func programsAreLearned(t *testing.T) *lab {
 }
 
 func raiseDropsEvidenceByName(t *testing.T) *lab {
-	l := foundedAs(t, fsm.VersionOfSlicing)
+	l := foundedAs(t, fsm.Version17)
 	l.by("bob", &fsm.Submit{Spec: sweep(1)})
 	mixed, sibling, namesake := l.submitFor("ana", 3, 0, undeclared), l.submitFor("ana", 2, 0, undeclared), l.submitWith(undeclared)
 	l.observe(mixed+1, fsm.VerdictStartedOver)
@@ -88,7 +88,7 @@ func raiseDropsEvidenceByName(t *testing.T) *lab {
 	l.ok(&fsm.RequestPause{Token: justified, Experiment: waiter})
 	l.ok(&fsm.RequestPause{Token: unjustified, Experiment: waiter})
 
-	l.ok(&fsm.Raise{Version: fsm.VersionOfSlicing + 1})
+	l.ok(&fsm.Raise{Version: fsm.Version18})
 	l.wantResumable(t, sibling, fsm.ResumableObserved)
 	l.wantResumable(t, namesake, fsm.ResumableUnknown)
 	l.wantResumable(t, mixed, fsm.ResumableUnknown)

@@ -24,8 +24,6 @@ type RecordAccess struct {
 // Kind implements Command.
 func (*RecordAccess) Kind() string { return "access" }
 
-func (*RecordAccess) since() int { return VersionOfResources }
-
 func (c *RecordAccess) apply(t *tx) Result {
 	switch {
 	case t.view().Experiment(c.Experiment) == nil:

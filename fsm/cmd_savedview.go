@@ -45,8 +45,6 @@ type SaveView struct {
 // Kind implements Command.
 func (*SaveView) Kind() string { return "save-view" }
 
-func (*SaveView) since() int { return VersionOfReports }
-
 func (c *SaveView) apply(t *tx) Result {
 	switch {
 	case strings.TrimSpace(c.Name) == "" || utf8.RuneCountInString(c.Name) > MaxViewName:
@@ -108,8 +106,6 @@ type DeleteView struct {
 
 // Kind implements Command.
 func (*DeleteView) Kind() string { return "delete-view" }
-
-func (*DeleteView) since() int { return VersionOfReports }
 
 func (c *DeleteView) apply(t *tx) Result {
 	old, result := t.ownView(c.ID, c.Admin)

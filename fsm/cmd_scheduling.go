@@ -8,10 +8,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfScheduling is the state version that introduced the data for fair share, forecasts,
-// preemption, reservations and packing.
-const VersionOfScheduling = 7
-
 // QueueOrder specifies the order of experiments within one priority.
 type QueueOrder string
 
@@ -42,10 +38,10 @@ type Scheduling struct {
 // schedulingState is the part of meta that the planner needs.
 type schedulingState struct {
 	Scheduling Scheduling `json:"scheduling,omitzero"`
-	// Protected is the number of experiments submitted before VersionOfScheduling. Their owners did
+	// Protected is the number of experiments submitted before Version7. Their owners did
 	// not know about preemption, so they are never preempted.
 	Protected uint64 `json:"protected,omitempty"`
-	// Unsliced is the number of experiments submitted before VersionOfSlicing. They are never paused.
+	// Unsliced is the number of experiments submitted before Version17. They are never paused.
 	Unsliced uint64 `json:"unsliced,omitempty"`
 	// PreemptedAt is when a preempted or paused attempt last ended.
 	PreemptedAt time.Time `json:"preempted_at,omitzero"`
@@ -58,7 +54,7 @@ type schedulingState struct {
 
 // Scheduling returns the effective settings.
 func (v View) Scheduling() Scheduling {
-	if v.Version() < VersionOfScheduling {
+	if v.Version() < Version7 {
 		return Scheduling{Order: OrderSubmitted, MinSlice: Duration(DefaultMinSlice)}
 	}
 	s := v.meta.Scheduling
@@ -79,8 +75,6 @@ type SetScheduling struct {
 
 // Kind implements Command.
 func (*SetScheduling) Kind() string { return "scheduling" }
-
-func (*SetScheduling) since() int { return VersionOfScheduling }
 
 func (c *SetScheduling) apply(t *tx) Result {
 	s := &t.meta.Scheduling

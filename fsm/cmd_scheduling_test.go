@@ -126,13 +126,13 @@ func packingLog(t *testing.T) [][]byte {
 func TestRaiseToScheduling(t *testing.T) { raisedLog(t) }
 
 func raisedLog(t *testing.T) [][]byte {
-	l := foundedAs(t, fsm.VersionOfScheduling-1)
+	l := foundedAs(t, fsm.Version6)
 	low := func(s *fsm.Spec) { s.Priority = fsm.Low }
 	l.runFor(l.submitFor("ana", 1, 0), time.Hour)
 	old := l.run(l.submitFor("ana", 1, 0, low), "a", "a-0")
 	l.submitFor("bob", 1, 0)
 	l.ok(l.state.View().Move([]uint64{l.submitFor("ana", 1, 0)}, fsm.Top, 0))
-	l.ok(&fsm.Raise{Version: fsm.VersionOfScheduling})
+	l.ok(&fsm.Raise{Version: fsm.Version7})
 	if used := l.state.View().Shares(l.now).People["ana"].GPUTime.Seconds(); used < 3500 || !slices.Equal(l.order(), []uint64{4, 3}) {
 		t.Errorf("ana has used %f s, and the queue is %v", used, l.order())
 	}

@@ -53,9 +53,6 @@ const (
 	maxSealed       = MaxSecret + 2<<10
 )
 
-// versionOfSecrets is the state version that introduced secrets.
-const versionOfSecrets = 5
-
 // SetSecret sets a secret's value. The API ensures that only the user who set the old value, the
 // secret's owner or an administrator can change it.
 type SetSecret struct {
@@ -66,10 +63,8 @@ type SetSecret struct {
 // Kind implements Command.
 func (*SetSecret) Kind() string { return "secret" }
 
-func (*SetSecret) since() int { return versionOfSecrets }
-
 func (c *SetSecret) apply(t *tx) Result {
-	own := c.Secret == ClientSecret() && t.meta.version() >= VersionOfProviders
+	own := c.Secret == ClientSecret() && t.meta.version() >= Version6
 	if !own && (c.Secret.Name == "" || (c.Secret.User == "") == (c.Secret.Project == "")) {
 		return refuse(Invalid, message.New("state.secret_without_owner"))
 	}
@@ -98,8 +93,6 @@ type ShareSecret struct {
 
 // Kind implements Command.
 func (*ShareSecret) Kind() string { return "share-secret" }
-
-func (*ShareSecret) since() int { return versionOfSecrets }
 
 func (c *ShareSecret) apply(t *tx) Result {
 	old := t.view().Secret(c.Secret)
@@ -133,8 +126,6 @@ type RemoveSecret struct {
 
 // Kind implements Command.
 func (*RemoveSecret) Kind() string { return "remove-secret" }
-
-func (*RemoveSecret) since() int { return versionOfSecrets }
 
 func (c *RemoveSecret) apply(t *tx) Result {
 	old := t.view().Secret(c.Secret)

@@ -8,13 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-const (
-	// VersionOfStaging is the state version from which a machine copies the files of the previous
-	// attempt before the next one is assigned.
-	VersionOfStaging = 18
-	// MinStaged is the size in bytes from which an attempt's files are staged.
-	MinStaged = 32 << 20
-)
+// MinStaged is the size in bytes from which an attempt's files are staged.
+const MinStaged = 32 << 20
 
 // Staging is the copy of a pending experiment's files to the machines where it is expected to
 // start.
@@ -39,8 +34,6 @@ type Stage struct {
 
 // Kind implements Command.
 func (*Stage) Kind() string { return "stage" }
-
-func (*Stage) since() int { return VersionOfStaging }
 
 func (c *Stage) apply(t *tx) Result {
 	outdated := refuse(Conflict, message.New("state.not_staged", "attempt", c.Token, "node", strings.Join(c.Nodes, ", ")))
@@ -74,7 +67,7 @@ func (e *Experiment) StagesOn(node string) bool {
 // StagingSource returns the attempt whose files are staged for an experiment's next start. It
 // returns nil for small files, a clean start or CPU slots.
 func (v View) StagingSource(e *Experiment) *Attempt {
-	if e.DiskBytes < MinStaged || v.Version() < VersionOfStaging || e.ResumeMode(v.Spec(e)) == ResumeClean {
+	if e.DiskBytes < MinStaged || v.Version() < Version18 || e.ResumeMode(v.Spec(e)) == ResumeClean {
 		return nil
 	}
 	next := &Attempt{Experiment: e.ID, Number: e.Attempts + 1}

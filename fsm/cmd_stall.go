@@ -24,8 +24,6 @@ type ReportStall struct {
 // Kind implements Command.
 func (*ReportStall) Kind() string { return "stall" }
 
-func (*ReportStall) since() int { return VersionOfResources }
-
 func (c *ReportStall) apply(t *tx) Result {
 	old := t.view().Attempt(c.Token)
 	switch {
@@ -56,14 +54,10 @@ const (
 	maxStalls = 20
 )
 
-// VersionOfTimeouts is the state version from which an attempt may end as ClassStalled although its
-// experiment is not restarted after a stall.
-const VersionOfTimeouts = 18
-
 // restartsAfterStall reports whether an experiment whose attempt has just ended is requeued because
 // that attempt stalled. This uses no retry.
 func (t *tx) restartsAfterStall(e *Experiment, a *Attempt) bool {
-	if a.Class != ClassStalled || t.meta.version() >= VersionOfTimeouts && t.view().Spec(e).OnStall != StallRestart {
+	if a.Class != ClassStalled || t.meta.version() >= Version18 && t.view().Spec(e).OnStall != StallRestart {
 		return false
 	}
 	if e.StallsInRow >= maxStallsInRow || e.Stalls >= maxStalls {

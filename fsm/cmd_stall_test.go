@@ -7,7 +7,7 @@ import (
 )
 
 func TestStallWithoutRestartUsesRetries(t *testing.T) {
-	l := foundedAs(t, fsm.VersionOfTimeouts)
+	l := foundedAs(t, fsm.Version18)
 	id := l.submitWith(func(s *fsm.Spec) { s.Retries = 1 })
 	for _, want := range []fsm.Status{fsm.Pending, fsm.Failed} {
 		l.ok(&fsm.Finish{Token: l.run(id, "a", "a-0"), Node: "a", Class: fsm.ClassStalled})

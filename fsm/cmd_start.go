@@ -23,12 +23,12 @@ type Start struct {
 	// Anew says why it begins from the start although earlier attempts have run.
 	Anew message.Message `json:"anew,omitzero" since:"3"`
 	// WorkDir is the path of the run directory on the node; see Experiment.WorkDir.
-	WorkDir string `json:"work_dir,omitempty" since:"13"`
+	WorkDir string `json:"work_dir,omitempty" since:"17"`
 	// Displaced explains why the node cannot provide Experiment.WorkDir.
-	Displaced message.Message `json:"displaced,omitzero" since:"13"`
+	Displaced message.Message `json:"displaced,omitzero" since:"17"`
 	// Restored and Clean are as in Attempt.
-	Restored *Restored       `json:"restored,omitempty" since:"13"`
-	Clean    message.Message `json:"clean,omitzero" since:"13"`
+	Restored *Restored       `json:"restored,omitempty" since:"17"`
+	Clean    message.Message `json:"clean,omitzero" since:"17"`
 	// Addition is as in Attempt.
 	Addition *Addition `json:"addition,omitempty" since:"18"`
 }
@@ -67,19 +67,19 @@ func (c *Start) apply(t *tx) Result {
 		}
 		if a.Rank(c.Node) == 0 { // which decides for its gang
 			a.Resumed = c.Resumed
-			if t.meta.version() >= VersionOfWritten {
+			if t.meta.version() >= Version4 {
 				a.ResumedAt = t.view().written(a.Experiment, c.Resumed)
 			}
 		}
 	}
 	if a.Rank(c.Node) == 0 {
 		a.KitCode = c.KitCode
-		if t.meta.version() >= versionOfAnew {
+		if t.meta.version() >= Version3 {
 			a.Anew = c.Anew
 		}
 	}
 	e := t.experiment(a.Experiment)
-	if t.meta.version() >= VersionOfResume {
+	if t.meta.version() >= Version17 {
 		c.noteWorkDir(e, a)
 	}
 	if a.start(c, t.now); a.State == AttemptStarted {

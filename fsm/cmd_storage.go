@@ -6,10 +6,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfStorage is the state version from which machines report storage problems, a removed
-// user's data can be transferred, and an import keeps the user of a run.
-const VersionOfStorage = 18
-
 // StorageProblem is a condition of a machine of which administrators are notified.
 type StorageProblem string
 
@@ -30,8 +26,6 @@ type ReportStorage struct {
 
 // Kind implements Command.
 func (*ReportStorage) Kind() string { return "storage" }
-
-func (*ReportStorage) since() int { return VersionOfStorage }
 
 func (c *ReportStorage) apply(t *tx) Result {
 	if !t.isMember(c.Node) {

@@ -82,8 +82,6 @@ type Subscribe struct {
 // Kind implements Command.
 func (*Subscribe) Kind() string { return "subscribe" }
 
-func (*Subscribe) since() int { return VersionOfNotifications }
-
 func (c *Subscribe) apply(t *tx) Result {
 	s := c.Subscription
 	if s.ID == "" || s.User == "" || s.URL == "" {
@@ -117,8 +115,6 @@ type Unsubscribe struct {
 // Kind implements Command.
 func (*Unsubscribe) Kind() string { return "unsubscribe" }
 
-func (*Unsubscribe) since() int { return VersionOfNotifications }
-
 func (c *Unsubscribe) apply(t *tx) Result {
 	s := t.view().Subscription(c.ID)
 	if s == nil {
@@ -142,7 +138,7 @@ type Delivery struct {
 	// Address is the URL of the cluster's web UI, for links in notifications.
 	Address string `json:"address,omitempty"`
 	// MailIndex is the log index of the entry that set MailServer, or 0 if that was before
-	// VersionOfSealedMail.
+	// Version7.
 	MailIndex uint64 `json:"mail_index,omitempty"`
 }
 
@@ -159,10 +155,8 @@ type SetDelivery struct {
 // Kind implements Command.
 func (*SetDelivery) Kind() string { return "delivery" }
 
-func (*SetDelivery) since() int { return VersionOfNotifications }
-
 func (c *SetDelivery) apply(t *tx) Result {
-	if c.MailServer != nil && t.meta.version() >= VersionOfSealedMail {
+	if c.MailServer != nil && t.meta.version() >= Version7 {
 		if r := t.setMailServer(*c.MailServer, c.MailPassword); r.Refused() {
 			return r
 		}

@@ -59,8 +59,6 @@ type Transfer struct {
 // Kind implements Command.
 func (*Transfer) Kind() string { return "transfer" }
 
-func (*Transfer) since() int { return VersionOfStorage }
-
 // Refusal returns the reason why the recipient cannot get anything, or the zero message.
 func (c *Transfer) Refusal(v View) message.Message {
 	switch {

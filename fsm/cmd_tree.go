@@ -29,8 +29,6 @@ type RegisterTree struct {
 // Kind implements Command.
 func (*RegisterTree) Kind() string { return "register-tree" }
 
-func (*RegisterTree) since() int { return VersionOfTrees }
-
 func (c *RegisterTree) apply(t *tx) Result {
 	if t.by != c.Node && t.by != c.Tree.Owner {
 		return refuse(Forbidden, message.New("state.tree_not_yours"))
@@ -141,8 +139,6 @@ type WantTree struct {
 // Kind implements Command.
 func (*WantTree) Kind() string { return "want-tree" }
 
-func (*WantTree) since() int { return VersionOfTrees }
-
 func (c *WantTree) apply(t *tx) Result {
 	tree := t.tree(c.Tree)
 	if tree == nil || c.Requested && !c.Admin && !t.view().MayUse(t.by, c.Tree) {
@@ -171,8 +167,6 @@ type CompleteTree struct {
 
 // Kind implements Command.
 func (*CompleteTree) Kind() string { return "complete-tree" }
-
-func (*CompleteTree) since() int { return VersionOfTrees }
 
 func (c *CompleteTree) apply(t *tx) Result {
 	tree, refusal := t.reportedTree(c.Tree, c.Node)
@@ -209,8 +203,6 @@ type FailTree struct {
 
 // Kind implements Command.
 func (*FailTree) Kind() string { return "fail-tree" }
-
-func (*FailTree) since() int { return VersionOfTrees }
 
 func (c *FailTree) apply(t *tx) Result {
 	tree, refusal := t.reportedTree(c.Tree, c.Node)
@@ -250,8 +242,6 @@ type DropTree struct {
 
 // Kind implements Command.
 func (*DropTree) Kind() string { return "drop-tree" }
-
-func (*DropTree) since() int { return VersionOfTrees }
 
 func (c *DropTree) apply(t *tx) Result {
 	switch {

@@ -73,8 +73,6 @@ type ScoreTrial struct {
 // Kind implements Command.
 func (*ScoreTrial) Kind() string { return "score-trial" }
 
-func (*ScoreTrial) since() int { return VersionOfSearch }
-
 func (c *ScoreTrial) apply(t *tx) Result {
 	a, refused := t.attemptOf(c.Token, c.Node)
 	if a == nil {

@@ -15,8 +15,6 @@ const maxVersion = 200
 // Kind implements Command.
 func (*Upgrade) Kind() string { return "upgrade" }
 
-func (*Upgrade) since() int { return 2 }
-
 func (c *Upgrade) apply(t *tx) Result {
 	if c.Version == "" || len(c.Version) > maxVersion {
 		return refuse(Invalid, message.New("state.upgrade_version_length", "most", maxVersion))

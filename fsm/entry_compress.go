@@ -10,10 +10,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
-// VersionOfCompression is the state version from which a group may be compressed and may carry the
-// digests of its submissions.
-const VersionOfCompression = 10
-
 // compressed returns the body of an entry in Snappy's block format, as base64. It returns nil if
 // that would not halve its size.
 func compressed(body []byte) []byte {

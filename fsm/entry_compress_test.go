@@ -29,7 +29,7 @@ func scripted(size int) *fsm.Group {
 }
 
 func compressedLog(t *testing.T) [][]byte {
-	l, plain := foundedAs(t, fsm.VersionOfCompression), foundedAs(t, fsm.VersionOfCompression)
+	l, plain := foundedAs(t, fsm.Version10), foundedAs(t, fsm.Version10)
 	g, same := scripted(20), scripted(20)
 	same.Compress = false
 	for i := range same.Submissions {
@@ -72,7 +72,7 @@ func TestOlderClustersGetNoCompressedGroup(t *testing.T) {
 	withDigests, onlyCompressed := scripted(2), &fsm.Group{Compress: true, Submissions: []fsm.Grouped{grouped("ana", "a", sweep(1))}}
 	withDigests.Compress = false
 	for _, g := range []*fsm.Group{withDigests, onlyCompressed} {
-		if _, err := fsm.Fit(g, fsm.VersionOfCompression-1); !errors.Is(err, fsm.ErrNotYet) {
+		if _, err := fsm.Fit(g, fsm.Version9); !errors.Is(err, fsm.ErrNotYet) {
 			t.Errorf("%+v gives %v", g, err)
 		}
 	}

@@ -52,7 +52,7 @@ func FuzzDecode(f *testing.F) {
 		s := restored(t, base)
 		before := s.View().Digest()
 		r, err := s.Apply(s.Index()+1, data)
-		if err != nil {
+		if err != nil && !isVersionError(err) {
 			t.Fatalf("Decode reads it and Apply says %v", err)
 		}
 		if r.Refused() && s.View().Digest() != before {
@@ -86,7 +86,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		s := restored(t, whole)
 		if err := s.Restore(bytes.NewReader(data)); err != nil {
-			if !errors.Is(err, fsm.ErrDamagedSnapshot) || s.View().Digest() != before {
+			if !errors.Is(err, fsm.ErrDamagedSnapshot) && !isVersionError(err) || s.View().Digest() != before {
 				t.Fatalf("refused with %v, same state: %t", err, s.View().Digest() == before)
 			}
 			return
@@ -106,4 +106,8 @@ func FuzzParseToken(f *testing.F) {
 			t.Fatalf("ParseToken(%q) is written %q", s, token)
 		}
 	})
+}
+
+func isVersionError(err error) bool {
+	return errors.Is(err, fsm.ErrNewerState) || errors.Is(err, fsm.ErrUnreleasedState)
 }

@@ -39,7 +39,7 @@ func (r *Results) Find(name string) *Metric {
 // Measured reports whether the metric has ever had a finite value, as far as that is known.
 func (m *Metric) Measured() bool {
 	if m.Diverged != nil {
-		return !m.Unmeasured && *m.Diverged > 1 // results before version 14 lack Unmeasured
+		return !m.Unmeasured && *m.Diverged > 1 // results before version 17 lack Unmeasured
 	}
 	return !math.IsNaN(float64(m.Min)) || !math.IsNaN(float64(m.Last))
 }

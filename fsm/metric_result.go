@@ -20,9 +20,6 @@ type Row struct {
 	Source RowSource `json:"source,omitzero" since:"18"`
 }
 
-// VersionOfRowSources is the first state version with Row.Source and Metric.Pattern.
-const VersionOfRowSources = 18
-
 // RowSource locates the best value of a row. It omits the line's text, which depends on the secrets
 // that a reader may see.
 type RowSource struct {

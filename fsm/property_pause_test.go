@@ -107,7 +107,7 @@ func (w *witness) pauses(v fsm.View, e *fsm.Experiment) {
 	if e.Spent > e.Served || time.Duration(e.Served) > served || e.Spent > 0 && e.Pauses == 0 {
 		w.failf("I26: %+v ran for %v", e, served)
 	}
-	if e.AssignedAs != nil != (e.Status == fsm.Running && v.Version() >= fsm.VersionOfSlicing) {
+	if e.AssignedAs != nil != (e.Status == fsm.Running && v.Version() >= fsm.Version17) {
 		w.failf("experiment %d is %s and was assigned as %v", e.ID, e.Status, e.AssignedAs)
 	}
 	kept := slices.DeleteFunc(v.Checkpoints(e.ID), func(k *fsm.Checkpoint) bool { return !k.Kept })

@@ -206,7 +206,7 @@ func (d draws) lateCommand() fsm.Command {
 func (d draws) submit() fsm.Command {
 	s := sweep(1 + d.pick("times", 3))
 	s.Retries = d.pick("retries", 3)
-	if d.view.Version() >= fsm.VersionOfSlicing && d.pick("resumable", 2) == 0 {
+	if d.view.Version() >= fsm.Version17 && d.pick("resumable", 2) == 0 {
 		s.Resumable = new(true)
 	}
 	if d.pick("cpu", 3) == 0 {
@@ -263,11 +263,11 @@ func (d draws) finish() fsm.Command {
 		fsm.ClassTimeLimit, fsm.ClassStartFailed, fsm.ClassSupervisorLost, fsm.ClassPreempted, "no class",
 	}).Draw(d.T, "class")
 	c := &fsm.Finish{Token: token, Node: node, Class: class, ExitCode: ptr(d.pick("exit", 3)), Ran: time.Duration(d.pick("ran", 50)) * time.Second}
-	if d.view.Version() >= fsm.VersionOfResources && d.pick("resources", 4) == 0 {
+	if d.view.Version() >= fsm.Version17 && d.pick("resources", 4) == 0 {
 		c.Class = rapid.SampledFrom([]fsm.Class{fsm.ClassNeighbor, fsm.ClassStalled, fsm.ClassDiskFull}).Draw(d.T, "new class")
 		c.Usage = &fsm.ResourceUsage{PeakMemory: uint64(d.pick("peak", 100))}
 	}
-	if d.view.Version() >= fsm.VersionOfUsage && d.pick("load", 2) == 0 {
+	if d.view.Version() >= fsm.Version6 && d.pick("load", 2) == 0 {
 		c.Load = d.load()
 	}
 	return c

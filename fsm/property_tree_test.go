@@ -138,7 +138,7 @@ func randomTreeLog(seed int) [][]byte {
 	}).Example(seed)
 }
 
-// treeCommands has a full example of each command and field of VersionOfTrees, by golden file.
+// treeCommands has a full example of each command and field for trees, by golden file.
 func treeCommands() map[string]fsm.Command {
 	platform := fsm.Platform{Arch: "amd64", Glibc: "2.35", CUDA: "12.4"}
 	tree := fsm.TreeInfo{
@@ -169,11 +169,11 @@ func treeCommands() map[string]fsm.Command {
 
 func TestTreesNeedTheirVersion(t *testing.T) {
 	for name, c := range treeCommands() {
-		if _, err := fsm.Fit(c, fsm.VersionOfTrees-1); err == nil {
+		if _, err := fsm.Fit(c, fsm.Version11); err == nil {
 			t.Errorf("%s is accepted before its version", name)
 		}
 	}
-	if n := fsm.FitNode(fsm.Node{Platform: fsm.Platform{Arch: "amd64"}}, fsm.VersionOfTrees-1); n.Platform != (fsm.Platform{}) {
+	if n := fsm.FitNode(fsm.Node{Platform: fsm.Platform{Arch: "amd64"}}, fsm.Version11); n.Platform != (fsm.Platform{}) {
 		t.Errorf("an older cluster is sent the platform %+v", n.Platform)
 	}
 }

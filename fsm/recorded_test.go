@@ -38,6 +38,9 @@ func TestRecordedLogs(t *testing.T) {
 		recordLogs(t, fsm.Newest)
 	}
 	for version := 1; version <= fsm.Newest; version++ {
+		if version > fsm.Version11 && version < fsm.Version17 {
+			continue
+		}
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			if released := version == 1 || version == 11 || version == 17; !released && version != fsm.Newest {
 				needs.Slow(t)
@@ -155,7 +158,7 @@ func recordLogs(t *testing.T, version int) {
 
 // hardwareLog has work outside the queue, a mismatch, and a sweep that is held.
 func hardwareLog(t *testing.T) [][]byte {
-	l := foundedAs(t, fsm.VersionOfHardware)
+	l := foundedAs(t, fsm.Version18)
 	l.ok(&fsm.Admit{Node: machine("b", 1), Access: "j"})
 	l.ok(&fsm.ReportOutside{Node: "a", Used: []fsm.OutsideTime{{Account: "bob", GPUTime: 60_000}, {GPUTime: 5}}})
 	l.ok(&fsm.SetScheduling{AvoidOutside: new(false)})

@@ -6,9 +6,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfAdditions is the state version from which later attempts get additional arguments.
-const VersionOfAdditions = 18
-
 // The values of the on_resume option that are no arguments.
 const (
 	OnResumeAuto = "auto" // use the program's own option, if it was observed; the default
@@ -80,10 +77,6 @@ const MaxOutside = 5
 // MaxReceived is the size limit of Experiment.Received, in bytes.
 const MaxReceived = 8 << 10
 
-// VersionOfReceived is the state version from which the state records which parameters a program
-// receives.
-const VersionOfReceived = 18
-
 // Observe records what a machine has observed of an attempt. Empty fields change nothing.
 type Observe struct {
 	Token Token  `json:"token"`
@@ -102,8 +95,6 @@ type Observe struct {
 
 // Kind implements Command.
 func (*Observe) Kind() string { return "observe" }
-
-func (*Observe) since() int { return VersionOfAdditions }
 
 func (c *Observe) apply(t *tx) Result {
 	a, refused := t.attemptOf(c.Token, c.Node)

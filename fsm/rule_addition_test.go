@@ -28,7 +28,7 @@ func additionCommands() map[string]fsm.Command {
 }
 
 func TestAdditionsNeedTheirVersion(t *testing.T) {
-	l := foundedAs(t, fsm.VersionOfAdditions-1)
+	l := foundedAs(t, fsm.Version17)
 	for _, c := range additionCommands() {
 		l.refuses(c, "state.version_too_low")
 	}

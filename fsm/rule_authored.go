@@ -6,9 +6,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfReports is the state version that introduced reports and saved views.
-const VersionOfReports = 8
-
 // Authored holds the fields that reports and saved views share: authorship and visibility.
 type Authored struct {
 	// Project is the owning project, or "" for none. While the project is private, only its readers

@@ -9,10 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfDataChanges is the state version from which an experiment can get other datasets than
-// it was submitted with, and needs access to them at every start.
-const VersionOfDataChanges = 18
-
 // Data replaces the datasets and the local data of a single experiment.
 type Data struct {
 	Datasets  []Input  `json:"datasets"`

@@ -14,11 +14,6 @@ import (
 // MaxTags is the maximum number of tags on an experiment or a project.
 const MaxTags = 50
 
-// VersionOfEdits is the state version from which single tags can be added and removed, and an edit
-// is rejected if the caller has not seen the previous one. Two nodes may propose edits
-// concurrently, so only apply can decide.
-const VersionOfEdits = 6
-
 // EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
 // notes, priority, time limit, resumable or on_resume option, and with nothing else.
 func (e *Experiment) EditTag() string {

@@ -179,7 +179,7 @@ func (t *tx) closePart(a *Attempt, node string, how ending) {
 		return
 	}
 	all := a.outcome()
-	if all.class == ClassCompleted && t.meta.version() >= VersionOfResume {
+	if all.class == ClassCompleted && t.meta.version() >= Version17 {
 		all.message = a.withWarning(all.message)
 	}
 	a.ExitCode = all.exit

@@ -28,7 +28,7 @@ func ErrorKey(m message.Message) string {
 // experiment of the sweep on another machine and none is known to work.
 func (t *tx) haltSweep(e *Experiment, a *Attempt) {
 	v, b := t.view(), *t.batches.get(e.Batch)
-	if t.meta.version() < VersionOfHardware || b.Count == 1 || b.Halted || a.Message.IsZero() ||
+	if t.meta.version() < Version18 || b.Count == 1 || b.Halted || a.Message.IsZero() ||
 		a.Class != ClassUserError && a.Class != ClassStartFailed {
 		return
 	}

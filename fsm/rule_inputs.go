@@ -107,8 +107,6 @@ type CollectTrees struct{}
 // Kind implements Command.
 func (*CollectTrees) Kind() string { return "collect-trees" }
 
-func (*CollectTrees) since() int { return VersionOfTrees }
-
 func (*CollectTrees) apply(t *tx) Result {
 	t.collectTrees()
 	return ok()

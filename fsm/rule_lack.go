@@ -7,10 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfLacks is the state version from which a machine can report that it lacks an experiment's
-// prerequisites.
-const VersionOfLacks = 3
-
 // Lack records a machine on which an experiment could not start because a prerequisite is missing,
 // such as its Python environment or a container runtime.
 type Lack struct {

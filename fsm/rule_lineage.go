@@ -2,11 +2,6 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfIdentity is the first state version in which tokens are revoked with their parents,
-// removing a user stops their work, and self-registered users cannot use Unix accounts of the same
-// name.
-const VersionOfIdentity = 12
-
 // Values of Access.From for sessions that do not derive from a token.
 const (
 	FromLink     = "link"     // a one-time login link
@@ -54,9 +49,9 @@ func (v View) descendants(match func(parent string) bool) []*Access {
 }
 
 // Orphaned reports whether an ancestor of a was revoked. That is possible only before
-// VersionOfIdentity, when Revoke leaves child tokens in the state.
+// Version17, when Revoke leaves child tokens in the state.
 func (v View) Orphaned(a *Access) bool {
-	if v.Version() >= VersionOfIdentity {
+	if v.Version() >= Version17 {
 		return false
 	}
 	for seen := map[string]bool{}; a.Parent() != "" && !seen[a.ID]; {

@@ -7,10 +7,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfHardware is the state version from which GPUs have a compute capability, and strikes
-// record the hardware that does not suit an environment.
-const VersionOfHardware = 18
-
 // Mismatch is the way in which an attempt's environment does not suit its machine.
 type Mismatch string
 
@@ -93,8 +89,6 @@ type GiveUp struct {
 
 // Kind implements Command.
 func (*GiveUp) Kind() string { return "give-up" }
-
-func (*GiveUp) since() int { return VersionOfHardware }
 
 func (c *GiveUp) apply(t *tx) Result {
 	a := t.view().Attempt(c.Token)

@@ -9,7 +9,7 @@ import (
 
 func TestAnOlderClusterGetsNoCapabilities(t *testing.T) {
 	n := fsm.Node{ID: "a", GPUs: []fsm.GPU{{UUID: "a-0", Capability: "8.6"}}}
-	const before = fsm.VersionOfHardware - 1
+	const before = fsm.Version17
 	if _, err := fsm.Fit(&fsm.Update{Node: fsm.FitNode(n, before)}, before); err != nil || n.GPUs[0].Capability != "8.6" {
 		t.Errorf("got %v, and the machine's own description is %+v", err, n)
 	}

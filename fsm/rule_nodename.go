@@ -6,12 +6,8 @@ import (
 	"strings"
 )
 
-const (
-	// versionOfKeptNames is the state version from which a name stays with its machine.
-	versionOfKeptNames = 4
-	// maxFormer is the number of former names retained per machine.
-	maxFormer = 8
-)
+// maxFormer is the number of former names retained per machine.
+const maxFormer = 8
 
 // freeName returns name, or name-2, name-3 … if another member has it, so that machines cloned from
 // one image can coexist.
@@ -36,7 +32,7 @@ func (t *tx) freeName(name, id string) string {
 // name, so a machine named ubuntu-3 keeps that name when the holders of the shorter names leave,
 // and a machine whose host name changes can still be found by its former names.
 func (t *tx) rename(n *Node, old *Node) {
-	if t.meta.version() < versionOfKeptNames {
+	if t.meta.version() < Version4 {
 		n.Name = t.freeName(n.Name, n.ID)
 		return
 	}
@@ -73,4 +69,4 @@ func (v View) NameOfAnother(n *Node, name string) bool {
 }
 
 // KeepsNames reports whether names stay with their machines in this cluster.
-func (v View) KeepsNames() bool { return v.meta.version() >= versionOfKeptNames }
+func (v View) KeepsNames() bool { return v.meta.version() >= Version4 }

@@ -7,14 +7,10 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfOutages is the state version from which an attempt on a lost machine ends at the last
-// contact with it, so that the time until the cluster gives up is not charged.
-const VersionOfOutages = 18
-
 // lastContact returns when an attempt ends whose machine has been silent for a time. It returns
 // zero, which stands for now, if that is unknown.
 func (t *tx) lastContact(a *Attempt, silent Duration) time.Time {
-	if t.meta.version() < VersionOfOutages || silent <= 0 || a.StartedAt.IsZero() {
+	if t.meta.version() < Version18 || silent <= 0 || a.StartedAt.IsZero() {
 		return time.Time{}
 	}
 	return t.now.Add(-min(time.Duration(silent), max(0, t.now.Sub(a.StartedAt))))
@@ -24,14 +20,14 @@ func (t *tx) lastContact(a *Attempt, silent Duration) time.Time {
 // with an exit code was killed by its lease, some time after the last contact.
 func (t *tx) noteOutage(a *Attempt, how ending) {
 	known := how.class == ClassNodeLost && !how.at.IsZero() && how.exit == nil
-	if known && a.Offline == 0 && t.meta.version() >= VersionOfOutages {
+	if known && a.Offline == 0 && t.meta.version() >= Version18 {
 		a.Offline = Duration(t.now.Sub(how.at))
 	}
 }
 
 // outageDeed describes an Expire for the audit log.
 func (t *tx) outageDeed(c *Expire) message.Message {
-	if t.meta.version() < VersionOfOutages {
+	if t.meta.version() < Version18 {
 		return message.Message{}
 	}
 	a := t.view().Attempt(c.Token)

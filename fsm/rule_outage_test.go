@@ -22,10 +22,10 @@ func TestDeadTimeIsNotCharged(t *testing.T) {
 		charged time.Duration
 		audited bool
 	}{
-		"expired":                 {fsm.VersionOfOutages, expire(silent), worked, true},
-		"silent before its start": {fsm.VersionOfOutages, expire(time.Hour), 0, true},
-		"removed":                 {fsm.VersionOfOutages, remove, worked, false},
-		"an older state":          {fsm.VersionOfOutages - 1, expire(silent), worked + silent, false},
+		"expired":                 {fsm.Version18, expire(silent), worked, true},
+		"silent before its start": {fsm.Version18, expire(time.Hour), 0, true},
+		"removed":                 {fsm.Version18, remove, worked, false},
+		"an older state":          {fsm.Version17, expire(silent), worked + silent, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := foundedAs(t, c.version)

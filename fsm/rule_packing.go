@@ -61,7 +61,7 @@ func (v View) hasRoom(g *GPU, share uint64) bool {
 // instead of a share, or, once, a larger GPU. This does not use up a retry.
 func (t *tx) moreMemory(e *Experiment, a *Attempt, spec *Spec) bool {
 	p := a.Blamed()
-	if t.meta.version() < VersionOfScheduling || a.Class != ClassGPUOOM || len(p.GPUs) == 0 || e.LeastMemory > 0 {
+	if t.meta.version() < Version7 || a.Class != ClassGPUOOM || len(p.GPUs) == 0 || e.LeastMemory > 0 {
 		return false
 	}
 	if a.Share > 0 {

@@ -10,7 +10,7 @@ import (
 
 // fixTerms records the terms on which e gets attempt a. Later edits of e cannot improve them.
 func (t *tx) fixTerms(e *Experiment, a *Attempt) {
-	if t.meta.version() < VersionOfSlicing {
+	if t.meta.version() < Version17 {
 		return
 	}
 	v := t.view()
@@ -107,7 +107,7 @@ func (a *Attempt) ran(now time.Time) time.Duration {
 
 // countService adds an attempt that has just ended to the totals of its experiment.
 func (t *tx) countService(e *Experiment, a *Attempt) {
-	if t.meta.version() < VersionOfSlicing || a.StartedAt.IsZero() {
+	if t.meta.version() < Version17 || a.StartedAt.IsZero() {
 		return
 	}
 	ran := a.ran(t.now)

@@ -26,7 +26,7 @@ func (t *tx) poisons(e *Experiment, a *Attempt) bool {
 	default:
 		return false
 	}
-	if t.meta.version() >= versionOfPowerCuts && a.Class == ClassNodeLost && t.wentDownWithOthers(e, a, p.Node) {
+	if t.meta.version() >= Version3 && a.Class == ClassNodeLost && t.wentDownWithOthers(e, a, p.Node) {
 		return false
 	}
 	if !slices.Contains(e.Downed, lost) {
@@ -46,14 +46,9 @@ func poisoned(v View, e *Experiment) message.Message {
 	return message.New("state.held_as_cause", "lost", names)
 }
 
-const (
-	// versionOfPowerCuts is the state version from which no experiment is blamed for machines that
-	// went down together.
-	versionOfPowerCuts = 3
-	// together is the window within which machines reported lost are assumed to share a cause.
-	// After a power loss, some are switched on late.
-	together = time.Hour
-)
+// together is the window within which machines reported lost are assumed to share a cause.
+// After a power loss, some are switched on late.
+const together = time.Hour
 
 // wentDownWithOthers records that a machine was lost, and reports whether other machines were lost
 // while the attempt ran on it. In that case the experiment is not the cause, and neither are the
@@ -106,15 +101,11 @@ func (t *tx) absolve(id uint64, nodes []string) {
 	t.putExperiment(e)
 }
 
-// versionOfNights is the state version from which a long run loses only the downtime, and no
-// budget, on machines that are switched off every night.
-const versionOfNights = 4
-
 // gotOn reports whether an attempt made progress, that is, was paused or published a checkpoint
 // from which the next attempt resumes. An experiment that makes progress eventually finishes,
 // however often machines are lost.
 func (t *tx) gotOn(e *Experiment, a *Attempt) bool {
-	if t.meta.version() < versionOfNights {
+	if t.meta.version() < Version4 {
 		return false
 	}
 	known := t.view().Checkpoints(e.ID)

@@ -52,7 +52,7 @@ func (v View) ActivityOf(user string, now time.Time) Activity {
 }
 
 // Stop returns the commands that end or hold the activity of a removed user. Running experiments
-// continue. From VersionOfIdentity on, SetRole applies these commands itself, so changing them
+// continue. From Version17 on, SetRole applies these commands itself, so changing them
 // requires a new state version.
 func (a Activity) Stop(user string) []Command {
 	var commands []Command
@@ -76,13 +76,13 @@ func ownerRemoved(user string) message.Message {
 }
 
 // Removed reports whether an administrator has removed the user and not readmitted them. It is
-// false before VersionOfIdentity.
+// false before Version17.
 func (v View) Removed(user string) bool {
 	p := v.Person(user)
 	return p != nil && p.Removed
 }
 
-// removeUser is SetRole without a role, from VersionOfIdentity on.
+// removeUser is SetRole without a role, from Version17 on.
 func (t *tx) removeUser(user string, tokens []*Access) Result {
 	if !t.view().Mentions(user) {
 		return refuse(NotFound, message.New("state.user_not_found", "user", user))

@@ -2,10 +2,6 @@ package fsm
 
 import "github.com/deveronica/cvlab/fsm/message"
 
-// VersionOfResources is the state version from which experiments reserve cores and memory,
-// attempts record their resource usage, and stalls and access to runs are reported.
-const VersionOfResources = 16
-
 // Resources is an amount of cores and host memory on one machine.
 type Resources struct {
 	CPUs   int    `json:"cpus,omitempty"`
@@ -96,10 +92,8 @@ func (t *tx) knows(c Class) bool { return c.Valid() && c.in(t.meta.version()) ==
 // in returns the class that stands for c in a state version.
 func (c Class) in(version int) Class {
 	switch {
-	case c == ClassPaused && version < VersionOfSlicing:
-		return ClassPreempted
-	case version >= VersionOfResources:
-	case c == ClassNeighbor:
+	case version >= Version17:
+	case c == ClassPaused, c == ClassNeighbor:
 		return ClassPreempted
 	case c == ClassDiskFull, c == ClassStalled:
 		return ClassUserError
@@ -110,7 +104,7 @@ func (c Class) in(version int) Class {
 // in returns the report as a state version accepts it. An attempt must be able to end while its
 // node is newer than the cluster.
 func (c *Finish) in(version int) *Finish {
-	if version >= VersionOfResources {
+	if version >= Version17 {
 		return c
 	}
 	fitted := *c

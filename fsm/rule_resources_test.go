@@ -35,7 +35,7 @@ func (l *lab) runGang(id uint64) fsm.Token {
 	return token
 }
 
-// resourceLogs returns the scenarios of version 16. Each checks its rules and returns its lab, so
+// resourceLogs returns the scenarios for resources. Each checks its rules and returns its lab, so
 // that its log can be recorded.
 func resourceLogs() []func(*testing.T) *lab {
 	return []func(*testing.T) *lab{reservationsAddUp, victimsAreRequeued, stallRestartsAreBounded, stallsAreReportedOnce, gangStalls, accessIsAudited}
@@ -191,7 +191,7 @@ func accessIsAudited(t *testing.T) *lab {
 }
 
 func TestResourcesNeedTheirVersion(t *testing.T) {
-	const before = fsm.VersionOfResources - 1
+	const before = fsm.Version11
 	for _, c := range []fsm.Command{
 		&fsm.Submit{Spec: fsm.Spec{CPUs: 1}}, &fsm.Submit{Spec: fsm.Spec{Memory: 1}}, &fsm.Submit{Spec: fsm.Spec{OnStall: fsm.StallRestart}},
 		&fsm.Submit{Spec: fsm.Spec{Like: 1}}, &fsm.ReportStall{}, &fsm.RecordAccess{},

@@ -60,8 +60,6 @@ const (
 )
 
 const (
-	// versionOfStrikes is the state version from which failures are counted per machine.
-	versionOfStrikes = 3
 	// SoonFailed is the time within which a failure counts as a strike. An attempt that runs longer
 	// has found its packages and data.
 	SoonFailed = time.Minute
@@ -88,7 +86,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	if a.Share > 0 && a.Class == ClassGPUOOM || spec.Memory > 0 && a.Class == ClassHostOOM {
 		return
 	}
-	if t.meta.version() < versionOfStrikes || len(a.Gang) > 0 || old == nil || old.Removed {
+	if t.meta.version() < Version3 || len(a.Gang) > 0 || old == nil || old.Removed {
 		return
 	}
 	n := *old
@@ -207,8 +205,6 @@ type Excuse struct {
 
 // Kind implements Command.
 func (*Excuse) Kind() string { return "excuse" }
-
-func (*Excuse) since() int { return versionOfStrikes }
 
 func (c *Excuse) apply(t *tx) Result {
 	n := t.view().Node(c.Node)

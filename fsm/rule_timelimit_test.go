@@ -50,10 +50,10 @@ func TestExtendingIntoTheTimeOfOthers(t *testing.T) {
 }
 
 func TestTimeLimitOfAnOlderSupervisor(t *testing.T) {
-	l := foundedAs(t, fsm.VersionOfResume-1)
+	l := foundedAs(t, fsm.Version11)
 	id := limitedSweep(l)
 	l.run(id, "a", "a-0")
-	l.ok(&fsm.Raise{Version: fsm.VersionOfResume})
+	l.ok(&fsm.Raise{Version: fsm.Version17})
 	l.run(id+1, "a", "a-1")
 	if r := l.do(newLimit(id, 0)); r.Message.Code() != "exit.limit_fixed" {
 		t.Errorf("got %+v, want a refusal", r)

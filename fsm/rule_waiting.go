@@ -8,7 +8,7 @@ import "time"
 // noteQueued records when an experiment entered the queue for its next start.
 func (t *tx) noteQueued(e *Experiment) {
 	switch {
-	case t.meta.version() < VersionOfUsage:
+	case t.meta.version() < Version6:
 	case e.Status == Pending && e.QueuedAt.IsZero():
 		e.QueuedAt = t.now
 	case e.Status != Pending && e.Status != Running:
@@ -18,7 +18,7 @@ func (t *tx) noteQueued(e *Experiment) {
 
 // endWait returns how long a starting experiment has waited, and clears its QueuedAt.
 func (t *tx) endWait(e *Experiment, starts time.Time) Millis {
-	if t.meta.version() < VersionOfUsage {
+	if t.meta.version() < Version6 {
 		return 0
 	}
 	since, _ := t.view().waitsSince(e)
@@ -41,10 +41,10 @@ func (v View) waitsSince(e *Experiment) (since time.Time, waits bool) {
 	return since, waits
 }
 
-// queuedAt returns when an experiment entered the queue for its next start. Before VersionOfUsage
+// queuedAt returns when an experiment entered the queue for its next start. Before Version6
 // it is derived from the end of the latest attempt.
 func (v View) queuedAt(e *Experiment) time.Time {
-	if v.Version() >= VersionOfUsage || e.Status != Pending && e.Status != Running {
+	if v.Version() >= Version6 || e.Status != Pending && e.Status != Running {
 		return e.QueuedAt
 	}
 	since := e.CreatedAt
@@ -59,11 +59,11 @@ func (v View) queuedAt(e *Experiment) time.Time {
 	return since
 }
 
-// waited returns how long an experiment had waited when an attempt started. Before VersionOfUsage
+// waited returns how long an experiment had waited when an attempt started. Before Version6
 // this is known only for the first attempt, because the experiment may have been in the failed
 // state between later ones.
 func (v View) waited(e *Experiment, a *Attempt) Millis {
-	if v.Version() >= VersionOfUsage || a.StartedAt.IsZero() || e.imported(a) || v.startedBefore(a) {
+	if v.Version() >= Version6 || a.StartedAt.IsZero() || e.imported(a) || v.startedBefore(a) {
 		return a.Waited
 	}
 	since := e.CreatedAt

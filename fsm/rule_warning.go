@@ -8,10 +8,6 @@ func NewWarning(problem message.Message) message.Message {
 	return message.New("exit.warning", "problem", problem)
 }
 
-// VersionOfLayers is the state version from which all nodes know the warning about a run's writes to
-// its datasets.
-const VersionOfLayers = 18
-
 // IsWarning reports whether a message is a warning about a completed run.
 func IsWarning(m message.Message) bool {
 	return m.Code() == "exit.warning" || m.Code() == "layer.warning"

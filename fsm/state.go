@@ -42,7 +42,7 @@ func (s *State) Apply(index uint64, data []byte) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	if err := begins(e.Command); err != nil {
+	if err := checkVersion(e.Command, s.View().Version()); err != nil {
 		return Result{}, fmt.Errorf("apply entry %d: %w", index, err)
 	}
 	t := s.begin(index, e)

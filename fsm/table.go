@@ -151,13 +151,13 @@ type meta struct {
 	Delivery      Delivery `json:"delivery,omitzero"`
 	// Provider is where people sign in, nil if only here.
 	Provider *IdentityProvider `json:"identity_provider,omitempty"`
-	// FoundedAs is the state version with which the cluster began, 0 for those before VersionOfLimits.
+	// FoundedAs is the state version with which the cluster began, 0 for those before Version6.
 	FoundedAs int `json:"founded_as,omitempty"`
 	// Keeping is of projects that have no keep time of their own; KeepIndex is the newest log index at which any keep time was changed.
 	Keeping
 	KeepIndex uint64 `json:"keep_index,omitempty"`
 	schedulingState
-	// FixedLimits is the log position of the raise to VersionOfResume. The supervisors of earlier
+	// FixedLimits is the log position of the raise to Version17. The supervisors of earlier
 	// attempts may be unable to change their time limit.
 	FixedLimits Token `json:"fixed_limits,omitzero"`
 	// Reports and SavedViews are the numbers given out so far.

@@ -148,7 +148,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		case AccessSession:
 			return message.New("state.audit_sign_in")
 		case AccessLogin:
-			if c.Access.User == t.by && t.meta.version() >= versionOfOwnLinks {
+			if c.Access.User == t.by && t.meta.version() >= Version18 {
 				return message.New("welcome.audit_link")
 			}
 			return message.New("state.audit_invite", "user", c.Access.User, "role", message.Word(c.Access.Role))
@@ -157,7 +157,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		}
 		return message.New("state.audit_token", "token", c.Access.ID, "user", c.Access.User, "role", message.Word(c.Access.Role))
 	case *SetRole:
-		if c.Role == "" && t.meta.version() >= VersionOfIdentity {
+		if c.Role == "" && t.meta.version() >= Version17 {
 			return message.New("state.audit_remove_user", "user", c.User)
 		}
 		if c.Role == "" {
@@ -185,7 +185,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		return message.New("state.audit_limit", "limit", c.Limit.Whose())
 	case *SetPerson:
 		switch {
-		case t.meta.version() < VersionOfIdentity:
+		case t.meta.version() < Version17:
 		case c.Subject != "" || c.SignsInAs != nil && *c.SignsInAs != "":
 			return message.New("state.audit_bind", "user", c.Name)
 		case c.SignsInAs != nil:
@@ -278,13 +278,6 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 	}
 }
 
-// versionOfOwnLinks is the state version from which the audit log distinguishes a user's own
-// sign-in link from an invitation.
-const versionOfOwnLinks = 18
-
-// versionOfAuditedPriority is the state version from which the audit log records the new priority.
-const versionOfAuditedPriority = 8
-
 // annotated describes the changes of an Annotate for the audit log.
 func (t *tx) annotated(c *Annotate, r Result) message.Message {
 	fields := c.fields()
@@ -296,7 +289,7 @@ func (t *tx) annotated(c *Annotate, r Result) message.Message {
 		others.TimeLimit = nil
 		return message.All([]message.Message{t.annotated(&others, r), limitDeed(*c.TimeLimit, r)})
 	}
-	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= versionOfAuditedPriority {
+	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= Version8 {
 		return message.New("state.audit_priority", "experiments", numbers(r.Experiments), "priority", message.Word(c.Priority.String()))
 	}
 	return message.New("state.audit_change", "fields", fields, "experiments", numbers(r.Experiments))

@@ -154,7 +154,7 @@ type Experiment struct {
 	Staging *Staging `json:"staging,omitempty"`
 	// Pauses counts the attempts that ended as ClassPaused.
 	Pauses int `json:"pauses,omitempty"`
-	// Served is the run time of its ended attempts, from VersionOfSlicing on.
+	// Served is the run time of its ended attempts, from Version17 on.
 	Served Duration `json:"served,omitempty"`
 	// Spent is the part of its time limit that paused attempts have used. See LimitLeft.
 	Spent Duration `json:"spent,omitempty"`

@@ -113,7 +113,7 @@ const million = 1_000_000
 func (t *tx) notePace(a *Attempt, r *Results) {
 	now := Reached{After: millisBetween(a.StartedAt, t.now), Done: int64(r.Fraction * million)}
 	switch old := a.Pace; {
-	case t.meta.version() < VersionOfScheduling || !a.Open() || now.Done == 0 || old != nil && now.Done == old.Newest.Done:
+	case t.meta.version() < Version7 || !a.Open() || now.Done == 0 || old != nil && now.Done == old.Newest.Done:
 		return
 	case old != nil && now.Done > old.Newest.Done:
 		a.Pace = &Pace{First: old.First, Newest: now}

@@ -2,16 +2,11 @@ package fsm
 
 import "time"
 
-// VersionOfDigestMarks is the first state version with Mark entries.
-const VersionOfDigestMarks = 12
-
 // Mark names a log index at which all replicas compare their digests.
 type Mark struct{}
 
 // Kind implements Command.
 func (*Mark) Kind() string { return "mark" }
-
-func (*Mark) since() int { return VersionOfDigestMarks }
 
 func (*Mark) apply(t *tx) Result {
 	t.mark()
@@ -21,13 +16,13 @@ func (*Mark) apply(t *tx) Result {
 // mark records the current entry as the latest mark. The record is part of the state so that the
 // schedule survives restarts and leader changes, and so that the digest covers the log index.
 func (t *tx) mark() {
-	if t.meta.version() >= VersionOfDigestMarks {
+	if t.meta.version() >= Version17 {
 		t.meta.MarkIndex, t.meta.MarkedAt = t.index, toNano(t.at)
 	}
 }
 
 // LastMark returns the log index and the time of the latest Mark, Found or Raise. The index is 0
-// before VersionOfDigestMarks.
+// before Version17.
 func (v View) LastMark() (index uint64, at time.Time) {
 	return v.meta.MarkIndex, v.meta.MarkedAt.Time()
 }

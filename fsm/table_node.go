@@ -46,9 +46,9 @@ type Node struct {
 	// Certificates are those that a program has to trust to know its pages and API, as PEM.
 	Certificates string `json:"certificates,omitempty" since:"5"`
 	// Platform decides which environments can run here.
-	Platform Platform `json:"platform,omitzero" since:"15"`
+	Platform Platform `json:"platform,omitzero" since:"17"`
 	// Capacity is what it offers to all runs together. It is zero until the node has reported it.
-	Capacity Resources `json:"capacity,omitzero" since:"16"`
+	Capacity Resources `json:"capacity,omitzero" since:"17"`
 
 	Draining bool      `json:"draining,omitempty"` // gets no new work
 	Removed  bool      `json:"removed,omitempty"`  // a tombstone: this key never comes back
@@ -74,25 +74,23 @@ func (n Node) With(old *Node) Node {
 
 // FitNode gives a node's description of itself as a cluster of a state version takes it.
 func FitNode(n Node, version int) Node {
-	if version < versionOfStrikes {
+	if version < Version3 {
 		n.KitProblem = message.Message{}
 	}
-	if version < versionOfMarks {
+	if version < Version4 {
 		n.Marks = nil
 	}
-	if version < versionOfSecrets {
+	if version < Version5 {
 		n.SealKey = nil
 	}
-	if version < VersionOfCertificates {
+	if version < Version5 {
 		n.Certificates = ""
 	}
-	if version < VersionOfTrees {
+	if version < Version17 {
 		n.Platform = Platform{}
-	}
-	if version < VersionOfResources {
 		n.Capacity = Resources{}
 	}
-	if version < VersionOfHardware {
+	if version < Version18 {
 		n.GPUs = slices.Clone(n.GPUs)
 		for i := range n.GPUs {
 			n.GPUs[i].Capability = ""
@@ -155,7 +153,7 @@ type Access struct {
 	CreatedAt time.Time `json:"created_at"`
 	ExpiresAt time.Time `json:"expires_at,omitzero"` // zero: never
 	// From is the ID of the parent token, FromLink or FromProvider. It is empty for a token without
-	// a parent, and for sessions from before VersionOfOrigins.
+	// a parent, and for sessions from before Version5.
 	From string `json:"from,omitempty" since:"5"`
 }
 

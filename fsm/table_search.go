@@ -10,9 +10,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfSearch is the state version from which a submission may be a search.
-const VersionOfSearch = 8
-
 // Search is a sweep whose values are chosen from ranges. Its trials are created up front, by Submit
 // or ExtendSearch, so they are counted, held and cancelled like those of a grid. Each trial gets its
 // values with its first Assign.
@@ -20,7 +17,7 @@ type Search struct {
 	Method SearchMethod `json:"method"`
 	Trials int          `json:"trials"`
 	// Added is how many of the trials were added by ExtendSearch.
-	Added int `json:"added,omitempty" since:"14"`
+	Added int `json:"added,omitempty" since:"17"`
 	// Seed is nil in a submission that specifies none. The sweep's ID is then stored as the seed.
 	Seed   *uint64 `json:"seed,omitempty"`
 	Ranges []Range `json:"ranges"`

@@ -23,7 +23,7 @@ func (d draws) search() fsm.Command {
 	if d.pick("submits", 3) == 0 {
 		return &fsm.Submit{Spec: aSearch(1 + d.pick("trials", 3))}
 	}
-	if d.view.Version() >= fsm.VersionOfExtensions && d.pick("extends", 3) == 0 {
+	if d.view.Version() >= fsm.Version17 && d.pick("extends", 3) == 0 {
 		c := &fsm.ExtendSearch{Sweep: d.id(), Trials: d.pick("trials", 3)}
 		for e := range d.view.Experiments() {
 			if d.view.Spec(e).Search != nil && d.pick("this search", 2) == 0 {
@@ -144,7 +144,7 @@ func TestTheFirstReportSettlesTheMetric(t *testing.T) {
 
 func TestASearchNeedsItsStateVersionAndCountsForLimits(t *testing.T) {
 	c := &fsm.Submit{Spec: aSearch(5)}
-	if _, err := fsm.Fit(c, fsm.VersionOfSearch-1); !errors.Is(err, fsm.ErrNotYet) || !foundedAs(t, fsm.VersionOfSearch-1).do(c).Refused() {
+	if _, err := fsm.Fit(c, fsm.Version7); !errors.Is(err, fsm.ErrNotYet) || !foundedAs(t, fsm.Version7).do(c).Refused() {
 		t.Errorf("an older cluster takes a search: %v", err)
 	}
 	l := foundedAs(t, fsm.Newest)

@@ -9,7 +9,7 @@ import (
 const HalfLife = 7 * 24 * time.Hour
 
 // The rates at which fair share charges GPU time, in percent. They multiply, and belong to
-// VersionOfSlicing.
+// Version17.
 const (
 	ResumableRate = 75  // an attempt that could have been paused
 	HighRate      = 200 // an attempt that was assigned with the priority high or urgent

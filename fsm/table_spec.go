@@ -26,8 +26,8 @@ type Spec struct {
 	Device Device `json:"device"`
 	// CPUs and Memory are the cores and the bytes of host memory that it reserves on each of its
 	// machines, or 0 for none. Memory is also its limit.
-	CPUs   int    `json:"cpus,omitempty" since:"16"`
-	Memory uint64 `json:"memory,omitempty" since:"16"`
+	CPUs   int    `json:"cpus,omitempty" since:"17"`
+	Memory uint64 `json:"memory,omitempty" since:"17"`
 	// Where are labels and GPU name ("gpu") a node must have.
 	Where map[string]string `json:"where,omitempty"`
 
@@ -54,7 +54,7 @@ type Spec struct {
 	// Preemptible lets it use GPUs that are kept for others, and be stopped after a checkpoint when they are needed.
 	Preemptible bool `json:"preemptible,omitempty" since:"7"`
 	// Resume is ResumeInPlace, ResumeClean, or "" for the default.
-	Resume string `json:"resume,omitempty" since:"13"`
+	Resume string `json:"resume,omitempty" since:"17"`
 	// OnResume holds the arguments that later attempts get, quoted as in a shell, or OnResumeNone.
 	OnResume string `json:"on_resume,omitempty" since:"18"`
 	// Fingerprint is equal for submissions with the same project, script content and option names.
@@ -68,39 +68,39 @@ type Spec struct {
 	// whether its program has been seen to resume.
 	Resumable *bool `json:"resumable,omitempty" since:"17"`
 	// OnStall is StallRestart, or "" to only report a stall.
-	OnStall string `json:"on_stall,omitempty" since:"16"`
+	OnStall string `json:"on_stall,omitempty" since:"17"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
 	// CodeBytes is the space that a copy of the shipped code occupies, and CodeShared the part that
 	// it has in common with the user's previous snapshot.
-	CodeBytes  uint64 `json:"code_bytes,omitempty" since:"15"`
-	CodeShared uint64 `json:"code_shared,omitempty" since:"15"`
+	CodeBytes  uint64 `json:"code_bytes,omitempty" since:"17"`
+	CodeShared uint64 `json:"code_shared,omitempty" since:"17"`
 	// Environment is the Python environment that a command runs in: its directory, a name that machines know, EnvironmentNone, or "" for the
 	// machine's default.
 	Environment string `json:"environment,omitempty" since:"3"`
 	// ActiveEnvironments are the directories of the environments that were active at submission,
 	// outermost first. A machine activates those that it has, below Environment.
-	ActiveEnvironments []string `json:"active_environments,omitempty" since:"13"`
+	ActiveEnvironments []string `json:"active_environments,omitempty" since:"17"`
 	// Exported holds variables of the submitter's terminal. Unlike Env, which overrides them, they
 	// have no placeholders, and a PATH among them extends the machine's.
 	Exported map[string]string `json:"exported,omitempty" since:"18"`
 	// Unstartable is set if no machine had the environment or the program at submission.
 	Unstartable bool `json:"unstartable,omitempty" since:"18"`
 	// Script is the text of a script to run. Command then holds its name and arguments.
-	Script string `json:"script,omitempty" since:"13"`
+	Script string `json:"script,omitempty" since:"17"`
 	// Stdin is the command's standard input.
-	Stdin string `json:"stdin,omitempty" since:"13"`
+	Stdin string `json:"stdin,omitempty" since:"17"`
 	// Sbatch provides the run with srun, scontrol and Slurm's variables.
-	Sbatch bool `json:"sbatch,omitempty" since:"13"`
+	Sbatch bool `json:"sbatch,omitempty" since:"17"`
 	// Image is a container image that a command runs in; empty without one.
 	Image string `json:"image,omitempty" since:"3"`
 	// Files are files of earlier runs that are brought to where it starts.
 	Files []EarlierFile `json:"files,omitempty" since:"3"`
 	// Inputs are the datasets and environment snapshots that follow the run to its machine.
-	Inputs []Input `json:"inputs,omitempty" since:"15"`
+	Inputs []Input `json:"inputs,omitempty" since:"17"`
 	// LocalData are the absolute paths of unregistered data directories. Only machines that have
 	// them may run the experiment.
-	LocalData []string `json:"local_data,omitempty" since:"15"`
+	LocalData []string `json:"local_data,omitempty" since:"17"`
 	// Places maps each directory of LocalData that a dataset may replace later to the path by which
 	// the run reaches it.
 	Places map[string]string `json:"places,omitempty" since:"18"`
@@ -111,7 +111,7 @@ type Spec struct {
 	// Rerun is the experiment that this one repeats; 0 for none.
 	Rerun uint64 `json:"rerun,omitempty"`
 	// Like is the experiment with whose files an interactive run starts; 0 for none.
-	Like uint64 `json:"like,omitempty" since:"16"`
+	Like uint64 `json:"like,omitempty" since:"17"`
 
 	// Axes are the swept keys in document order; the last one turns fastest. Empty means one experiment.
 	Axes []Axis `json:"axes,omitempty"`
@@ -128,7 +128,7 @@ type EarlierFile struct {
 	// Attempt is the number of the attempt whose version is meant, or 0 for the newest.
 	Attempt int `json:"attempt,omitempty" since:"18"`
 	// Reason explains how Experiment and Path were chosen, unless the user spelled them out.
-	Reason message.Message `json:"reason,omitzero" since:"14"`
+	Reason message.Message `json:"reason,omitzero" since:"17"`
 
 	// BestRun requests the best run of Experiment's sweep, and the others a checkpoint of the run.
 	// The API resolves them before it proposes a submission, so they are never stored.
@@ -145,10 +145,6 @@ type Axis struct {
 	// into the config handed on comes from the config itself.
 	Values []json.RawMessage `json:"values"`
 }
-
-// VersionOfSources is the state version from which a submission can name the machine that has its
-// environment, and carry exported variables.
-const VersionOfSources = 18
 
 // EnvironmentNone as Spec.Environment means: in none.
 const EnvironmentNone = "none"

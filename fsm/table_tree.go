@@ -9,10 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// VersionOfTrees is the state version from which datasets and environments follow a run to its
-// machine.
-const VersionOfTrees = 15
-
 // TreeKind is what a tree contains.
 type TreeKind string
 

@@ -8,10 +8,6 @@ import (
 	"time"
 )
 
-// VersionOfUsage is the state version from which the state records usage, and machines report how
-// long held GPUs were idle.
-const VersionOfUsage = 6
-
 // Day is a number of days since 1970 in UTC.
 type Day int
 
@@ -201,7 +197,7 @@ func (v View) Usage(from Day, now time.Time, add func(UsageKey, Used)) {
 			add(k, u)
 		}
 	}
-	if v.Version() < VersionOfUsage {
+	if v.Version() < Version6 {
 		for _, a := range v.attempts.all() {
 			v.usageOf(a, now, late)
 		}
@@ -239,7 +235,7 @@ func (v View) UsedBy(e *Experiment, now time.Time) Used {
 
 // tally stores the usage of an attempt that has ended.
 func (t *tx) tally(a *Attempt) {
-	if t.meta.version() >= VersionOfUsage {
+	if t.meta.version() >= Version6 {
 		t.view().usageOf(a, t.now, t.addUsage)
 	}
 }

@@ -45,7 +45,7 @@ func usage(v fsm.View, now time.Time) string {
 	return strings.Join(lines, "\n")
 }
 
-// Usage from before VersionOfUsage is known after the upgrade, and nothing is counted twice.
+// Usage from before Version6 is known after the upgrade, and nothing is counted twice.
 func TestUsageBeforeTheUpgrade(t *testing.T) {
 	l := foundedAs(t, 5)
 	s := sweep(3)

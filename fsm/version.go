@@ -11,7 +11,8 @@ import (
 
 // State versions. The result of applying an entry never changes within a version. A cluster moves
 // to a later version through a Raise, once all its machines support it. A new cluster starts at the
-// newest version.
+// newest version. Releases use 1, 11 and 17, and pass through 2 to 10 on the way to 11. No release
+// writes 12 to 16, so data at those versions is refused.
 //
 //	1  messages are stored as English text
 //	2  messages are stored as codes with arguments
@@ -48,19 +49,19 @@ import (
 //	9  submissions that arrive together share an entry
 //	10 a shared entry is compressed, and includes the digests of its submissions
 //	11 release e41a3922 writes new entries to a journal first; later releases only read it
-//	12 replicas compare their digests at marked entries; a raise may skip versions;
+//	17 replicas compare their digests at marked entries; a raise may skip versions;
 //	   a token may expire with the token that created it; removing a user stops their work;
-//	   a user of an identity provider is bound to its issuer and subject
-//	13 attempts share a working directory path and resume in place, or start clean;
+//	   a user of an identity provider is bound to its issuer and subject;
+//	   attempts share a working directory path and resume in place, or start clean;
 //	   a time limit can be changed; a completed attempt may carry a warning;
-//	   an experiment may be a Slurm job script
-//	14 results include the metrics at the best step; a search can be extended
-//	15 datasets and environments are trees that machines copy from each other;
-//	   they and shipped code count as disk usage
-//	16 experiments reserve cores and memory, and attempts record their usage;
+//	   an experiment may be a Slurm job script;
+//	   results include the metrics at the best step; a search can be extended;
+//	   datasets and environments are trees that machines copy from each other;
+//	   they and shipped code count as disk usage;
+//	   experiments reserve cores and memory, and attempts record their usage;
 //	   an attempt may end because of its disk use, a neighbor or a stall;
-//	   owners are notified of stalls; access to runs is audited
-//	17 resumable experiments are paused for others, and the state records which programs resume;
+//	   owners are notified of stalls; access to runs is audited;
+//	   resumable experiments are paused for others, and the state records which programs resume;
 //	   fair share charges them less, and the priority high more; high can be restricted;
 //	   an attempt keeps the preemptibility with which it was assigned
 //	18 an undeclared experiment is resumable only after the same program has resumed;
@@ -74,70 +75,37 @@ import (
 //	   GPUs that are used outside the queue can be avoided, and such use is recorded;
 //	   an attempt on a lost machine ends at the last contact, and its expiry is audited
 const (
-	Oldest = 1
-	Newest = 18 + testVersions
+	Oldest    = 1
+	Version2  = 2
+	Version3  = 3
+	Version4  = 4
+	Version5  = 5
+	Version6  = 6
+	Version7  = 7
+	Version8  = 8
+	Version9  = 9
+	Version10 = 10
+	Version11 = 11
+	Version17 = 17
+	Version18 = 18
+	Newest    = Version18 + testVersions
 )
-
-const (
-	// versionOfCodes is the state version from which messages are stored as codes.
-	versionOfCodes = 2
-	// versionOfDependents is the state version from which a retry also requeues the dependents that
-	// were cancelled because of the retried experiment.
-	versionOfDependents = 3
-)
-
-// VersionOfStalls is the state version from which an attempt is withdrawn from a machine that does
-// not start it.
-const VersionOfStalls = 4
-
-// versionOfMarks is the state version from which a machine reports the marks that distinguish it
-// from other machines.
-const versionOfMarks = 4
-
-// versionOfAnew is the state version from which an attempt records why it started from scratch.
-const versionOfAnew = 3
-
-// VersionOfWritten is the state version from which a checkpoint records when it was written, and an
-// attempt that resumes from it stores that time.
-const VersionOfWritten = 4
-
-// VersionOfJobs is the state version from which an entry records which experiment's program
-// requested it.
-const VersionOfJobs = 5
-
-// VersionOfAssistants is the state version from which an entry records the coding assistant through
-// which a user requested it.
-const VersionOfAssistants = 6
-
-// VersionOfCertificates is the state version from which the state stores the certificates of all
-// machines.
-const VersionOfCertificates = 5
-
-// VersionOfOrigins is the state version from which a browser session records the token that created
-// it, and ends with that token.
-const VersionOfOrigins = 5
-
-// VersionOfResume is the state version from which attempts resume in place.
-const VersionOfResume = 13
-
-// VersionOfRows is the state version from which results include result rows.
-const VersionOfRows = 14
 
 // ErrNewerState indicates that the cluster has moved to a state version that this binary does not
 // support.
 var ErrNewerState = errors.New("the cluster's machines run a newer cvlab than this one: install their version here and restart; " +
 	"cvlab version shows a machine's version")
 
+// ErrUnreleasedState indicates data at a state version that only development builds wrote.
+var ErrUnreleasedState = errors.New("this data was written by a development build of cvlab: run release 636ba69a on it, " +
+	"then cvlab cluster raise and cvlab backup, and restore that backup with this version")
+
 // ErrNotYet indicates a command that the cluster does not accept yet, because some of its machines
 // run an older binary.
 var ErrNotYet = errors.New("this requires an upgrade of all machines in the cluster; cvlab cluster shows their versions")
 
-// VersionOfDirectRaise is the first version that a Raise can reach from any earlier one. Binaries
-// that know only older versions reject a raise that skips versions, so those are reached one at a
-// time.
-const VersionOfDirectRaise = 12
-
-// Raise moves the state to a later version and runs the migrations of all versions up to it.
+// Raise moves the state to a later version and runs the migrations of all versions up to it. It may
+// skip versions only on the way to Version17 or later, because older binaries reject that.
 type Raise struct {
 	Version int `json:"version"`
 }
@@ -150,25 +118,22 @@ func (c *Raise) apply(t *tx) Result {
 	if c.Version == now {
 		return ok() // a duplicate
 	}
-	if c.Version < now || c.Version > now+1 && c.Version < VersionOfDirectRaise {
+	if c.Version < now || c.Version > now+1 && c.Version < Version17 {
 		return refuse(Conflict, message.New("state.version_not_next", "now", now, "version", c.Version))
 	}
 	for next := now + 1; next <= c.Version; next++ {
 		t.edit = new(edit) // a migration iterates over tables that its own writes must not change
 		switch next {
-		case VersionOfUsage:
+		case Version6:
 			t.beginUsage()
-		case VersionOfScheduling:
+		case Version7:
 			t.beginScheduling()
-		case VersionOfIdentity:
+		case Version17:
 			t.dropOrphans()
-		case VersionOfResume:
 			t.meta.FixedLimits = t.position()
-		case VersionOfRows:
 			t.beginRanking()
-		case VersionOfSlicing:
 			t.beginSlicing()
-		case versionOfBatchVerdicts:
+		case Version18:
 			t.beginBatchVerdicts()
 		}
 		t.meta.Version = next
@@ -188,34 +153,30 @@ func supported(version int) error {
 	if version > Newest {
 		return fmt.Errorf("%w (state version %d, this binary supports up to %d)", ErrNewerState, version, Newest)
 	}
+	if version > Version11 && version < Version17 {
+		return fmt.Errorf("%w (state version %d)", ErrUnreleasedState, version)
+	}
 	return nil
 }
 
-// begins returns an error if a command moves the state to a version that this binary does not know.
-func begins(c Command) error {
+// checkVersion returns an error if a command moves the state from version now to one that this
+// binary does not know.
+func checkVersion(c Command, now int) error {
 	switch c := c.(type) {
 	case *Raise:
-		return supported(c.Version)
+		if c.Version > now {
+			return supported(c.Version)
+		}
 	case *Found:
 		return supported(c.Version)
 	}
 	return nil
 }
 
-// newer is implemented by commands that were added after the first version.
-type newer interface {
-	// since returns the first version that accepts the command.
-	since() int
-}
-
 // needs returns the first state version in which a command may be proposed: that of its kind, or of
 // the newest field that is set. Such a field has the tag since:"VERSION".
 func needs(c Command) int {
-	version := Oldest
-	if n, is := c.(newer); is {
-		version = n.since()
-	}
-	return max(version, needsOf(reflect.ValueOf(c)))
+	return max(commandKinds()[c.Kind()].since, needsOf(reflect.ValueOf(c)))
 }
 
 func needsOf(v reflect.Value) int {
@@ -258,7 +219,7 @@ func Fit(c Command, version int) (Command, error) {
 	if n := needs(c); n > version {
 		return nil, fmt.Errorf("%w (%s needs state version %d, the cluster has %d)", ErrNotYet, c.Kind(), n, version)
 	}
-	if version >= versionOfCodes {
+	if version >= Version2 {
 		return c, nil
 	}
 	old := reflect.ValueOf(c).Elem()

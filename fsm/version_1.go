@@ -22,7 +22,7 @@ var version1 = sync.OnceValue(func() *message.Catalogue {
 
 // stored returns a message in the form in which the state's version stores it.
 func (t *tx) stored(m message.Message) message.Message {
-	if t.meta.version() >= versionOfCodes {
+	if t.meta.version() >= Version2 {
 		return m
 	}
 	return message.Plain(version1().Text(m))

@@ -63,7 +63,7 @@ func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error)
 	}
 	how := outcome.NotStarted(why)
 	if how.Class == fsm.ClassStartFailed && errors.Is(why, hook.ErrUnavailable) { // no fault of the experiment's; another machine may do better
-		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.VersionOfLacks
+		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.Version3
 	}
 	w.report(ctx, token, how)
 }
@@ -108,10 +108,10 @@ const lookBusy = 100 * time.Millisecond
 func (w *Worker) startPrepared(ctx context.Context, token fsm.Token, t *task, res prepare.Result) {
 	archive.Progress(w.tasks.getsOn(ctx, token), 0)
 	start := &fsm.Start{Token: token, Node: w.replica.ID(), BootID: w.o.BootID, Port: w.tasks.portOfTask(t), Resumed: res.Resumed, KitCode: res.KitCode}
-	if w.replica.View().Version() >= 3 { // older machines do not know the field
+	if w.replica.View().Version() >= fsm.Version3 { // older machines do not know the field
 		start.Anew = res.Anew
 	}
-	if w.replica.View().Version() >= fsm.VersionOfResume {
+	if w.replica.View().Version() >= fsm.Version17 {
 		start.Restored, start.Clean, start.Addition = res.Restored, res.Clean, res.Addition
 		start.WorkDir, start.Displaced = res.WorkDir, res.Displaced
 	}

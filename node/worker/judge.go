@@ -82,7 +82,7 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 	}
 	waited, found := outcome.CollectiveTimeout(tail)
 	restart := s.OnStall == fsm.StallRestart
-	if !found || !restart && w.replica.View().Version() < fsm.VersionOfTimeouts { // those restart after any stall
+	if !found || !restart && w.replica.View().Version() < fsm.Version18 { // those restart after any stall
 		return o
 	}
 	if restart && waited > 0 && a.StallReported == 0 { // otherwise the owner hears of the failure

@@ -27,7 +27,7 @@ import (
 // Programs of state version 4 read only the SHA-256 of a checkpoint's files. What was published for them stays usable when the cluster goes on.
 func TestCheckpointsOfAnOlderClusterAreResumedFrom(t *testing.T) {
 	tellResume(t, func(t *testing.T, l *lab, _ *fetcher) {
-		l.member = newMemberAt(t, l.story, fsm.VersionOfContents-1)
+		l.member = newMemberAt(t, l.story, fsm.Version4)
 		l.cluster.member = l.member
 		l.start()
 		r := l.begun()
@@ -44,7 +44,7 @@ func TestCheckpointsOfAnOlderClusterAreResumedFrom(t *testing.T) {
 		r.save("e1", "one")
 		l.soon()
 		wantVersion(r, 1, 1)
-		l.member.must(&fsm.Raise{Version: fsm.VersionOfContents})
+		l.member.must(&fsm.Raise{Version: fsm.Version5})
 		l.failed(r)
 		second := l.again(r)
 		l.wantResumed(second.order, r, 1, "one")

@@ -81,7 +81,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	if parts = append(parts, a.Caveats...); x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}
-	if own := s.View.Spec(e); x.State == api.StartedOver && own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.VersionOfAdditions {
+	if own := s.View.Spec(e); x.State == api.StartedOver && own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18 {
 		try := cmp.Or(cmp.Or(a.Addition, &fsm.Addition{}).Try, fsm.UsualOnResume)
 		parts = append(parts, message.New("resume.try_on_resume", "experiment", e.ID, "args", spec.ShellWord(try)))
 	}

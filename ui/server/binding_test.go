@@ -143,14 +143,14 @@ func TestALoginTakesOverNobody(t *testing.T) {
 }
 
 func TestARegisteredUserGetsNoUnixAccountByName(t *testing.T) {
-	l := labAtVersion(t, fsm.VersionOfIdentity-1)
+	l := labAtVersion(t, fsm.Version11)
 	l.apply(&fsm.SetAccounts{Rule: fsm.AccountOfPerson})
 	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
 	// By an older release.
 	l.apply(&fsm.SignIn{Name: "old", Subject: u.URL + " 1", As: []string{"old"}})
 	lee := verified("2", "lee@other.example", "lee@other.example")
 	u.refuses(l, lee, "until the cluster upgrade")
-	l.apply(&fsm.Raise{Version: fsm.VersionOfIdentity})
+	l.apply(&fsm.Raise{Version: fsm.Version17})
 	u.admits(l, lee, "lee", fsm.Member)
 	u.admits(l, verified("1", "renamed", "old@uni.example"), "old", fsm.Member)
 

@@ -22,9 +22,9 @@ func labAtVersion(t *testing.T, version int) *lab {
 	return l
 }
 
-// acrossIdentityUpgrade runs a test just before fsm.VersionOfIdentity and at the newest version.
+// acrossIdentityUpgrade runs a test just before fsm.Version17 and at the newest version.
 func acrossIdentityUpgrade(t *testing.T, test func(t *testing.T, l *lab)) {
-	for _, version := range []int{fsm.VersionOfIdentity - 1, fsm.Newest} {
+	for _, version := range []int{fsm.Version11, fsm.Newest} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { test(t, labAtVersion(t, version)) })
 	}
 }
@@ -127,12 +127,12 @@ func TestTokensOfABrowserSignInKeepTheirLifetime(t *testing.T) {
 
 // A node of an older release revokes a token without its children.
 func TestOrphanedTokensAreRefusedBeforeTheUpgrade(t *testing.T) {
-	l := labAtVersion(t, fsm.VersionOfIdentity-1)
+	l := labAtVersion(t, fsm.Version11)
 	first := l.mint(rootHeader, "/api/tokens", `{"kind":"user","user":"kim","role":"member"}`)
 	child := l.mint(bearerOf(first), "/api/me/tokens", "")
 	browser := cookieOf(t, l, `{"token":"`+child.Token+`"}`)
 	l.apply(&fsm.Revoke{ID: first.ID})
-	for _, version := range []int{fsm.VersionOfIdentity - 1, fsm.VersionOfIdentity} {
+	for _, version := range []int{fsm.Version11, fsm.Version17} {
 		l.apply(&fsm.Raise{Version: version})
 		for _, header := range []string{bearerOf(child), browser} {
 			if w := l.ask("GET", "/api/me", "", "", header); w.Code != http.StatusUnauthorized {
@@ -142,7 +142,7 @@ func TestOrphanedTokensAreRefusedBeforeTheUpgrade(t *testing.T) {
 	}
 }
 
-// Before fsm.VersionOfOrigins no parent can be recorded, but the expiry still carries over.
+// Before fsm.Version5 no parent can be recorded, but the expiry still carries over.
 func TestExpiryIsInheritedWithoutOrigins(t *testing.T) {
 	l := labAtVersion(t, fsm.Oldest)
 	first := l.mint(rootHeader, "/api/tokens", `{"kind":"user","user":"kim","role":"member","ttl":"1h"}`)

@@ -124,7 +124,7 @@ func TestARoleOutlastsSingleSignOn(t *testing.T) {
 }
 
 func TestNoRuleIsAddedWhileOlderNodesMayMisreadIt(t *testing.T) {
-	l := labAtVersion(t, fsm.VersionOfIdentity-1)
+	l := labAtVersion(t, fsm.Version11)
 	u := l.withUniversity(`{"who": "*", "role": "member"}`, "")
 	l.patchUser("kim", `{"signs_in_as": "kim@uni.example"}`, http.StatusOK)
 	u.admits(l, verified("1", "kim", "kim@uni.example"), "kim", fsm.Member)

@@ -59,7 +59,7 @@ func TestRemovingAUserStopsTheirWork(t *testing.T) {
 		// Before the upgrade a retry is not held. The response warns of this, and removing the user
 		// again holds it.
 		l.finish(retried, fsm.ClassUserError, 1)
-		early := v.Version() < fsm.VersionOfIdentity
+		early := v.Version() < fsm.Version17
 		if strings.Contains(got.Message, "until the cluster upgrade") != early {
 			t.Errorf("the response is %q", got.Message)
 		}

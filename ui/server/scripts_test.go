@@ -69,7 +69,7 @@ func TestReadsWaitForNews(t *testing.T) {
 // A user who has not seen the newest notes cannot overwrite them, and individual tags are never
 // lost. This also holds at an older state version.
 func TestEditsDependOnWhatWasRead(t *testing.T) {
-	for _, version := range []int{fsm.Newest, fsm.VersionOfEdits - 1} {
+	for _, version := range []int{fsm.Newest, fsm.Version5} {
 		l := story(t)
 		if version != fsm.Newest {
 			l.state = fsm.New()

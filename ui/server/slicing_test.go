@@ -219,7 +219,7 @@ func TestTimeSlicingSettings(t *testing.T) {
 func TestSettingsBeforeTheUpgrade(t *testing.T) {
 	l := newLab(t)
 	l.state = fsm.New()
-	l.apply(&fsm.Found{Version: fsm.VersionOfSlicing - 1, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1"}})
+	l.apply(&fsm.Found{Version: fsm.Version11, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1"}})
 	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
 	l.restart(func(*Options) {})
 	if s := read[api.Scheduling](l, tokenAdmin, "/api/scheduling"); s.TimeSlicing || s.TimeSlicingAvailable {

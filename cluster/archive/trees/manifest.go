@@ -26,9 +26,6 @@ const (
 	maxSelected = 10_000 // paths in Header.Include or Header.Exclude
 )
 
-// VersionOfModes is the state version from which Config.Modern may return true.
-const VersionOfModes = 18
-
 type entryType byte
 
 const (

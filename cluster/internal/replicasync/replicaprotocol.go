@@ -13,7 +13,7 @@ import (
 )
 
 // Protocol lets members compare their replicas and fetch each other's state. Binaries before state
-// version 12 serve it only while they lead, and otherwise close the connection.
+// version 17 serve it only while they lead, and otherwise close the connection.
 const Protocol = "replica"
 
 const (
@@ -36,7 +36,7 @@ type replicaRequest struct {
 	At    uint64 `json:"at,omitempty"`
 	State bool   `json:"state,omitempty"`
 	// From requests the leader's current state, no older than this index. Only binaries before
-	// state version 12 send it.
+	// state version 17 send it.
 	From uint64 `json:"from,omitempty"`
 }
 

@@ -92,7 +92,7 @@ func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 	defer l.mu.Unlock()
 	load := l.known[token]
 	// Older state versions reject this field.
-	if l.State.View().Version() >= fsm.VersionOfScheduling {
+	if l.State.View().Version() >= fsm.Version7 {
 		load.Memory = max(load.Memory, l.Peak(token))
 	}
 	if load != (fsm.GPULoad{}) {
@@ -104,7 +104,7 @@ func (l *GPULoads) Of(token fsm.Token) *fsm.GPULoad {
 // tell commits the measured load of the local attempts.
 func (l *GPULoads) tell(ctx context.Context) {
 	v := l.State.View()
-	if v.Version() < fsm.VersionOfUsage {
+	if v.Version() < fsm.Version6 {
 		return
 	}
 	c := &fsm.ReportLoad{Node: l.Self}

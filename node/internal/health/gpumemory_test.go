@@ -149,7 +149,7 @@ func TestUnifiedMemoryIsTheRunsOwn(t *testing.T) {
 
 // A run that was too short for its load to be counted still reports a peak.
 func TestPeakIsReportedFromItsVersionOn(t *testing.T) {
-	for version, want := range map[int]bool{fsm.VersionOfScheduling - 1: false, fsm.VersionOfScheduling: true} {
+	for version, want := range map[int]bool{fsm.Version6: false, fsm.Version7: true} {
 		f := fixture.EmptyReplica(t)
 		f.Must(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
 		l := &GPULoads{State: f.State, Peak: func(fsm.Token) uint64 { return 5 }}

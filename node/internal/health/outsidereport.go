@@ -134,7 +134,7 @@ func (u *OutsideUsage) Run(ctx context.Context) error {
 		case <-time.After(wait):
 		}
 		used := u.Outside.takeUsed()
-		if len(used) == 0 || u.View().Version() < fsm.VersionOfOutside {
+		if len(used) == 0 || u.View().Version() < fsm.Version18 {
 			wait = firstOutsideReport
 			continue
 		}

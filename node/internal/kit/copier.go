@@ -72,7 +72,7 @@ func (c *Copier) due(v fsm.View, now time.Time) (batches []*fsm.Batch) {
 		lacking = lacking || !n.Removed && !n.NoExec && !n.Kit && n.KitProblem.Code() != "kit.trying"
 		first = first && (n.Removed || !n.Kit || n.ID >= c.Self)
 	}
-	if self := v.Node(c.Self); self == nil || !self.Kit || !lacking || v.Version() < fsm.VersionOfKitCopies {
+	if self := v.Node(c.Self); self == nil || !self.Kit || !lacking || v.Version() < fsm.Version18 {
 		return nil
 	}
 	tried := map[uint64]time.Time{}

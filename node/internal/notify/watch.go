@@ -44,7 +44,7 @@ type watcher struct {
 
 // look returns commands for the events that are not yet recorded in the state.
 func (w *watcher) look(v fsm.View, health map[string]sched.Health, now time.Time) []fsm.Command {
-	if v.Version() < fsm.VersionOfNotifications {
+	if v.Version() < fsm.Version5 {
 		return nil
 	}
 	if w.began.IsZero() {

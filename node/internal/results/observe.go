@@ -60,7 +60,7 @@ func (x *observation) progress() (metrics.Progress, bool) {
 // observe commits what is new about an attempt of this machine: whether it has resumed, and where
 // else it writes. final is set after its exit.
 func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, final bool) {
-	if a.Node != c.Self || v.Version() < fsm.VersionOfSlicing {
+	if a.Node != c.Self || v.Version() < fsm.Version17 {
 		return
 	}
 	x := &o.observation
@@ -76,7 +76,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 			c.commitOnce(ctx, x, &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: found.Verdict, Evidence: found.Evidence})
 		}
 		seen := &fsm.Observe{Token: a.Token, Node: c.Self, Rejected: found.Rejected, Caveat: found.Caveat, Outside: x.outside(v, a, final)}
-		if v.Version() >= fsm.VersionOfAdditions && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
+		if v.Version() >= fsm.Version18 && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
 			c.commitOnce(ctx, x, seen)
 		}
 		c.commitReceived(ctx, v, a, x)
@@ -142,7 +142,7 @@ func changedSince(name string, t time.Time) bool {
 // noteReplacedBest records if an attempt has saved a best checkpoint without beating an earlier
 // attempt, as programs do that forget their best score when they resume.
 func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
-	if a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.VersionOfAdditions {
+	if a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.Version18 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)

@@ -16,7 +16,7 @@ import (
 func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation) {
 	e := v.Experiment(a.Experiment)
 	s, resumes := v.Spec(e), a.Addition != nil && len(a.Addition.Args) > 0
-	if v.Version() < fsm.VersionOfReceived || s.NeedsKit() || s.Interactive || resumes && e.Received != "" {
+	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || resumes && e.Received != "" {
 		return
 	}
 	if got := x.facts.Received(); !reflect.DeepEqual(got, x.parameters) {

@@ -70,7 +70,7 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	if len(r.Metrics) == 0 && r.Epoch == 0 && r.Fraction == 0 {
 		return nil, nil
 	}
-	if version < fsm.VersionOfRows {
+	if version < fsm.Version17 {
 		own = nil
 	}
 	return r, own
@@ -104,7 +104,7 @@ func counterpart(metric string, names []string) []string {
 func addRows(r *fsm.Results, rows []*curves.ResultRow, version int) {
 	for _, row := range rows {
 		stored := row.Compact(r.Metrics)
-		if version < fsm.VersionOfRowSources {
+		if version < fsm.Version18 {
 			stored.Source = fsm.RowSource{}
 		}
 		r.Rows = append(r.Rows, stored)
@@ -163,17 +163,17 @@ func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
 func metricOf(s *api.MetricSeries, all []api.MetricSeries, version int) fsm.Metric {
 	if s.Diverged == nil {
 		m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
-		if version >= fsm.VersionOfRowSources {
+		if version >= fsm.Version18 {
 			m.Pattern = patternOf(s, all)
 		}
 		return m
 	}
 	nan := fsm.Real(math.NaN())
 	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan}
-	if version >= fsm.VersionOfDiverged {
+	if version >= fsm.Version3 {
 		m.Diverged = (*float64)(s.Diverged)
 	}
-	m.Unmeasured = version >= fsm.VersionOfRows && math.IsNaN(float64(s.Least))
+	m.Unmeasured = version >= fsm.Version17 && math.IsNaN(float64(s.Least))
 	return m
 }
 

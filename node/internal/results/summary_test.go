@@ -25,7 +25,7 @@ func TestSummaryKeepsGoalsAndLosses(t *testing.T) {
 		all = append(all, api.MetricSeries{Key: fmt.Sprint("val_acc_", i), Count: 2})
 	}
 	set := []curves.Goal{{Metric: "Sparsity", Goal: fsm.Max}}
-	r, goals := summary(all, metrics.Progress{}, fsm.VersionOfRows, set)
+	r, goals := summary(all, metrics.Progress{}, fsm.Version17, set)
 	names := r.Names()
 	if len(names) != fsm.MaxMetrics || !slices.Contains(names, "sparsity") || slices.Contains(names, "val_f1") || r.DivergedLoss() == nil {
 		t.Errorf("stored %q", names)
@@ -33,7 +33,7 @@ func TestSummaryKeepsGoalsAndLosses(t *testing.T) {
 	if len(goals) != 2 || goals[0].Metric != "sparsity" || !slices.Contains(names, goals[1].Metric) {
 		t.Errorf("goals %v", goals)
 	}
-	if _, goals := summary(all, metrics.Progress{}, fsm.VersionOfRows-1, set); goals != nil {
+	if _, goals := summary(all, metrics.Progress{}, fsm.Version11, set); goals != nil {
 		t.Errorf("an older cluster gets rows for %v", goals)
 	}
 }
@@ -50,8 +50,8 @@ func TestStoredMetricsGiveTheSameGuess(t *testing.T) {
 	if got, want := fsm.GuessRanking(r), fsm.GuessRanking(unabridged(all)); got != want || got.Metric != "accuracy" {
 		t.Errorf("the stored metrics give %+v, and all give %+v", got, want)
 	}
-	r, _ = summary(all, metrics.Progress{}, fsm.VersionOfRowSources-1, nil)
-	addRows(r, []*curves.ResultRow{{Source: fsm.RowSource{File: "log.csv"}}}, fsm.VersionOfRowSources-1)
+	r, _ = summary(all, metrics.Progress{}, fsm.Version17, nil)
+	addRows(r, []*curves.ResultRow{{Source: fsm.RowSource{File: "log.csv"}}}, fsm.Version17)
 	if r.Find("val_iou").Pattern != "" || r.Rows[0].Source.File != "" {
 		t.Errorf("an older cluster gets %+v", r)
 	}

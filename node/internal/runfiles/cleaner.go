@@ -56,7 +56,7 @@ func (d *Cleaner) Run(ctx context.Context) error {
 	d.again, d.lean = map[uint64]bool{}, map[fsm.Token]bool{}
 	for {
 		changed := d.Member.State().Changed()
-		if v := d.Member.State().View(); v.Version() >= fsm.VersionOfFiles {
+		if v := d.Member.State().View(); v.Version() >= fsm.Version6 {
 			d.look(ctx, v)
 		}
 		timer := time.NewTimer(measureEvery)

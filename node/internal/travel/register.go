@@ -109,7 +109,7 @@ func (s *Scans) intactVersions(ctx context.Context, d *fsm.Dataset, current stri
 	v := s.view()
 	for i, old := range d.Versions {
 		kept := v.TreeUsers(old.Tree) > 0 || len(d.Versions)-i <= idleVersions
-		if v.Version() >= fsm.VersionOfDataChanges && kept && old.Tree != current && s.originals.Intact(ctx, old.Tree) {
+		if v.Version() >= fsm.Version18 && kept && old.Tree != current && s.originals.Intact(ctx, old.Tree) {
 			intact = append(intact, old.Tree)
 		}
 	}
@@ -153,7 +153,7 @@ func (s *Scans) registerEnvironment(ctx context.Context, order server.ScanOrder,
 		if err != nil {
 			return r, err
 		}
-		if s.view().Version() < fsm.VersionOfHardware {
+		if s.view().Version() < fsm.Version18 {
 			platform.Targets = ""
 		}
 		info.Platform = fsm.Platform(platform)

@@ -75,7 +75,7 @@ func Open(o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	modern := func() bool { return m.view().Version() >= trees.VersionOfModes }
+	modern := func() bool { return m.view().Version() >= fsm.Version18 }
 	m.cache, err = trees.Open(trees.Config{DataDir: o.DataDir, Account: m.accountOf, MakeRoom: l.space.makeRoom, Modern: modern, MinFree: disk.Keep(diskbudget.Input), Logger: o.Logger})
 	if err != nil {
 		return nil, err

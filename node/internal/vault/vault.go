@@ -180,7 +180,7 @@ func (v *Vault) sealMailPassword(ctx context.Context) error {
 	view := v.State.View()
 	d := view.Delivery()
 	server, password := channel.CutPassword(d.MailServer)
-	if password == "" || view.Version() < fsm.VersionOfSealedMail {
+	if password == "" || view.Version() < fsm.Version7 {
 		return nil
 	}
 	if self := view.Node(v.Self); self == nil || len(self.SealKey) == 0 {

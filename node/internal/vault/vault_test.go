@@ -113,7 +113,7 @@ func TestEveryMachineOpensSecrets(t *testing.T) {
 }
 
 func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
-	s := &safes{t: t, state: fsm.New(), version: fsm.VersionOfSealedMail - 1}
+	s := &safes{t: t, state: fsm.New(), version: fsm.Version6}
 	a, b := s.add("a"), s.add("b")
 	server := "smtp://me%40lab:canary%2F%40@mail.example:587"
 	s.do(&fsm.SetDelivery{MailServer: &server})
@@ -124,7 +124,7 @@ func TestAnEarlierMailPasswordGetsSealed(t *testing.T) {
 		}
 	}
 	seal(a, server) // older machines read it from there
-	s.do(&fsm.Raise{Version: fsm.VersionOfSealedMail})
+	s.do(&fsm.Raise{Version: fsm.Version7})
 	s.do(&fsm.Admit{Node: fsm.Node{ID: "restored", Name: "restored"}, Access: "j"})
 	// It would have no copy itself.
 	seal(&Vault{Self: "restored", State: s.state, Commit: s.commit}, server)

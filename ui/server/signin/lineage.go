@@ -23,7 +23,7 @@ func derive(view fsm.View, local, a, credential *fsm.Access) error {
 	switch parent := view.AccessByID(id); {
 	case parent != nil:
 		a.LimitTo(parent)
-		if view.Version() >= fsm.VersionOfOrigins {
+		if view.Version() >= fsm.Version5 {
 			a.From = id
 		}
 	case credential.Kind == fsm.AccessSession && credential.From == "":
@@ -49,7 +49,7 @@ func (s *Users) RevokeToken(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.Commit(w, r, &fsm.Revoke{ID: id}); err != nil {
 		return err
 	}
-	if view.Version() < fsm.VersionOfIdentity {
+	if view.Version() < fsm.Version17 {
 		// This state version retains the descendants, and nodes of older releases accept them.
 		// Revoke children first, so that a repeated request finds the rest.
 		for _, a := range slices.Backward(s.Cluster.State().View().Descendants(id)) {

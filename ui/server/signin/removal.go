@@ -36,12 +36,12 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 	}
 	transfer := &fsm.Transfer{From: name, To: *handler.NFC(new(r.URL.Query().Get("give_to")))}
 	gives := r.URL.Query().Has("give_to")
-	if why := transfer.Refusal(before); gives && before.Version() < fsm.VersionOfStorage {
+	if why := transfer.Refusal(before); gives && before.Version() < fsm.Version18 {
 		return api.NewError(http.StatusConflict, message.New("storage.transfer_too_early"))
 	} else if gives && !why.IsZero() {
 		return api.NewError(http.StatusUnprocessableEntity, why, message.Plain("cvlab user list"))
 	}
-	stepwise := before.Version() < fsm.VersionOfIdentity
+	stepwise := before.Version() < fsm.Version17
 	result, err := s.Commit(w, r, &fsm.SetRole{User: name})
 	if stepwise && (err == nil || result.Code == fsm.NotFound && before.Mentions(name)) {
 		err = s.stopStepwise(w, r, name)
@@ -80,7 +80,7 @@ func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
 	return x
 }
 
-// stopStepwise uses several log entries to do what SetRole does in one since fsm.VersionOfIdentity.
+// stopStepwise uses several log entries to do what SetRole does in one since fsm.Version17.
 // After a failure, repeating the request completes the rest.
 func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string) error {
 	view := s.Cluster.State().View()

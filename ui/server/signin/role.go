@@ -29,7 +29,7 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 	rule, pinned := fsm.Admission{Who: name, Role: role}, false
 	switch person := view.Person(name); {
 	case view.IdentityProvider() == nil || !hasIdentity(person) || person.Blocked:
-	case isUserRule(rule) && view.Version() >= fsm.VersionOfIdentity:
+	case isUserRule(rule) && view.Version() >= fsm.Version17:
 		// The rule comes first, so that a sign-in between the two entries gets the new role.
 		if err := s.prependRule(w, r, *view.IdentityProvider(), rule); err != nil {
 			return err

@@ -26,7 +26,7 @@ const (
 	AskHas    = "has"    // which runs and trees it has, and how new
 	AskSum    = "sum"    // the SHA-256 of a part of a file
 
-	// Binaries before state version 13 reject the following requests.
+	// Binaries before state version 17 reject the following requests.
 	AskPoint     = "point"      // the quiet snapshot that it keeps of a run
 	AskKeepPoint = "keep-point" // a quiet snapshot follows; answered when it is durable
 	AskState     = "state"      // the best state of a run that it can restore

@@ -50,7 +50,7 @@ func (s *Sender) commit(ask string, snap *snapshot.Snapshot) error {
 }
 
 // commitOld stores a snapshot on a binary before state version 18. That has one record of a run's
-// files, which also lists the published checkpoint, and since version 13 a whole quiet snapshot.
+// files, which also lists the published checkpoint, and since version 17 a whole quiet snapshot.
 func (s *Sender) commitOld(snap *snapshot.Snapshot, to *plan.Machine) error {
 	whole := true
 	for i, e := range snap.Entries {

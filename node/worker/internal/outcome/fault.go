@@ -49,10 +49,10 @@ func (o Outcome) MachineFault(class fsm.Class, why message.Message) Outcome {
 // ForVersion returns the outcome as a cluster of a state version accepts it. Older versions requeue
 // only the classes of the infrastructure for free.
 func (o Outcome) ForVersion(version int) Outcome {
-	if version < fsm.VersionOfHardware {
+	if version < fsm.Version18 {
 		o.Mismatch = ""
 	}
-	if o.Fault && version < fsm.VersionOfResume {
+	if o.Fault && version < fsm.Version17 {
 		if o.Fault = false; !o.Class.Infrastructure() {
 			o.Class = fsm.ClassPreempted
 		}

@@ -209,7 +209,7 @@ func (s *Handlers) selected(r *http.Request, b api.BulkRequest) ([]uint64, error
 // change to several experiments is left as is, and is rejected with the reason.
 func (s *Handlers) editForOlder(c *fsm.Annotate) error {
 	v := s.Cluster.State().View()
-	if v.Version() >= fsm.VersionOfEdits || len(c.Experiments) != 1 {
+	if v.Version() >= fsm.Version6 || len(c.Experiments) != 1 {
 		return nil
 	}
 	e := v.Experiment(c.Experiments[0])

@@ -196,7 +196,7 @@ func (s *Handlers) PatchDelivery(w http.ResponseWriter, r *http.Request) error {
 // sealMailPassword keeps the password out of the log, unless an older node may need it to send
 // email.
 func (s *Handlers) sealMailPassword(c *fsm.SetDelivery) (err error) {
-	if c.MailServer == nil || s.Cluster.State().View().Version() < fsm.VersionOfSealedMail {
+	if c.MailServer == nil || s.Cluster.State().View().Version() < fsm.Version7 {
 		return nil
 	}
 	server, password := channel.CutPassword(*c.MailServer)

@@ -50,7 +50,7 @@ func (s *Stacks) Get(w http.ResponseWriter, r *http.Request) error {
 		return handler.Answer(w, http.StatusOK, maskStacks(s.source.Capture(r.Context(), a), mask))
 	}
 	for ; s.source != nil && a != nil; a = v.Attempt(a.Previous) {
-		// A cluster below VersionOfResources records no stalls, so the newest attempt is always tried.
+		// A cluster below Version17 records no stalls, so the newest attempt is always tried.
 		if stalled := a.StallReported != 0 || a.Class == fsm.ClassStalled; !a.FilesDeleted && (stalled || a == q.attempt) {
 			saved, err := s.source.Saved(r.Context(), a)
 			if saved != nil {

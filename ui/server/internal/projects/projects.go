@@ -306,7 +306,7 @@ func (p *summary) rank() {
 
 // editProjectForOlder is like editForOlder for a project.
 func (s *Handlers) editProjectForOlder(r *http.Request, c *fsm.SetProject) error {
-	if s.View(r).Version() >= fsm.VersionOfEdits {
+	if s.View(r).Version() >= fsm.Version6 {
 		return nil
 	}
 	p := s.saidOf(r, c.Name)

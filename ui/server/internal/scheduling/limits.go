@@ -135,7 +135,7 @@ func (s *Handlers) RemoveLimit(w http.ResponseWriter, r *http.Request) error {
 // knownLimits removes the names of limits that the cluster's state version lacks. Those cannot be
 // set, and a command that unsets one is rejected.
 func knownLimits(v fsm.View, names []string) []string {
-	return slices.DeleteFunc(names, func(name string) bool { return name == fsm.LimitHigh && v.Version() < fsm.VersionOfSlicing })
+	return slices.DeleteFunc(names, func(name string) bool { return name == fsm.LimitHigh && v.Version() < fsm.Version17 })
 }
 
 // limitSubject returns the subject of a limit. A forgotten name must not change the limit for

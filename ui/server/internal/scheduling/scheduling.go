@@ -30,9 +30,9 @@ func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
 	v := s.View(r)
 	in := v.Scheduling()
 	return handler.Answer(w, http.StatusOK, api.Scheduling{
-		Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.VersionOfScheduling,
-		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(), TimeSlicingAvailable: v.Version() >= fsm.VersionOfSlicing,
-		AvoidOutside: in.AvoidOutside, AvoidOutsideAvailable: v.Version() >= fsm.VersionOfOutside,
+		Order: string(in.Order), Packing: in.Packing, Available: v.Version() >= fsm.Version7,
+		TimeSlicing: in.TimeSlicing, MinSlice: time.Duration(in.MinSlice).Seconds(), TimeSlicingAvailable: v.Version() >= fsm.Version17,
+		AvoidOutside: in.AvoidOutside, AvoidOutsideAvailable: v.Version() >= fsm.Version18,
 	})
 }
 
@@ -70,7 +70,7 @@ func (s *Handlers) Shares(w http.ResponseWriter, r *http.Request) error {
 // rates returns the factors by which fair share currently charges GPU time.
 func rates(v fsm.View) api.Rates {
 	r := api.Rates{Resumable: 1, High: 1}
-	if v.Version() >= fsm.VersionOfSlicing {
+	if v.Version() >= fsm.Version17 {
 		r.High = fsm.HighRate / 100.0
 	}
 	if v.Scheduling().TimeSlicing {

@@ -58,7 +58,7 @@ func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message
 // is 0 if the newest version of the file is meant.
 func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (name string, attempt int, why []message.Message, err error) {
 	// A later attempt may have replaced the best checkpoint with a worse one, or saved another.
-	if r, last := c.ranking(e), c.view.Attempt(e.Token); r != nil && e.Attempts > 1 && c.view.Version() >= fsm.VersionOfAdditions {
+	if r, last := c.ranking(e), c.view.Attempt(e.Token); r != nil && e.Attempts > 1 && c.view.Version() >= fsm.Version18 {
 		a, value := curves.BestAttempt(ctx, c.charts, c.view, last, curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
 		if own := (listing{}); a != nil && own.add(ctx, c.files, a, a.StartedAt) == nil {
 			name, why, _ = c.bestAmong(ctx, e, []*fsm.Attempt{a}, own, value) // without a name, all attempts are searched

@@ -94,10 +94,10 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 
 // maySearch rejects a search if the cluster has machines with an older binary.
 func maySearch(v fsm.View, s *fsm.Spec) error {
-	if s.Search == nil || v.Version() >= fsm.VersionOfSearch {
+	if s.Search == nil || v.Version() >= fsm.Version8 {
 		return nil
 	}
-	return api.NewError(http.StatusConflict, message.New("search.needs_version", "needed", fsm.VersionOfSearch, "now", v.Version()), message.New("search.hint_upgrade"))
+	return api.NewError(http.StatusConflict, message.New("search.needs_version", "needed", fsm.Version8, "now", v.Version()), message.New("search.hint_upgrade"))
 }
 
 // withExamples returns a spec in which the first trials of a search have the values that they would

@@ -60,7 +60,7 @@ func dropReasons(v fsm.View, s *fsm.Spec) {
 	s.Files = slices.Clone(s.Files)
 	for i, f := range s.Files {
 		source := v.Experiment(f.Experiment).Project
-		if v.Version() < fsm.VersionOfRows || source != s.ProjectName() && v.For("").HidesProject(source) {
+		if v.Version() < fsm.Version17 || source != s.ProjectName() && v.For("").HidesProject(source) {
 			s.Files[i].Reason = message.Message{}
 		}
 	}

@@ -68,7 +68,7 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 	if !ok || !caller.Role.Allows(fsm.Member) {
 		return nil, nil
 	}
-	if v.Version() < fsm.VersionOfSources || s.Environments == nil {
+	if v.Version() < fsm.Version18 || s.Environments == nil {
 		return nil, api.NewError(http.StatusConflict, message.New("source.needs_version"))
 	}
 	n := v.FindNode(machine)

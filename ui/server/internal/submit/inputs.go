@@ -21,7 +21,7 @@ import (
 func resolveInputs(v fsm.View, user string, s *fsm.Spec, snapshots []string, old *fsm.Spec) ([]api.Problem, error) {
 	search := !slices.Contains(s.LocalData, spec.NoLocalData)
 	s.LocalData = slices.DeleteFunc(slices.Clone(s.LocalData), func(dir string) bool { return dir == spec.NoLocalData })
-	if v.Version() < fsm.VersionOfTrees {
+	if v.Version() < fsm.Version17 {
 		if len(s.Inputs)+len(s.LocalData) > 0 {
 			return nil, api.NewError(http.StatusConflict, message.New("input.needs_version"))
 		}
@@ -220,7 +220,7 @@ func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Proble
 		taken[name] = true
 		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", spec.ShellWord(dir))))
 	}
-	if v.Version() >= fsm.VersionOfDataChanges && len(places) > 0 {
+	if v.Version() >= fsm.Version18 && len(places) > 0 {
 		s.Places = places
 	}
 	return warnings

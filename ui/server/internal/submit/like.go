@@ -28,7 +28,7 @@ func (s *Handlers) Like(w http.ResponseWriter, r *http.Request) error {
 		return api.NewError(http.StatusBadRequest, message.New("like.has_config"), message.New("like.hint_edit"))
 	}
 	v := s.View(r)
-	if v.Version() < fsm.VersionOfResources {
+	if v.Version() < fsm.Version17 {
 		return api.NewError(http.StatusConflict, message.New("like.needs_version"))
 	}
 	e, old, err := s.original(r, &q)

@@ -17,7 +17,7 @@ import (
 // warnings about them.
 func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []api.Problem, err error) {
 	v, user := s.View(r), handler.CallerOf(r).User
-	if made.Fingerprint = ""; v.Version() < fsm.VersionOfAdditions {
+	if made.Fingerprint = ""; v.Version() < fsm.Version18 {
 		if made.NeedsKit() && made.Environment != "" {
 			return nil, api.NewError(http.StatusConflict, message.New("kit.environment_needs_version"))
 		}
@@ -54,7 +54,7 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 // warnPauses warns if a submission may be paused although its owner has not asked for that, and if
 // it is declared resumable but will never be paused.
 func warnPauses(v fsm.View, user string, s *fsm.Spec) []api.Problem {
-	if s.Resumable != nil && !*s.Resumable || v.Version() < fsm.VersionOfSlicing {
+	if s.Resumable != nil && !*s.Resumable || v.Version() < fsm.Version17 {
 		return nil
 	}
 	b := v.NextBatch(user, s, 1)

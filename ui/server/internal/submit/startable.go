@@ -50,7 +50,7 @@ func prerequisite(s *fsm.Spec) (q EnvironmentQuery, absent message.Message) {
 func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Problem {
 	v, caller := s.View(r), handler.CallerOf(r)
 	q, absent := prerequisite(made)
-	if absent.IsZero() || s.Environments == nil || v.Version() < fsm.VersionOfSources || !caller.Role.Allows(fsm.Member) {
+	if absent.IsZero() || s.Environments == nil || v.Version() < fsm.Version18 || !caller.Role.Allows(fsm.Member) {
 		return nil
 	}
 	q.User, q.Admin = caller.User, caller.Role.Allows(fsm.Admin)

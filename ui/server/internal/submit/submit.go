@@ -116,7 +116,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	blocked := s.warnUnstartable(r, &c.Spec)
 	c.Spec.Unstartable = len(blocked) > 0
 	out.Warnings = slices.Concat(blocked, out.Warnings, later)
-	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.VersionOfNotifications
+	c.Spec.Followed = r.Header.Get(api.HeaderFollowed) == "1" && s.View(r).Version() >= fsm.Version5
 	res, err := s.Propose(w, r, fsm.Entry{By: user, At: time.Now(), Key: key, Command: c})
 	if err != nil {
 		return err
@@ -315,7 +315,7 @@ func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, 
 		return nil, handler.SpecProblem(http.StatusBadRequest, err)
 	}
 	made.FitVersion(v.Version())
-	if len(made.Spec.Exported) > 0 && v.Version() < fsm.VersionOfSources {
+	if len(made.Spec.Exported) > 0 && v.Version() < fsm.Version18 {
 		made.Spec.Exported, made.Warnings = nil, append(made.Warnings, spec.Problem{Message: message.New("source.exported_needs_version")})
 	}
 	if len(made.Unknown) > 0 && !q.Hold && (q.Code != "" || sameKitEverywhere(v, len(made.Filled) > 0)) {

@@ -23,7 +23,7 @@ func (s *Handlers) warnUnused(r *http.Request, made *fsm.Spec, warnings []api.Pr
 	if made.Code == "" && spec.HasCommand(made.Config) {
 		made.Unused = nil
 	}
-	if s.View(r).Version() < fsm.VersionOfReceived {
+	if s.View(r).Version() < fsm.Version18 {
 		made.Unused, made.ReadsConfig = nil, false
 	}
 	return warnings

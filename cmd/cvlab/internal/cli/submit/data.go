@@ -48,7 +48,7 @@ func newDataSearch(ctx context.Context, env *cli.Env, c *client.Client, r api.Ad
 		}),
 		supported: sync.OnceValue(func() bool {
 			status, _ := c.Cluster(ctx)
-			return status.StateVersion >= fsm.VersionOfTrees
+			return status.StateVersion >= fsm.Version17
 		}),
 		localNode: sync.OnceValues(func() (string, error) { return env.LocalNode(ctx, c) }),
 	}

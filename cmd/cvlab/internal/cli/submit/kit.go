@@ -45,7 +45,7 @@ func kitEnvironments(ctx context.Context, c *client.Client, f *submitFlags, h su
 		return nil
 	}
 	dir := kitEnvironment(code)
-	if status, err := c.Cluster(ctx); dir == "" || err != nil || status.StateVersion < fsm.VersionOfKitCopies {
+	if status, err := c.Cluster(ctx); dir == "" || err != nil || status.StateVersion < fsm.Version18 {
 		return nil
 	}
 	return []string{dir}

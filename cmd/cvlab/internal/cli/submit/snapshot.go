@@ -163,7 +163,7 @@ func snapshotNode(ctx context.Context, env *cli.Env, c *client.Client) (string, 
 	if err != nil {
 		return "", err
 	}
-	if status.StateVersion < fsm.VersionOfTrees {
+	if status.StateVersion < fsm.Version17 {
 		return "", errors.New("that requires an upgrade of all machines; cvlab cluster shows their versions")
 	}
 	node, err := env.LocalNode(ctx, c)

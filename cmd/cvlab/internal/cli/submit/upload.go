@@ -53,7 +53,7 @@ func honorsOrigin(ctx context.Context, c *client.Client) func() bool {
 			status, _ := c.Cluster(ctx) // the submission reports an unreachable cluster
 			version = status.StateVersion
 		}
-		return version >= fsm.VersionOfResume
+		return version >= fsm.Version17
 	}
 }
 

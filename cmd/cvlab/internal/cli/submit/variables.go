@@ -60,7 +60,7 @@ func isCredential(name, value string) bool {
 type caller struct {
 	ios       *term.IO
 	variables map[string]string
-	// current reports whether the cluster has fsm.VersionOfSources, and onMachine whether this
+	// current reports whether the cluster has fsm.Version18, and onMachine whether this
 	// computer is part of it. Like secrets, they query the cluster.
 	current, onMachine func() bool
 	// secrets returns the stored secrets that runs in a project get.
@@ -76,7 +76,7 @@ func newCaller(ctx context.Context, env *cli.Env, c *client.Client) *caller {
 	// The submission reports the errors of these requests.
 	t.current = sync.OnceValue(func() bool {
 		status, _ := c.Cluster(ctx)
-		return status.StateVersion >= fsm.VersionOfSources
+		return status.StateVersion >= fsm.Version18
 	})
 	t.onMachine = sync.OnceValue(func() bool {
 		_, err := env.LocalNode(ctx, c)

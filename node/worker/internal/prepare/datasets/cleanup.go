@@ -88,7 +88,7 @@ func (h *Hook) reviewLayers(e hook.Ended) (err error) {
 	if len(changes) == 0 {
 		return err
 	}
-	if h.Replica.View().Version() >= fsm.VersionOfLayers {
+	if h.Replica.View().Version() >= fsm.Version18 {
 		err = errors.Join(err, h.Remark(e.Attempt, func(r *outcome.Remarks) { r.Changes = changes }))
 	}
 	var run unix.Stat_t

@@ -79,7 +79,7 @@ func readsArguments(s *fsm.Spec) bool {
 func chooseAddition(o hook.Request, v fsm.View, a *fsm.Attempt, res *start, found *resume.Checkpoints) (*fsm.Addition, error) {
 	ancestors, facts := v.Ancestors(a), &res.inherited.facts
 	switch rejected := v.FallsBack(a); {
-	case v.Version() < fsm.VersionOfAdditions, len(ancestors) == 0, o.Spec.NeedsKit(), o.Spec.OnResume == fsm.OnResumeNone:
+	case v.Version() < fsm.Version18, len(ancestors) == 0, o.Spec.NeedsKit(), o.Spec.OnResume == fsm.OnResumeNone:
 		return nil, nil
 	case !res.Clean.IsZero() && res.Resumed == nil:
 		return nil, nil

@@ -88,7 +88,7 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 			x.inPlace = true
 			ancestors = slices.DeleteFunc(ancestors, func(old *fsm.Attempt) bool { return a.Restored.Token.Less(old.Token) })
 		case !follows:
-			x.inPlace = h.source != nil && v.Version() >= fsm.VersionOfResume
+			x.inPlace = h.source != nil && v.Version() >= fsm.Version17
 		}
 		if err := h.clear(o); err != nil {
 			return err

@@ -24,9 +24,6 @@ import (
 // before a run starts. Beyond it, their rows are recognized only if the run appends to them.
 const maxParsedBytes = 16 << 20
 
-// versionOfManifest is the state version from which every node reads runs.InputsFile.
-const versionOfManifest = 18
-
 // listSupplied begins the manifest with the code, the files of other experiments and the checkpoint
 // copy. It must precede the steps that add files which a job has written.
 func (h *Hook) listSupplied(_ context.Context, o hook.Request, res *start) error {
@@ -111,7 +108,7 @@ func fingerprint(dir string, files map[string]runs.Input) error {
 // have such nodes.
 func (h *Hook) noteForOlderNodes(_ context.Context, o hook.Request, res *start) error {
 	list := res.inputs.Legacy()
-	if len(list) == 0 || h.Replica.View().Version() >= versionOfManifest {
+	if len(list) == 0 || h.Replica.View().Version() >= fsm.Version18 { // every node reads runs.InputsFile
 		return nil
 	}
 	data, err := json.Marshal(list)
