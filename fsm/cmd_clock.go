@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -109,18 +110,8 @@ func (t *tx) redate(r redating) {
 			t.putAttempt(a)
 		}
 	}
-	for _, x := range old.checkpoints.all() {
-		c := *x
-		if r.move(&c.At); r.took() {
-			t.put(&c)
-		}
-	}
-	for _, x := range old.projects.all() {
-		p := *x
-		if r.move(&p.KeepSince); r.took() {
-			t.put(&p)
-		}
-	}
+	redateAll(t, r, old.checkpoints.all(), func(r *redating, c *Checkpoint) { r.move(&c.At) })
+	redateAll(t, r, old.projects.all(), func(r *redating, p *Project) { r.move(&p.KeepSince) })
 	if r.move(&t.meta.KeepSince); r.took() {
 		t.meta.KeepIndex = t.index
 	}
@@ -130,8 +121,20 @@ func (t *tx) redate(r redating) {
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)
 	t.redateScheduling(r, old)
-	t.redateSlicing(r, old)
-	t.redateAuthored(r, old)
+	redateAll(t, r, old.programs.all(), func(r *redating, p *ResumeRecord) { r.move(&p.At) })
+	redateAll(t, r, old.reports.all(), func(r *redating, x *Report) { r.move(&x.CreatedAt, &x.EditedAt, &x.DeletedAt) })
+	redateAll(t, r, old.savedViews.all(), func(r *redating, v *SavedView) { r.move(&v.CreatedAt, &v.EditedAt) })
+}
+
+// redateAll calls move on a shallow copy of each record, and stores the copies that have changed.
+func redateAll[K, R any](t *tx, r redating, records iter.Seq2[K, *R], move func(*redating, *R)) {
+	for _, old := range records {
+		record := *old
+		move(&r, &record)
+		if r.took() {
+			t.put(&record)
+		}
+	}
 }
 
 func (t *tx) redateMachines(r redating, old tables) {
@@ -160,12 +163,7 @@ func (t *tx) redateMachines(r redating, old tables) {
 }
 
 func (t *tx) redateMemories(r redating, old tables) {
-	for _, x := range old.audit.all() {
-		line := *x
-		if r.move(&line.At); r.took() {
-			t.put(&line)
-		}
-	}
+	redateAll(t, r, old.audit.all(), func(r *redating, line *Audited) { r.move(&line.At) })
 	for _, x := range old.refusals.all() {
 		line := *x
 		if r.move(&line.At); r.took() {

@@ -350,16 +350,6 @@ func (t *tx) redateNotifications(r redating, old tables) {
 			t.put(n)
 		}
 	}
-	for _, x := range old.subscriptions.all() {
-		s := *x
-		if r.move(&s.CreatedAt, &s.ProblemAt); r.took() {
-			t.put(&s)
-		}
-	}
-	for _, x := range old.batches.all() {
-		b := *x
-		if r.move(&b.FailureToldAt); r.took() {
-			t.put(&b)
-		}
-	}
+	redateAll(t, r, old.subscriptions.all(), func(r *redating, s *Subscription) { r.move(&s.CreatedAt, &s.ProblemAt) })
+	redateAll(t, r, old.batches.all(), func(r *redating, b *Batch) { r.move(&b.FailureToldAt) })
 }

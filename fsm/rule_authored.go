@@ -55,22 +55,6 @@ func (t *tx) overwrites(a Authored, seen uint64) (Result, bool) {
 	return refuse(Outdated, message.New("report.changed_meanwhile", "user", a.EditedBy, "revision", a.Revision)), true
 }
 
-// redateAuthored applies a SetClock to reports and saved views.
-func (t *tx) redateAuthored(r redating, old tables) {
-	for _, x := range old.reports.all() {
-		report := *x
-		if r.move(&report.CreatedAt, &report.EditedAt, &report.DeletedAt); r.took() {
-			t.put(&report)
-		}
-	}
-	for _, x := range old.savedViews.all() {
-		view := *x
-		if r.move(&view.CreatedAt, &view.EditedAt); r.took() {
-			t.put(&view)
-		}
-	}
-}
-
 // authoredDeed returns the audit message for a report or saved view. It uses only IDs, because all
 // users can read the audit log and a title may be private.
 func (t *tx) authoredDeed(c Command, r Result) message.Message {

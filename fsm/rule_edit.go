@@ -43,7 +43,7 @@ func editTag(tags []string, others ...string) string {
 
 // Retag returns a copy of tags with remove deleted and add appended, without duplicates.
 func Retag(tags, add, remove []string) []string {
-	tags = slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return slices.Contains(remove, tag) })
+	tags = without(tags, remove)
 	for _, tag := range add {
 		if !slices.Contains(tags, tag) {
 			tags = append(tags, tag)

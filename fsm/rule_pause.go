@@ -179,13 +179,3 @@ func (v View) passed(newer, k *Checkpoint) bool {
 	paused := v.Attempt(k.Token)
 	return resumed && !restarted || since > time.Duration(paused.Served)+paused.ran(newer.At)
 }
-
-// redateSlicing applies a SetClock to the resume records.
-func (t *tx) redateSlicing(r redating, old tables) {
-	for _, x := range old.programs.all() {
-		record := *x
-		if r.move(&record.At); r.took() {
-			t.put(&record)
-		}
-	}
-}
