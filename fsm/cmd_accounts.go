@@ -203,7 +203,8 @@ func (t *tx) runAs(user string) *RunAs {
 	}
 	p := t.person(user)
 	if p.ID == 0 {
-		if p.ID = t.freeID(); p.ID != 0 {
+		p.ID = t.freeID()
+		if p.ID != 0 {
 			t.put(p)
 		}
 	}

@@ -93,7 +93,8 @@ func (t *tx) redate(r redating) {
 			e.Paused = new(*x.Paused)
 			r.move(&e.Paused.Since)
 		}
-		if r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt); r.took() {
+		r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt)
+		if r.took() {
 			t.putExperiment(&e)
 		}
 	}
@@ -106,13 +107,15 @@ func (t *tx) redate(r redating) {
 			a.Pause = new(*x.Pause)
 			r.move(&a.Pause.At)
 		}
-		if r.move(&a.AssignedAt, &a.StartedAt, &a.EndedAt, &a.PauseWithdrawnAt); r.took() {
+		r.move(&a.AssignedAt, &a.StartedAt, &a.EndedAt, &a.PauseWithdrawnAt)
+		if r.took() {
 			t.putAttempt(a)
 		}
 	}
 	redateAll(t, r, old.checkpoints.all(), func(r *redating, c *Checkpoint) { r.move(&c.At) })
 	redateAll(t, r, old.projects.all(), func(r *redating, p *Project) { r.move(&p.KeepSince) })
-	if r.move(&t.meta.KeepSince); r.took() {
+	r.move(&t.meta.KeepSince)
+	if r.took() {
 		t.meta.KeepIndex = t.index
 	}
 	t.redateMachines(r, old)
@@ -144,14 +147,16 @@ func (t *tx) redateMachines(r redating, old tables) {
 		for i := range n.Strikes {
 			r.move(&n.Strikes[i].At)
 		}
-		if r.move(&n.JoinedAt, &n.LostAt); r.took() {
+		r.move(&n.JoinedAt, &n.LostAt)
+		if r.took() {
 			t.put(&n)
 		}
 	}
 	for _, x := range old.access.all() {
 		a := *x
 		life := a.ExpiresAt.Sub(a.CreatedAt)
-		if r.move(&a.CreatedAt); !r.took() {
+		r.move(&a.CreatedAt)
+		if !r.took() {
 			continue
 		}
 		// Otherwise the issuer's clock was right and only the state's was wrong.
@@ -166,7 +171,8 @@ func (t *tx) redateMemories(r redating, old tables) {
 	redateAll(t, r, old.audit.all(), func(r *redating, line *Audited) { r.move(&line.At) })
 	for _, x := range old.refusals.all() {
 		line := *x
-		if r.move(&line.At); r.took() {
+		r.move(&line.At)
+		if r.took() {
 			setRow(t.edit, &t.refusals, line.Index, &line)
 		}
 	}

@@ -37,7 +37,8 @@ func (c *CopyKit) apply(t *tx) Result {
 	by := t.by
 	t.by = b.User
 	r := t.claimInputs(&b.Spec)
-	if t.by = by; r.Refused() {
+	t.by = by
+	if r.Refused() {
 		return r
 	}
 	for ordinal := range b.Count { // its uses are counted again with the new inputs

@@ -191,7 +191,8 @@ func (c *ShareDataset) apply(t *tx) Result {
 	if c.Lab != nil {
 		d.Lab = *c.Lab
 	}
-	if d.Projects = changeSet(d.Projects, c.Add, c.Remove); len(d.Projects) > maxSharedProjects {
+	d.Projects = changeSet(d.Projects, c.Add, c.Remove)
+	if len(d.Projects) > maxSharedProjects {
 		return refuse(Invalid, message.New("state.dataset_too_many_projects", "most", maxSharedProjects))
 	}
 	t.put(d)

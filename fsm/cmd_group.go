@@ -43,7 +43,8 @@ func (c *Group) apply(t *tx) Result {
 		s := &c.Submissions[i]
 		e := Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit}
 		t.by, t.repeat = s.By, false
-		if all.Group[i] = t.runWith(e, s.Digest); !t.repeat && !all.Group[i].Refused() {
+		all.Group[i] = t.runWith(e, s.Digest)
+		if !t.repeat && !all.Group[i].Refused() {
 			t.audit(e, all.Group[i], taken)
 			taken++
 		}

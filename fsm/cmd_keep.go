@@ -156,7 +156,8 @@ func (x *Expiries) Expired(now time.Time, most int) (list []uint64) {
 	users := x.view.FileUsers()
 	for e := range x.view.Experiments() {
 		if at, _ := x.Of(e); !at.IsZero() && !at.After(now) && users[e.ID] == 0 {
-			if list = append(list, e.ID); len(list) == most {
+			list = append(list, e.ID)
+			if len(list) == most {
 				break
 			}
 		}

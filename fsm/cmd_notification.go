@@ -346,7 +346,8 @@ func (t *tx) redateNotifications(r redating, old tables) {
 		for i := range n.Happened {
 			r.move(&n.Happened[i].At)
 		}
-		if r.move(&n.FirstAt, &n.LastAt, &n.BegunAt, &n.NotBefore); r.took() {
+		r.move(&n.FirstAt, &n.LastAt, &n.BegunAt, &n.NotBefore)
+		if r.took() {
 			t.put(n)
 		}
 	}

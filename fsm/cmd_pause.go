@@ -209,7 +209,8 @@ func (c *ConfirmPause) apply(t *tx) Result {
 		return refuse(Conflict, message.New("state.pause_not_requested", "attempt", a.Token))
 	}
 	request := *a.Pause
-	if a.Pause = &request; !slices.Contains(request.Ready, c.Node) {
+	a.Pause = &request
+	if !slices.Contains(request.Ready, c.Node) {
 		request.Ready = append(slices.Clone(request.Ready), c.Node)
 	}
 	if slices.ContainsFunc(a.Parts(), func(p Part) bool { return p.Open() && !slices.Contains(request.Ready, p.Node) }) {

@@ -61,7 +61,8 @@ func (c *SaveReport) apply(t *tx) Result {
 	old := &Report{ID: t.meta.Reports + 1, Authored: t.newAuthored()}
 	if c.ID != 0 {
 		var refusal Result
-		if old, refusal = t.readableReport(c.ID, c.Admin); old == nil {
+		old, refusal = t.readableReport(c.ID, c.Admin)
+		if old == nil {
 			return refusal
 		}
 	}

@@ -137,7 +137,8 @@ const maxSkips = 4
 // took from its project is not a guess.
 func (v View) SearchRanking(b *Batch) Ranking {
 	var r Ranking
-	if r.Metric, r.Goal = v.Objective(b); r.Metric == "" || v.NamesObjective(b, r.Metric) {
+	r.Metric, r.Goal = v.Objective(b)
+	if r.Metric == "" || v.NamesObjective(b, r.Metric) {
 		return r
 	}
 	var results *Results

@@ -19,7 +19,8 @@ func (p *Project) changeRules(add, remove []string) message.Message {
 	if len(add)+len(remove) == 0 {
 		return message.Message{}
 	}
-	if p.Rules = Retag(p.Rules, add, remove); len(p.Rules) == 0 {
+	p.Rules = Retag(p.Rules, add, remove)
+	if len(p.Rules) == 0 {
 		p.Rules = nil
 	}
 	if len(p.Rules) > MaxRules || slices.ContainsFunc(add, func(rule string) bool { return rule == "" || len(rule) > MaxRuleLength }) {

@@ -74,7 +74,9 @@ func (v View) waiting(more *Batch) []Queued {
 		}
 		all[i].fill(at, &q, now)
 		all[i].Forecast, all[i].length = last.Forecast, last.length
-		if i, ofBatch = i+1, q.batchID; q.distinct {
+		i++
+		ofBatch = q.batchID
+		if q.distinct {
 			ofBatch = 0
 		}
 		return true
@@ -143,10 +145,14 @@ func byPerson(queue []*Queued) (lines [][]ownRank) {
 	for i, q := range queue {
 		if i == 0 || q.Workload != queue[i-1].Workload {
 			var known bool
-			if line, known = byWorkload[q.Workload]; !known {
+			line, known = byWorkload[q.Workload]
+			if !known {
 				user := q.Workload.Value().user
-				if line, known = byUser[user]; !known {
-					line, byUser[user], lines = len(lines), len(lines), append(lines, nil)
+				line, known = byUser[user]
+				if !known {
+					line = len(lines)
+					byUser[user] = line
+					lines = append(lines, nil)
 				}
 				byWorkload[q.Workload] = line
 			}

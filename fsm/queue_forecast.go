@@ -107,7 +107,8 @@ func (f *Forecaster) nearest(b *Batch) *runTimes {
 	if b == f.lastBatch {
 		return f.last
 	}
-	if f.lastBatch, f.last = b, f.timesOf(b, BasisSweep); f.last != nil || b.Spec.Interactive {
+	f.lastBatch, f.last = b, f.timesOf(b, BasisSweep)
+	if f.last != nil || b.Spec.Interactive {
 		return f.last
 	}
 	found := f.beyondSweep[0]
@@ -137,7 +138,8 @@ func (f *Forecaster) timesOf(b *Batch, basis Basis) *runTimes {
 		}
 		if basis == BasisSweep && len(samples) < maxSamples {
 			running := f.siblingsOf(b)
-			if samples = slices.Concat(samples, running.paced); len(running.silent) > 0 {
+			samples = slices.Concat(samples, running.paced)
+			if len(running.silent) > 0 {
 				f.silent[b.ID] = running.silent
 			}
 		}

@@ -208,7 +208,8 @@ func (f Forecast) outlasted(silent []time.Duration, samples int) Forecast {
 	if len(longer) == 0 {
 		return f
 	}
-	if median := longer[len(longer)/2]; len(longer) >= samples {
+	if len(longer) >= samples {
+		median := longer[len(longer)/2]
 		f.rough = f.rough || median > f.High+overrunGrace
 		f.Expected = median
 		if samples == 0 {

@@ -122,7 +122,8 @@ func (c *Observe) apply(t *tx) Result {
 		a.Caveats = append(slices.Clip(a.Caveats), c.Caveat)
 	}
 	if !c.Rejected.IsZero() && a.Rejected.IsZero() && a.Addition != nil && a.Addition.Tentative {
-		if a.Rejected = c.Rejected; a.Preempting.IsZero() {
+		a.Rejected = c.Rejected
+		if a.Preempting.IsZero() {
 			t.preemptAttempt(a, c.Node, message.New("resume.stopping_to_fall_back"))
 			return ok()
 		}

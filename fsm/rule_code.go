@@ -72,7 +72,8 @@ func (v View) LatestCode(user, project string) (latest *Spec) {
 		if b.User == user && latest == nil {
 			latest = &b.Spec
 		}
-		if seen++; seen == most {
+		seen++
+		if seen == most {
 			break
 		}
 	}

@@ -83,7 +83,8 @@ func (e *Experiment) Apply(s *Spec) {
 	if d := e.Data; d != nil {
 		s.Inputs, s.LocalData = slices.Concat(d.Datasets, slices.DeleteFunc(slices.Clone(s.Inputs), isDataset)), d.LocalData
 	}
-	if s.OnResume = cmp.Or(e.OnResume, s.OnResume); s.OnResume == OnResumeAuto {
+	s.OnResume = cmp.Or(e.OnResume, s.OnResume)
+	if s.OnResume == OnResumeAuto {
 		s.OnResume = ""
 	}
 }
@@ -100,7 +101,8 @@ func (b *Batch) For(e *Experiment) *Batch {
 		return b
 	}
 	own := *b
-	if e.Apply(&own.Spec); e.OnResume != "" {
+	e.Apply(&own.Spec)
+	if e.OnResume != "" {
 		own.ResumeKey = own.Spec.resumeKey()
 	}
 	return &own

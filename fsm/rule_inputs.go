@@ -144,7 +144,8 @@ func (t *tx) redateTrees(r redating, old tables) {
 				*until, r.moved = latest, true
 			}
 		}
-		if r.move(&tree.CreatedAt); r.took() {
+		r.move(&tree.CreatedAt)
+		if r.took() {
 			t.put(tree)
 		}
 	}
@@ -153,7 +154,8 @@ func (t *tx) redateTrees(r redating, old tables) {
 		for i := range d.Versions {
 			r.move(&d.Versions[i].CreatedAt)
 		}
-		if r.move(&d.CreatedAt); r.took() {
+		r.move(&d.CreatedAt)
+		if r.took() {
 			t.put(d)
 		}
 	}

@@ -56,7 +56,8 @@ func (v View) Orphaned(a *Access) bool {
 	}
 	for seen := map[string]bool{}; a.Parent() != "" && !seen[a.ID]; {
 		seen[a.ID] = true
-		if a = v.AccessByID(a.Parent()); a == nil {
+		a = v.AccessByID(a.Parent())
+		if a == nil {
 			return true
 		}
 	}

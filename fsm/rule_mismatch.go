@@ -47,7 +47,8 @@ func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
 		return
 	case kind == MismatchLibrary && spec.Image == "": // an image has the same libraries everywhere
 	case kind == MismatchKernels || kind == MismatchDriver:
-		if s.Model, s.Guessed = n.rarestModel(a.On(node).GPUs); s.Model == "" {
+		s.Model, s.Guessed = n.rarestModel(a.On(node).GPUs)
+		if s.Model == "" {
 			return
 		}
 	default:

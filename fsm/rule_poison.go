@@ -26,8 +26,11 @@ func (t *tx) poisons(e *Experiment, a *Attempt) bool {
 	default:
 		return false
 	}
-	if t.meta.version() >= Version3 && a.Class == ClassNodeLost && t.wentDownWithOthers(e, a, p.Node) {
-		return false
+	if t.meta.version() >= Version3 && a.Class == ClassNodeLost {
+		withOthers := t.noteLostNode(e, a, p.Node)
+		if withOthers {
+			return false
+		}
 	}
 	if !slices.Contains(e.Downed, lost) {
 		e.Downed = append(slices.Clone(e.Downed), lost) // the stored record is shared
@@ -50,10 +53,10 @@ func poisoned(v View, e *Experiment) message.Message {
 // After a power loss, some are switched on late.
 const together = time.Hour
 
-// wentDownWithOthers records that a machine was lost, and reports whether other machines were lost
+// noteLostNode records that a machine was lost, and reports whether other machines were lost
 // while the attempt ran on it. In that case the experiment is not the cause, and neither are the
 // experiments that were blamed when the first of these machines was reported.
-func (t *tx) wentDownWithOthers(e *Experiment, a *Attempt, node string) bool {
+func (t *tx) noteLostNode(e *Experiment, a *Attempt, node string) bool {
 	var others []string
 	for n := range t.view().Nodes() {
 		if n.ID != node && n.LostAt.After(a.StartedAt) && t.now.Sub(n.LostAt) < together {

@@ -54,7 +54,8 @@ func (v View) Ancestors(a *Attempt) []*Attempt {
 		if old.Number >= a.Number || old.StartedAt.IsZero() || old.Refused || !old.Rejected.IsZero() {
 			continue
 		}
-		if list = append(list, old); !old.Clean.IsZero() {
+		list = append(list, old)
+		if !old.Clean.IsZero() {
 			break
 		}
 	}

@@ -174,7 +174,8 @@ func (s *Spec) Program() string {
 			word = strings.ToValidUTF8(word, "\uFFFD")
 		}
 		// Limit the buffer: the state retains the name, and with it everything written here.
-		if name.WriteString(word[:min(len(word), maxProgram+1)]); name.Len() > maxProgram {
+		name.WriteString(word[:min(len(word), maxProgram+1)])
+		if name.Len() > maxProgram {
 			break
 		}
 	}

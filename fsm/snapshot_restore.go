@@ -87,10 +87,12 @@ type snapshotLine struct {
 func decodeLines(lines []snapshotLine) {
 	for i := range lines {
 		l := &lines[i]
-		if l.err = readVersion(l.text); l.err != nil {
+		l.err = readVersion(l.text)
+		if l.err != nil {
 			return
 		}
-		if l.record, l.err = readRecord(l.text); l.err != nil {
+		l.record, l.err = readRecord(l.text)
+		if l.err != nil {
 			l.err = fmt.Errorf("%w: line %d: %w", ErrDamagedSnapshot, l.number, l.err)
 		}
 	}

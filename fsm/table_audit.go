@@ -53,7 +53,8 @@ func (t *tx) audit(e Entry, r Result, position int) {
 		return
 	}
 	t.put(&Audited{Index: t.index, Position: position, At: t.now, By: e.By, Experiment: e.Experiment, Assistant: e.Assistant, Kind: e.Command.Kind(), Sentence: t.stored(sentence)})
-	if t.meta.Audited++; t.meta.Audited > maxAudited {
+	t.meta.Audited++
+	if t.meta.Audited > maxAudited {
 		t.drop(t.tables.audit.first())
 		t.meta.Audited--
 	}

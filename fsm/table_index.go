@@ -86,7 +86,8 @@ func (f *tables) openPart(a *Attempt, node string) OpenPart {
 	p := OpenPart{Slot: a.On(node).Slot, Attempt: a, Experiment: a.Experiment, startedAt: toNano(a.StartedAt)}
 	p.Ordinary = a.State == AttemptStarted && len(a.Gang) == 0 && a.Share == 0 && a.Backfill == "" && a.Preempting.IsZero() && a.Pause == nil && !a.Borrowed && !a.Overtook
 	if e := f.experiments.get(a.Experiment); e != nil { // see queueEntry
-		if p.Batch = f.batches.get(e.Batch).For(e); p.Batch != nil {
+		p.Batch = f.batches.get(e.Batch).For(e)
+		if p.Batch != nil {
 			p.Workload, p.Throttled = workloadOf(e, p.Batch), p.Batch.Spec.MaxParallel > 0
 		}
 	}

@@ -169,7 +169,8 @@ func (v View) Shares(now time.Time) Shares {
 		}
 		sum := shareOf(running, p.Workload)
 		gpus := int64(len(p.GPUs))
-		if sum.GPUs += gpus; p.startedAt != 0 {
+		sum.GPUs += gpus
+		if p.startedAt != 0 {
 			// Equivalent to recent, up to now.
 			used := meanLife.times(one-min(one, decay(Millis(max(0, nanos-p.startedAt)/nanotime(time.Millisecond))))) * Millis(gpus)
 			sum.GPUTime += v.charged(p.Attempt, used, now)

@@ -127,7 +127,8 @@ func (t *tx) tooManyBack(ids []uint64) message.Message {
 	for _, id := range ids {
 		e := t.view().Experiment(id)
 		for _, s := range []Subject{{User: e.User}, {Project: e.Project}} {
-			if back[s]++; back[s] == 1 {
+			back[s]++
+			if back[s] == 1 {
 				subjects = append(subjects, s)
 			}
 		}

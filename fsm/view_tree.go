@@ -126,7 +126,8 @@ func (v View) Dataset(name DatasetName) *Dataset { return v.redactDataset(v.data
 func (v View) Datasets() iter.Seq[*Dataset] {
 	return func(yield func(*Dataset) bool) {
 		for _, d := range v.datasets.all() {
-			if d = v.redactDataset(d); d != nil && !yield(d) {
+			d = v.redactDataset(d)
+			if d != nil && !yield(d) {
 				return
 			}
 		}
@@ -137,7 +138,8 @@ func (v View) Datasets() iter.Seq[*Dataset] {
 func (v View) DatasetsOf(tree string) []*Dataset {
 	var found []*Dataset
 	for _, d := range v.datasetsOf(tree) {
-		if d = v.redactDataset(d); d != nil {
+		d = v.redactDataset(d)
+		if d != nil {
 			found = append(found, d)
 		}
 	}

@@ -43,7 +43,8 @@ func startBareRaft(ctx context.Context, self, dir string) (_ *bareRaft, err erro
 	}()
 	addresses := make([]string, 6) // three for clients, three for raft
 	for i := range addresses {
-		if addresses[i], err = processes.FreeAddress(); err != nil {
+		addresses[i], err = processes.FreeAddress()
+		if err != nil {
 			return nil, err
 		}
 	}

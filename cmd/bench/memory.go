@@ -45,7 +45,8 @@ func (p memoryPart) measure(ctx context.Context) error {
 		for round := range 1 + p.rounds {
 			p.run(ctx, l)
 			waitQuiet(ctx, l)
-			if last = leastMemory(ctx, l); round == 0 {
+			last = leastMemory(ctx, l)
+			if round == 0 {
 				first = last
 			}
 			p.b.Logf("memory: after %d runs the nodes have %.1f, %.1f and %.1f MB of anonymous memory", (round+1)*p.jobs, last[0].own, last[1].own, last[2].own)

@@ -170,7 +170,8 @@ func trainUntilStopped(dir string, stdout io.Writer) (err error) {
 	began := time.Now()
 	for step, logged := 1, began; ; step++ {
 		sum := sha256.Sum256(batch)
-		if copy(batch, sum[:]); time.Since(logged) < 100*time.Millisecond {
+		copy(batch, sum[:])
+		if time.Since(logged) < 100*time.Millisecond {
 			continue
 		}
 		logged = time.Now()

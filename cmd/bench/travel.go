@@ -67,7 +67,8 @@ func (p travelPart) measure(ctx context.Context) error {
 	}
 	if p.environment != "" {
 		var err error
-		if p.environment, err = filepath.Abs(p.environment); err != nil {
+		p.environment, err = filepath.Abs(p.environment)
+		if err != nil {
 			return fmt.Errorf("find the environment: %w", err)
 		}
 	}

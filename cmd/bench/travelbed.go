@@ -50,7 +50,8 @@ func (p travelPart) withBed(ctx context.Context, hosts int, f func(*travelBed, c
 	if err := errors.Join(os.MkdirAll(t.data, 0o755), os.Mkdir(filepath.Join(dir, "project"), 0o755)); err != nil {
 		return fmt.Errorf("create the directories: %w", err)
 	}
-	if t.network, err = lab.NewNetwork(ctx, 0, hosts); err != nil {
+	t.network, err = lab.NewNetwork(ctx, 0, hosts)
+	if err != nil {
 		return err
 	}
 	t.hosts = t.network.Hosts()
@@ -137,7 +138,8 @@ func (t *travelBed) withNodes(ctx context.Context, f func(context.Context, *lab.
 func (t *travelBed) register(ctx context.Context, l *lab.Cluster) (scan api.Scan) {
 	c := l.Client(l.Nodes[0])
 	seconds, err := timed(func() (err error) {
-		if scan, err = c.AddDataset(ctx, api.DatasetRequest{Name: travelDataset, Path: t.data}); err == nil {
+		scan, err = c.AddDataset(ctx, api.DatasetRequest{Name: travelDataset, Path: t.data})
+		if err == nil {
 			scan, err = c.AwaitScan(ctx, scan, nil)
 		}
 		return err
@@ -221,7 +223,8 @@ func (t *travelBed) awaitEnd(ctx context.Context, l *lab.Cluster) api.Detail {
 		if err == nil && d.Status.Ended() {
 			return d
 		}
-		if l.RequireRunning(l.Nodes[1]); time.Now().After(deadline) {
+		l.RequireRunning(l.Nodes[1])
+		if time.Now().After(deadline) {
 			l.Must(errors.Join(fmt.Errorf("the job has not ended after %v", travelTimeout), err))
 		}
 	}

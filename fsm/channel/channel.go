@@ -220,7 +220,8 @@ func CutPassword(text string) (server, password string) {
 	if err != nil {
 		return text, ""
 	}
-	if password, _ = u.User.Password(); password == "" {
+	password, _ = u.User.Password()
+	if password == "" {
 		return text, ""
 	}
 	u.User = url.User(u.User.Username())

@@ -114,7 +114,8 @@ func (d *decoder) escape(at int) (out []byte, end int) {
 	case 'U':
 		n, end = d.number(end, 8, 16)
 	case 'u':
-		if n, end = d.number(end, 4, 16); utf16.IsSurrogate(n) {
+		n, end = d.number(end, 4, 16)
+		if utf16.IsSurrogate(n) {
 			n, end = d.surrogatePair(n, end)
 		}
 	}

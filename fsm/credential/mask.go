@@ -67,12 +67,14 @@ func (set patternSet) addStrings(document any) {
 }
 
 func (set patternSet) addValue(v string) {
-	if v = strings.TrimSpace(v); len(v) < LeastMasked {
+	v = strings.TrimSpace(v)
+	if len(v) < LeastMasked {
 		return
 	}
 	set.addText(v)
 	for line := range strings.Lines(v) {
-		if line = strings.TrimSpace(line); len(line) >= LeastMasked && !strings.HasPrefix(line, "-----") {
+		line = strings.TrimSpace(line)
+		if len(line) >= LeastMasked && !strings.HasPrefix(line, "-----") {
 			set.addText(line)
 		}
 	}
@@ -186,7 +188,8 @@ func (m Mask) find(text []byte, growing bool) spans {
 		if b := text[at]; s.literal == s.decoded && !d.indent && isPlain(b) {
 			s.decoded = s.next(s.decoded, b) // the usual case: one step serves both states
 			s.literal = s.decoded
-			if s.noteStart(at); s.match[s.decoded] > 0 {
+			s.noteStart(at)
+			if s.match[s.decoded] > 0 {
 				s.matchLiteral(at + 1)
 				s.matchDecoded(at + 1)
 			}

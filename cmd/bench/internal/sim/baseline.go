@@ -102,7 +102,8 @@ func inOrder(t Trace, lab Lab, backfill bool) []time.Duration {
 			case fits:
 				p.end, p.limit, ends[i] = now+j.Run, limit, now+j.Run
 				m.running = append(m.running, p)
-				if p.add(m.free, -1); outlasts {
+				p.add(m.free, -1)
+				if outlasts {
 					p.add(spare, -1)
 				}
 			case spare == nil:

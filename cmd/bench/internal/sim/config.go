@@ -83,7 +83,8 @@ func (c *Config) Prepare() error {
 	estimates := 0.0
 	switch {
 	case c.targets:
-		if estimates = 0.2; c.arrivals == "" {
+		estimates = 0.2
+		if c.arrivals == "" {
 			c.arrivals = arrivalsMixed
 		}
 		if err := c.chooseScenarios(); err != nil {
@@ -142,7 +143,8 @@ func (c *Config) check() error {
 func (c *Config) chooseScenarios() error {
 	var names []string
 	for _, s := range scenarios() {
-		if names = append(names, s.name); len(c.only) == 0 || slices.Contains(c.only, s.name) {
+		names = append(names, s.name)
+		if len(c.only) == 0 || slices.Contains(c.only, s.name) {
 			c.scenarios = append(c.scenarios, s)
 		}
 	}
@@ -160,7 +162,8 @@ func (c *Config) read() error {
 		return fmt.Errorf("--trace: %w", err)
 	}
 	trace, err := ReadTrace(file, c.Lab)
-	if err = errors.Join(err, file.Close()); err != nil {
+	err = errors.Join(err, file.Close())
+	if err != nil {
 		return fmt.Errorf("%s: %w", c.file, err)
 	}
 	c.traces = []Trace{trace}

@@ -182,7 +182,8 @@ func (c *cluster) plan() {
 	for round := 0; c.err == nil; round++ {
 		p := sched.Make(c.input())
 		if p.Empty() {
-			if c.wake = never; c.waiting() && len(c.active) > 0 {
+			c.wake = never
+			if c.waiting() && len(c.active) > 0 {
 				c.wake = c.now + max(replanEvery, c.quiet()/100)
 			}
 			if p.Wake > 0 && p.Wake < c.wake-c.now {
@@ -194,22 +195,26 @@ func (c *cluster) plan() {
 			c.err = fmt.Errorf("the planner does not settle at %s: %+v", c.now, p)
 		}
 		for _, a := range p.Assignments {
-			if r := c.do("leader", a.Command(0)); c.err == nil {
+			r := c.do("leader", a.Command(0))
+			if c.err == nil {
 				c.start(c.state.View().Attempt(r.Token))
 			}
 		}
 		for _, stop := range p.Preemptions {
-			if c.do("leader", &stop); c.err == nil {
+			c.do("leader", &stop)
+			if c.err == nil {
 				c.preempt(c.attempt(stop.Token))
 			}
 		}
 		for _, request := range p.Pauses {
-			if c.do("leader", &request); c.err == nil {
+			c.do("leader", &request)
+			if c.err == nil {
 				c.requestPause(c.attempt(request.Token))
 			}
 		}
 		for _, withdrawal := range p.Unpauses {
-			if c.do("leader", &withdrawal); c.err == nil {
+			c.do("leader", &withdrawal)
+			if c.err == nil {
 				c.withdrawPause(c.attempt(withdrawal.Token))
 			}
 		}

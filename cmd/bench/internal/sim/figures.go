@@ -114,7 +114,8 @@ func Measure(t Trace, lab Lab, o Outcome) Figures {
 	}
 	singles := map[string]float64{}
 	for _, jobs := range t.submissions() {
-		if user := t[jobs[0]].User; len(jobs) == 1 {
+		if len(jobs) == 1 {
+			user := t[jobs[0]].User
 			singles[user]++
 			f.SingleWait[user] += (waits[jobs[0]] - f.SingleWait[user]) / singles[user]
 		}

@@ -114,7 +114,8 @@ func (s Shares) Apply(t Trace, seed uint64) Trace {
 			first, limited = *j, r.Float64() < s.Limits
 			first.Resumable, first.Progress = r.Float64() < s.Resumable, r.Float64() < s.Progress
 		}
-		if j.Resumable, j.Progress = first.Resumable, first.Progress; !limited {
+		j.Resumable, j.Progress = first.Resumable, first.Progress
+		if !limited {
 			j.Limit = 0
 		}
 	})

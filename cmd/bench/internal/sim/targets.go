@@ -88,7 +88,8 @@ func (a *assessment) add(r result) {
 	}
 	if e := r.cvlab.Estimates(); e.known()+e.Unknown > 0 {
 		a.notes = append(a.notes, r.name+": "+e.String())
-		if within := percent(e.Within, e.known()); e.known() > 0 {
+		if e.known() > 0 {
+			within := percent(e.Within, e.known())
 			a.targets = append(a.targets, Target{r.name, "% of starts within their range", within, 0, "≥ 80", within >= 80})
 		}
 	}

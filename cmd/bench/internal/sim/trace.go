@@ -66,7 +66,8 @@ func (t Trace) submissions() (all [][]int) {
 	var before Job
 	for _, i := range order {
 		j := t[i]
-		if j.Run, j.Progress = 0, false; j != before || len(all[len(all)-1]) == fsm.MaxBatch {
+		j.Run, j.Progress = 0, false
+		if j != before || len(all[len(all)-1]) == fsm.MaxBatch {
 			all, before = append(all, nil), j
 		}
 		all[len(all)-1] = append(all[len(all)-1], i)

@@ -60,7 +60,10 @@ func (c *cluster) start(assigned *fsm.Attempt) {
 	var resumed *fsm.Resumed
 	if saved := v.Checkpoints(a.Experiment); len(saved) == 0 {
 		c.outcome.Starts[a.job] = c.now
-	} else if resumed = (&fsm.Resumed{Token: saved[0].Token, Seq: saved[0].Seq}); v.Attempt(resumed.Token).Class == fsm.ClassPaused {
+	} else {
+		resumed = &fsm.Resumed{Token: saved[0].Token, Seq: saved[0].Seq}
+	}
+	if resumed != nil && v.Attempt(resumed.Token).Class == fsm.ClassPaused {
 		a.working += loadTime
 		c.lose(a, loadTime)
 	}
