@@ -151,12 +151,12 @@ func (c *Retry) apply(t *tx) Result {
 	if t.meta.version() < Version3 {
 		return r
 	}
-	back := t.bringBack(r.Experiments)
-	if over := t.tooManyBack(slices.Concat(r.Experiments, back)); !over.IsZero() {
+	back := t.requeueDependents(r.Experiments)
+	if over := t.requeueOverLimit(slices.Concat(r.Experiments, back)); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
 	if len(back) > 0 {
-		said := broughtBack(back)
+		said := requeuedMessage(back)
 		if !r.Message.IsZero() {
 			said = message.All([]message.Message{r.Message, said})
 		}

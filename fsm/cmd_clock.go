@@ -66,8 +66,8 @@ func (r *redating) move(times ...*time.Time) {
 	}
 }
 
-// took reports whether any time was moved since the last call.
-func (r *redating) took() bool {
+// changed reports whether any time was moved since the last call.
+func (r *redating) changed() bool {
 	moved := r.moved
 	r.moved = false
 	return moved
@@ -94,7 +94,7 @@ func (t *tx) redate(r redating) {
 			r.move(&e.Paused.Since)
 		}
 		r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt)
-		if r.took() {
+		if r.changed() {
 			t.putExperiment(&e)
 		}
 	}
@@ -108,19 +108,19 @@ func (t *tx) redate(r redating) {
 			r.move(&a.Pause.At)
 		}
 		r.move(&a.AssignedAt, &a.StartedAt, &a.EndedAt, &a.PauseWithdrawnAt)
-		if r.took() {
+		if r.changed() {
 			t.putAttempt(a)
 		}
 	}
 	redateAll(t, r, old.checkpoints.all(), func(r *redating, c *Checkpoint) { r.move(&c.At) })
 	redateAll(t, r, old.projects.all(), func(r *redating, p *Project) { r.move(&p.KeepSince) })
 	r.move(&t.meta.KeepSince)
-	if r.took() {
+	if r.changed() {
 		t.meta.KeepIndex = t.index
 	}
 	t.redateMachines(r, old)
 	t.redateTrees(r, old)
-	t.redateMemories(r, old)
+	t.redateAuditAndKeys(r, old)
 	t.redateNotifications(r, old)
 	t.redateUsage(r, old)
 	t.redateScheduling(r, old)
@@ -134,7 +134,7 @@ func redateAll[K, R any](t *tx, r redating, records iter.Seq2[K, *R], move func(
 	for _, old := range records {
 		record := *old
 		move(&r, &record)
-		if r.took() {
+		if r.changed() {
 			t.put(&record)
 		}
 	}
@@ -148,7 +148,7 @@ func (t *tx) redateMachines(r redating, old tables) {
 			r.move(&n.Strikes[i].At)
 		}
 		r.move(&n.JoinedAt, &n.LostAt)
-		if r.took() {
+		if r.changed() {
 			t.put(&n)
 		}
 	}
@@ -156,7 +156,7 @@ func (t *tx) redateMachines(r redating, old tables) {
 		a := *x
 		life := a.ExpiresAt.Sub(a.CreatedAt)
 		r.move(&a.CreatedAt)
-		if !r.took() {
+		if !r.changed() {
 			continue
 		}
 		// Otherwise the issuer's clock was right and only the state's was wrong.
@@ -167,12 +167,12 @@ func (t *tx) redateMachines(r redating, old tables) {
 	}
 }
 
-func (t *tx) redateMemories(r redating, old tables) {
+func (t *tx) redateAuditAndKeys(r redating, old tables) {
 	redateAll(t, r, old.audit.all(), func(r *redating, line *Audited) { r.move(&line.At) })
 	for _, x := range old.refusals.all() {
 		line := *x
 		r.move(&line.At)
-		if r.took() {
+		if r.changed() {
 			setRow(t.edit, &t.refusals, line.Index, &line)
 		}
 	}

@@ -280,8 +280,8 @@ func (c *RemoveDataset) apply(t *tx) Result {
 	return ok()
 }
 
-// datasetDeed returns the audit message of a command on a dataset.
-func (t *tx) datasetDeed(c Command) message.Message {
+// describeDataset returns the audit message of a command on a dataset.
+func (t *tx) describeDataset(c Command) message.Message {
 	switch c := c.(type) {
 	case *AddDataset:
 		return message.New("state.audit_dataset_add", "dataset", DatasetName{Owner: t.by, Name: c.Name})

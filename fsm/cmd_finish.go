@@ -98,7 +98,7 @@ func (t *tx) closeAttempt(a *Attempt, class Class, why message.Message) {
 	e := t.experiment(a.Experiment)
 	if e.Token == a.Token {
 		t.countService(e, a)
-		t.judgeNode(e, a, t.view().Spec(e))
+		t.updateStrikes(e, a, t.view().Spec(e))
 		t.afterAttempt(e, a, t.view().Spec(e))
 		if e.Status.Ended() {
 			e.EndedAt = a.EndedAt
@@ -132,7 +132,7 @@ func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	e.ExitCode, e.Class = a.ExitCode, a.Class
 	node := a.Blamed().Node
-	if t.gotOn(e, a) {
+	if t.madeProgress(e, a) {
 		e.Losses, e.Downed, e.StallsInRow = 0, nil, 0
 	}
 	if !e.Cancelling || a.Class == ClassCompleted {
@@ -149,19 +149,19 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	case a.Class == ClassPaused:
 		t.afterPause(e, a)
 	case a.Lacks:
-		t.goElsewhere(e, a)
+		t.requeueElsewhere(e, a)
 	case spec.Interactive && !a.StartedAt.IsZero():
 		t.end(e, Failed)
 	case a.Fault && (a.Class == ClassGPUFault || a.Class == ClassStartFailed), a.Mismatch && a.Class == ClassUserError:
 		t.afterFault(e, a)
-	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= Version4 && !a.soon()):
+	case a.Class == ClassPreempted && (!a.Preempting.IsZero() || t.meta.version() >= Version4 && !a.endedSoon()):
 		e.Status, e.AvoidNode = Pending, node // it was asked for, or its machine went down in order: that spends nothing
-	case t.view().earnsCleanStart(a), t.moreMemory(e, a, spec), t.restartsAfterStall(e, a):
+	case t.view().getsCleanStart(a), t.moreMemory(e, a, spec), t.restartsAfterStall(e, a):
 		e.Status = Pending
 	case a.Class == ClassNeighbor && e.Losses < maxLosses:
 		t.afterNeighbor(e, node)
-	case t.poisons(e, a):
-		e.Status, e.Message = Held, poisoned(t.view(), e)
+	case t.blameForLoss(e, a):
+		e.Status, e.Message = Held, blamedMessage(t.view(), e)
 	case a.Class.Infrastructure() && e.Losses < maxLosses:
 		e.Losses++
 		e.Status, e.AvoidNode = Pending, node
@@ -171,7 +171,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 		e.Status = Pending
 		if t.meta.version() >= Version3 {
 			e.AvoidNode = node // the machine may be the cause
-			if a.soon() {
+			if a.endedSoon() {
 				e.NotBefore = t.now // and most likely is, so another one is worth some minutes of waiting
 			}
 		}

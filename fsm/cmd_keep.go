@@ -68,8 +68,8 @@ func (c *SetKeep) apply(t *tx) Result {
 	return ok()
 }
 
-// keepAnew resets a project's KeepSince if its retention period, metric or goal has changed.
-func (t *tx) keepAnew(p *Project, old *Project) {
+// resetKeepSince resets a project's KeepSince if its retention period, metric or goal has changed.
+func (t *tx) resetKeepSince(p *Project, old *Project) {
 	if old == nil {
 		old = &Project{}
 	}
@@ -172,19 +172,19 @@ func (x *Expiries) project(name string) *projectExpiry {
 	}
 	p = &projectExpiry{surpassed: map[uint64]time.Time{}}
 	x.projects[name] = p
-	said, usual := x.view.Project(name), x.view.meta.Keeping
-	if said == nil {
-		said = &Project{}
+	settings, usual := x.view.Project(name), x.view.meta.Keeping
+	if settings == nil {
+		settings = &Project{}
 	}
-	p.keep, p.since = said.Keep.Time(), said.KeepSince
-	if said.Keep == "" {
+	p.keep, p.since = settings.Keep.Time(), settings.KeepSince
+	if settings.Keep == "" {
 		p.keep = usual.Keep.Time()
 		if usual.KeepSince.After(p.since) {
 			p.since = usual.KeepSince
 		}
 	}
-	if p.keep > 0 && said.Metric != "" {
-		p.findBest(x.view, said)
+	if p.keep > 0 && settings.Metric != "" {
+		p.findBest(x.view, settings)
 	}
 	return p
 }
@@ -192,29 +192,29 @@ func (x *Expiries) project(name string) *projectExpiry {
 // BestRun returns the best run with files of a project that has a goal, or 0.
 func (v View) BestRun(project string) uint64 {
 	p := projectExpiry{surpassed: map[uint64]time.Time{}}
-	if said := v.Project(project); said != nil && said.Metric != "" {
-		p.findBest(v.whole(), said)
+	if settings := v.Project(project); settings != nil && settings.Metric != "" {
+		p.findBest(v.whole(), settings)
 	}
 	return p.best
 }
 
 // findBest visits the runs in the order in which they ended, since each was the best only until a
 // better one ended.
-func (p *projectExpiry) findBest(v View, said *Project) {
+func (p *projectExpiry) findBest(v View, settings *Project) {
 	var ended []*Experiment
 	for e := range v.Experiments() {
-		if e.Project == said.Name && e.Origin == "" && e.HasFiles() {
+		if e.Project == settings.Name && e.Origin == "" && e.HasFiles() {
 			ended = append(ended, e)
 		}
 	}
 	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.EndedAt.Compare(b.EndedAt) })
 	best := math.NaN()
 	for _, e := range ended {
-		value := e.ResultFor(said.Metric, said.Goal).Value
+		value := e.ResultFor(settings.Metric, settings.Goal).Value
 		if v.Version() < Version17 {
-			value = formerValue(e.Results, said)
+			value = formerValue(e.Results, settings)
 		}
-		if !said.Goal.Better(value, best) {
+		if !settings.Goal.Better(value, best) {
 			continue
 		}
 		if p.best != 0 {

@@ -151,15 +151,15 @@ func (v View) LimitsOf(s Subject) Limits {
 		// Older clusters allow it for all users by default.
 		in.Urgent = v.meta.FoundedAs < Version6
 		in.High = true
-		in.heed(v.limits.get(Subject{}))
+		in.override(v.limits.get(Subject{}))
 	}
 	if s != (Subject{}) {
-		in.heed(v.limits.get(s))
+		in.override(v.limits.get(s))
 	}
 	return in
 }
 
-func (in *Limits) heed(l *Limit) {
+func (in *Limits) override(l *Limit) {
 	if l == nil {
 		return
 	}

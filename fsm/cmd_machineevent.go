@@ -31,7 +31,7 @@ func (c *ReportLost) apply(t *tx) Result {
 	var told []string
 	for s := range t.view().Subscriptions() {
 		if s.Machines && EventLost.wanted(s.On) {
-			t.tellEvent(channel{subscription: s.ID, user: s.User}, about)
+			t.notifyEvent(channel{subscription: s.ID, user: s.User}, about)
 			told = append(told, s.ID)
 		}
 	}
@@ -42,7 +42,7 @@ func (c *ReportLost) apply(t *tx) Result {
 		about.Experiment, about.Attempt = a.Experiment, a.Token
 		for _, c := range t.owners(a, EventLost) {
 			if !slices.Contains(told, c.subscription) {
-				t.tellEvent(c, about)
+				t.notifyEvent(c, about)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func (c *ReportIdle) apply(t *tx) Result {
 	a.ReportedIdle = true
 	t.putAttempt(a)
 	for _, c := range t.owners(a, EventIdle) {
-		t.tellEvent(c, Happening{Event: EventIdle, Experiment: a.Experiment, Attempt: a.Token, Node: a.Node, At: t.now})
+		t.notifyEvent(c, Happening{Event: EventIdle, Experiment: a.Experiment, Attempt: a.Token, Node: a.Node, At: t.now})
 	}
 	return ok()
 }

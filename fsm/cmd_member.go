@@ -65,7 +65,7 @@ func (c *Update) apply(t *tx) Result {
 		return refuse(Forbidden, message.New("state.node_not_member"))
 	}
 	n := c.Node.With(old)
-	if mended(old, &n) {
+	if mayBeFixed(old, &n) {
 		n.Strikes = nil
 	}
 	t.rename(&n, old)

@@ -90,7 +90,7 @@ func (c *Move) apply(t *tx) Result {
 	if no.Refused() {
 		return no
 	}
-	t.passPromise(&l, at)
+	t.dropPassedPromise(&l, at)
 	if len(c.Queue) > 0 {
 		return l.overrule(t, queue, at)
 	}

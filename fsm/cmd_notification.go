@@ -109,13 +109,13 @@ func (t *tx) noteEvents(before View) {
 			continue
 		}
 		b := t.view().Batch(e.Batch)
-		t.tellEnd(e, b)
+		t.notifyEnd(e, b)
 		if b.Count > 1 && !slices.Contains(sweeps, b.ID) {
 			sweeps = append(sweeps, b.ID)
 		}
 	}
 	for _, id := range sweeps {
-		t.tellSweep(t.view().Batch(id))
+		t.notifySweep(t.view().Batch(id))
 	}
 }
 
@@ -160,7 +160,7 @@ func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool
 	var urls []string
 	spec := t.view().Spec(e)
 	for s := range t.view().Subscriptions() {
-		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayTell(s.User, e)
+		theirs := s.Project == "" && s.User == e.User || s.Project != "" && s.Project == e.Project && t.mayNotify(s.User, e)
 		if theirs && (!watched || s.User != e.User) && wants(s.On) && !slices.Contains(urls, s.URL) {
 			urls = append(urls, s.URL)
 			all = append(all, channel{subscription: s.ID, user: s.User})
@@ -175,9 +175,9 @@ func (t *tx) channelsOf(e *Experiment, watched bool, wants func(on []Event) bool
 	return all
 }
 
-// tellEnd queues notifications for the end of one experiment. Subscribers who do not want every run
-// of a sweep are notified only of its first failure and of its end.
-func (t *tx) tellEnd(e *Experiment, b *Batch) {
+// notifyEnd queues notifications for the end of one experiment. Subscribers who do not want every
+// run of a sweep are notified only of its first failure and of its end.
+func (t *tx) notifyEnd(e *Experiment, b *Batch) {
 	event, told := e.event(), false
 	for _, alone := range []bool{true, false} {
 		if !alone && (b.Count == 1 || event != EventFailed || t.now.Sub(b.FailureToldAt) < failureQuiet) {
@@ -187,7 +187,7 @@ func (t *tx) tellEnd(e *Experiment, b *Batch) {
 			return event.wanted(on) && alone == (b.Count == 1 || slices.Contains(on, EventEach))
 		}) {
 			told = told || !alone
-			t.tellEvent(c, Happening{Event: event, Experiment: e.ID, Attempt: e.Token, Sweep: !alone, At: t.now})
+			t.notifyEvent(c, Happening{Event: event, Experiment: e.ID, Attempt: e.Token, Sweep: !alone, At: t.now})
 		}
 	}
 	if told {
@@ -197,9 +197,9 @@ func (t *tx) tellEnd(e *Experiment, b *Batch) {
 	}
 }
 
-// tellSweep queues notifications for the end of a sweep, if it has ended. They supersede unsent
+// notifySweep queues notifications for the end of a sweep, if it has ended. They supersede unsent
 // notifications of its failures.
-func (t *tx) tellSweep(b *Batch) {
+func (t *tx) notifySweep(b *Batch) {
 	event := EventEnded
 	channels := t.channels(t.view().Experiment(b.ID), func(on []Event) bool { return !slices.Contains(on, EventEach) })
 	if len(channels) == 0 {
@@ -222,7 +222,7 @@ func (t *tx) tellSweep(b *Batch) {
 			})
 			t.put(n)
 		}
-		t.tellEvent(c, Happening{Event: event, Experiment: b.ID, Sweep: true, At: t.now})
+		t.notifyEvent(c, Happening{Event: event, Experiment: b.ID, Sweep: true, At: t.now})
 	}
 }
 
@@ -238,8 +238,8 @@ func (n *Notification) clone() *Notification {
 	return &c
 }
 
-// tellEvent adds an event to a channel's next notification.
-func (t *tx) tellEvent(c channel, h Happening) {
+// notifyEvent adds an event to a channel's next notification.
+func (t *tx) notifyEvent(c channel, h Happening) {
 	n := t.waiting(c)
 	if n == nil {
 		t.meta.Notifications++
@@ -347,7 +347,7 @@ func (t *tx) redateNotifications(r redating, old tables) {
 			r.move(&n.Happened[i].At)
 		}
 		r.move(&n.FirstAt, &n.LastAt, &n.BegunAt, &n.NotBefore)
-		if r.took() {
+		if r.changed() {
 			t.put(n)
 		}
 	}

@@ -136,7 +136,7 @@ func (c *SetProject) apply(t *tx) Result {
 	case p.Goal != Min && p.Goal != Max:
 		return refuse(Invalid, message.New("state.project_without_goal", "metric", p.Metric))
 	}
-	t.keepAnew(&p, old)
+	t.resetKeepSince(&p, old)
 	t.put(&p)
 	return ok()
 }

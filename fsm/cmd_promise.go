@@ -46,9 +46,9 @@ func (v View) Promise() *Promise { return v.meta.Promise }
 // OverdueAt returns the time at which an experiment last got a promise for having waited longest.
 func (v View) OverdueAt() time.Time { return v.meta.OverdueAt }
 
-// passPromise drops the promise if a move puts another experiment ahead of the promised one, or
-// moves the promised one back.
-func (t *tx) passPromise(l *line, at int) {
+// dropPassedPromise drops the promise if a move puts another experiment ahead of the promised one,
+// or moves the promised one back.
+func (t *tx) dropPassedPromise(l *line, at int) {
 	promised := func(e *Experiment) bool { return t.meta.Promise != nil && e.ID == t.meta.Promise.Experiment }
 	if slices.ContainsFunc(l.rest[at:], promised) && at <= l.aheadLast || slices.ContainsFunc(l.moved, promised) && at > l.aheadFirst {
 		t.meta.Promise = nil

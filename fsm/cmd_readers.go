@@ -122,7 +122,7 @@ func (t *tx) notOwner(p *Project) message.Message {
 	return message.Message{}
 }
 
-func (c *SetReaders) deed(v View) message.Message {
+func (c *SetReaders) describe(v View) message.Message {
 	switch p := v.Project(c.Project); {
 	case !p.Private:
 		return message.New("state.audit_public", "project", p.Name)
@@ -159,8 +159,8 @@ func (t *tx) dropReader(user string) {
 	}
 }
 
-// mayTell reports whether a user may be notified about an experiment.
-func (t *tx) mayTell(user string, e *Experiment) bool {
+// mayNotify reports whether a user may be notified about an experiment.
+func (t *tx) mayNotify(user string, e *Experiment) bool {
 	if e == nil || e.User == user || t.view().Project(e.Project).readBy(user) {
 		return true
 	}
@@ -180,7 +180,7 @@ func (t *tx) dropUnreadableEvents() {
 			continue // the address comes from the runs' own configs
 		}
 		n := old.clone()
-		n.Happened = slices.DeleteFunc(n.Happened, func(h Happening) bool { return !t.mayTell(n.User, t.view().Experiment(h.Experiment)) })
+		n.Happened = slices.DeleteFunc(n.Happened, func(h Happening) bool { return !t.mayNotify(n.User, t.view().Experiment(h.Experiment)) })
 		switch len(n.Happened) {
 		case len(old.Happened):
 		case 0:

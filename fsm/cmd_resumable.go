@@ -229,7 +229,7 @@ func (c *ReportResume) apply(t *tx) Result {
 	t.putAttempt(a)
 	e := t.experiment(a.Experiment)
 	if c.Verdict == VerdictStartedOver {
-		t.tellStartedOver(e, a)
+		t.notifyStartedOver(e, a)
 		t.addShare(e, e.Discount) // a false claim does not pay
 		e.Discount = 0
 	}
@@ -241,9 +241,9 @@ func (c *ReportResume) apply(t *tx) Result {
 	return ok()
 }
 
-// tellStartedOver notifies the owner of an attempt that started over. Before Version18 it
+// notifyStartedOver notifies the owner of an attempt that started over. Before Version18 it
 // does so only if pauses are concerned. It must be called before the verdict is recorded.
-func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
+func (t *tx) notifyStartedOver(e *Experiment, a *Attempt) {
 	v := t.view()
 	if v.Version() < Version18 && !v.FollowsPause(a) && (!t.meta.Scheduling.TimeSlicing || !v.Resumable(e).OK()) {
 		return
@@ -251,7 +251,7 @@ func (t *tx) tellStartedOver(e *Experiment, a *Attempt) {
 	// Following a run in the terminal does not show this, so its owner never counts as watching.
 	for _, c := range t.channelsOf(e, false, EventFailed.wanted) {
 		if c.user == e.User {
-			t.tellEvent(c, Happening{Event: EventStartedOver, Experiment: e.ID, Attempt: a.Token, Node: a.Node, At: t.now})
+			t.notifyEvent(c, Happening{Event: EventStartedOver, Experiment: e.ID, Attempt: a.Token, Node: a.Node, At: t.now})
 		}
 	}
 }

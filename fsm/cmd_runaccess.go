@@ -38,8 +38,9 @@ func (c *RecordAccess) apply(t *tx) Result {
 // connect often, and would otherwise push everything else out of the log.
 const sameAccessFor = 10 * time.Minute
 
-// accessDeed returns the audit line for an access, or the zero message if a recent line covers it.
-func (t *tx) accessDeed(e Entry, c *RecordAccess) message.Message {
+// describeAccess returns the audit line for an access, or the zero message if a recent line covers
+// it.
+func (t *tx) describeAccess(e Entry, c *RecordAccess) message.Message {
 	sentence := message.New("state.audit_access", "experiment", c.Experiment, "owner", t.view().Experiment(c.Experiment).User, "rank", c.Rank, "via", c.Via)
 	for _, a := range t.tables.audit.down(auditKey{t.index, MaxGroup}) {
 		if t.now.Sub(a.At) >= sameAccessFor {

@@ -138,8 +138,8 @@ func (t *tx) redateScheduling(r redating, old tables) {
 	}
 }
 
-// deed describes the changed settings for the audit log.
-func (c *SetScheduling) deed(now Scheduling) message.Message {
+// describe lists the changed settings for the audit log.
+func (c *SetScheduling) describe(now Scheduling) message.Message {
 	order := message.New("state.audit_scheduling", "order", string(now.Order))
 	if now.Packing {
 		order = message.New("state.audit_scheduling_packing", "order", string(now.Order))
@@ -168,10 +168,10 @@ func (c *SetScheduling) deed(now Scheduling) message.Message {
 	return message.All(changed)
 }
 
-func (t *tx) schedulingDeed(c Command, r Result) message.Message {
+func (t *tx) describeScheduling(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *SetScheduling:
-		return c.deed(t.view().Scheduling())
+		return c.describe(t.view().Scheduling())
 	case *ForgetResume:
 		return message.New("state.audit_forget_resume", "experiment", c.Experiment)
 	case *Reserve:
@@ -179,5 +179,5 @@ func (t *tx) schedulingDeed(c Command, r Result) message.Message {
 	case *Unreserve:
 		return message.New("state.audit_unreserve", "reservation", c.ID)
 	}
-	return t.authoredDeed(c, r)
+	return t.describeAuthored(c, r)
 }

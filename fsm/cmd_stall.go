@@ -41,7 +41,7 @@ func (c *ReportStall) apply(t *tx) Result {
 	t.putAttempt(a)
 	h := Happening{Event: EventStalled, Experiment: a.Experiment, Attempt: a.Token, Node: a.Node, At: t.now, Quiet: quiet, LongestPause: max(0, c.LongestPause)}
 	for _, to := range t.owners(a, EventStalled) {
-		t.tellEvent(to, h)
+		t.notifyEvent(to, h)
 	}
 	return ok()
 }

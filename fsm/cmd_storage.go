@@ -42,7 +42,7 @@ func (c *ReportStorage) apply(t *tx) Result {
 		about := Happening{Event: EventStorage, Node: c.Node, Problem: c.Problem, Detail: t.stored(c.Detail), At: t.now}
 		for s := range t.view().Subscriptions() {
 			if s.Machines && EventStorage.wanted(s.On) {
-				t.tellEvent(channel{subscription: s.ID, user: s.User}, about)
+				t.notifyEvent(channel{subscription: s.ID, user: s.User}, about)
 			}
 		}
 	}

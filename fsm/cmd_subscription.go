@@ -179,9 +179,9 @@ func (v View) Subscription(id string) *Subscription { return v.subscriptions.get
 // Delivery returns the settings for sending notifications.
 func (v View) Delivery() Delivery { return v.meta.Delivery }
 
-// notificationDeed returns the audit message for a notification command. It never names a channel,
-// because the URL is a secret.
-func (t *tx) notificationDeed(c Command, r Result) message.Message {
+// describeNotification returns the audit message for a notification command. It never names a
+// channel, because the URL is a secret.
+func (t *tx) describeNotification(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Subscribe:
 		return message.New("state.audit_subscribe", "user", c.Subscription.User)

@@ -285,7 +285,7 @@ func (v View) Unevictable(id, node string) message.Message {
 	case v.TreeInUse(id, node):
 		return message.New("state.tree_in_use")
 	}
-	replaces := func(o Holder) bool { return o.Node != node && tree.standsIn(o) }
+	replaces := func(o Holder) bool { return o.Node != node && tree.canReplace(o) }
 	if v.needed(tree, v.Time()) && !slices.ContainsFunc(tree.Sources(), replaces) {
 		return message.New("state.tree_last_copy")
 	}

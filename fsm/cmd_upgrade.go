@@ -30,7 +30,7 @@ func (c *Upgrade) apply(t *tx) Result {
 	return ok()
 }
 
-func (t *tx) upgradeDeed(c *Upgrade) message.Message {
+func (t *tx) describeUpgrade(c *Upgrade) message.Message {
 	names := make([]string, len(c.Nodes))
 	for i, id := range c.Nodes {
 		names[i] = t.nameOf(id)

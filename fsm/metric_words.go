@@ -97,26 +97,26 @@ func appendWords(words []string, field string) []string {
 		}
 	}
 	const mostHumps = 4 // in a known word
-	for humps := camelHumps(field); len(humps) > 0; {
-		n := min(len(humps), mostHumps)
-		for n > 1 && kindOf(strings.Join(humps[:n], "")) == wordOther {
+	for pieces := splitCamelCase(field); len(pieces) > 0; {
+		n := min(len(pieces), mostHumps)
+		for n > 1 && kindOf(strings.Join(pieces[:n], "")) == wordOther {
 			n--
 		}
-		words, humps = append(words, strings.Join(humps[:n], "")), humps[n:]
+		words, pieces = append(words, strings.Join(pieces[:n], "")), pieces[n:]
 	}
 	return words
 }
 
-// camelHumps cuts "valMSELoss" into val, mse and loss.
-func camelHumps(field string) []string {
-	var humps []string
+// splitCamelCase cuts "valMSELoss" into val, mse and loss.
+func splitCamelCase(field string) []string {
+	var pieces []string
 	runes, start := []rune(field), 0
 	for i := 1; i < len(runes); i++ {
 		if unicode.IsUpper(runes[i]) && (!unicode.IsUpper(runes[i-1]) || i+1 < len(runes) && unicode.IsLower(runes[i+1])) {
-			humps, start = append(humps, strings.ToLower(string(runes[start:i]))), i
+			pieces, start = append(pieces, strings.ToLower(string(runes[start:i]))), i
 		}
 	}
-	return append(humps, strings.ToLower(string(runes[start:])))
+	return append(pieces, strings.ToLower(string(runes[start:])))
 }
 
 func hasKind(words []string, kind wordKind) bool {

@@ -62,7 +62,7 @@ func (v View) ordered(more *Batch) []*Queued {
 func (v View) waiting(more *Batch) []Queued {
 	all, now, forecasts := make([]Queued, v.pending), v.Time(), v.Forecaster()
 	ranker := v.Ranker()
-	var last prospect
+	var last rankedForecast
 	i, ofBatch := 0, uint64(0) // the batch whose experiments share last
 	v.queue.from(firstOf(Pending))(func(at place, q queueEntry) bool {
 		if i == len(all) {

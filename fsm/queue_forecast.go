@@ -66,10 +66,10 @@ type Forecaster struct {
 	// beyondSweep caches the nearest family of each program, with and without a GPU.
 	beyondSweep [2]map[family]*runTimes
 	// singles caches the forecasts of first attempts that are not part of a sweep.
-	singles map[single]prospect
+	singles map[single]rankedForecast
 	// lastSingle is the most recently requested key of singles.
 	lastSingle   single
-	lastProspect prospect
+	lastForecast rankedForecast
 	// lastBatch and last cache the latest lookup, since adjacent queue entries usually share a
 	// batch.
 	lastBatch *Batch
@@ -77,7 +77,7 @@ type Forecaster struct {
 	// silent caches siblings.silent by batch ID.
 	silent map[uint64][]time.Duration
 	// observed holds the measurements passed to Observe.
-	observed map[Token]course
+	observed map[Token]projection
 }
 
 // single holds all inputs to the forecast of a first attempt outside a sweep.
@@ -97,7 +97,7 @@ type runTimes struct {
 // Forecaster returns a Forecaster for this view.
 func (v View) Forecaster() *Forecaster {
 	return &Forecaster{
-		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]prospect{},
+		view: v, families: map[family]*runTimes{}, beyondSweep: [2]map[family]*runTimes{{}, {}}, singles: map[single]rankedForecast{},
 		silent: map[uint64][]time.Duration{},
 	}
 }
@@ -171,7 +171,7 @@ func sortedTimes(samples []sample, basis Basis) *runTimes {
 // Waiting forecasts the run time of an experiment's next attempt.
 func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 	from, limit := f.view.resumesFrom(e), e.LimitLeft(b.Spec.TimeLimit)
-	if c, known := f.courseAfter(from); known {
+	if c, known := f.projectionAfter(from); known {
 		return c.left(0).within(limit, 0)
 	}
 	times := f.nearest(b)
@@ -186,28 +186,28 @@ func (f *Forecaster) Waiting(e *Experiment, b *Batch) Forecast {
 	return forecast.within(limit, 0)
 }
 
-// queued is like prospectOf, but usually avoids reading the experiment or its batch.
-func (f *Forecaster) queued(q *queueEntry) prospect {
+// queued is like rankedForecastOf, but usually avoids reading the experiment or its batch.
+func (f *Forecaster) queued(q *queueEntry) rankedForecast {
 	if q.distinct || q.inSweep {
-		return f.prospectOf(q.experiment, q.batch)
+		return f.rankedForecastOf(q.experiment, q.batch)
 	}
 	key := single{q.workload, q.timeLimit}
 	if key == f.lastSingle { // adjacent queue entries are usually alike
-		return f.lastProspect
+		return f.lastForecast
 	}
 	p, known := f.singles[key]
 	if !known {
-		p = f.prospectOf(q.experiment, q.batch)
+		p = f.rankedForecastOf(q.experiment, q.batch)
 		f.singles[key] = p
 	}
-	f.lastSingle, f.lastProspect = key, p
+	f.lastSingle, f.lastForecast = key, p
 	return p
 }
 
 // Running forecasts the remaining run time of an open attempt.
 func (f *Forecaster) Running(a *Attempt, b *Batch, now time.Time) Forecast {
 	ran, limit := a.Age(now), a.LimitLeft(b.Spec.TimeLimit)
-	if c, known := f.courseOf(a); known {
+	if c, known := f.projectionOf(a); known {
 		return c.left(ran).within(limit, ran)
 	}
 	return f.nearest(b).left(b.Spec.TimeLimit, ran+f.view.workUpTo(f.view.resumedFrom(a))).within(limit, ran)

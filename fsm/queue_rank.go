@@ -24,15 +24,15 @@ const (
 // shortens no wait and prolongs the longest.
 func (f Forecast) Informative() bool { return f.Reliable() || f.scaled && !f.Overrun }
 
-// prospect holds a pending experiment's forecast and the length by which it is ranked.
-type prospect struct {
+// rankedForecast holds a pending experiment's forecast and the length by which it is ranked.
+type rankedForecast struct {
 	Forecast Forecast
 	length   time.Duration
 }
 
-func (f *Forecaster) prospectOf(e *Experiment, b *Batch) prospect {
+func (f *Forecaster) rankedForecastOf(e *Experiment, b *Batch) rankedForecast {
 	forecast := f.Waiting(e, b)
-	return prospect{forecast, f.length(e, b, forecast)}
+	return rankedForecast{forecast, f.length(e, b, forecast)}
 }
 
 // length returns the run time by which an experiment is ranked if it cannot be paused. No time limit

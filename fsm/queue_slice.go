@@ -70,7 +70,7 @@ func (c Contender) plainLength() time.Duration {
 
 // queuedLength returns the length by which a pending experiment is queued, given that which it has
 // if it cannot be paused.
-func (r *Ranker) queuedLength(q *queueEntry, p prospect) time.Duration {
+func (r *Ranker) queuedLength(q *queueEntry, p rankedForecast) time.Duration {
 	if !r.view.Scheduling().TimeSlicing || q.workload.Value().onCPU || !r.view.ResumableIn(q.experiment, q.batch).OK() {
 		return p.length
 	}

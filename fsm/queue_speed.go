@@ -23,25 +23,25 @@ func (f *Forecaster) Observe(a *Attempt, s Speed, now time.Time) {
 	done, whole := int64(s.Fraction*million), toMillis(min(longestRun, s.Whole))
 	age := toMillis(a.Age(now))
 	if f.observed == nil {
-		f.observed = map[Token]course{}
+		f.observed = map[Token]projection{}
 	}
-	f.observed[a.Token] = course{
+	f.observed[a.Token] = projection{
 		ends: age - toMillis(min(longestRun, s.Since)) + whole*Millis(million-done)/million, whole: whole,
 		done: done, seen: max(1, min(done, int64(age*million/max(1, whole)))),
 	}
 }
 
-// course extrapolates the progress of an attempt.
-type course struct {
+// projection extrapolates the progress of an attempt.
+type projection struct {
 	// ends is the age at which the attempt finishes, and whole is the time for all the work.
 	ends, whole Millis
 	// done is the work that is done, and seen is the part of it that was timed, in millionths.
 	done, seen int64
 }
 
-// courseOf extrapolates an attempt's progress. Until a resumed attempt has a speed of its own, it
-// is assumed to be as fast as the one before. It returns false if there is no progress to go by.
-func (f *Forecaster) courseOf(a *Attempt) (course, bool) {
+// projectionOf extrapolates an attempt's progress. Until a resumed attempt has a speed of its own,
+// it is assumed to be as fast as the one before. It returns false if there is no progress to go by.
+func (f *Forecaster) projectionOf(a *Attempt) (projection, bool) {
 	if c, ok := f.observed[a.Token]; ok {
 		return c, true
 	}
@@ -49,21 +49,21 @@ func (f *Forecaster) courseOf(a *Attempt) (course, bool) {
 	if p != nil && p.Newest.Done > p.First.Done {
 		took, seen := p.Newest.After-p.First.After, p.Newest.Done-p.First.Done
 		scaled := func(work int64) Millis { return min(toMillis(longestRun), took*Millis(work)/Millis(seen)) }
-		return course{ends: p.Newest.After + scaled(million-p.Newest.Done), whole: scaled(million), done: p.Newest.Done, seen: seen}, true
+		return projection{ends: p.Newest.After + scaled(million-p.Newest.Done), whole: scaled(million), done: p.Newest.Done, seen: seen}, true
 	}
-	c, ok := f.courseAfter(f.view.resumedFrom(a))
+	c, ok := f.projectionAfter(f.view.resumedFrom(a))
 	if ok && p != nil { // this also covers a program that has started over
 		c.done, c.ends = p.Newest.Done, p.Newest.After+c.whole*Millis(million-p.Newest.Done)/million
 	}
 	return c, ok
 }
 
-// courseAfter returns the course of an attempt that resumes at a point.
-func (f *Forecaster) courseAfter(from resumePoint) (course, bool) {
+// projectionAfter returns the projection of an attempt that resumes at a point.
+func (f *Forecaster) projectionAfter(from resumePoint) (projection, bool) {
 	if from.attempt == nil {
-		return course{}, false
+		return projection{}, false
 	}
-	c, ok := f.courseOf(from.attempt)
+	c, ok := f.projectionOf(from.attempt)
 	if from.anew {
 		c.ends, c.done = c.whole, 0
 		return c, ok
@@ -75,7 +75,7 @@ func (f *Forecaster) courseAfter(from resumePoint) (course, bool) {
 
 // left returns the forecast at an age. The spread is 10% of the remaining time near the end, and up
 // to 50% when little progress has been observed.
-func (c course) left(age time.Duration) Forecast {
+func (c projection) left(age time.Duration) Forecast {
 	rest := million - c.done
 	spread := (c.whole * Millis(rest) / million * Millis(min(50, 10+2*rest/c.seen)) / 100).duration()
 	left := c.ends.duration() - age
@@ -187,7 +187,7 @@ func (f *Forecaster) siblingsOf(b *Batch) (s siblings) {
 			continue
 		}
 		before := f.view.workUpTo(f.view.resumedFrom(a))
-		if c, ok := f.courseOf(a); ok {
+		if c, ok := f.projectionOf(a); ok {
 			total := toMillis(min(longestRun, before+c.ends.duration()))
 			s.paced = append(s.paced, sample{Ran: total, Limit: toMillis(time.Duration(f.view.Spec(e).TimeLimit))})
 		} else if a.Open() {

@@ -46,9 +46,9 @@ const (
 	parentCancelled = "plan.dependency_cancelled"
 )
 
-// bringBack requeues, transitively, the experiments that were cancelled only because of parents,
-// which are now back in the queue.
-func (t *tx) bringBack(parents []uint64) []uint64 {
+// requeueDependents requeues, transitively, the experiments that were cancelled only because of
+// parents, which are now back in the queue.
+func (t *tx) requeueDependents(parents []uint64) []uint64 {
 	if len(parents) == 0 {
 		return nil
 	}
@@ -83,12 +83,12 @@ func (t *tx) bringBack(parents []uint64) []uint64 {
 	return found
 }
 
-// namedBack is the maximum number of requeued dependents that a retry's message lists.
-const namedBack = 10
+// maxNamedRequeued is the maximum number of requeued dependents that a retry's message lists.
+const maxNamedRequeued = 10
 
-func broughtBack(ids []uint64) message.Message {
-	if n := len(ids) - namedBack; n > 0 {
-		return message.New("state.and_more_back", "experiments", ids[:namedBack], "more", n)
+func requeuedMessage(ids []uint64) message.Message {
+	if n := len(ids) - maxNamedRequeued; n > 0 {
+		return message.New("state.and_more_back", "experiments", ids[:maxNamedRequeued], "more", n)
 	}
 	return message.New("state.back_with_it", "experiments", ids)
 }

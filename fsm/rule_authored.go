@@ -55,9 +55,9 @@ func (t *tx) overwrites(a Authored, seen uint64) (Result, bool) {
 	return refuse(Outdated, message.New("report.changed_meanwhile", "user", a.EditedBy, "revision", a.Revision)), true
 }
 
-// authoredDeed returns the audit message for a report or saved view. It uses only IDs, because all
-// users can read the audit log and a title may be private.
-func (t *tx) authoredDeed(c Command, r Result) message.Message {
+// describeAuthored returns the audit message for a report or saved view. It uses only IDs, because
+// all users can read the audit log and a title may be private.
+func (t *tx) describeAuthored(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *SaveReport:
 		return message.New("report.audit_save", "report", r.Saved, "revision", t.reports.get(r.Saved).Revision)
@@ -71,5 +71,5 @@ func (t *tx) authoredDeed(c Command, r Result) message.Message {
 	case *DeleteView:
 		return message.New("report.audit_delete_view", "view", c.ID)
 	}
-	return t.notificationDeed(c, r)
+	return t.describeNotification(c, r)
 }

@@ -11,7 +11,7 @@ const maxFaults = 5
 // a mismatch, the strike specifies what to avoid, which may be only some of the machine's GPUs.
 func (t *tx) afterFault(e *Experiment, a *Attempt) {
 	// A mismatch is forgotten after a day, so a long run may meet it again after each interruption.
-	if before := t.view().Attempt(a.Previous); a.Mismatch && before != nil && !before.Mismatch && !before.Fault && !before.soon() {
+	if before := t.view().Attempt(a.Previous); a.Mismatch && before != nil && !before.Mismatch && !before.Fault && !before.endedSoon() {
 		e.Faults = 0
 	}
 	if e.Faults >= maxFaults {

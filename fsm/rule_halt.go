@@ -73,5 +73,5 @@ func (v View) failedAlike(e *Experiment, a *Attempt) *Node {
 // takes.
 func (v View) works(e *Experiment) bool {
 	a := v.Attempt(e.Token)
-	return e.Status == Completed || a != nil && (!a.soon() || a.State == AttemptStarted && v.Time().Sub(a.StartedAt) > SoonFailed)
+	return e.Status == Completed || a != nil && (!a.endedSoon() || a.State == AttemptStarted && v.Time().Sub(a.StartedAt) > SoonFailed)
 }

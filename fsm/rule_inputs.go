@@ -145,7 +145,7 @@ func (t *tx) redateTrees(r redating, old tables) {
 			}
 		}
 		r.move(&tree.CreatedAt)
-		if r.took() {
+		if r.changed() {
 			t.put(tree)
 		}
 	}
@@ -155,7 +155,7 @@ func (t *tx) redateTrees(r redating, old tables) {
 			r.move(&d.Versions[i].CreatedAt)
 		}
 		r.move(&d.CreatedAt)
-		if r.took() {
+		if r.changed() {
 			t.put(d)
 		}
 	}

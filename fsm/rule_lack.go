@@ -15,9 +15,9 @@ type Lack struct {
 	Reason message.Message `json:"reason,omitzero"`
 }
 
-// goElsewhere requeues an experiment whose machine lacks a prerequisite. This uses no retry budget,
-// since no work was done.
-func (t *tx) goElsewhere(e *Experiment, a *Attempt) {
+// requeueElsewhere requeues an experiment whose machine lacks a prerequisite. This uses no retry
+// budget, since no work was done.
+func (t *tx) requeueElsewhere(e *Experiment, a *Attempt) {
 	t.lacks(e, a.Node, a.Message)
 	e.Status = Pending
 }

@@ -25,8 +25,8 @@ func (t *tx) noteOutage(a *Attempt, how ending) {
 	}
 }
 
-// outageDeed describes an Expire for the audit log.
-func (t *tx) outageDeed(c *Expire) message.Message {
+// describeOutage describes an Expire for the audit log.
+func (t *tx) describeOutage(c *Expire) message.Message {
 	if t.meta.version() < Version18 {
 		return message.Message{}
 	}

@@ -11,9 +11,9 @@ import (
 // considered the cause.
 const maxDowned = 3
 
-// poisons records the machine or GPU that was lost with the attempt, and reports whether the
+// blameForLoss records the machine or GPU that was lost with the attempt, and reports whether the
 // experiment has now reached maxDowned.
-func (t *tx) poisons(e *Experiment, a *Attempt) bool {
+func (t *tx) blameForLoss(e *Experiment, a *Attempt) bool {
 	p, lost := a.Blamed(), ""
 	switch a.Class {
 	case ClassNodeLost, ClassSupervisorLost:
@@ -38,7 +38,7 @@ func (t *tx) poisons(e *Experiment, a *Attempt) bool {
 	return len(e.Downed) >= maxDowned
 }
 
-func poisoned(v View, e *Experiment) message.Message {
+func blamedMessage(v View, e *Experiment) message.Message {
 	names := make([]string, 0, len(e.Downed))
 	for _, x := range e.Downed {
 		if n := v.Node(x); n != nil {
@@ -75,7 +75,7 @@ func (t *tx) noteLostNode(e *Experiment, a *Attempt, node string) bool {
 	for _, status := range []Status{Pending, Held, Running} {
 		for _, other := range slices.Collect(t.view().ByStatus(status)) {
 			if other.ID != e.ID && !t.followed(other, node, others) {
-				t.absolve(other.ID, others)
+				t.clearBlame(other.ID, others)
 			}
 		}
 	}
@@ -89,9 +89,9 @@ func (t *tx) followed(e *Experiment, node string, others []string) bool {
 	return a != nil && a.On(node) != nil && slices.ContainsFunc(others, func(id string) bool { return a.StartedAt.After(t.view().Node(id).LostAt) })
 }
 
-// absolve removes machines from an experiment's Downed list, and releases the experiment if it was
-// held because of them.
-func (t *tx) absolve(id uint64, nodes []string) {
+// clearBlame removes machines from an experiment's Downed list, and releases the experiment if it
+// was held because of them.
+func (t *tx) clearBlame(id uint64, nodes []string) {
 	e := t.experiment(id)
 	left := without(e.Downed, nodes)
 	if len(left) == len(e.Downed) {
@@ -104,10 +104,10 @@ func (t *tx) absolve(id uint64, nodes []string) {
 	t.putExperiment(e)
 }
 
-// gotOn reports whether an attempt made progress, that is, was paused or published a checkpoint
-// from which the next attempt resumes. An experiment that makes progress eventually finishes,
-// however often machines are lost.
-func (t *tx) gotOn(e *Experiment, a *Attempt) bool {
+// madeProgress reports whether an attempt made progress, that is, was paused or published a
+// checkpoint from which the next attempt resumes. An experiment that makes progress eventually
+// finishes, however often machines are lost.
+func (t *tx) madeProgress(e *Experiment, a *Attempt) bool {
 	if t.meta.version() < Version4 {
 		return false
 	}

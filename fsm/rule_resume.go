@@ -68,7 +68,7 @@ func (v View) Refusal(a *Attempt) *Attempt {
 		if old.Number >= a.Number || old.StartedAt.IsZero() {
 			continue
 		}
-		if v.earnsCleanStart(old) {
+		if v.getsCleanStart(old) {
 			return old
 		}
 		break
@@ -76,9 +76,9 @@ func (v View) Refusal(a *Attempt) *Attempt {
 	return nil
 }
 
-// earnsCleanStart reports whether an attempt is followed by a clean start that uses no retry. Once
+// getsCleanStart reports whether an attempt is followed by a clean start that uses no retry. Once
 // a clean start has failed in the same way, the restored files are known not to be the cause.
-func (v View) earnsCleanStart(a *Attempt) bool {
+func (v View) getsCleanStart(a *Attempt) bool {
 	if !a.Refused || !a.Rejected.IsZero() || a.Restored == nil || a.Class != ClassUserError {
 		return false
 	}

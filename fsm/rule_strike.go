@@ -69,12 +69,14 @@ const (
 	maxProgram = 100
 )
 
-// soon reports whether an attempt ended within SoonFailed of its start.
-func (a *Attempt) soon() bool { return a.StartedAt.IsZero() || a.EndedAt.Sub(a.StartedAt) < SoonFailed }
+// endedSoon reports whether an attempt ended within SoonFailed of its start.
+func (a *Attempt) endedSoon() bool {
+	return a.StartedAt.IsZero() || a.EndedAt.Sub(a.StartedAt) < SoonFailed
+}
 
-// judgeNode updates a machine's strikes when an attempt ends. Gangs are ignored, because the
+// updateStrikes updates a machine's strikes when an attempt ends. Gangs are ignored, because the
 // responsible machine is unknown.
-func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
+func (t *tx) updateStrikes(e *Experiment, a *Attempt, spec *Spec) {
 	old := t.view().Node(a.Node)
 	if spec.Interactive { // a shell exits with the code of its last command
 		return
@@ -91,7 +93,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 	}
 	n := *old
 	switch program := spec.Program(); {
-	case a.Class == ClassCompleted || !a.soon() && !a.Class.Infrastructure():
+	case a.Class == ClassCompleted || !a.endedSoon() && !a.Class.Infrastructure():
 		if len(old.Strikes) == 0 {
 			return
 		}
@@ -108,7 +110,7 @@ func (t *tx) judgeNode(e *Experiment, a *Attempt, spec *Spec) {
 			}
 			n.Strikes = append(n.Strikes, s)
 		}
-	case a.failedSoon() || a.Fault && a.soon():
+	case a.failedSoon() || a.Fault && a.endedSoon():
 		t.strike(e, a.Node)
 		t.haltSweep(e, a)
 		return
@@ -139,13 +141,14 @@ func (t *tx) addStrike(e *Experiment, node string, s Strike) {
 func (a *Attempt) failedSoon() bool {
 	switch a.Class {
 	case ClassUserError, ClassStartFailed, ClassGPUOOM, ClassHostOOM:
-		return a.soon()
+		return a.endedSoon()
 	}
 	return false
 }
 
-// mended reports whether a machine's new description suggests that earlier failures may be fixed.
-func mended(old, now *Node) bool {
+// mayBeFixed reports whether a machine's new description suggests that earlier failures may be
+// fixed.
+func mayBeFixed(old, now *Node) bool {
 	return now.BootID != old.BootID || now.KitCode != old.KitCode || now.Kit && !old.Kit
 }
 
@@ -228,7 +231,7 @@ func (c *Excuse) apply(t *tx) Result {
 		t.putExperiment(e)
 		return message.Message{}
 	})
-	t.bringBack(r.Experiments) // their dependents were cancelled
+	t.requeueDependents(r.Experiments) // their dependents were cancelled
 	return r
 }
 

@@ -70,8 +70,8 @@ func (t *tx) reindexAttempt(e *Experiment) {
 	}
 }
 
-// limitDeed describes a change of time limits for the audit log.
-func limitDeed(limit Duration, r Result) message.Message {
+// describeLimit describes a change of time limits for the audit log.
+func describeLimit(limit Duration, r Result) message.Message {
 	if limit == 0 {
 		return message.New("exit.audit_no_limit", "experiments", numbers(r.Experiments))
 	}

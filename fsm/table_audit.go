@@ -45,9 +45,9 @@ const (
 
 // audit notes what a person has done, and forgets the oldest line.
 func (t *tx) audit(e Entry, r Result, position int) {
-	sentence := t.deed(e.Command, r)
+	sentence := t.describe(e.Command, r)
 	if c, is := e.Command.(*RecordAccess); is {
-		sentence = t.accessDeed(e, c)
+		sentence = t.describeAccess(e, c)
 	}
 	if sentence.IsZero() {
 		return
@@ -60,8 +60,8 @@ func (t *tx) audit(e Entry, r Result, position int) {
 	}
 }
 
-// deed says what a command has done, for people; nothing for the machinery's.
-func (t *tx) deed(c Command, r Result) message.Message {
+// describe returns the audit message of a command, or the zero message for an internal one.
+func (t *tx) describe(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Submit:
 		return message.New("state.audit_submit", "experiments", numbers(r.Experiments), "project", t.view().Experiment(r.Experiments[0]).Project)
@@ -81,7 +81,7 @@ func (t *tx) deed(c Command, r Result) message.Message {
 			retried = message.New("state.audit_retry_held", "experiments", numbers(r.Experiments))
 		}
 		if c.TimeLimit != nil {
-			return message.All([]message.Message{retried, limitDeed(*c.TimeLimit, r)})
+			return message.All([]message.Message{retried, describeLimit(*c.TimeLimit, r)})
 		}
 		return retried
 	case *Annotate:
@@ -107,23 +107,23 @@ func (t *tx) deed(c Command, r Result) message.Message {
 	case *SetProject:
 		return message.New("state.audit_project", "project", c.Name)
 	case *SetReaders:
-		return c.deed(t.view())
+		return c.describe(t.view())
 	case *DeleteFiles:
 		if c.Expired > 0 {
 			return message.New("state.audit_expired", "experiments", numbers(r.Experiments))
 		}
 		return message.New("state.audit_delete", "experiments", numbers(r.Experiments))
 	case *AddDataset, *UpdateDataset, *ShareDataset, *PinDataset, *RemoveDataset:
-		return t.datasetDeed(c)
+		return t.describeDataset(c)
 	case *Transfer:
 		return message.New("storage.audit_transfer", "user", c.From, "recipient", c.To)
 	case *SetKeep:
 		return message.New("state.audit_keep", "keep", string(cmp.Or(c.Keep, KeepForever)))
 	}
-	return t.memberDeed(c, r)
+	return t.describeMember(c, r)
 }
 
-func (t *tx) memberDeed(c Command, r Result) message.Message {
+func (t *tx) describeMember(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Admit:
 		return message.New("state.audit_join", "node", r.Node)
@@ -135,7 +135,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 	case *Excuse:
 		return message.New("state.audit_excuse", "experiments", numbers(r.Experiments), "node", t.nameOf(c.Node))
 	case *Expire:
-		return t.outageDeed(c)
+		return t.describeOutage(c)
 	case *Remove:
 		return message.New("state.audit_remove", "node", t.nameOf(c.Node))
 	case *Raise:
@@ -168,7 +168,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 	case *Revoke:
 		return message.New("state.audit_revoke", "token", c.ID)
 	case *Upgrade:
-		return t.upgradeDeed(c)
+		return t.describeUpgrade(c)
 	case *SetAccounts:
 		now := t.view().Accounts()
 		if now.Rule == AccountOfNode {
@@ -194,7 +194,7 @@ func (t *tx) memberDeed(c Command, r Result) message.Message {
 		}
 		return message.New("state.audit_person", "user", c.Name, "account", cmp.Or(t.view().Person(c.Name).Account, c.Name))
 	}
-	return t.schedulingDeed(c, r)
+	return t.describeScheduling(c, r)
 }
 
 func (t *tx) nameOf(node string) string {
@@ -284,11 +284,11 @@ func (t *tx) annotated(c *Annotate, r Result) message.Message {
 	fields := c.fields()
 	if c.TimeLimit != nil {
 		if len(fields) == 0 {
-			return limitDeed(*c.TimeLimit, r)
+			return describeLimit(*c.TimeLimit, r)
 		}
 		others := *c
 		others.TimeLimit = nil
-		return message.All([]message.Message{t.annotated(&others, r), limitDeed(*c.TimeLimit, r)})
+		return message.All([]message.Message{t.annotated(&others, r), describeLimit(*c.TimeLimit, r)})
 	}
 	if c.Priority != nil && len(fields) == 1 && t.meta.version() >= Version8 {
 		return message.New("state.audit_priority", "experiments", numbers(r.Experiments), "priority", message.Word(c.Priority.String()))

@@ -133,7 +133,7 @@ func (q *Queued) fill(at place, e *queueEntry, now time.Time) {
 }
 
 func (f *Forecaster) queuedOf(e *Experiment, b *Batch, r *Ranker) Queued {
-	p, entry := f.prospectOf(e, b), newQueueEntry(e, b)
+	p, entry := f.rankedForecastOf(e, b), newQueueEntry(e, b)
 	q := Queued{Forecast: p.Forecast, length: r.queuedLength(&entry, p)}
 	q.fill(placeOf(e), &entry, f.view.Time())
 	return q

@@ -83,16 +83,16 @@ func (a *Attempt) undiscounted(used Millis) Millis {
 // charged returns the charge for GPU time of an attempt.
 func (v View) charged(a *Attempt, used Millis, now time.Time) Millis {
 	used = a.undiscounted(used)
-	if a.Discounted && v.earnsDiscount(a, now) {
+	if a.Discounted && v.getsDiscount(a, now) {
 		return used * ResumableRate / 100
 	}
 	return used
 }
 
-// earnsDiscount reports whether an attempt that was assigned as resumable could have been paused.
+// getsDiscount reports whether an attempt that was assigned as resumable could have been paused.
 // Many programs publish no checkpoints, so an unproven claim counts until a pause request goes
 // unanswered. It does not count for an attempt that ended too soon to be asked.
-func (v View) earnsDiscount(a *Attempt, now time.Time) bool {
+func (v View) getsDiscount(a *Attempt, now time.Time) bool {
 	switch {
 	case a.Class == ClassPaused || a.Pause.Committed():
 		return true

@@ -116,9 +116,9 @@ func (s Subject) Name() message.Message {
 	return message.Plain(s.User)
 }
 
-// tooManyBack returns a message naming the limit that requeued experiments exceed, or the zero
+// requeueOverLimit returns a message naming the limit that requeued experiments exceed, or the zero
 // message if there is none.
-func (t *tx) tooManyBack(ids []uint64) message.Message {
+func (t *tx) requeueOverLimit(ids []uint64) message.Message {
 	if t.limits.first() == nil {
 		return message.Message{}
 	}

@@ -30,17 +30,17 @@ func (v View) TreesOn(node string) iter.Seq2[*Tree, *Holder] {
 // safe remained.
 func (v View) TreesOnlyOn(node string, safe map[string]bool) (only []*Tree) {
 	for t, h := range v.TreesOn(node) {
-		remains := func(o Holder) bool { return o.Node != node && safe[o.Node] && t.standsIn(o) }
-		if h.State == HolderComplete && t.standsIn(*h) && v.needed(t, v.Time()) && !slices.ContainsFunc(t.Sources(), remains) {
+		remains := func(o Holder) bool { return o.Node != node && safe[o.Node] && t.canReplace(o) }
+		if h.State == HolderComplete && t.canReplace(*h) && v.needed(t, v.Time()) && !slices.ContainsFunc(t.Sources(), remains) {
 			only = append(only, t)
 		}
 	}
 	return only
 }
 
-// standsIn reports whether a holder can replace another one. The original of an environment cannot:
-// it is snapshotted because it is expected to change.
-func (t *Tree) standsIn(h Holder) bool { return !h.Original || t.Kind == TreeDataset }
+// canReplace reports whether a holder can replace another one. The original of an environment
+// cannot: it is snapshotted because it is expected to change.
+func (t *Tree) canReplace(h Holder) bool { return !h.Original || t.Kind == TreeDataset }
 
 // EnvironmentSource returns the value of the environment option that takes a snapshot again, such
 // as gpu1:~/envs/vision, or "" if its machine is unknown.

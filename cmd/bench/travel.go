@@ -72,9 +72,9 @@ func (p travelPart) measure(ctx context.Context) error {
 			return fmt.Errorf("find the environment: %w", err)
 		}
 	}
-	rows := map[string]func(*travelBed, context.Context) error{
-		"one": (*travelBed).one, "five": (*travelBed).five, "cold": (*travelBed).cold,
-		"warm": (*travelBed).warm, "change": (*travelBed).change, "many": (*travelBed).many,
+	rows := map[string]func(*travelLab, context.Context) error{
+		"one": (*travelLab).one, "five": (*travelLab).toFiveHosts, "cold": (*travelLab).cold,
+		"warm": (*travelLab).warm, "change": (*travelLab).change, "many": (*travelLab).many,
 	}
 	for _, name := range p.rows {
 		if (name == "cold" || name == "warm") && p.environment == "" {
@@ -85,7 +85,7 @@ func (p travelPart) measure(ctx context.Context) error {
 		if name == "five" {
 			hosts = 6
 		}
-		if err := p.withBed(ctx, hosts, rows[name]); err != nil {
+		if err := p.withHosts(ctx, hosts, rows[name]); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -107,8 +107,8 @@ func (p travelPart) recordPeer(name, peer string, value float64) {
 	p.b.Logf("travel: %s, %s: %s", name, peer, lab.FormatNumber(value))
 }
 
-// inTurns calls both functions. The round decides which comes first.
-func inTurns(round int, ours, theirs func() error) error {
+// alternate calls both functions. The round decides which comes first.
+func alternate(round int, ours, theirs func() error) error {
 	if round%2 == 1 {
 		ours, theirs = theirs, ours
 	}
@@ -127,7 +127,7 @@ func timed(f func() error) (float64, error) {
 }
 
 // standard writes the dataset of 200,000 small files and one of 2 GiB.
-func (t *travelBed) standard(ctx context.Context) error {
+func (t *travelLab) standard(ctx context.Context) error {
 	if err := t.writeFiles(ctx, t.scaled(200_000), 1, 0, smallSize); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (t *travelBed) standard(ctx context.Context) error {
 
 // copyToFirst registers the dataset in a new cluster, and returns the seconds that it takes to
 // reach n other nodes.
-func (t *travelBed) copyToFirst(ctx context.Context, n int) (seconds float64, err error) {
+func (t *travelLab) copyToFirst(ctx context.Context, n int) (seconds float64, err error) {
 	err = t.withNodes(ctx, func(ctx context.Context, l *lab.Cluster) {
 		t.register(ctx, l)
 		seconds = t.sync(ctx, l, n)
@@ -144,14 +144,14 @@ func (t *travelBed) copyToFirst(ctx context.Context, n int) (seconds float64, er
 	return seconds, err
 }
 
-func (t *travelBed) one(ctx context.Context) error {
+func (t *travelLab) one(ctx context.Context) error {
 	if err := t.standard(ctx); err != nil {
 		return err
 	}
 	const name = "one: copy to one machine"
 	for round := range t.rounds {
 		var ours, theirs float64
-		err := inTurns(round,
+		err := alternate(round,
 			func() (err error) { ours, err = t.copyToFirst(ctx, 1); return err },
 			func() (err error) { theirs, err = t.rsyncToFirst(ctx, 1); return err })
 		if err != nil {
@@ -163,7 +163,7 @@ func (t *travelBed) one(ctx context.Context) error {
 	return nil
 }
 
-func (t *travelBed) five(ctx context.Context) error {
+func (t *travelLab) toFiveHosts(ctx context.Context) error {
 	if err := t.standard(ctx); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (t *travelBed) five(ctx context.Context) error {
 	}
 	var ours, theirs [2]float64
 	for i, n := range []int{1, 5} {
-		err := inTurns(i,
+		err := alternate(i,
 			func() (err error) { ours[i], err = t.copyToFirst(ctx, n); return err },
 			func() (err error) { theirs[i], err = t.rsyncToFirst(ctx, n); return err })
 		if err != nil {
@@ -190,7 +190,7 @@ func (t *travelBed) five(ctx context.Context) error {
 	return nil
 }
 
-func (t *travelBed) cold(ctx context.Context) error {
+func (t *travelLab) cold(ctx context.Context) error {
 	pack, err := exec.LookPath(condaPack)
 	if err != nil {
 		t.b.r.skip("conda-pack is skipped because it is not in PATH; install it from conda-forge")
@@ -202,7 +202,7 @@ func (t *travelBed) cold(ctx context.Context) error {
 			return err
 		}
 		var ours, theirs float64
-		err := inTurns(round, func() error {
+		err := alternate(round, func() error {
 			return t.withNodes(ctx, func(ctx context.Context, l *lab.Cluster) { ours = t.start(ctx, l, true, t.importing()) })
 		}, func() (err error) {
 			if pack != "" {
@@ -222,11 +222,11 @@ func (t *travelBed) cold(ctx context.Context) error {
 }
 
 // importing returns a shell command that fails unless the environment's Python works.
-func (t *travelBed) importing() string {
+func (t *travelLab) importing() string {
 	return fmt.Sprintf(`python -c 'import sys, %s; assert sys.prefix == sys.argv[1]' "$CONDA_PREFIX"`, t.module)
 }
 
-func (t *travelBed) warm(ctx context.Context) error {
+func (t *travelLab) warm(ctx context.Context) error {
 	if err := t.standard(ctx); err != nil {
 		return err
 	}
@@ -237,7 +237,7 @@ func (t *travelBed) warm(ctx context.Context) error {
 		t.start(ctx, l, true, check, flags...)
 		for round := range t.rounds {
 			var with, without, sent float64
-			l.Must(inTurns(round, func() (err error) {
+			l.Must(alternate(round, func() (err error) {
 				sent, err = t.traffic(func() error { with = t.start(ctx, l, true, check, flags...); return nil })
 				return err
 			}, func() error { without = t.start(ctx, l, false, "true"); return nil }))
@@ -249,7 +249,7 @@ func (t *travelBed) warm(ctx context.Context) error {
 }
 
 // change has no large file, which would hide the cost of the manifest.
-func (t *travelBed) change(ctx context.Context) error {
+func (t *travelLab) change(ctx context.Context) error {
 	files := t.scaled(200_000)
 	if err := t.writeFiles(ctx, files, 1, 0, smallSize); err != nil {
 		return err
@@ -276,7 +276,7 @@ func (t *travelBed) change(ctx context.Context) error {
 	})
 }
 
-func (t *travelBed) many(ctx context.Context) error {
+func (t *travelLab) many(ctx context.Context) error {
 	files := t.scaled(1_500_000)
 	if err := t.writeFiles(ctx, files, 1, 0, func(int) int { return 200 }); err != nil {
 		return err

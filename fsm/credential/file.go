@@ -38,7 +38,7 @@ func IsFile(name string) bool {
 // credentials.
 func MayBeFile(name string) bool {
 	base := path.Base(name)
-	return telling(base) != nil || !strings.Contains(base, ".") && suspicious().MatchString(base)
+	return contentPattern(base) != nil || !strings.Contains(base, ".") && suspicious().MatchString(base)
 }
 
 // suspicious matches common names of key files and service credential files.
@@ -51,7 +51,7 @@ func InFile(name string, text []byte) bool {
 	if IsFile(name) || privateKey().Match(text[:min(len(text), 200)]) {
 		return true
 	}
-	p := telling(path.Base(name))
+	p := contentPattern(path.Base(name))
 	return p != nil && p.Match(text)
 }
 
@@ -61,9 +61,9 @@ var privateKey = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\s*(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|PuTTY-User-Key-File)`)
 })
 
-// telling returns the pattern that a file with this name matches if it holds credentials, or nil if
-// the name is not indicative.
-func telling(base string) *regexp.Regexp {
+// contentPattern returns the pattern that a file with this name matches if it holds credentials, or
+// nil if the name is not indicative.
+func contentPattern(base string) *regexp.Regexp {
 	ext := path.Ext(base)
 	switch {
 	case ext == ".pem" || ext == ".key":

@@ -24,7 +24,7 @@ func Find(text string) []Found {
 		if end := strings.IndexByte(line, '\n'); end >= 0 {
 			line = line[:end+1]
 		}
-		if !suspect(line) {
+		if !mayHaveCredential(line) {
 			continue
 		}
 		if strings.Contains(line, "PRIVATE KEY-----") { // a key spans several lines
@@ -66,9 +66,9 @@ func appendLine(all []Found, line string, at int) []Found {
 	return all
 }
 
-// suspect is a fast prefilter, since few lines contain a credential. Every match of the patterns
-// contains one of these substrings.
-func suspect(line string) bool {
+// mayHaveCredential is a fast prefilter, since few lines contain a credential. Every match of the
+// patterns contains one of these substrings.
+func mayHaveCredential(line string) bool {
 	for _, mark := range [...]string{"://", "hf_", "sk-", "gh", "glpat-", "AKIA", "ASIA", "xox", "AIza", "npm_", "pypi-", "cv", "eyJ", "wandb_v1", ":AA", ".slack.", "/webhooks/"} {
 		if strings.Contains(line, mark) {
 			return true
@@ -117,7 +117,7 @@ var privateKeyBlock = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|\z)`)
 })
 
-// assignment matches NAME=value, name: value and --name value, for the names that nameSays
+// assignment matches NAME=value, name: value and --name value, for the names that classifyName
 // recognizes.
 var assignment = sync.OnceValue(func() *regexp.Regexp {
 	const (

@@ -11,7 +11,7 @@ import (
 // Numbers, paths, booleans and variable names are not, and neither are the tokens and keys of
 // models and datasets. Use Find for credentials that are recognizable by format alone.
 func IsValue(name, value string) bool {
-	switch sure, maybe := nameSays(name); {
+	switch sure, maybe := classifyName(name); {
 	case value == "":
 		return false
 	case sure:
@@ -30,7 +30,7 @@ func IsVariable(name, value string) bool {
 
 // IsName reports whether a setting with this name may be a credential, depending on its value.
 func IsName(name string) bool {
-	sure, maybe := nameSays(name)
+	sure, maybe := classifyName(name)
 	return sure || maybe
 }
 
@@ -50,9 +50,9 @@ func words(name string) []string {
 	return strings.FieldsFunc(b.String(), func(r rune) bool { return r == '_' || r == '-' || r == ' ' })
 }
 
-// nameSays classifies a setting's name. sure means that it is a credential unless its value rules
-// that out, and maybe means that it could be one.
-func nameSays(name string) (sure, maybe bool) {
+// classifyName classifies a setting's name. sure means that it is a credential unless its value
+// rules that out, and maybe means that it could be one.
+func classifyName(name string) (sure, maybe bool) {
 	w := words(name)
 	if len(w) == 0 {
 		return false, false

@@ -30,9 +30,9 @@ const (
 	travelTimeout = time.Hour
 )
 
-// travelBed is the setting of one row of the travel benchmark. The first host has the data, and each
-// other host runs an sshd.
-type travelBed struct {
+// travelLab is the setting of one row of the travel benchmark. The first host has the data, and
+// each other host runs an sshd.
+type travelLab struct {
 	travelPart
 	network *lab.Network
 	hosts   []*lab.Host
@@ -42,10 +42,10 @@ type travelBed struct {
 	jobs    int    // submitted to the current cluster, so the ID of its last experiment
 }
 
-// withBed calls f with a new network, and then removes it with all files of the row.
-func (p travelPart) withBed(ctx context.Context, hosts int, f func(*travelBed, context.Context) error) (err error) {
+// withHosts calls f with a new network, and then removes it with all files of the row.
+func (p travelPart) withHosts(ctx context.Context, hosts int, f func(*travelLab, context.Context) error) (err error) {
 	dir := filepath.Join(p.b.Dir, "travel")
-	t := &travelBed{travelPart: p, dir: dir, data: filepath.Join(dir, "data"), ssh: &rsyncServers{dir: dir}}
+	t := &travelLab{travelPart: p, dir: dir, data: filepath.Join(dir, "data"), ssh: &rsyncServers{dir: dir}}
 	defer func() { err = errors.Join(err, t.ssh.end(), t.network.Remove(), os.RemoveAll(dir)) }()
 	if err := errors.Join(os.MkdirAll(t.data, 0o755), os.Mkdir(filepath.Join(dir, "project"), 0o755)); err != nil {
 		return fmt.Errorf("create the directories: %w", err)
@@ -72,7 +72,7 @@ func (p travelPart) withBed(ctx context.Context, hosts int, f func(*travelBed, c
 func smallSize(i int) int { return 2048 + i*2654435761%4096 }
 
 // writeFiles writes every step-th of n incompressible files. Each version has different content.
-func (t *travelBed) writeFiles(ctx context.Context, n, step, version int, size func(int) int) error {
+func (t *travelLab) writeFiles(ctx context.Context, n, step, version int, size func(int) int) error {
 	random := rand.NewChaCha8([32]byte{byte(version), 't'})
 	// rsync compares modification times in whole seconds.
 	mtime := time.Now().Add(time.Duration(version-1000) * time.Minute)
@@ -114,7 +114,7 @@ func readTree(dir string) error {
 
 // withNodes calls f with a new cluster in which only the first node sees the dataset and the
 // environment. It removes the nodes' copies afterwards.
-func (t *travelBed) withNodes(ctx context.Context, f func(context.Context, *lab.Cluster)) error {
+func (t *travelLab) withNodes(ctx context.Context, f func(context.Context, *lab.Cluster)) error {
 	var nodes []*lab.Node
 	err := t.b.withLab(ctx, len(t.hosts), t.network, func(ctx context.Context, l *lab.Cluster) {
 		nodes, t.jobs = l.Nodes, 0
@@ -135,7 +135,7 @@ func (t *travelBed) withNodes(ctx context.Context, f func(context.Context, *lab.
 }
 
 // register registers the dataset on the first node.
-func (t *travelBed) register(ctx context.Context, l *lab.Cluster) (scan api.Scan) {
+func (t *travelLab) register(ctx context.Context, l *lab.Cluster) (scan api.Scan) {
 	c := l.Client(l.Nodes[0])
 	seconds, err := timed(func() (err error) {
 		scan, err = c.AddDataset(ctx, api.DatasetRequest{Name: travelDataset, Path: t.data})
@@ -151,7 +151,7 @@ func (t *travelBed) register(ctx context.Context, l *lab.Cluster) (scan api.Scan
 }
 
 // sync copies the newest version to n other nodes, and returns the seconds that it took.
-func (t *travelBed) sync(ctx context.Context, l *lab.Cluster, n int) float64 {
+func (t *travelLab) sync(ctx context.Context, l *lab.Cluster, n int) float64 {
 	c := l.Client(l.Nodes[0])
 	var names []string
 	for _, m := range l.Nodes[1 : 1+n] {
@@ -187,7 +187,7 @@ func (t *travelBed) sync(ctx context.Context, l *lab.Cluster, n int) float64 {
 
 // start submits a shell command on the first node to run on the second, optionally from the
 // activated environment. It returns the seconds until the command has succeeded.
-func (t *travelBed) start(ctx context.Context, l *lab.Cluster, activate bool, command string, flags ...string) float64 {
+func (t *travelLab) start(ctx context.Context, l *lab.Cluster, activate bool, command string, flags ...string) float64 {
 	t.jobs++
 	file := filepath.Join(l.Options.Dir, "started-"+strconv.Itoa(t.jobs))
 	args := slices.Concat([]string{"run", "--device", l.Nodes[1].Name}, flags,
@@ -217,7 +217,7 @@ func (t *travelBed) start(ctx context.Context, l *lab.Cluster, activate bool, co
 }
 
 // awaitEnd waits until the cluster's last experiment has ended.
-func (t *travelBed) awaitEnd(ctx context.Context, l *lab.Cluster) api.Detail {
+func (t *travelLab) awaitEnd(ctx context.Context, l *lab.Cluster) api.Detail {
 	for deadline := time.Now().Add(travelTimeout); ; l.Sleep(ctx, 250*time.Millisecond) {
 		d, err := l.Detail(ctx, l.Nodes[1], uint64(t.jobs))
 		if err == nil && d.Status.Ended() {
@@ -231,7 +231,7 @@ func (t *travelBed) awaitEnd(ctx context.Context, l *lab.Cluster) api.Detail {
 }
 
 // traffic returns the bytes that the hosts send while f runs.
-func (t *travelBed) traffic(f func() error) (float64, error) {
+func (t *travelLab) traffic(f func() error) (float64, error) {
 	var total int64
 	count := func(sign int64) error {
 		for _, h := range t.hosts {
@@ -248,15 +248,15 @@ func (t *travelBed) traffic(f func() error) (float64, error) {
 }
 
 // target returns the directory into which the peers copy on a host.
-func (t *travelBed) target(host int) string { return filepath.Join(t.dir, "to"+strconv.Itoa(host)) }
+func (t *travelLab) target(host int) string { return filepath.Join(t.dir, "to"+strconv.Itoa(host)) }
 
 // rsync copies a file or directory from the first host to the target of another.
-func (t *travelBed) rsync(ctx context.Context, source string, host int) error {
+func (t *travelLab) rsync(ctx context.Context, source string, host int) error {
 	return lab.Run(ctx, t.hosts[0].Wrap("rsync", "-a", "-e", t.ssh.shell("22"), source, t.hosts[host].Addr()+":"+t.target(host)+"/")...)
 }
 
 // rsyncToFirst copies the dataset to n hosts at once, and returns the seconds that it took.
-func (t *travelBed) rsyncToFirst(ctx context.Context, n int) (float64, error) {
+func (t *travelLab) rsyncToFirst(ctx context.Context, n int) (float64, error) {
 	seconds, err := timed(func() error {
 		g, ctx := errgroup.WithContext(ctx)
 		for host := 1; host <= n; host++ {
@@ -272,7 +272,7 @@ func (t *travelBed) rsyncToFirst(ctx context.Context, n int) (float64, error) {
 
 // packAndUnpack moves the environment to the second host as conda-pack's manual describes, but
 // compresses on all cores. It returns the seconds until the module has been imported there.
-func (t *travelBed) packAndUnpack(ctx context.Context, pack string) (float64, error) {
+func (t *travelLab) packAndUnpack(ctx context.Context, pack string) (float64, error) {
 	archive := filepath.Join(t.dir, "env.tar.gz")
 	seconds, err := timed(func() error {
 		err := lab.Run(ctx, pack, "--quiet", "--prefix", t.environment, "--output", archive, "--n-threads", "-1",
