@@ -47,13 +47,10 @@ func newGroupCommit(commit func(context.Context, fsm.Entry) (fsm.Result, error))
 // entry needs an idempotency key, because a group is retried when its outcome is unknown.
 func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 	c, submits := e.Command.(*fsm.Submit)
-	if !submits || version < fsm.Version9 || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
+	if !submits || version < fsm.Version10 || e.Key == "" || len(e.Key) > fsm.MaxKey || c.Spec.Count() > groupedExperiments {
 		return s, false
 	}
 	size, digest := c.Measure()
-	if version < fsm.Version10 {
-		digest = nil
-	}
 	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Digest: digest, Submit: *c}, size <= groupedBytes
 }
 
@@ -105,10 +102,9 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 		group.results[0], group.err = g.commit(ctx, fsm.Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit})
 		return
 	}
-	c := &fsm.Group{Submissions: make([]fsm.Grouped, len(group.entries))}
+	c := &fsm.Group{Submissions: make([]fsm.Grouped, len(group.entries)), Compress: true}
 	for i, s := range group.entries {
 		c.Submissions[i] = *s
-		c.Compress = c.Compress || s.Digest != nil // both were added in the same state version
 	}
 	all, err := g.commit(context.WithoutCancel(ctx), fsm.Entry{Command: c})
 	// The entire group, e.g. after a state rollback.

@@ -67,14 +67,14 @@ func TestWhatSharesNoEntry(t *testing.T) {
 	if !mayShare(submission("k"), fsm.Newest) {
 		t.Error("a small submission shares none")
 	}
-	if mayShare(submission("k"), fsm.Version8) || mayShare(submission(""), fsm.Newest) || mayShare(large, fsm.Newest) ||
+	if mayShare(submission("k"), fsm.Version9) || mayShare(submission(""), fsm.Newest) || mayShare(large, fsm.Newest) ||
 		mayShare(fsm.Entry{Key: "k", Command: &fsm.Cancel{}}, fsm.Newest) {
 		t.Error("an old cluster, a submission without a key, a large one or another command shares one")
 	}
 }
 
 func TestGroupsFitTheStateVersion(t *testing.T) {
-	for _, version := range []int{fsm.Version9, fsm.Version10} {
+	for _, version := range []int{fsm.Version10, fsm.Version11} {
 		var got *fsm.Group
 		g := newGroupCommit(func(_ context.Context, e fsm.Entry) (r fsm.Result, err error) {
 			got = e.Command.(*fsm.Group)
@@ -83,7 +83,7 @@ func TestGroupsFitTheStateVersion(t *testing.T) {
 		})
 		s, _ := asGrouped(submission("k"), version)
 		group := &waitingGroup{entries: []*fsm.Grouped{&s, &s}, done: make(chan struct{})}
-		if g.send(t.Context(), group); group.err != nil || got.Compress != (version == fsm.Version10) {
+		if g.send(t.Context(), group); group.err != nil || !got.Compress {
 			t.Errorf("version %d: compressed: %v, %v", version, got.Compress, group.err)
 		}
 	}

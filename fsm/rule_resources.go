@@ -104,10 +104,21 @@ func (c Class) in(version int) Class {
 // in returns the report as a state version accepts it. An attempt must be able to end while its
 // node is newer than the cluster.
 func (c *Finish) in(version int) *Finish {
-	if version >= Version17 {
-		return c
-	}
 	fitted := *c
-	fitted.Class, fitted.Usage = c.Class.in(version), nil
+	if version < Version18 {
+		fitted.Mismatch = ""
+	}
+	if version < Version17 {
+		fitted.Class, fitted.Fault, fitted.Usage = c.Class.in(version), false, nil
+		if c.Fault && !c.Class.Infrastructure() {
+			fitted.Class = ClassPreempted // so that the experiment is still requeued for free
+		}
+	}
+	if version < Version6 {
+		fitted.Load = nil
+	}
+	if version < Version3 {
+		fitted.Follows, fitted.Lacks = false, false
+	}
 	return &fitted
 }

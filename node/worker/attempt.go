@@ -63,7 +63,7 @@ func (w *Worker) reportNotReady(ctx context.Context, token fsm.Token, why error)
 	}
 	how := outcome.NotStarted(why)
 	if how.Class == fsm.ClassStartFailed && errors.Is(why, hook.ErrUnavailable) { // no fault of the experiment's; another machine may do better
-		how.Class, how.Lacks = fsm.ClassPreempted, w.replica.View().Version() >= fsm.Version3
+		how.Class, how.Lacks = fsm.ClassPreempted, true
 	}
 	w.report(ctx, token, how)
 }

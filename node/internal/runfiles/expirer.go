@@ -69,9 +69,6 @@ func (k *Expirer) collect(ctx context.Context) {
 func (k *Expirer) expire(ctx context.Context) {
 	for ctx.Err() == nil {
 		v := k.Member.State().View()
-		if v.Version() < fsm.Version6 {
-			return
-		}
 		gone := v.Expiries().Expired(k.Member.Now(), expiredAtOnce)
 		if len(gone) == 0 {
 			return

@@ -45,17 +45,3 @@ func (o Outcome) MachineFault(class fsm.Class, why message.Message) Outcome {
 	o.Class, o.Message, o.Fault, o.Follows = class, why, true, false
 	return o
 }
-
-// ForVersion returns the outcome as a cluster of a state version accepts it. Older versions requeue
-// only the classes of the infrastructure for free.
-func (o Outcome) ForVersion(version int) Outcome {
-	if version < fsm.Version18 {
-		o.Mismatch = ""
-	}
-	if o.Fault && version < fsm.Version17 {
-		if o.Fault = false; !o.Class.Infrastructure() {
-			o.Class = fsm.ClassPreempted
-		}
-	}
-	return o
-}

@@ -36,8 +36,5 @@ func TestMismatches(t *testing.T) {
 		if o.Mismatch != tt.want || !strings.Contains(o.Message.String(), tt.says) {
 			t.Errorf("%s: got %q with %q, want %q with %q", tt.name, o.Mismatch, o.Message, tt.want, tt.says)
 		}
-		if old := o.ForVersion(fsm.Version17); old.Mismatch != "" || old.Class != o.Class {
-			t.Errorf("%s: an older cluster gets %+v", tt.name, old)
-		}
 	}
 }
