@@ -14,6 +14,9 @@ import (
 // MaxTags is the maximum number of tags on an experiment or a project.
 const MaxTags = 50
 
+// An edit is rejected if the caller has not seen the previous one. Two nodes may propose edits
+// concurrently, so only apply can decide.
+
 // EditTag returns a hash of an experiment's user-editable fields. It changes with the name, tags,
 // notes, priority, time limit, resumable or on_resume option, and with nothing else.
 func (e *Experiment) EditTag() string {
@@ -29,6 +32,9 @@ func (e *Experiment) EditTag() string {
 	}
 	return editTag(e.Tags, fields...)
 }
+
+// An edit is rejected if the caller has not seen the previous one. Two nodes may propose edits
+// concurrently, so only apply can decide.
 
 // EditTag returns a hash of a project's user-editable fields.
 func (p *Project) EditTag() string { return editTag(p.Tags, p.Metric, string(p.Goal), p.Notes) }

@@ -7,6 +7,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
+// An attempt on a lost machine ends at the last contact with it, so that the time until the cluster
+// gives up is not charged.
+
 // lastContact returns when an attempt ends whose machine has been silent for a time. It returns
 // zero, which stands for now, if that is unknown.
 func (t *tx) lastContact(a *Attempt, silent Duration) time.Time {

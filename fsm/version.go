@@ -17,9 +17,10 @@ import (
 //	1  messages are stored as English text
 //	2  messages are stored as codes with arguments
 //	3  experiments have an environment, an image and more kinds of dependency;
-//	   faulty machines receive no work
+//	   faulty machines receive no work; no experiment is blamed for machines that fail together;
+//	   a retry requeues cancelled dependents; results record where a metric diverged
 //	4  a state time that is far in the future is reset to the machines' clocks;
-//	   a machine retains its name;
+//	   a machine retains its name; an attempt is withdrawn from a machine that does not start it;
 //	   an experiment's count of lost machines is reset when an attempt publishes a checkpoint;
 //	   an attempt records when its checkpoint was written
 //	5  jobs run and act as the user who submitted them;
@@ -73,7 +74,8 @@ import (
 //	   hardware that does not suit an environment is avoided, and a failing sweep is held;
 //	   a retry may change resources; cvlab-kit is copied to machines without a checkout;
 //	   GPUs that are used outside the queue can be avoided, and such use is recorded;
-//	   an attempt on a lost machine ends at the last contact, and its expiry is audited
+//	   an attempt on a lost machine ends at the last contact, and its expiry is audited;
+//	   an experiment's datasets can be replaced, and access to them is checked at every start
 const (
 	Oldest    = 1
 	Version2  = 2
