@@ -97,7 +97,7 @@ func (p page) serve(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(data))
 }
 
-// load makes the built files ready, and ko.json: the Korean of all that the program says, for pages that are read in it.
+// load makes the built files ready, and the message catalogs en.json and ko.json.
 func load(files fs.FS) (map[string]page, error) {
 	pages := map[string]page{}
 	err := fs.WalkDir(files, "dist", func(name string, d fs.DirEntry, err error) error {
@@ -114,15 +114,18 @@ func load(files fs.FS) (map[string]page, error) {
 	if err != nil {
 		return nil, err
 	}
-	korean, err := message.Source(message.Korean)
-	if err != nil {
-		return nil, fmt.Errorf("read the Korean messages: %w", err)
+	for _, l := range []message.Language{message.English, message.Korean} {
+		name := string(l) + ".json"
+		templates, err := message.Source(l)
+		if err != nil {
+			return nil, fmt.Errorf("read the messages of %s: %w", name, err)
+		}
+		data, err := json.Marshal(templates)
+		if err != nil {
+			return nil, fmt.Errorf("write the messages of %s: %w", name, err)
+		}
+		pages[name] = ready(name, data)
 	}
-	data, err := json.Marshal(korean)
-	if err != nil {
-		return nil, fmt.Errorf("write the Korean messages: %w", err)
-	}
-	pages["ko.json"] = ready("ko.json", data)
 	return pages, nil
 }
 

@@ -17,6 +17,9 @@ type Language string
 const (
 	English Language = "en"
 	Korean  Language = "ko"
+	// Stable is the English that programs get: JSON, piped output and stored text. It keeps the
+	// released text of the messages that English has reworded.
+	Stable Language = "stable"
 )
 
 // Each language has a directory with one file per area. A code starts with the name of its file:
@@ -24,6 +27,11 @@ const (
 //
 //go:embed en ko
 var files embed.FS
+
+// stableSource holds the templates in which Stable differs from English, by code.
+//
+//go:embed stable.json
+var stableSource []byte
 
 // Catalogue renders messages as text.
 type Catalogue struct {
@@ -37,9 +45,14 @@ var english = sync.OnceValue(func() *Catalogue { return read(English) })
 
 var korean = sync.OnceValue(func() *Catalogue { return read(Korean) })
 
+var stable = sync.OnceValue(func() *Catalogue { return read(Stable) })
+
 func (l Language) catalogue() *Catalogue {
-	if l == Korean {
+	switch l {
+	case Korean:
 		return korean()
+	case Stable:
+		return stable()
 	}
 	return english()
 }
@@ -66,6 +79,9 @@ func NewCatalogue(l Language, source map[string]string) *Catalogue {
 
 // Source returns the unparsed templates of a language, keyed by code.
 func Source(l Language) (map[string]string, error) {
+	if l == Stable {
+		return stableTemplates()
+	}
 	entries, err := files.ReadDir(string(l))
 	if err != nil {
 		return nil, fmt.Errorf("read catalogue: %w", err)
@@ -83,6 +99,17 @@ func Source(l Language) (map[string]string, error) {
 		for _, code := range sortedKeys(area) {
 			all[strings.TrimSuffix(e.Name(), ".json")+"."+code] = area[code]
 		}
+	}
+	return all, nil
+}
+
+func stableTemplates() (map[string]string, error) {
+	all, err := Source(English)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(stableSource, &all); err != nil {
+		return nil, fmt.Errorf("read catalogue stable.json: %w", err)
 	}
 	return all, nil
 }

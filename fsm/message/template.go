@@ -169,7 +169,7 @@ func (c *Catalogue) list(items []any, between string) string {
 	switch {
 	case between != "":
 		return strings.Join(words, between)
-	case c.language != English || last < 1:
+	case c.language == Korean || last < 1:
 		return strings.Join(words, ", ")
 	}
 	return strings.Join(words[:last], ", ") + " and " + words[last]

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/ui/api"
@@ -35,14 +36,14 @@ func Examine(ctx context.Context, dataDir string, supervisor, excluded []string)
 	if err != nil || !isRunning(node.PID) {
 		node = datadir.Running{}
 	}
-	gpus := Finding{Check: "GPUs", OK: true, Detail: fmt.Sprintf("%d simulated; the node uses no real GPU", node.SimulatedGPUs)}
+	gpus := passed("GPUs", message.New("doctor.simulated", "count", node.SimulatedGPUs))
 	if node.SimulatedGPUs == 0 {
 		gpus = examineGPUs(ctx, excluded)
 	}
 	found := []Finding{examineRoom(dataDir), examineSync(dataDir), gpus, examineProcesses(ctx, supervisor), examineResources(node.PID)}
 	if node.PID == 0 { // a running node tests this with a job
 		if err := CheckAccess(dataDir); err != nil {
-			found = append(found, Finding{Check: "data directory", Detail: err.Error()})
+			found = append(found, failed("data directory", message.Of(err), message.Message{}))
 		}
 	}
 	return found
@@ -77,8 +78,7 @@ func examineSync(dataDir string) Finding {
 	f := Finding{Check: "disk speed"}
 	dir, err := os.MkdirTemp(datadir.Nearest(dataDir), ".cvlab-doctor-")
 	if err != nil {
-		f.Detail, f.Fix = err.Error(), "run this command as the user that runs the node, or choose another directory with --data"
-		return f
+		return failed(f.Check, message.Of(err), message.New("doctor.no_write_fix"))
 	}
 	defer os.RemoveAll(dir)
 	var took []time.Duration
@@ -141,7 +141,7 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 		f.OK, f.Detail = false, fmt.Sprintf("found %d NVIDIA GPUs, but no driver responds", cards)
 		f.Fix = "sudo ubuntu-drivers install && sudo reboot (elsewhere: install NVIDIA's driver)"
 	case len(r.GPUs) == 0:
-		f.Detail = "no NVIDIA or AMD GPU; experiments run on CPU slots"
+		f.Detail = f.Codes.Say("detail", message.New("doctor.no_gpu"))
 	default:
 		f.Detail = fmt.Sprintf("%s, reported by %s", gpu.Summary(r.GPUs), r.Source)
 		if took >= slowGPUs && r.Source != "simulated" {
@@ -154,13 +154,9 @@ func judgeGPUs(r gpu.Reading, cards int, took time.Duration) Finding {
 }
 
 func examineProcesses(ctx context.Context, program []string) Finding {
-	f := Finding{Check: "processes"}
 	means, err := supervisor.Try(ctx, program)
 	if err != nil {
-		f.Detail = "experiments cannot run here: " + err.Error()
-		f.Fix = "run the node on Linux 4.18 or newer, outside the container or sandbox that blocks process control"
-		return f
+		return failed("processes", message.New("doctor.no_control", "error", err), message.New("doctor.no_control_fix"))
 	}
-	f.OK, f.Detail = true, "all processes of an experiment can be stopped, "+means
-	return f
+	return passed("processes", message.New("doctor.control", "means", means))
 }

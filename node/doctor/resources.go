@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // examineResources reports how CPU and memory are divided by the node with a PID or, for 0,
@@ -14,7 +15,7 @@ func examineResources(pid int) Finding {
 		return judgeResources(cgroup.Detect(pid))
 	}
 	f := judgeResources(cgroup.Detect(os.Getpid()))
-	f.Detail += " (for a node started from this shell)"
+	f.Detail = f.Codes.Say("detail", message.New("doctor.from_shell", "detail", f.Codes["detail"]))
 	return f
 }
 
@@ -29,12 +30,14 @@ func judgeResources(s cgroup.Support) Finding {
 	if s.Systemd() {
 		mode += ", delegated by systemd"
 	}
-	cpu, memory := "CPU is divided by weight", "the kernel enforces memory limits"
+	cpu, memory := message.New("doctor.cpu_divided"), message.New("doctor.memory_enforced")
 	if !s.CPU {
-		cpu = "CPU is not divided, so an experiment with many processes slows the others"
+		cpu = message.New("doctor.cpu_undivided")
 	}
 	if !s.Memory {
-		memory = "the node enforces memory limits by polling /proc"
+		memory = message.New("doctor.memory_polled")
 	}
-	return Finding{Check: "CPU and memory", OK: true, Detail: mode + ": " + cpu + "; " + memory, Fix: s.Advice}
+	f := passed("CPU and memory", message.New("doctor.resources", "mode", mode, "cpu", cpu, "memory", memory))
+	f.Fix = s.Advice
+	return f
 }

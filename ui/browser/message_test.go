@@ -10,9 +10,41 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// The web UI renders a message in Korean exactly as the binary does, for any arguments.
+// The web UI renders a message in each language exactly as the binary does, for any arguments.
 func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
-	templates, err := message.Source(message.Korean)
+	x := newLab(t).open("/")
+	x.module("messages", `import { plain, render } from "./i18n/message"; export const say = async (language, all) => {
+		const templates = await (await fetch("/" + language + ".json")).json();
+		return all.map((m) => plain(render(m, templates, language === "ko")));
+	}`)
+	for _, l := range []message.Language{message.English, message.Korean} {
+		said := sampleMessages(t, l)
+		list, err := json.Marshal(said)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, got := range eval[[]string](x, "messages.say("+quoted(string(l))+", "+string(list)+")") {
+			if want := said[i].In(l); got != want {
+				t.Errorf("%s: the pages say %q, the program %q", said[i].AppendJSON(nil), got, want)
+			}
+		}
+	}
+}
+
+// A response keeps its released text, which the web UI shows in the catalog's wording.
+func TestPagesRewordResponses(t *testing.T) {
+	x := newLab(t).open("/")
+	x.module("wording", `export { said } from "./i18n/i18n";`)
+	got := eval[string](x, `fetch("/api/queue/77").then((r) => r.json()).then((p) => (window.problem = p).detail)`)
+	if want := "experiment 77 does not exist"; got != want {
+		t.Errorf("the response says %q, want %q", got, want)
+	}
+	x.until(`wording.said(problem, "detail") === "run 77 does not exist"`)
+}
+
+// sampleMessages returns every message of a language with arguments of every kind.
+func sampleMessages(t *testing.T, l message.Language) []message.Message {
+	templates, err := message.Source(l)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,21 +68,5 @@ func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
 			}
 		}
 	}
-
-	x := newLab(t).open("/")
-	x.module("korean", `import { plain, render } from "./i18n/message"; export const say = async (all) => {
-		const templates = await (await fetch("/ko.json")).json();
-		return all.map((m) => plain(render(m, templates)));
-	}`)
-	list, err := json.Marshal(said)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, got := range eval[[]string](x, "korean.say("+string(list)+")") {
-		if want := said[i].In(message.Korean); got != want {
-			data, _ := json.Marshal(said[i])
-			t.Errorf("%s: the pages say %q, the program %q", data, got, want)
-		}
-	}
-	t.Logf("%d messages", len(said))
+	return said
 }

@@ -85,8 +85,8 @@ func TestMessages(t *testing.T) {
 	var b strings.Builder
 	for n := range v.Notifications() {
 		for _, language := range []message.Language{message.English, message.Korean} {
-			c := writer{view: v, language: language, address: New(Options{Self: "n1"}).address(v)}.compose(n)
 			for _, address := range []string{"https://example.org/hook", "slack://T/B/X", "discord://x@1", "telegram://1:x@telegram?chats=7", "mattermost://chat.lab/x/town", "https://a.logic.azure.com/workflows/1/triggers/manual"} {
+				c := writer{view: v, language: languageFor(address, language), address: New(Options{Self: "n1"}).address(v)}.compose(n)
 				to, err := channel.Parse(address)
 				if err != nil {
 					t.Fatal(err)
@@ -120,10 +120,10 @@ func TestResultsInTheText(t *testing.T) {
 	nan := fsm.Real(math.NaN())
 	acc := fsm.Metric{Name: "val_acc", Last: 0.1, Min: 0.1, Max: 0.8}
 	for want, results := range map[string]*fsm.Results{
-		"Experiment 5 diverged: x\nloss has been NaN or infinite since step 900, so the run is not ranked.\nLast values: val_acc 0.1": {
+		"Run 5 diverged: x\nloss has been NaN or infinite since step 900, so the run is not ranked.\nLast values: val_acc 0.1": {
 			Metrics: []fsm.Metric{acc, {Name: "loss", Last: nan, Min: nan, Max: nan, Diverged: new(900.0)}},
 		},
-		"Experiment 5 completed: x\nAt the best val_acc (epoch 3): val_acc 0.8, loss 0.6\nLast values: val_acc 0.1, loss 0.2": {
+		"Run 5 completed: x\nAt the best val_acc (epoch 3): val_acc 0.8, loss 0.6\nLast values: val_acc 0.1, loss 0.2": {
 			Metrics: []fsm.Metric{acc, {Name: "loss", Last: 0.2, Min: 0.2, Max: 2}},
 			Rows:    []fsm.Row{{Metric: "val_acc", Goal: fsm.Max, Step: 300, Epoch: 3, Values: []fsm.Real{0.8, 0.6}}},
 		},
@@ -150,7 +150,7 @@ func TestStallsInTheText(t *testing.T) {
 	for n := range r.state.View().Notifications() {
 		c = writer{view: r.state.View(), language: message.English}.compose(n)
 	}
-	want := `Experiment 5 has stalled: resnet
+	want := `Run 5 has stalled: resnet
 Project cats, submitted by ana
 No output, metrics or file writes on gpu1 for 20m.
 Its longest earlier pause was 4m.
@@ -190,12 +190,12 @@ func TestPausesInTheText(t *testing.T) {
 	}
 	const restart = "started over: it is back at epoch 1; fetch the earlier checkpoint with: cvlab get 5 --attempt 1; " +
 		"to make later attempts continue, try: cvlab resumable 5 --on-resume '--resume {checkpoint}'"
-	want := []string{`started-over: Experiment 5 started over: resnet
+	want := []string{`started-over: Run 5 started over: resnet
 Project cats, submitted by ana
 Attempt 2 started from scratch instead of resuming, so your runs of train.py are no longer paused.
 ` + restart + `
 The checkpoint from before the pause is kept among the files of attempt 1.
-Once the program loads its checkpoint, allow pauses again with: cvlab resumable clear 5`, `ended: Experiment 5 completed: resnet
+Once the program loads its checkpoint, allow pauses again with: cvlab resumable clear 5`, `ended: Run 5 completed: resnet
 Project cats, submitted by ana
 Ran for 1h30m on gpu1
 Paused 1 time; all attempts together ran for 3h0m

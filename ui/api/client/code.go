@@ -162,13 +162,13 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return readProblem(resp)
+		return c.decode.problem(resp)
 	}
 	if out == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 		return err
 	}
-	return decodeAnswer(resp.Body, out)
+	return c.decode.answer(resp.Body, out)
 }
 
 // patient returns a client that waits up to api.CodeTime for the response headers.

@@ -85,7 +85,7 @@ func (c *Client) do(ctx context.Context, q call) error {
 	if q.out == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
 	} else {
-		err = decodeAnswer(resp.Body, q.out)
+		err = c.decode.answer(resp.Body, q.out)
 	}
 	if err != nil {
 		return fmt.Errorf("read response from %s: %w", q.path, err)
@@ -296,7 +296,7 @@ func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte) (*ht
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		return nil, true, readProblem(resp)
+		return nil, true, c.decode.problem(resp)
 	}
 	return resp, true, nil
 }
@@ -348,11 +348,22 @@ func encodeBody(v any) ([]byte, error) {
 	return data, nil
 }
 
-// readProblem makes an *Error of an answer that is not 2xx, also when it is not from cvlab.
-func readProblem(resp *http.Response) *api.Error {
+// decoder decodes responses and passes them to Options.Decoded. It may be nil.
+type decoder func(any)
+
+func (d decoder) unmarshal(data []byte, out any) error {
+	err := json.Unmarshal(data, out)
+	if err == nil && d != nil {
+		d(out)
+	}
+	return err
+}
+
+// problem makes an *Error of an answer that is not 2xx, also when it is not from cvlab.
+func (d decoder) problem(resp *http.Response) *api.Error {
 	data, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	e := &api.Error{}
-	if err != nil || json.Unmarshal(data, e) != nil || e.Title == "" {
+	if err != nil || d.unmarshal(data, e) != nil || e.Title == "" {
 		e = api.NewError(resp.StatusCode, message.New("api.foreign_answer", "status", resp.Status), message.New("api.is_it_cvlab"))
 	}
 	e.Status, e.Stale = resp.StatusCode, staleOf(resp.Header)
@@ -360,11 +371,11 @@ func readProblem(resp *http.Response) *api.Error {
 	return e
 }
 
-// decodeAnswer decodes a JSON response of at most maxAnswer bytes.
-func decodeAnswer(body io.Reader, out any) error {
+// answer decodes a JSON response of at most maxAnswer bytes.
+func (d decoder) answer(body io.Reader, out any) error {
 	data, err := io.ReadAll(io.LimitReader(body, maxAnswer))
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(data, out)
+	return d.unmarshal(data, out)
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -155,7 +154,7 @@ func (c *Client) LogTimes(ctx context.Context, id uint64, o LogOptions) (api.Log
 // final status when the experiment ends (or the attempt, if o.Attempt is set). If a server fails,
 // it resumes at the same position on another one. It stops if fn returns an error.
 func (c *Client) FollowLogs(ctx context.Context, id uint64, o LogOptions, fn func(LogPiece) error) (api.FinalStatus, error) {
-	f := follower{fn: fn}
+	f := follower{fn: fn, decode: c.decode}
 	q := call{method: http.MethodGet, path: api.QueuePath(id, "/logs"), query: o.values(), accept: "text/event-stream"}
 	err := c.stream(ctx, q, f.event)
 	if errors.Is(err, errStreamDone) {
@@ -165,8 +164,9 @@ func (c *Client) FollowLogs(ctx context.Context, id uint64, o LogOptions, fn fun
 }
 
 type follower struct {
-	fn    func(LogPiece) error
-	final api.FinalStatus
+	fn     func(LogPiece) error
+	decode decoder
+	final  api.FinalStatus
 }
 
 func (f *follower) event(e rawEvent) error {
@@ -176,7 +176,7 @@ func (f *follower) event(e rawEvent) error {
 	if into == nil {
 		return nil
 	}
-	if err := json.Unmarshal(e.data, into); err != nil {
+	if err := f.decode.unmarshal(e.data, into); err != nil {
 		return fmt.Errorf("decode %s event: %w", e.name, err)
 	}
 	switch e.name {

@@ -70,7 +70,7 @@ func (s *Handlers) signInAgain(w http.ResponseWriter, r *http.Request, got crede
 	e := s.AsProblem(r, err)
 	p := signInPage{Next: ownPath(got.Next)}
 	l := languageOf(r)
-	p.Failed, p.Hint = e.Codes.In(l, "detail", e.Detail), e.Codes.In(l, "hint", e.Hint)
+	p.Failed, p.Hint = e.Codes.Of("detail", e.Detail).In(l), e.Codes.Of("hint", e.Hint).In(l)
 	if e.Status == http.StatusServiceUnavailable {
 		p.Code = got.Code // nothing was stored
 	}

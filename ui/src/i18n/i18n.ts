@@ -47,11 +47,13 @@ export function setLanguage(next: Language): void {
   switchTo(next);
 }
 
-// The Korean of all that a cluster can say is large, so the first page does not wait for it. Without it, messages stay English.
-const templates = signal<Templates | null>(null);
+// A message catalog is large, so the first page does not wait for it. Without it, messages keep the
+// text of the response.
+const catalogs = { en: signal<Templates | null>(null), ko: signal<Templates | null>(null) };
 effect(() => {
-  if (language.value !== "ko" || Object.keys(templates.peek() ?? {}).length) return;
-  void fetch("/ko.json").then((answer) => answer.json()).then((all: Templates) => (templates.value = all), () => (templates.value = {}));
+  const catalog = catalogs[language.value];
+  if (Object.keys(catalog.peek() ?? {}).length) return;
+  void fetch(`/${language.value}.json`).then((answer) => answer.json()).then((all: Templates) => (catalog.value = all), () => (catalog.value = {}));
 });
 
 /** A text of an answer by its name, "reason", or "problems.0" in a list. */
@@ -62,11 +64,17 @@ export function pieces<T extends object>(of: T, field: Field<T>): Piece[] {
   const [name, at] = field.split(".") as [keyof T, string?];
   const value = of[name] as string | readonly string[] | null | undefined;
   const text = (typeof value === "string" ? value : value?.[Number(at)]) ?? "";
-  if (language.value !== "ko") return [{ text, english: false }];
+  const korean = language.value === "ko";
   const message = (of as { codes?: Codes }).codes?.[field];
-  if (typeof message === "object" && !templates.value) return [{ text: "…", english: false }]; // no English while the Korean is on its way
-  if (typeof message === "object" && templates.value?.[message.code]) return render(message, templates.value);
-  return [{ text, english: !hangul.test(text) }];
+  if (typeof message === "object") {
+    const templates = catalogs[language.value].value;
+    if (korean && !templates) return [{ text: "…", english: false }]; // no English while the Korean is on its way
+    if (templates?.[message.code]) {
+      const rendered = render(message, templates, korean);
+      return korean ? rendered : [{ text: plain(rendered), english: false }];
+    }
+  }
+  return [{ text, english: korean && !hangul.test(text) }];
 }
 
 /** Where the manual says more about what the cluster said in a field, as message.Help finds it; undefined where it does not. */

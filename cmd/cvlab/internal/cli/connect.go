@@ -80,7 +80,7 @@ func (env *Env) ClientOptions() (client.Options, error) {
 	if here, err := local.ReadRunning(t.dir); err == nil {
 		t.here = here
 	}
-	o := client.Options{}
+	o := client.Options{Decoded: env.Reword}
 	if env.old != nil {
 		o.Stale = env.old.tell
 	}
@@ -126,7 +126,7 @@ func (env *Env) serverURL(t target) (string, error) {
 
 func (t target) running() (string, error) {
 	if t.here.HTTP == "" {
-		return "", &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart one with cvlab up, or specify a server with --server or CVLAB_SERVER_URL", t.dir)}
+		return "", &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("cvlab is not running on %s\nStart it with cvlab up, or specify a server with --server or CVLAB_SERVER_URL", t.dir)}
 	}
 	return t.here.HTTP, nil
 }

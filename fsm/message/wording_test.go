@@ -1,0 +1,66 @@
+package message_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+func TestProgramsGetTheReleasedText(t *testing.T) {
+	m := message.All([]message.Message{
+		message.New("plan.waits_for_ends", "experiments", []uint64{3, 4}),
+		message.New("state.held_by", "user", "experiment"),
+	})
+	if got, want := m.String(), "Waiting for experiments 3 and 4 to finish; Held by experiment"; got != want {
+		t.Errorf("String() = %q, want %q", got, want)
+	}
+	if got, want := m.In(message.English), "Waiting for runs 3 and 4 to finish; Held by experiment"; got != want {
+		t.Errorf("In(English) = %q, want %q", got, want)
+	}
+}
+
+func TestStableTextsMatchTheCatalogue(t *testing.T) {
+	en := catalogue(t, message.English)
+	for code, text := range catalogue(t, message.Stable) {
+		if en[code] == "" {
+			t.Errorf("%s is not in the catalog: remove it from stable.json", code)
+		} else if got, want := places(text), places(en[code]); !slices.Equal(got, want) {
+			t.Errorf("%s has the arguments %v in stable.json, want %v", code, got, want)
+		}
+	}
+}
+
+func TestOneWordForEachConcept(t *testing.T) {
+	retired := regexp.MustCompile(`(?i)\b(experiments?|jobs?|nodes?|devices?|unreachable|clone)\b|노드|장치|` +
+		`token create --user|cvlab (gpu list|media|ckpt ls)|--environment`)
+	// Argument names, config keys, variables and the terms of other programs keep their spelling.
+	literal := regexp.MustCompile(`\{\w+|\b(device|nodes): |/experiments|accounts node|up --environment|` +
+		`Slurm jobs?|job\.sh|--job-name`)
+	allowed := map[string][]string{
+		"experiment": {"api.kit_cancelled", "api.kit_experiments"}, // responses of cvlab-kit's API
+		"job":        {"hydra.cannot_list", "hydra.sequential", "option.hydra_sweep"},
+		"node": {
+			"api.reserve_fields",                             // a JSON field
+			"setting.accounts", "state.account_rule_unknown", // a setting's value
+			"config.yaml_expected_value", // YAML's term
+		},
+		"device": {
+			"api.not_regular_file", "container.no_fuse", // files in /dev; the rest name the config key
+			"config.device_is_map", "config.gpus_contradict_device", "config.nodes_on_one_node",
+			"config.not_device", "option.nodes", "state.device_unknown",
+		},
+		"장치": {"api.not_regular_file", "container.no_fuse"},
+	}
+	for _, l := range []message.Language{message.English, message.Korean} {
+		for code, text := range catalogue(t, l) {
+			for _, word := range retired.FindAllString(literal.ReplaceAllString(text, ""), -1) {
+				if !slices.Contains(allowed[strings.TrimSuffix(strings.ToLower(word), "s")], code) {
+					t.Errorf("%s (%s) uses the retired term %q: %s", code, l, word, text)
+				}
+			}
+		}
+	}
+}
