@@ -164,7 +164,7 @@ func hurt(t *testing.T, m *machine, path string, w wound, want fsm.View) (opened
 		if !errors.Is(err, raftlog.ErrDamaged) && path != "identity.pem" {
 			t.Errorf("%s %s: refused with %v, want ErrDamaged", path, w.name, err)
 		}
-		if errors.Is(err, raftlog.ErrDamaged) && (!strings.Contains(err.Error(), "cvlab admin recover") || !strings.Contains(err.Error(), "Running experiments continue")) {
+		if errors.Is(err, raftlog.ErrDamaged) && (!strings.Contains(err.Error(), "cvlab admin recover") || !strings.Contains(err.Error(), "Active runs continue")) {
 			t.Errorf("%s %s: refused without advice: %v", path, w.name, err)
 		}
 		return false

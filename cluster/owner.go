@@ -38,7 +38,7 @@ func checkOwner(dataDir string, file *membership.FileStore, self string) error {
 	}
 	if f.Node != "" && f.Node != self {
 		return advised(raftlog.Damage(filepath.Join(dataDir, "identity.key"), "",
-			fmt.Errorf("it holds the key of node %s, but %s belongs to node %s", self, file.Path, f.Node)), f, f.Node)
+			fmt.Errorf("it holds the key of machine %s, but %s belongs to machine %s", self, file.Path, f.Node)), f, f.Node)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (n *Node) openIdentity() error {
 	case founded && errors.Is(err, mesh.ErrDamagedKey):
 		return cluster.Damaged(dir, datadir.KeyFile, err)
 	case err != nil:
-		return fmt.Errorf("open the node's key: %w", err)
+		return fmt.Errorf("open the machine's key: %w", err)
 	}
 	if n.sealed, err = vault.SealKey(n.id); err != nil {
 		return err
@@ -45,8 +45,8 @@ func (n *Node) openIdentity() error {
 	n.marks = marks.Digests()
 	known, err := mesh.BindMachine(filepath.Join(dir, datadir.MachineFile), marks)
 	if errors.Is(err, mesh.ErrCopied) {
-		return fmt.Errorf("%w. Two machines must not share an identity: run cvlab node reset-identity on this one to create a new key and "+
-			"forget the cluster, then join again. If this is the same machine with new hardware, run cvlab node reset-identity --keep", err)
+		return fmt.Errorf("%w. Two machines must not share an identity: run cvlab machine reset-identity on this one to create a new key and "+
+			"forget the cluster, then join again. If this is the same machine with new hardware, run cvlab machine reset-identity --keep", err)
 	}
 	if err == nil && !known && founded {
 		n.o.Logger.Warn("the machine fingerprint was missing or damaged; the node is now bound to this machine", "file", datadir.MachineFile)

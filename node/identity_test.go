@@ -99,7 +99,7 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 			said := begin(t, dir, "A", raftlog.ErrDamaged)
-			for _, want := range []string{datadir.KeyFile, "cvlab admin recover", "Running experiments continue"} {
+			for _, want := range []string{datadir.KeyFile, "cvlab admin recover", "Active runs continue"} {
 				if !strings.Contains(said, want) {
 					t.Errorf("%q is not in: %s", want, said)
 				}
@@ -120,7 +120,7 @@ func TestAKeyIsNeverReplacedInSilence(t *testing.T) {
 func TestADirectoryOfAnotherMachineIsRefused(t *testing.T) {
 	dir := founded(t)
 	said := begin(t, dir, "B", mesh.ErrCopied)
-	if !strings.Contains(said, "cvlab node reset-identity") || !strings.Contains(said, "--keep") {
+	if !strings.Contains(said, "cvlab machine reset-identity") || !strings.Contains(said, "--keep") {
 		t.Errorf("no advice: %s", said)
 	}
 	begin(t, dir, "A", nil)

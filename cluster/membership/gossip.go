@@ -94,7 +94,7 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 			break
 		}
 		if port != 0 || try == 9 {
-			return nil, fmt.Errorf("listen for gossip on %s: %w; another node or Triton (ports 8000 to 8002) may be using the port; choose another with --gossip", addr, err)
+			return nil, fmt.Errorf("listen for gossip on %s: %w; another cvlab or Triton (ports 8000 to 8002) may be using the port; choose another with --gossip", addr, err)
 		}
 	}
 	return &Gossip{

@@ -173,7 +173,7 @@ func readKey(path string) (crypto.Signer, error) {
 	}
 	key, err := parseKey(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w; restore it from a backup, or join as a new node", ErrDamagedKey, path, err)
+		return nil, fmt.Errorf("%w: %s: %w; restore it from a backup, or join as a new machine", ErrDamagedKey, path, err)
 	}
 	return key, nil
 }

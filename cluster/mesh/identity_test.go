@@ -137,7 +137,7 @@ func TestKeyKinds(t *testing.T) {
 			if (err == nil) != tt.ok || created {
 				t.Fatalf("created %v, %v", created, err)
 			}
-			if err != nil && !strings.Contains(err.Error(), "join as a new node") {
+			if err != nil && !strings.Contains(err.Error(), "join as a new machine") {
 				t.Errorf("the error does not say what to do: %v", err)
 			}
 			if left, _ := os.ReadFile(path); string(left) != string(tt.file) {

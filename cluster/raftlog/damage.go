@@ -13,7 +13,7 @@ import (
 )
 
 // ErrDamaged marks files in the data directory that this program cannot go on from; see DamageError.
-var ErrDamaged = errors.New("this node's cluster state is damaged")
+var ErrDamaged = errors.New("this machine's cluster state is damaged")
 
 // DamageError says which file is damaged, how, and what a person can do. It is an ErrDamaged.
 type DamageError struct {
@@ -42,16 +42,16 @@ func (e *DamageError) Error() string {
 	if e.Part != "" {
 		fmt.Fprintf(&b, "%s: ", e.Part)
 	}
-	fmt.Fprintf(&b, "%v), so this node cannot rejoin under its old identity: it may have lost votes or entries that it acknowledged. "+
-		"Running experiments continue. ", e.Err)
+	fmt.Fprintf(&b, "%v), so this machine cannot rejoin under its old identity: it may have lost votes or entries that it acknowledged. "+
+		"Active runs continue. ", e.Err)
 	join := fmt.Sprintf("create a token on another member with: cvlab token create --join, then run here: cvlab join %s --as-new", e.peer())
 	alone := "to see what can be recovered, run here: cvlab admin recover"
 	switch {
 	case e.Members > 0:
-		fmt.Fprintf(&b, "To rejoin as a new node, %s (after confirmation, this stops the experiments on this machine; the damaged files are preserved). "+
+		fmt.Fprintf(&b, "To rejoin as a new machine, %s (after confirmation, this stops the runs on this machine; the damaged files are preserved). "+
 			"If the other members are permanently lost, %s.", join, alone)
 	case e.Members == 0:
-		fmt.Fprintf(&b, "This node is the only member of its cluster; %s.", alone)
+		fmt.Fprintf(&b, "This machine is the only member of its cluster; %s.", alone)
 	default:
 		fmt.Fprintf(&b, "If the cluster has other members, %s. If this was its only member, %s.", join, alone)
 	}

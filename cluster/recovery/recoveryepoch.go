@@ -34,11 +34,11 @@ const (
 )
 
 // ErrOutdated is returned by Run on a node whose cluster was recovered without it.
-var ErrOutdated = errors.New("the cluster was recovered without this node; to join as a new node: cvlab join PEER --as-new")
+var ErrOutdated = errors.New("the cluster was recovered without this machine; to join as a new machine: cvlab join PEER --as-new")
 
 // ErrMovesOn is returned by Run when the node's cluster was recovered elsewhere and has admitted
 // the node. Open the member again to continue in that cluster.
-var ErrMovesOn = errors.New("the cluster was recovered on another machine, and this node is rejoining it")
+var ErrMovesOn = errors.New("the cluster was recovered on another machine, and this one is rejoining it")
 
 // Epochs handles members that are at a different epoch.
 type Epochs struct {

@@ -67,7 +67,7 @@ func TestDamageStory(t *testing.T) {
 	// The disk of m2 is copied to another machine, and to another directory of the same one, while m2 runs.
 	c := m2.copied("copy")
 	said, code := c.runs([]string{"CVLAB_TEST_MACHINE=B"}, "up")
-	refusedWith(t, said, code, "copied from another machine", "cvlab node reset-identity")
+	refusedWith(t, said, code, "copied from another machine", "cvlab machine reset-identity")
 	said, code = c.runs(nil, "up")
 	refusedWith(t, said, code, "another machine at "+m2.mesh+" uses this node's key")
 	c.must("reset-identity")
@@ -85,12 +85,12 @@ func TestDamageStory(t *testing.T) {
 	m3.kill()
 	flip(t, filepath.Join(m3.dir, "raft", "raft.db"))
 	said, code = m3.runs(nil, "up")
-	refusedWith(t, said, code, "raft.db is damaged", "Running experiments continue", "cvlab token create --join", "--as-new")
+	refusedWith(t, said, code, "raft.db is damaged", "Active runs continue", "cvlab token create --join", "--as-new")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job did not survive the refusal")
 	}
 	said, code = m3.runs([]string{"CVLAB_JOIN_TOKEN=" + l.joinToken(1, time.Hour)}, "join", m1.mesh, "--as-new")
-	refusedWith(t, said, code, "experiments are still running", "--yes")
+	refusedWith(t, said, code, "runs are still active", "--yes")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job was stopped without a yes")
 	}
@@ -118,7 +118,7 @@ func TestDamageStory(t *testing.T) {
 	// m1 and m2 are lost for good.
 	l.waitVoters(3)
 	_, errs, code := m3.cvlab("recover")
-	refusedWith(t, errs, code, "another node")
+	refusedWith(t, errs, code, "another cvlab")
 	m3.kill()
 	out, _, code := m3.cvlab("recover")
 	refusedWith(t, out, code, "refused", "cvlab up")

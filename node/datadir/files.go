@@ -32,10 +32,10 @@ func ReadRunning(dataDir string) (Running, error) {
 	var r Running
 	data, err := os.ReadFile(filepath.Join(dataDir, "node.json"))
 	if err != nil {
-		return r, fmt.Errorf("read the node's address file: %w", err)
+		return r, fmt.Errorf("read the machine's address file: %w", err)
 	}
 	if err := json.Unmarshal(data, &r); err != nil {
-		return r, fmt.Errorf("read the node's address file: %w", err)
+		return r, fmt.Errorf("read the machine's address file: %w", err)
 	}
 	return r, nil
 }
@@ -44,7 +44,7 @@ func ReadRunning(dataDir string) (Running, error) {
 func ReadToken(dataDir string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(dataDir, "token"))
 	if err != nil {
-		return "", fmt.Errorf("read the node's token: %w", err)
+		return "", fmt.Errorf("read the machine's token: %w", err)
 	}
 	return strings.TrimSpace(string(data)), nil
 }
@@ -58,9 +58,9 @@ func Lock(dataDir string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if r, rerr := ReadRunning(dataDir); rerr == nil {
-			return nil, fmt.Errorf("lock %s: in use by another node (process %d, %s); stop it first, or choose another directory with --data", dataDir, r.PID, r.HTTP)
+			return nil, fmt.Errorf("lock %s: in use by another cvlab (process %d, %s); stop it first, or choose another directory with --data", dataDir, r.PID, r.HTTP)
 		}
-		return nil, fmt.Errorf("lock %s: in use by another node: %w", dataDir, err)
+		return nil, fmt.Errorf("lock %s: in use by another cvlab: %w", dataDir, err)
 	}
 	return f, nil
 }
@@ -68,7 +68,7 @@ func Lock(dataDir string) (*os.File, error) {
 func marshalRunning(r Running) ([]byte, error) {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("write the node's address file: %w", err)
+		return nil, fmt.Errorf("write the machine's address file: %w", err)
 	}
 	return append(data, '\n'), nil
 }

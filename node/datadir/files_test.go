@@ -19,7 +19,7 @@ func TestDataDirectoryHasOneNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Lock(dir)
-	if err == nil || !strings.Contains(err.Error(), "in use by another node") {
+	if err == nil || !strings.Contains(err.Error(), "in use by another cvlab") {
 		t.Errorf("locked twice: %v", err)
 	}
 	data, err := marshalRunning(Running{PID: 4711, HTTP: "http://127.0.0.1:8000"})
@@ -62,7 +62,7 @@ func TestRunningRoundTrip(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "node.json"), []byte("{"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadRunning(dir); err == nil || !strings.Contains(err.Error(), "read the node's address file") {
+	if _, err := ReadRunning(dir); err == nil || !strings.Contains(err.Error(), "read the machine's address file") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -33,7 +33,7 @@ type ResetOptions struct {
 }
 
 // ErrStillRuns refuses to give up an identity while experiments run under it.
-var ErrStillRuns = errors.New("experiments are still running under the node's current identity")
+var ErrStillRuns = errors.New("runs are still active under the machine's current identity")
 
 // ResetIdentity discards the identity and log of a stopped node, so that it can join as a new one,
 // and returns the directory to which they were moved. The files of its runs stay in place. A
