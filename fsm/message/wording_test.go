@@ -38,7 +38,7 @@ func TestOneWordForEachConcept(t *testing.T) {
 		`token create --user|cvlab (gpu list|media|ckpt ls)|--environment`)
 	// Argument names, config keys, variables and the terms of other programs keep their spelling.
 	literal := regexp.MustCompile(`\{\w+|\b(device|nodes): |/experiments|accounts node|up --environment|` +
-		`Slurm jobs?|job\.sh|--job-name`)
+		`Slurm jobs?|job\.sh|--job-name|--device`)
 	allowed := map[string][]string{
 		"experiment": {"api.kit_cancelled", "api.kit_experiments"}, // responses of cvlab-kit's API
 		"job":        {"hydra.cannot_list", "hydra.sequential", "option.hydra_sweep"},
