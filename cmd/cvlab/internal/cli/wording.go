@@ -20,9 +20,9 @@ func (env *Env) Wording() message.Language {
 	return message.English
 }
 
-// Reword changes the texts that have a code, at any depth of a response, to env.Wording. The
+// RewordResponse changes the texts that have a code, at any depth, to env.Wording. The
 // response must be a pointer or a slice.
-func (env *Env) Reword(response any) {
+func (env *Env) RewordResponse(response any) {
 	if env.Wording() == message.English {
 		reword(reflect.ValueOf(response), "", nil)
 	}
