@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
 
@@ -178,7 +179,7 @@ func Open(o Options) (*Runner, error) {
 		return nil, fmt.Errorf("open executor: %w", err)
 	}
 	if o.BootID == "" {
-		if o.BootID, err = supervisor.BootID(); err != nil {
+		if o.BootID, err = proc.KernelBootID(); err != nil {
 			return nil, fmt.Errorf("open executor: %w", err)
 		}
 	}
@@ -198,7 +199,7 @@ func Open(o Options) (*Runner, error) {
 }
 
 // OwnSupervisor has this program stand over attempts, also when its file was replaced since. It must be cvlab.
-func OwnSupervisor() []string { return []string{"/proc/self/exe", "supervise"} }
+func OwnSupervisor() []string { return []string{proc.Executable, "supervise"} }
 
 // Supervisor is the program with its first arguments that stands over attempts.
 func (r *Runner) Supervisor() []string { return r.opts.Supervisor }

@@ -31,7 +31,7 @@ import (
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
-	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
@@ -174,7 +174,7 @@ func (n *Node) openData(context.Context) error {
 		return err
 	}
 	if n.boot = n.o.BootID; n.boot == "" {
-		n.boot, err = supervisor.BootID()
+		n.boot, err = proc.KernelBootID()
 	}
 	return err
 }
@@ -354,7 +354,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.api, err = server.New(server.Options{
 		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel.API, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
-		Bootstrap: &server.Bootstrap{Binary: "/proc/self/exe", Certificate: n.certs.Get},
+		Bootstrap: &server.Bootstrap{Binary: proc.Executable, Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
 		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(), Environments: n.travel.API,
 	})

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Time limits for verifying the log before it is opened. A disk reads 100 MB/s or more and a log
@@ -95,7 +95,7 @@ func (i inspection) connects(dir string, last LastIndex, marked bool) error {
 	case i.snapshots.badIndex > max(best, i.log.last):
 		return Damage(filepath.Join(dir, snapshotDir), reason,
 			fmt.Errorf("it held the only copy of the state up to entry %d", i.snapshots.badIndex))
-	case marked && last.holds(bootid.Current()) && last.Last > max(best, i.log.last):
+	case marked && last.holds(proc.BootID()) && last.Last > max(best, i.log.last):
 		return Damage(filepath.Join(dir, logFile), "",
 			fmt.Errorf("it ends with entry %d, but previously had %d entries", max(best, i.log.last), last.Last))
 	}

@@ -15,7 +15,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 const logFile = "raft.db"
@@ -103,7 +103,7 @@ func Open(o Options) (_ *Log, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open consensus log: %w", err)
 	}
-	l.Last, err = openLastIndex(o.Dir, bootid.Current(), last, func(err error) {
+	l.Last, err = openLastIndex(o.Dir, proc.BootID(), last, func(err error) {
 		o.Logger.Warn("could not write the last-index file; the log itself is intact", "error", err)
 	})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Salvaged holds the readable parts of a log that may be damaged.
@@ -100,7 +100,7 @@ func Create(dir string, n Beginning) error {
 	if err != nil {
 		return err
 	}
-	last, err := openLastIndex(dir, bootid.Current(), 0, func(error) {})
+	last, err := openLastIndex(dir, proc.BootID(), 0, func(error) {})
 	if err != nil {
 		return errors.Join(err, store.Close())
 	}

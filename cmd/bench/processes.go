@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // usageOf is what a process has used and holds.
@@ -19,16 +18,16 @@ type usageOf struct {
 	parent   int
 }
 
-// ticks is the kernel's USER_HZ: 100 a second on every Linux that Go runs on.
-const ticks = 100
-
 // measureProcess reads /proc/PID/stat.
 func measureProcess(pid int) (usageOf, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	s, err := proc.Of(pid).Stat()
 	if err != nil {
 		return usageOf{}, fmt.Errorf("measure process: %w", err)
 	}
-	return parseStat(string(text), os.Getpagesize())
+	return usageOf{
+		cpu: time.Duration(s.Ticks) * proc.Tick, children: time.Duration(s.TotalTicks-s.Ticks) * proc.Tick,
+		rss: float64(s.Resident) * float64(os.Getpagesize()) / 1e6, parent: s.Parent,
+	}, nil
 }
 
 // measureFamily is measureProcess with the time of the children that still run: a supervisor takes one short job after the other.
@@ -37,10 +36,8 @@ func measureFamily(pid int) (usageOf, error) {
 	if err == nil {
 		all.own, err = ownMemory(pid)
 	}
-	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is right
-	for _, name := range files {
-		text, readErr := os.ReadFile(name) // it may have ended
-		if u, parseErr := parseStat(string(text), os.Getpagesize()); readErr == nil && parseErr == nil && u.parent == pid {
+	for _, child := range proc.PIDs() {
+		if u, err := measureProcess(child); err == nil && u.parent == pid { // it may have ended
 			all.children += u.cpu + u.children
 		}
 	}
@@ -63,47 +60,15 @@ func measureMemory(pid int) (now, most float64, err error) {
 // statusSizes reads lines of /proc/PID/status, as MB of 10^6 bytes.
 func statusSizes(pid int, names ...string) ([]float64, error) {
 	sizes := make([]float64, len(names))
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return sizes, fmt.Errorf("measure process: %w", err)
-	}
+	status := proc.Of(pid).Numbers("status")
 	for i, name := range names {
-		_, rest, _ := strings.Cut(string(text), "\n"+name+":")
-		if _, err := fmt.Sscan(rest, &sizes[i]); err != nil {
+		size, ok := status[name]
+		if !ok {
 			return sizes, fmt.Errorf("measure process: no memory size for PID %d", pid)
 		}
-		sizes[i] *= 1024 / 1e6
+		sizes[i] = float64(size) / 1e6
 	}
 	return sizes, nil
-}
-
-// parseStat takes the CPU time and the resident set out of a stat line. The name of the program, in brackets, may hold
-// anything, brackets too.
-func parseStat(text string, pageSize int) (usageOf, error) {
-	_, rest, found := cutLast(text, ")")
-	f := strings.Fields(rest)
-	if !found || len(f) < 22 {
-		return usageOf{}, fmt.Errorf("measure process: invalid stat line %q", text)
-	}
-	var n [6]uint64
-	for i, at := range []int{11, 12, 13, 14, 21, 1} { // fields 14 to 17, 24 and 4, counted from 1 and from the PID
-		var err error
-		if n[i], err = strconv.ParseUint(f[at], 10, 64); err != nil {
-			return usageOf{}, fmt.Errorf("measure process: %w", err)
-		}
-	}
-	return usageOf{
-		cpu: time.Duration(n[0]+n[1]) * time.Second / ticks, children: time.Duration(n[2]+n[3]) * time.Second / ticks, rss: float64(n[4]) * float64(pageSize) / 1e6,
-		parent: int(n[5]),
-	}, nil
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
 }
 
 // between gives a random duration, so that a measurement cannot fall into step with a timer of the thing measured.

@@ -80,29 +80,3 @@ func TestGapsAreCountedOnEachSlot(t *testing.T) {
 		}
 	}
 }
-
-func TestProcessStatIsReadPastAnyName(t *testing.T) {
-	const tail = " S 1 2 2 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 9 0 12345 1000000 5000 18446744073709551615"
-	want := usageOf{cpu: 3 * time.Second, rss: 20.48, parent: 1}
-	for _, name := range []string{"(cvlab)", "(a) b (c))", "(1 2 3)"} {
-		got, err := parseStat("77 "+name+tail, 4096)
-		if err != nil || got != want {
-			t.Errorf("%s: got %+v, %v; want %+v", name, got, err, want)
-		}
-	}
-	for _, bad := range []string{"", "77 (cvlab) S 1 2", "no bracket at all", "77 (x)" + " S 1 2 2 0 -1 4194304 100 0 0 0 many 50 0 0 20 0 9 0 12345 1000000 5000 1"} {
-		if got, err := parseStat(bad, 4096); err == nil {
-			t.Errorf("%q was read as %+v", bad, got)
-		}
-	}
-}
-
-func FuzzParseStat(f *testing.F) {
-	f.Add("77 (cvlab) S 1 2 2 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 9 0 12345 1000000 5000 1")
-	f.Add(") ) )")
-	f.Fuzz(func(t *testing.T, text string) {
-		if u, err := parseStat(text, 4096); err == nil && u.rss < 0 {
-			t.Errorf("%q: negative memory %v", text, u.rss)
-		}
-	})
-}

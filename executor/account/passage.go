@@ -7,10 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Passage lets an account reach a directory below directories that it cannot enter, such as a
@@ -145,7 +146,7 @@ func (a *Account) MountPassage() error {
 		}
 	}
 	if p.Hides(p.Dir) {
-		if err := unix.Mount("/proc/self/fd/"+strconv.Itoa(dir), p.Dir, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+		if err := unix.Mount(proc.FDPath(dir), p.Dir, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 			return fmt.Errorf("mount %s: %w", p.Dir, err)
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/moby/sys/mountinfo"
 	"github.com/opencontainers/cgroups"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func TestMain(m *testing.M) {
@@ -39,25 +40,25 @@ func write(t *testing.T, root string, files map[string]string) {
 }
 
 func TestResolve(t *testing.T) {
-	v2 := func(root string) *mountinfo.Info {
-		return &mountinfo.Info{FSType: "cgroup2", Root: root, Mountpoint: "/cg"}
+	v2 := func(root string) proc.Mount {
+		return proc.Mount{Type: "cgroup2", Root: root, Point: "/cg"}
 	}
-	v1 := func(controllers string) *mountinfo.Info {
-		return &mountinfo.Info{FSType: "cgroup", Root: "/", Mountpoint: "/" + controllers, VFSOptions: "rw," + controllers}
+	v1 := func(controllers string) proc.Mount {
+		return proc.Mount{Type: "cgroup", Root: "/", Point: "/" + controllers, Options: "rw," + controllers}
 	}
 	for name, c := range map[string]struct {
 		member map[string]string
-		mounts []*mountinfo.Info
+		mounts []proc.Mount
 		want   Paths
 	}{
-		"unified":               {Paths{"": "/a.service"}, []*mountinfo.Info{v2("/")}, Paths{"": "/cg/a.service"}},
-		"part of the tree":      {Paths{"": "/docker/abc/sub"}, []*mountinfo.Info{v2("/docker/abc")}, Paths{"": "/cg/sub"}},
-		"another part":          {Paths{"": "/docker/abcdef"}, []*mountinfo.Info{v2("/docker/abc")}, Paths{}},
-		"outside the namespace": {Paths{"": "/../other"}, []*mountinfo.Info{v2("/")}, Paths{}},
+		"unified":               {Paths{"": "/a.service"}, []proc.Mount{v2("/")}, Paths{"": "/cg/a.service"}},
+		"part of the tree":      {Paths{"": "/docker/abc/sub"}, []proc.Mount{v2("/docker/abc")}, Paths{"": "/cg/sub"}},
+		"another part":          {Paths{"": "/docker/abcdef"}, []proc.Mount{v2("/docker/abc")}, Paths{}},
+		"outside the namespace": {Paths{"": "/../other"}, []proc.Mount{v2("/")}, Paths{}},
 		"not mounted":           {Paths{"": "/"}, nil, Paths{}},
 		"hybrid": {
 			Paths{"": "/", "cpu": "/x", "cpuacct": "/x", "memory": "/y", "pids": "/z"},
-			[]*mountinfo.Info{v1("cpu,cpuacct"), v1("memory"), v1("pids"), v2("/")},
+			[]proc.Mount{v1("cpu,cpuacct"), v1("memory"), v1("pids"), v2("/")},
 			Paths{"": "/cg", "cpu": "/cpu,cpuacct/x", "cpuacct": "/cpu,cpuacct/x", "memory": "/memory/y"},
 		},
 	} {
@@ -184,9 +185,9 @@ func TestOpenIgnoresOtherGroups(t *testing.T) {
 }
 
 func TestForkedMemoryIsCountedOnce(t *testing.T) {
-	proc := t.TempDir()
+	root := t.TempDir()
 	process := func(pid, residentMiB, proportionalMiB int) {
-		write(t, proc, map[string]string{
+		write(t, root, map[string]string{
 			fmt.Sprint(pid, "/status"):       fmt.Sprintf("Name:\tpython\nRssAnon:\t%d kB\nRssFile:\t999999 kB\nRssShmem:\t0 kB\n", residentMiB<<10),
 			fmt.Sprint(pid, "/smaps_rollup"): fmt.Sprintf("Pss: 9999999 kB\nPss_Anon: %d kB\nPss_Shmem: 0 kB\n", proportionalMiB<<10),
 		})
@@ -195,7 +196,7 @@ func TestForkedMemoryIsCountedOnce(t *testing.T) {
 	now := time.Unix(0, 0)
 	expect := func(when string, wantMiB int64, pids ...int) {
 		t.Helper()
-		if got := p.measure(proc, pids, now).Total >> 20; got != wantMiB {
+		if got := p.measure(proc.Dir(root), pids, now).Total >> 20; got != wantMiB {
 			t.Errorf("%s: %d MiB, want %d", when, got, wantMiB)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/opencontainers/cgroups"
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Mode is the mechanism that divides CPU and memory.
@@ -43,7 +45,7 @@ func (s Support) Systemd() bool { return s.manager != "" }
 func Detect(pid int) Support {
 	uid := os.Geteuid()
 	if pid != os.Getpid() {
-		if owner, ok := ownerOf(fmt.Sprintf("/proc/%d", pid)); ok {
+		if owner, ok := proc.Of(pid).UID(); ok {
 			uid = owner
 		}
 	}

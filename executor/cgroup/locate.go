@@ -1,7 +1,6 @@
 package cgroup
 
 import (
-	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -9,9 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
 	"github.com/opencontainers/cgroups"
 	"github.com/opencontainers/cgroups/fscommon"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Paths holds the directories of one group. The key is Unified or the name of a v1 controller.
@@ -26,11 +26,11 @@ var controllersV1 = []string{"cpu", "cpuacct", "memory"}
 
 // locate returns the groups that a process is in. Hierarchies that are not mounted are left out.
 func locate(pid int) Paths {
-	member, err := cgroups.ParseCgroupFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	member, err := cgroups.ParseCgroupFile(proc.Of(pid).Path("cgroup"))
 	if err != nil {
 		return nil
 	}
-	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup", "cgroup2"))
+	mounts, err := proc.Thread.Mounts()
 	if err != nil {
 		return nil
 	}
@@ -38,12 +38,15 @@ func locate(pid int) Paths {
 }
 
 // resolve turns the entries of /proc/PID/cgroup into directories.
-func resolve(member map[string]string, mounts []*mountinfo.Info) Paths {
+func resolve(member map[string]string, mounts []proc.Mount) Paths {
 	paths := Paths{}
 	for _, m := range mounts {
-		keys := []string{Unified}
-		if m.FSType == "cgroup" {
-			keys = slices.DeleteFunc(strings.Split(m.VFSOptions, ","), func(option string) bool {
+		var keys []string
+		switch m.Type {
+		case "cgroup2":
+			keys = []string{Unified}
+		case "cgroup":
+			keys = slices.DeleteFunc(strings.Split(m.Options, ","), func(option string) bool {
 				return !slices.Contains(controllersV1, option)
 			})
 		}
@@ -55,7 +58,7 @@ func resolve(member map[string]string, mounts []*mountinfo.Info) Paths {
 			}
 			rest, ok := strings.CutPrefix(group, strings.TrimSuffix(m.Root, "/"))
 			if ok && (rest == "" || rest[0] == '/') {
-				paths[key] = filepath.Join(m.Mountpoint, rest)
+				paths[key] = filepath.Join(m.Point, rest)
 			}
 		}
 	}

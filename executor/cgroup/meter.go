@@ -10,6 +10,8 @@ import (
 
 	"github.com/opencontainers/cgroups"
 	"github.com/opencontainers/cgroups/fscommon"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Memory is memory that the kernel cannot reclaim without swap, in bytes. It excludes page cache.
@@ -86,7 +88,7 @@ func (m *Meter) Memory() (Memory, error) {
 	pids := m.Processes()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.pss.measure("/proc", pids, time.Now()), nil
+	return m.pss.measure(proc.Root, pids, time.Now()), nil
 }
 
 // Usage returns all of the attempt's figures.
@@ -97,7 +99,7 @@ func (m *Meter) Usage() (Usage, error) {
 	}
 	// I/O always comes from /proc: v1 does not attribute buffered writes, and systemd does not
 	// delegate the v2 controller to users.
-	u := readCounters("/proc", m.tree.Reaper, m.Processes())
+	u := readCounters(m.tree.Reaper, m.Processes())
 	if !m.tree.Alive() {
 		return Usage{}, ErrEnded
 	}

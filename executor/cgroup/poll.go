@@ -1,66 +1,27 @@
 package cgroup
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-)
 
-// tick is the unit of CPU time in /proc on all architectures.
-const tick = 10 * time.Millisecond
+	"github.com/deveronica/cvlab/executor/lib/proc"
+)
 
 // readCounters adds up the CPU time and I/O of running processes and of the children that they and
 // the reaper have waited for. The order of PIDs usually puts parents first, which avoids counting a
 // child twice when it exits during the scan.
-func readCounters(proc string, reaper int, pids []int) Usage {
+func readCounters(reaper int, pids []int) Usage {
 	var u Usage
 	for _, pid := range slices.Concat([]int{reaper}, slices.Sorted(slices.Values(pids))) {
-		own, children := readTimes(proc, pid)
-		u.CPU += children
-		if pid != reaper {
-			u.CPU += own
+		s, _ := proc.Of(pid).Stat() // zero if it has exited
+		if pid == reaper {
+			s.TotalTicks -= s.Ticks
 		}
-		io := readFields(proc, pid, "io")
+		u.CPU += time.Duration(s.TotalTicks) * proc.Tick
+		io := proc.Of(pid).Numbers("io")
 		u.Read, u.Written = u.Read+io["read_bytes"], u.Written+io["write_bytes"]
 	}
 	return u
-}
-
-// readTimes returns the CPU time of a process and of the children that it has waited for.
-func readTimes(proc string, pid int) (own, children time.Duration) {
-	data, _ := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "stat")) // it may have exited
-	// The program's name may contain spaces and parentheses.
-	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	if len(fields) < 15 {
-		return 0, 0
-	}
-	field := func(n int) time.Duration { // numbered as in proc(5)
-		ticks, _ := strconv.ParseInt(fields[n-3], 10, 64)
-		return time.Duration(ticks) * tick
-	}
-	return field(14) + field(15), field(16) + field(17)
-}
-
-// readFields returns the "name: number" lines of a process's file, with sizes in bytes. The result
-// is empty if the process has exited or hides the file.
-func readFields(proc string, pid int, file string) map[string]int64 {
-	data, _ := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), file))
-	fields := map[string]int64{}
-	for line := range strings.Lines(string(data)) {
-		name, value, _ := strings.Cut(line, ":")
-		value, kib := strings.CutSuffix(strings.TrimSpace(value), " kB")
-		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
-			if kib {
-				n <<= 10
-			}
-			fields[name] = n
-		}
-	}
-	return fields
 }
 
 const (
@@ -81,18 +42,18 @@ type proportional struct {
 	next     time.Time
 }
 
-func (p *proportional) measure(proc string, pids []int, now time.Time) Memory {
+func (p *proportional) measure(root proc.Dir, pids []int, now time.Time) Memory {
 	var small, resident Memory
 	var large []int
 	sizes := map[int]Memory{}
 	for _, pid := range slices.Sorted(slices.Values(pids)) {
-		status := readFields(proc, pid, "status")
+		status := root.Of(pid).Numbers("status")
 		rss := Memory{Total: status["RssAnon"] + status["RssShmem"], Shared: status["RssShmem"]}
 		switch {
 		case len(pids) == 1: // it shares with no other process of the attempt
 			return rss
 		case rss.Total < largeProcess:
-			small = small.plus(walk(proc, pid, rss), 1)
+			small = small.plus(walk(root.Of(pid), rss), 1)
 		default:
 			large, sizes[pid], resident = append(large, pid), rss, resident.plus(rss, 1)
 		}
@@ -104,7 +65,7 @@ func (p *proportional) measure(proc string, pids []int, now time.Time) Memory {
 		began := time.Now()
 		*p = proportional{large: large, resident: resident}
 		for _, pid := range large {
-			p.size = p.size.plus(walk(proc, pid, sizes[pid]), 1)
+			p.size = p.size.plus(walk(root.Of(pid), sizes[pid]), 1)
 		}
 		p.next = now.Add(walkSpacing * time.Since(began))
 	}
@@ -113,15 +74,15 @@ func (p *proportional) measure(proc string, pids []int, now time.Time) Memory {
 }
 
 // walk returns the proportional size of a process whose resident size is rss.
-func walk(proc string, pid int, rss Memory) Memory {
-	rollup := readFields(proc, pid, "smaps_rollup")
+func walk(process proc.Dir, rss Memory) Memory {
+	rollup := process.Numbers("smaps_rollup")
 	if anon, ok := rollup["Pss_Anon"]; ok {
 		return Memory{Total: anon + rollup["Pss_Shmem"], Shared: rollup["Pss_Shmem"]}
 	}
 	if all, ok := rollup["Pss"]; ok { // before Linux 5.3 there is one figure, which includes files
 		return Memory{Total: min(all, rss.Total), Shared: min(all, rss.Shared)}
 	}
-	if len(readFields(proc, pid, "status")) == 0 { // it has exited, and others now own its share
+	if process.Status() == "" { // it has exited, and others now own its share
 		return Memory{}
 	}
 	return rss

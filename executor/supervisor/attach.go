@@ -6,8 +6,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Variables a supervisor is started with. The nonce lies in the environment, which only the same user can read, and
@@ -88,13 +90,13 @@ func Sweep(ctx context.Context, dir string, rec Record) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		found := len(g.Processes())
 		killGroup(g)
-		for _, s := range allProcs() {
-			if !killed[s.Proc] && !hasEnv(s.PID, mark) {
+		for _, s := range proc.All() {
+			if !killed[s.ID] && !hasEnv(s.PID, mark) {
 				continue
 			}
-			killed[s.Proc] = true
+			killed[s.ID] = true
 			found++
-			_ = signalProc(s.Proc, unix.SIGKILL) // gone already, or found again in the next look
+			_ = signalProc(s.ID, unix.SIGKILL) // gone already, or found again in the next look
 		}
 		if found == 0 {
 			_ = g.Remove() // no process is left, which is what the caller needs to know

@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -96,8 +96,8 @@ func onlyPauses(left []leftover) bool {
 
 // isPause reports whether a process only holds rootless Podman's user namespace. A command that
 // calls Podman itself may leave one behind. Podman starts another when it needs one.
-func isPause(s stat) bool {
-	return s.name == "podman pause" || s.name == "catatonit" && slices.Contains(wordsOf(s.PID, "cmdline"), "-P")
+func isPause(s proc.Stat) bool {
+	return s.Name == "podman pause" || s.Name == "catatonit" && slices.Contains(s.Dir().Args(), "-P")
 }
 
 // pause returns the delay until the next check.
@@ -159,11 +159,14 @@ func (j *job) leftBehind() []leftover {
 	if !hasChildren() {
 		return nil
 	}
-	listening := listeners()
+	listening := map[string]bool{}
+	for _, l := range append(proc.Self.TCPListeners(), proc.Self.UnixListeners()...) {
+		listening[l.Target] = true
+	}
 	var all []leftover
 	for _, s := range j.own() {
 		all = append(all, leftover{
-			Proc: s.Proc, name: called(s), state: s.state, total: s.total, written: written(s.PID),
+			Proc: s.ID, name: called(s), state: s.State, total: s.TotalTicks, written: written(s.PID),
 			born: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
 			pause: isPause(s),
 		})
@@ -179,10 +182,10 @@ func hasChildren() bool {
 }
 
 // called returns a process's display name: its program, and the script or module that it runs.
-func called(s stat) string {
-	words := wordsOf(s.PID, "cmdline")
+func called(s proc.Stat) string {
+	words := s.Dir().Args()
 	if len(words) == 0 || words[0] == "" {
-		return s.name
+		return s.Name
 	}
 	name := filepath.Base(words[0])
 	for i, w := range words[1:] {
@@ -202,27 +205,9 @@ func called(s stat) string {
 // written returns how many bytes a process and its exited children have written to any destination,
 // or 0 if the kernel does not count them.
 func written(pid int) uint64 {
-	return uint64(max(0, counter("/proc/"+strconv.Itoa(pid)+"/io", "wchar:")))
-}
-
-// listeners returns this machine's listening sockets, named as in /proc/PID/fd.
-func listeners() map[string]bool {
-	found := map[string]bool{}
-	for _, table := range []struct {
-		name         string
-		state, inode int // column indexes
-		listens      string
-	}{{"tcp", 3, 9, "0A"}, {"tcp6", 3, 9, "0A"}, {"unix", 3, 6, "00010000"}} {
-		data, _ := os.ReadFile("/proc/self/net/" + table.name)
-		for line := range strings.Lines(string(data)) {
-			if f := strings.Fields(line); len(f) > table.inode && f[table.state] == table.listens {
-				found["socket:["+f[table.inode]+"]"] = true
-			}
-		}
-	}
-	return found
+	return uint64(proc.Of(pid).Numbers("io")["wchar"])
 }
 
 func holdsSocket(pid int, listening map[string]bool) bool {
-	return slices.ContainsFunc(openFiles(pid), func(name string) bool { return listening[name] })
+	return slices.ContainsFunc(proc.Of(pid).Files(), func(f proc.File) bool { return listening[f.Target] })
 }

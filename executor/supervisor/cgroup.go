@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // These files are separate from attempt.json and pid.json, because a node that is rolled back
@@ -93,8 +94,8 @@ func killGroup(g *cgroup.Group) {
 	}
 	var found []Proc
 	for _, pid := range g.Processes() {
-		if s, err := readStat(pid); err == nil {
-			found = append(found, s.Proc)
+		if s, err := proc.Of(pid).Stat(); err == nil {
+			found = append(found, s.ID)
 		}
 	}
 	// The second listing proves that a PID was not reused before its start time was read.
@@ -121,8 +122,8 @@ func NewMeter(dir string, rec Record) (*cgroup.Meter, error) {
 	}
 	root := life.Supervisor
 	alive := func() bool {
-		s, err := readStat(root.PID)
-		return err == nil && s.Proc == root && s.state != 'Z'
+		s, err := root.Dir().Stat()
+		return err == nil && s.ID == root && s.State != 'Z'
 	}
 	var group *cgroup.Group
 	if !leavesGroup(rec) {
@@ -130,7 +131,7 @@ func NewMeter(dir string, rec Record) (*cgroup.Meter, error) {
 	}
 	docker := rec.Container != nil && rec.Container.Runtime.Kind == container.Docker
 	list := func() (pids []int) {
-		all := descendants(root.PID)
+		all := proc.Descendants(root.PID)
 		if docker {
 			all = append(all, markedElsewhere(all, Mark(rec.Nonce))...)
 		}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 const defaultPath = "/usr/local/bin:/usr/bin:/bin"
@@ -76,8 +76,8 @@ func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, birth
 		return
 	}
 	main := Proc{PID: pid}
-	if s, err := readStat(pid); err == nil { // our own child, not yet waited for: it is there
-		main = s.Proc
+	if s, err := proc.Of(pid).Stat(); err == nil { // our own child, not yet waited for: it is there
+		main = s.ID
 	}
 	births <- birth{main: main, ns: ns}
 	for {
@@ -217,19 +217,15 @@ func executable(path string) error {
 // protected and its children inherit that; a job that inherited it would push the machine into killing everything else.
 // The returned function gives the supervisor its own place back.
 func plainOOM(log *slog.Logger) func() {
-	const file = "/proc/self/oom_score_adj"
-	old, err := os.ReadFile(file)
-	if err != nil {
+	old := proc.Self.OOMScore()
+	if old >= 0 {
 		return func() {}
 	}
-	if n, err := strconv.Atoi(strings.TrimSpace(string(old))); err != nil || n >= 0 {
-		return func() {}
-	}
-	if err := os.WriteFile(file, []byte("0"), 0); err != nil {
+	if err := proc.Self.SetOOMScore(0); err != nil {
 		log.Warn("reset the job's OOM score", "error", err)
 	}
 	return func() {
-		if err := os.WriteFile(file, old, 0); err != nil {
+		if err := proc.Self.SetOOMScore(old); err != nil {
 			log.Info("restore the supervisor's OOM score", "error", err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // launchWord is the argument of Command that selects container.Launch.
@@ -20,7 +21,7 @@ const launchWord = "--launch-container"
 // of its container.
 func launcherOf(rec Record) Record {
 	if plan := rec.Container; plan != nil {
-		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, ownProgram), "supervise", launchWord}, rec.Argv)
+		rec.Argv = slices.Concat([]string{cmp.Or(plan.Launcher, proc.Executable), "supervise", launchWord}, rec.Argv)
 		rec.Dir = mounts.Outside(rec.Mounts, rec.Dir) // it may exist only in the container
 		rec.Env = slices.Concat(rec.Env, []string{plan.Variable()})
 	}
@@ -30,11 +31,11 @@ func launcherOf(rec Record) Record {
 // contained returns the processes in the job's container, as if they were the supervisor's own. The
 // runtime's processes are left out, because each of them would forward a signal once more. The
 // result is empty until the container has started, and if its processes are not visible from here.
-func (j *job) contained() []stat {
-	if slices.Contains(wordsOf(j.main.PID, "cmdline"), launchWord) {
+func (j *job) contained() []proc.Stat {
+	if slices.Contains(j.main.Dir().Args(), launchWord) {
 		return nil
 	}
-	all := descendants(os.Getpid())
+	all := proc.Descendants(os.Getpid())
 	if j.rec.Container.Runtime.Kind == container.Docker { // its processes descend from its daemon
 		all = append(all, markedElsewhere(all, Mark(j.rec.Nonce))...)
 	}
@@ -44,16 +45,16 @@ func (j *job) contained() []stat {
 
 // markedElsewhere returns the processes other than own that carry a mark, each followed by its
 // descendants.
-func markedElsewhere(own []stat, mark string) (found []stat) {
+func markedElsewhere(own []proc.Stat, mark string) (found []proc.Stat) {
 	seen := map[int]bool{}
 	for _, s := range own {
 		seen[s.PID] = true
 	}
-	for _, s := range allProcs() {
+	for _, s := range proc.All() {
 		if seen[s.PID] || !hasEnv(s.PID, markVar+"="+mark) {
 			continue
 		}
-		for _, p := range append([]stat{s}, descendants(s.PID)...) {
+		for _, p := range append([]proc.Stat{s}, proc.Descendants(s.PID)...) {
 			if !seen[p.PID] {
 				seen[p.PID], found = true, append(found, p)
 			}
@@ -64,22 +65,22 @@ func markedElsewhere(own []stat, mark string) (found []stat) {
 
 // withoutRuntime removes a container runtime's processes, and makes root the parent of those that
 // have no other.
-func withoutRuntime(root int, all []stat) []stat {
-	all = slices.DeleteFunc(all, func(s stat) bool { return container.IsRuntimeProcess(s.name) })
+func withoutRuntime(root int, all []proc.Stat) []proc.Stat {
+	all = slices.DeleteFunc(all, func(s proc.Stat) bool { return container.IsRuntimeProcess(s.Name) })
 	kept := map[int]bool{}
 	for _, s := range all {
 		kept[s.PID] = true
 	}
 	for i := range all {
-		if !kept[all[i].parent] {
-			all[i].parent = root
+		if !kept[all[i].Parent] {
+			all[i].Parent = root
 		}
 	}
 	return all
 }
 
 // programs returns the processes that run the job's command.
-func (j *job) programs() []stat {
+func (j *job) programs() []proc.Stat {
 	if j.rec.Container != nil {
 		return j.contained()
 	}
@@ -97,7 +98,7 @@ func (j *job) terminate() {
 		programs = j.own()
 	}
 	for _, s := range programs {
-		j.tell(s.Proc, unix.SIGTERM)
+		j.tell(s.ID, unix.SIGTERM)
 	}
 }
 

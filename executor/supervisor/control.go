@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 const (
@@ -178,7 +179,7 @@ func dial(ctx context.Context, dir, name string) (net.Conn, error) {
 }
 
 func socketPath(dir *os.File, name string) string {
-	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), name)
+	return proc.FDPath(dir.Fd()) + "/" + name
 }
 
 func readLine(r io.Reader) ([]byte, error) {

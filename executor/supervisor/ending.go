@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -83,13 +84,13 @@ func (j *job) endInOrder(grace time.Duration) {
 		return
 	}
 	for _, p := range hold { // or they would run their next command
-		j.tell(p.Proc, unix.SIGSTOP)
+		j.tell(p.ID, unix.SIGSTOP)
 	}
 	for _, p := range first {
-		if j.tell(p.Proc, unix.SIGTERM) {
-			j.first = append(j.first, p.Proc)
+		if j.tell(p.ID, unix.SIGTERM) {
+			j.first = append(j.first, p.ID)
 		}
-		j.tell(p.Proc, unix.SIGCONT) // a stopped process would not handle SIGTERM
+		j.tell(p.ID, unix.SIGCONT) // a stopped process would not handle SIGTERM
 	}
 	j.log.Info("signaling processes that handle SIGTERM first", "processes", len(first), "held", len(hold), "grace", grace)
 	j.timer.Reset(min(saveLook, grace))
@@ -111,9 +112,9 @@ func (j *job) awaitFirst() {
 	ended := !j.saving()
 	j.first = nil
 	for _, s := range j.programs() {
-		if !told[s.Proc] {
-			j.tell(s.Proc, unix.SIGTERM)
-			j.tell(s.Proc, unix.SIGCONT)
+		if !told[s.ID] {
+			j.tell(s.ID, unix.SIGTERM)
+			j.tell(s.ID, unix.SIGCONT)
 		}
 	}
 	if ended {
@@ -125,7 +126,7 @@ func (j *job) awaitFirst() {
 // saving reports whether any of the processes signaled first is still alive.
 func (j *job) saving() bool {
 	for _, p := range j.first {
-		if s, err := readStat(p.PID); err == nil && s.Start == p.Start && s.state != 'Z' {
+		if s, err := p.Dir().Stat(); err == nil && s.Start == p.Start && s.State != 'Z' {
 			return true
 		}
 	}
@@ -314,8 +315,8 @@ func (j *job) kill() {
 }
 
 func (j *job) signal(sig unix.Signal) {
-	for _, s := range descendants(os.Getpid()) {
-		j.tell(s.Proc, sig)
+	for _, s := range proc.Descendants(os.Getpid()) {
+		j.tell(s.ID, sig)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // freezeLimit is how long a job may take to stand still before it is killed instead.
@@ -45,13 +46,13 @@ func (f *freezer) round(now time.Duration) bool {
 			grouped[pid] = true
 		}
 	}
-	for _, s := range descendants(f.root) {
-		if grouped[s.PID] || s.state == 'T' || s.state == 't' {
+	for _, s := range proc.Descendants(f.root) {
+		if grouped[s.PID] || s.State == 'T' || s.State == 't' {
 			continue
 		}
 		still = false
-		if signalProc(s.Proc, unix.SIGSTOP) == nil {
-			f.stopped[s.Proc] = true
+		if signalProc(s.ID, unix.SIGSTOP) == nil {
+			f.stopped[s.ID] = true
 		}
 	}
 	f.calm++

@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -67,8 +68,8 @@ func (j *job) lookIdle() {
 		j.term.use()
 	}
 	var ticks uint64
-	for _, p := range descendants(os.Getpid()) {
-		ticks += p.total
+	for _, p := range proc.Descendants(os.Getpid()) {
+		ticks += p.TotalTicks
 	}
 	switch j.idle.look(time.Now(), j.term.lastUsed(), ticks) {
 	case idleWarn:

@@ -201,7 +201,7 @@ func (j *job) hand(sig unix.Signal, why request) int {
 	}
 	n := 0
 	for _, p := range j.look().waitFor(sig) {
-		if j.tell(p.Proc, sig) {
+		if j.tell(p.ID, sig) {
 			n++
 		}
 	}

@@ -93,7 +93,7 @@ func (j *job) giveNotice(why request) (n int) {
 	sig := unix.SignalNum(notice.Signal)
 	if !notice.Main {
 		n = j.hand(sig, why)
-	} else if caught, _ := handlers(j.main.PID); j.status == nil && caught.has(sig) && j.tell(j.main, sig) {
+	} else if caught, _ := handlers(j.main.PID); j.status == nil && caught.Has(sig) && j.tell(j.main, sig) {
 		n = 1
 	}
 	if n > 0 {

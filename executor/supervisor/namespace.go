@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Mount makes a file or directory appear at another path for one job.
@@ -30,9 +31,6 @@ const (
 	stageWord = "--stage"
 	stageFD   = 3 // a socket that carries the plan and the reports
 )
-
-// ownProgram is this process's executable, even after an upgrade has replaced the file.
-const ownProgram = "/proc/self/exe"
 
 // stagePlan is the input of a stage. Without Record.Argv, the stage exits after the mounts.
 type stagePlan struct {
@@ -90,7 +88,7 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 	rec.Env = attr.Env
 	attr.Dir, attr.Env = "/", environ(markVar+"="+Mark(rec.Nonce))
 	attr.Files, attr.Sys = append(slices.Clip(attr.Files), theirs.Fd()), inNamespace(*attr.Sys)
-	pid, err := fork(ownProgram, append([]string{os.Args[0]}, trialArguments(stageWord)...), &attr, group, log)
+	pid, err := fork(proc.Executable, append([]string{os.Args[0]}, trialArguments(stageWord)...), &attr, group, log)
 	theirs.Close()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNoNamespace, err)
@@ -226,8 +224,8 @@ func execute(rec Record, parent int) error {
 type namespace struct{ mounts, root *os.File }
 
 func (n *namespace) open(pid int) (err error) {
-	if n.mounts, err = os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err == nil {
-		n.root, err = os.OpenFile(fmt.Sprintf("/proc/%d/root", pid), unix.O_PATH, 0)
+	if n.mounts, err = os.Open(proc.Of(pid).Path("ns/mnt")); err == nil {
+		n.root, err = os.OpenFile(proc.Of(pid).Path("root"), unix.O_PATH, 0)
 	}
 	return err
 }

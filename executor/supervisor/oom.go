@@ -1,11 +1,9 @@
 package supervisor
 
 import (
-	"os"
-	"strconv"
-	"strings"
-
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // oomKills gives what is to be noted about processes that were killed because memory was full: those of the job, where its
@@ -22,22 +20,9 @@ func (s *standing) oomKills(e Exit, group func() (int, bool), count func() int) 
 }
 
 // hostOOMKills gives the kernel's count since the boot, -1 if it has none (Linux before 4.13).
-func hostOOMKills() int { return counter("/proc/vmstat", "oom_kill") }
-
-// counter reads one "NAME NUMBER" line of a kernel's file, -1 if it is not there.
-func counter(path, name string) int {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return -1
-	}
-	for line := range strings.Lines(string(data)) {
-		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if word != name {
-			continue
-		}
-		if n, err := strconv.Atoi(rest); err == nil && n >= 0 {
-			return n
-		}
+func hostOOMKills() int {
+	if n, ok := proc.Root.Numbers("vmstat")["oom_kill"]; ok {
+		return int(n)
 	}
 	return -1
 }

@@ -17,7 +17,7 @@ import (
 func signalProc(p Proc, sig unix.Signal) error {
 	fd, err := pin(p)
 	if errors.Is(err, unix.ENOSYS) {
-		if s, err := readStat(p.PID); err != nil || s.Start != p.Start {
+		if s, err := p.Dir().Stat(); err != nil || s.Start != p.Start {
 			return unix.ESRCH
 		}
 		return unix.Kill(p.PID, sig)
@@ -39,7 +39,7 @@ func pin(p Proc) (int, error) {
 	if err != nil {
 		return -1, err
 	}
-	if s, err := readStat(p.PID); err != nil || s.Start != p.Start {
+	if s, err := p.Dir().Stat(); err != nil || s.Start != p.Start {
 		return -1, errors.Join(unix.ESRCH, unix.Close(fd))
 	}
 	return fd, nil

@@ -2,27 +2,18 @@ package supervisor
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // ErrNotListening is returned when no process of an attempt listens on a port, even if another
 // process does.
 var ErrNotListening = errors.New("no process of this attempt listens on the port")
-
-// socket is a listening TCP socket.
-type socket struct {
-	at    netip.AddrPort
-	inode string
-}
 
 // Listens reports whether a process of an attempt is listening on a port.
 func Listens(l Life, port uint16) bool { return len(ownSockets(l, listening(port))) > 0 }
@@ -36,14 +27,14 @@ func DialPort(ctx context.Context, l Life, port uint16) (net.Conn, error) {
 	}
 	var failed error
 	for _, s := range own {
-		for _, host := range s.hosts() {
+		for _, host := range hosts(s) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(host, port).String())
 			if err != nil {
 				failed = errors.Join(failed, err)
 				continue
 			}
 			// If the socket is still listening, no other process can have accepted the connection.
-			if now := listening(port); !slices.Contains(now, s) || slices.ContainsFunc(now, func(x socket) bool { return x != s && takes(x, host) }) {
+			if now := listening(port); !slices.Contains(now, s) || slices.ContainsFunc(now, func(x proc.Listener) bool { return x != s && takes(x, host) }) {
 				return nil, errors.Join(fmt.Errorf("connect to port %d: %w", port, ErrNotListening), conn.Close())
 			}
 			return conn, nil
@@ -53,9 +44,9 @@ func DialPort(ctx context.Context, l Life, port uint16) (net.Conn, error) {
 }
 
 // hosts returns the addresses at which a socket is reachable from this machine, best first.
-func (s socket) hosts() []netip.Addr {
+func hosts(s proc.Listener) []netip.Addr {
 	four := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	switch a := s.at.Addr(); {
+	switch a := s.Addr.Addr(); {
 	case a == netip.IPv6Unspecified():
 		// Dual-stack, or takes detects an IPv4 listener.
 		return []netip.Addr{netip.IPv6Loopback(), four}
@@ -67,32 +58,32 @@ func (s socket) hosts() []netip.Addr {
 }
 
 // takes reports whether a socket could also receive a connection to host.
-func takes(s socket, host netip.Addr) bool {
-	a := s.at.Addr()
+func takes(s proc.Listener, host netip.Addr) bool {
+	a := s.Addr.Addr()
 	return a == host || a.IsUnspecified() && a.Is4() == host.Is4()
 }
 
 // ownSockets returns the sockets in all that a process of the attempt has open.
-func ownSockets(l Life, all []socket) []socket {
+func ownSockets(l Life, all []proc.Listener) []proc.Listener {
 	if len(all) == 0 {
 		return nil
 	}
-	var own []socket
+	var own []proc.Listener
 	mark := markVar + "=" + Mark(l.Nonce)
 	below := map[int]bool{}
 	if hasEnv(l.Supervisor.PID, nonceVar+"="+l.Nonce) {
-		for _, p := range descendants(l.Supervisor.PID) {
+		for _, p := range proc.Descendants(l.Supervisor.PID) {
 			below[p.PID] = true
 		}
 	}
-	for _, p := range allProcs() {
+	for _, p := range proc.All() {
 		// Container processes descend from another daemon.
 		if !below[p.PID] && !hasEnv(p.PID, mark) {
 			continue
 		}
-		files := openFiles(p.PID)
+		files := p.Dir().Files()
 		for _, s := range all {
-			if slices.Contains(files, "socket:["+s.inode+"]") && !slices.Contains(own, s) {
+			if slices.ContainsFunc(files, s.Is) && !slices.Contains(own, s) {
 				own = append(own, s)
 			}
 		}
@@ -101,37 +92,6 @@ func ownSockets(l Life, all []socket) []socket {
 }
 
 // listening lists the sockets that listen on a port of this machine.
-func listening(port uint16) []socket {
-	var found []socket
-	for _, table := range []string{"tcp", "tcp6"} {
-		data, _ := os.ReadFile("/proc/self/net/" + table) // a machine may have only one of them
-		for line := range strings.Lines(string(data)) {
-			f := strings.Fields(line)
-			if len(f) <= 9 || f[3] != "0A" {
-				continue
-			}
-			if at, err := readAddress(f[1]); err == nil && at.Port() == port {
-				found = append(found, socket{at, f[9]})
-			}
-		}
-	}
-	return found
-}
-
-// readAddress parses ADDRESS:PORT as the kernel formats it, in 32-bit words of native byte order.
-func readAddress(text string) (netip.AddrPort, error) {
-	host, port, _ := strings.Cut(text, ":")
-	raw, err := hex.DecodeString(host)
-	if err != nil || len(raw)%4 != 0 {
-		return netip.AddrPort{}, fmt.Errorf("read the address %q: invalid host", text)
-	}
-	for i := 0; i < len(raw); i += 4 {
-		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
-	}
-	n, err := strconv.ParseUint(port, 16, 16)
-	addr, ok := netip.AddrFromSlice(raw)
-	if err != nil || !ok {
-		return netip.AddrPort{}, fmt.Errorf("read the address %q: invalid format", text)
-	}
-	return netip.AddrPortFrom(addr, uint16(n)), nil
+func listening(port uint16) []proc.Listener {
+	return slices.DeleteFunc(proc.Self.TCPListeners(), func(s proc.Listener) bool { return s.Addr.Port() != port })
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func sleeper(t *testing.T, env ...string) *exec.Cmd {
@@ -29,9 +31,9 @@ func sleeper(t *testing.T, env ...string) *exec.Cmd {
 	return c
 }
 
-func mustStat(t *testing.T, pid int) stat {
+func mustStat(t *testing.T, pid int) proc.Stat {
 	t.Helper()
-	s, err := readStat(pid)
+	s, err := proc.Of(pid).Stat()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +42,7 @@ func mustStat(t *testing.T, pid int) stat {
 
 func TestSignalOnlyThatProcess(t *testing.T) {
 	c := sleeper(t)
-	p := mustStat(t, c.Process.Pid).Proc
+	p := mustStat(t, c.Process.Pid).ID
 	if err := signalProc(Proc{PID: p.PID, Start: p.Start + 1}, unix.SIGKILL); !errors.Is(err, unix.ESRCH) {
 		t.Errorf("somebody who had the number before: %v", err)
 	}
@@ -68,7 +70,7 @@ func TestReadStatOfAStrangeName(t *testing.T) {
 	}
 	defer c.Wait()
 	defer c.Process.Kill()
-	if s := mustStat(t, c.Process.Pid); s.parent != os.Getpid() || s.Start == 0 {
+	if s := mustStat(t, c.Process.Pid); s.Parent != os.Getpid() || s.Start == 0 {
 		t.Errorf("got %+v", s)
 	}
 }
@@ -78,19 +80,19 @@ func TestDescendantsNearestFirst(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var list []stat
+	var list []proc.Stat
 	t.Cleanup(func() {
 		for _, s := range list {
-			_ = signalProc(s.Proc, unix.SIGKILL)
+			_ = signalProc(s.ID, unix.SIGKILL)
 		}
 		c.Process.Kill()
 		c.Wait()
 	})
-	until(t, func() bool { list = descendants(c.Process.Pid); return len(list) == 2 })
-	if list[0].parent != c.Process.Pid || list[1].parent != list[0].PID {
+	until(t, func() bool { list = proc.Descendants(c.Process.Pid); return len(list) == 2 })
+	if list[0].Parent != c.Process.Pid || list[1].Parent != list[0].PID {
 		t.Errorf("got %+v below %d", list, c.Process.Pid)
 	}
-	if own := descendants(os.Getpid()); !slices.ContainsFunc(own, func(s stat) bool { return s.PID == list[1].PID }) {
+	if own := proc.Descendants(os.Getpid()); !slices.ContainsFunc(own, func(s proc.Stat) bool { return s.PID == list[1].PID }) {
 		t.Errorf("%+v lacks the grandchild", own)
 	}
 }
@@ -99,7 +101,7 @@ func TestAttach(t *testing.T) {
 	life := sampleLife()
 	c := sleeper(t, nonceVar+"="+life.Nonce)
 	until(t, func() bool { return hasEnv(c.Process.Pid, nonceVar+"="+life.Nonce) }) // after its exec
-	life.Supervisor = mustStat(t, c.Process.Pid).Proc
+	life.Supervisor = mustStat(t, c.Process.Pid).ID
 	if !HasHandles() {
 		other := life
 		other.Nonce = life.Nonce[1:]
@@ -147,7 +149,7 @@ func TestSweepFindsByMark(t *testing.T) {
 	if err := Sweep(t.Context(), t.TempDir(), Record{Token: "1-1", Nonce: nonce}); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := readStat(theirs.Process.Pid); err == nil && s.state != 'Z' {
+	if s, err := proc.Of(theirs.Process.Pid).Stat(); err == nil && s.State != 'Z' {
 		t.Errorf("it lives: %+v", s)
 	}
 	if err := stranger.Process.Signal(syscall.Signal(0)); err != nil {
@@ -227,7 +229,7 @@ func TestSweepWaitsForExitingProcesses(t *testing.T) {
 	if err := Sweep(t.Context(), t.TempDir(), Record{Token: "1-1", Nonce: nonce}); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := readStat(c.Process.Pid); err != nil || s.state != 'Z' {
+	if s, err := proc.Of(c.Process.Pid).Stat(); err != nil || s.State != 'Z' {
 		t.Errorf("after Sweep, the process is %+v (%v), want a zombie", s, err)
 	}
 }

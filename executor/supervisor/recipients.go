@@ -1,29 +1,23 @@
 package supervisor
 
 import (
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // process holds the facts about one of the job's processes that determine whether it gets a signal.
 type process struct {
-	stat
-	caught  sigset // signals that it has a handler for
-	immune  sigset // signals that are caught, ignored or blocked
-	gpu     bool   // it has initialized a GPU
-	large   bool   // it has allocated more memory than a shell utility does
-	waiting bool   // it is waiting for a child to exit
-	worker  bool   // a Python multiprocessing worker of its parent
+	proc.Stat
+	caught  proc.Signals // signals that it has a handler for
+	immune  proc.Signals // signals that are caught, ignored or blocked
+	gpu     bool         // it has initialized a GPU
+	large   bool         // it has allocated more memory than a shell utility does
+	waiting bool         // it is waiting for a child to exit
+	worker  bool         // a Python multiprocessing worker of its parent
 }
-
-// sigset is a set of signals as /proc/PID/status shows it.
-type sigset uint64
-
-func (s sigset) has(sig unix.Signal) bool { return sig > 0 && sig <= 64 && s&(1<<(uint(sig)-1)) != 0 }
 
 // tree is a snapshot of the job's processes below the supervisor.
 type tree struct {
@@ -33,12 +27,13 @@ type tree struct {
 
 // inspect returns the tree of the given processes, with all the information needed to choose signal
 // recipients.
-func inspect(root int, processes []stat) tree {
+func inspect(root int, processes []proc.Stat) tree {
 	var all []process
 	for _, s := range processes {
-		p := process{stat: s, gpu: onGPU(s.PID), waiting: waitsForChild(s.PID), worker: slices.Contains(wordsOf(s.PID, "cmdline"), "--multiprocessing-fork")}
+		p := process{Stat: s, gpu: onGPU(s.PID), worker: slices.Contains(s.Dir().Args(), "--multiprocessing-fork")}
 		p.caught, p.immune = handlers(s.PID)
-		p.large = dataKiB(s.PID) > utilityKiB
+		p.waiting = s.Dir().Read("wchan") == "do_wait"
+		p.large = s.Dir().Numbers("status")["VmData"] > utilityKiB<<10
 		all = append(all, p)
 	}
 	return newTree(root, all)
@@ -47,7 +42,7 @@ func inspect(root int, processes []stat) tree {
 func newTree(root int, all []process) tree {
 	t := tree{root: root, children: map[int][]*process{}}
 	for i := range all {
-		t.children[all[i].parent] = append(t.children[all[i].parent], &all[i])
+		t.children[all[i].Parent] = append(t.children[all[i].Parent], &all[i])
 	}
 	return t
 }
@@ -72,9 +67,9 @@ func (t tree) waitFor(sig unix.Signal) []*process { return t.ask(t.root, nil, si
 func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) {
 	for _, p := range t.children[pid] {
 		switch below := t.below(p.PID); {
-		case p.forkedBy(parent) && parent.caught.has(sig):
+		case p.forkedBy(parent) && parent.caught.Has(sig):
 			// Skip a data loader that inherited the handler.
-		case p.caught.has(sig) && !p.diesInOrder() && !p.startsElsewhere():
+		case p.caught.Has(sig) && !p.diesInOrder() && !p.startsElsewhere():
 			if atRisk := mortal(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
 				if found = append(found, p); !t.startedRanks(p) {
 					continue
@@ -98,7 +93,7 @@ func (t tree) endFirst() (first, hold []*process) { return t.saving(t.root, nil)
 
 func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 	for _, p := range t.children[pid] {
-		if parent != nil && parent.caught.has(unix.SIGTERM) && (p.forkedBy(parent) || p.worker && !p.isRank(parent)) {
+		if parent != nil && parent.caught.Has(unix.SIGTERM) && (p.forkedBy(parent) || p.worker && !p.isRank(parent)) {
 			continue // PyTorch's data loaders also have a handler
 		}
 		below := t.below(p.PID)
@@ -109,12 +104,12 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 		case p.isShell():
 		case t.startedRanks(p) && len(inner) > 0:
 			// It may be rank 0 itself. Launchers also handle SIGHUP.
-			if hold = append(hold, held...); p.caught.has(unix.SIGTERM) && !p.caught.has(unix.SIGHUP) {
+			if hold = append(hold, held...); p.caught.Has(unix.SIGTERM) && !p.caught.Has(unix.SIGHUP) {
 				inner = append(inner, p)
 			}
-		case p.caught.has(unix.SIGTERM) && (len(inner) == 0 || !p.onlyLaunched(below)):
+		case p.caught.Has(unix.SIGTERM) && (len(inner) == 0 || !p.onlyLaunched(below)):
 			inner = []*process{p}
-		case !p.caught.has(unix.SIGTERM) && p.doesTheWorkOf(below):
+		case !p.caught.Has(unix.SIGTERM) && p.doesTheWorkOf(below):
 			inner = nil // it exits immediately; its children are part of it
 		default:
 			hold = append(hold, held...)
@@ -133,18 +128,18 @@ func (t tree) startedRanks(p *process) bool {
 // isRank reports whether a descendant of parent may train on a GPU by itself. PyTorch's data
 // loaders handle SIGBUS, as faulthandler does, but not SIGABRT.
 func (p *process) isRank(parent *process) bool {
-	loadsData := p.caught.has(unix.SIGBUS) && !p.caught.has(unix.SIGABRT)
+	loadsData := p.caught.Has(unix.SIGBUS) && !p.caught.Has(unix.SIGABRT)
 	return p.gpu && !p.forkedBy(parent) && !loadsData
 }
 
 // forkedBy reports whether a process was forked from its parent without a later exec.
 func (p *process) forkedBy(parent *process) bool {
-	return parent != nil && p.stack != 0 && p.stack == parent.stack
+	return parent != nil && p.Stack != 0 && p.Stack == parent.Stack
 }
 
 func mortal(all []*process, sig unix.Signal) (some []*process) {
 	for _, p := range all {
-		if !p.immune.has(sig) {
+		if !p.immune.Has(sig) {
 			some = append(some, p)
 		}
 	}
@@ -153,10 +148,10 @@ func mortal(all []*process, sig unix.Signal) (some []*process) {
 
 // diesInOrder reports whether the handler is a shell's built-in one, which terminates it. bash
 // catches all fatal signals as soon as a script sets an EXIT trap.
-func (p *process) diesInOrder() bool { return p.isShell() && p.caught.has(unix.SIGXCPU) }
+func (p *process) diesInOrder() bool { return p.isShell() && p.caught.Has(unix.SIGXCPU) }
 
 func (p *process) isShell() bool {
-	switch p.name {
+	switch p.Name {
 	case "sh", "bash", "dash", "zsh", "ksh", "mksh", "ash", "busybox", "fish":
 		return true
 	}
@@ -166,7 +161,7 @@ func (p *process) isShell() bool {
 // startsElsewhere reports whether a launcher forwards signals to programs that are not its
 // descendants, because they run in a container or on other machines.
 func (p *process) startsElsewhere() bool {
-	switch p.name {
+	switch p.Name {
 	case "docker", "podman", "nerdctl", "srun", "mpirun", "mpiexec", "mpiexec.hydra", "orterun", "prterun":
 		return true
 	}
@@ -177,7 +172,8 @@ func (p *process) startsElsewhere() bool {
 const second = 100
 
 // utilityKiB separates the data size of sleep, tee or tail (about 200 KiB) from that of a Python
-// interpreter that has imported nothing (over 3 MiB).
+// interpreter that has imported nothing (over 3 MiB). Unlike the resident size, the data size is
+// exact and does not depend on swapping.
 const utilityKiB = 2048
 
 // answersFor reports whether a process with a SIGUSR1 handler is the training itself, rather than a
@@ -187,101 +183,52 @@ func (p *process) answersFor(atRisk []*process) bool {
 	switch {
 	case p.gpu:
 		return true
-	case gpu, p.caught.has(unix.SIGUSR1) && p.caught.has(unix.SIGUSR2):
+	case gpu, p.caught.Has(unix.SIGUSR1) && p.caught.Has(unix.SIGUSR2):
 		// Only launchers handle every signal.
 		return false
 	case p.isShell():
 		// A trap is safe only above utilities such as sleep. CPU time alone does not distinguish
 		// them from a training that has just started or is waiting for its data.
 		mayTrain := func(q *process) bool { return q.large && !q.isShell() }
-		return busiest <= p.ticks && !slices.ContainsFunc(atRisk, mayTrain)
+		return busiest <= p.Ticks && !slices.ContainsFunc(atRisk, mayTrain)
 	}
-	return !p.waiting && p.ticks > 4*busiest+second
+	return !p.waiting && p.Ticks > 4*busiest+second
 }
 
 // doesTheWorkOf reports whether a process certainly does the work itself, and the others only
 // assist it.
 func (p *process) doesTheWorkOf(others []*process) bool {
 	gpu, busiest := load(others)
-	return p.gpu || !gpu && !p.waiting && !p.isShell() && p.ticks > 2*busiest+second
+	return p.gpu || !gpu && !p.waiting && !p.isShell() && p.Ticks > 2*busiest+second
 }
 
 // onlyLaunched reports whether a process certainly leaves the work to the others.
 func (p *process) onlyLaunched(others []*process) bool {
 	gpu, busiest := load(others)
-	return !p.gpu && (gpu || p.waiting || busiest > 3*p.ticks+second)
+	return !p.gpu && (gpu || p.waiting || busiest > 3*p.Ticks+second)
 }
 
 // load reports whether any of the processes computes on a GPU, and how much CPU time the busiest
 // one used.
 func load(all []*process) (gpu bool, busiest uint64) {
 	for _, p := range all {
-		gpu, busiest = gpu || p.gpu, max(busiest, p.ticks)
+		gpu, busiest = gpu || p.gpu, max(busiest, p.Ticks)
 	}
 	return gpu, busiest
 }
 
 // handlers returns the signals that a process has a handler for, and those that would not kill it.
-func handlers(pid int) (caught, immune sigset) {
-	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
-	if err != nil {
-		return 0, 0
-	}
-	set := func(name string) sigset {
-		mask, _ := strconv.ParseUint(statusField(data, name), 16, 64)
-		return sigset(mask)
-	}
-	caught, blocked := set("SigCgt"), set("SigBlk")
-	if blocked.has(unix.SIGSEGV) && blocked.has(unix.SIGABRT) {
+func handlers(pid int) (caught, immune proc.Signals) {
+	status := proc.Of(pid).Status()
+	caught, blocked := status.Signals("SigCgt"), status.Signals("SigBlk")
+	if blocked.Has(unix.SIGSEGV) && blocked.Has(unix.SIGABRT) {
 		blocked = 0 // a shell briefly blocks all to start a command
 	}
-	return caught, caught | set("SigIgn") | blocked
-}
-
-// dataKiB returns the size of a process's private writable memory, or 0 if it has exited. Unlike
-// the resident size, it is exact and does not depend on swapping.
-func dataKiB(pid int) int {
-	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
-	if err != nil {
-		return 0
-	}
-	size, _ := strconv.Atoi(strings.TrimSuffix(statusField(data, "VmData"), " kB"))
-	return size
-}
-
-// statusField returns the value of a field of /proc/PID/status.
-func statusField(status []byte, name string) string {
-	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(value)
+	return caught, caught | status.Signals("SigIgn") | blocked
 }
 
 // onGPU reports whether a process has a compute device open: NVIDIA's unified memory or AMD's
 // compute driver. Tools that only monitor a GPU do not open these.
 func onGPU(pid int) bool {
-	return slices.ContainsFunc(openFiles(pid), func(name string) bool { return name == "/dev/nvidia-uvm" || name == "/dev/kfd" })
-}
-
-// openFiles returns the names of a process's open files, or nil if it has exited or belongs to
-// another account.
-func openFiles(pid int) (names []string) {
-	dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil
-	}
-	defer d.Close()
-	list, _ := d.Readdirnames(-1)
-	for _, fd := range list {
-		if name, err := os.Readlink(dir + fd); err == nil {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// waitsForChild reports whether a process's main thread is waiting for a child to exit.
-func waitsForChild(pid int) bool {
-	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/wchan")
-	return err == nil && string(data) == "do_wait"
+	return slices.ContainsFunc(proc.Of(pid).Files(), func(f proc.File) bool { return f.Target == "/dev/nvidia-uvm" || f.Target == "/dev/kfd" })
 }

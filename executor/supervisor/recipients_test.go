@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // household builds a job's process tree from lines of the form "NAME CHILD-OF
@@ -19,24 +21,24 @@ func household(t *testing.T, text string) (tree, map[int]string) {
 	var all []process
 	for i, line := range strings.Split(strings.TrimSpace(text), "\n") {
 		f := strings.Fields(line)
-		p := process{stat: stat{Proc: Proc{PID: i + 2, Start: 1}, name: strings.TrimRight(f[0], "0123456789"), parent: numbers[f[1]], stack: uint64(i + 2)}}
-		if p.parent == 0 {
+		p := process{Stat: proc.Stat{ID: Proc{PID: i + 2, Start: 1}, Name: strings.TrimRight(f[0], "0123456789"), Parent: numbers[f[1]], Stack: uint64(i + 2)}}
+		if p.Parent == 0 {
 			t.Fatalf("%q has no parent", line)
 		}
 		for _, name := range strings.Split(f[2], ",") {
 			switch name {
 			case "-":
 			case "all":
-				p.caught = ^sigset(0)
+				p.caught = ^proc.Signals(0)
 			default:
 				p.caught |= 1 << (unix.SignalNum("SIG"+name) - 1)
 			}
 		}
 		p.immune = p.caught
 		for _, c := range f[3] {
-			p.ticks = 10*p.ticks + uint64(c-'0')
+			p.Ticks = 10*p.Ticks + uint64(c-'0')
 		}
-		p.ticks *= second
+		p.Ticks *= second
 		for _, w := range f[4:] {
 			switch w {
 			case "gpu":
@@ -46,11 +48,11 @@ func household(t *testing.T, text string) (tree, map[int]string) {
 			case "waits":
 				p.waiting = true
 			case "forked":
-				p.stack = uint64(p.parent)
+				p.Stack = uint64(p.Parent)
 			case "worker":
 				p.worker = true
 			case "blocks":
-				p.immune = ^sigset(0)
+				p.immune = ^proc.Signals(0)
 			default:
 				t.Fatalf("%q", w)
 			}
@@ -144,14 +146,14 @@ func TestWhoEndsFirst(t *testing.T) {
 }
 
 func TestHandlers(t *testing.T) {
-	if caught, _ := handlers(sleeper(t).Process.Pid); caught.has(unix.SIGUSR1) {
+	if caught, _ := handlers(sleeper(t).Process.Pid); caught.Has(unix.SIGUSR1) {
 		t.Error("sleep catches nothing")
 	}
 	got := make(chan os.Signal, 1)
 	signal.Notify(got, unix.SIGUSR1)
 	defer signal.Stop(got)
 	caught, immune := handlers(os.Getpid())
-	if !caught.has(unix.SIGUSR1) || !immune.has(unix.SIGUSR1) || caught.has(0) {
+	if !caught.Has(unix.SIGUSR1) || !immune.Has(unix.SIGUSR1) || caught.Has(0) {
 		t.Error("wrong about ourselves")
 	}
 	if caught, _ := handlers(0); caught != 0 {
@@ -177,7 +179,7 @@ func TestBlockedForAMomentIsNotImmune(t *testing.T) {
 		if _, err := out.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if _, immune := handlers(p.Process.Pid); immune.has(unix.SIGUSR1) != c.want {
+		if _, immune := handlers(p.Process.Pid); immune.Has(unix.SIGUSR1) != c.want {
 			t.Errorf("with %s blocked: immune %v", c.block, !c.want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/strictjson"
 )
 
@@ -125,10 +126,7 @@ type Life struct {
 }
 
 // Proc names a process for one boot: its number and its start time in clock ticks since boot.
-type Proc struct {
-	PID   int    `json:"pid"`
-	Start uint64 `json:"start"`
-}
+type Proc = proc.ID
 
 // longestToken is how long a token may be.
 const longestToken = 64

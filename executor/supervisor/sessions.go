@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/internal/session"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 const (
@@ -69,11 +70,11 @@ func InSession(l Life, pid int) bool {
 		if hasEnv(pid, sessionMark(l.Nonce)) {
 			return true
 		}
-		s, err := readStat(pid)
+		s, err := proc.Of(pid).Stat()
 		if err != nil {
 			return false
 		}
-		pid = s.parent
+		pid = s.Parent
 	}
 	return false
 }
@@ -179,7 +180,7 @@ func (j *job) forkSession(files []uintptr) (int, error) {
 	}
 	env := environ(markVar+"="+Mark(j.rec.Nonce), sessionMark(j.rec.Nonce))
 	argv := append([]string{os.Args[0]}, trialArguments(stageWord)...)
-	return fork(ownProgram, argv, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys}, j.group, j.log)
+	return fork(proc.Executable, argv, &syscall.ProcAttr{Dir: "/", Env: env, Files: files, Sys: sys}, j.group, j.log)
 }
 
 // readReport handles the standard error of a session process until its connection ends.
@@ -202,13 +203,13 @@ func (j *job) readReport(report net.Conn) {
 
 // split separates the job's processes from those of sessions. Parents must precede their children in
 // all, or carry the same mark.
-func (j *job) split(all []stat) (own, guests []stat) {
+func (j *job) split(all []proc.Stat) (own, guests []proc.Stat) {
 	if j.sessions.roots == nil {
 		return all, nil
 	}
 	self, inSession := os.Getpid(), map[int]bool{}
 	for _, s := range all {
-		guest, listed := inSession[s.parent]
+		guest, listed := inSession[s.Parent]
 		if !listed {
 			// The mark identifies the orphans of a session process that was killed, and sessions in
 			// a Docker container.
@@ -218,7 +219,7 @@ func (j *job) split(all []stat) (own, guests []stat) {
 			own = append(own, s)
 			continue
 		}
-		if guests = append(guests, s); s.parent == self {
+		if guests = append(guests, s); s.Parent == self {
 			j.sessions.roots[s.PID] = true
 		}
 	}
@@ -226,8 +227,8 @@ func (j *job) split(all []stat) (own, guests []stat) {
 }
 
 // own returns the supervisor's descendants that belong to the job.
-func (j *job) own() []stat {
-	own, _ := j.split(descendants(os.Getpid()))
+func (j *job) own() []proc.Stat {
+	own, _ := j.split(proc.Descendants(os.Getpid()))
 	return own
 }
 
@@ -244,10 +245,10 @@ func (j *job) endSessions() {
 		return
 	}
 	s.ending = time.Now()
-	_, guests := j.split(descendants(os.Getpid()))
+	_, guests := j.split(proc.Descendants(os.Getpid()))
 	for _, p := range guests {
-		if p.parent == os.Getpid() {
-			j.tell(p.Proc, unix.SIGTERM)
+		if p.Parent == os.Getpid() {
+			j.tell(p.ID, unix.SIGTERM)
 		}
 	}
 	s.poll = time.After(disconnectPoll)
@@ -308,13 +309,13 @@ func executeSession(plan stagePlan) error {
 	if failed != nil {
 		rec.Env = append(rec.Env, session.ErrorVariable+"=cannot enter the run: "+failed.Error())
 	}
-	err := syscall.Exec(ownProgram, rec.Argv, rec.Env)
+	err := syscall.Exec(proc.Executable, rec.Argv, rec.Env)
 	if errors.Is(err, unix.EACCES) && rec.Account != nil {
 		// Only root may execute this file. The capability is lost in the exec.
 		const override = 1 << unix.CAP_DAC_OVERRIDE
 		sets := [2]unix.CapUserData{{Effective: override, Permitted: override}}
 		if err = unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]); err == nil {
-			err = syscall.Exec(ownProgram, rec.Argv, rec.Env)
+			err = syscall.Exec(proc.Executable, rec.Argv, rec.Env)
 		}
 	}
 	return fmt.Errorf("run the session process: %w", err)

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // sharedDir is the memory-backed shared memory directory. Files that a killed job leaves there use
@@ -101,7 +101,7 @@ func (m *sharedMemory) run(ctx context.Context, f *os.File) {
 // claim records which of the new files a process of the job has open. PyTorch closes its files
 // immediately, but puts the PID in their names.
 func (m *sharedMemory) claim(names map[string]bool) {
-	for _, p := range descendants(m.root) {
+	for _, p := range proc.Descendants(m.root) {
 		mark := "torch_" + strconv.Itoa(p.PID) + "_"
 		for name := range names {
 			if strings.HasPrefix(name, mark) {
@@ -130,9 +130,9 @@ func (m *sharedMemory) note(name string) {
 
 // openBelow returns the names of the files directly in dir that a process has open.
 func openBelow(pid int, dir string) (names []string) {
-	for _, name := range openFiles(pid) {
-		if filepath.Dir(name) == dir {
-			names = append(names, filepath.Base(name))
+	for _, f := range proc.Of(pid).Files() {
+		if filepath.Dir(f.Target) == dir {
+			names = append(names, filepath.Base(f.Target))
 		}
 	}
 	return names
@@ -150,14 +150,13 @@ func (m *sharedMemory) free() {
 	if len(left) == 0 {
 		return
 	}
-	for _, p := range allProcs() {
+	for _, p := range proc.All() {
 		for _, name := range openBelow(p.PID, m.dir) {
 			delete(left, filepath.Join(m.dir, name))
 		}
-		// Empty if the process has exited.
-		maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
+		maps := p.Dir().Read("maps")
 		for path := range left {
-			if bytes.Contains(maps, []byte(path)) {
+			if strings.Contains(maps, path) {
 				delete(left, path)
 			}
 		}

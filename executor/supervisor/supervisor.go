@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/internal/pty"
 	"github.com/deveronica/cvlab/executor/internal/session"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -333,13 +334,13 @@ func (s *standing) record(main Proc) {
 
 // writeLife fills pid.json in place, without a sync: it matters only as long as this kernel runs.
 func (s *standing) writeLife(main Proc) error {
-	own, err := readStat(os.Getpid())
+	own, err := proc.Of(os.Getpid()).Stat()
 	if err != nil {
 		return fmt.Errorf("read own process: %w", err)
 	}
 	data, err := EncodeLife(Life{
 		Token: s.rec.Token, Nonce: s.rec.Nonce, Experiment: s.rec.Experiment, Attempt: s.rec.Attempt,
-		BootID: s.rec.BootID, Supervisor: own.Proc, Job: main, Cgroup: s.group.Paths()[cgroup.Unified],
+		BootID: s.rec.BootID, Supervisor: own.ID, Job: main, Cgroup: s.group.Paths()[cgroup.Unified],
 	})
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -66,7 +67,7 @@ func trialPart(part string, stderr io.Writer) int {
 	switch part {
 	case trialJob:
 		playJob(unix.SIGUSR1, 'a', func() error {
-			c := exec.Command("/proc/self/exe", trialArguments(trialChild)...)
+			c := exec.Command(proc.Executable, trialArguments(trialChild)...)
 			c.Stdout, c.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: true}
 			return c.Start()
 		})
@@ -136,7 +137,7 @@ func try(log *slog.Logger) (string, error) {
 		log.Info("no control group", "error", err)
 	}
 	defer func() { _ = group.Remove() }() // fails only if the processes could not be killed
-	rec := Record{Nonce: nonce, Dir: "/", Argv: append([]string{"/proc/self/exe"}, trialArguments(trialJob)...), Env: []string{"GOMAXPROCS=1"}}
+	rec := Record{Nonce: nonce, Dir: "/", Argv: append([]string{proc.Executable}, trialArguments(trialJob)...), Env: []string{"GOMAXPROCS=1"}}
 	births, deaths := make(chan birth, 1), make(chan death, 2)
 	var work sync.WaitGroup
 	work.Go(func() { reap(rec, group, out, log, births, deaths) })
@@ -160,7 +161,7 @@ func try(log *slog.Logger) (string, error) {
 
 // perform applies the operations used on jobs to the trial's processes.
 func (r *rehearsal) perform() error {
-	if !r.until(func() bool { return r.writes("ab") && len(descendants(os.Getpid())) == 2 }) {
+	if !r.until(func() bool { return r.writes("ab") && len(proc.Descendants(os.Getpid())) == 2 }) {
 		return message.Err("trial.find")
 	}
 	if !r.tell(r.main, unix.SIGUSR1) || !r.until(func() bool { return r.said("S") }) {

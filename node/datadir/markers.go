@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // WasRemoved reports whether the node with the given ID in dataDir has learned that it was removed.
@@ -61,7 +61,7 @@ func Forget(dataDir string) (kept string, err error) {
 	if err := NoteLeaving(dataDir, gone+id); err != nil {
 		return "", err
 	}
-	if err := errors.Join(atomicfile.WriteCached(leftFile(dataDir), []byte(bootid.Current()+"\n"), 0o600), setRunsAside(dataDir, id)); err != nil {
+	if err := errors.Join(atomicfile.WriteCached(leftFile(dataDir), []byte(proc.BootID()+"\n"), 0o600), setRunsAside(dataDir, id)); err != nil {
 		return "", fmt.Errorf("forget the cluster: %w", err)
 	}
 	for _, name := range []string{"cluster.json", "raft", "identity.key", "token", "join.token", "join.error", "removed"} {
@@ -84,7 +84,7 @@ func leftFile(dataDir string) string { return filepath.Join(dataDir, "left") }
 func HasLeft(dataDir string) (left, rebooted bool) {
 	boot, err := os.ReadFile(leftFile(dataDir))
 	left = err == nil && !Admitted(dataDir)
-	return left, left && strings.TrimSpace(string(boot)) != bootid.Current()
+	return left, left && strings.TrimSpace(string(boot)) != proc.BootID()
 }
 
 // ClearLeft records that the node may be started in another cluster.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -97,15 +98,13 @@ func above(path string, dirs map[string]bool) string {
 
 // MountPoints returns the set of paths on which a file system is mounted.
 func MountPoints() (map[string]bool, error) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := proc.Self.Mounts()
 	if err != nil {
 		return nil, fmt.Errorf("find the mount point of the data directory: %w", err)
 	}
 	points := map[string]bool{"/": true} // not listed in a chroot
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 4 {
-			points[unescapeMount(f[4])] = true
-		}
+	for _, m := range mounts {
+		points[m.Point] = true
 	}
 	return points, nil
 }
@@ -115,15 +114,10 @@ func listed(table string) map[string]bool {
 	points := map[string]bool{}
 	for line := range strings.Lines(table) {
 		if f := strings.Fields(line); len(f) > 2 && !strings.HasPrefix(f[0], "#") && strings.HasPrefix(f[1], "/") {
-			points[filepath.Clean(unescapeMount(f[1]))] = true
+			points[filepath.Clean(proc.UnescapeMount(f[1]))] = true
 		}
 	}
 	return points
-}
-
-// unescapeMount decodes the escapes that mountinfo and fstab use for white space and backslashes.
-func unescapeMount(path string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(path)
 }
 
 // Begin creates a data directory, owned by the given account, in which a service may found a

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/gpu/cuda"
@@ -48,7 +49,7 @@ func (h *Host) checkCUDA(ctx context.Context) []Finding {
 
 // whyNoCUDA returns why CUDA cannot be tested on this machine, or the zero message.
 func (h *Host) whyNoCUDA(source string) message.Message {
-	program, err := os.Stat("/proc/self/exe")
+	program, err := os.Stat(proc.Executable)
 	switch {
 	case source == "simulated":
 		return message.New("doctor.cuda_simulated")

@@ -31,6 +31,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -83,7 +84,7 @@ func Start(t testing.TB, n int, change ...func(i int, o *node.Options)) *Lab {
 		o := node.Options{
 			DataDir: filepath.Join(dir, "data"), Name: fmt.Sprintf("m%d", i+1), ClusterName: "lab", Accounts: fsm.AccountOfNode, Advertise: "127.0.0.1",
 			HTTP: "127.0.0.1:0", Mesh: "127.0.0.1:0", Gossip: "127.0.0.1:0", SimulatedGPUs: 1, CPUSlots: 2,
-			Supervisor: []string{"/proc/self/exe", "supervise"}, Version: "test",
+			Supervisor: []string{proc.Executable, "supervise"}, Version: "test",
 			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})).With("machine", i+1),
 		}
 		for _, c := range change {

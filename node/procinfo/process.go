@@ -2,16 +2,12 @@
 package procinfo
 
 import (
-	"bytes"
-	"encoding/hex"
-	"fmt"
-	"os"
 	"path"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
-	"syscall"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/node/datadir"
 )
 
@@ -49,93 +45,44 @@ func FindProcess(dataDir string) *Process {
 
 // Listening returns the process that listens on a local TCP port, or nil.
 func Listening(port int) *Process {
-	uid, inode := -1, ""
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		text, err := os.ReadFile(table)
-		if err == nil && inode == "" {
-			uid, inode = listener(string(text), port)
-		}
-	}
-	if inode == "" {
-		return nil
-	}
-	held, err := filepath.Glob("/proc/[0-9]*/fd/*")
-	if err != nil {
-		return &Process{UID: uid}
-	}
-	for _, fd := range held {
-		if to, err := os.Readlink(fd); err != nil || to != "socket:["+inode+"]" {
+	for _, l := range proc.Self.TCPListeners() {
+		if int(l.Addr.Port()) != port {
 			continue
 		}
-		pid, err := strconv.Atoi(strings.Split(fd, "/")[2])
-		if err != nil {
-			continue
+		for _, pid := range proc.PIDs() {
+			if !slices.ContainsFunc(proc.Of(pid).Files(), l.Is) {
+				continue
+			}
+			if p := Read(pid); p != nil {
+				p.Dir = dataDirOf(pid)
+				return p
+			}
 		}
-		if p := Read(pid); p != nil {
-			p.Dir = dataDirOf(pid)
-			return p
-		}
+		return &Process{UID: l.UID}
 	}
-	return &Process{UID: uid}
-}
-
-// listener finds the socket that listens on a port in the contents of /proc/net/tcp.
-func listener(table string, port int) (uid int, inode string) {
-	for line := range strings.Lines(table) {
-		f := strings.Fields(line)
-		if len(f) < 10 || f[3] != "0A" { // LISTEN
-			continue
-		}
-		_, hexed, _ := strings.Cut(f[1], ":")
-		b, err := hex.DecodeString(hexed)
-		if err != nil || len(b) != 2 || int(b[0])<<8|int(b[1]) != port {
-			continue
-		}
-		if uid, err = strconv.Atoi(f[7]); err == nil {
-			return uid, f[9]
-		}
-	}
-	return -1, ""
+	return nil
 }
 
 // Read describes the process with the given ID, or returns nil if there is none.
 func Read(pid int) *Process {
-	dir := fmt.Sprintf("/proc/%d", pid)
-	info, err := os.Stat(dir)
-	if err != nil {
+	dir := proc.Of(pid)
+	uid, exists := dir.UID()
+	if !exists {
 		return nil
 	}
-	p := &Process{PID: pid}
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		p.UID = int(st.Uid)
-	}
-	if line, err := os.ReadFile(dir + "/cmdline"); err == nil {
-		for word := range bytes.SplitSeq(bytes.TrimSuffix(line, []byte{0}), []byte{0}) {
-			p.Args = append(p.Args, string(word))
-		}
-	}
-	if cwd, err := os.Readlink(dir + "/cwd"); err == nil {
-		p.Cwd = cwd
-	}
-	if groups, err := os.ReadFile(dir + "/cgroup"); err == nil {
-		p.Unit, p.UserUnit = unitOf(string(groups))
-	}
+	p := &Process{UID: uid, PID: pid, Args: dir.Args(), Cwd: dir.Link("cwd")}
+	p.Unit, p.UserUnit = unitOf(dir.Read("cgroup"))
 	return p
 }
 
 // dataDirOf finds the data directory of a process by the lock that it holds.
 func dataDirOf(pid int) string {
-	held, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-	if err != nil {
-		return ""
-	}
-	for _, fd := range held {
-		to, err := os.Readlink(fd)
-		if err != nil || filepath.Base(to) != "lock" {
+	for _, f := range proc.Of(pid).Files() {
+		if filepath.Base(f.Target) != "lock" {
 			continue
 		}
-		if r, err := datadir.ReadRunning(filepath.Dir(to)); err == nil && r.PID == pid {
-			return filepath.Dir(to)
+		if r, err := datadir.ReadRunning(filepath.Dir(f.Target)); err == nil && r.PID == pid {
+			return filepath.Dir(f.Target)
 		}
 	}
 	return ""

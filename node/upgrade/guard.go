@@ -11,11 +11,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
@@ -40,7 +40,7 @@ type guard struct {
 // It runs in a separate process.
 func GuardUpgrade(ctx context.Context, dataDir string, patience time.Duration, logger *slog.Logger) error {
 	// The node started the guard from its own binary.
-	return guardUpgrade(ctx, dataDir, "/proc/self/exe", patience, logger)
+	return guardUpgrade(ctx, dataDir, proc.Executable, patience, logger)
 }
 
 func guardUpgrade(ctx context.Context, dataDir, before string, patience time.Duration, logger *slog.Logger) error {
@@ -230,7 +230,7 @@ func (g *guard) ready(ctx context.Context, before int) bool {
 	if err != nil || r.PID == before {
 		return false
 	}
-	runs, err := os.Stat("/proc/" + strconv.Itoa(r.PID) + "/exe")
+	runs, err := os.Stat(proc.Of(r.PID).Path("exe"))
 	lies, lerr := os.Stat(g.File)
 	if err != nil || lerr != nil || !os.SameFile(runs, lies) {
 		return false

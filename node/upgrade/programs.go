@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
@@ -53,7 +54,7 @@ type clusterState interface {
 func New(dataDir, version string, member clusterState, p *peer.Client, logger *slog.Logger) *Programs {
 	return &Programs{
 		dataDir: dataDir, version: version, member: member, peers: p, logger: logger,
-		own:    sync.OnceValues(func() (string, error) { return programSum("/proc/self/exe") }),
+		own:    sync.OnceValues(func() (string, error) { return programSum(proc.Executable) }),
 		keeper: sync.OnceValues(findService),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -154,7 +155,7 @@ func startGuard(dataDir string, held *os.File) error {
 			env = append(env, kv)
 		}
 	}
-	guard, err := os.StartProcess("/proc/self/exe", []string{"cvlab", GuardCommand, "--data", dataDir}, &os.ProcAttr{
+	guard, err := os.StartProcess(proc.Executable, []string{"cvlab", GuardCommand, "--data", dataDir}, &os.ProcAttr{
 		Dir: "/", Env: env, Files: []*os.File{null, log, log, held}, Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // DirName is the name of the cache in the node's data directory.
@@ -131,7 +131,7 @@ func writeRecord(dir string, d description, o origin) error {
 
 // Open opens or creates the cache. Only one process may use it at a time.
 func Open(cfg Config) (*Cache, error) {
-	c := &Cache{cfg: cfg, boot: bootid.Current(), logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), trees: map[ID]*tree{}}
+	c := &Cache{cfg: cfg, boot: proc.BootID(), logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), trees: map[ID]*tree{}}
 	if err := c.open(); err != nil {
 		return nil, fmt.Errorf("open the cache of datasets and environments: %w", err)
 	}

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // sharedDir is the only part of the node's data directory that may be a source.
@@ -45,7 +46,7 @@ func (g *guard) resolve(dir int, path string) (*resolved, error) {
 	}
 	r := &resolved{fd: fd}
 	if err = fstat(fd, &r.stat); err == nil {
-		r.path, err = readlinkAt(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(fd))
+		r.path, err = readlinkAt(unix.AT_FDCWD, proc.FDPath(fd))
 	}
 	if err != nil {
 		closeFD(fd)

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -164,7 +164,7 @@ func TestResume(t *testing.T) {
 		partial, want := in.tree.path(partialDir), []Want{wants[1], wants[3]}
 		files{"class2/98.jpg": "half of a piece"}.writeTo(t, partial)
 		if reboot {
-			t.Setenv(bootid.TestVariable, "next")
+			t.Setenv(proc.BootIDVariable, "next")
 			must(t, os.Chmod(partial+"/class0/0.jpg", 0o644), os.Truncate(partial+"/class0/0.jpg", 0))
 			want = append(wants[:1:1], want...)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // journalHeader is the length of the digest of the boot ID that starts progressFile. One byte per
@@ -22,7 +22,7 @@ const journalHeader = digestSize
 
 // resume marks the pieces that an earlier attempt wrote, and starts a new journal.
 func (in *Incoming) resume(ctx context.Context) error {
-	path, boot := in.tree.path(progressFile), bootid.Current()
+	path, boot := in.tree.path(progressFile), proc.BootID()
 	header := store.Sum([]byte(boot))
 	journal := make([]byte, journalHeader+in.layout.pieces)
 	if old, err := os.ReadFile(path); err == nil && len(old) == len(journal) {

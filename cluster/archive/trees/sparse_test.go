@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func TestHolesAndHardLinksTakeNoRoom(t *testing.T) {
@@ -30,7 +30,7 @@ func TestHolesAndHardLinksTakeNoRoom(t *testing.T) {
 		in := receive(t, a, b, id)
 		equal(t, "bytes sent", send(t, a, in, in.Missing()), want)
 		must(t, in.Close())
-		t.Setenv(bootid.TestVariable, fmt.Sprint(version))
+		t.Setenv(proc.BootIDVariable, fmt.Sprint(version))
 		equal(t, "bytes sent after a reboot", transfer(t, a, b, id), 0)
 		copied := dirOf(t, b, id)
 		equal(t, "copy", read(t, copied), read(t, dir))

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // A survey lists how a dataset's original differs from its manifest, as notes in the manifest's
@@ -209,14 +210,10 @@ func (s *survey) summarize(progress func()) error {
 // mountPoints returns the directory and name of each mount point. Device numbers do not reveal bind
 // mounts.
 func mountPoints() map[[2]string]bool {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without /proc, the guard fails
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	mounts, _ := proc.Self.Mounts() // without /proc, the guard fails
 	points := map[[2]string]bool{}
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Split(line, " "); len(fields) > 4 {
-			path := unescape.Replace(fields[4])
-			points[[2]string{filepath.Dir(path), filepath.Base(path)}] = true
-		}
+	for _, m := range mounts {
+		points[[2]string{filepath.Dir(m.Point), filepath.Base(m.Point)}] = true
 	}
 	return points
 }

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -260,7 +260,7 @@ func TestPatchesAreSharedAndOutliveTheirRuns(t *testing.T) {
 	renewed.Release()
 	equal(t, "patches after the surviving run", used(), 1)
 
-	t.Setenv(bootid.TestVariable, "next")
+	t.Setenv(proc.BootIDVariable, "next")
 	c = openCache(t, c.cfg)
 	equal(t, "patches after a reboot", used(), 0)
 	v, _ := view(t, c, id, self)

@@ -35,6 +35,29 @@ func TestNoInitAndNoExit(t *testing.T) {
 	}
 }
 
+// Messages and shell commands may mention /proc, and lists of system directories may contain it.
+func TestOnePackageReadsProc(t *testing.T) {
+	fset, all := parseAll(t)
+	for _, s := range all {
+		if s.test || s.pkg == "executor/lib/proc" {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			found := false
+			switch n := n.(type) {
+			case *ast.BasicLit:
+				found = strings.HasPrefix(n.Value[1:], "/proc/")
+			case *ast.CallExpr:
+				found = len(n.Args) > 0 && types.ExprString(n.Args[0]) == `"/proc"`
+			}
+			if found {
+				t.Errorf("%s: path in /proc: use executor/lib/proc", fset.Position(n.Pos()))
+			}
+			return true
+		})
+	}
+}
+
 func TestFilesAreShort(t *testing.T) {
 	fset, all := parseAll(t)
 	for _, s := range all {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -35,7 +36,7 @@ func (ck *checker) holdings(ctx context.Context) (holdings, error) {
 		if err != nil {
 			return sum, fmt.Errorf("get the replica status of %s: %w", m.Name, err)
 		}
-		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.Daemon().Process.Pid))
+		files, err := os.ReadDir(proc.Of(m.Daemon().Process.Pid).Path("fd"))
 		if err != nil {
 			return sum, fmt.Errorf("count the open files of %s: %w", m.Name, err)
 		}

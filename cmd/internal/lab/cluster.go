@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -135,7 +135,7 @@ func (l *Cluster) Launch(m *Node, command string, more ...string) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = slices.Concat(processes.Environment(), l.Options.Env, m.Env)
 	if m.BootID != "" {
-		cmd.Env = append(cmd.Env, bootid.TestVariable+"="+m.BootID)
+		cmd.Env = append(cmd.Env, proc.BootIDVariable+"="+m.BootID)
 	}
 	p, err := processes.Start(cmd, m.LogFile())
 	l.Mustf(err, "%s", m.Name)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to a
@@ -186,7 +187,7 @@ func bindMapped(dir, target string, user *account.Account) error {
 	if err != nil {
 		return fmt.Errorf("create a user namespace: %w", err)
 	}
-	mapping, err := os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
+	mapping, err := os.Open(proc.Of(holder.Process.Pid).Path("ns/user"))
 	input.Close()
 	_ = holder.Wait() // read fails at the end of its input
 	if err != nil {

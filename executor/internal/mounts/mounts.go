@@ -9,13 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Mount makes the file or directory Source appear at Target. Target is a real path afterwards: none
@@ -181,4 +181,4 @@ func remountReadOnly(path string) error {
 }
 
 // pathOf returns a path that leads to an open file even after a mount has hidden it.
-func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }
+func pathOf(f *os.File) string { return proc.FDPath(f.Fd()) }

@@ -14,10 +14,11 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func main() {
@@ -120,14 +121,13 @@ func hideGroups() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return err
 	}
-	mounts, err := os.ReadFile("/proc/thread-self/mountinfo")
+	mounts, err := proc.Thread.Mounts()
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(mounts)) {
-		before, after, _ := strings.Cut(line, " - ")
-		if fields := strings.Fields(before); strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 {
-			if err := unix.Unmount(fields[4], unix.MNT_DETACH); err != nil {
+	for _, m := range mounts {
+		if m.Type == "cgroup2" {
+			if err := unix.Unmount(m.Point, unix.MNT_DETACH); err != nil {
 				return err
 			}
 		}

@@ -5,21 +5,21 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Shared reports whether an absolute path is on a file server, so that other machines see it too.
 // The path need not exist. Shared never accesses the server, which may hang.
 func Shared(name string) bool {
-	table, _ := os.ReadFile("/proc/self/mounts") // without it, nothing is known to be shared
-	return sharedIn(string(table), name)
+	mounts, _ := proc.Self.Mounts() // without them, nothing is known to be shared
+	return sharedIn(mounts, name)
 }
 
-func sharedIn(table, name string) bool {
+func sharedIn(mounts []proc.Mount, name string) bool {
 	kinds := map[string]string{}
-	for line := range strings.Lines(table) {
-		if f := strings.Fields(line); len(f) > 2 {
-			kinds[strings.ReplaceAll(f[1], `\040`, " ")] = f[2]
-		}
+	for _, m := range mounts {
+		kinds[m.Point] = m.Type
 	}
 	const maxLinks = 40
 	at, rest := "/", strings.Split(name, "/")

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func TestSharedIn(t *testing.T) {
@@ -11,7 +13,7 @@ func TestSharedIn(t *testing.T) {
 	if err := os.Symlink("/my nas/ana", link); err != nil {
 		t.Fatal(err)
 	}
-	const table = "/dev/sda / ext4 rw 0 0\nnas:/ /my\\040nas nfs4 rw 0 0\n"
+	table := []proc.Mount{{Point: "/", Type: "ext4"}, {Point: "/my nas", Type: "nfs4"}}
 	for name, want := range map[string]bool{"/my nas/new": true, link + "/exp": true, "/my nasty": false, filepath.Dir(link): false} {
 		if got := sharedIn(table, name); got != want {
 			t.Errorf("%s: %v", name, got)

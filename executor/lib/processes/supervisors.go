@@ -3,18 +3,17 @@
 package processes
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // EndSupervisors stops the jobs left behind by nodes below dir. Supervisors outlive their nodes by
@@ -24,7 +23,7 @@ func EndSupervisors(dir string) error {
 	// Final cleanup; other contexts are done by now.
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	return Until(ctx, "jobs to end", func() (bool, error) {
+	return Until(ctx, "jobs to end", func() (done bool, err error) {
 		pids, err := Supervisors(dir)
 		signal := unix.SIGTERM
 		if time.Since(began) > 5*time.Second {
@@ -39,27 +38,12 @@ func EndSupervisors(dir string) error {
 
 // Supervisors finds the supervisors of attempts below dir by their command lines.
 func Supervisors(dir string) ([]int, error) {
-	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		return nil, fmt.Errorf("list processes: %w", err)
-	}
-	var pids []int
-	for _, f := range files {
-		pid, err := strconv.Atoi(strings.Split(f, "/")[2])
-		if err == nil && supervises(pid, dir) {
-			pids = append(pids, pid)
-		}
-	}
-	return pids, nil
+	return slices.DeleteFunc(proc.PIDs(), func(pid int) bool { return !supervises(pid, dir) }), nil
 }
 
 func supervises(pid int, dir string) bool {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil {
-		return false // it has exited
-	}
-	args := bytes.Split(text, []byte{0})
-	return len(args) > 2 && string(args[1]) == "supervise" && bytes.HasPrefix(args[2], []byte(dir+"/"))
+	args := proc.Of(pid).Args()
+	return len(args) > 2 && args[1] == "supervise" && strings.HasPrefix(args[2], dir+"/")
 }
 
 // SignalSupervisor signals a supervisor. It rechecks the process after opening a pidfd, so that it

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"sync"
 	"syscall"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Moment is the number of modifying operations that a disk has served.
@@ -28,7 +30,7 @@ type Disk struct {
 // Mount mounts an empty disk on dir. It needs root and /dev/fuse. The disk is unmounted by Close,
 // or when this process exits.
 func Mount(dir string) (*Disk, error) {
-	d := &Disk{Dir: dir, child: exec.Command("/proc/self/exe", serveFlag+dir)}
+	d := &Disk{Dir: dir, child: exec.Command(proc.Executable, serveFlag+dir)}
 	d.child.Stderr = os.Stderr
 	d.child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // it must outlive Ctrl-C to unmount
 	in, inErr := d.child.StdinPipe()

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -80,14 +80,14 @@ func (c Crash) After(m Moment) bool { return c.at >= m }
 // EachCrash calls check with each distinct state that a power cut could have left since New or
 // Settle: after every operation, with every kind of Loss. The first error fails the test.
 //
-// It simulates a reboot through the environment (see bootid), so the test cannot be parallel.
+// It simulates a reboot through the environment (see proc.BootID), so the test cannot be parallel.
 func (d *TestDisk) EachCrash(check func(Crash) error) {
 	d.t.Helper()
 	crashes := d.must(request{Op: "crashes"}).Crashes
 	if len(crashes) < 2 {
 		d.t.Fatal("nothing was written to the power-loss disk")
 	}
-	d.t.Setenv(bootid.TestVariable, "00000000-0000-4000-8000-00000000b007")
+	d.t.Setenv(proc.BootIDVariable, "00000000-0000-4000-8000-00000000b007")
 	images := d.t.TempDir()
 	for i, c := range crashes {
 		dir := filepath.Join(images, strconv.Itoa(i))

@@ -1,15 +1,14 @@
 package diskspace
 
 import (
-	"bytes"
 	"context"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 )
 
@@ -188,22 +187,18 @@ type openFile struct {
 func (m *meter) openFiles(pids []int) []openFile {
 	var files []openFile
 	for _, pid := range pids {
-		dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
-		fds, _ := os.ReadDir(dir) // the process may have exited
-		for _, fd := range fds {
-			link := dir + fd.Name()
-			var f openFile
-			if unix.Lstat(link, &f.stat) != nil || f.stat.Mode&unix.S_IWUSR == 0 {
+		for _, open := range proc.Of(pid).Files() {
+			if !open.Writable() {
 				continue
 			}
 			// The file may be on a network file system that hangs, so ask for cached attributes first.
 			var x unix.Statx_t
-			err := unix.Statx(unix.AT_FDCWD, link, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &x)
+			err := unix.Statx(unix.AT_FDCWD, open.Path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &x)
 			if err == nil && unix.Mkdev(x.Dev_major, x.Dev_minor) != m.device {
 				continue
 			}
-			if unix.Stat(link, &f.stat) == nil && f.stat.Dev == m.device && f.stat.Mode&unix.S_IFMT == unix.S_IFREG {
-				f.path, _ = os.Readlink(link) // without a path it counts while it is open
+			f := openFile{path: open.Target} // without a path it counts while it is open
+			if unix.Stat(open.Path, &f.stat) == nil && f.stat.Dev == m.device && f.stat.Mode&unix.S_IFMT == unix.S_IFREG {
 				files = append(files, f)
 			}
 		}
@@ -217,15 +212,9 @@ func (m *meter) openFiles(pids []int) []openFile {
 func writtenBy(pids []int) amount {
 	var sum amount
 	for _, pid := range pids {
-		data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/io") // the process may have exited
-		value := func(key string) int64 {
-			_, rest, _ := bytes.Cut(data, []byte("\n"+key+": "))
-			text, _, _ := bytes.Cut(rest, []byte("\n"))
-			n, _ := strconv.ParseInt(string(text), 10, 64) // 0 if it is missing
-			return n
-		}
-		sum[Bytes] += max(value("wchar"), value("write_bytes"))
-		sum[Inodes] += value("syscw")
+		io := proc.Of(pid).Numbers("io")
+		sum[Bytes] += max(io["wchar"], io["write_bytes"])
+		sum[Inodes] += io["syscw"]
 	}
 	return sum
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // libraryFile is the file of the NVML library that this process has loaded. After a driver upgrade
@@ -21,8 +23,7 @@ type libraryFile struct {
 
 // loadedLibrary finds the library in this process's memory map.
 func loadedLibrary() libraryFile {
-	maps, _ := os.ReadFile("/proc/self/maps") // empty on error
-	for line := range strings.Lines(string(maps)) {
+	for line := range strings.Lines(proc.Self.Read("maps")) {
 		if !strings.Contains(line, "/libnvidia-ml.so") {
 			continue
 		}

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 func noNVML() (Source, error) { return nil, errors.New("no library") }
@@ -74,15 +76,15 @@ func TestAMachineWithoutGPUSaysSoOnce(t *testing.T) {
 }
 
 func TestWhoseProcessItIs(t *testing.T) {
-	proc := t.TempDir()
-	p := &people{proc: proc, names: map[uint32]string{uint32(os.Getuid()): "ann"}}
-	if err := os.Mkdir(filepath.Join(proc, "12"), 0o700); err != nil {
+	root := t.TempDir()
+	p := &people{proc: proc.Dir(root), names: map[uint32]string{uint32(os.Getuid()): "ann"}}
+	if err := os.Mkdir(filepath.Join(root, "12"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := p.describe(12, 5), (Process{PID: 12, User: "ann", MemoryUsed: 5}); got != want {
 		t.Errorf("process that just ended: got %+v, want %+v", got, want)
 	}
-	if err := os.WriteFile(filepath.Join(proc, "12", "comm"), []byte("py\xffthon\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(root, "12", "comm"), []byte("py\xffthon\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := p.describe(12, 5).Name; got != "py?thon" {

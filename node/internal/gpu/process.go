@@ -1,41 +1,35 @@
 package gpu
 
 import (
-	"bytes"
 	"context"
-	"io"
-	"os"
 	"os/exec"
 	"os/user"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // people finds out whose a process is. Names of users are remembered, since looking one up may ask a server.
 type people struct {
-	proc  string // where procfs is mounted
+	proc  proc.Dir // where procfs is mounted
 	names map[uint32]string
 }
 
 func newPeople() *people {
-	return &people{proc: "/proc", names: map[uint32]string{}}
+	return &people{proc: proc.Root, names: map[uint32]string{}}
 }
 
 // describe fills in name and owner of a process; a process that has ended or cannot be seen stays without.
 func (p *people) describe(pid int, memory uint64) Process {
 	out := Process{PID: pid, MemoryUsed: memory}
-	dir := filepath.Join(p.proc, strconv.Itoa(pid))
-	info, err := os.Stat(dir)
-	if err != nil {
-		return out
+	dir := p.proc.Of(pid)
+	if uid, exists := dir.UID(); exists {
+		out.User = p.name(uint32(uid))
+		// The owner can choose the name freely.
+		out.Name = strings.ToValidUTF8(strings.TrimRight(dir.Read("comm"), "\n"), "?")
 	}
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		out.User = p.name(st.Uid)
-	}
-	out.Name = shortName(filepath.Join(dir, "comm"))
 	return out
 }
 
@@ -64,17 +58,4 @@ func namedElsewhere(number string) string {
 	}
 	name, _, _ := strings.Cut(string(line), ":")
 	return name
-}
-
-// shortName reads the kernel's name of a process, at most 15 bytes that its owner can choose freely.
-func shortName(path string) string {
-	f, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	data, err := io.ReadAll(io.LimitReader(f, 64))
-	if f.Close() != nil || err != nil {
-		return ""
-	}
-	return string(bytes.ToValidUTF8(bytes.TrimRight(data, "\n"), []byte("?")))
 }

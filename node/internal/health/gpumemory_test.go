@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
@@ -30,7 +31,7 @@ func child(t *testing.T, env ...string) int {
 			t.Error(err)
 		}
 	})
-	fixture.Until(t, "its environment", func() bool { return variableOf(cmd.Process.Pid, "STARTED") != "" })
+	fixture.Until(t, "its environment", func() bool { return proc.Of(cmd.Process.Pid).Getenv("STARTED") != "" })
 	return cmd.Process.Pid
 }
 

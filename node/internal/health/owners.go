@@ -1,12 +1,11 @@
 package health
 
 import (
-	"bytes"
-	"os"
 	"path/filepath"
-	"strconv"
+	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -41,19 +40,19 @@ const maxAncestors = 256
 func (o Owners) of(pid int) (attempt fsm.Token, visible bool) {
 	var line []int
 	for len(line) < maxAncestors {
-		parent, exists := parentOf(pid)
-		if !exists {
+		s, err := proc.Of(pid).Stat()
+		if err != nil {
 			break
 		}
 		for token, life := range o {
-			if life.Supervisor.PID == parent {
+			if life.Supervisor.PID == s.Parent {
 				return token, true
 			}
 		}
-		line, pid = append(line, pid), parent
+		line, pid = append(line, pid), s.Parent
 	}
 	for _, pid := range line {
-		mark := variableOf(pid, supervisor.MarkVariable)
+		mark := proc.Of(pid).Getenv(supervisor.MarkVariable)
 		for token, life := range o {
 			if mark != "" && mark == supervisor.Mark(life.Nonce) {
 				return token, true
@@ -63,41 +62,13 @@ func (o Owners) of(pid int) (attempt fsm.Token, visible bool) {
 	return fsm.Token{}, len(line) > 0
 }
 
-func parentOf(pid int) (parent int, exists bool) {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	// The process name may contain any byte.
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if err != nil || len(fields) < 2 {
-		return 0, false
-	}
-	parent, err = strconv.Atoi(string(fields[1]))
-	return parent, err == nil
-}
-
 // inContainer reports whether a process runs in a container of Docker or containerd.
 func inContainer(pid int) bool {
-	groups, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
-	own, _ := os.ReadFile("/proc/self/cgroup")
-	return otherContainer(groups, own)
+	return otherContainer(proc.Of(pid).Read("cgroup"), proc.Self.Read("cgroup"))
 }
 
 // otherContainer reports whether a process's control groups are those of a container, and not the
 // node's own, which may be in a container too.
-func otherContainer(groups, own []byte) bool {
-	return !bytes.Equal(groups, own) && (bytes.Contains(groups, []byte("docker")) || bytes.Contains(groups, []byte("containerd")))
-}
-
-// variableOf returns a variable from a process's initial environment, or "" if it is unset or
-// unreadable.
-func variableOf(pid int, name string) string {
-	env, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	if err != nil {
-		return ""
-	}
-	for entry := range bytes.SplitSeq(env, []byte{0}) {
-		if value, is := bytes.CutPrefix(entry, []byte(name+"=")); is {
-			return string(value)
-		}
-	}
-	return ""
+func otherContainer(groups, own string) bool {
+	return groups != own && (strings.Contains(groups, "docker") || strings.Contains(groups, "containerd"))
 }

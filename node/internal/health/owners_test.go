@@ -19,7 +19,7 @@ func TestOtherContainer(t *testing.T) {
 		{"an ssh session", "0::/user.slice/user-1000.slice/session-3.scope\n", service, false},
 		{"a process that has exited", "", service, false},
 	} {
-		if got := otherContainer([]byte(c.groups), []byte(c.own)); got != c.want {
+		if got := otherContainer(c.groups, c.own); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
 	}

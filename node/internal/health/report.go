@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
@@ -185,7 +186,7 @@ func NewReport(r gpu.Reading, outside *Outside) Report {
 // ExperimentOf returns the local experiment that a process belongs to, based on its environment, or
 // 0 if there is none.
 func ExperimentOf(pid int) uint64 {
-	n, _ := strconv.ParseUint(variableOf(pid, "CVLAB_EXPERIMENT"), 10, 64) // 0 if not a number
+	n, _ := strconv.ParseUint(proc.Of(pid).Getenv("CVLAB_EXPERIMENT"), 10, 64) // 0 if not a number
 	return n
 }
 

@@ -1,12 +1,10 @@
 package resources
 
 import (
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -111,19 +109,18 @@ func (a *attempt) prefer(on bool) {
 	original := map[int]int{}
 	for _, pid := range a.meter.Processes() {
 		old, known := a.oomScores[pid]
-		file := "/proc/" + strconv.Itoa(pid) + "/oom_score_adj"
 		if !known {
-			text, _ := os.ReadFile(file)
-			if old, _ = strconv.Atoi(strings.TrimSpace(string(text))); old == preferredScore {
+			old = proc.Of(pid).OOMScore()
+			if old == preferredScore {
 				old = 0 // inherited from a process of the attempt
 			}
 		}
 		original[pid] = old
 		switch {
 		case !on:
-			_ = os.WriteFile(file, []byte(strconv.Itoa(old)), 0)
+			_ = proc.Of(pid).SetOOMScore(old)
 		case !known:
-			_ = os.WriteFile(file, []byte(strconv.Itoa(preferredScore)), 0)
+			_ = proc.Of(pid).SetOOMScore(preferredScore)
 		}
 	}
 	if a.oomScores = original; !on {

@@ -2,12 +2,10 @@ package resources
 
 import (
 	"math"
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -18,7 +16,7 @@ func Capacity(runMemory uint64) fsm.Resources {
 	if bounds.CPUs > 0 {
 		cpus = min(cpus, int(math.Ceil(bounds.CPUs)))
 	}
-	total := kernelFigures("/proc/meminfo")["MemTotal:"] << 10
+	total := proc.Root.Numbers("meminfo")["MemTotal"]
 	if bounds.Memory > 0 {
 		total = min(total, bounds.Memory)
 	}
@@ -41,31 +39,15 @@ func reserve(total int64) int64 { return min(max(total/16, 512<<20), 8<<30, tota
 // machinePools returns the memory of the machine and of the cgroup that the node runs in. Other
 // programs use these too, so they can run short before the runs reach their common limit.
 func machinePools() (pools []pool) {
-	info := kernelFigures("/proc/meminfo")
-	if available, ok := info["MemAvailable:"]; ok {
+	info := proc.Root.Numbers("meminfo")
+	if available, ok := info["MemAvailable"]; ok {
 		// The kernel does not count the cache of ZFS as available, although it is reclaimed.
-		arc := kernelFigures("/proc/spl/kstat/zfs/arcstats")
-		free := available<<10 + max(0, arc["size"]-arc["c_min"])
-		pools = append(pools, pool{free: free, margin: reserve(info["MemTotal:"]<<10) / 2})
+		arc := proc.Root.Numbers("spl/kstat/zfs/arcstats")
+		free := available + max(0, arc["size"]-arc["c_min"])
+		pools = append(pools, pool{free: free, margin: reserve(info["MemTotal"]) / 2})
 	}
 	if b := cgroup.Enclosing(); b.Memory > 0 {
 		pools = append(pools, pool{free: b.Memory - b.Used, margin: reserve(b.Memory) / 2})
 	}
 	return pools
-}
-
-// kernelFigures maps the first word of each line of a file to the line's last number. The result is
-// empty if the file does not exist.
-func kernelFigures(path string) map[string]int64 {
-	data, _ := os.ReadFile(path)
-	figures := map[string]int64{}
-	for line := range strings.Lines(string(data)) {
-		words := strings.Fields(line)
-		for _, word := range words[min(1, len(words)):] {
-			if n, err := strconv.ParseInt(word, 10, 64); err == nil {
-				figures[words[0]] = n
-			}
-		}
-	}
-	return figures
 }

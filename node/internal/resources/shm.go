@@ -4,12 +4,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // shmSpace returns the size of the shared memory file system and how much of it is used. Both are 0
@@ -44,8 +45,12 @@ func (s *shmFiles) measure(dir string, pids []int) int64 {
 		}
 	}
 	for _, pid := range pids {
-		for fd, name := range writtenBelow(dir, pid) {
-			if info, err := os.Stat(fd); err == nil { // also works for a deleted file
+		for _, f := range proc.Of(pid).Files() {
+			name, below := strings.CutPrefix(f.Target, dir+"/")
+			if !below || !f.Writable() {
+				continue
+			}
+			if info, err := os.Stat(f.Path); err == nil { // also works for a deleted file
 				add(info)
 				top, _, _ := strings.Cut(name, "/")
 				s.entries[top] = true
@@ -72,24 +77,4 @@ func (s *shmFiles) measure(dir string, pids []int) int64 {
 		total += size
 	}
 	return total
-}
-
-// writtenBelow maps the descriptors that a process has open for writing below dir, as paths in
-// /proc, to the files' names relative to dir.
-func writtenBelow(dir string, pid int) map[string]string {
-	fds := "/proc/" + strconv.Itoa(pid) + "/fd/"
-	entries, _ := os.ReadDir(fds) // the process may have exited
-	found := map[string]string{}
-	for _, e := range entries {
-		target, _ := os.Readlink(fds + e.Name())
-		name, below := strings.CutPrefix(target, dir+"/")
-		if !below {
-			continue
-		}
-		// The link's permissions show the mode in which the file was opened.
-		if link, err := e.Info(); err == nil && link.Mode()&0o200 != 0 {
-			found[fds+e.Name()] = name
-		}
-	}
-	return found
 }

@@ -95,11 +95,11 @@ func describe(processes []Process) []*entry {
 	var entries []*entry
 	byPID, workers := map[int]*entry{}, map[int]int{}
 	for _, p := range processes {
-		program, args := filepath.Base(strings.TrimSuffix(p.link("exe"), " (deleted)")), p.args()
+		program, args := filepath.Base(strings.TrimSuffix(p.Dir().Link("exe"), " (deleted)")), p.args()
 		e := &entry{process: p, python: strings.HasPrefix(program, "python") || len(p.hookDescriptors(dumpFile)) > 0}
 		e.shown = api.StackProcess{PID: p.PID, Command: p.Name}
 		e.shown.State, e.shown.File = p.State()
-		if rank, err := strconv.Atoi(cmp.Or(p.variable("RANK"), p.variable("LOCAL_RANK"))); err == nil {
+		if rank, err := strconv.Atoi(cmp.Or(p.Dir().Getenv("RANK"), p.Dir().Getenv("LOCAL_RANK"))); err == nil {
 			e.shown.Rank = &rank
 		}
 		if e.python {
@@ -126,7 +126,7 @@ func describe(processes []Process) []*entry {
 // line and initial environment; the ranks that Lightning starts have only the command line.
 func isWorker(p, parent Process) bool {
 	return slices.Contains(p.args(), "--multiprocessing-fork") ||
-		p.Read("cmdline") == parent.Read("cmdline") && p.Read("environ") == parent.Read("environ")
+		p.Dir().Read("cmdline") == parent.Dir().Read("cmdline") && p.Dir().Read("environ") == parent.Dir().Read("environ")
 }
 
 // spyOn reads the stacks that are still missing. A failure leaves them to the next method.
@@ -176,7 +176,7 @@ func (e *entry) askHandler(ctx context.Context, t Target) {
 	switch {
 	case err == nil:
 		e.threads, e.source = threads, "faulthandler"
-	case errors.Is(err, os.ErrProcessDone) || e.process.Read("cmdline") == "":
+	case errors.Is(err, os.ErrProcessDone) || e.process.Dir().Read("cmdline") == "":
 		e.problem = message.New("stall.exited")
 	case errors.Is(err, errNoHandler):
 		e.problem = message.New("stall.no_handler")

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/ui/api"
@@ -191,7 +192,7 @@ threading.Thread(target=spin, daemon=True).start()
 wait()
 `, t.TempDir())
 	for range 100 {
-		if _, err := (Process{PID: p.cmd.Process.Pid}).faulthandler(t.Context(), nil); err != nil {
+		if _, err := (Process{proc.Stat{ID: proc.ID{PID: p.cmd.Process.Pid}}}).faulthandler(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,12 +24,6 @@ const maxDump = 1 << 20
 
 var errNoHandler = errors.New("the process has no handler for stack dumps")
 
-// hasURG reports whether SIGURG is in a signal set of /proc/PID/status.
-func hasURG(status, set string) bool {
-	mask, err := strconv.ParseUint(Field(status, set), 16, 64)
-	return err == nil && mask&(1<<(unix.SIGURG-1)) != 0
-}
-
 // faulthandler makes the process dump the stack of its main thread, and waits until ctx is done
 // for the result. It returns errNoHandler, without sending a signal, if the process lacks the hook.
 func (p Process) faulthandler(ctx context.Context, as *account.Account) ([]api.StackThread, error) {
@@ -42,7 +36,7 @@ func (p Process) faulthandler(ctx context.Context, as *account.Account) ([]api.S
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	if status := p.Read("status"); !hasURG(status, "SigCgt") || hasURG(status, "SigBlk") {
+	if status := p.Dir().Status(); !status.Signals("SigCgt").Has(unix.SIGURG) || status.Signals("SigBlk").Has(unix.SIGURG) {
 		return nil, errNoHandler
 	}
 	from, err := f.Seek(0, io.SeekEnd)
@@ -61,11 +55,11 @@ func (p Process) faulthandler(ctx context.Context, as *account.Account) ([]api.S
 		if err != nil {
 			return nil, err
 		}
-		status := p.Read("status")
+		status := p.Dir().Status()
 		if status == "" {
 			return nil, os.ErrProcessDone
 		}
-		if info.Size() > from && !hasURG(status, "SigPnd") && !hasURG(status, "SigBlk") {
+		if info.Size() > from && !status.Signals("SigPnd").Has(unix.SIGURG) && !status.Signals("SigBlk").Has(unix.SIGURG) {
 			text, err := io.ReadAll(io.LimitReader(f, maxDump))
 			return []api.StackThread{{Name: mainThread, Frames: parseDump(string(text))}}, err
 		}

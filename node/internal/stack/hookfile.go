@@ -2,12 +2,13 @@ package stack
 
 import (
 	"os"
-	"strconv"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // The kinds of anonymous file that cvlab_hooks/stacks.py creates.
@@ -26,11 +27,10 @@ func isHookFile(kind, target, fd string) bool {
 
 // hookDescriptors returns the descriptors of the process's files of a kind.
 func (p Process) hookDescriptors(kind string) (fds []string) {
-	const most = 4                         // it has its own file, and may have inherited some
-	entries, _ := os.ReadDir(p.path("fd")) // the process may have exited
-	for _, e := range entries {
-		if len(fds) < most && isHookFile(kind, p.link("fd/"+e.Name()), e.Name()) {
-			fds = append(fds, e.Name())
+	const most = 4 // it has its own file, and may have inherited some
+	for _, f := range p.Dir().Files() {
+		if fd := filepath.Base(f.Path); len(fds) < most && isHookFile(kind, f.Target, fd) {
+			fds = append(fds, fd)
 		}
 	}
 	return fds
@@ -39,12 +39,12 @@ func (p Process) hookDescriptors(kind string) (fds []string) {
 // openHookFile opens one of hookDescriptors. The process controls its descriptors, so the file is
 // pinned before its name is checked, and opened as the run's account.
 func (p Process) openHookFile(kind, fd string, flag int, as *account.Account) (f *os.File, err error) {
-	pinned, err := os.OpenFile(p.path("fd/"+fd), unix.O_PATH, 0)
+	pinned, err := os.OpenFile(p.Dir().Path("fd/"+fd), unix.O_PATH, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = pinned.Close() }()
-	path := "/proc/self/fd/" + strconv.Itoa(int(pinned.Fd()))
+	path := proc.FDPath(pinned.Fd())
 	if target, err := os.Readlink(path); err != nil || !isHookFile(kind, target, fd) {
 		return nil, errNoHandler
 	}

@@ -45,10 +45,10 @@ func nodeSpy(program string) spy {
 func runSpy(client *ssh.Client) spy {
 	return func(_ context.Context, p Process, stdout io.Writer) error {
 		pid := strconv.Itoa(p.PID)
-		if ids := strings.Fields(Field(p.Read("status"), "NSpid")); len(ids) > 0 {
+		if ids := strings.Fields(p.Dir().Status().Field("NSpid")); len(ids) > 0 {
 			pid = ids[len(ids)-1] // as seen in its container
 		}
-		path := p.variable("PATH")
+		path := p.Dir().Getenv("PATH")
 		if python := p.args()[0]; filepath.IsAbs(python) { // its environment need not be activated
 			path = filepath.Dir(python) + ":" + path
 		}

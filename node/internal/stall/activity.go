@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -70,11 +69,9 @@ func (a activity) progressedSince(old activity) bool {
 func readWrites(processes []stack.Process) map[int]writes {
 	all := map[int]writes{}
 	for _, p := range processes {
-		text := p.Read("io")
-		stored, err1 := strconv.ParseUint(stack.Field(text, "write_bytes"), 10, 64)
-		total, err2 := strconv.ParseUint(stack.Field(text, "wchar"), 10, 64)
-		if err1 == nil && err2 == nil {
-			all[p.PID] = writes{Stored: stored, All: total}
+		io := p.Dir().Numbers("io")
+		if stored, ok := io["write_bytes"]; ok {
+			all[p.PID] = writes{Stored: uint64(stored), All: uint64(io["wchar"])}
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/node/internal/stack"
 	"github.com/deveronica/cvlab/ui/api"
@@ -169,7 +170,7 @@ func testWaitsAreMeasured(t *testing.T, python string) {
 			if !lines.Scan() {
 				t.Fatal("the training has exited")
 			}
-			processes := slices.Concat(stack.ReadTable()[cmd.Process.Pid], []stack.Process{{PID: cmd.Process.Pid}})
+			processes := slices.Concat(stack.ReadTable()[cmd.Process.Pid], []stack.Process{{Stat: proc.Stat{ID: proc.ID{PID: cmd.Process.Pid}}}})
 			w.observe(stack.ReadLoaders(processes, nil), nil)
 			fmt.Fprintln(in)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -144,7 +145,7 @@ func linkFile(run *rundir.Dir, f rundir.File, to string) error {
 	if !f.Stamp.Holds(rundir.StampOf(info)) {
 		return runs.ErrChanged
 	}
-	return unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(file.Fd())), unix.AT_FDCWD, to, unix.AT_SYMLINK_FOLLOW)
+	return unix.Linkat(unix.AT_FDCWD, proc.FDPath(file.Fd()), unix.AT_FDCWD, to, unix.AT_SYMLINK_FOLLOW)
 }
 
 // sum reads all files at and below name and lists them with their digests. Nothing may change

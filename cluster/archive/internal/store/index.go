@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor/lib/bootid"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // index finds chunks: a hash table in a file, so that the memory of a node does not grow with its archive. It is a help, never a proof:
@@ -113,7 +113,7 @@ func (x *index) writeHead() error {
 
 // bootID names this boot of the machine, in 36 letters: what was written without a sync is whole as long as it lasts.
 func bootID() string {
-	if id := bootid.Current(); len(id) == 36 {
+	if id := proc.BootID(); len(id) == 36 {
 		return id
 	}
 	return strings.Repeat("?", 36)

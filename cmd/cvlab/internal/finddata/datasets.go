@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
-	"github.com/deveronica/cvlab/executor/lib/bootid"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -28,7 +28,7 @@ const resolveTime = 500 * time.Millisecond
 // Locate returns those of all whose current version a machine holds, the user's own first.
 func Locate(all []api.Dataset) []Dataset {
 	var usable []Dataset
-	boot := bootid.Current()
+	boot := proc.BootID()
 	for _, d := range all {
 		if len(d.Versions) == 0 || !slices.ContainsFunc(d.Versions[0].Holders, func(h api.TreeHolder) bool { return h.State == api.HolderComplete }) {
 			continue

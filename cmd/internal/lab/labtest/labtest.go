@@ -2,14 +2,12 @@
 package labtest
 
 import (
-	"bytes"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Harness builds cvlab and returns a harness that prints to the test's log.
@@ -29,15 +27,10 @@ func Harness(t *testing.T) *lab.Harness {
 // Processes lists the processes whose command line contains dir.
 func Processes(t *testing.T, dir string) []string {
 	t.Helper()
-	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var found []string
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err == nil && bytes.Contains(text, []byte(dir)) && !strings.HasPrefix(f, "/proc/"+strconv.Itoa(os.Getpid())+"/") {
-			found = append(found, string(bytes.ReplaceAll(text, []byte{0}, []byte{' '})))
+	for _, pid := range proc.PIDs() {
+		if line := strings.Join(proc.Of(pid).Args(), " "); pid != os.Getpid() && strings.Contains(line, dir) {
+			found = append(found, line)
 		}
 	}
 	return found

@@ -12,11 +12,9 @@ import (
 
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
-
-// ownProgram is this process's executable, even after an upgrade has replaced the file.
-const ownProgram = "/proc/self/exe"
 
 // portableProgram maintains a copy of cvlab that runs in any image. cvlab needs glibc, of which an
 // image may have an older version or none, so the copy includes the host's loader and libraries.
@@ -46,7 +44,7 @@ func (p *portableProgram) provide(plan *container.Plan) error {
 	search := plan.Search["PATH"]
 	search.Before = append(search.Before, bin)
 	plan.Search["PATH"], plan.Command = search, filepath.Join(bin, "cvlab")
-	if info, err := os.Stat(ownProgram); err == nil && info.Mode()&0o001 == 0 {
+	if info, err := os.Stat(proc.Executable); err == nil && info.Mode()&0o001 == 0 {
 		plan.Launcher = filepath.Join(lib, "cvlab")
 	}
 	return nil
@@ -69,7 +67,7 @@ func (p *portableProgram) install(bin, lib string) error {
 		command = quote(filepath.Join(lib, filepath.Base(loader))) + " --library-path " + quote(lib) + " " + command
 		libraries = append(libraries, loader)
 	}
-	err = copyProgram(ownProgram, filepath.Join(lib, "cvlab"))
+	err = copyProgram(proc.Executable, filepath.Join(lib, "cvlab"))
 	for _, library := range libraries {
 		err = errors.Join(err, copyProgram(library, filepath.Join(lib, filepath.Base(library))))
 	}
@@ -82,7 +80,7 @@ func (p *portableProgram) install(bin, lib string) error {
 // ownLibraries returns the paths of this program's loader and shared libraries. A static program
 // has neither.
 func ownLibraries() (loader string, libraries []string, err error) {
-	f, err := elf.Open(ownProgram)
+	f, err := elf.Open(proc.Executable)
 	if err != nil {
 		return "", nil, err
 	}

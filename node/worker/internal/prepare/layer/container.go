@@ -6,12 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -28,14 +27,14 @@ const mountsDir = "layers"
 // of their own see it.
 func propagates(dir string) bool {
 	dir = layout.RealPath(dir)
-	parents, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) {
-		return m.Mountpoint != "/" && !spec.Within(dir, m.Mountpoint), false
-	})
-	if err != nil || len(parents) == 0 || os.Geteuid() != 0 {
-		return false
+	mounts, err := proc.Thread.Mounts()
+	var parent proc.Mount
+	for _, m := range mounts {
+		if (m.Point == "/" || spec.Within(dir, m.Point)) && len(m.Point) >= len(parent.Point) {
+			parent = m
+		}
 	}
-	slices.SortStableFunc(parents, func(a, b *mountinfo.Info) int { return len(a.Mountpoint) - len(b.Mountpoint) })
-	return strings.Contains(parents[len(parents)-1].Optional, "shared:")
+	return err == nil && parent.Shared && os.Geteuid() == 0
 }
 
 // MountForContainer mounts the layers among a job's mounts, until Unmount.
