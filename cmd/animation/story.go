@@ -68,7 +68,7 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 	cam.film("A training on "+victim.Name+", sped up. Misclassified digits are red", 4*time.Second, 20*time.Second)
 
 	cam.openMachines()
-	killed := "kill -9: " + victim.Name + " dies with all its jobs"
+	killed := "kill -9: " + victim.Name + " dies with all its runs"
 	cam.film(killed, time.Second, time.Second)
 	kill(l, victim)
 	killedAt := time.Now()

@@ -120,7 +120,7 @@ func number(text string) float64 {
 
 // searchFields returns the field names that may precede a colon.
 func searchFields() []string {
-	return []string{"user", "owner", "project", "status", "tag", "name", "node"}
+	return []string{"user", "owner", "project", "status", "tag", "name", "machine", "node"}
 }
 
 // found reports whether an experiment matches all terms.

@@ -8,6 +8,7 @@ import { dress } from "./app/look";
 import { loadLanguage, t } from "./i18n/i18n";
 import { tick } from "./lib/format";
 import { listen, place } from "./lib/router";
+import { loadStyles } from "./lib/styles";
 import { connect } from "./live/live";
 import { tell } from "./live/tell";
 import { Empty } from "./parts/empty";
@@ -20,24 +21,8 @@ function Missing() {
 
 const finder = () => import("./pages/finder/results").then(({ default: Results }) => (props: FinderProps) => <Results {...props} pages={pages} />);
 
-let styles: Promise<void> | undefined;
-
-/** Links pages.css once. After a failure, the next call tries again. */
-function loadStyles(): Promise<void> {
-  return (styles ??= new Promise((resolve, reject) => {
-    const link = Object.assign(document.createElement("link"), { rel: "stylesheet", href: "/pages.css" });
-    link.onload = () => resolve();
-    link.onerror = () => {
-      link.remove();
-      styles = undefined;
-      reject(new Error("load pages.css"));
-    };
-    document.head.append(link);
-  }));
-}
-
 /** Loads a page's code and styles. */
-const load = (page: Page) => Promise.all([page.load(), page.first || loadStyles()]).then(([module]) => module);
+const load = (page: Page) => Promise.all([page.load(), page.first || loadStyles("/pages.css")]).then(([module]) => module);
 
 /** Shows the page of the address. The one before stays until the next is there, so nothing is ever blank. */
 function App() {

@@ -45,7 +45,7 @@ function Pill() {
   const c = cluster.value;
   const look = h.state === "healthy" ? "good" : h.state === "unknown" ? "muted" : "warn";
   return (
-    <a class="pill" href="/settings/machines" data-health={h.state} title={[h.details, c && said(c, "note"), c && t("health.served", { node: c.answered.name })].filter(Boolean).join(" · ")}>
+    <a class="pill" href="/?details=1" data-health={h.state} title={[h.details, c && said(c, "note"), c && t("health.served", { node: c.answered.name })].filter(Boolean).join(" · ")}>
       <span class={look}><Icon name={h.state === "healthy" ? "completed" : h.state === "electing" || h.state === "lost" ? "pending" : h.state === "unknown" ? "more" : "warning"} size={13} /></span>
       <span role="status">{h.words}</span>
     </a>

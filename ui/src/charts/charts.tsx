@@ -43,8 +43,10 @@ export interface Props {
   /** Draws the mean of each group with a band in place of its runs. */
   grouped?: boolean;
   lit?: Signal<Line["id"] | null>;
-  /** Tells which metrics there are, for those who show them elsewhere. */
-  onKeys?: (keys: readonly string[]) => void;
+  /** Names the groups above the charts, for a page whose table does not. */
+  legend?: boolean;
+  /** The number of charts shown until the user asks for more. */
+  most?: number;
   /** The metric that comes first, empty for none. */
   goal: string;
   /** Whether lower ("min") or higher ("max") is better, by metric. */
@@ -100,7 +102,6 @@ export function Charts(p: Props) {
     return all;
   }, [found]);
   const keys = [...counts.keys()];
-  useEffect(() => p.onKeys?.(keys), [keys.join("\n")]);
   if (!found && !error) return <div class="charts" aria-busy="true"><Skeleton height={320} /></div>;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
   const inEpochs = !epochs && (found?.runs ?? []).every((r) => (r.series ?? []).every((s) => s.in_epochs));
@@ -113,7 +114,7 @@ export function Charts(p: Props) {
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const ranked = p.runs.length > 1 && keys.some((key) => p.goals?.[key]);
   const tools = <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring} />;
-  const grid = (panels: readonly Panel[]) => <Grid panels={panels} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
+  const grid = (panels: readonly Panel[]) => <Grid panels={panels} most={p.most ?? atFirst} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
     return <>{p.between}<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : away[0] ? <Said of={away[0]} field="error" /> : t(running ? "charts.soon" : "charts.nothing")}>{(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}<p class="muted">{t("charts.how")}</p></Empty></>;
@@ -123,7 +124,7 @@ export function Charts(p: Props) {
       <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring}>
         {keys.length > 6 && <input type="search" placeholder={t("charts.search", { n: keys.length })} aria-label={t("charts.search", { n: keys.length })} value={word} onInput={(e) => search(e.currentTarget.value)} />}
       </ViewBar>
-      {(p.grouped || p.runs.length > 1) && <Legend entries={entriesOf(p)} lit={p.lit} most={narrow.value ? 4 : colors} />}
+      {p.legend && <Legend entries={entriesOf(p.runs)} lit={p.lit} most={narrow.value ? 4 : colors} />}
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
       {(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}
       {away.length > 0 && <p class="warn">{t("charts.away", { n: away.length, why: said(away[0]!, "error") })}</p>}
@@ -136,8 +137,8 @@ export function Charts(p: Props) {
   );
 }
 
-function Grid({ panels, chart }: { panels: readonly Panel[]; chart: (of: Panel) => ComponentChildren }) {
-  const [shown, show] = useState(atFirst);
+function Grid({ panels, most, chart }: { panels: readonly Panel[]; most: number; chart: (of: Panel) => ComponentChildren }) {
+  const [shown, show] = useState(most);
   return (
     <>
       {panels.length > 0 && <div class="grid">{panels.slice(0, shown).map(chart)}</div>}
@@ -157,8 +158,7 @@ function Fold({ name, n, open, inside }: { name: string; n: number; open: boolea
   );
 }
 
-/** Returns the legend of runs, or that of their groups with the number of runs in each. */
-function entriesOf({ runs, grouped }: Props): readonly Entry[] {
-  if (!grouped) return runs;
+/** Returns the legend of the groups, with the number of runs in each. */
+function entriesOf(runs: readonly Run[]): readonly Entry[] {
   return [...Map.groupBy(runs, (r) => r.group ?? "")].map(([name, list]) => ({ id: name, name, color: list[0]!.color, note: `n = ${list.length}` }));
 }

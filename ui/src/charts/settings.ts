@@ -21,7 +21,7 @@ export interface View {
 /** The greatest weight that the server takes. */
 export const maxSmoothing = 0.999;
 
-const usual = kept("charts", { x: "step", log: "", smooth: "", calm: "" });
+const usual = kept("charts", { x: "step", log: "", smooth: "" });
 
 /** How all charts of a page are drawn. It stands in the address, so that a reload and a colleague see the same; what it does not
  * say is as this browser had it last. */
@@ -34,8 +34,9 @@ export const view = computed<View>(() => {
     logX: say("log").includes("x"),
     logY: say("log").includes("y"),
     smoothing: Math.min(Math.max(Number(say("smooth")) || 0, 0), maxSmoothing),
-    calm: say("calm") === "1",
-    focus: query.get("y") === "best", // never remembered, because it can hide runs
+    // These two are never remembered, because they can hide runs.
+    calm: query.get("calm") === "1",
+    focus: query.get("y") === "best",
     zoom: zoom?.length === 2 && zoom[0]! < zoom[1]! ? [zoom[0]!, zoom[1]!] : null,
   };
 });
@@ -44,9 +45,9 @@ export const view = computed<View>(() => {
 export function setView(change: Partial<View>): void {
   const next = { ...view.value, ...change };
   if (change.axis || change.logX !== undefined) next.zoom = change.zoom ?? null;
-  const words = { x: next.axis, log: (next.logX ? "x" : "") + (next.logY ? "y" : "") || "no", smooth: String(next.smoothing), calm: next.calm ? "1" : "0" };
+  const words = { x: next.axis, log: (next.logX ? "x" : "") + (next.logY ? "y" : "") || "no", smooth: String(next.smoothing) };
   usual.value = words;
-  setQuery({ ...words, y: next.focus ? "best" : null, zoom: next.zoom ? next.zoom.map((v) => Number(v.toPrecision(12))).join("_") : null });
+  setQuery({ ...words, calm: next.calm ? "1" : null, y: next.focus ? "best" : null, zoom: next.zoom ? next.zoom.map((v) => Number(v.toPrecision(12))).join("_") : null });
 }
 
 /** Where the pointer or the keyboard is on the x axis: all charts of a page show the same place. top is in pixels of the chart

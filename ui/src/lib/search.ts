@@ -7,7 +7,7 @@ import type { Experiment } from "../api.gen";
 interface Term { field: string; sign: string; text: string; number: number; when?: readonly [number, number] }
 
 /** What may stand before a colon. */
-export const fields = ["user", "owner", "project", "status", "tag", "name", "node"];
+export const fields = ["user", "owner", "project", "status", "tag", "name", "machine", "node"];
 
 /** A decimal number; everything else is NaN. */
 const numberOf = (text: string) => (/^[-+.\de]+$/i.test(text) ? Number(text) : NaN);

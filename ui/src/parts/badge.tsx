@@ -5,24 +5,24 @@ import { Icon, type IconName } from "./icon";
 
 export type Status = Experiment["status"];
 
-/** A state as people see it: the cluster counts an unreachable, frozen or stalled experiment as running, a paused one as pending, and a trial that was stopped early as cancelled. */
-export type Shown = Status | "unreachable" | "frozen" | "stalled" | "paused" | "stopped";
+/** A state as people see it: the cluster counts an unreachable or stalled experiment as running, a paused one as pending, and a trial that was stopped early as cancelled. */
+export type Shown = Status | "unreachable" | "stalled" | "paused" | "stopped";
 
 /** The stall of a running experiment, if it has stopped making progress. */
 export const stallOf = (e: Experiment): Stall | undefined => (e.status === "running" && e.progress?.stall) || undefined;
 
 const silence = ["api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed"];
 
-/** Whether an experiment was last known to run on a machine that has since stopped reporting. */
+/** Whether an experiment was last known to run on a machine that is out of contact with the cluster. */
 export function unreachable(e: Experiment): boolean {
   const reason = e.codes?.reason;
-  return e.status === "running" && typeof reason === "object" && silence.includes(reason.code);
+  return e.status === "running" && (!!e.frozen_since || (typeof reason === "object" && silence.includes(reason.code)));
 }
 
-export const shownStatus = (e: Experiment): Shown => (unreachable(e) ? "unreachable" : e.frozen_since ? "frozen" : stallOf(e) ? "stalled" : e.paused ? "paused" : e.stopped_early ? "stopped" : e.status);
+export const shownStatus = (e: Experiment): Shown => (unreachable(e) ? "unreachable" : stallOf(e) ? "stalled" : e.paused ? "paused" : e.stopped_early ? "stopped" : e.status);
 
 const looks: Record<Shown, string> = {
-  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", unreachable: "warn", frozen: "warn", stalled: "warn", paused: "busy", stopped: "muted",
+  pending: "muted", running: "busy", completed: "good", failed: "bad", cancelled: "muted", held: "warn", unreachable: "warn", stalled: "warn", paused: "busy", stopped: "muted",
 };
 
 /** The state of an experiment: a sign, a word and a colour say the same. */

@@ -30,9 +30,14 @@ export function Headline({ of: x }: { of: Explanation }) {
         {(x.estimate || x.status === "pending") && <> · <span data-start>{startText(x.estimate, !!x.paused, aboutRange)}</span></>}
       </p>
       {x.requeued && <p class="warn"><Said of={x} field="requeued" /></p>}
-      {x.starts_by && Date.parse(x.starts_by) > now.value && <p class="good">{t("forecast.promise", { time: deadline(x.starts_by) })}</p>}
+      <PromisedStart of={x} />
     </>
   );
+}
+
+/** The time by which the scheduler has promised to start a run, unless it has passed. */
+export function PromisedStart({ of: x }: { of: Explanation }) {
+  return x.starts_by && Date.parse(x.starts_by) > now.value ? <p class="good">{t("forecast.promise", { time: deadline(x.starts_by) })}</p> : null;
 }
 
 /** What an explanation's estimate is based on, or why it has none. */

@@ -1,6 +1,6 @@
 export const check = {
   "title": "Checks",
-  "what": "Runs a test job on each machine and on each idle NVIDIA GPU, outside the queue, and checks system settings, certificates and accounts.",
+  "what": "Starts a test run on each machine and on each idle NVIDIA GPU, outside the queue, and checks system settings, certificates and accounts.",
   "run": "Run checks",
   "running": "Checking…",
   "result": "Result",
@@ -10,7 +10,7 @@ export const check = {
   "warning": "Warning",
   "failed": "Failed",
   "skipped": "Skipped",
-  "test job": "Test job",
+  "test job": "Test run",
   "shared memory": "Shared memory",
   "locked memory": "Locked memory",
   "certificate": "Certificate",

@@ -1,6 +1,7 @@
 export const execute = {
-  "execute.device.any": "Any GPU",
   "execute.warnings": "Warnings",
   "execute.add": "Add to Queue",
   "execute.keys.write": "Edit config",
+  "execute.cpu": "CPU only",
+  "execute.gpus": "{n} {n|GPU|GPUs}",
 };

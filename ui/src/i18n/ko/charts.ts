@@ -39,7 +39,7 @@ export const charts = {
   "charts.noepochs": "실험 {n}개는 에폭 기록이 없어 여기에 표시할 수 없습니다",
   "charts.hidden": "0 이하인 점 {n}개는 로그 축에 표시할 수 없습니다",
   "charts.away": "실험 {n}개의 지표를 지금 읽을 수 없습니다: {why}",
-  "charts.silent": "이 노드가 응답하지 않습니다. 보이는 값이 오래되었을 수 있습니다.",
+  "charts.silent": "cvlab이 응답하지 않습니다. 보이는 값이 오래되었을 수 있습니다.",
   "charts.soon": "아직 지표가 없습니다. 실험이 기록하는 대로 여기에 나타납니다.",
   "charts.diverged": "{name} 발산: 스텝 {step}부터 NaN",
   "charts.nothing": "이 실험은 지표를 기록하지 않았습니다",

@@ -25,7 +25,6 @@ export const home = {
   "home.until": "약 {time}까지",
   "home.outside": "cvlab 외부",
   "home.kept": "예약됨",
-  "home.away": "사용 불가",
   "home.share": "내 사용 비중",
   "home.share.hours": "최근 GPU {hours}시간",
   "home.notify": "알림 받기",

@@ -52,4 +52,5 @@ export const inside = {
   "like.what": "같은 코드, 환경, 데이터셋으로 대화형 실험을 새로 제출합니다. 내 실험이면 파일 사본도 들어 있습니다.",
   "like.of": "원본 실험",
   "viewer": "열람자는 실험을 제출할 수 없습니다",
+  "attach": "이 실험의 터미널로 돌아가거나 포트를 전달하려면:",
 } satisfies Record<keyof typeof english, string>;

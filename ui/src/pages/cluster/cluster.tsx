@@ -1,4 +1,5 @@
 import "../../base";
+import type { ComponentType } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Device } from "../../api.gen";
 import { Head } from "../../app/frame";
@@ -7,6 +8,7 @@ import { t } from "../../i18n/i18n";
 import { kept } from "../../lib/keep";
 import { narrow } from "../../lib/media";
 import { place, setQuery } from "../../lib/router";
+import { loadStyles } from "../../lib/styles";
 import { useList } from "../../live/lists";
 import { cluster, devices, experiments, remember } from "../../live/live";
 import { Empty } from "../../parts/empty";
@@ -14,6 +16,7 @@ import { model, room } from "../../parts/gpus";
 import { Icon } from "../../parts/icon";
 import { Select } from "../../parts/select";
 import { Skeleton } from "../../parts/skeleton";
+import { wrong } from "../../parts/toast";
 import { Card, CardDetails } from "./gpu";
 import { Grid, type Shown } from "./grid";
 import { Machine } from "./machine";
@@ -33,7 +36,7 @@ function FirstSteps() {
     <div class="firsts">
       <section><h2>{t("cluster.first.run")}</h2><p class="muted">{t("cluster.first.run.text")}</p><a class="button main" href="/execute?template=sample">{t("cluster.first.run.go")}</a></section>
       <section><h2>{t("cluster.first.add")}</h2><p class="muted">{t("cluster.first.add.text")}</p><a class="button" href="/add-machine">{t("add")}</a></section>
-      <section><h2>{t("cluster.first.invite")}</h2><p class="muted">{t("cluster.first.invite.text")}</p><a class="button" href="/settings/people">{t("cluster.first.invite.go")}</a></section>
+      <section><h2>{t("cluster.first.invite")}</h2><p class="muted">{t("cluster.first.invite.text")}</p><a class="button" href="/settings/users">{t("cluster.first.invite.go")}</a></section>
     </div>
   );
 }
@@ -89,6 +92,23 @@ function Back() {
   return <div class="filters"><a ref={at} class="button" href={place.value.pathname}>← {t("cluster.all")}</a></div>;
 }
 
+/** The folded section below the machines. Its code and styles are not part of the first load. */
+function More({ open }: { open: boolean }) {
+  const section = useRef<HTMLDetailsElement>(null);
+  const [details, setDetails] = useState<{ default: ComponentType }>();
+  useEffect(() => {
+    if (!open) return;
+    if (details) section.current!.scrollIntoView();
+    else Promise.all([import("./details"), loadStyles("/pages.css")]).then(([module]) => setDetails(module), () => wrong(t("page.late")));
+  }, [open, details]);
+  return (
+    <details ref={section} class="cluster-details" open={open} onToggle={(e) => setQuery({ details: e.currentTarget.open ? "1" : null })}>
+      <summary>{t("cluster.more")}</summary>
+      {details && <details.default />}
+    </details>
+  );
+}
+
 /** The cluster page: which GPUs are free, and who is using the rest. */
 export default function Cluster() {
   const { counts } = useList("status=running");
@@ -138,6 +158,7 @@ export default function Cluster() {
         {all && list.length === 0 && <Empty title={t("cluster.none")}><p class="muted">{t("cluster.none.hint")}</p><button type="button" onClick={() => setQuery({ find: null, free: null, machine: null })}>{t("clear")}</button></Empty>}
         {list.length > 0 && (grid ? <Grid machines={list} shared={shared} /> : <Cards machines={list} shared={shared} show={show} />)}
         {all && unused && <FirstSteps />}
+        {all && <More open={query.has("details")} />}
       </div>
       {device && <CardDetails device={device} gpu={device.gpus!.find((g) => g.uuid === shown)!} close={() => show("")} />}
     </>

@@ -49,7 +49,7 @@ export function Machine({ device: d, node, shared, children }: { device: Device;
           <Act class={d.draining ? "" : "bare"} off={off} run={() => drain(d, !d.draining)}>{t(d.draining ? "cluster.resume" : "cluster.drain")}</Act>
         </span>
         <MenuButton label={t("table.actions", { row: d.name })} items={() => [
-          !d.draining && { text: t("cluster.drain.now"), off, run: () => drain(d, true, true) },
+          { text: t("cluster.drain.now"), off, run: () => drain(d, true, true) },
           { text: t("cluster.remove"), off, bad: true, run: () => go(`/storage?remove=${encodeURIComponent(d.id)}`) },
         ]} />
       </header>

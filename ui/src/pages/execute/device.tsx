@@ -1,23 +1,12 @@
 import { useState } from "preact/hooks";
-import type { Spec } from "../../api.gen";
 import { et } from "../../i18n/execute";
-import { said, t } from "../../i18n/i18n";
+import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { devices } from "../../live/live";
 import { Dialog } from "../../parts/dialog";
 import { keptFor } from "../../parts/forecast";
 import { free, model, outsiders } from "../../parts/gpus";
 import { Bar } from "../../parts/spark";
-
-/** The words of a device, as a config writes them, in words for people. */
-export function words(device: string): string {
-  return ["", "any", "auto"].includes(device) ? t("execute.device.any") : device === "cpu" ? et("device.cpu") : device;
-}
-
-/** What a plan asks for, in words for people. */
-export function deviceOf(spec: Spec): string {
-  return spec.device === "auto" || spec.device === "cpu" ? words(spec.device) : said(spec, "device");
-}
 
 /** Lets somebody choose cards of one machine. The result is written as in a config: MACHINE:0 or MACHINE:[0,1]. */
 export function DevicePicker({ device, take, close }: { device: string; take: (device: string) => void; close: () => void }) {

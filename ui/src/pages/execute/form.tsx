@@ -14,10 +14,11 @@ import { kept } from "../../lib/keep";
 import { go, setQuery } from "../../lib/router";
 import { devices, me } from "../../live/live";
 import { useRead } from "../../live/read";
+import { defaultGPUs, gpuCount } from "../../parts/request";
 import { MenuButton } from "../../parts/menu";
 import { Select } from "../../parts/select";
 import { toast } from "../../parts/toast";
-import { DevicePicker, words } from "./device";
+import { DevicePicker } from "./device";
 import { draft, isScript, isSlurmJob, revise } from "./draft";
 import type { Value } from "./yaml";
 
@@ -67,7 +68,7 @@ function GPUs({ options, pinned, implied }: { options: Options; pinned: string; 
   const configured = [machine, "any", "auto"].includes(textOf(device)) ? "" : textOf(device);
   const value = pinned || textOf(gpus) || implied || (configured === "cpu" ? "0" : configured && `device: ${configured}`);
   const most = Math.max(1, ...(devices.value ?? []).map((d) => (d.no_exec ? 0 : d.gpus?.length ?? 0)));
-  const counts = Array.from({ length: most + 1 }, (_, n) => `${n}`);
+  const counts = Array.from({ length: most + 1 }, (_, n) => n);
   const choose = (count: string): void => {
     setQuery({ device: null });
     // A device that lists GPUs would contradict the count, so only its machine stays.
@@ -81,7 +82,7 @@ function GPUs({ options, pinned, implied }: { options: Options; pinned: string; 
   );
   return (
     <Field label={et("device")} extra={picker}>
-      <Select name="gpus" value={value} onChange={choose} options={[["", words("")], ...counts.map((n) => [n, n === "0" ? words("cpu") : et("device.count", { n: Number(n) })] as const)]} />
+      <Select name="gpus" value={value || `${defaultGPUs()}`} onChange={choose} options={counts.map((n) => [`${n}`, gpuCount(n)])} />
     </Field>
   );
 }

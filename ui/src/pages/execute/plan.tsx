@@ -13,7 +13,7 @@ import { Said } from "../../parts/said";
 import { SearchPreview } from "../../parts/search";
 import { ReceivedSecrets } from "../../parts/secrets";
 import { Skeleton } from "../../parts/skeleton";
-import { deviceOf } from "./device";
+import { requestedGPUs } from "../../parts/request";
 
 function Places({ list, go }: { list: readonly Problem[]; go: (line: number, column: number) => void }) {
   return (
@@ -110,7 +110,7 @@ export function Plan({ plan: p, wrong, config, loading, go, write }: Props) {
   if (!p) return <Skeleton />;
   const shown = (p.experiments ?? []).filter((x) => Object.keys(x.params).length);
   const needs = [
-    deviceOf(p.spec), p.spec.gpu_memory > 0 && et("memory", { memory: bytes(p.spec.gpu_memory) }),
+    requestedGPUs(p.spec), p.spec.gpu_memory > 0 && et("memory", { memory: bytes(p.spec.gpu_memory) }),
     p.spec.time_limit_s > 0 && et("limit", { time: duration(p.spec.time_limit_s) }), et("retries.words", { n: p.spec.retries }),
   ].filter(Boolean).join(" · ");
   const refused = refusals(p);

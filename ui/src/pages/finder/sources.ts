@@ -26,7 +26,7 @@ type Kind = "experiment" | "action" | "page" | "machine" | "project" | "sweep" |
 const link = (kind: Kind, href: string, name: string, more: Partial<Found> = {}): Found => ({ kind, key: kind + href, name, run: () => go(href), ...more });
 
 const sections: Record<string, Text> = {
-  secrets: "secrets", notifications: "notify", machines: "settings.machines", people: "people", limits: "limits", scheduling: "scheduling", tokens: "settings.tokens",
+  secrets: "secrets", notifications: "notify", users: "people", scheduling: "scheduling", tokens: "settings.tokens",
   signin: "settings.signin", audit: "settings.audit", about: "settings.about",
 };
 
@@ -36,6 +36,7 @@ function pagesOf(pages: readonly Page[]): Found[] {
   return [
     ...pages.flatMap((p) => (p.nav ? page(p.nav.href, t(p.nav.text), { keys: `g ${p.nav.key}` }) : [])),
     page("/queue?mine=1", t("find.mine")), page("/queue?state=failed", t("find.failed")), page("/timeline", t("timeline")), page("/storage", t("storage")),
+    page("/?details=1", `${t("nav.cluster")}: ${t("cluster.more")}`, { also: "machines" }),
     ...Object.entries(sections).filter(([id]) => (id !== "tokens" && id !== "signin") || me.value?.role === "admin").map(([id, text]) => page(`/settings/${id}`, `${t("nav.settings")}: ${t(text)}`)),
   ];
 }
@@ -58,7 +59,7 @@ const experiment = (e: Experiment): Found => link("experiment", `/runs/${e.id}`,
 
 /** The actions for one experiment: the tabs of its page, and its menu items. */
 function actionsOn(e: Experiment): Found[] {
-  const tabs = e.hidden ? [] : (["log", "charts", "files"] as const).map((tab) => link("action", `/runs/${e.id}?tab=${tab}`, `#${e.id} ${t(`find.tab.${tab}`)}`, { also: tab }));
+  const tabs = e.hidden ? [] : (["log", "files"] as const).map((tab) => link("action", `/runs/${e.id}?tab=${tab}`, `#${e.id} ${t(`find.tab.${tab}`)}`, { also: tab }));
   const may = me.value?.role === "admin" || me.value?.user === e.user;
   return [...tabs, ...(may ? actions([e]) : []).flatMap((item): Found[] => (!item || item === "-" || item.on ? []
     : [{ kind: "action", key: `${e.id} ${item.text}`, name: `#${e.id} ${item.text}`, run: () => (item.off ? toast(item.off) : item.run()) }]))];

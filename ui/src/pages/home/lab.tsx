@@ -71,7 +71,7 @@ export function Lab({ cards, shares, me }: { cards: readonly Card[]; shares: Sha
             {byUser([...of("mine"), ...of("others")]).map(([user, list]) => row(user === me ? "mine" : "others", user === me ? t("home.you", { user }) : user, list, until(list), filter(user)))}
             {byUser(of("outside")).map(([user, list]) => row("outside", user, list, t("home.outside"), filter(user)))}
             {byUser(of("kept")).map(([text, list]) => row("kept", t("home.kept"), list, text, "/timeline"))}
-            {of("away").length > 0 && row("away", t("home.away"), of("away"), [...new Set(of("away").map((c) => c.device.name))].join(", "))}
+            {of("away").length > 0 && row("away", t("cluster.kind.off"), of("away"), [...new Set(of("away").map((c) => c.device.name))].join(", "))}
           </ul>
         </>
       )}

@@ -120,7 +120,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
           {grouping && <MixedNote groups={[...Map.groupBy(drawn.filter((e) => e.attempt > 0), line).values()]} />}
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
-              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
+              {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} legend={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
               {axes.length > 2 && all.length > 2 && (
                 <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
                   set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />

@@ -46,18 +46,19 @@ function setting(e: Experiment, key: string): string {
   return typeof v === "number" ? value(v) : v === undefined ? "–" : typeof v === "string" ? v : JSON.stringify(v);
 }
 
-/**
- * The columns of the queue. In a narrow window, project and owner appear below the name to leave
- * space for the reasons.
- */
+/** Whether the owner, project, GPUs and age go below the name, to leave space for the reasons. */
+export const isCompact = (c: Context): boolean => c.waiting || medium.value;
+
+/** The columns of the queue. */
 export function columnsOf(c: Context): Column<Row>[] {
+  const compact = isCompact(c);
   const below = (e: Experiment) => [
     c.chosen.includes("owner") && e.user, c.chosen.includes("project") && e.project, c.chosen.includes("gpus") && gpusOf(e) > 1 && t("cluster.gpus", { n: gpusOf(e) }),
-  ].filter(Boolean).join(" · ");
+  ].filter(Boolean).map((text) => `${text} · `);
   const optional: (Column<Row> | false)[] = [
-    !medium.value && { id: "project", name: t("queue.project"), width: "9%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
-    !medium.value && { id: "owner", name: t("queue.owner"), width: "76px", sorts: true, cell: ({ e }) => e.user },
-    !medium.value && { id: "gpus", name: t("queue.gpus"), width: "48px", end: true, cell: ({ e }) => gpusOf(e) || <span class="muted">–</span> },
+    !compact && { id: "project", name: t("queue.project"), width: "9%", sorts: true, cell: ({ e }) => <a href={`/projects/${encodeURIComponent(e.project)}`}>{e.project}</a> },
+    !compact && { id: "owner", name: t("queue.owner"), width: "76px", sorts: true, cell: ({ e }) => e.user },
+    !compact && { id: "gpus", name: t("queue.gpus"), width: "48px", end: true, cell: ({ e }) => gpusOf(e) || <span class="muted">–</span> },
     { id: "priority", name: t("queue.priority"), width: "80px", sorts: true, cell: ({ e }) => t(`queue.priority.${e.priority}`) },
     { id: "duration", name: t("queue.duration"), width: "84px", end: true, cell: (r) => !r.members && took(r.e) },
   ];
@@ -65,16 +66,17 @@ export function columnsOf(c: Context): Column<Row>[] {
     id: "position", name: t("queue.position"), width: `${Math.max(2, String(c.positions.size).length) * 9 + 40}px`, end: true,
     cell: (r) => r.e.status === "pending" && <span class="muted place">{grip(r, c)}{c.positions.get(r.e.id)}</span>,
   };
+  const age: Column<Row> = { id: "age", name: t("age"), width: "72px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> };
   return [
     ...(c.waiting ? [position] : []),
-    { id: "experiment", name: t("queue.experiment"), width: medium.value ? "26%" : "19%", sorts: true, cell: (r) => (
-      <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{medium.value && !r.nested && <span class="muted clip">{below(r.e)}</span>}</span>
+    { id: "experiment", name: t("queue.experiment"), width: "22%", sorts: true, cell: (r) => (
+      <span class={`lines named ${r.nested ? "nested" : ""}`}>{name(r, c)}{compact && !r.nested && <span class="muted clip">{below(r.e)}<Age experiment={r.e} /></span>}</span>
     ) },
     ...optional.filter((x): x is Column<Row> => x && c.chosen.includes(x.id)),
     { id: "state", name: t("state"), width: "188px", cell: (r) => state(r, c) },
     { id: "where", name: t("queue.where"), cell: (r) => where(r, c) },
     ...c.extra.filter((n) => c.chosen.includes(n)).map((n): Column<Row> => ({ id: n, name: c.swept.has(n) ? n : t("projects.last", { name: n }), width: c.swept.has(n) ? "96px" : "140px", end: true, sorts: true, cell: (r) => !r.members && setting(r.e, n) })),
-    { id: "age", name: t("age"), width: "72px", end: true, sorts: true, cell: ({ e }) => <Age experiment={e} /> },
+    ...(compact ? [] : [age]),
   ];
 }
 

@@ -7,7 +7,6 @@ import { useKeys } from "../../lib/keys";
 import { t, type Text } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { kept } from "../../lib/keep";
-import { medium } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
 import { matches, parse, prepare, zone } from "../../lib/search";
 import { actions, cancel, compare } from "../../actions/experiments";
@@ -23,7 +22,7 @@ import { Table, type Key } from "../../parts/table";
 import { toast } from "../../parts/toast";
 import { Views } from "../../parts/views";
 import { Why } from "../../parts/why";
-import { columnsOf, pocket, type Context } from "./columns";
+import { columnsOf, isCompact, pocket, type Context } from "./columns";
 import { useNewFailures } from "./failures";
 import { drag, lifted, Lifted, lineup, release, step } from "./lift";
 import { Picked } from "./picked";
@@ -159,8 +158,8 @@ export default function Queue() {
             <MenuButton class="wide-only" label={t("columns")} items={() => [
               ...(["project", "owner", "gpus", "priority", "duration"] as const).map((id) => ({ text: t(`queue.${id}`), on: chosen.includes(id), run: () => toggle(id) })),
               "-",
-              // In a narrow window these two columns have no header to click.
-              ...(medium.value ? (["project", "owner"] as const) : []).map((id) => ({ text: t("queue.sort", { name: t(`queue.${id}`) }), on: sort === id, run: () => setQuery({ sort: sort === id ? null : id }) })),
+              // Below the name, these have no header to click.
+              ...(isCompact(context) ? (["project", "owner", "age"] as const) : []).map((id) => ({ text: t("queue.sort", { name: t(id === "age" ? id : `queue.${id}`) }), on: sort === id, run: () => setQuery({ sort: sort === id ? null : id }) })),
               "-",
               ...extra.map((id) => ({ text: id, on: chosen.includes(id), run: () => toggle(id) })),
             ]}>{t("columns")}</MenuButton>

@@ -1,7 +1,5 @@
 import type { Experiment } from "../../api.gen";
 import { t } from "../../i18n/i18n";
-import { positionOf } from "../../live/live";
-import { inLine } from "../../parts/forecast";
 
 interface Part {
   code?: string;
@@ -9,7 +7,7 @@ interface Part {
 }
 
 /**
- * A short form of the most common wait reasons: "All 16 GPUs busy · 2nd in line". It is undefined
+ * A short form of the most common wait reasons: "All 16 GPUs busy". It is undefined
  * if the node's message has more actionable detail, such as a memory request, a faulty GPU or a
  * process outside cvlab.
  */
@@ -17,8 +15,7 @@ export function briefReason(e: Experiment): string | undefined {
   const whole = e.codes?.["reason"] as Part | undefined;
   const behind = whole?.code === "plan.queued_behind" ? whole.args : undefined;
   const lack = behind?.reason ?? whole;
-  const cause = lack?.code === "plan.insufficient_resources" ? briefCause(lack.args?.request, lack.args?.status) : undefined;
-  return cause && `${cause} · ${inLine(positionOf(e))}`;
+  return lack?.code === "plan.insufficient_resources" ? briefCause(lack.args?.request, lack.args?.status) : undefined;
 }
 
 function briefCause(request: Part | undefined, status: Part | undefined): string | undefined {

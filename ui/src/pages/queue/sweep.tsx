@@ -47,7 +47,10 @@ export function SweepState({ of }: { of: Known }) {
   return <span class="state"><StateBar counts={sweep && sweep.total > of.all.length ? sweepCounts(sweep, of.all) : countsOf(of.all)} />{open && <Priority experiment={open} />}</span>;
 }
 
-/** A sweep's details: its best value, its remaining time, and why it is waiting or failing. */
+/**
+ * A sweep's details: why it is waiting or failing, its best value and its remaining time. A long
+ * waiting reason displaces the rest.
+ */
 export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Experiment[]; why?: (id: number) => void }) {
   const sweep = useSummary(of);
   const counts = sweep && sweep.total > of.all.length ? sweepCounts(sweep, of.all) : countsOf(of.all);
@@ -55,13 +58,13 @@ export function SweepWhere({ of, listed, why }: { of: Known; listed: readonly Ex
   const failure = listed.every((e) => e.ended_at) ? commonFailure(listed) : undefined;
   return (
     <span class="lines">
+      {next && !next.hidden && why && <button type="button" class="why" title={t("queue.why")} onClick={() => why(next.id)}><span class="clip2"><WaitReason experiment={next} /></span></button>}
       <span class="clip">
         {sweep?.best && <><SweepBest sweep={sweep} /> · </>}
         {sweep && !!(counts.running || sweep.expected_end) && <><Left of={sweep.expected_end} /> · </>}
         <span class="muted">{countsText(counts, ["unreachable", "running", "paused", "pending", "held", "failed"]) || countsText(counts)}</span>
       </span>
       {failure && !failure.hidden && <a class="bad clip" href={`/runs/${failure.id}#error`}><Ended experiment={failure} /></a>}
-      {next && !next.hidden && why && <button type="button" class="why clip" title={t("queue.why")} onClick={() => why(next.id)}><WaitReason experiment={next} /></button>}
     </span>
   );
 }

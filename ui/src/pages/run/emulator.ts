@@ -41,22 +41,7 @@ function createElement(tag: string, options?: ElementCreationOptions): HTMLEleme
   return element;
 }
 
-let styles: Promise<unknown> | undefined;
-
-/** Loads the style sheet once. The terminal cannot measure its cells without it. */
-export function loadStyles(): Promise<unknown> {
-  return (styles ??= new Promise((resolve, reject) => {
-    const link = Object.assign(document.createElement("link"), { rel: "stylesheet", href: "/xterm.css", onload: resolve });
-    link.onerror = (): void => {
-      styles = undefined;
-      link.remove();
-      reject(new Error("cannot load the terminal's styles"));
-    };
-    document.head.append(link);
-  }));
-}
-
-/** Shows a terminal in parent, and connects it to a new shell. */
+/** Shows a terminal in parent, and connects it to a new shell. xterm.css must be loaded. */
 export function connect(parent: HTMLElement, o: Options): Emulator {
   Terminal.strings.promptLabel = o.label;
   const terminal = new Terminal({

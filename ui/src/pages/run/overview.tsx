@@ -10,24 +10,23 @@ import { bytes, duration, hours, now, number, when } from "../../lib/format";
 import { setQuery } from "../../lib/router";
 import { devices } from "../../live/live";
 import { ChosenFiles } from "../../parts/chosen";
-import { Command, Copy } from "../../parts/copy";
+import { Copy } from "../../parts/copy";
 import { Icon, type IconName } from "../../parts/icon";
 import { Inputs, inputsOf } from "../../parts/inputs";
+import { requestedGPUs } from "../../parts/request";
 import { Said } from "../../parts/said";
 import { ReceivedSecrets } from "../../parts/secrets";
 import { Skeleton } from "../../parts/skeleton";
 import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
 import { Parameters } from "./parameters";
-import { Resources } from "./resources";
 import { Results } from "./results";
 import { pausedBefore, Resumability, type Controls } from "./slicing";
-import { Stacks, stuck } from "./stacks";
-import { Waiting } from "./waiting";
+import { Forecast } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
 /** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
-export function Overview({ run, goal, known, controls }: { run: Detail; goal: string; known: Known; controls: Controls }) {
+export function Overview({ run, goal, known, attempt, controls }: { run: Detail; goal: string; known: Known; attempt: number; controls: Controls }) {
   const [ready, set] = useState(run.attempt === 0);
   const s = run.spec;
   const datasets = inputsOf(s, "dataset");
@@ -35,44 +34,31 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
   return (
     <div class="overview" aria-busy={!ready}>
       {!ready && <Skeleton height={258} />}
-      {run.status === "pending" && <Waiting run={run} />}
-      {stuck(run) && <Stacks run={run} />}
-      <Parameters run={run} />
-      {run.attempt > 0 && <Glance run={run} goal={goal} known={known} ready={() => set(true)} />}
+      {run.attempt > 0 && <Glance run={run} goal={goal} known={known} attempt={attempt} ready={() => set(true)} />}
       <div class="details">
-        {s.options.interactive === true && run.status === "running" && (
-          <section class="part">
-            <h2>{t("run.interactive")}</h2>
-            <dl class="pairs">
-              <Pair name={t("run.interactive.terminal")}><Command text={`cvlab shell ${run.id}`} /></Pair>
-              <Pair name={t("run.interactive.port")}><Command text={`cvlab forward ${run.id} 8888`} /></Pair>
-            </dl>
-            <p class="muted small"><a href="/help/interactive">{t("run.interactive.how")}</a></p>
-          </section>
-        )}
         <Results run={run} goal={goal} />
-        <Resources attempt={run.attempts?.findLast((a) => a.started_at)} />
-        <Notes run={run} />
         <section class="part">
           <h2>{t("run.timeline")}</h2>
           <Bars run={run} />
           <Timeline run={run} />
+          <Forecast run={run} />
           {(run.gpu_seconds ?? 0) > 0 && <p class="muted small">{run.idle_gpu_seconds === null ? t("usage.run", { hours: hours(run.gpu_seconds ?? 0) }) : t("usage.run.idle", { hours: hours(run.gpu_seconds ?? 0), idle: hours(run.idle_gpu_seconds) })}</p>}
         </section>
-        <section class="part">
+        <section class="part setup">
           <h2>{t("run.asked")}</h2>
           <dl class="pairs">
-            <Pair name={t("run.device")}>{s.device === "auto" ? t("execute.device.any") : <Said of={s} field="device" />}{s.gpu_memory > 0 && ` · ≥ ${bytes(s.gpu_memory)}`}</Pair>
+            <Parameters run={run} />
+            <Pair name={t("queue.gpus")}>{requestedGPUs(s)}{s.gpu_memory > 0 && ` · ≥ ${bytes(s.gpu_memory)}`}</Pair>
             <Pair name={t("queue.priority")}>{t(`queue.priority.${run.priority as "low" | "normal" | "high" | "urgent"}`)}</Pair>
             {s.epochs > 0 && <Pair name={t("run.epochs")}>{number(s.epochs)}</Pair>}
             {run.sweep && <Pair name={t("run.sweep")}><a href={sweepAddress(run)}>{t("run.sweep.n", { id: run.sweep })}</a> · <a href={`/queue?sweep=${run.sweep}`}>{t("run.sweep.queue")}</a></Pair>}
             {datasets.length > 0 && <Pair name={t("nav.datasets")}><div><Inputs list={datasets} />{run.data_history?.map((_, i) => <p key={i} class="muted"><Said of={run} field={`data_history.${i}`} /></p>)}</div></Pair>}
             {!!s.local_data?.length && <Pair name={dt("local")}><div>{s.local_data.map((dir) => <p key={dir}><code>{dir}</code></p>)}</div></Pair>}
             {environments.length > 0 && <Pair name={dt("environment")}><Inputs list={environments} /></Pair>}
-          {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
-          {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
-          {!!run.like && <Pair name={it("like.of")}><a href={`/runs/${run.like}`}>#{run.like}</a></Pair>}
-          {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
+            {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
+            {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
+            {!!run.like && <Pair name={it("like.of")}><a href={`/runs/${run.like}`}>#{run.like}</a></Pair>}
+            {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
             {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>
                 {key.startsWith("after") ? (v as number[]).map((id) => <a key={id} href={`/runs/${id}`}>#{id} </a>) : <code>{typeof v === "string" ? v : JSON.stringify(v)}</code>}
@@ -82,11 +68,10 @@ export function Overview({ run, goal, known, controls }: { run: Detail; goal: st
             {run.work_dir && <Pair name={t("run.directory")}><code>{run.work_dir}</code><Copy text={run.work_dir} /></Pair>}
             {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
           </dl>
+          {(run.status !== "completed" || run.resumable.record || run.pauses > 0 || run.restart) && <Resumability {...controls} />}
         </section>
-        {(run.status !== "completed" || run.resumable.record || run.pauses > 0 || run.restart) && <Resumability {...controls} />}
-        {run.status !== "pending" && <Waiting run={run} />}
+        <Notes run={run} />
       </div>
-      {!stuck(run) && <Stacks run={run} />}
     </div>
   );
 }
@@ -172,6 +157,7 @@ function Timeline({ run }: { run: Detail }) {
                   e.preventDefault();
                   setQuery({ tab: "log", attempt: a.number === run.attempt ? null : String(a.number) }, false);
                 }}>{t("run.itslog")}</a>
+                {a.stalled && <> · <a href="?tab=system">{it("stacks.see")}</a></>}
               </p>
             </div>
           </li>

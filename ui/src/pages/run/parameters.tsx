@@ -4,20 +4,19 @@ import { Copy } from "../../parts/copy";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
 
-/** A run's swept values and command, and what its program received. */
+/** The rows for a run's swept values and command, and what its program received. */
 export function Parameters({ run }: { run: Detail }) {
   const swept = Object.entries(run.params);
   const received = Object.entries(run.received ?? {});
   const mismatches = run.mismatches ?? [];
-  if (swept.length === 0 && !run.command_line) return null;
   return (
-    <dl class="part pairs setup">
-      {swept.length > 0 && <><dt>{t("run.params")}</dt><dd><Values list={swept} /></dd></>}
-      {run.command_line && <><dt>{t("run.command")}</dt><dd><code>{run.command_line}</code><Copy text={run.command_line} /></dd></>}
+    <>
+      {swept.length > 0 && <><dt>{t("run.params")}</dt><dd class="values"><Values list={swept} /></dd></>}
+      {run.command_line && <><dt>{t("run.command")}</dt><dd class="values"><code>{run.command_line}</code><Copy text={run.command_line} /></dd></>}
       {received.length + mismatches.length > 0 && (
         <>
           <dt>{t("run.received")}</dt>
-          <dd class="received">
+          <dd class="values received">
             {mismatches.map((m) => <p key={m.key} class="warn"><Icon name="warning" size={14} /> <Said of={m} field="sentence" /></p>)}
             {received.length > 0 && (
               <details>
@@ -28,7 +27,7 @@ export function Parameters({ run }: { run: Detail }) {
           </dd>
         </>
       )}
-    </dl>
+    </>
   );
 }
 

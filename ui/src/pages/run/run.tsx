@@ -1,9 +1,8 @@
 import "../../base";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { Changed, Detail, Located, Metrics } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
-import { Charts } from "../../charts/charts";
 import { t, type Text } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { st } from "../../i18n/slicing";
@@ -39,11 +38,10 @@ import { debug, mayNotSubmit, Shell } from "./shell";
 import { RetryWith, RunAFix } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
+import { Reason } from "./waiting";
 import { outageText, runTime, sweepAddress, where } from "./words";
 
-const tabs = ["overview", "log", "charts", "config", "files", "system", "media", "shell"] as const;
-/** As they stand on the page; their keys are in the order above. */
-const tabsShown = ["overview", "log", "charts", "media", "config", "files", "system", "shell"] as const;
+const tabs = ["overview", "log", "media", "config", "files", "system", "shell"] as const;
 type Tab = (typeof tabs)[number];
 
 /** How often a run that goes on is asked how far it is, in milliseconds; changes of its state come by themselves. */
@@ -119,7 +117,6 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
   const known = useRead<Metrics>(`/api/queue/${id}/metrics?points=0`, stored.status === "running" ? curvePace : 0, [stored.status, stored.attempt]);
   const run = withLiveValues(stored, known.answer);
   const goal = run.result?.ranking.metric ?? "";
-  const drawn = useMemo(() => [{ id, name: run.name, color: 0, running: run.status === "running", start: run.started_at }], [id, run.name, run.status, run.started_at]);
   const query = place.value.searchParams;
   const asked = query.get("tab") as Tab;
   const tab = /^#(L\d|error)/.test(place.value.hash) ? "log" : tabs.includes(asked) ? asked : "overview";
@@ -135,16 +132,15 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
       <div key="run" class="body whole run">
         <About run={run} best={best} goal={goal} controls={controls} />
         <nav class="tabs" aria-label={t("run.parts")}>
-          {tabsShown.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
-          {tab !== "overview" && tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}<Ranks run={run} attempt={attempt} now={rank} /></>}
+          {tabs.map((x) => <a key={x} href={address(x)} aria-current={x === tab ? "page" : undefined}>{t(`run.${x}`)}</a>)}
+          {tab !== "config" && <><span class="space" />{tab !== "shell" && <Attempts run={run} now={attempt} />}{tab !== "overview" && <Ranks run={run} attempt={attempt} now={rank} />}</>}
         </nav>
-        {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} controls={controls} />}
+        {tab === "overview" && <Overview key={id} run={run} goal={goal} known={known} attempt={chosen} controls={controls} />}
         {tab === "media" && <Gallery key={`${id} ${chosen} ${rank}`} from={{ id, attempt: chosen, rank }} project={run.project} sweep={run.sweep} />}
         {tab === "log" && <EarlierOutput run={run} attempt={attempt} />}
         {tab === "log" && (attempt === 0
-          ? <Empty title={t("run.notyet")}><p class="muted"><Said of={run} field="reason" /></p></Empty>
+          ? <Empty title={t("run.notyet")} />
           : <LogView key={`${attempt} ${rank}`} id={id} project={run.project} attempt={attempt} rank={rank} wrong={run.error_line} />)}
-        {tab === "charts" && <div class="pane"><Charts runs={drawn} goal={goal} {...(chosen > 0 && { attempt })} /></div>}
         {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} best={rank === 0 && best?.attempt === attempt ? best : null} />}
         {tab === "system" && <System run={run} query={which} attempt={run.attempts?.find((a) => a.number === attempt)} />}
         {tab === "config" && <Config run={run} />}
@@ -221,8 +217,8 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       <PauseNotices {...controls} />
       {run.outage && <p class="why" id="run-outage"><Icon name="warning" size={14} /> <span class="warn">{outageText(run.outage)}</span></p>}
       {run.requeued && (!run.outage || run.outage.restarted_at) && <p class="why" id="run-requeued"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="requeued" /></span></p>}
-      {run.reason && !run.paused && <p class="why"><Icon name={run.frozen_since ? "frozen" : "pending"} size={14} /> <span><Said of={run} field="reason" /></span></p>}
-      {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href={`/runs/${run.id}`}>{it("stacks.see")}</a></span></p>}
+      {!run.paused && <Reason run={run} />}
+      {stall && <p class="why"><Icon name="stalled" size={14} /> <span class="warn"><Said of={stall} field="sentence" /> <a href="?tab=system">{it("stacks.see")}</a></span></p>}
       {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
       {running && run.loader_wait && <p class="why" id="run-loader"><Icon name="warning" size={14} /> <span class="warn"><Said of={run.loader_wait} field="sentence" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}

@@ -6,11 +6,11 @@ import { said, t } from "../../i18n/i18n";
 import { it } from "../../i18n/inside";
 import { get, Refused } from "../../lib/http";
 import { go } from "../../lib/router";
+import { loadStyles } from "../../lib/styles";
 import { me, take } from "../../live/live";
 import { Act } from "../../parts/act";
 import { Command } from "../../parts/copy";
 import { Empty } from "../../parts/empty";
-import { Said } from "../../parts/said";
 import type { Emulator } from "./emulator";
 
 /** The experiment whose shell opens as soon as it runs, because the user has just queued it. */
@@ -57,7 +57,7 @@ export function Shell({ run, rank, mine, hidden }: { run: Detail; rank: number; 
     // Browsers hide the status of a refused WebSocket, so a plain request asks for the reason.
     const probe = (): Promise<unknown> => get(path, stop.signal);
     set({ is: "connecting" });
-    void Promise.all([import("./emulator").then(async (m) => (await m.loadStyles(), m)), probe()]).then(([m]) => {
+    void Promise.all([import("./emulator"), loadStyles("/xterm.css"), probe()]).then(([m]) => {
       if (stop.signal.aborted) return;
       emulator.current = m.connect(screen.current!, {
         path,
@@ -101,6 +101,13 @@ export function Shell({ run, rank, mine, hidden }: { run: Detail; rank: number; 
           <p class="muted">{it("what")}</p>
           <p class="muted">{it("ssh")}</p>
           <Command text="cvlab ssh-config" />
+          {run.spec.options.interactive === true && (
+            <>
+              <p class="muted">{it("attach")}</p>
+              <Command text={`cvlab shell ${run.id}`} />
+              <Command text={`cvlab forward ${run.id} 8888`} />
+            </>
+          )}
           <a href="/help/interactive#ssh-and-editors">{t("run.interactive.how")}</a>
         </Empty>
       )}
@@ -122,7 +129,7 @@ function Status({ state }: { state: State }): JSX.Element | null {
 
 function NotRunning({ run }: { run: Detail }): JSX.Element {
   if (run.ended_at) return <Empty title={it("ended")}><p class="muted">{it("like.what")}</p><Debug run={run} /><Command text={`cvlab shell --like ${run.id}`} /></Empty>;
-  return <Empty title={it(awaited === run.id ? "awaited" : "pending")}><p class="muted"><Said of={run} field="reason" /></p></Empty>;
+  return <Empty title={it(awaited === run.id ? "awaited" : "pending")} />;
 }
 
 function Debug({ run }: { run: Detail }): JSX.Element {

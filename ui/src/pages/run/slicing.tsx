@@ -64,8 +64,7 @@ export function Resumability(controls: Controls) {
     void setResumable([run], choice).then(() => send(null));
   };
   return (
-    <section class="part resumability" id="run-resumable">
-      <h2>{st("slicing")}</h2>
+    <div class="resumability" id="run-resumable">
       <p><b>{st(resumable.value ? "resumable.is" : "resumable.is.not")}</b> <Said of={resumable} field="reason" /></p>
       {scheduling?.time_slicing === false && <p class="muted">{st("slicing.off")}</p>}
       <div class="row">
@@ -79,7 +78,7 @@ export function Resumability(controls: Controls) {
         {resumable.record && !off && <ClearRecord {...controls} />}
       </div>
       {!!(run.spec.command?.length || run.spec.shell) && <OptionForm name="on_resume" path={`/api/queue/${run.id}`} value={`${run.spec.options.on_resume ?? ""}`} off={off} done={controls.refresh} />}
-    </section>
+    </div>
   );
 }
 

@@ -9,7 +9,7 @@ import { Copy } from "../../parts/copy";
 import { Refusal, Said } from "../../parts/said";
 
 /** Whether the stacks explain a run's state: it is stalled now, or it ended in a stall. */
-export const stuck = (run: Detail): boolean => (run.status === "running" ? !!run.progress?.stall : run.attempts?.at(-1)?.class === "stalled");
+const stuck = (run: Detail): boolean => (run.status === "running" ? !!run.progress?.stall : run.attempts?.at(-1)?.class === "stalled");
 
 /**
  * The Python stacks of a running attempt, or those saved at a stall. Capturing them disturbs the

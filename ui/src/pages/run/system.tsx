@@ -13,6 +13,7 @@ import { Empty } from "../../parts/empty";
 import { Refusal } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
 import { Resources } from "./resources";
+import { Stacks } from "./stacks";
 
 /** The poll interval for a running experiment, in milliseconds. */
 const pace = 10_000;
@@ -22,15 +23,11 @@ const limitColor = 15;
 
 type Values = readonly (number | null)[] | null;
 
-export function useHistory(run: Detail, query: string): { answer: History | null; error: unknown } {
-  return useRead<History>(`/api/queue/${run.id}/system?${query}`, run.status === "running" ? pace : 0, [run.status, run.attempt]);
-}
-
 /**
  * The charts that have values. Memory is in GiB, so that its axis ticks are round. If the machine
  * is known, its total memory is drawn as a line.
  */
-export function systemCharts(history: History, start: string | null, machine?: Device) {
+function systemCharts(history: History, start: string | null, machine?: Device) {
   const times = history.times ?? [];
   const line = (name: string, color: number, values: Values, unit = 1): Line => ({
     id: name, name, color, start: start ? Date.parse(start) / 1000 : undefined,
@@ -55,32 +52,31 @@ export function systemCharts(history: History, start: string | null, machine?: D
 const lastOf = (l: Line) => (l.points.values as Values)?.findLast((v) => v !== null) ?? undefined;
 
 /** A chart with the name and the last value of each line below it. */
-export function LegendChart(p: ComponentProps<typeof LineChart>) {
-  const say = (l: Line) => (l.points.diverged != null ? "NaN" : lastOf(l) === undefined ? "–" : (p.format ?? value)(lastOf(l)!));
+function LegendChart(p: ComponentProps<typeof LineChart>) {
+  const say = (l: Line) => (lastOf(l) === undefined ? "–" : (p.format ?? value)(lastOf(l)!));
   return (
     <div class="legended">
       <LineChart {...p} />
-      <ul class="legend small">{p.lines.map((l) => <li key={l.id}><Sign color={l.color} /><span class="clip">{l.name}</span> {l.source && <span class="muted">{t("last")}</span>} <b>{say(l)}</b></li>)}</ul>
+      <ul class="legend small">{p.lines.map((l) => <li key={l.id}><Sign color={l.color} /><span class="clip">{l.name}</span> <b>{say(l)}</b></li>)}</ul>
     </div>
   );
 }
 
-/** The usage of the machine and its GPUs during the run, on the run's own time axis. */
+/** A run's stacks and resources, and the usage of its machine on the run's own time axis. */
 export function System({ run, query, attempt }: { run: Detail; query: string; attempt: Attempt | undefined }) {
   const start = attempt?.started_at ?? null;
-  const { answer: history, error } = useHistory(run, query);
+  const { answer: history, error } = useRead<History>(`/api/queue/${run.id}/system?${query}`, run.status === "running" ? pace : 0, [run.status, run.attempt]);
   const [zoom, mark] = useState<View["zoom"]>(null);
   const machine = devices.value?.find((d) => d.name === history?.name);
   const charts = useMemo(() => (history ? systemCharts(history, start, machine) : []), [history, start, machine?.memory.total, t("memory")]);
-  if (!history && !error) return <div class="pane"><Skeleton height={320} /></div>;
-  if (charts.length === 0) {
-    return <div class="pane"><Resources attempt={attempt} /><Empty title={error ? <Refusal error={error} silent={t("log.away")} /> : t(run.status === "running" ? "run.sys.soon" : "run.sys.none")} /></div>;
-  }
   const view: View = { axis: "relative", logX: false, logY: false, smoothing: 0, calm: false, zoom };
   return (
     <div class="pane charts">
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("log.away")} /></p>}
+      <Stacks run={run} />
       <Resources attempt={attempt} />
+      {!history && !error && <Skeleton height={320} />}
+      {history && charts.length === 0 && <Empty title={t(run.status === "running" ? "run.sys.soon" : "run.sys.none")} />}
       <div class="grid">{charts.map((c) => <LegendChart key={c.id} view={view} onZoom={mark} {...c} />)}</div>
     </div>
   );

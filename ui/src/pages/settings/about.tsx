@@ -25,7 +25,7 @@ export function About() {
           <li><a href="/api/openapi.json" target="_blank"><code>/api/openapi.json</code></a> <span class="muted">{sp("about.api")}</span></li>
         </ul>
         <p class="muted small">{sp("about.terminal")}</p>
-        <Command text="cvlab cluster" />
+        <Command text="cvlab machine list" />
       </section>
     </>
   );

@@ -12,15 +12,15 @@ import { withFields } from "./parts";
 
 const amounts = ["gpus", "waiting", "disk"] as const;
 export type Amount = (typeof amounts)[number];
-export const rights = ["high", "urgent"] as const;
-export type Right = (typeof rights)[number];
+const rights = ["high", "urgent"] as const;
+type Right = (typeof rights)[number];
 
 const gib = 2 ** 30;
 /** The API's value for no limit. */
 const unlimited = -1;
 
 const heading = (name: Amount): string => sp(name === "waiting" ? "limits.queued" : `limits.${name}`);
-export const rightName = (name: Right): string => (name === "high" ? st("limits.high") : sp("limits.urgent"));
+const rightName = (name: Right): string => (name === "high" ? st("limits.high") : sp("limits.urgent"));
 
 /** Returns the display name of a limit's subject. */
 export const whose = (l: Limit): string => (l.everyone ? sp("limits.everyone") : l.project ? sp("secrets.project", { project: l.project }) : l.user);
@@ -34,17 +34,23 @@ function usage(name: Amount, { used, limit }: LimitOf): string {
 
 /** LimitHeads heads the columns of LimitCells. */
 export function LimitHeads(): JSX.Element {
-  return <>{amounts.map((name) => <th key={name} class="end">{heading(name)}</th>)}</>;
+  return (
+    <>
+      {amounts.map((name) => <th key={name} class="end">{heading(name)}</th>)}
+      {rights.map((name) => <th key={name} title={rightName(name)}>{sp(`limits.${name}.short`)}</th>)}
+    </>
+  );
 }
 
-/** Returns what the disk usage consists of, if it is more than run files. */
-export function diskParts({ disk_parts: parts }: Limit): string {
-  if (!parts || parts.code + parts.environments + parts.datasets === 0) return "";
+/** DiskParts shows what counts toward a disk limit, if it is more than run files. */
+export function DiskParts({ of: l }: { of: Limit | undefined }): JSX.Element | null {
+  const parts = l?.disk_parts;
+  if (!parts || parts.code + parts.environments + parts.datasets === 0) return null;
   const kinds = (["runs", "code", "environments", "datasets"] as const).filter((kind) => parts[kind] > 0);
-  return kinds.map((kind) => sp(`limits.disk.${kind}`, { size: bytes(parts[kind]) })).join(" · ");
+  return <p class="muted small">{kinds.map((kind) => sp(`limits.disk.${kind}`, { size: bytes(parts[kind]) })).join(" · ")}</p>;
 }
 
-/** LimitCells shows usage and limits in three cells, as buttons if edit is set. */
+/** LimitCells shows usage, limits and rights. The limits are buttons if edit is set. */
 export function LimitCells({ of: l, edit }: { of: Limit | undefined; edit: ((focus: Amount) => void) | undefined }): JSX.Element {
   return (
     <>
@@ -58,6 +64,7 @@ export function LimitCells({ of: l, edit }: { of: Limit | undefined; edit: ((foc
           </td>
         );
       })}
+      {rights.map((name) => <td key={name} data-right={name} data-label={sp(`limits.${name}.short`)}>{l && !l.project && sp(l[name] ? "limits.yes" : "limits.no")}</td>)}
     </>
   );
 }

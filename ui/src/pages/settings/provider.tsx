@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { IdentityProvider, MessageAnswer } from "../../api.gen";
+import type { IdentityProvider, MessageAnswer, Notifications } from "../../api.gen";
 import { said, t } from "../../i18n/i18n";
 import { sp } from "../../i18n/settingspages";
 import { change } from "../../actions/change";
@@ -7,6 +7,7 @@ import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Command } from "../../parts/copy";
 import { ask } from "../../parts/dialog";
+import { Select } from "../../parts/select";
 import { toast } from "../../parts/toast";
 import { Loading, withFields } from "./parts";
 
@@ -25,7 +26,10 @@ function rules(text: string) {
  */
 export function Provider(): JSX.Element {
   const { answer: now, error, again } = useRead<IdentityProvider>(path, 0);
+  const webURL = useRead<Notifications>("/api/notifications", 0).answer?.delivery.address;
   if (!now) return <section class="box"><Loading error={error} /></section>;
+  // The address is registered with the provider, so it must not follow a change of the web UI URL.
+  const addresses = [...new Set([now.address, webURL, location.origin])].flatMap((url) => (url ? [[url, url] as const] : []));
   const done = (a: MessageAnswer | undefined): void => {
     if (!a) return;
     toast(said(a, "message"), { lasts: 8 });
@@ -48,7 +52,7 @@ export function Provider(): JSX.Element {
         <label>{sp("provider.secret")}<input name="client_secret" type="password" autoComplete="new-password" placeholder={now.issuer ? sp("provider.kept") : ""} /></label>
         <label>{sp("provider.admit")}<textarea name="admit" required rows={4} spellcheck={false} defaultValue={(now.admit ?? []).map((a) => `${a.who} = ${a.role}`).join("\n")} placeholder={"group:vision = member\n@uni.example = viewer"} /></label>
         <label>{sp("provider.title")}<input name="title" defaultValue={now.title} maxLength={100} autoComplete="off" /></label>
-        <label>{sp("provider.address")}<input name="address" defaultValue={now.address} placeholder="https://lab.uni.example" autoComplete="off" /></label>
+        <label>{sp("provider.address")}<Select name="address" value={now.address ?? ""} options={[["", sp("provider.address.any")], ...addresses]} /></label>
         <details open={!!(now.claim || now.trust_email || now.authorities)}>
           <summary>{sp("provider.more")}</summary>
           <div class="fields">

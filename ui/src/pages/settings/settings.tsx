@@ -9,14 +9,12 @@ import { Skeleton } from "../../parts/skeleton";
 import { About } from "./about";
 import { AuditLog } from "./audit";
 import { Email } from "./email";
-import { Limits } from "./limits";
-import { People } from "./people";
-import { Machines } from "./machines";
 import { Notifications } from "./notifications";
 import { Provider } from "./provider";
 import { Scheduling } from "./scheduling";
 import { Secrets } from "./secrets";
 import { Tokens } from "./tokens";
+import { Users } from "./users";
 import { You } from "./you";
 
 interface Section {
@@ -36,13 +34,11 @@ const personal: Section[] = [
 ];
 
 const lab: Section[] = [
-  { id: "people", name: () => t("people"), Part: People, help: "sharing#invite-a-colleague" },
-  { id: "limits", name: () => t("limits"), Part: Limits, help: "sharing#limits" },
+  { id: "users", name: () => t("people"), Part: Users, help: "sharing#invite-a-colleague" },
   { id: "scheduling", name: () => t("scheduling"), Part: Scheduling, help: "scheduling" },
-  { id: "machines", name: () => t("settings.machines"), Part: Machines, help: "cluster" },
   { id: "tokens", name: () => t("settings.tokens"), Part: Tokens, help: "sharing#revoke-a-token", admin: true },
   { id: "signin", name: () => t("settings.signin"), Part: Provider, help: "sign-in", admin: true },
-  { id: "email", name: () => sp("settings.email"), Part: Email, help: "notifications", admin: true },
+  { id: "email", name: () => sp("notify.delivery"), Part: Email, help: "notifications", admin: true },
   { id: "audit", name: () => t("settings.audit"), Part: AuditLog, help: "sharing#visibility" },
   { id: "about", name: () => t("settings.about"), Part: About, help: "api" },
 ];

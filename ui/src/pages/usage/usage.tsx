@@ -5,7 +5,7 @@ import { Head } from "../../app/frame";
 import { csv, save } from "../../charts/save";
 import { language, t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
-import { bytes, duration, hours, number } from "../../lib/format";
+import { duration, hours, number } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
 import { anew, me } from "../../live/live";
 import { useRead } from "../../live/read";
@@ -32,7 +32,7 @@ export default function Usage() {
   const by: By = query.get("by") === "project" ? "project" : "user";
   return (
     <>
-      <Head title={t("usage")} help="usage" />
+      <Head title={t("usage")} help="usage"><a class="button" href="/storage">{t("storage")}</a></Head>
       <div class="body usage">
         {error ? <Empty title={<Refusal error={error} silent={t("charts.silent")} />} /> : !answer ? <Skeleton height={420} /> : !months[0] || !period ? <Empty title={t("usage.none")} /> : (
           <section class="box">
@@ -63,7 +63,7 @@ function Days({ period, by }: { period: string; by: By }): JSX.Element {
 }
 
 function Period({ rows, by, from, until }: { rows: readonly UsageRow[]; by: By; from: string; until: string }): JSX.Element {
-  const totals = sums(rows, by);
+  const totals = sums(rows, by).filter((r) => r[by] !== ""); // a row without a name has only disk usage
   if (totals.length === 0) return <Empty title={rt("usage.quiet")} />;
   const names = totals.filter((r) => r.gpu_seconds).map((r) => r[by]);
   return <>{names.length > 0 && <UsageChart rows={rows} by={by} names={names} from={from} until={until} />}<Sums rows={totals} by={by} /></>;
@@ -78,17 +78,15 @@ function Sums({ rows, by }: { rows: readonly UsageRow[]; by: By }) {
       <td class="end more">{number(failures(r))}</td>
       <td class="end"><b>{hours(r.gpu_seconds!)}</b></td>
       {outside && <td class="end">{r.outside_gpu_seconds ? hours(r.outside_gpu_seconds) : "–"}</td>}
-      <td class="more"><meter min={0} max={1} value={r.gpu_seconds! / (total.gpu_seconds || 1)} aria-label={t("usage.share")} /></td>
       <td class="end" title={t(idleKnown(r) ? "usage.idle.what" : "usage.unknown.what")}>{r.gpu_seconds === 0 ? "–" : idleKnown(r) ? hours(r.idle_gpu_seconds!) : <span class="muted">{t("usage.unknown")}</span>}</td>
       <td class="end">{r.starts ? duration(r.waited_seconds! / r.starts, 1) : "–"}</td>
-      <td class="end" title={t("usage.disk.what")}>{bytes(r.disk_bytes)}</td>
     </>
   );
   return (
     <div class="scrolls" tabIndex={0} role="region" aria-label={t("usage")}>
       <table>
-        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th>{outside && <th class="end" title={t("usage.outside.what")}>{t("usage.outside")}</th>}<th class="more">{t("usage.share")}</th><th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th><th class="end">{t("usage.disk")}</th></tr></thead>
-        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row">{r[by] === "" ? t("usage.unassigned") : by === "project" && r.outside_gpu_seconds ? t("usage.outside") : <a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a>}</th>{line(r)}</tr>)}</tbody>
+        <thead><tr><th>{t(by === "user" ? "tokens.who" : "queue.project")}</th><th class="end">{t("usage.runs")}</th><th class="end more">{t("usage.failed")}</th><th class="end">{t("usage.hours")}</th>{outside && <th class="end" title={t("usage.outside.what")}>{t("usage.outside")}</th>}<th class="end">{t("usage.idle")}</th><th class="end">{t("usage.waited")}</th></tr></thead>
+        <tbody>{rows.map((r) => <tr key={r[by]} class={by === "user" && r.user === me.value?.user ? "mine" : ""}><th scope="row">{by === "project" && r.outside_gpu_seconds ? t("usage.outside") : <a href={by === "user" ? `/queue?owner=${encodeURIComponent(r.user)}` : `/projects/${encodeURIComponent(r.project)}`}>{r[by]}</a>}</th>{line(r)}</tr>)}</tbody>
         {rows.length > 1 && <tfoot><tr><th scope="row">{t("all")}</th>{line(total)}</tr></tfoot>}
       </table>
     </div>
@@ -103,7 +101,6 @@ function sums(rows: readonly UsageRow[], by: By): UsageRow[] {
     found.set(r[by], !sum ? r : {
       ...sum,
       runs: sum.runs + r.runs,
-      disk_bytes: sum.disk_bytes + r.disk_bytes,
       starts: sum.starts + r.starts,
       waited_seconds: sum.waited_seconds! + r.waited_seconds!,
       gpu_seconds: sum.gpu_seconds! + r.gpu_seconds!,

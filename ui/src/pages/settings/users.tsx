@@ -13,19 +13,22 @@ import { MenuButton, type Item } from "../../parts/menu";
 import { Select } from "../../parts/select";
 import { toast } from "../../parts/toast";
 import { Invite } from "./invite";
-import { EditLimits, LimitCells, LimitHeads, type Amount } from "./limitform";
+import { DiskParts, EditLimits, LimitCells, LimitHeads, whose, type Amount } from "./limitform";
 import { Loading, Records, roleName, roles } from "./parts";
 import { Removal } from "./removal";
 import { Bind, UnixAccount, identityOf, patchUser, userPath } from "./useraccess";
 
 /** The dialog that is open. */
-type Task = { kind: "invite"; user?: User } | { kind: "remove" | "account" | "bind"; user: User } | { kind: "limits"; limit: Limit; focus?: Amount };
+type Task = { kind: "invite"; user?: User } | { kind: "remove" | "account" | "bind"; user: User } | { kind: "limits"; limit?: Limit; focus?: Amount };
 
 /** How often the usage in the table is refreshed, in milliseconds. */
 const pace = 15_000;
 
-/** People lists the users with their roles, usage and limits. Administrators manage them in place. */
-export function People(): JSX.Element {
+/**
+ * Users lists the users with their roles, usage and limits, followed by the other limits.
+ * Administrators manage them in place.
+ */
+export function Users(): JSX.Element {
   const users = useRead<UsersAnswer>("/api/users", pace);
   const limits = useRead<LimitsAnswer>("/api/limits", pace);
   const [task, open] = useState<Task | null>(null);
@@ -35,6 +38,9 @@ export function People(): JSX.Element {
   const defaults = limits.answer?.limits?.find((l) => l.everyone);
   const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name) ?? (defaults && !u.removed ? unused(defaults, u.name) : undefined);
   const list = (users.answer?.users ?? []).toSorted((a, b) => Number(!!a.removed) - Number(!!b.removed));
+  // The default, projects, and names that have a limit but no account yet.
+  const otherLimits = limits.answer?.limits?.filter((l) => !list.some((u) => u.name === l.user));
+  const editor = (limit: Limit | undefined) => (admin && limit ? (focus: Amount) => open({ kind: "limits", limit, focus }) : undefined);
 
   const unbind = async (user: User): Promise<void> => {
     const text = sp("people.unbind.what", { user: user.name, identity: identityOf(user) });
@@ -53,8 +59,12 @@ export function People(): JSX.Element {
 
   return (
     <section class="box" data-kind="people">
-      <header><h2>{t("people")}</h2><span class="space" />{admin && <button type="button" class="main" onClick={() => open({ kind: "invite" })}>{sp("invite")}</button>}</header>
-      <p class="muted small">{sp("people.what")}</p>
+      <header>
+        <h2>{t("people")}</h2><span class="space" />
+        {admin && <button type="button" onClick={() => open({ kind: "limits" })}>{sp("limits.set")}</button>}
+        {admin && <button type="button" class="main" onClick={() => open({ kind: "invite" })}>{sp("invite")}</button>}
+      </header>
+      <p class="muted small">{sp("limits.what")}</p>
       {!users.answer || !limits.answer ? <Loading error={users.error ?? limits.error} /> : (
         <Records label={t("people")}>
           <thead><tr><th>{t("tokens.who")}</th><th>{t("role")}</th><LimitHeads /><th>{sp("people.runs")}</th>{admin && <th><span class="unseen">{t("table.menu")}</span></th>}</tr></thead>
@@ -66,14 +76,23 @@ export function People(): JSX.Element {
                   <td>
                     <a href={`/queue?owner=${encodeURIComponent(u.name)}`}><b>{u.name}</b></a> {u.name === me.value?.user && <span class="tag">{sp("people.you")}</span>}
                     <Details of={u} />
+                    <DiskParts of={limit} />
                   </td>
                   <td class="whole"><Role of={u} editable={admin} changed={changed} /></td>
-                  <LimitCells of={limit} edit={admin && limit ? (focus) => open({ kind: "limits", limit, focus }) : undefined} />
+                  <LimitCells of={limit} edit={editor(limit)} />
                   <td class="whole">{u.experiments > 0 && <Counts counts={u.counts} />}</td>
                   {admin && <td class="actions"><MenuButton label={t("table.actions", { row: u.name })} items={() => actions(u, limit)} /></td>}
                 </tr>
               );
             })}
+            {otherLimits?.map((limit) => (
+              <tr key={`${limit.project}/${limit.user}`} data-limit={limit.user || limit.project || "everyone"}>
+                <td colSpan={2}>{whose(limit)}<DiskParts of={limit} /></td>
+                <LimitCells of={limit} edit={editor(limit)} />
+                <td />
+                {admin && <td class="actions"><button type="button" class="bare" aria-label={`${sp("limits.change")}: ${whose(limit)}`} onClick={() => open({ kind: "limits", limit })}>{sp("limits.change")}</button></td>}
+              </tr>
+            ))}
           </tbody>
         </Records>
       )}
