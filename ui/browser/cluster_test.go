@@ -153,7 +153,7 @@ func TestKeptGPUsAreNotFree(t *testing.T) {
 // When the node of the page is gone, the links to other nodes leave out those that were known to be dead.
 func TestNoLinkToADeadNode(t *testing.T) {
 	l := three(t)
-	l.change(func() { l.silent[l.state.View().FindNode("gpu-3").ID] = true })
+	l.change(func() { l.Offline[l.state.View().FindNode("gpu-3").ID] = true })
 	x := l.open(clusterPage)
 	x.allow("502", "ERR_")
 	x.read("gpu-3", ".machine")

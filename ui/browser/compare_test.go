@@ -131,7 +131,7 @@ func TestCompareCodeAndPackages(t *testing.T) {
 			l.files[token] = map[string]written{runs.Packages: {data: "augs==" + version + "\nnumpy==2.1\n"}}
 		})
 		l.measure(token, 10, time.Now().Add(-time.Hour), []string{"val_acc"}, func(_, step int) float64 { return 0.09*float64(step) + 0.02*float64(i%2) })
-		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+		l.apply("machinery", &fsm.Measure{Node: l.Leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 		l.finish(id, fsm.ClassCompleted, 0, "")
 	}
 	x := l.open("/projects/augs?group=lr")
@@ -312,7 +312,7 @@ func TestHostileNames(t *testing.T) {
 	tokens := l.plan()
 	for _, token := range tokens {
 		l.measure(token, 20, time.Now(), []string{strings.ReplaceAll(evil, `"`, "'"), "=cmd()"}, func(_, step int) float64 { return float64(step) })
-		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+		l.apply("machinery", &fsm.Measure{Node: l.Leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 	}
 	x := l.open("/projects")
 	x.read("<img src=x", "td")
@@ -335,7 +335,7 @@ func TestFittedChartShowsAnEarlyBest(t *testing.T) {
 		token := l.state.View().Experiment(id).Token
 		l.measure(token, len(overfitting), time.Now().Add(-time.Hour), []string{"val_loss"},
 			func(_, step int) float64 { return overfitting[step-1] + 0.1*float64(i) })
-		l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+		l.apply("machinery", &fsm.Measure{Node: l.Leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 	}
 	x := l.open(fmt.Sprintf("/compare?id=%d,%d&y=best", ids[0], ids[1]))
 	x.see(".chart .unfocus")

@@ -44,7 +44,7 @@ func (f treesOf) Scan(ctx context.Context, _ string, _ server.ScanQuery) (scan a
 }
 
 func (f treesOf) Evict(_ context.Context, node, tree string) error {
-	_, err := f.l.commit(fsm.Entry{By: node, Command: &fsm.DropTree{Tree: tree, Node: node, Reason: fsm.DropEvicted}})
+	_, err := f.l.Commit(fsm.Entry{By: node, Command: &fsm.DropTree{Tree: tree, Node: node, Reason: fsm.DropEvicted}})
 	return err
 }
 
@@ -52,7 +52,7 @@ func (f treesOf) Online() map[string]bool {
 	online := map[string]bool{}
 	f.l.change(func() {
 		for id := range f.l.devices {
-			online[id] = !f.l.silent[id]
+			online[id] = !f.l.Offline[id]
 		}
 	})
 	return online

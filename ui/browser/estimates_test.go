@@ -22,7 +22,7 @@ func TestExpectedTimes(t *testing.T) {
 	first := l.submit("ana", "cvlab: {command: python a.py}", spec.Request{Name: "first"})[0]
 	second := l.submit("bob", "cvlab: {command: python b.py, gpus: 2}", spec.Request{Name: "second"})[0]
 	l.plan()
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	l.progressing(first, 20*time.Minute)
 	l.progressing(second, 50*time.Minute)
 
@@ -65,9 +65,9 @@ func TestOverrunAndUnknownEnds(t *testing.T) {
 	l.plan()
 	// At this pace it would have finished after 20 minutes.
 	a := l.attempt(late)
-	l.change(func() { l.now = began.Add(10 * time.Minute) })
+	l.change(func() { l.EntryTime = began.Add(10 * time.Minute) })
 	l.apply(a.Node, &fsm.Measure{Node: a.Node, Runs: []fsm.Measured{{Token: a.Token, Results: fsm.Results{Epoch: 5, Epochs: 10, Fraction: 0.5}}}})
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	l.submit("kim", "cvlab: {command: python c.py}", spec.Request{Name: "next"})
 
 	x := l.open("/")
@@ -89,7 +89,7 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 	l := labSince(t, time.Now().Add(-time.Hour), machine("gpu-1", "RTX 4090", 1, 24*gib), machine("gpu-2", "RTX 4090", 2, 24*gib))
 	id := l.submit("minji", "cvlab: {command: python a.py}", spec.Request{Device: "gpu-2"})[0]
 	l.plan()
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	l.progressing(id, 90*time.Minute)
 	x := l.open("/home")
 	x.match(`1h \d\dm left`, ".running")
@@ -98,7 +98,7 @@ func TestOfflineMachineLeavesNoStaleFigures(t *testing.T) {
 	l.change(func() {
 		d := l.devices[node]
 		d.State, d.LastHeard = "lost", new(60.0)
-		l.devices[node], l.silent[node] = d, true
+		l.devices[node], l.Offline[node] = d, true
 	})
 	x.read("gpu-2 offline", ".pill[data-health=degraded]")
 	x.read("time left unknown", ".running")

@@ -29,8 +29,8 @@ type runsOf struct{ l *lab }
 
 // List implements api.Runs.
 func (f runsOf) List(_ context.Context, run runs.Ref, _ string, _ int) (runs.Page, error) {
-	f.l.mu.Lock()
-	defer f.l.mu.Unlock()
+	f.l.Lock()
+	defer f.l.Unlock()
 	dir, found := f.l.files[run.Token]
 	if !found {
 		return runs.Page{}, fmt.Errorf("open the run: %w", fs.ErrNotExist)
@@ -49,8 +49,8 @@ func (f runsOf) List(_ context.Context, run runs.Ref, _ string, _ int) (runs.Pag
 
 // Open implements api.Runs.
 func (f runsOf) Open(_ context.Context, run runs.Ref, path string) (*runs.Reader, error) {
-	f.l.mu.Lock()
-	defer f.l.mu.Unlock()
+	f.l.Lock()
+	defer f.l.Unlock()
 	w, found := f.l.files[run.Token][path]
 	if !found {
 		return nil, fmt.Errorf("open: %w", fs.ErrNotExist)

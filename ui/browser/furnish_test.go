@@ -51,7 +51,7 @@ cvlab:
 func furnished(t *testing.T) *lab {
 	t.Helper()
 	l := newLab(t, machine("main", "", 0, 0), machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 4, 24*gib), machine("gpu-3", "NVIDIA RTX A6000", 1, 48*gib))
-	ago := func(d time.Duration) { l.change(func() { l.now = time.Now().Add(-d) }) }
+	ago := func(d time.Duration) { l.change(func() { l.EntryTime = time.Now().Add(-d) }) }
 	priority := func(p fsm.Priority) spec.Request { return spec.Request{Priority: p.String()} }
 
 	// A process that nobody told cvlab of.
@@ -129,7 +129,7 @@ func furnished(t *testing.T) *lab {
 	held := l.submit("sua", vitConfig, spec.Request{Name: "vit camera-ready"})
 	l.apply("sua", &fsm.Hold{Experiments: held[:1], Reason: message.Plain("after Friday's deadline")})
 	l.apply("sua", &fsm.Cancel{Experiments: held[1:], Reason: message.Plain("")})
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	return l
 }
 

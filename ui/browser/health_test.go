@@ -31,21 +31,21 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 	})
 	t.Run("an offline machine is named", func(t *testing.T) {
 		id := l.state.View().FindNode("gpu-2").ID
-		l.change(func() { l.silent[id] = true })
+		l.change(func() { l.Offline[id] = true })
 		x.read("gpu-2 offline", ".pill[data-health=degraded][title*='Leader: gpu-1 · 2/3 voters']:has(.warn)")
-		l.change(func() { clear(l.silent) })
+		l.change(func() { clear(l.Offline) })
 		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 	})
 	t.Run("changes hang", func(t *testing.T) {
-		l.change(func() { l.trouble = "no change has been committed for 4s: gpu-2 takes no entries" })
+		l.change(func() { l.Trouble = "no change has been committed for 4s: gpu-2 takes no entries" })
 		x.read("Changes are delayed", ".pill")
 		x.read("no change has been committed for 4s", ".banner")
 	})
 	t.Run("this node is cut off: nothing can be changed, and the output of what runs goes on", func(t *testing.T) {
 		l.change(func() {
-			l.leader, l.trouble = "", "gpu-2 and gpu-3 do not answer"
+			l.Leader, l.Trouble = "", "gpu-2 and gpu-3 do not answer"
 			for n := range l.state.View().Nodes() {
-				l.silent[n.ID] = n.Name != "gpu-1"
+				l.Offline[n.ID] = n.Name != "gpu-1"
 			}
 		})
 		x.read("Read-only · 1 of 3 voters reachable", ".pill")
@@ -63,8 +63,8 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 		x.read("Reconnecting (2)", ".pill")
 		x.read("Last seen", ".banner")
 		l.change(func() {
-			l.line.dead, l.leader, l.trouble = false, l.state.View().FindNode("gpu-1").ID, ""
-			clear(l.silent)
+			l.line.dead, l.Leader, l.Trouble = false, l.state.View().FindNode("gpu-1").ID, ""
+			clear(l.Offline)
 		})
 		x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters")
 		x.until(`!document.querySelector(".banner")`)

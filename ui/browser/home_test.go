@@ -25,7 +25,7 @@ const (
 func night(t *testing.T) *lab {
 	t.Helper()
 	l := newLab(t, machine("gpu-1", "NVIDIA GeForce RTX 4090", 4, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 2, 24*gib), machine("gpu-3", "NVIDIA RTX A6000", 2, 48*gib))
-	ago := func(d time.Duration) { l.change(func() { l.now = time.Now().Add(-d) }) }
+	ago := func(d time.Duration) { l.change(func() { l.EntryTime = time.Now().Add(-d) }) }
 	single := func(user, name string, o spec.Request) uint64 {
 		o.Name = name
 		return l.submit(user, fmt.Sprintf(resnetConfig, "0.01"), o)[0]
@@ -82,7 +82,7 @@ func night(t *testing.T) *lab {
 	}
 	single("minji", "resnet50 finetune", spec.Request{Device: "gpu-2:0", Priority: "high"})
 	single("sua", "sua's rerun", spec.Request{Device: "gpu-3:0", Priority: "low"})
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	return l
 }
 

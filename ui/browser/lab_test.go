@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -12,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,28 +25,25 @@ import (
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
+	"github.com/deveronica/cvlab/ui/server/servertest"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 const gib = 1 << 30
 
+// pages is shared by all labs, so that each file is compressed only once.
+var pages = ui.Handler()
+
 // lab is a cluster of one process behind the real API and the real pages: a real state and the real planner; machines, output
-// and metrics are made up. Fields may be changed under mu.
+// and metrics are made up. Fields may be changed under its lock.
 type lab struct {
+	*servertest.Cluster
 	t     testing.TB
 	state *fsm.State
 	srv   *server.Server
 	http  *httptest.Server
 	url   string
 
-	mu       sync.Mutex
-	index    uint64
-	now      time.Time // of entries; zero for the real one
-	term     uint64
-	leader   string // ID, "" while there is none
-	trouble  string
-	silent   map[string]bool // nodes that do not answer
-	proposed int
 	devices  map[string]api.Device
 	progress map[uint64]api.Progress
 	output   map[fsm.Token][]byte
@@ -88,12 +83,14 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	if len(machines) == 0 {
 		machines = []fsm.Node{machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib)}
 	}
+	state := fsm.New()
 	l := &lab{
-		t: t, now: since, state: fsm.New(), term: 7, leader: machines[0].ID, silent: map[string]bool{}, devices: map[string]api.Device{},
+		Cluster: servertest.NewCluster("vision lab", machines[0].ID, state), t: t, state: state, devices: map[string]api.Device{},
 		progress: map[uint64]api.Progress{}, output: map[fsm.Token][]byte{}, files: map[fsm.Token]map[string]written{}, series: map[fsm.Token][]api.MetricSeries{}, runs: map[fsm.Token]*metrics.Run{},
 	}
+	l.EntryTime = since
 	if since.IsZero() {
-		l.now = time.Now().Add(-48 * time.Hour) // time in the state never runs backwards, and tests tell of yesterday
+		l.EntryTime = time.Now().Add(-48 * time.Hour) // time in the state never runs backwards, and tests tell of yesterday
 	}
 	l.apply("machinery", &fsm.Found{Version: fsm.Newest, Cluster: "c1", Name: "vision lab", Node: machines[0]})
 	l.apply("machinery", &fsm.Grant{Access: fsm.Access{ID: "join", Kind: fsm.AccessJoin, Secret: []byte("0123456789abcdef"), Uses: 100}})
@@ -103,16 +100,16 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 		}
 		l.devices[n.ID] = felt(n)
 	}
-	l.now = since
+	l.EntryTime = since
 	var err error
 	l.srv, err = server.New(server.Options{
-		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: joinsOf{l}, Check: simulatedCheck, Imports: importsOf{}, Storage: &storageOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
+		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: l, Check: simulatedCheck, Imports: importsOf{}, Storage: &storageOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
 		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
-		Secrets: sealer{machines[0].ID}, Trees: treesOf{l}, Environments: treesOf{l},
+		Secrets: servertest.Sealer(machines[0].ID), Trees: treesOf{l}, Environments: treesOf{l},
 		Bootstrap: &server.Bootstrap{Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Leaf: &x509.Certificate{}}, nil
 		}},
-		Logger: slog.New(slog.DiscardHandler), Pages: ui.Handler(),
+		Logger: slog.New(slog.DiscardHandler), Pages: pages,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -166,36 +163,15 @@ func felt(n fsm.Node) api.Device {
 
 // change changes what the lab makes up.
 func (l *lab) change(f func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.Lock()
+	defer l.Unlock()
 	f()
 }
 
 // apply commits a command in somebody's name; a refusal ends the test.
 func (l *lab) apply(by string, c fsm.Command) fsm.Result {
 	l.t.Helper()
-	r, err := l.commit(fsm.Entry{By: by, Command: c})
-	if err != nil || r.Refused() {
-		l.t.Fatalf("%s: %v %s", c.Kind(), err, r.Message)
-	}
-	return r
-}
-
-func (l *lab) commit(e fsm.Entry) (fsm.Result, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if e.At.IsZero() || !l.now.IsZero() {
-		if e.At = l.now; e.At.IsZero() {
-			e.At = time.Now()
-		}
-	}
-	e.At = e.At.UTC()
-	data, err := fsm.Encode(e)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	l.index++
-	return l.state.Apply(l.index, data)
+	return l.Apply(l.t, by, c)
 }
 
 // submit adds the experiments of a config and gives their numbers.
@@ -214,10 +190,7 @@ func (l *lab) plan() []fsm.Token {
 	l.t.Helper()
 	var tokens []fsm.Token
 	for _, a := range sched.Make(machinesOf{l}.input()).Assignments {
-		r, err := l.commit(fsm.Entry{By: "planner", Command: &fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs}})
-		if err != nil || r.Refused() {
-			l.t.Fatal(err, r.Message)
-		}
+		r := l.apply("planner", &fsm.Assign{Experiment: a.Experiment, Node: a.Node, GPUs: a.GPUs})
 		l.apply("machinery", &fsm.Start{Token: r.Token, Node: a.Node, BootID: "boot"})
 		tokens = append(tokens, r.Token)
 		l.work(a.Node, a.GPUs)
@@ -259,66 +232,14 @@ func (l *lab) finish(id uint64, class fsm.Class, code int, says string) {
 	})
 }
 
-// State, Propose, Barrier, Freshness, WaitsFor, Age and Status make the lab an api.Cluster.
-func (l *lab) State() *fsm.State { return l.state }
-
-func (l *lab) Propose(_ context.Context, e fsm.Entry) (fsm.Result, error) {
-	l.mu.Lock()
-	l.proposed++
-	leader, trouble := l.leader, l.trouble
-	l.mu.Unlock()
-	if leader == "" || trouble != "" {
-		return fsm.Result{}, cluster.ErrNoLeader
-	}
-	return l.commit(e)
-}
-
-func (l *lab) Barrier(context.Context) error { return nil }
-
 // Freshness never changes while somebody waits: the lab does not catch up.
 func (l *lab) Freshness() (cluster.Freshness, <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.leader == "" || l.trouble != "" {
+	l.Lock()
+	defer l.Unlock()
+	if l.Leader == "" || l.Trouble != "" {
 		return cluster.Stale, nil
 	}
 	return cluster.Fresh, nil
-}
-
-func (l *lab) WaitsFor() message.Message { return message.New("start.election") }
-
-func (l *lab) Now() time.Time { return time.Now() }
-
-func (l *lab) Ends(life time.Duration) time.Time { return time.Now().Add(life).UTC() }
-
-func (l *lab) Age() time.Duration { return 40 * time.Millisecond }
-
-func (l *lab) RaiseVersion(context.Context, string, string) (int, error) { return fsm.Newest, nil }
-
-func (l *lab) Reach(context.Context) []api.ReachTo { return nil }
-
-func (l *lab) Status(context.Context) api.ClusterStatus {
-	v := l.state.View()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := api.ClusterStatus{ID: "c1", Name: "vision lab", Term: l.term, Index: l.index, Trouble: l.trouble}
-	s.Note = s.Codes.Say("note", message.New("cluster.one_failure_tolerated"))
-	for n := range v.Nodes() {
-		x := api.ClusterNode{ID: n.ID, Name: n.Name, Role: "voter", State: "alive", HTTP: n.HTTP, Version: n.Version, GPUs: len(n.GPUs), Draining: n.Draining, JoinedAt: n.JoinedAt}
-		if l.silent[n.ID] {
-			x.State = "dead"
-		}
-		if n.ID == l.leader {
-			x.Role = "leader"
-			s.Leader = &api.NodeRef{ID: n.ID, Name: n.Name}
-		}
-		if s.Voters++; s.Answered.ID == "" {
-			s.Answered = api.NodeRef{ID: n.ID, Name: n.Name}
-		}
-		s.Nodes = append(s.Nodes, x)
-	}
-	s.Tolerates = (s.Voters - 1) / 2
-	return s
 }
 
 type importsOf struct{}
@@ -326,18 +247,6 @@ type importsOf struct{}
 func (importsOf) Import(context.Context, api.ImportRequest, string, func(api.Imported)) error {
 	return fs.ErrNotExist
 }
-
-type joinsOf struct{ l *lab }
-
-func (j joinsOf) CreateJoinToken(_ context.Context, by string, uses int, ttl time.Duration) (string, *fsm.Access, error) {
-	a := fsm.Access{ID: "join2", Kind: fsm.AccessJoin, Secret: []byte("fedcba9876543210"), Uses: uses, ExpiresAt: time.Now().Add(ttl)}
-	_, err := j.l.commit(fsm.Entry{By: by, Command: &fsm.Grant{Access: a}})
-	return "cvj1_join2_7kq492fd_check", &a, err
-}
-
-func (joinsOf) Leave(context.Context, string) error { return errors.New("this is the only node") }
-
-func (joinsOf) JoinOther(context.Context, string, string) error { return nil }
 
 // session signs somebody in and gives the cookie.
 func (l *lab) session(user string, role fsm.Role) *http.Cookie {

@@ -16,8 +16,8 @@ type machinesOf struct{ l *lab }
 
 func (m machinesOf) input() sched.Input {
 	in := sched.Input{View: m.l.state.View(), Now: time.Now().UTC(), Leading: time.Hour, Health: map[string]sched.Health{}}
-	m.l.mu.Lock()
-	defer m.l.mu.Unlock()
+	m.l.Lock()
+	defer m.l.Unlock()
 	// Machines measure the speed from which the estimator derives each run's Progress.Left.
 	runs := map[uint64]sched.RunHealth{}
 	for id, p := range m.l.progress {
@@ -44,8 +44,8 @@ func (m machinesOf) input() sched.Input {
 
 func (m machinesOf) Devices(context.Context) ([]api.Device, time.Duration) {
 	kept := sched.KeptGPUs(m.input())
-	m.l.mu.Lock()
-	defer m.l.mu.Unlock()
+	m.l.Lock()
+	defer m.l.Unlock()
 	var all []api.Device
 	for _, d := range m.l.devices {
 		all = append(all, d)

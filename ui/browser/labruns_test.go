@@ -16,8 +16,8 @@ import (
 type chartsOf struct{ l *lab }
 
 func (c chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Curves, error) {
-	c.l.mu.Lock()
-	defer c.l.mu.Unlock()
+	c.l.Lock()
+	defer c.l.Unlock()
 	if run := c.l.runs[q.Attempt.Token]; run != nil {
 		return curves.ReadSeries(run, q)
 	}
@@ -40,8 +40,8 @@ func (c chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 // History returns 240 samples over the given hours. The newest matches the machine's current
 // health.
 func (c chartsOf) History(_ context.Context, node string, hours int) (api.History, error) {
-	c.l.mu.Lock()
-	defer c.l.mu.Unlock()
+	c.l.Lock()
+	defer c.l.Unlock()
 	h := api.History{}
 	const points = 240
 	now := time.Now().Unix()
@@ -68,8 +68,8 @@ func (c chartsOf) Reindex(context.Context, string) (api.Reindexed, error) {
 }
 
 func (c chartsOf) Progress(_ context.Context, ids []uint64) map[uint64]api.Progress {
-	c.l.mu.Lock()
-	defer c.l.mu.Unlock()
+	c.l.Lock()
+	defer c.l.Unlock()
 	out := map[uint64]api.Progress{}
 	for _, id := range ids {
 		if p, found := c.l.progress[id]; found {
@@ -97,9 +97,9 @@ func (f runsOf) Follow(ctx context.Context, run runs.Ref, _ string, q runs.Part)
 	defer tick.Stop()
 	for until := time.Now().Add(5 * time.Second); ; {
 		open := f.l.state.View().Attempt(run.Token).Open()
-		f.l.mu.Lock()
+		f.l.Lock()
 		out := f.l.output[run.Token]
-		f.l.mu.Unlock()
+		f.l.Unlock()
 		size := int64(len(out))
 		from := q.From
 		if from < 0 {

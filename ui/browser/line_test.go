@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// line is how news comes from the node to browsers. Changed under the lab's mu; it holds for streams that begin later.
+// line is how news comes from the node to browsers. Changed under the lab's lock; it holds for streams that begin later.
 type line struct {
 	dead       bool // no stream begins
 	workerless bool // browsers find no shared worker

@@ -31,7 +31,7 @@ func TestMachineHealthOnEveryPage(t *testing.T) {
 	wide := l.submit("bob", fmt.Sprintf(job, 2), spec.Request{Name: "wide", Device: "gpu-1"})[0]
 	l.submit("ana", fmt.Sprintf(job, 2), spec.Request{Name: "lost", Device: "gpu-2"})
 	l.plan()
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	l.finish(done, fsm.ClassCompleted, 0, "")
 	waiting := l.submit("bob", fmt.Sprintf(job, 4), spec.Request{Name: "big"})[0]
 	x := l.open("/")

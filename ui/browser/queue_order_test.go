@@ -106,9 +106,9 @@ func (x *tab) stand(want ...uint64) {
 
 // changes is how often anybody has asked for a change.
 func (l *lab) changes() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.proposed
+	l.Lock()
+	defer l.Unlock()
+	return l.Proposals
 }
 
 func join(ids []uint64) string {
@@ -202,12 +202,12 @@ func TestQueueIsOrdered(t *testing.T) {
 		x.stand(6, 2, 4, 3, 1, 5)
 	})
 	t.Run("a move made while a leader is chosen happens once", func(t *testing.T) {
-		l.change(func() { l.leader = "" })
+		l.change(func() { l.Leader = "" })
 		x.drag(1, 2, false, nothing)
 		x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']")[1].pathname === "/runs/1"`)
 		x.drag(5, 1, false, nothing)
 		x.read("Waiting", ".toasts")
-		l.change(func() { l.leader = machine("gpu-1", "", 0, 0).ID })
+		l.change(func() { l.Leader = machine("gpu-1", "", 0, 0).ID })
 		x.stand(6, 5, 1, 2, 4, 3)
 		x.allow("503")
 	})

@@ -89,7 +89,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "project: small\ndevice: cpu\nlr: 1\ncvlab: {command: \"true\", search: {trials: 2, seed: 1, stop: halving, ranges: {lr: {min: 0.01, max: 1}}}}\n", spec.Request{Name: "tune"})
-	token := l.apply("planner", &fsm.Assign{Experiment: 1, Node: l.leader, Point: fsm.Point{0.1}}).Token
+	token := l.apply("planner", &fsm.Assign{Experiment: 1, Node: l.Leader, Point: fsm.Point{0.1}}).Token
 	a := l.state.View().Attempt(token)
 	l.apply("machinery", &fsm.Start{Token: a.Token, Node: a.Node, BootID: "boot"})
 	l.apply(a.Node, &fsm.ScoreTrial{Token: a.Token, Node: a.Node, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 1, Checks: []fsm.Check{{Step: 1, Best: 0.1}}, Stop: message.Plain("val_acc 0.1")})

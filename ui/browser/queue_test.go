@@ -23,7 +23,7 @@ func (x *tab) ids() []string {
 func waiting(t *testing.T, n int) *lab {
 	t.Helper()
 	l := newLab(t)
-	l.apply("minji", &fsm.Drain{Node: l.leader, On: true})
+	l.apply("minji", &fsm.Drain{Node: l.Leader, On: true})
 	for i := range n {
 		l.submit("minji", vitConfig[:strings.Index(vitConfig, "lr:")], spec.Request{Name: fmt.Sprintf("wait %d", i+1)})
 	}
@@ -126,7 +126,7 @@ func TestQueueCancelsWhatIsHeldWithUndo(t *testing.T) {
 // The figure is logged, not asserted: CI's machine is busy. What is asserted is that only rows in view exist.
 func TestQueueOfTenThousand(t *testing.T) {
 	l := newLab(t)
-	l.apply("minji", &fsm.Drain{Node: l.leader, On: true})
+	l.apply("minji", &fsm.Drain{Node: l.Leader, On: true})
 	values := make([]string, 5000)
 	for i := range values {
 		values[i] = fmt.Sprint(i)

@@ -25,17 +25,17 @@ import (
 func fourEndings(t *testing.T) *lab {
 	l := newLab(t)
 	ids := l.submit("minji", "project: paper\nwidth: [1, 2, 3, 4]\ncvlab: {command: train}\n", spec.Request{})
-	gpu := l.state.View().Node(l.leader).GPUs[0].UUID
+	gpu := l.state.View().Node(l.Leader).GPUs[0].UUID
 	for i, rows := range [][][]float64{
 		{{0.51, 0.91, 0.41}, {0.82, 0.32, 0.73}, {0.63, 0.53, 0.61}},
 		{{0.52, 0.92, 0.79}, {0.81, 0.33, 0.71}, {0.64, 0.24, 0.66}},
 		{{0.99, 0.93, 0.42}, {0.11, 0.94, 0.12}, {0.11, 0.95, 0.12}},
 		{{0.75, 0.44, 0.43}},
 	} {
-		token := l.apply("planner", &fsm.Assign{Experiment: ids[i], Node: l.leader, GPUs: []string{gpu}}).Token
-		l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+		token := l.apply("planner", &fsm.Assign{Experiment: ids[i], Node: l.Leader, GPUs: []string{gpu}}).Token
+		l.apply("machinery", &fsm.Start{Token: token, Node: l.Leader, BootID: "boot"})
 		l.measure(token, len(rows), time.Now(), []string{"val_acc", "val_loss", "test_acc"}, func(column, step int) float64 { return rows[step-1][column] })
-		finish := &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)}
+		finish := &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)}
 		for j := range finish.Results.Metrics {
 			if m := &finish.Results.Metrics[j]; i == 2 && m.Name == "val_loss" {
 				m.Last, m.Diverged = fsm.Real(math.NaN()), new(2.0)
@@ -133,8 +133,8 @@ func TestRunShowsItsResultRow(t *testing.T) {
 func TestResultLeadsToItsLine(t *testing.T) {
 	l := newLab(t)
 	id := l.submit("minji", "project: gan\ncvlab: {command: train}\n", spec.Request{})[0]
-	token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{l.state.View().Node(l.leader).GPUs[0].UUID}}).Token
-	l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+	token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.Leader, GPUs: []string{l.state.View().Node(l.Leader).GPUs[0].UUID}}).Token
+	l.apply("machinery", &fsm.Start{Token: token, Node: l.Leader, BootID: "boot"})
 	const output = "starting\nepoch 1 d_loss=0.9\nepoch 2 d_loss=0.4 <b>\nepoch 3 d_loss=0.6\n"
 	l.print(token, output)
 	dir := t.TempDir()
@@ -143,7 +143,7 @@ func TestResultLeadsToItsLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.measureDir(token, dir)
-	l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)})
+	l.apply("machinery", &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)})
 
 	x := l.open("/projects/gan")
 	x.read("The goal d_loss is a fallback", ".caveats")
@@ -165,7 +165,7 @@ func TestLiveValuesFollowTheChart(t *testing.T) {
 	token := l.plan()[0]
 	rising := func(column, step int) float64 { return float64(step) / float64(10+90*column) }
 	l.measure(token, 3, time.Now(), []string{"val_acc", "test_acc"}, rising)
-	l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+	l.apply("machinery", &fsm.Measure{Node: l.Leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 	l.measure(token, 7, time.Now(), []string{"val_acc", "test_acc"}, rising)
 	x := l.open("/runs/1")
 	x.read("val_acc 0.7", ".about")

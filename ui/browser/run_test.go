@@ -224,18 +224,18 @@ func TestHostileLog(t *testing.T) {
 func story(t *testing.T) (*lab, uint64) {
 	l := labSince(t, time.Now().Add(-3*time.Hour), machine("gpu-1", "NVIDIA GeForce RTX 4090", 1, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 2, 24*gib))
 	id, first := running(l, training(30))
-	l.now = l.now.Add(70 * time.Minute)
+	l.EntryTime = l.EntryTime.Add(70 * time.Minute)
 	for i := 9; i < 30; i += 10 {
 		l.apply("machinery", &fsm.Publish{Token: first, Node: l.state.View().Attempt(first).Node, Seq: uint64(i), Path: fmt.Sprintf("checkpoints/epoch_%03d.pt", i), Digest: strings.Repeat("a", 64), Size: 83 << 20, Files: 1})
 	}
 	l.finish(id, fsm.ClassNodeLost, 255, "")
-	l.now = l.now.Add(8 * time.Minute)
+	l.EntryTime = l.EntryTime.Add(8 * time.Minute)
 	node := l.state.View().FindNode("gpu-2").ID
 	second := l.apply("planner", &fsm.Assign{Experiment: id, Node: node, GPUs: []string{"GPU-gpu-2-1"}}).Token
 	l.apply("machinery", &fsm.Start{Token: second, Node: node, BootID: "boot", Resumed: &fsm.Resumed{Token: first, Seq: 29}})
 	l.apply(node, &fsm.ReportResume{Token: second, Node: node, Verdict: fsm.VerdictResumed, Evidence: message.New("resume.proof_framework")})
-	begun := l.now
-	l.now = time.Time{}
+	begun := l.EntryTime
+	l.EntryTime = time.Time{}
 	l.apply("minji", &fsm.Annotate{Experiments: []uint64{id}, Notes: new("Baseline of the paper's table 2. Warm-up is shorter than in the reference."), Tags: &[]string{"baseline", "paper"}})
 	files := map[string]written{
 		"config.yaml": {data: vit}, "metrics.csv": {data: "epoch,train_loss\n30,0.1842\n", size: 48_211}, "samples/confusion.png": {data: pixel}, "notes/<b>x</b>.svg": {data: `<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7" onload="top.document.title='owned'"/>`},

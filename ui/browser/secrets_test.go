@@ -9,17 +9,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// sealer is a fake for the keys of the lab's machines.
-type sealer struct{ node string }
-
-func (s sealer) Seal(fsm.SecretName, string, ...string) ([]fsm.SealedCopy, error) {
-	return []fsm.SealedCopy{{Node: s.node, Data: []byte("sealed")}}, nil
-}
-
-func (sealer) Value(fsm.SecretName) (string, error) { return "", nil }
-
-func (sealer) Values(string, string) (map[string]string, error) { return nil, nil }
-
 // A secret can be set and removed in the web UI, which never shows its value again.
 func TestSecretsOnAPage(t *testing.T) {
 	l := newLab(t)

@@ -30,7 +30,7 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 		&fsm.SetPerson{Name: "ana", Account: new("kim.ana"), MayGain: new(true)},
 		&fsm.SetLimit{Limit: fsm.Limit{GPUs: new(int64(2)), High: new(false)}},
 		&fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{User: "ana"}, GPUs: new(int64(fsm.Unlimited)), Waiting: new(int64(0)), Disk: new(int64(500e9)), Urgent: new(true), High: new(false)}},
-		&fsm.SetSecret{Secret: fsm.ClientSecret(), Copies: []fsm.SealedCopy{{Node: l.leader, Data: []byte("client secret")}}},
+		&fsm.SetSecret{Secret: fsm.ClientSecret(), Copies: []fsm.SealedCopy{{Node: l.Leader, Data: []byte("client secret")}}},
 		&fsm.SetIdentityProvider{Provider: &fsm.IdentityProvider{
 			Issuer: provider.URL, ClientID: "cvlab", Title: "Uni", Claim: "uid", Address: "https://lab.uni.example", TrustEmail: true,
 			Authorities: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw})),

@@ -65,7 +65,7 @@ func TestAddMachine(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/add-machine")
 	x.click("button", "Generate command")
-	x.read("/join.sh | CVLAB_JOIN_TOKEN=cvj1_join2_7kq492fd_check sh", ".command")
+	x.read("/join.sh | CVLAB_JOIN_TOKEN=cvj1_join1_secret_check sh", ".command")
 	x.read("Waiting for", ".steps .current")
 	if eval[bool](x, `!!document.querySelector(".steps .done")`) {
 		t.Error("a step is ticked before the machine has joined")
@@ -74,7 +74,7 @@ func TestAddMachine(t *testing.T) {
 
 	// The machine joins, and the page knows without being touched.
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
-	l.apply("machinery", &fsm.Admit{Node: n, Access: "join2"})
+	l.apply("machinery", &fsm.Admit{Node: n, Access: "join1"})
 	l.change(func() { l.devices[n.ID] = felt(n) })
 	x.read("gpu-4 joined the cluster")
 	x.read("gpu-4 has 2 × NVIDIA GeForce RTX 4090, 24 GiB each")
@@ -101,7 +101,7 @@ func TestAddMachineToABusyLab(t *testing.T) {
 	x.click("button", "Generate command")
 	x.read("Waiting for", ".steps .current")
 	n := machine("gpu-4", "NVIDIA GeForce RTX 4090", 2, 24*gib)
-	l.apply("machinery", &fsm.Admit{Node: n, Access: "join2"})
+	l.apply("machinery", &fsm.Admit{Node: n, Access: "join1"})
 	l.change(func() { l.devices[n.ID] = felt(n) })
 	l.plan()
 	x.read("runs in a CPU slot", ".trial")
@@ -119,7 +119,7 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	l.apply(v.FindNode("gpu-2").ID, &fsm.Grant{Access: access})
 	ended := v.Attempt(v.Experiment(2).Token)
 	late := &fsm.Measure{Node: ended.Node, Runs: []fsm.Measured{{Token: ended.Token, Results: fsm.Results{Metrics: []fsm.Metric{{Name: "loss"}}}}}}
-	if r, err := l.commit(fsm.Entry{By: ended.Node, Command: late}); err != nil || !r.Refused() {
+	if r, err := l.Commit(fsm.Entry{By: ended.Node, Command: late}); err != nil || !r.Refused() {
 		t.Fatal("a late report was taken", err)
 	}
 	high := fsm.High

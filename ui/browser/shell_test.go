@@ -85,8 +85,8 @@ func TestElection(t *testing.T) {
 	x := l.open("/execute?template=sample")
 	x.allow("503")
 	x.read("6 experiments", ".plan")
-	old := l.leader
-	l.change(func() { l.leader = "" })
+	old := l.Leader
+	l.change(func() { l.Leader = "" })
 	x.read("Electing a leader…", ".pill")
 	x.click(".submit .main")
 	x.read("Waiting for a leader", ".toasts")
@@ -94,7 +94,7 @@ func TestElection(t *testing.T) {
 		t.Error("something was queued without a leader")
 	}
 	x.see(".cm-content")
-	l.change(func() { l.leader, l.term = l.state.View().FindNode("gpu-2").ID, 8 })
+	l.change(func() { l.Leader, l.Term = l.state.View().FindNode("gpu-2").ID, 8 })
 	x.healthy("3 machines online", "Leader: gpu-2 · 3/3 voters")
 	x.read("6 experiments queued", ".toasts")
 	if n := l.count(); n != 6 {
@@ -103,9 +103,9 @@ func TestElection(t *testing.T) {
 
 	// Without a majority the page says so, why, and what can still be done.
 	l.change(func() {
-		l.leader, l.trouble = "", "gpu-2 and gpu-3 do not answer, so nothing can be changed"
+		l.Leader, l.Trouble = "", "gpu-2 and gpu-3 do not answer, so nothing can be changed"
 		for n := range l.state.View().Nodes() {
-			l.silent[n.ID] = n.ID != old
+			l.Offline[n.ID] = n.ID != old
 		}
 	})
 	x.read("Read-only · 1 of 3 voters reachable", ".pill")

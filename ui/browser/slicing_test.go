@@ -53,7 +53,7 @@ func TestPausedRuns(t *testing.T) {
 	long := l.submit("ana", "cvlab: {command: python train.py, time_limit: 40h, resumable: true}", spec.Request{Name: "vit large"})[0]
 	sweep := l.submit("ana", "project: cifar\nlr: [0.1, 0.2]\ncvlab: {command: python sweep.py, time_limit: 30h, resumable: true}", spec.Request{})
 	l.plan()
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	l.print(l.attempt(long).Token, "before the pause\n")
 	short := l.submit("bob", "cvlab: {command: python test.py, gpus: 2, time_limit: 20m}", spec.Request{Name: "smoke test"})[0]
 	const reason = "Paused to let experiment 4 of bob run"

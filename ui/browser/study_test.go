@@ -63,8 +63,8 @@ func (l *lab) measureDir(token fsm.Token, dir string) {
 
 // results are what lists show of a measured attempt.
 func (l *lab) results(token fsm.Token) *fsm.Results {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.Lock()
+	defer l.Unlock()
 	out := &fsm.Results{}
 	for _, s := range l.runs[token].Series() {
 		out.Metrics = append(out.Metrics, fsm.Metric{Name: s.Key, Last: fsm.Real(s.All.Last), Min: fsm.Real(s.All.Min), Max: fsm.Real(s.All.Max)})
@@ -78,7 +78,7 @@ func study(t *testing.T) *lab {
 	now := time.Now()
 	l := labSince(t, now.Add(-20*24*time.Hour), machine("gpu-1", "NVIDIA GeForce RTX 4090", 4, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 8, 24*gib), machine("gpu-3", "NVIDIA RTX A6000", 8, 48*gib))
 	for i, name := range []string{"cifar-baseline", "seg-unet", "detr-lite"} {
-		l.change(func() { l.now = now.Add(-time.Duration(9-i*3) * 24 * time.Hour) })
+		l.change(func() { l.EntryTime = now.Add(-time.Duration(9-i*3) * 24 * time.Hour) })
 		ids := l.submit([]string{"jun", "sua", "minji"}[i], "project: "+name+"\nseed: [1, 2, 3, 4]\ncvlab: {command: python train.py}\n", spec.Request{})
 		l.plan()
 		for j, id := range ids {
@@ -89,7 +89,7 @@ func study(t *testing.T) *lab {
 			l.finish(id, class, code, "")
 		}
 	}
-	l.change(func() { l.now = now.Add(-5 * time.Hour) })
+	l.change(func() { l.EntryTime = now.Add(-5 * time.Hour) })
 	ids := l.submit("minji", "project: vit-small\nrun_name: vit_{{lr}}_{{wd}}\nmodel: vit\nimage: 224\nepochs: 100\nlr: [0.001, 0.0003, 0.0001]\nwd: [0, 0.05]\nseed: [1, 2, 3, 4]\ncvlab: {command: python train.py}\n", spec.Request{})
 	l.plan()
 	rnd := rand.New(rand.NewPCG(7, 7))
@@ -128,11 +128,11 @@ func study(t *testing.T) *lab {
 		})
 		l.apply("machinery", &fsm.Measure{Node: v.Attempt(token).Node, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 		if steps == 1800 {
-			l.change(func() { l.now = now.Add(-time.Duration(60-i) * time.Minute) })
+			l.change(func() { l.EntryTime = now.Add(-time.Duration(60-i) * time.Minute) })
 			l.finish(id, fsm.ClassCompleted, 0, "")
 		}
 	}
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	metric, goal := "val_acc", fsm.Max
 	l.apply("minji", &fsm.SetProject{Name: "vit-small", Metric: &metric, Goal: &goal})
 	return l

@@ -30,7 +30,7 @@ func sweepOf300(t *testing.T) *lab {
 	random := rand.New(rand.NewPCG(3, 3))
 	for ended := 0; ended < 282; {
 		tokens := l.plan()
-		l.change(func() { l.now = l.now.Add(11 * time.Minute) })
+		l.change(func() { l.EntryTime = l.EntryTime.Add(11 * time.Minute) })
 		for _, token := range tokens {
 			v := l.state.View()
 			e := v.Experiment(v.Attempt(token).Experiment)
@@ -56,7 +56,7 @@ func sweepOf300(t *testing.T) *lab {
 		}
 	}
 	l.plan()
-	l.change(func() { l.now = time.Time{} })
+	l.change(func() { l.EntryTime = time.Time{} })
 	for _, id := range l.running("cifar") { // without a pace of their own, they would have overrun
 		l.progressing(id, 5*time.Minute)
 	}
@@ -234,20 +234,20 @@ func TestWhatASearchHasFound(t *testing.T) {
 	l := newLab(t)
 	ids := l.submit("minji", "project: det\nlr: 0.5\ndropout: 0.1\ncvlab:\n  command: train\n  search:\n    trials: 44\n    seed: 1\n    metric: val_loss\n    stop: median\n"+
 		"    ranges:\n      lr: {min: 0.00001, max: 0.1, log: true}\n      dropout: {min: 0.0, max: 0.5}\n", spec.Request{})
-	gpu := l.state.View().Node(l.leader).GPUs[0].UUID
+	gpu := l.state.View().Node(l.Leader).GPUs[0].UUID
 	for i, id := range ids[:40] {
 		lr, dropout := math.Pow(10, -5+4*math.Mod(0.618034*float64(i+1), 1)), math.Mod(0.41421*float64(i+1), 1)/2
-		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{gpu}, Point: fsm.Point{lr, dropout}}).Token
-		l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.Leader, GPUs: []string{gpu}, Point: fsm.Point{lr, dropout}}).Token
+		l.apply("machinery", &fsm.Start{Token: token, Node: l.Leader, BootID: "boot"})
 		floor, steps, class := 0.2+0.1*math.Pow(math.Log10(lr/0.003), 2), 20, fsm.ClassCompleted
 		if floor > 0.45 {
 			steps, class = 5, fsm.ClassCancelled
-			l.apply("machinery", &fsm.ScoreTrial{Token: token, Node: l.leader, Metric: "val_loss", Goal: fsm.Min, FirstCheck: 5, Checks: []fsm.Check{{Step: 5, Best: 1}}, Stop: message.Plain("behind")})
+			l.apply("machinery", &fsm.ScoreTrial{Token: token, Node: l.Leader, Metric: "val_loss", Goal: fsm.Min, FirstCheck: 5, Checks: []fsm.Check{{Step: 5, Best: 1}}, Stop: message.Plain("behind")})
 		}
 		l.measure(token, steps, time.Now(), []string{"val_loss", "val_acc"}, func(column, step int) float64 {
 			return []float64{floor + math.Exp(-float64(step)/3), dropout}[column]
 		})
-		l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: class, Results: l.results(token)})
+		l.apply("machinery", &fsm.Finish{Token: token, Node: l.Leader, Class: class, Results: l.results(token)})
 	}
 	x := l.open("/projects/det?sweep=1")
 	x.read("Goal: val_loss ↓", ".sieve")
@@ -278,7 +278,7 @@ func TestOrderOfCharts(t *testing.T) {
 		names = append(names, "per_class/iou_"+class)
 	}
 	l.measure(token, 20, time.Now(), names, func(column, step int) float64 { return float64(column + step) })
-	l.apply("machinery", &fsm.Measure{Node: l.leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
+	l.apply("machinery", &fsm.Measure{Node: l.Leader, Runs: []fsm.Measured{{Token: token, Results: *l.results(token)}}})
 	x := l.open("/compare?id=1")
 	x.until(`[...document.querySelectorAll(".chart h2")].map((h) => h.title).join() === "val/miou · train/miou,val/loss · train/loss,grad_norm,lr"`)
 	x.drawn(2)
@@ -293,16 +293,16 @@ func TestProjectOf5000(t *testing.T) {
 	}
 	l := newLab(t)
 	ids := l.submit("minji", "project: big\nlr: [0.0003, 0.001, 0.003, 0.01, 0.03]\ndepth: ["+joined(10)+"]\nwidth: ["+joined(10)+"]\nseed: ["+joined(10)+"]\ncvlab: {command: train}\n", spec.Request{})
-	gpu := l.state.View().Node(l.leader).GPUs[0].UUID
+	gpu := l.state.View().Node(l.Leader).GPUs[0].UUID
 	for i, id := range ids {
-		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.leader, GPUs: []string{gpu}}).Token
-		l.apply("machinery", &fsm.Start{Token: token, Node: l.leader, BootID: "boot"})
+		token := l.apply("planner", &fsm.Assign{Experiment: id, Node: l.Leader, GPUs: []string{gpu}}).Token
+		l.apply("machinery", &fsm.Start{Token: token, Node: l.Leader, BootID: "boot"})
 		v := fsm.Real(0.9 - 0.05*math.Abs(float64(i/1000-2)) + math.Sin(float64(i))/100)
 		results := &fsm.Results{}
 		for _, name := range []string{"val_acc", "val_loss", "train_acc", "train_loss", "lr"} {
 			results.Metrics = append(results.Metrics, fsm.Metric{Name: name, Last: v, Min: v / 2, Max: v})
 		}
-		l.apply("machinery", &fsm.Finish{Token: token, Node: l.leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: results})
+		l.apply("machinery", &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: results})
 	}
 	x := l.open("/projects")
 	x.timed("/projects/big", func() { x.until(`document.querySelector(".table table")?.ariaRowCount === "5001"`) })

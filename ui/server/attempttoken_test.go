@@ -155,7 +155,7 @@ func TestAttemptThatThisNodeDoesNotKnowYet(t *testing.T) {
 	if asking.Wait(); code != http.StatusOK {
 		t.Errorf("asked before its node had heard of it: %d", code)
 	}
-	l.setFresh(cluster.Stale)
+	l.SetFreshness(cluster.Stale)
 	next.RecoveryEpoch++
 	if w := l.ask("GET", "/api/me", attemptToken(t, gpu3, next), ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("without a leader, an attempt that is not known: %d %s", w.Code, w.Body)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"log/slog"
 	"maps"
@@ -10,44 +9,27 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/fstest"
-	"time"
 
-	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/server/servertest"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
 func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
 
-// lab is a single-process cluster: a real state machine with a counter as its log, and map-based
-// fakes for machines and output.
+// lab is a server with a fake cluster, and map-based fakes for machines and output.
 type lab struct {
-	leaveErr error
-	t        testing.TB
-	state    *fsm.State
-	srv      *Server
-	log      bytes.Buffer
+	*servertest.Cluster
+	t     testing.TB
+	state *fsm.State
+	srv   *Server
+	log   bytes.Buffer
 
-	mu       sync.Mutex
-	index    uint64
-	proposed int
-	// before and after are called around each proposal. An error from before means that nothing was
-	// applied.
-	before, after func(n int) error
-	barriers      int
-	// arrives commits entries that the replica receives only at the next Barrier.
-	arrives   atomic.Pointer[func()]
-	ahead     time.Duration // offset of the cluster's clock
-	leader    string
-	fresh     cluster.Freshness
-	freshened chan struct{}
-	trouble   string
+	mu        sync.Mutex
 	output    map[fsm.Token][]byte
 	outputOfB string // of rank 1, on gpu2
 	outputErr error
@@ -65,6 +47,8 @@ const (
 	nodeA = "aaaaaaaaaaaaaaaaaaaaaaaaaa"
 	nodeB = "bbbbbbbbbbbbbbbbbbbbbbbbbb"
 	gpuA  = "GPU-aaaa-0"
+
+	sealer = servertest.Sealer(nodeA)
 )
 
 // Tokens of the lab's users. ana and bob are members.
@@ -77,7 +61,8 @@ const (
 
 func newLab(t testing.TB) *lab {
 	t.Helper()
-	l := &lab{t: t, state: fsm.New(), leader: nodeA, fresh: cluster.Fresh, freshened: make(chan struct{}), output: map[fsm.Token][]byte{}, uploads: map[string][]byte{}, snapshots: map[string]api.CodeSnapshot{}}
+	l := &lab{t: t, output: map[fsm.Token][]byte{}, uploads: map[string][]byte{}, snapshots: map[string]api.CodeSnapshot{}}
+	l.setState(fsm.New())
 	l.apply(&fsm.Found{Version: fsm.Newest, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4, GPUs: []fsm.GPU{{UUID: gpuA, Name: "RTX 4090", Memory: 24 << 30}}}})
 	for user, x := range map[string]struct {
 		token string
@@ -87,6 +72,11 @@ func newLab(t testing.TB) *lab {
 	}
 	l.restart(func(*Options) {})
 	return l
+}
+
+// setState replaces the cluster with one that commits to state.
+func (l *lab) setState(state *fsm.State) {
+	l.Cluster, l.state = servertest.NewCluster("vision", nodeA, state), state
 }
 
 // restart replaces the server with one whose options are those of the lab, modified by change.
@@ -104,7 +94,7 @@ func (l *lab) restart(change func(*Options)) {
 func (l *lab) options() Options {
 	return Options{
 		Code:    codeOf{l},
-		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Charts: chartsOf{l}, Joins: joinsOf{l}, Imports: importsOf{l}, Storage: &storageOf{}, Version: "test", NodeName: "gpu1", NodeID: nodeA,
+		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Charts: chartsOf{l}, Joins: l, Imports: importsOf{l}, Storage: &storageOf{}, Version: "test", NodeName: "gpu1", NodeID: nodeA,
 		Logger:    slog.New(slog.NewJSONHandler(lockedWriter{l}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		KnownHost: func(host string) bool { return host == "example.com" || host == "gpu1.lab" },
 		Pages:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "page") }),
@@ -128,104 +118,7 @@ func (l *lab) logged() string {
 // apply commits a command as an internal component would.
 func (l *lab) apply(c fsm.Command) fsm.Result {
 	l.t.Helper()
-	r, err := l.commit(fsm.Entry{By: "machinery", At: time.Now(), Command: c})
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	if r.Refused() {
-		l.t.Fatalf("%s: %s", c.Kind(), r.Message)
-	}
-	return r
-}
-
-func (l *lab) commit(e fsm.Entry) (fsm.Result, error) {
-	data, err := fsm.Encode(e)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.index++
-	return l.state.Apply(l.index, data)
-}
-
-func (l *lab) State() *fsm.State { return l.state }
-
-func (l *lab) Propose(_ context.Context, e fsm.Entry) (fsm.Result, error) {
-	l.mu.Lock()
-	l.proposed++
-	n, before, after := l.proposed, l.before, l.after
-	l.mu.Unlock()
-	if before != nil {
-		if err := before(n); err != nil {
-			return fsm.Result{}, err
-		}
-	}
-	r, err := l.commit(e)
-	if err == nil && after != nil {
-		err = after(n)
-	}
-	return r, err
-}
-
-func (l *lab) Barrier(context.Context) error {
-	if arrives := l.arrives.Swap(nil); arrives != nil {
-		(*arrives)()
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.barriers++
-	if l.leader == "" {
-		return cluster.ErrNoLeader
-	}
-	return nil
-}
-
-func (l *lab) RaiseVersion(context.Context, string, string) (int, error) { return fsm.Newest, nil }
-
-func (l *lab) Reach(context.Context) []api.ReachTo {
-	return []api.ReachTo{{Name: "gpu2", UDP: "no packet came back"}}
-}
-
-func (l *lab) Freshness() (cluster.Freshness, <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.fresh, l.freshened
-}
-
-func (l *lab) WaitsFor() message.Message {
-	return message.New("start.either", "node", "gpu2", "other", "gpu3")
-}
-
-// setFresh sets the freshness that the replica reports.
-func (l *lab) setFresh(f cluster.Freshness) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.fresh = f
-	close(l.freshened)
-	l.freshened = make(chan struct{})
-}
-
-func (l *lab) Now() time.Time { return time.Now().Add(l.ahead) }
-
-func (l *lab) Ends(life time.Duration) time.Time { return time.Now().Add(life).UTC() }
-
-func (l *lab) Age() time.Duration { return 40 * time.Millisecond }
-
-func (l *lab) Status(context.Context) api.ClusterStatus {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := api.ClusterStatus{ID: "c1", Name: "vision", Term: 3, Voters: 1, Trouble: l.trouble, Nodes: []api.ClusterNode{{ID: nodeA, Name: "gpu1", Role: "leader", State: "alive"}}}
-	if l.leader != "" {
-		s.Leader = &api.NodeRef{ID: l.leader, Name: "gpu1"}
-	}
-	return s
-}
-
-func (l *lab) setLeader(id string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.leader = id
+	return l.Apply(l.t, "machinery", c)
 }
 
 // submit stores an experiment for a user, bypassing the API.
@@ -234,11 +127,7 @@ func (l *lab) submit(user string, s fsm.Spec) uint64 {
 	if s.Device.Kind == "" {
 		s.Device = fsm.Device{Kind: fsm.DeviceCPU}
 	}
-	r, err := l.commit(fsm.Entry{By: user, At: time.Now(), Command: &fsm.Submit{Spec: s}})
-	if err != nil || r.Refused() {
-		l.t.Fatal(err, r.Message)
-	}
-	return r.Experiments[0]
+	return l.Apply(l.t, user, &fsm.Submit{Spec: s}).Experiments[0]
 }
 
 // start runs an experiment on gpu1 and returns its attempt.

@@ -43,7 +43,8 @@ func BenchmarkQueue(b *testing.B) {
 		}
 		apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCompleted, Results: &r})
 	}
-	l := &lab{state: state, leader: nodeA}
+	l := new(lab)
+	l.setState(state)
 	srv, err := New(l.options())
 	if err != nil {
 		b.Fatal(err)

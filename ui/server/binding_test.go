@@ -14,7 +14,7 @@ import (
 // fields.
 func (l *lab) withUniversity(rules, fields string) *university {
 	l.t.Helper()
-	l.restart(func(o *Options) { o.Secrets = sealer{} })
+	l.restart(func(o *Options) { o.Secrets = sealer })
 	u := newUniversity(l.t)
 	body := `{"issuer": "` + u.URL + `", "client_id": "cvlab", "client_secret": "client-secret", ` + fields + `"admit": [` + rules + `]}`
 	if w := l.ask("POST", "/api/cluster/identity-provider", tokenAdmin, body); w.Code != http.StatusOK {

@@ -37,11 +37,11 @@ func quickClient(t *testing.T, l *lab, url string, more ...client.Address) *clie
 // The leader changes while somebody submits: the client repeats, and one experiment is made.
 func TestSubmissionOverALeaderChangeHappensOnce(t *testing.T) {
 	for name, trouble := range map[string]func(l *lab){
-		"not applied": func(l *lab) { l.before = untilTry(3, cluster.ErrNotApplied) },
-		"no leader":   func(l *lab) { l.before = untilTry(3, cluster.ErrNoLeader) },
-		"busy":        func(l *lab) { l.before = untilTry(3, cluster.ErrBusy) },
+		"not applied": func(l *lab) { l.Before = untilTry(3, cluster.ErrNotApplied) },
+		"no leader":   func(l *lab) { l.Before = untilTry(3, cluster.ErrNoLeader) },
+		"busy":        func(l *lab) { l.Before = untilTry(3, cluster.ErrBusy) },
 		// It was applied, and the answer was lost: the worst case.
-		"applied but unknown": func(l *lab) { l.after = untilTry(3, cluster.ErrUnknown) },
+		"applied but unknown": func(l *lab) { l.After = untilTry(3, cluster.ErrUnknown) },
 	} {
 		l := newLab(t)
 		trouble(l)
@@ -51,8 +51,8 @@ func TestSubmissionOverALeaderChangeHappensOnce(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if l.state.View().Experiment(2) != nil || len(a.Experiments) != 1 || a.Experiments[0].ID != 1 || l.proposed != 3 {
-			t.Errorf("%s: %d proposals made %+v", name, l.proposed, a)
+		if l.state.View().Experiment(2) != nil || len(a.Experiments) != 1 || a.Experiments[0].ID != 1 || l.Proposals != 3 {
+			t.Errorf("%s: %d proposals made %+v", name, l.Proposals, a)
 		}
 	}
 }
@@ -118,11 +118,11 @@ func TestClientErrorsTellWhatIsKnown(t *testing.T) {
 	if _, err = l.client(url, tokenAna).Add(t.Context(), api.AddRequest{Config: "a: 1\n\tb: 2"}); !errors.As(err, &e) || len(e.Problems) != 1 || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("bad config: %v", err)
 	}
-	l.after = func(int) error { return cluster.ErrUnknown }
+	l.After = func(int) error { return cluster.ErrUnknown }
 	if _, err = quickClient(t, l, url).Add(t.Context(), api.AddRequest{Config: "a: 1", Key: "mine"}); !errors.As(err, &e) || !e.OutcomeUnknown() || e.Key != "mine" {
 		t.Errorf("unknown: %v", err)
 	}
-	l.after, l.before = nil, func(int) error { return cluster.ErrNoLeader }
+	l.After, l.Before = nil, func(int) error { return cluster.ErrNoLeader }
 	if _, err = quickClient(t, l, url).Add(t.Context(), api.AddRequest{Config: "a: 1"}); !errors.As(err, &e) || e.OutcomeUnknown() || e.Status != 503 {
 		t.Errorf("no leader for long: %v", err)
 	}

@@ -97,7 +97,7 @@ func TestEventsTellChanges(t *testing.T) {
 	within(t, "the device", func() bool { return e.has("device") })
 	within(t, "the cluster", func() bool { return e.has("cluster") })
 	before := len(e.events())
-	l.setLeader(nodeB)
+	l.SetLeader(nodeB)
 	within(t, "the new leader", func() bool {
 		return slices.ContainsFunc(e.events()[before:], func(x api.Event) bool { return x.Type == "cluster" && strings.Contains(string(x.Data), nodeB) })
 	})
@@ -200,7 +200,7 @@ func TestEventsOutliveDeadlinesButNotTokens(t *testing.T) {
 			l.apply(&fsm.Revoke{ID: "id-ana"})
 		}
 		changes++
-		l.setLeader(fmt.Sprint(changes)) // causes the next event
+		l.SetLeader(fmt.Sprint(changes)) // causes the next event
 	}
 	if !revoked {
 		t.Errorf("the stream ended after %s: %v", time.Since(began), lines.Err())

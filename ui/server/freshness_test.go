@@ -19,14 +19,14 @@ import (
 func TestAStartingNodeAsksToComeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		l.setFresh(cluster.CatchingUp)
+		l.SetFreshness(cluster.CatchingUp)
 		for range 20 {
 			w := l.ask("GET", "/api/queue", "cvu_of-an-entry-that-is-not-here-yet", "")
 			if w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" || !strings.Contains(w.Body.String(), "catching up") {
 				t.Fatalf("%d %v %s", w.Code, w.Header(), w.Body)
 			}
 		}
-		l.setFresh(cluster.Fresh)
+		l.SetFreshness(cluster.Fresh)
 		if w := l.ask("GET", "/api/queue", "cvu_wrong-wrong-wrong", ""); w.Code != http.StatusUnauthorized {
 			t.Errorf("what was asked too early counts as a failed sign-in: %d %s", w.Code, w.Body)
 		}
@@ -36,8 +36,8 @@ func TestAStartingNodeAsksToComeAgain(t *testing.T) {
 func TestARequestWaitsWhileItsNodeCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		l.setFresh(cluster.CatchingUp)
-		time.AfterFunc(time.Second, func() { l.setFresh(cluster.Fresh) })
+		l.SetFreshness(cluster.CatchingUp)
+		time.AfterFunc(time.Second, func() { l.SetFreshness(cluster.Fresh) })
 		if w := l.ask("GET", "/api/queue", tokenAna, ""); w.Code != http.StatusOK || w.Header().Get(api.HeaderWaitsFor) != "" {
 			t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
 		}
@@ -54,7 +54,7 @@ func TestAStartingNodeTellsHowItIs(t *testing.T) {
 			cluster.CatchingUp: "this machine is catching up",
 			cluster.Empty:      "this machine has not received the queue yet; waiting for gpu2 or gpu3",
 		} {
-			l.setFresh(fresh)
+			l.SetFreshness(fresh)
 			if w := l.ask("GET", "/api/cluster", "cvu_local", ""); w.Code != http.StatusOK {
 				t.Errorf("%v: %d %s", fresh, w.Code, w.Body)
 			}
@@ -70,7 +70,7 @@ func TestAStartingNodeTellsHowItIs(t *testing.T) {
 
 func TestWithoutALeaderTheLastKnownStateIsLabelled(t *testing.T) {
 	l := newLab(t)
-	l.setFresh(cluster.Stale)
+	l.SetFreshness(cluster.Stale)
 	url := l.serve()
 	var told []api.Stale
 	transport := &http.Transport{}
@@ -102,11 +102,11 @@ func TestWithoutALeaderTheLastKnownStateIsLabelled(t *testing.T) {
 func TestWhatAnotherNodeHasJustMadeIsKnown(t *testing.T) {
 	l := newLab(t)
 	token, access := signin.NewUserToken("dana", fsm.Viewer, time.Time{})
-	l.arrives.Store(new(func() { l.apply(&fsm.Grant{Access: access}) }))
+	l.OnBarrier.Store(new(func() { l.apply(&fsm.Grant{Access: access}) }))
 	if w := l.ask("GET", "/api/queue", token, ""); w.Code != http.StatusOK {
 		t.Errorf("a new token: %d %s", w.Code, w.Body)
 	}
-	l.arrives.Store(new(func() { l.submit("ana", fsm.Spec{Project: "cats"}) }))
+	l.OnBarrier.Store(new(func() { l.submit("ana", fsm.Spec{Project: "cats"}) }))
 	if w := l.ask("GET", "/api/queue/1", token, ""); w.Code != http.StatusOK {
 		t.Errorf("a new experiment: %d %s", w.Code, w.Body)
 	}
@@ -118,7 +118,7 @@ func TestWhatAnotherNodeHasJustMadeIsKnown(t *testing.T) {
 func TestATokenThatTheLeaderCannotCheckIsNotRejected(t *testing.T) {
 	l := newLab(t)
 	token, _ := signin.NewUserToken("dana", fsm.Viewer, time.Time{})
-	l.setLeader("") // the replica still counts as fresh, and Barrier fails
+	l.SetLeader("") // the replica still counts as fresh, and Barrier fails
 	if w := l.ask("GET", "/api/queue", token, ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("%d %s, want a response that clients retry", w.Code, w.Body)
 	}
@@ -127,7 +127,7 @@ func TestATokenThatTheLeaderCannotCheckIsNotRejected(t *testing.T) {
 func TestWithoutALeaderAnUnknownExperimentMayBeNew(t *testing.T) {
 	l := newLab(t)
 	l.submit("ana", fsm.Spec{Project: "cats"})
-	l.setFresh(cluster.Stale)
+	l.SetFreshness(cluster.Stale)
 	for path, want := range map[string]int{"/api/queue/0": http.StatusNotFound, "/api/queue/1": http.StatusOK, "/api/queue/2": http.StatusServiceUnavailable} {
 		if w := l.ask("GET", path, tokenAna, ""); w.Code != want || w.Header().Get(api.HeaderWaitsFor) == "" {
 			t.Errorf("%s: %d %v %s, want %d with what it waits for", path, w.Code, w.Header(), w.Body, want)
@@ -140,7 +140,7 @@ func TestWrongTokensStopReachingTheLeader(t *testing.T) {
 	for range 50 {
 		l.ask("GET", "/api/queue", "cvu_wrong-wrong-wrong", "")
 	}
-	if l.barriers > 11 {
-		t.Errorf("the leader was asked %d times", l.barriers)
+	if l.Barriers > 11 {
+		t.Errorf("the leader was asked %d times", l.Barriers)
 	}
 }

@@ -135,7 +135,7 @@ func TestSessionsEndWithTheRightOrTheRun(t *testing.T) {
 
 func TestOnlyOwnersEnterUnaudited(t *testing.T) {
 	l, _ := sessionLab(t)
-	l.before = func(int) error { return cluster.ErrNoLeader }
+	l.Before = func(int) error { return cluster.ErrNoLeader }
 	dialSession(t, l, tokenAna)
 	w := l.ask("POST", "/api/queue/1/exec", tokenAdmin, `{"command": ["id"]}`)
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(decoded[api.Error](t, w).Detail, "audit log") {

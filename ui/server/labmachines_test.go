@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -90,15 +89,3 @@ func (m machinesOf) KillOrphan(_ context.Context, node string, token fsm.Token, 
 	}
 	return fmt.Errorf("kill: %w", fs.ErrNotExist)
 }
-
-type joinsOf struct{ l *lab }
-
-func (j joinsOf) CreateJoinToken(_ context.Context, by string, uses int, ttl time.Duration) (string, *fsm.Access, error) {
-	a := fsm.Access{ID: "join1", Kind: fsm.AccessJoin, Secret: bytes.Repeat([]byte{7}, 16), Uses: uses, ExpiresAt: time.Now().Add(ttl)}
-	_, err := j.l.commit(fsm.Entry{By: by, At: time.Now(), Command: &fsm.Grant{Access: a}})
-	return "cvj1_join1_secret_check", &a, err
-}
-
-func (j joinsOf) Leave(context.Context, string) error { return j.l.leaveErr }
-
-func (j joinsOf) JoinOther(context.Context, string, string) error { return nil }

@@ -27,7 +27,7 @@ func TestLeaveSaysWhyNot(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLab(t)
-			l.leaveErr = c.err
+			l.LeaveErr = c.err
 			if w := l.ask("POST", "/api/cluster/leave", tokenBob, ""); w.Code != http.StatusForbidden {
 				t.Errorf("a member, who is no admin, gets %d", w.Code)
 			}

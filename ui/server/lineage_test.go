@@ -16,7 +16,7 @@ import (
 func labAtVersion(t *testing.T, version int) *lab {
 	t.Helper()
 	l := newLab(t)
-	l.state = fsm.New()
+	l.setState(fsm.New())
 	l.apply(&fsm.Found{Version: version, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4}})
 	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
 	return l

@@ -155,7 +155,7 @@ func TestLoginPageShowsTextAsText(t *testing.T) {
 func TestCodeIsGoodAgainWhenNothingWasStored(t *testing.T) {
 	l := newLab(t)
 	_, code, _ := strings.Cut(l.srv.LoginLink(), "code=")
-	l.before = func(n int) error {
+	l.Before = func(n int) error {
 		if n == 1 {
 			return cluster.ErrNoLeader
 		}
@@ -177,7 +177,7 @@ func TestHealthChecks(t *testing.T) {
 	if w := l.ask("GET", "/readyz", "", ""); w.Code != 200 {
 		t.Errorf("readyz: %d", w.Code)
 	}
-	l.setLeader("")
+	l.SetLeader("")
 	if w := l.ask("GET", "/readyz", "", ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("readyz without a leader: %d, want 503", w.Code)
 	}

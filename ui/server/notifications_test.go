@@ -8,7 +8,7 @@ import (
 // Notification addresses and the mail server's password are secret.
 func TestAddressesOfNotificationsAreSecret(t *testing.T) {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets = sealer{} })
+	l.restart(func(o *Options) { o.Secrets = sealer })
 	for _, body := range []string{`{"url": "https://hooks.example/s3cret-own"}`, `{"url": "https://hooks.example/s3cret-team", "project": "cats", "on": ["failed"]}`} {
 		if w := l.ask("POST", "/api/notifications", tokenAna, body); w.Code != 201 {
 			t.Fatalf("%s: %d %s", body, w.Code, w.Body)

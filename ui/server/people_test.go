@@ -86,7 +86,7 @@ func TestTheLabKeepsItsAdministrators(t *testing.T) {
 	l := newLab(t)
 	l.invite(`{"user": "dan", "role": "admin"}`) // may never be accepted
 	own := fsm.Access{ID: "node-" + nodeA[:12], Kind: fsm.AccessUser, User: "ops", Role: fsm.Admin, Secret: signin.SecretOf("local")}
-	if r, err := l.commit(fsm.Entry{By: nodeA, At: time.Now(), Command: &fsm.Grant{Access: own}}); err != nil || r.Refused() {
+	if r, err := l.Commit(fsm.Entry{By: nodeA, At: time.Now(), Command: &fsm.Grant{Access: own}}); err != nil || r.Refused() {
 		t.Fatal(err, r.Message)
 	}
 	l.expect("PATCH", "/api/users/ops", `{"role": "member"}`, http.StatusConflict, "runs the node of gpu1")
@@ -142,7 +142,7 @@ func TestExpiredTokensStayVisible(t *testing.T) {
 		l.apply(&fsm.Grant{Access: fsm.Access{ID: id, Kind: fsm.AccessUser, User: "lee", Role: fsm.Member, Secret: signin.SecretOf(id), ExpiresAt: time.Now().Add(-time.Hour)}})
 	}
 	grantExpired(0)
-	l.ahead = time.Hour
+	l.Ahead = time.Hour
 	cookieOf(t, l, `{"token":"`+tokenAna+`"}`)
 	l.expectUser("kim", api.UserExpired, fsm.Viewer)
 	l.expectUser("lee", api.UserExpired, fsm.Member)

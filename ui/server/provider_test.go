@@ -63,7 +63,7 @@ func signedIn(t testing.TB, l *lab, w *httptest.ResponseRecorder) api.Me {
 
 func TestPeopleSignInAtTheirUniversity(t *testing.T) {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets = sealer{} })
+	l.restart(func(o *Options) { o.Secrets = sealer })
 	u := newUniversity(t)
 	if w := l.ask("GET", "/login", "", ""); strings.Contains(w.Body.String(), "/login/provider") {
 		t.Error("the sign-in page offers a provider, and none is set")

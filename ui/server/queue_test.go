@@ -291,10 +291,10 @@ func TestReadsWaitForTheCallersChange(t *testing.T) {
 func TestConsistentReadsAskTheLeader(t *testing.T) {
 	l := story(t)
 	w := l.ask("GET", "/api/queue?consistent=1", tokenViewer, "")
-	if w.Code != 200 || l.barriers != 1 || w.Header().Get(api.HeaderAge) != "0" {
-		t.Errorf("status %d, %d barriers, age %q", w.Code, l.barriers, w.Header().Get(api.HeaderAge))
+	if w.Code != 200 || l.Barriers != 1 || w.Header().Get(api.HeaderAge) != "0" {
+		t.Errorf("status %d, %d barriers, age %q", w.Code, l.Barriers, w.Header().Get(api.HeaderAge))
 	}
-	l.setLeader("")
+	l.SetLeader("")
 	if w := l.ask("GET", "/api/queue?consistent=1", tokenViewer, ""); w.Code != 503 {
 		t.Errorf("without a leader: status %d, want 503", w.Code)
 	}

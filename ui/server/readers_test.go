@@ -56,7 +56,7 @@ func (faultyMachines) Fits(context.Context, string, *fsm.Spec, int) (fits api.Fi
 // failed and 3 is pending. Experiment 4 is bob's and is public.
 func privateLab(t *testing.T) *lab {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets, o.Machines = sealer{}, faultyMachines{machinesOf{l}} })
+	l.restart(func(o *Options) { o.Secrets, o.Machines = sealer, faultyMachines{machinesOf{l}} })
 	l.snapshots["code1"] = api.CodeSnapshot{Diff: "canary-code"}
 	l.want(201, "POST", "/api/queue/add", tokenAna, `{"project": "skunkworks", "name": "canary-name", "code": "code1", "device": "cuda",
 		"config": "model: canary-config\nlr: [canary-param, b, c]\ncvlab: {command: python canary-command.py}\n"}`)
@@ -89,7 +89,7 @@ func privateLab(t *testing.T) *lab {
 		&fsm.AddDataset{Name: privateProject, Node: nodeA, Path: "/canary-dataset", Tree: fsm.TreeInfo{ID: "tree", Kind: fsm.TreeDataset, Owner: "ana"}},
 		&fsm.ShareDataset{Dataset: fsm.DatasetName{Owner: "ana", Name: privateProject}, Add: []string{privateProject}},
 	} {
-		if r, err := l.commit(fsm.Entry{By: "ana", At: time.Now(), Command: c}); err != nil || r.Refused() {
+		if r, err := l.Commit(fsm.Entry{By: "ana", At: time.Now(), Command: c}); err != nil || r.Refused() {
 			t.Fatalf("%s: %v %s", c.Kind(), err, r.Message)
 		}
 	}

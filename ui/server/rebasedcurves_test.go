@@ -94,7 +94,7 @@ func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
 				from := began + []float64{0, 500, 900}[i]
 				at := func(seconds float64, c fsm.Command) fsm.Result {
 					t.Helper()
-					res, err := l.commit(fsm.Entry{By: "machinery", At: time.Unix(int64(from+seconds), 0).UTC(), Command: c})
+					res, err := l.Commit(fsm.Entry{By: "machinery", At: time.Unix(int64(from+seconds), 0).UTC(), Command: c})
 					if err != nil || res.Refused() {
 						t.Fatal(c.Kind(), res.Message, err)
 					}

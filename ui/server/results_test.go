@@ -174,7 +174,7 @@ func TestProjectsTellTheBest(t *testing.T) {
 func TestAuditTellsWho(t *testing.T) {
 	l := story(t)
 	l.ask("POST", "/api/queue/4/cancel", tokenBob, "")
-	if _, err := l.commit(fsm.Entry{By: nodeA, Command: &fsm.Finish{Token: fsm.Token{RecoveryEpoch: 9, Index: 9}, Node: nodeA, Class: fsm.ClassCompleted}}); err != nil {
+	if _, err := l.Commit(fsm.Entry{By: nodeA, Command: &fsm.Finish{Token: fsm.Token{RecoveryEpoch: 9, Index: 9}, Node: nodeA, Class: fsm.ClassCompleted}}); err != nil {
 		t.Fatal(err)
 	}
 	all := decoded[api.Audit](t, l.ask("GET", "/api/audit", tokenViewer, ""))
@@ -188,7 +188,7 @@ func TestAuditTellsWho(t *testing.T) {
 	for i := range 8 {
 		together.Submissions = append(together.Submissions, fsm.Grouped{By: "kim", Key: fmt.Sprint(i), Submit: fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}}}})
 	}
-	if r, err := l.commit(fsm.Entry{Command: together}); err != nil || r.Refused() {
+	if r, err := l.Commit(fsm.Entry{Command: together}); err != nil || r.Refused() {
 		t.Fatal(r, err)
 	}
 	all = decoded[api.Audit](t, l.ask("GET", "/api/audit", tokenViewer, ""))

@@ -72,7 +72,7 @@ func TestEditsDependOnWhatWasRead(t *testing.T) {
 	for _, version := range []int{fsm.Newest, fsm.Version5} {
 		l := story(t)
 		if version != fsm.Newest {
-			l.state = fsm.New()
+			l.setState(fsm.New())
 			l.apply(&fsm.Found{Version: version, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1", CPUSlots: 4}})
 			l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
 			l.submit("ana", fsm.Spec{Project: "cats"})

@@ -8,22 +8,11 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// sealer is a fake for the keys of the lab's machines.
-type sealer struct{}
-
-func (sealer) Seal(fsm.SecretName, string, ...string) ([]fsm.SealedCopy, error) {
-	return []fsm.SealedCopy{{Node: nodeA, Data: []byte("sealed")}}, nil
-}
-
-func (sealer) Value(fsm.SecretName) (string, error) { return "client-secret", nil }
-
-func (sealer) Values(string, string) (map[string]string, error) { return nil, nil }
-
 // Users can list and change their own secrets and those of projects, but cannot make other users'
 // runs execute their code.
 func TestWhoMaySetSecrets(t *testing.T) {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets = sealer{} })
+	l.restart(func(o *Options) { o.Secrets = sealer })
 	for _, c := range []struct {
 		token, body string
 		code        int
@@ -68,7 +57,7 @@ func TestWhoMaySetSecrets(t *testing.T) {
 // be removed, but not replaced.
 func TestSubmissionsListTheirSecrets(t *testing.T) {
 	l := newLab(t)
-	l.restart(func(o *Options) { o.Secrets = sealer{} })
+	l.restart(func(o *Options) { o.Secrets = sealer })
 	sealed := []fsm.SealedCopy{{Node: nodeA, Data: []byte("sealed")}}
 	l.apply(&fsm.SetSecret{Secret: fsm.SecretName{Project: "cats", Name: "OTHER_KEY"}, Copies: sealed})
 	if _, err := l.Propose(t.Context(), fsm.Entry{By: "bob", Command: &fsm.SetSecret{Secret: fsm.SecretName{Project: "default", Name: "OLD_KEY"}, Copies: sealed}}); err != nil {

@@ -226,8 +226,8 @@ func TestLookingChangesNothing(t *testing.T) {
 			l.ask(d.method, d.path+query, tokenAdmin, "", "X-HTTP-Method-Override: DELETE")
 		}
 	}
-	if l.proposed > 0 || l.state.View().Digest() != digest {
-		t.Errorf("a GET proposed %d changes", l.proposed)
+	if l.Proposals > 0 || l.state.View().Digest() != digest {
+		t.Errorf("a GET proposed %d changes", l.Proposals)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestInvitation(t *testing.T) {
 		t.Errorf("the code opens the API by itself: %d", w.Code)
 	}
 	other := newLab(t) // another node of the same cluster: the same state, nothing else
-	other.state, other.index = l.state, l.index
+	other.setState(l.state)
 	other.srv.Cluster = other
 	cookie := cookieOf(t, other, `{"code":"`+code.Token+`"}`)
 	if me := decoded[api.Me](t, other.ask("GET", "/api/me", "", "", cookie)); me.User != "dan" || me.Role != fsm.Member {

@@ -218,7 +218,7 @@ func TestTimeSlicingSettings(t *testing.T) {
 
 func TestSettingsBeforeTheUpgrade(t *testing.T) {
 	l := newLab(t)
-	l.state = fsm.New()
+	l.setState(fsm.New())
 	l.apply(&fsm.Found{Version: fsm.Version11, Cluster: "c1", Name: "vision", Node: fsm.Node{ID: nodeA, Name: "gpu1"}})
 	l.apply(&fsm.Grant{Access: fsm.Access{ID: "id-root", Kind: fsm.AccessUser, User: "root", Role: fsm.Admin, Secret: signin.SecretOf(tokenAdmin)}})
 	l.restart(func(*Options) {})
@@ -228,7 +228,7 @@ func TestSettingsBeforeTheUpgrade(t *testing.T) {
 	l.want(200, "PATCH", "/api/limits", tokenAdmin, `{"user": "ana", "gpus": 2}`)
 	// Older nodes reject this command, so this one must too.
 	unset := &fsm.SetLimit{Limit: fsm.Limit{Subject: fsm.Subject{User: "ana"}}, Unset: fsm.LimitFields()}
-	if r, err := l.commit(fsm.Entry{By: "root", At: time.Now(), Command: unset}); err != nil || !r.Refused() {
+	if r, err := l.Commit(fsm.Entry{By: "root", At: time.Now(), Command: unset}); err != nil || !r.Refused() {
 		t.Errorf("unsetting high: %+v, %v", r, err)
 	}
 	l.want(200, "DELETE", "/api/limits?user=ana", tokenAdmin, "")

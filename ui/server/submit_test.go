@@ -91,8 +91,8 @@ func TestSweepIsOneSubmission(t *testing.T) {
 	l := newLab(t)
 	w := l.ask("POST", "/api/queue/add", tokenAna, `{"config":"project: cats\nagent: a\nlr: [0.1, 0.01, 0.001]\n"}`)
 	out := decoded[api.Added](t, w)
-	if w.Code != 201 || len(out.Experiments) != 3 || out.Sweep == nil || *out.Sweep != 1 || l.proposed != 1 {
-		t.Fatalf("status %d, %d experiments, sweep %v, %d proposals: %s", w.Code, len(out.Experiments), out.Sweep, l.proposed, w.Body)
+	if w.Code != 201 || len(out.Experiments) != 3 || out.Sweep == nil || *out.Sweep != 1 || l.Proposals != 1 {
+		t.Fatalf("status %d, %d experiments, sweep %v, %d proposals: %s", w.Code, len(out.Experiments), out.Sweep, l.Proposals, w.Body)
 	}
 	if got := string(out.Experiments[1].Params[0].Value); out.Experiments[1].Params[0].Key != "lr" || got != "0.01" {
 		t.Errorf("the second has %s=%s, want lr=0.01", out.Experiments[1].Params[0].Key, got)
@@ -110,7 +110,7 @@ func TestPreviewStoresNothing(t *testing.T) {
 	if len(p.Warnings) == 0 {
 		t.Error("a config without agent has no warning")
 	}
-	if l.state.View().Digest() != digest || l.proposed > 0 {
+	if l.state.View().Digest() != digest || l.Proposals > 0 {
 		t.Error("a preview changed the state")
 	}
 }
@@ -220,7 +220,7 @@ func TestAnswersOfAClusterInTrouble(t *testing.T) {
 		{io.ErrUnexpectedEOF, 500, "about:blank", false, false},
 	} {
 		l := newLab(t)
-		l.before = func(int) error { return c.err }
+		l.Before = func(int) error { return c.err }
 		w := l.ask("POST", "/api/queue/add", tokenAna, `{"config":"project: cats\n"}`, "Idempotency-Key: k1")
 		e := decoded[api.Error](t, w)
 		if w.Code != c.status || e.Type != c.kind || (w.Header().Get("Retry-After") != "") != c.retry || (e.Key == "k1") != c.keyTold {

@@ -25,7 +25,7 @@ func TestRevokedTokenSignsItsBrowsersOut(t *testing.T) {
 		t.Errorf("revoking says %d %q; want what has ended, and how to end the session of before", w.Code, said)
 	}
 	node2 := newLab(t) // another node of the same cluster
-	node2.state, node2.index = l.state, l.index
+	node2.setState(l.state)
 	node2.srv.Cluster = node2
 	for _, node := range []*lab{l, node2} {
 		for cookie, want := range map[string]int{leaked: http.StatusUnauthorized, other: http.StatusOK, "Cookie: cvlab_session=cvs_old": http.StatusOK} {

@@ -25,7 +25,7 @@ func TestTroubleIsToldByName(t *testing.T) {
 		{cluster.ErrUnknown, http.StatusServiceUnavailable, true, false},
 	} {
 		l := newLab(t)
-		l.before = func(int) error { return &cluster.TroubleError{Kind: c.kind, Sentence: message.Plain(sentence)} }
+		l.Before = func(int) error { return &cluster.TroubleError{Kind: c.kind, Sentence: message.Plain(sentence)} }
 		w := l.ask("POST", "/api/queue/add", tokenAna, `{"config":"project: cats\n"}`, "Idempotency-Key: k1")
 		e := decoded[api.Error](t, w)
 		if w.Code != c.status || !strings.HasPrefix(e.Detail, sentence) || (w.Header().Get("Retry-After") != "") != c.retry {
@@ -43,15 +43,15 @@ func TestTroubleIsToldByName(t *testing.T) {
 // Anybody may ask whether a node is ready, so the machines of the lab are not named to them.
 func TestReadinessOfAStalledLeader(t *testing.T) {
 	l := newLab(t)
-	l.trouble = "no change has been committed for 4s: gpu2 is not responding"
+	l.Trouble = "no change has been committed for 4s: gpu2 is not responding"
 	w := l.ask("GET", "/readyz", "", "")
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "cannot commit changes") || strings.Contains(w.Body.String(), "gpu2") {
 		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
-	if s := decoded[api.ClusterStatus](t, l.ask("GET", "/api/cluster", tokenViewer, "")); s.Trouble != l.trouble {
+	if s := decoded[api.ClusterStatus](t, l.ask("GET", "/api/cluster", tokenViewer, "")); s.Trouble != l.Trouble {
 		t.Errorf("the cluster's trouble is %q", s.Trouble)
 	}
-	l.trouble = ""
+	l.Trouble = ""
 	if w := l.ask("GET", "/readyz", "", ""); w.Code != http.StatusOK {
 		t.Errorf("afterwards: status %d", w.Code)
 	}

@@ -21,7 +21,7 @@ import (
 // later commits a command with a timestamp in the future.
 func (l *lab) later(by string, after time.Duration, c fsm.Command) fsm.Result {
 	l.t.Helper()
-	r, err := l.commit(fsm.Entry{By: by, At: time.Now().Add(after), Command: c})
+	r, err := l.Commit(fsm.Entry{By: by, At: time.Now().Add(after), Command: c})
 	if err != nil || r.Refused() {
 		l.t.Fatalf("%s: %v, %s", c.Kind(), err, r.Message)
 	}
@@ -127,7 +127,7 @@ func TestUsageNeverGoesBack(t *testing.T) {
 	l.later("ana", 0, &fsm.Submit{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceGPU, Count: 1}}})
 	token := l.later("machinery", 0, &fsm.Assign{Experiment: 1, Node: nodeA, GPUs: []string{gpuA}}).Token
 	l.later(nodeA, 0, &fsm.Start{Token: token, Node: nodeA, BootID: "boot1"})
-	l.ahead = time.Hour
+	l.Ahead = time.Hour
 	running := scraped(t, l.srv, "cvlab_usage_gpu_seconds_total")
 	l.later(nodeA, time.Hour, &fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassCompleted, Ran: 50 * time.Minute})
 	if ended := scraped(t, l.srv, "cvlab_usage_gpu_seconds_total"); running < 3500 || ended != running {
@@ -163,8 +163,8 @@ func TestUsageIsNoEvent(t *testing.T) {
 
 func TestUsageHasDiskSpace(t *testing.T) {
 	l := newLab(t)
-	l.ahead = 40 * 24 * time.Hour
-	for i, after := range []time.Duration{0, l.ahead} {
+	l.Ahead = 40 * 24 * time.Hour
+	for i, after := range []time.Duration{0, l.Ahead} {
 		id := l.later("ana", after, &fsm.Submit{Spec: fsm.Spec{Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
 		token := l.start(id)
 		l.finish(token, fsm.ClassCompleted, 0)
