@@ -73,7 +73,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const settings = inURL.axes;
   const taken = new Set(within(all, axes, settings).map((e) => e.id));
   const hidden = new Set((query.get("hide") ?? "").split(",").map(Number));
-  const hide = (id: number) => setQuery({ hide: [...(hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id])].filter(Boolean).join(",") });
+  const hide = (id: number) => setQuery({ hide: (hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id]).filter(Boolean).join(",") });
 
   const grouping = groupingOf(query.get("group"), keyTraits(results));
   const line = (e: ResultRow): Key => (grouping ? groupName(e, grouping) : e.id);

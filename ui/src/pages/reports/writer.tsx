@@ -157,7 +157,10 @@ export function Writer({ first, report }: { first: Draft; report: Report | null 
       {merged && <p class="banner" role="alert">{merged}</p>}
       {!stored && <p class="banner grave" role="alert">{t("reports.nostorage")}</p>}
       <div class="body whole report-editor" data-pane={pane} onKeyDown={(e) => {
-        if (e.code === "KeyS" && (e.ctrlKey || e.metaKey)) (e.preventDefault(), void save());
+        if (e.code === "KeyS" && (e.ctrlKey || e.metaKey)) {
+          e.preventDefault();
+          void save();
+        }
       }}>
         <div class="bar-top">
           <input ref={title} name="title" required pattern=".*\S.*" maxLength={200} placeholder={t("reports.title")} aria-label={t("reports.title")} value={draft.title} onInput={(e) => edit({ title: e.currentTarget.value })} />
