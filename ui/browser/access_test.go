@@ -82,7 +82,7 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/queue", shows: "Move up in the queue", within: "dialog", open: func(x *tab) { x.press("?") }},
 			{path: "/queue", shows: "gpu-3", within: "dialog .reasons", open: clicks(".why", "Needs 1 GPU")},
 			{path: "/queue?state=failed", shows: "CUDA out of memory", within: ".table"},
-			{path: "/execute?template=sweep", shows: "6 experiments", within: ".plan"},
+			{path: "/execute?template=sweep", shows: "6 runs", within: ".plan"},
 			{path: "/execute?template=sweep", shows: "gpu-2", within: "dialog", open: func(x *tab) {
 				x.click("#execute-pick")
 			}},
@@ -91,10 +91,9 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 	t.Run("a run", func(t *testing.T) {
 		l, run := busy(t)
 		l.tour([]visit{
-			{path: fmt.Sprintf("/runs/%d", run), shows: "resumed from epoch 29", within: ".timeline"},
+			{path: fmt.Sprintf("/runs/%d", run), shows: "resumed from epoch 29", within: ".timeline", open: func(x *tab) { x.read("train_loss", ".chart") }},
 			{path: fmt.Sprintf("/runs/%d", run), shows: "since its last checkpoint", within: "dialog", open: clicks(".top .bad")},
 			{path: fmt.Sprintf("/runs/%d?tab=log", run), shows: "epoch 30 train_loss", within: ".log"},
-			{path: fmt.Sprintf("/runs/%d?tab=charts", run), shows: "train_loss", within: ".chart"},
 			{path: fmt.Sprintf("/runs/%d?tab=config", run), shows: "vit(depth=12)", within: ".config"},
 			{path: fmt.Sprintf("/runs/%d?tab=files", run), shows: "epoch_029.pt", within: ".table"},
 			{path: fmt.Sprintf("/runs/%d?tab=files", run), shows: "vit(depth=12)", within: "dialog", open: clicks("td button", "Preview")},
@@ -111,9 +110,8 @@ func TestEveryPageIsForEverybody(t *testing.T) {
 			{path: "/projects/vit-small?view=parallel", shows: "lr", within: ".parallel"},
 			{path: "/compare?id=" + ids, shows: "train_loss", within: ".chart"},
 			{path: "/settings", shows: "minji", within: ".box"},
-			{path: "/settings/machines", shows: "gpu-3", within: ".box"},
-			{path: "/settings/people", shows: "sua", within: ".box"},
-			{path: "/settings/limits", shows: "of ∞", within: ".box"},
+			{path: "/?details=1", shows: "gpu-3", within: ".box"},
+			{path: "/settings/users", shows: "of ∞", within: "[data-user=sua]"},
 			{path: "/datasets", shows: "No datasets yet", within: ".box"},
 			{path: "/usage", shows: "minji", within: ".box"},
 			{path: "/settings/tokens", shows: "Join tokens", within: ".box"},

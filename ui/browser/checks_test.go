@@ -21,7 +21,7 @@ func simulatedCheck(context.Context) (c api.Check) {
 }
 
 func TestRunChecks(t *testing.T) {
-	x := newLab(t).open("/settings/machines")
+	x := newLab(t).open("/?details=1")
 	x.click(".checks button", "Run checks")
 	x.read("gpu-1: ran as nobody", ".checks td")
 	x.read("Failed", ".checks .bad")

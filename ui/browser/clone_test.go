@@ -39,7 +39,7 @@ func TestClone(t *testing.T) {
 		x.walk(fmt.Sprintf("/execute?from=%d", sweep[1]))
 		x.read("Previous config saved to Drafts", ".toasts")
 		x.read("python train.py --lr 0.01 --api-key hidden_value", ".plan .command")
-		x.read("1 experiment", ".plan")
+		x.read("1 run", ".plan")
 		x.until(`document.querySelector("[name=priority]").value === "high" && document.querySelector("[name=preemptible]").checked`)
 		x.goTo("/execute") // everything survives a reload
 		x.read("api-key: hidden here", ".origin")
@@ -60,7 +60,7 @@ func TestClone(t *testing.T) {
 	})
 	t.Run("a link changes values, and a list makes a sweep", func(t *testing.T) {
 		x.walk("/execute?" + url.Values{"from": {"2"}, "set": {"lr=[0.003, 0.03]", "sed=1"}}.Encode())
-		x.read("2 experiments", ".plan")
+		x.read("2 runs", ".plan")
 		x.read("Not in the original config: sed", ".origin")
 		x.click(".options summary")
 		x.click("[name=preemptible]")
@@ -70,12 +70,12 @@ func TestClone(t *testing.T) {
 		}
 		x.see(".toast a[href='/projects/cats?sweep=5']")
 		x.click(".origin a", "entire sweep")
-		x.read("Clone of sweep #1", ".origin")
+		x.read("Rerun of sweep #1", ".origin")
 	})
 	t.Run("a link that cannot work says why, and leaves the draft", func(t *testing.T) {
 		x.allow("/api/queue/99/draft")
 		x.walk("/execute?from=99")
-		x.read("Could not clone #99: experiment 99 does not exist", ".toasts")
+		x.read("Could not load #99: run 99 does not exist", ".toasts")
 		x.read("train.py", ".cm-content")
 	})
 	t.Run("another member is told which values to give", func(t *testing.T) {

@@ -67,19 +67,18 @@ func TestCluster(t *testing.T) {
 		before := eval[string](x, places)
 		at := eval[[]float64](x, `((r) => [r.x + r.width / 2, r.y + r.height / 2])(document.querySelector("[aria-label='gpu-1'] header button").getBoundingClientRect())`)
 		x.steps(chromedp.MouseClickXY(at[0], at[1]))
-		x.read("Drained: not accepting new experiments", "[aria-label='gpu-1']")
+		x.read("Drained: not accepting new runs", "[aria-label='gpu-1']")
 		x.steps(chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(2)))
 		if after := eval[string](x, places); after != before || eval[bool](x, `!!document.querySelector(".machine [aria-busy=true]")`) {
 			t.Errorf("the cards were at %s, and are at %s", before, after)
 		}
-		x.goTo("/settings/machines")
-		x.until(`[...document.querySelectorAll("tr[data-node]")].filter((e) => e.innerText.includes("Drained")).map((e) => e.dataset.node).join() === "gpu-1"`)
 		x.goTo(clusterPage)
+		x.until(`[...document.querySelectorAll(".machine")].filter((e) => e.innerText.includes("Drained")).map((e) => e.ariaLabel).join() === "gpu-1"`)
 		x.click("[aria-label='gpu-1'] header button", "Resume")
 		x.read("Resumed scheduling on gpu-1", ".toasts") // a later toast would be the one to undo
 		x.click("[aria-label='gpu-3'] header button", "Drain")
-		x.read("Drained: not accepting new experiments", "[aria-label='gpu-3']")
-		x.undo("Drained gpu-3: no new experiments")
+		x.read("Drained: not accepting new runs", "[aria-label='gpu-3']")
+		x.undo("Drained gpu-3: no new runs")
 		x.until(`!document.querySelector("[aria-label='gpu-3']").innerText.includes("Drained")`)
 	})
 	t.Run("a machine that is not heard says since when, and what becomes of its experiments", func(t *testing.T) {
@@ -90,11 +89,11 @@ func TestCluster(t *testing.T) {
 			d.State, d.LastHeard = "stale", &silent
 			l.devices[id] = d
 		})
-		x.read("Unreachable for 4", ".machine.away")
+		x.read("Offline for 4", ".machine.away")
 		x.read("resume on another machine", ".machine.away")
 		x.until(`getComputedStyle(document.querySelector(".machine.away")).borderStyle === "dashed"`)
 		x.goTo("/queue?sweep=7")
-		x.read("gpu-3 is unreachable. ", ".table tbody")
+		x.read("gpu-3 is offline. ", ".table tbody")
 		x.goTo(clusterPage)
 		x.click(row("gpu-3:0") + " .acts button")
 		x.read("Since page load", "dialog")
@@ -175,12 +174,12 @@ func TestFirstStart(t *testing.T) {
 		}
 	})
 	x := l.open(clusterPage)
-	x.read("Run your first experiment")
+	x.read("Start your first run")
 	x.read("No GPUs")
 	x.click(".firsts a", "Open example")
-	x.read("6 experiments", ".plan")
+	x.read("6 runs", ".plan")
 	x.click(".submit .main")
-	x.read("6 experiments queued", ".toasts")
+	x.read("6 runs queued", ".toasts")
 	x.click(".toast a", "Open")
 	x.until(`location.pathname + location.search === "/projects/digits?sweep=1"`)
 	if n := l.count(); n != 6 {

@@ -58,7 +58,7 @@ func (x *tab) mouse(what input.DispatchMouseEventType, left, top float64) {
 func TestCompareTwelveRuns(t *testing.T) {
 	l := study(t)
 	x := l.open("/compare?id=13,14,17,18,21,22,25,26,29,30,31,32")
-	x.read("Compare 12 experiments", "h1")
+	x.read("Compare 12 runs", "h1")
 	x.until(`document.querySelectorAll(".runs > table tbody tr").length === 12`)
 	// Only what differs is a column; what is the same is folded away.
 	x.until(`[...document.querySelectorAll(".runs > table th")].map((e) => e.innerText.trim()).join("|").includes("val_acc (max)|lr|wd|seed|")`)
@@ -66,7 +66,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 		t.Errorf("columns %q: what all have alike tells nothing", head)
 	}
 	x.until(`document.querySelector(".plot .u-over")?.dataset.lines === "12"`)
-	x.read("#13 vit_0.001_0 seed=1", ".legend.names li")
+	x.until(`document.querySelectorAll(".runs .swatch").length === 12 && !document.querySelector(".legend.names")`)
 
 	// At first, the y axis hides nothing. The choice to fit the best runs is in the URL.
 	const low = `Number(document.querySelector(".plot .u-over").dataset.low)`
@@ -90,6 +90,7 @@ func TestCompareTwelveRuns(t *testing.T) {
 	// In full screen, the chart fills the window, names all its lines, and colors them by a hyperparameter.
 	x.click(".chart .expand")
 	x.until(`document.querySelector("dialog .u-over").clientWidth > innerWidth - 150 && document.querySelectorAll("dialog .legend.names li").length === 12`)
+	x.read("#13 vit_0.001_0 seed=1", ".legend.names li")
 	x.choose("dialog [name=color]", "lr")
 	x.read("0.0001 0.0003 0.001", "dialog .coloring .legend")
 	x.until(`new Set([...document.querySelectorAll("dialog .legend.names line")].map((e) => e.style.stroke)).size === 3`)
@@ -137,7 +138,7 @@ func TestCompareCodeAndPackages(t *testing.T) {
 	x := l.open("/projects/augs?group=lr")
 	x.read("different code and packages", ".winner")
 	x.read("2 different code and packages", ".table tbody tr")
-	x.read("combine experiments with different code and packages", ".mixed")
+	x.read("combine runs with different code and packages", ".mixed")
 	x.pictures("project-mixed")
 	x.click(".mixed a")
 	differences := func() {
@@ -266,7 +267,7 @@ func TestProjects(t *testing.T) {
 	x.steps(chromedp.Focus(`[aria-label="lr, upper bound"]`))
 	x.press("ArrowDown")
 	x.until(`document.querySelectorAll(".parallel .run.out").length === 8`)
-	x.read("Showing 16 of 24 experiments")
+	x.read("Showing 16 of 24 runs")
 
 	x.goTo("/projects/vit-small?group=lr")
 	x.until(`document.querySelectorAll("tbody tr:not(.gap)").length === 3`)
@@ -283,7 +284,7 @@ func TestProjectWithASlash(t *testing.T) {
 	l.apply("minji", &fsm.SetProject{Name: name, Notes: new("첫 줄\nsecond line"), Tags: &[]string{"paper", "cvpr"}})
 	x := l.open("/projects/team/vision") // as a user would type it
 	x.read("team/vision", "h1")
-	x.read("1 experiment", "footer")
+	x.read("1 run", "footer")
 	x.click(".rail a", "Projects")
 	x.click("td a", "연구")
 	x.read(name, "h1")

@@ -159,7 +159,7 @@ func TestDatasetsPage(t *testing.T) {
 	x.press("Escape")
 
 	x.walk("/execute?template=sweep&device=gpu-2")
-	x.read("6 experiments", ".plan")
+	x.read("6 runs", ".plan")
 	x.click("#execute-datasets button:enabled")
 	x.click(".menu button", "pets")
 	x.read("datasets: [pets]", ".cm-content")

@@ -64,17 +64,17 @@ func TestExecute(t *testing.T) {
 	t.Run("the plan has as many as are made; Enter while Hangul is composed adds none, Ctrl+Enter does", func(t *testing.T) {
 		x.click("button", "Templates")
 		x.click(".menu button", "learning rate sweep")
-		x.read("6 experiments", ".plan")
+		x.read("6 runs", ".plan")
 		before := l.count()
 		eval[bool](x, `document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", ctrlKey: true, isComposing: true, bubbles: true })), true`)
 		x.press("Ctrl+Enter")
-		x.read("6 experiments queued", ".toasts")
+		x.read("6 runs queued", ".toasts")
 		x.until(`document.querySelector(".toast").getBoundingClientRect().bottom < document.querySelector(".submit").getBoundingClientRect().top`)
 		if n := l.count() - before; n != 6 {
 			t.Errorf("%d experiments were made, the plan said 6", n)
 		}
 		x.click(".toast button", "Undo")
-		x.read("Cancelled 6 experiments", ".toasts")
+		x.read("Cancelled 6 runs", ".toasts")
 	})
 	t.Run("Run here chooses exactly that GPU, which applies to one submission only", func(t *testing.T) {
 		x.goTo(clusterPage)
@@ -134,7 +134,7 @@ func TestExecuteForm(t *testing.T) {
 	x.pictures("execute-form")
 	x.submitUntouched("pages/execute/form.tsx", ".options", "experiments", "batches")
 	x.click(".recent a", "#1")
-	x.read("Clone of #1", ".origin")
+	x.read("Rerun of #1", ".origin")
 
 	const config = "# mine\ndevice: [0, 1]\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 90m  # enough\n    priority: low\n    environment: vision\n# end\n"
 	retype(config)
@@ -149,17 +149,17 @@ func TestExecuteForm(t *testing.T) {
 		t.Errorf("the untouched form submitted %+v", s)
 	}
 
-	x.choose("[name=gpus]", "1")
+	x.choose("[name=gpus]", "2")
 	x.choose("[name=priority]", "normal")
 	x.click("[name=time_limit]")
 	x.press("Ctrl+a", "Delete")
 	x.write("2h")
-	x.configIs("# mine\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 2h  # enough\n    environment: vision\n    gpus: 1\n# end\n")
+	x.configIs("# mine\nlr: 0.1  # tuned\ncvlab:\n    command: train\n    time_limit: 2h  # enough\n    environment: vision\n    gpus: 2\n# end\n")
 
 	for _, c := range []struct{ before, gpus, after string }{
 		{"a: 1", "2", "a: 1\ncvlab:\n  gpus: 2"},
-		{"a: 1\ncvlab:\n  gpus: 2\n", "", "a: 1\n"},
-		{"cvlab: {gpus: 2, command: a} # c\n", "", "cvlab: {command: a} # c\n"},
+		{"a: 1\ncvlab:\n  gpus: 2\n", "1", "a: 1\n"},
+		{"cvlab: {gpus: 2, command: a} # c\n", "1", "cvlab: {command: a} # c\n"},
 		{"cvlab:\n  command: |\n    a\n\nb: 1\n", "0", "cvlab:\n  command: |\n    a\n  gpus: 0\n\nb: 1\n"},
 		{"device: gpu-1:0 # fast\n", "2", "device: gpu-1 # fast\ncvlab:\n  gpus: 2\n"},
 		{`{"a": 1}`, "2", `{"a": 1, "cvlab": {"gpus": 2}}`},
@@ -235,21 +235,21 @@ func TestSearchFromItsTemplate(t *testing.T) {
 	x := l.open("/execute")
 	x.click("button", "Templates")
 	x.click(".menu button", "search with early stopping")
-	x.read("16 experiments", ".plan")
+	x.read("16 runs", ".plan")
 	x.read("adam, sgd", ".plan .search-plan")
 	x.pictures("execute-search")
 	x.add("16 experiments queued")
 
 	// Its last trial has no values yet, so its clone is the whole search.
 	x.walk("/execute?from=16")
-	x.read("Clone of #16", ".origin")
-	x.read("16 experiments", ".plan")
+	x.read("Rerun of #16", ".origin")
+	x.read("16 runs", ".plan")
 }
 
 func TestViewerMayLookOnly(t *testing.T) {
 	l := newLab(t)
 	x := l.openAs("vera", fsm.Viewer, "/execute?template=sample")
-	x.read("6 experiments", ".plan")
+	x.read("6 runs", ".plan")
 	x.allow("403")
 	x.click(".submit .main")
 	x.read("your token has the viewer role", ".toasts")

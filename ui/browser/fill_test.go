@@ -31,6 +31,6 @@ func TestHydraMultirunBecomesASweep(t *testing.T) {
 	x.clearConfig()
 	x.write("cvlab: {command: 'python train.py -m lr=0.1,0.2,0.3'}\n")
 	x.click("#execute-hydra button", "Run as a sweep")
-	x.read("3 experiments", ".plan")
+	x.read("3 runs", ".plan")
 	x.read("python train.py lr=0.1", ".plan-command")
 }

@@ -35,14 +35,14 @@ func TestCtrlKFindsEverything(t *testing.T) {
 		x.click(".bar-top input")
 		find("#7 retry")
 		x.press("Enter")
-		x.read("Requeued 1 experiment", ".toasts")
+		x.read("Requeued 1 run", ".toasts")
 		if status := l.state.View().Experiment(nightFailed).Status; status != fsm.Pending {
 			t.Errorf("it is %s", status)
 		}
 	})
 	t.Run("odd texts find nothing and break nothing", func(t *testing.T) {
 		find(`#99999 "100% <b>고양이`)
-		x.read(`Search all experiments for “#99999 "100% <b>고양이”`, "#found")
+		x.read(`Search all runs for “#99999 "100% <b>고양이”`, "#found")
 		x.press("Escape")
 	})
 	t.Run("by arrows and by mouse, in Korean", func(t *testing.T) {

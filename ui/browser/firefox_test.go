@@ -24,9 +24,9 @@ func TestMainFlowsInFirefox(t *testing.T) {
 
 	x.click(".firsts a", "Open example")
 	x.see(".cm-content")
-	x.read("6 experiments", ".plan")
+	x.read("6 runs", ".plan")
 	x.click(".submit .main")
-	x.read("6 experiments queued", ".toasts")
+	x.read("6 runs queued", ".toasts")
 
 	x.click(".rail a", "Queue")
 	x.read("Pending 6", ".tabs")
@@ -43,7 +43,7 @@ func TestMainFlowsInFirefox(t *testing.T) {
 	l.print(token, "epoch 2\n")
 	x.read("epoch 2", ".log")
 
-	x.click(".tabs a", "Charts")
+	x.click(".tabs a", "Overview")
 	x.read("train_loss", ".chart")
 	x.until(`((c) => c.getContext("2d").getImageData(0, 0, c.width, c.height).data.some(Boolean))(document.querySelector(".chart canvas"))`)
 
@@ -55,7 +55,7 @@ func TestMainFlowsInFirefox(t *testing.T) {
 	}
 
 	x.click(".rail a", "Settings")
-	x.click("a[href='/settings/people']")
+	x.click("a[href='/settings/users']")
 	x.read("you", "[data-user=minji] .tag")
 	x.click("button", "Invite")
 	x.click("dialog input")

@@ -48,7 +48,7 @@ func TestHeadSaysHowTheClusterIs(t *testing.T) {
 				l.Offline[n.ID] = n.Name != "gpu-1"
 			}
 		})
-		x.read("Read-only · 1 of 3 voters reachable", ".pill")
+		x.read("Read-only · 1 of 3 voters online", ".pill")
 		x.read("gpu-2 and gpu-3 do not answer", ".banner")
 		x.until(`document.querySelector(".banner a[href='http://gpu-2.lab:8000/']") && document.querySelector(".pill[data-health='cut_off']")`)
 		x.until(`[...document.querySelectorAll("button[aria-disabled=true]")].some((e) => e.innerText === "Drain" && e.title.includes("do not answer"))`)
@@ -142,7 +142,7 @@ func (x *tab) retained() (n int) {
 func TestLaptopWakes(t *testing.T) {
 	l := three(t)
 	x := l.open("/queue")
-	x.read("No running or pending experiments")
+	x.read("Nothing is running or pending")
 	const jump = `(() => { const now = Date.now; Date.now = () => now() + 600_000; return true })()`
 	for _, n := range l.streams() {
 		n.hush()

@@ -30,7 +30,7 @@ func TestRunShowsItsResourcesAndEnds(t *testing.T) {
 		}}}
 		l.devices[node] = d
 	})
-	x := l.open(fmt.Sprint("/runs/", id))
+	x := l.open(fmt.Sprint("/runs/", id, "?tab=system"))
 	x.until(`/CPU cores\s+3.25\s+12.5\s+16\s+Memory\s+40 GiB\s+70 GiB\s+60 GiB/.test(document.querySelector(".resources")?.innerText)`)
 	x.read("3 GiB read", ".resources")
 	x.read("has exceeded its share", ".resources")
@@ -41,6 +41,7 @@ func TestRunShowsItsResourcesAndEnds(t *testing.T) {
 		Token: token, Node: node, Class: fsm.ClassNeighbor, ExitCode: new(1), Message: message.Plain("experiment 7 of ben filled /dev/shm"),
 		Usage: &fsm.ResourceUsage{CPUTime: 90_000, PeakMilliCPUs: 95_000, PeakMemory: 71 * gib, ShareMemory: 60 * gib},
 	})
+	x.click(".tabs a", "Overview")
 	x.read("Interrupted by another run", ".timeline")
 	x.read("experiment 7 of ben filled /dev/shm", ".timeline")
 	x.click(".tabs a", "System")
@@ -208,6 +209,7 @@ def load_batch():
 load_batch()'`)
 	x := openNode(l, m, "/runs/1")
 	x.read("loading", ".output")
+	x.click(".tabs a", "System")
 	x.click(".stacks button", "Capture now")
 	x.read("line 3, in load_batch", ".stacks")
 	x.read("on m1", ".stacks")

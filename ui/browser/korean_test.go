@@ -35,7 +35,7 @@ func TestWhatTheClusterSaysIsKorean(t *testing.T) {
 			x.clearConfig()
 			x.write("project: x\nlr: [0.1, 0.01\n")
 		}},
-		{path: "/settings/machines", shows: "한 대는 고장 나도", within: ".box"},
+		{path: "/?details=1", shows: "한 대는 고장 나도", within: ".box"},
 		{path: "/settings/tokens", shows: "user", within: ".toasts", open: func(x *tab) {
 			x.click(".box button.main")
 			x.see("dialog[open] input")

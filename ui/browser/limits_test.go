@@ -10,7 +10,7 @@ import (
 func TestLimitsOnAPage(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/settings")
-	x.click(".tabs a", "Limits")
+	x.click(".tabs a", "Users")
 	x.read("unlimited", "[data-limit=everyone] td")
 	x.click("[data-limit=everyone] button", "Edit")
 	x.see("dialog[open] input")

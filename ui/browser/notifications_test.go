@@ -17,11 +17,11 @@ func TestNotificationsOnAPage(t *testing.T) {
 	x.click("button", "Add destination")
 	x.see("dialog[open] input")
 	x.write("ana@uni.example")
-	x.click("dialog[open] .choice", "experiment finished")
+	x.click("dialog[open] .choice", "run finished")
 	x.picture("notifications-add")
 	x.click("dialog[open] button", "Add destination")
 	x.read("ana@uni.example", "td")
-	x.read("experiment failed, GPUs idle, stalled, machine offline, storage problem", "td")
+	x.read("run failed, GPUs idle, stalled, machine offline, storage problem", "td")
 	x.picture("notifications")
 
 	// Browser notifications are simulated, since a test has no desktop to show them on.
@@ -29,7 +29,7 @@ func TestNotificationsOnAPage(t *testing.T) {
 		static requestPermission() { return Promise.resolve("granted") }
 		constructor(title, more) { (window.told ??= []).push([title, more.body, more.tag].join("|")) }
 	}, true)`)
-	x.click(".choice", "Notify me when my experiments finish")
+	x.click(".choice", "Notify me when my runs finish")
 	x.until(`localStorage.getItem("cvlab.telling") === "true"`)
 	one := vitConfig[:strings.Index(vitConfig, "lr:")]
 	l.submit("minji", one, spec.Request{Name: "mine"})

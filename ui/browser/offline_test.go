@@ -51,7 +51,7 @@ func TestMachineHealthOnEveryPage(t *testing.T) {
 			d.GPUs[3].Processes = []api.GPUProcess{{PID: 41213, Name: "python", User: "jun"}}
 		}, "gpu-2")
 		x.read("gpu-2 offline", ".pill[data-health=degraded]")
-		x.read("Unavailable 4", ".gpu-sum")
+		x.read("Offline or disabled 4", ".gpu-sum")
 		x.until(`!/%|°C|\d W|16\.8|\dm left|41213/.test(document.querySelector(".machine.away").innerText)`)
 		x.pictures("offline")
 		x.click(".machine.away .gpu .acts button")
@@ -60,7 +60,7 @@ func TestMachineHealthOnEveryPage(t *testing.T) {
 	})
 	t.Run("the other pages agree", func(t *testing.T) {
 		x.walk("/home")
-		x.read("Unavailable 4 gpu-2", ".glance")
+		x.read("Offline or disabled 4 gpu-2", ".glance")
 		x.read("1/7", ".totals")
 		x.walk("/queue")
 		x.match(`bob\s+4\s+Pending`, fmt.Sprintf(".table tr:has(a[href='/runs/%d'])", waiting))

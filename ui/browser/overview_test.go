@@ -22,7 +22,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	l.apply(node, &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: results}}})
 	x := l.open(fmt.Sprintf("/runs/%d", id))
 	x.until(`[...document.querySelectorAll(".about .metric .muted")].map((e) => e.innerText).join() === "val_acc,val_loss,train_loss"`)
-	x.until(`[...document.querySelectorAll(".glances .legend")].map((e) => [...e.querySelectorAll(".clip")].map((n) => n.innerText)).join("|") === "val_acc|val_loss,train_loss|GPU 1"`)
+	x.match(`val_acc Last .* val_loss Last .* train_loss Last`, ".overview .charts")
 	x.loaded(".latest img", "vis/epoch3/img_00.png")
 	x.read("epoch 61 train_loss", ".log.last")
 	if bottom := eval[float64](x, `document.querySelector(".log.last").getBoundingClientRect().bottom`); bottom > 900 {
@@ -36,7 +36,7 @@ func TestTheFirstPageSaysHowItIsGoing(t *testing.T) {
 	x.read("a new line", ".log.last")
 	x.loaded(".latest img", "vis/epoch4/img_00.png")
 
-	x.steadyOnPhone(fmt.Sprintf("/runs/%d", id), "train_loss", ".glances .legend")
+	x.steadyOnPhone(fmt.Sprintf("/runs/%d", id), "train_loss", ".chart")
 }
 
 func TestACancelledRunSaysWhy(t *testing.T) {

@@ -23,7 +23,7 @@ func TestPictures(t *testing.T) {
 		x.picture("cluster")
 		x.goTo("/execute?template=sweep")
 		x.until(`[...document.querySelectorAll(".cm-line")].find((e) => e.innerText.startsWith("lr:")).querySelector("span")`) // all of it has colours
-		x.read("6 experiments", ".plan")
+		x.read("6 runs", ".plan")
 		x.picture("execute")
 	})
 	t.Run("a morning", func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestPictures(t *testing.T) {
 		x.size(1280, 720)
 		x.loaded(".latest img", "vis/epoch3/img_00.png")
 		x.read("epoch 61 train_loss", ".log.last")
-		x.see(".glances canvas")
+		x.see(".charts canvas")
 		x.picture("run")
 	})
 	t.Run("a sweep", func(t *testing.T) {

@@ -18,10 +18,10 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	seeds := strings.TrimSuffix(strings.Repeat("1, ", 20), ", ")
 	// Specifies no command.
 	x.paste("project: vit\nseed: [" + seeds + "]\nlr: [" + seeds[:28] + "]\n")
-	x.read("200 experiments", ".plan")
+	x.read("200 runs", ".plan")
 	before := l.count()
 	x.press("Ctrl+Enter")
-	x.read("Queue 200 experiments?", "dialog")
+	x.read("Queue 200 runs?", "dialog")
 	x.read("agent", "dialog")
 	x.press("Escape")
 	x.until(`!document.querySelector("dialog")`)
@@ -30,7 +30,7 @@ func TestExecuteAsksBeforeAMistake(t *testing.T) {
 	}
 	x.press("Ctrl+Enter")
 	x.click("dialog button", "Add 200")
-	x.read("200 experiments queued", ".toasts")
+	x.read("200 runs queued", ".toasts")
 	if n := l.count() - before; n != 200 {
 		t.Errorf("%d were queued", n)
 	}
@@ -43,7 +43,7 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 	x := l.open("/")
 	drain := func() {
 		x.click("[aria-label='gpu-1'] header button[aria-haspopup]")
-		x.click(".menu button", "move running experiments")
+		x.click(".menu button", "move its runs")
 	}
 	node := l.state.View().FindNode("gpu-1")
 	var lost []string
@@ -54,7 +54,7 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 		t.Fatal("nothing runs on gpu-1")
 	}
 	drain()
-	x.read("These experiments may lose their progress", "dialog")
+	x.read("These runs may lose their progress", "dialog")
 	for _, id := range lost {
 		x.read(id, "dialog")
 	}
@@ -64,8 +64,8 @@ func TestDrainNowAsksForWhatHasNoCheckpoint(t *testing.T) {
 		t.Fatal("it was drained without a yes")
 	}
 	drain()
-	x.click("dialog button", "Stop experiments")
-	x.read("Drained: not accepting new experiments", "[aria-label='gpu-1']")
+	x.click("dialog button", "Stop runs")
+	x.read("Drained: not accepting new runs", "[aria-label='gpu-1']")
 	for a := range l.state.View().Open(node.ID) {
 		if a.State == fsm.AttemptStarted && a.Preempting.IsZero() {
 			t.Errorf("%d was not asked to move", a.Experiment)

@@ -25,8 +25,8 @@ func TestQueueFoldsASweep(t *testing.T) {
 	x.read("left · 4 running · 8 pending", ".table")
 	x.read("0/12", ".statebar")
 	x.read("about ", ".why .start")
-	x.read("GPU 0 on gpu-2 busy · 1st in line", ".why")
-	x.read("All 4 GPUs on gpu-1 busy · 2nd in line", ".why")
+	x.match(`^\s*1 #24 .*GPU 0 on gpu-2 busy`, "tr:has(.why)")
+	x.match(`^\s*2 Sweep .*All 4 GPUs on gpu-1 busy`, "tr:has(.sweepname):has(.why)")
 	x.read("High", ".priority")
 	x.read("Low", ".priority")
 	x.accessible()
@@ -46,7 +46,7 @@ func TestQueueFoldsASweep(t *testing.T) {
 		x.press(".")
 		x.click(".menu button", "Cancel pending only (8)")
 		x.read("8/12", ".statebar")
-		x.undo("Cancelled 8 experiments")
+		x.undo("Cancelled 8 runs")
 		x.read("0/12", ".statebar")
 		x.click("tr:has(.fold) input")
 		x.read("12 selected", ".picked")
@@ -100,7 +100,7 @@ func TestQueueContinuesAStoppedTrial(t *testing.T) {
 	x.read("Stopped early", ".table .state")
 	x.click("tr:has(a[href='/runs/1']) td:last-child button")
 	x.click(".menu button", "Continue")
-	x.read("Requeued 1 experiment", ".toasts")
+	x.read("Requeued 1 run", ".toasts")
 }
 
 // If there are too many experiments for a comparison, the best are chosen, not the first in the
@@ -136,7 +136,7 @@ func TestQueueAndFrameFitTheWindow(t *testing.T) {
 	x.until(`document.querySelector("td:has(.why)").clientWidth > 220`)
 
 	x.press("j", "c") // the toast appears before the selection bar
-	x.read("Cancelled 1 experiment", ".toasts")
+	x.read("Cancelled 1 run", ".toasts")
 	x.press("j", "x")
 	x.until(`document.querySelector(".toast").getBoundingClientRect().bottom <= document.querySelector(".picked").getBoundingClientRect().top`)
 

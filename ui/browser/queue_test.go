@@ -36,13 +36,14 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 
 	t.Run("every waiting one has a reason with a machine, a number or a person", func(t *testing.T) {
 		x.read("Needs 1 GPU with", ".table")
+		x.until(`[...document.querySelectorAll(".why .clip2")].every((e) => e.scrollHeight <= e.clientHeight + 1)`) // none is cut
 		if high := eval[[]float64](x, `[...new Set([...document.querySelectorAll(".table tbody tr")].map((e) => e.getBoundingClientRect().height))]`); len(high) != 1 {
 			t.Errorf("rows are %v pixels high; scrolling counts on one height, also where a reason has two lines", high)
 		}
 		x.click(".why", "Needs 1 GPU")
 		x.read("gpu-3", "dialog")
 		x.read("gpu-2:0", "dialog .reasons")
-		x.read("in use by experiment 7 · vit lr=0.001 wd=0.05 · minji", "dialog .reasons")
+		x.read("in use by run 7 · vit lr=0.001 wd=0.05 · minji", "dialog .reasons")
 		x.press("Escape")
 		x.until(`!document.querySelector("dialog")`)
 	})
@@ -54,7 +55,7 @@ func TestQueueTellsWhatHappens(t *testing.T) {
 	t.Run("a reload keeps state, filter and order", func(t *testing.T) {
 		x.press("/")
 		x.write("project:seg")
-		x.click(".table th button", "Owner")
+		x.click(".table th button", "Run")
 		x.until(`document.querySelectorAll(".table tbody tr").length === 1`)
 		before := eval[string](x, "location.href")
 		x.goTo(strings.TrimPrefix(before, l.url))
@@ -93,10 +94,10 @@ func TestQueueCancelsWithUndo(t *testing.T) {
 	eval[bool](x, `[...document.querySelectorAll(".table tbody input")].slice(0, 20).forEach((e) => e.click()), true`)
 	x.read("20 selected", ".picked")
 	x.click(".picked button", "Cancel")
-	x.read("Cancelled 20 experiments", ".toasts")
+	x.read("Cancelled 20 runs", ".toasts")
 	x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']").length === 4`)
 	x.press("Ctrl+z")
-	x.read("Requeued 20 experiments", ".toasts")
+	x.read("Requeued 20 runs", ".toasts")
 	x.until(`document.querySelectorAll(".table tbody a[href^='/runs/']").length === 24`)
 	if after := x.ids(); !slices.Equal(after, before) {
 		t.Errorf("after undo the order is %v, it was %v", after, before)
@@ -113,8 +114,8 @@ func TestQueueCancelsWhatIsHeldWithUndo(t *testing.T) {
 	x.click(".table th input")
 	x.read("4 selected", ".picked")
 	x.click(".picked button", "Cancel")
-	x.undo("Cancelled 4 experiments")
-	x.read("Requeued 4 experiments", ".toasts")
+	x.undo("Cancelled 4 runs")
+	x.read("Requeued 4 runs", ".toasts")
 	x.until(`[...document.querySelectorAll(".table tbody a[href^='/runs/']")].map((a) => a.pathname.at(-1)).join("") === "1423"`)
 	for id, want := range map[uint64]string{1: "pending ", 2: "held wait for data", 3: "held Held by jun", 4: "pending "} {
 		if e := l.state.View().Experiment(id); string(e.Status)+" "+e.Message.String() != want {
@@ -177,7 +178,7 @@ func TestQueueRemembersViews(t *testing.T) {
 		x.click(".tabs a", "All")
 		x.press("/")
 		x.write("project:cifar")
-		x.click(".table th button", "Owner")
+		x.click(".table th button", "Run")
 		x.click(".bar-top button", "Columns")
 		x.click(".menu button", "Priority")
 		x.click(".bar-top button", "Views")
@@ -194,7 +195,7 @@ func TestQueueRemembersViews(t *testing.T) {
 		x.until(`![...document.querySelectorAll(".table th")].some((e) => e.innerText === "Priority")`)
 		x.click(".bar-top button", "Views")
 		x.click(".menu button", "cifar of all")
-		x.until(`document.querySelector(".bar-top input").value === "project:cifar" && document.querySelector("[aria-sort]").innerText === "Owner" && document.querySelector(".tabs [aria-current]").innerText.includes("All")`)
+		x.until(`document.querySelector(".bar-top input").value === "project:cifar" && document.querySelector("[aria-sort]").innerText === "Run" && document.querySelector(".tabs [aria-current]").innerText.includes("All")`)
 		x.until(`[...document.querySelectorAll(".table th")].some((e) => e.innerText === "Priority")`)
 	})
 	t.Run("it is renamed, removed, and brought back", func(t *testing.T) {

@@ -65,7 +65,7 @@ func TestAReportForTheGroupMeeting(t *testing.T) {
 		x.until(fmt.Sprintf(`document.querySelector(".report-text .u-over").dataset.lines === "%d"`, lines))
 	}
 	drawn(8)
-	x.read("Top 20 of 24 experiments, by highest val_acc", ".report-text")
+	x.read("Top 20 of 24 runs, by highest val_acc", ".report-text")
 	x.see(".report-samples img")
 
 	// An error is shown with its line number, and its button jumps to that line.

@@ -154,7 +154,7 @@ func TestResultLeadsToItsLine(t *testing.T) {
 	x.picture("run-source")
 	x.click(".results a", "line 3 of the log")
 	x.read("d_loss=0.4", ".logline.chosen")
-	x.goTo("/runs/1?tab=charts")
+	x.goTo("/runs/1")
 	x.read("Epoch", ".viewbar")
 }
 
@@ -187,7 +187,7 @@ func TestChartJoinsGapsAndExportsEveryValue(t *testing.T) {
 	}
 	l.change(func() { l.series[tokens[1]] = []api.MetricSeries{sparse} })
 
-	x := l.open("/runs/1?tab=charts")
+	x := l.open("/runs/1")
 	x.drawn(1)
 	file := x.download(`.chart button[aria-haspopup="menu"]`, "CSV")
 	if len(file) != steps+1 {
@@ -200,9 +200,35 @@ func TestChartJoinsGapsAndExportsEveryValue(t *testing.T) {
 	}
 
 	// The keyboard visits the drawn points, so the one before the last is three steps earlier.
-	x.goTo("/runs/2?tab=charts")
+	x.goTo("/runs/2")
 	x.drawn(1)
 	x.steps(chromedp.Focus(".u-over"))
 	x.press("ArrowLeft")
 	x.until(`document.querySelector(".u-over").ariaValueNow === "36" && !document.querySelector(".chart").innerText.includes("NaN")`)
+}
+
+// The y axis includes the worst run, even in a browser that has narrowed the range before.
+func TestDefaultChartRangeHidesNoRun(t *testing.T) {
+	l := newLab(t, machine("gpu-1", "RTX 4090", 6, 24*gib))
+	l.submit("minji", "project: paper\nwidth: [1, 2, 3, 4, 5, 6]\ncvlab: {command: train}\n", spec.Request{})
+	for i, token := range l.plan() {
+		steps, level := 200, 0.9
+		if i == 0 {
+			steps, level = 3, 0.1
+		}
+		l.measure(token, steps, time.Now(), []string{"val_acc"}, func(_, step int) float64 { return level + float64(step)/1e4 })
+		l.apply("machinery", &fsm.Finish{Token: token, Node: l.Leader, Class: fsm.ClassCompleted, ExitCode: new(0), Results: l.results(token)})
+	}
+	const low = `Number(document.querySelector(".u-over[data-lines='6']").dataset.low)`
+	x := l.open("/projects/paper")
+	x.until(low + ` <= 0.1`)
+	for _, narrow := range []string{"Fit best", "Hide outliers"} {
+		x.click(".viewbar button", narrow)
+		x.until(low + ` > 0.5`)
+		x.goTo("/projects/paper")
+		x.until(low + ` <= 0.1`)
+	}
+	if eval[bool](x, `!!document.querySelector(".legend.names")`) {
+		t.Error("a legend repeats the table")
+	}
 }

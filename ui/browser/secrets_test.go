@@ -21,7 +21,7 @@ func TestSecretsOnAPage(t *testing.T) {
 	x.write("canary-value")
 	x.press("Enter")
 	x.read("WANDB_API_KEY", "td")
-	x.read("your experiments", "td")
+	x.read("your runs", "td")
 	if strings.Contains(eval[string](x, `document.body.innerHTML + [...document.querySelectorAll("input")].map((i) => i.value)`), "canary") {
 		t.Error("the value is still in the page")
 	}

@@ -42,20 +42,20 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 		l.apply("dean", c)
 	}
 
-	x := l.open("/settings/limits")
-	for _, subject := range []string{"everyone", "ana"} {
-		x.click("[data-limit="+subject+"] .actions button", "Edit")
-		x.submitUntouched("pages/settings/limitform.tsx", "dialog form")
-		x.closed()
-	}
+	x := l.open("/settings/users")
+	x.click("[data-limit=everyone] .actions button", "Edit")
+	x.submitUntouched("pages/settings/limitform.tsx", "dialog form")
+	x.closed()
+	x.act("ana", "Edit limits")
+	x.submitUntouched("pages/settings/limitform.tsx", "dialog form")
+	x.closed()
 	// Changing one limit keeps the rights.
-	x.click("[data-limit=ana] [data-amount=gpus] button")
+	x.click("[data-user=ana] [data-amount=gpus] button")
 	x.see("dialog[open] input")
 	x.write("6")
 	x.submitUntouched("pages/settings/limitform.tsx", "dialog form", "limits.gpus")
-	x.read("0 of 6", "[data-limit=ana]")
+	x.read("0 of 6", "[data-user=ana]")
 
-	x.walk("/settings/people")
 	x.act("ana", "Set Unix account")
 	x.submitUntouched("pages/settings/useraccess.tsx#account", "dialog form")
 	x.closed()
@@ -96,7 +96,7 @@ func TestSettingsFormsChangeNothingElse(t *testing.T) {
 	x.press("Tab")
 	x.write("0123456789")
 	x.submitUntouched("pages/settings/secrets.tsx", "dialog form", "secrets")
-	x.read("your experiments", "td")
+	x.read("your runs", "td")
 	x.walk("/settings/notifications")
 	x.click("button", "Add destination")
 	x.see("dialog[open] input")

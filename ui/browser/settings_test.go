@@ -40,22 +40,24 @@ func TestSettings(t *testing.T) {
 	}
 
 	// A machine that is drained says so at once, here and everywhere.
-	x.click(".tabs a", "Machines")
-	x.click(`tr[data-node="gpu-2"] button`)
-	x.click(".menu button", "Drain")
-	x.read("Drained, 0 running", `tr[data-node="gpu-2"]`)
+	x.click(".rail a", "Cluster")
+	x.click("[aria-label='gpu-2'] header button", "Drain")
+	x.read("Drained", "[aria-label='gpu-2']")
 	if !l.state.View().Node(machine("gpu-2", "", 0, 0).ID).Draining {
 		t.Error("gpu-2 was not drained")
 	}
-	x.picture("machines")
+	x.click(".rail a", "Settings")
 	x.click(".tabs a", "Audit log")
 	x.read("gpu-2", ".audit") // who did what
 	x.click(".tabs a", "About")
 	x.read("1.0.0", "dt")
 
 	// Who may not change anything is offered nothing that would fail.
-	y := l.openAs("ben", fsm.Viewer, "/settings/machines")
+	y := l.openAs("ben", fsm.Viewer, "/?details=1")
 	y.read("gpu-2", "td")
+	y.until(`!document.querySelector(".checks") && document.querySelector(".machine header button").ariaDisabled === "true"`)
+	y.walk("/settings/users")
+	y.read("minji", "td")
 	if n := eval[int](y, `document.querySelectorAll("main td button, a[href='/add-machine'], a[href='/settings/tokens']").length`); n > 0 {
 		t.Errorf("a viewer sees %d things to change", n)
 	}
@@ -78,7 +80,7 @@ func TestAddMachine(t *testing.T) {
 	l.change(func() { l.devices[n.ID] = felt(n) })
 	x.read("gpu-4 joined the cluster")
 	x.read("gpu-4 has 2 × NVIDIA GeForce RTX 4090, 24 GiB each")
-	x.click("button", "Run test experiment")
+	x.click("button", "Start a test run")
 	x.read("Pending", ".trial")
 	l.plan()
 	x.read("Running", ".trial")
@@ -105,7 +107,7 @@ func TestAddMachineToABusyLab(t *testing.T) {
 	l.change(func() { l.devices[n.ID] = felt(n) })
 	l.plan()
 	x.read("runs in a CPU slot", ".trial")
-	x.click("button", "Run test experiment")
+	x.click("button", "Start a test run")
 	x.read("Pending", ".trial")
 	l.plan()
 	x.read("Running", ".trial")
@@ -126,11 +128,11 @@ func TestSettingsSpeakOfNames(t *testing.T) {
 	l.apply("minji", &fsm.Annotate{Experiments: []uint64{13}, Priority: &high})
 	x := l.open("/settings/tokens")
 	x.read("· gpu-2", `[data-kind="user"] td`)
-	x.walk("/settings/machines")
+	x.walk("/?details=1")
 	x.read("gpu-3", ".members")
 	x.pictures("settings-machines")
 	x.walk("/settings/audit")
-	x.read("priority of experiment 13 to high", ".audit")
+	x.read("priority of run 13 to high", ".audit")
 	x.pictures("settings-audit")
 	if eval[bool](x, `document.querySelector(".audit").innerText.includes("can report results")`) {
 		t.Error("the audit log shows a late report")

@@ -61,7 +61,7 @@ func TestKeyboard(t *testing.T) {
 	x.until(`document.activeElement.matches(".cm-content")`)
 	eval[bool](x, `document.activeElement.blur(), true`)
 	x.press("g", "q")
-	x.read("No running or pending experiments")
+	x.read("Nothing is running or pending")
 	x.press("?")
 	x.read("Move up in the queue", "dialog")
 	x.press("Escape")
@@ -84,7 +84,7 @@ func TestElection(t *testing.T) {
 	l := three(t)
 	x := l.open("/execute?template=sample")
 	x.allow("503")
-	x.read("6 experiments", ".plan")
+	x.read("6 runs", ".plan")
 	old := l.Leader
 	l.change(func() { l.Leader = "" })
 	x.read("Electing a leader…", ".pill")
@@ -96,7 +96,7 @@ func TestElection(t *testing.T) {
 	x.see(".cm-content")
 	l.change(func() { l.Leader, l.Term = l.state.View().FindNode("gpu-2").ID, 8 })
 	x.healthy("3 machines online", "Leader: gpu-2 · 3/3 voters")
-	x.read("6 experiments queued", ".toasts")
+	x.read("6 runs queued", ".toasts")
 	if n := l.count(); n != 6 {
 		t.Errorf("one click made %d experiments, want 6", n)
 	}
@@ -108,9 +108,9 @@ func TestElection(t *testing.T) {
 			l.Offline[n.ID] = n.ID != old
 		}
 	})
-	x.read("Read-only · 1 of 3 voters reachable", ".pill")
+	x.read("Read-only · 1 of 3 voters online", ".pill")
 	x.read("gpu-2 and gpu-3 do not answer", ".banner")
-	x.read("Running experiments continue", ".banner")
+	x.read("Runs in progress continue", ".banner")
 	x.until(`document.querySelector(".submit .main").getAttribute("aria-disabled") === "true" && document.querySelector(".submit .main").title.includes("gpu-2 and gpu-3")`)
 }
 
@@ -119,7 +119,7 @@ func TestNodeOfThePageDies(t *testing.T) {
 	l := three(t)
 	x := l.open("/queue")
 	x.allow("ERR_", "Failed to fetch", "net::")
-	x.read("No running or pending experiments")
+	x.read("Nothing is running or pending")
 	x.healthy("3 machines online", "Leader: gpu-1 · 3/3 voters") // it knows the other machines from now on
 	addr := l.http.Listener.Addr().String()
 	l.stop()
@@ -142,7 +142,7 @@ func TestNodeOfThePageDies(t *testing.T) {
 func TestManyTabs(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/queue")
-	x.read("No running or pending experiments")
+	x.read("Nothing is running or pending")
 	tabs := func() {
 		t.Helper()
 		before := l.count()

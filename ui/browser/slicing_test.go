@@ -56,7 +56,7 @@ func TestPausedRuns(t *testing.T) {
 	l.change(func() { l.EntryTime = time.Time{} })
 	l.print(l.attempt(long).Token, "before the pause\n")
 	short := l.submit("bob", "cvlab: {command: python test.py, gpus: 2, time_limit: 20m}", spec.Request{Name: "smoke test"})[0]
-	const reason = "Paused to let experiment 4 of bob run"
+	const reason = "Paused to let run 4 of bob run"
 	const continues = "continues about " + timeOfDay
 
 	l.apply("planner", &fsm.RequestPause{Token: l.attempt(long).Token, Experiment: short})
@@ -99,7 +99,7 @@ func TestPausedRuns(t *testing.T) {
 	x.pictures("paused-sweep")
 	x.click(".sweepbar button", "Sweep actions")
 	x.click("[role=menu] button", "Resumable: No")
-	x.read("Resumable set to No for 2 experiments", ".toasts")
+	x.read("Resumable set to No for 2 runs", ".toasts")
 	for _, id := range sweep {
 		if got := l.state.View().Experiment(id).Resumable; got != fsm.ResumableNo {
 			t.Errorf("the option of experiment %d is %q", id, got)
@@ -165,7 +165,7 @@ func TestTimeSlicingSettings(t *testing.T) {
 // An administrator restricts the high priority, and a later change of another limit keeps that.
 func TestHighPriorityCanBeRestricted(t *testing.T) {
 	l := newLab(t)
-	x := l.open("/settings/limits")
+	x := l.open("/settings/users")
 	x.read("Yes", "[data-limit=everyone] [data-right=high]")
 	x.click("[data-limit=everyone] button", "Edit")
 	x.choose("dialog select[name=high]", "no")

@@ -17,7 +17,7 @@ func TestAFailingSweepShowsItsErrorOnce(t *testing.T) {
 	x := l.open("/runs/2")
 	x.read("Requeued: failed with exit code 2 on gpu-2: ValueError: unknown key <learning_rat>", ".about")
 	x.walk("/projects/cifar?sweep=1")
-	x.match("2 experiments failed on gpu-1, gpu-2: ValueError: unknown key <learning_rat> The rest is held until", ".sweepbar .failure")
+	x.match("2 runs failed on gpu-1, gpu-2: ValueError: unknown key <learning_rat> The rest is held until", ".sweepbar .failure")
 	x.pictures("failing-sweep")
 	x.click(".sweepbar .failure button", "Continue now")
 	x.until(`!document.querySelector(".sweepbar .failure button")`)

@@ -30,7 +30,7 @@ func TestTimelineAndReservations(t *testing.T) {
 	x.read("reserved for maintenance until")
 	x.picture("kept")
 	x.goTo("/runs/2")
-	x.read("in line · starts about", "#run-waiting")
+	x.read("in line · starts about", "#run-reason")
 	x.picture("waiting")
 	x.goTo("/usage")
 	x.read("jun", "#shares")

@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
-// act runs an item of a user's menu on the People page.
+// act runs an item of a user's menu on the Users page.
 func (x *tab) act(user, item string) {
 	x.t.Helper()
 	x.click("[data-user=" + user + "] .actions button")
@@ -32,7 +32,7 @@ func TestPeopleAreManagedInTheirRows(t *testing.T) {
 	l.submit("aaron", "cvlab: {command: train}\nseed: "+seedList(12), spec.Request{})
 	l.plan()
 	const row = "[data-user=aaron]"
-	x := l.open("/settings/people")
+	x := l.open("/settings/users")
 	x.read("Access expired", "[data-user=zoe]")
 
 	x.click(row+" [data-amount=gpus] button", "2 of ∞")
@@ -71,7 +71,7 @@ func TestPeopleAreManagedInTheirRows(t *testing.T) {
 	x.until(`!document.querySelector("` + row + `").innerText.includes("@")`)
 
 	x.act("aaron", "Remove")
-	x.read("10 pending experiments will be put on hold. 2 running experiments will continue. Their results", "dialog")
+	x.read("10 pending runs will be put on hold. 2 runs in progress will continue. Their results", "dialog")
 	x.pictures("people-remove")
 	x.click("dialog button", "Remove")
 	x.read("cvlab cancel 1-2", "dialog .command")
@@ -84,7 +84,7 @@ func TestPeopleAreManagedInTheirRows(t *testing.T) {
 
 func TestAnInvitationLinkSignsIn(t *testing.T) {
 	l := newLab(t)
-	x := l.open("/settings/people")
+	x := l.open("/settings/users")
 	x.click("button", "Invite")
 	x.see("dialog[open] input")
 	x.write("sua")
@@ -108,7 +108,7 @@ func TestAnInvitationLinkSignsIn(t *testing.T) {
 	signIn(t, l.url, eval[string](x, `document.querySelector("#token").innerText`))
 
 	// A member sees the same people, but no controls.
-	x.goTo("/settings/people")
+	x.goTo("/settings/users")
 	x.read("you", "[data-user=sua] .tag")
 	if n := eval[int](x, `document.querySelectorAll("[data-kind=people] :is(button, select)").length`); n > 0 {
 		t.Errorf("a member sees %d controls", n)

@@ -71,8 +71,9 @@ function GPUs({ options, pinned, implied }: { options: Options; pinned: string; 
   const counts = Array.from({ length: most + 1 }, (_, n) => n);
   const choose = (count: string): void => {
     setQuery({ device: null });
+    const isDefault = Number(count) === defaultGPUs() && !isScript(draft.value.config);
     // A device that lists GPUs would contradict the count, so only its machine stays.
-    options.set({ gpus: count, ...(configured && { device: machine }) });
+    options.set({ gpus: isDefault ? "" : count, ...(configured && { device: machine }) });
   };
   const picker = (
     <>
