@@ -55,7 +55,7 @@ func (s *survey) newAllowances() allowances {
 		}
 		borrowed := map[string]int64{}
 		for _, r := range s.runs {
-			if add(r.batch, r.gpus); s.slice > 0 && r.beyondLimit() {
+			if add(r.batch, r.gpus); s.pauses.slice > 0 && r.beyondLimit() {
 				used[fsm.Subject{User: r.batch.User}] -= r.gpus
 				borrowed[r.batch.User] += r.gpus
 			}
@@ -158,7 +158,7 @@ func (d *demand) overdrawn(r *run) bool {
 // mayBorrow reports whether an experiment may use GPUs that it has to give back by a pause. It may
 // not if that has just failed, because it would lose its work again.
 func (s *survey) mayBorrow(q *fsm.Queued) bool {
-	if s.slice == 0 || !s.hasGPU || q.Submission.Spec.Device.Kind == fsm.DeviceCPU || !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
+	if s.pauses.slice == 0 || !s.hasGPU || q.Submission.Spec.Device.Kind == fsm.DeviceCPU || !s.view.ResumableIn(q.Experiment, q.Submission).OK() {
 		return false
 	}
 	last := s.view.Attempt(q.Token)
@@ -179,7 +179,7 @@ func (b *batch) exceeded(n *need, experiment uint64) []*allowance {
 // lendIdle gives the GPUs that no other experiment can use to resumable ones beyond their users'
 // limits.
 func (p *pass) lendIdle(queue []*fsm.Queued) {
-	if p.slice == 0 || len(p.demand.allowances.stopped) == 0 {
+	if p.pauses.slice == 0 || len(p.demand.allowances.stopped) == 0 {
 		return
 	}
 	started := map[uint64]bool{}

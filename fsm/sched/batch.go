@@ -71,7 +71,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	if e.Needs != nil || e.Data != nil {
 		spec = &q.Submission.Spec
 	}
-	k := d.s.keyOf(spec)
+	k := keyOf(spec, d.s.hasGPU)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
 	k.inputText, k.heir = inputText(b.user, spec), heir
 	k.account = d.s.outsiders[b.user]
@@ -121,7 +121,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 	lacks := map[string]fsm.Lack{}
 	for _, l := range e.Lacks {
-		if d.s.future.estimator != nil { // no start time rests on that hope
+		if d.s.timer.future.estimator != nil { // no start time rests on that hope
 			lacks[l.Node] = l
 		} else if again := l.At.Add(d.s.limits.AvoidFor); again.After(d.s.now) {
 			lacks[l.Node] = l
@@ -132,7 +132,7 @@ func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 }
 
 func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fsm.Lack) *need {
-	k.faultText = faultText(b.faults) + d.s.mismatchText(b.id)
+	k.faultText = faultText(b.faults) + d.s.failures.mismatchText(b.id)
 	if d.lastNeed != nil && d.lastNeed.needKey == k {
 		return d.lastNeed
 	}
@@ -140,7 +140,7 @@ func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fs
 	if n == nil {
 		n = newNeed(d.s.view, k, spec)
 		n.faults, n.lacks = b.faults, lacks
-		d.s.exclude(n, b.id, b.user, spec)
+		d.s.failures.exclude(n, b.id, b.user, spec)
 		if k.inputText != "" {
 			d.s.require(n, b.user, spec)
 		}
@@ -181,7 +181,7 @@ func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	if shared := d.s.view.Batch(id); stored.Count > 1 && shared != nil { // stored may be an edited copy
 		spec = &shared.Spec
 	}
-	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.faultsWith(id, spec)}
+	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.failures.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
 	if stored.Count > 1 { // a single run is not looked up again

@@ -234,7 +234,7 @@ func (rs *reserver) evict(m *machine, c *claim) {
 		if a == nil { // started by a simulation, so newer than the reservation
 			a = &fsm.Attempt{Experiment: r.experiment, Node: m.ID, Token: fsm.Token{RecoveryEpoch: c.reservation.Made.RecoveryEpoch + 1}}
 		}
-		if rs.s.timed(r).limit > c.start && rs.s.view.Evicts(c.reservation, a) {
+		if rs.s.timer.timed(r).limit > c.start && rs.s.view.Evicts(c.reservation, a) {
 			rs.preempt(r, fsm.Preempt{Reservation: c.reservation.ID})
 		}
 	}

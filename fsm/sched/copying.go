@@ -4,9 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // Copying describes the copies in progress that a pending experiment waits for.
@@ -49,24 +47,24 @@ func (ex *explainer) copyingFor(ids ...uint64) *Copying {
 		}
 	}
 	slices.SortFunc(on, byName)
-	return ex.s.copying(n, slices.Compact(on)...)
+	return ex.s.copies.copying(n, slices.Compact(on)...)
 }
 
 // copying returns the copies of a need's inputs to some machines, or nil if none is in progress.
-func (s *survey) copying(n *need, on ...*machine) *Copying {
+func (ct *copyTracker) copying(n *need, on ...*machine) *Copying {
 	var c Copying
 	var trees []input
 	for _, m := range on {
-		for _, in := range s.missingOn(n, m) {
+		for _, in := range ct.missingOn(n, m) {
 			d := in.deliveries[m]
-			if d == nil || !s.active(d) {
+			if d == nil || !ct.active(d) {
 				continue
 			}
 			if !slices.Contains(trees, in) {
 				trees = append(trees, in)
 			}
 			c.Nodes = append(c.Nodes, m.Name)
-			c.Done, c.Total, c.Rate, c.Left = c.Done+d.done, c.Total+d.total, c.Rate+d.rate, max(c.Left, d.arrives-s.at)
+			c.Done, c.Total, c.Rate, c.Left = c.Done+d.done, c.Total+d.total, c.Rate+d.rate, max(c.Left, d.arrives-ct.clock.at)
 		}
 	}
 	if trees == nil {
@@ -93,18 +91,18 @@ func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Messa
 		return message.New("plan.copying", "inputs", c.What, "nodes", few(c.Nodes), "progress", c.progress())
 	case c != nil:
 		return message.New("plan.also_copying", "reason", reason, "inputs", c.What, "nodes", few(c.Nodes), "progress", c.progress())
-	case s.idle == nil || b.on == nil || slices.ContainsFunc(b.on, func(m *machine) bool { return len(ex.s.missingOn(n, m)) > 0 }):
+	case s.idle == nil || b.on == nil || slices.ContainsFunc(b.on, func(m *machine) bool { return len(ex.s.copies.missingOn(n, m)) > 0 }):
 		return reason
 	}
-	return message.New("plan.waiting_beats_copying", "reason", reason, "inputs", namesOfInputs(ex.s.missingOn(n, s.idle)), "node", s.idle.Name,
-		"duration", ex.s.copyTime(n, s.idle))
+	return message.New("plan.waiting_beats_copying", "reason", reason, "inputs", namesOfInputs(ex.s.copies.missingOn(n, s.idle)), "node", s.idle.Name,
+		"duration", ex.s.copies.copyTime(n, s.idle))
 }
 
 // onlyCopies returns what a need waits for if enough machines have free slots and merely lack its
 // inputs, or have yet to report on them. It returns the zero message otherwise.
-func (s *survey) onlyCopies(n *need, verdicts []verdict, fit int, idle []*machine) message.Message {
+func (ct *copyTracker) onlyCopies(n *need, verdicts []verdict, fit int, idle []*machine) message.Message {
 	if fit+len(idle) >= n.nodes {
-		return message.New("plan.awaits_copy", "inputs", namesOfInputs(s.missingOn(n, idle[0])))
+		return message.New("plan.awaits_copy", "inputs", namesOfInputs(ct.missingOn(n, idle[0])))
 	}
 	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked }) {
 		var paths []string
@@ -130,7 +128,7 @@ func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle 
 		return message.New("plan.copy_completes", "inputs", c.What, "nodes", few(c.Nodes))
 	case fit >= n.nodes:
 	case fit+len(idle) >= n.nodes:
-		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.missingOn(n, idle[0])), "nodes", idle[0].Name)
+		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.copies.missingOn(n, idle[0])), "nodes", idle[0].Name)
 	case slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked || v.lacking == unable }):
 		return message.New("plan.node_with_inputs_needed", "request", n.request(ex.s))
 	}
@@ -138,9 +136,9 @@ func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle 
 }
 
 // copyTime returns how long it would take to copy the inputs that a machine lacks.
-func (s *survey) copyTime(n *need, m *machine) (took time.Duration) {
-	for _, in := range s.missingOn(n, m) {
-		took += s.newDelivery(in.stock, m, 0).arrives - s.at
+func (ct *copyTracker) copyTime(n *need, m *machine) (took time.Duration) {
+	for _, in := range ct.missingOn(n, m) {
+		took += ct.newDelivery(in.stock, m, 0).arrives - ct.clock.at
 	}
 	return coarse(took)
 }
@@ -164,55 +162,11 @@ func (s *survey) judgeForReasons(n *need) (verdicts []verdict, idle []*machine) 
 }
 
 // inputLine returns the line of a machine that could get the inputs of a need.
-func (s *survey) inputLine(n *need, v verdict) message.Message {
-	copies := message.New("plan.node_would_copy", "inputs", namesOfInputs(s.missingOn(n, v.machine)), "duration", s.copyTime(n, v.machine))
-	if c := s.copying(n, v.machine); c != nil {
+func (ct *copyTracker) inputLine(n *need, v verdict) message.Message {
+	copies := message.New("plan.node_would_copy", "inputs", namesOfInputs(ct.missingOn(n, v.machine)), "duration", ct.copyTime(n, v.machine))
+	if c := ct.copying(n, v.machine); c != nil {
 		copies = message.New("plan.node_receives", "inputs", c.What, "progress", c.progress())
 	}
 	v.unfit = message.Message{}
 	return message.New("plan.node_with_inputs", "slots", n.line(v), "inputs", copies)
-}
-
-// directoryHints returns the commands that would let a need run on the machines that lack its local
-// data directories.
-func (s *survey) directoryHints(n *need, e *fsm.Experiment, verdicts []verdict) (hints []message.Message) {
-	if n.inputs == nil || len(n.inputs.directories) == 0 {
-		return nil
-	}
-	taken := map[string]bool{}
-	for d := range s.view.Datasets() {
-		taken[d.Name] = taken[d.Name] || d.Owner == e.User
-	}
-	for _, d := range n.inputs.directories {
-		lacks := func(v verdict) bool {
-			has, checked := v.travel.Directories[d.key]
-			return checked && !has && v.lacking != noShortage
-		}
-		if !slices.ContainsFunc(verdicts, lacks) {
-			continue
-		}
-		var having []string
-		for _, v := range verdicts {
-			if v.travel.Directories[d.key] {
-				having = append(having, spec.ShellWord(v.Name))
-			}
-		}
-		name, quoted := spec.DatasetNameFor(d.path, taken), spec.ShellWord(d.path)
-		taken[name] = true
-		registered := s.view.DatasetAt(e.User, d.path)
-		switch {
-		case registered == nil && s.view.Version() < fsm.VersionOfDataChanges:
-			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", quoted))
-		case s.view.Spec(e).Places[d.path] == "": // it needs the directory itself
-		case registered != nil && registered.Owner == e.User:
-			hints = append(hints, message.New("data.hint_retry", "path", d.path, "dataset", registered.Name, "experiment", e.ID))
-		case len(having) == 0:
-			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", spec.ShellWord(name+"="+d.path)))
-		case len(having) == 1:
-			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --node "+having[0]))
-		default: // their data may differ, so the user's own machine decides
-			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted))
-		}
-	}
-	return hints
 }

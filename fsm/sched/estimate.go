@@ -124,7 +124,7 @@ func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
 	if known {
 		return t
 	}
-	limit := es.present.limitOf(r)
+	limit := es.present.timer.limitOf(r)
 	if e := es.in.View.Experiment(r.experiment); r.attempt != nil {
 		f = es.forecasts.Running(r.attempt, r.batch, es.now)
 		limit -= r.attempt.Age(es.now)
@@ -207,17 +207,18 @@ type plays [3]*play
 // play looks ahead in a scenario, as long as more returns true.
 func (es *estimator) play(in scenario, queue []*fsm.Queued, more func(*pass, *play) bool) *play {
 	s := newSurvey(es.in)
-	s.future = future{scenario: in, estimator: es, rest: map[uint64]time.Duration{}}
+	s.timer.future = future{scenario: in, estimator: es, rest: map[uint64]time.Duration{}}
 	pl := &play{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}, guess: never}
 	note := func(r *run) {
-		if pl.last[r.experiment] = s.timed(r); es.runTime(r, r.forecast).Basis == fsm.BasisNone {
+		if pl.last[r.experiment] = s.timer.timed(r); es.runTime(r, r.forecast).Basis == fsm.BasisNone {
 			pl.guess = min(pl.guess, r.finishes)
 		}
 	}
 	for _, r := range s.runs {
 		note(r)
 	}
-	pl.cut = s.lookAhead(queue, func(p *pass) bool {
+	sim := simulation{s, slices.Clone(queue)}
+	pl.cut = sim.lookAhead(func(p *pass) bool {
 		if q := p.reserver.promised; q != nil && p.at == 0 {
 			pl.promised, pl.startsBy = q.ID, p.reserver.startsBy(q.ID)
 		}

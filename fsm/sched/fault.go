@@ -172,11 +172,22 @@ func worksSince(v fsm.View, now time.Time, batch uint64, since time.Time) bool {
 	return false
 }
 
+// failureHistory determines which machines and GPUs a submission avoids because of earlier failures.
+type failureHistory struct {
+	view       fsm.View
+	clock      *clock
+	machines   []*machine
+	faults     []*Fault
+	mismatches []mismatch
+	// capabilities holds the compute capabilities of all GPUs, once unbuilt has needed them.
+	capabilities map[string]bool
+}
+
 // count returns the number of a submission's experiments that have one of some statuses.
-func (s *survey) count(batch uint64, statuses ...fsm.Status) (count int) {
-	if b := s.view.Batch(batch); b != nil {
+func (fh *failureHistory) count(batch uint64, statuses ...fsm.Status) (count int) {
+	if b := fh.view.Batch(batch); b != nil {
 		for i := range min(b.Count, siblings) {
-			if e := s.view.Experiment(b.Member(i)); e != nil && slices.Contains(statuses, e.Status) {
+			if e := fh.view.Experiment(b.Member(i)); e != nil && slices.Contains(statuses, e.Status) {
 				count++
 			}
 		}
@@ -186,8 +197,8 @@ func (s *survey) count(batch uint64, statuses ...fsm.Status) (count int) {
 
 // undecided reports whether the rest of a submission is about to show if its program works on other
 // machines. The last experiment is not awaited, or the sweep would seem to have ended.
-func (s *survey) undecided(batch uint64) bool {
-	return !worksSince(s.view, s.now, batch, time.Time{}) && s.count(batch, fsm.Pending, fsm.Running) > 1
+func (fh *failureHistory) undecided(batch uint64) bool {
+	return !worksSince(fh.view, fh.clock.now, batch, time.Time{}) && fh.count(batch, fsm.Pending, fsm.Running) > 1
 }
 
 // releaseHalted ends the hold of a failing sweep when its time is over, or when one of its
@@ -226,8 +237,7 @@ func (j judge) elsewhere(n *fsm.Node, s fsm.Strike) bool {
 }
 
 func couldTake(v fsm.View, n *fsm.Node, spec *fsm.Spec) bool {
-	s := survey{view: v, hasGPU: len(n.GPUs) > 0}
-	need := newNeed(v, s.keyOf(spec), spec)
+	need := newNeed(v, keyOf(spec, len(n.GPUs) > 0), spec)
 	m := &machine{Node: n}
 	m.addCards()
 	if !need.unfit(m).IsZero() {
@@ -252,14 +262,14 @@ func (f *Fault) key() string {
 // excuses returns the experiments that failed on the machine and have not yet been requeued for
 // that reason. It omits those whose program may yet turn out to be the cause, until the machine gets
 // a probe, whose success would remove their strikes.
-func (f *Fault) excuses(s *survey) []uint64 {
+func (f *Fault) excuses(fh *failureHistory) []uint64 {
 	var ids []uint64
 	for _, group := range groups(f.Strikes, func(x fsm.Strike) uint64 { return x.Batch }) {
-		if f.Until.After(s.now) && s.undecided(group[0].Batch) {
+		if f.Until.After(fh.clock.now) && fh.undecided(group[0].Batch) {
 			continue
 		}
 		for _, x := range group {
-			if e := s.view.Experiment(x.Experiment); e != nil && !e.Excused && f.Node.Failed(s.view, e) {
+			if e := fh.view.Experiment(x.Experiment); e != nil && !e.Excused && f.Node.Failed(fh.view, e) {
 				ids = append(ids, e.ID)
 			}
 		}
@@ -317,9 +327,9 @@ func (f *Fault) tried(v fsm.View) bool {
 }
 
 // faultsWith returns the machines that fail a submission, by node ID, or nil if there are none.
-func (s *survey) faultsWith(batch uint64, spec *fsm.Spec) map[string]*Fault {
+func (fh *failureHistory) faultsWith(batch uint64, spec *fsm.Spec) map[string]*Fault {
 	var with map[string]*Fault
-	for _, f := range s.faults {
+	for _, f := range fh.faults {
 		if f.concerns(batch, spec) {
 			if with == nil {
 				with = map[string]*Fault{}

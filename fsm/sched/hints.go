@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // hints returns the option changes that would let a blocked experiment start now. Each change is
@@ -49,6 +50,50 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 	for gpus := o.need.gpus / 2; gpus > 0; gpus /= 2 {
 		if startsWith(func(s *fsm.Spec) { s.Device.Count = gpus }) {
 			return append(hints, message.New("plan.hint_fewer_gpus", "gpus", gpus))
+		}
+	}
+	return hints
+}
+
+// directoryHints returns the commands that would let a need run on the machines that lack its local
+// data directories.
+func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, verdicts []verdict) (hints []message.Message) {
+	if n.inputs == nil || len(n.inputs.directories) == 0 {
+		return nil
+	}
+	taken := map[string]bool{}
+	for d := range ex.s.view.Datasets() {
+		taken[d.Name] = taken[d.Name] || d.Owner == e.User
+	}
+	for _, d := range n.inputs.directories {
+		lacks := func(v verdict) bool {
+			has, checked := v.travel.Directories[d.key]
+			return checked && !has && v.lacking != noShortage
+		}
+		if !slices.ContainsFunc(verdicts, lacks) {
+			continue
+		}
+		var having []string
+		for _, v := range verdicts {
+			if v.travel.Directories[d.key] {
+				having = append(having, spec.ShellWord(v.Name))
+			}
+		}
+		name, quoted := spec.DatasetNameFor(d.path, taken), spec.ShellWord(d.path)
+		taken[name] = true
+		registered := ex.s.view.DatasetAt(e.User, d.path)
+		switch {
+		case registered == nil && ex.s.view.Version() < fsm.VersionOfDataChanges:
+			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", quoted))
+		case ex.s.view.Spec(e).Places[d.path] == "": // it needs the directory itself
+		case registered != nil && registered.Owner == e.User:
+			hints = append(hints, message.New("data.hint_retry", "path", d.path, "dataset", registered.Name, "experiment", e.ID))
+		case len(having) == 0:
+			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", spec.ShellWord(name+"="+d.path)))
+		case len(having) == 1:
+			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --node "+having[0]))
+		default: // their data may differ, so the user's own machine decides
+			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted))
 		}
 	}
 	return hints

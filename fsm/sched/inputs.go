@@ -58,7 +58,7 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 	for _, optional := range []bool{false, true} {
 		for i := range spec.Inputs {
 			given := &spec.Inputs[i]
-			st := s.stockOf(given.Tree)
+			st := s.copies.stockOf(given.Tree)
 			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.stock == st }) {
 				continue
 			}
@@ -84,9 +84,9 @@ func (s *survey) attainable(n *need, in input) bool {
 		if !incompatible(in.Tree, m.Node, n.gpus > 0).IsZero() {
 			continue
 		}
-		if !s.holds(m, in.stock) {
+		if !s.copies.holds(m, in.stock) {
 			h := in.Holder(m.ID)
-			if !sourced || s.backsOff(h) && h.Failures >= mostFailures || s.spaceOn(m, append(s.missingOn(n, m), in)) > m.cacheRoom() {
+			if !sourced || s.copies.backsOff(h) && h.Failures >= mostFailures || s.copies.spaceOn(m, append(s.copies.missingOn(n, m), in)) > m.cacheRoom() {
 				continue
 			}
 		}
@@ -115,7 +115,7 @@ const (
 )
 
 // shortageOf returns how a machine lacks the inputs of a need, and the message that says so.
-func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
+func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Message) {
 	if !n.inputs.denied.IsZero() {
 		return unable, n.inputs.denied
 	}
@@ -144,11 +144,11 @@ func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
 	if pending != "" {
 		return unchecked, message.New("plan.node_checks_directory", "path", pending)
 	}
-	missing := s.missingOn(n, m)
+	missing := ct.missingOn(n, m)
 	if len(missing) == 0 {
 		return noShortage, message.Message{}
 	}
-	if why := s.obstacles(missing, m); !why.IsZero() {
+	if why := ct.obstacles(missing, m); !why.IsZero() {
 		return unable, why
 	}
 	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
@@ -156,50 +156,50 @@ func (s *survey) shortageOf(n *need, m *machine) (shortage, message.Message) {
 
 // whyWaived returns the reason why a machine does not get a need's waived inputs, or the zero
 // message.
-func (s *survey) whyWaived(n *need, m *machine) message.Message {
-	missing := s.missingOn(n, m)
+func (ct *copyTracker) whyWaived(n *need, m *machine) message.Message {
+	missing := ct.missingOn(n, m)
 	for _, in := range n.inputs.waived {
 		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
 			return why
 		}
-		if !s.holds(m, in.stock) {
+		if !ct.holds(m, in.stock) {
 			missing = append(missing, in)
 		}
 	}
-	return s.obstacles(missing, m)
+	return ct.obstacles(missing, m)
 }
 
 // obstacles returns the reason why some trees cannot all be copied to a machine now, or the zero
 // message.
-func (s *survey) obstacles(missing []input, m *machine) message.Message {
+func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 	for _, in := range missing {
-		if why := s.obstacle(in, m); !why.IsZero() {
+		if why := ct.obstacle(in, m); !why.IsZero() {
 			return why
 		}
 	}
-	if space, room := s.spaceOn(m, missing), m.cacheRoom(); space > room {
+	if space, room := ct.spaceOn(m, missing), m.cacheRoom(); space > room {
 		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
 	}
 	return message.Message{}
 }
 
 // spaceOn returns the cache space for those of some trees that are not on their way to a machine.
-func (s *survey) spaceOn(m *machine, trees []input) (space int64) {
+func (ct *copyTracker) spaceOn(m *machine, trees []input) (space int64) {
 	for _, in := range trees {
 		if in.deliveries[m] == nil {
-			space += s.spaceFor(in.stock, m)
+			space += ct.spaceFor(in.stock, m)
 		}
 	}
 	return space
 }
 
 // missingOn returns the trees of a need that a machine does not have.
-func (s *survey) missingOn(n *need, m *machine) (missing []input) {
+func (ct *copyTracker) missingOn(n *need, m *machine) (missing []input) {
 	if n.inputs == nil {
 		return nil
 	}
 	for _, in := range n.inputs.trees {
-		if !s.holds(m, in.stock) && n.uses(in, m) {
+		if !ct.holds(m, in.stock) && n.uses(in, m) {
 			missing = append(missing, in)
 		}
 	}
@@ -207,10 +207,10 @@ func (s *survey) missingOn(n *need, m *machine) (missing []input) {
 }
 
 // obstacle returns the reason why a tree cannot be copied to a machine now, or the zero message.
-func (s *survey) obstacle(in input, m *machine) message.Message {
+func (ct *copyTracker) obstacle(in input, m *machine) message.Message {
 	switch h := in.Holder(m.ID); {
 	case !in.online && len(in.offline) == 0:
-		return message.New("plan.node_no_source", "reason", s.view.Unavailable(*in.spec))
+		return message.New("plan.node_no_source", "reason", ct.view.Unavailable(*in.spec))
 	case !in.online:
 		var names []string
 		for _, source := range in.offline {
@@ -218,8 +218,8 @@ func (s *survey) obstacle(in input, m *machine) message.Message {
 		}
 		slices.Sort(names)
 		return message.New("plan.node_sources_offline", "input", in.name, "nodes", few(names), "count", len(names))
-	case s.backsOff(h):
-		return message.New("plan.node_copy_failed", "input", in.name, "reason", h.Reason, "delay", coarse(retryAt(h).Sub(s.now)))
+	case ct.backsOff(h):
+		return message.New("plan.node_copy_failed", "input", in.name, "reason", h.Reason, "delay", coarse(retryAt(h).Sub(ct.clock.now)))
 	}
 	return message.Message{}
 }

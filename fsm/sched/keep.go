@@ -189,7 +189,7 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 			if r.backfill != fsm.BackfillForecast {
 				c.forecastBy = max(c.forecastBy, free)
 			}
-			c.pausable = c.pausable || !paused && (r.basis == fsm.BasisNone || free-rs.s.at > rs.s.slice)
+			c.pausable = c.pausable || !paused && (r.basis == fsm.BasisNone || free-rs.s.at > rs.s.pauses.slice)
 		}
 	}
 	// A run may never write a checkpoint, so it must not enter where a latest start is promised.

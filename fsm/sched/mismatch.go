@@ -33,8 +33,8 @@ func mismatchesOf(v fsm.View, now time.Time) (all []mismatch) {
 
 // mismatchText returns a string that distinguishes the needs of a submission that has mismatches of
 // its own. Those of a snapshot are covered by inputText.
-func (s *survey) mismatchText(batch uint64) string {
-	if slices.ContainsFunc(s.mismatches, func(x mismatch) bool { return x.Tree == "" && x.Batch == batch }) {
+func (fh *failureHistory) mismatchText(batch uint64) string {
+	if slices.ContainsFunc(fh.mismatches, func(x mismatch) bool { return x.Tree == "" && x.Batch == batch }) {
 		return strconv.FormatUint(batch, 10)
 	}
 	return ""
@@ -55,43 +55,43 @@ func (x *exclusions) any() bool { return len(x.unbuilt)+len(x.mismatches) > 0 }
 // exclude sets the exclusions of a new need. They apply only while they leave enough hardware, so
 // they decide where a run starts but never whether: the program may not use the code in question.
 // What was read from the snapshot gives way before what has failed.
-func (s *survey) exclude(n *need, batch uint64, user string, spec *fsm.Spec) {
+func (fh *failureHistory) exclude(n *need, batch uint64, user string, spec *fsm.Spec) {
 	x := &n.excluded
 	if id := spec.Snapshot(); id != "" {
-		x.snapshot = s.view.Tree(id)
+		x.snapshot = fh.view.Tree(id)
 	}
-	for _, m := range s.mismatches {
+	for _, m := range fh.mismatches {
 		if m.Tree == "" && m.Batch == batch || x.snapshot != nil && m.Tree == x.snapshot.ID {
 			x.mismatches = append(x.mismatches, m)
 		}
 	}
 	if x.snapshot != nil && n.gpus > 0 {
-		x.unbuilt = s.unbuilt(x.snapshot.Platform)
+		x.unbuilt = fh.unbuilt(x.snapshot.Platform)
 	}
-	if len(x.unbuilt) > 0 && !s.hasSubstitute(n, user, spec) {
+	if len(x.unbuilt) > 0 && !fh.hasSubstitute(n, user, spec) {
 		x.unbuilt = nil
 	}
-	if len(x.mismatches) > 0 && !s.hasSubstitute(n, user, spec) {
+	if len(x.mismatches) > 0 && !fh.hasSubstitute(n, user, spec) {
 		x.mismatches, x.exhausted = nil, true
 	}
 }
 
 // unbuilt returns the reasons why an environment does not run on some of the cluster's GPUs, by
 // compute capability.
-func (s *survey) unbuilt(p fsm.Platform) map[string]message.Message {
+func (fh *failureHistory) unbuilt(p fsm.Platform) map[string]message.Message {
 	if p.CUDA == "" {
 		return nil
 	}
-	if s.capabilities == nil {
-		s.capabilities = map[string]bool{}
-		for _, m := range s.machines {
+	if fh.capabilities == nil {
+		fh.capabilities = map[string]bool{}
+		for _, m := range fh.machines {
 			for i := range m.GPUs {
-				s.capabilities[m.GPUs[i].Capability] = true
+				fh.capabilities[m.GPUs[i].Capability] = true
 			}
 		}
 	}
 	reasons := map[string]message.Message{}
-	for _, capability := range sortedKeys(s.capabilities) {
+	for _, capability := range sortedKeys(fh.capabilities) {
 		if why := notBuiltFor(p, capability); !why.IsZero() {
 			reasons[capability] = why
 		}
@@ -101,9 +101,9 @@ func (s *survey) unbuilt(p fsm.Platform) map[string]message.Message {
 
 // hasSubstitute reports whether enough machines suit a need despite its exclusions. Those that are
 // busy, drained or offline count, since waiting for them is better than failing.
-func (s *survey) hasSubstitute(n *need, user string, spec *fsm.Spec) bool {
+func (fh *failureHistory) hasSubstitute(n *need, user string, spec *fsm.Spec) bool {
 	able := 0
-	for _, m := range s.machines {
+	for _, m := range fh.machines {
 		absent := func(path string) bool {
 			has, checked := m.travel.Directories[Directory{user, path}.Key()]
 			return checked && !has
@@ -198,11 +198,11 @@ func (x *mismatch) reason(c *card) message.Message {
 
 // givesUp returns the reason why an experiment that a mismatch has requeued is not tried again, or
 // the zero message.
-func (s *survey) givesUp(q *fsm.Queued, n *need) message.Message {
+func (fh *failureHistory) givesUp(q *fsm.Queued, n *need) message.Message {
 	if !n.excluded.exhausted && len(n.excluded.mismatches) < 2 {
 		return message.Message{}
 	}
-	a := s.view.Mismatched(q.Experiment)
+	a := fh.view.Mismatched(q.Experiment)
 	if a == nil {
 		return message.Message{}
 	}
@@ -211,12 +211,12 @@ func (s *survey) givesUp(q *fsm.Queued, n *need) message.Message {
 	}
 	// The machine on which the user works with the environment is the most likely to run it.
 	source := func(m *machine) bool { return took(n.excluded.snapshot, m.ID) && n.couldUse(m.Node) }
-	nodes := s.unlikeFailures(n, q.Batch, a.Message)
+	nodes := fh.unlikeFailures(n, q.Batch, a.Message)
 	worked := func(a *fsm.Attempt) bool {
 		return !a.Mismatch && !a.StartedAt.IsZero() && a.EndedAt.Sub(a.StartedAt) > fsm.SoonFailed
 	}
-	if nodes == nil || slices.ContainsFunc(s.machines, source) || s.count(q.Batch, fsm.Running, fsm.Completed) > 0 ||
-		slices.ContainsFunc(slices.Collect(s.view.Attempts(q.ID)), worked) {
+	if nodes == nil || slices.ContainsFunc(fh.machines, source) || fh.count(q.Batch, fsm.Running, fsm.Completed) > 0 ||
+		slices.ContainsFunc(slices.Collect(fh.view.Attempts(q.ID)), worked) {
 		return message.Message{}
 	}
 	return message.New("exit.same_on_unlike", "error", a.Message, "nodes", nodes)
@@ -224,10 +224,10 @@ func (s *survey) givesUp(q *fsm.Queued, n *need) message.Message {
 
 // unlikeFailures returns the names of two machines on which a submission has failed with an error
 // although they differ in what the error is about, or nil.
-func (s *survey) unlikeFailures(n *need, batch uint64, err message.Message) []string {
+func (fh *failureHistory) unlikeFailures(n *need, batch uint64, err message.Message) []string {
 	key := fsm.ErrorKey(err)
 	same := slices.DeleteFunc(slices.Clone(n.excluded.mismatches), func(x mismatch) bool {
-		return x.Batch != batch || fsm.ErrorKey(s.view.StrikeError(x.node.ID, x.Strike)) != key
+		return x.Batch != batch || fsm.ErrorKey(fh.view.StrikeError(x.node.ID, x.Strike)) != key
 	})
 	for i, x := range same {
 		for _, y := range same[:i] {

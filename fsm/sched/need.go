@@ -79,14 +79,14 @@ type needKey struct {
 	inputText string
 }
 
-func (s *survey) keyOf(spec *fsm.Spec) needKey {
+func keyOf(spec *fsm.Spec, hasGPU bool) needKey {
 	d := spec.Device
 	k := needKey{nodes: max(1, d.Nodes), node: d.Node, memory: d.Memory, whereText: whereText(spec.Where), kit: spec.UsesMachineKit()}
 	k.resources, k.kitCopy = spec.Resources(), spec.KitCopy
 	switch {
 	case d.Kind == fsm.DeviceGPU:
 		k.gpus = max(1, d.Count)
-	case d.Kind == fsm.DeviceAuto && s.hasGPU:
+	case d.Kind == fsm.DeviceAuto && hasGPU:
 		k.gpus = 1
 	}
 	if k.gpus == 0 {
@@ -269,10 +269,10 @@ func (s *survey) judge(n *need, m *machine) verdict {
 	switch {
 	case n.inputs == nil:
 	case v.fits():
-		v.lacking, v.unfit = s.shortageOf(n, m)
+		v.lacking, v.unfit = s.copies.shortageOf(n, m)
 	case v.unfit.Code() == "plan.node_lacks":
 		// The run was tried there without its snapshot, so say why it had none.
-		if why := s.whyWaived(n, m); !why.IsZero() {
+		if why := s.copies.whyWaived(n, m); !why.IsZero() {
 			v.unfit = message.New("plan.node_lacks", "reason", message.New("plan.lacks_without_copy", "cause", why, "reason", n.lacks[m.ID].Reason))
 		}
 	}

@@ -54,21 +54,28 @@ func (fu *future) takes(r *run, f fsm.Forecast) time.Duration {
 	return fu.of(fu.estimator.runTime(r, f).Forecast)
 }
 
+// simulation moves a survey and a queue forward in time. It modifies both.
+type simulation struct {
+	s     *survey
+	queue []*fsm.Queued
+}
+
 // lookAhead repeatedly plans and advances the time to the next end of a run or a copy, as long as
 // more returns true. It simulates with the planner itself, so the result accounts for limits,
 // dependencies, reservations and backfill. It reports whether it ran out of steps.
-func (s *survey) lookAhead(queue []*fsm.Queued, more func(*pass) bool) (cut bool) {
-	queue, s.ended = slices.Clone(queue), map[uint64]bool{}
-	for steps := 0; steps < outlookSteps; steps += 10 + len(queue) + s.cards {
+func (sim *simulation) lookAhead(more func(*pass) bool) (cut bool) {
+	s := sim.s
+	s.ended = map[uint64]bool{}
+	for steps := 0; steps < outlookSteps; steps += 10 + len(sim.queue) + s.cards {
 		p := s.newPass()
-		p.walk(queue)
+		p.walk(sim.queue)
 		// Later copies are simulated only while slots are unused, which keeps long queues affordable.
 		if steps == 0 || p.placer.freeCards > 0 || p.waiting.slots > 0 {
-			steps += p.prefetch(queue) / 10
+			steps += p.prefetch(sim.queue) / 10
 		}
 		for _, a := range p.plan.Assignments {
-			i := slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == a.Experiment })
-			queue = slices.Delete(queue, i, i+1)
+			i := slices.IndexFunc(sim.queue, func(q *fsm.Queued) bool { return q.ID == a.Experiment })
+			sim.queue = slices.Delete(sim.queue, i, i+1)
 		}
 		if promise := p.plan.Promise; promise != nil {
 			if s.promise = promise; promise.Overdue {
@@ -80,31 +87,32 @@ func (s *survey) lookAhead(queue []*fsm.Queued, more func(*pass) bool) (cut bool
 			next = s.at + min(never, p.plan.Wake)
 		}
 		for _, r := range s.runs {
-			next = min(next, s.timed(r).leaves)
+			next = min(next, s.timer.timed(r).leaves)
 		}
-		for _, d := range s.deliveries {
-			if s.active(d) {
+		for _, d := range s.copies.deliveries {
+			if s.copies.active(d) {
 				next = min(next, d.arrives)
 			}
 		}
-		if next = s.commitPauses(next); !more(p) || next >= never {
+		if next = sim.commitPauses(next); !more(p) || next >= never {
 			return false
 		}
-		queue = s.requeue(queue, next)
-		s.advance(next)
+		sim.requeue(next)
+		sim.advance(next)
 	}
 	return true
 }
 
 // requeue puts the preempted runs that have exited by the given time at the end of their priority,
 // and the paused ones where their rank puts them.
-func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
+func (sim *simulation) requeue(by time.Duration) {
+	s := sim.s
 	for _, r := range s.runs {
 		if !r.stopping || r.leaves > by {
 			continue
 		}
-		if s.future.rest[r.experiment] = never; r.finishes < never {
-			s.future.rest[r.experiment] = max(0, r.finishes-by)
+		if s.timer.future.rest[r.experiment] = never; r.finishes < never {
+			s.timer.future.rest[r.experiment] = max(0, r.finishes-by)
 		}
 		stored := s.view.Experiment(r.experiment)
 		if stored == nil { // the submission of a preview
@@ -115,21 +123,21 @@ func (s *survey) requeue(queue []*fsm.Queued, by time.Duration) []*fsm.Queued {
 			e = *r.queued.Experiment
 		}
 		if r.request.waiter != 0 {
-			queue = s.requeuePaused(queue, r, e, by)
+			sim.requeuePaused(r, e, by)
 			continue
 		}
 		e.Class, e.QueuedAt = fsm.ClassPreempted, s.began.Add(by)
-		at := len(queue)
-		for at > 0 && queue[at-1].Priority < e.Priority {
+		at := len(sim.queue)
+		for at > 0 && sim.queue[at-1].Priority < e.Priority {
 			at--
 		}
-		queue = slices.Insert(queue, at, s.view.Queued(&e))
+		sim.queue = slices.Insert(sim.queue, at, s.view.Queued(&e))
 	}
-	return queue
 }
 
 // advance removes the runs that have ended by the given time, and the claims of the last pass.
-func (s *survey) advance(to time.Duration) {
+func (sim *simulation) advance(to time.Duration) {
+	s := sim.s
 	s.at, s.now = to, s.began.Add(to)
 	over := func(r *run) bool { return r.leaves <= to }
 	for _, r := range s.runs {
@@ -151,4 +159,52 @@ func (s *survey) advance(to time.Duration) {
 			}
 		}
 	}
+}
+
+// commitPauses stops the runs of a look-ahead whose pauses take effect first, unless something else
+// happens before next. It returns the time of the next event.
+func (sim *simulation) commitPauses(next time.Duration) time.Duration {
+	s := sim.s
+	asked := func(r *run) bool { return r.request.waiter != 0 && !r.stopping && r.request.takesEffect < r.leaves }
+	for _, r := range s.runs {
+		if asked(r) {
+			next = min(next, r.request.takesEffect)
+		}
+	}
+	for _, r := range s.runs {
+		if asked(r) && r.request.takesEffect <= next {
+			r.stopping, r.leaves = true, next
+		}
+	}
+	return next
+}
+
+// requeuePaused requeues a run that a look-ahead has paused at the given time.
+func (sim *simulation) requeuePaused(r *run, e fsm.Experiment, at time.Duration) {
+	s := sim.s
+	c := s.timer.contender(r, &e, at)
+	now := s.began.Add(at)
+	e.Status, e.Class, e.QueuedAt, e.Served = fsm.Pending, fsm.ClassPaused, now, fsm.Duration(c.Service)
+	e.Paused, e.Pauses, e.AssignedAs = &fsm.Paused{Since: now, For: r.request.waiter}, e.Pauses+1, nil
+	q := s.view.Queued(&e)
+	q.Forecast, q.Ordinary = c.Forecast, false
+
+	left := vacancy{since: at}
+	for _, m := range s.machines {
+		for _, card := range m.cards {
+			if slices.Contains(card.runs, r) {
+				left.cards = append(left.cards, card)
+			}
+		}
+	}
+	s.pauses.vacancies[e.ID] = left
+
+	rank := s.pauses.ranker.Rank(q.Contender(), now)
+	i := slices.IndexFunc(sim.queue, func(o *fsm.Queued) bool {
+		return o.Priority < q.Priority || o.Priority == q.Priority && s.pauses.ranker.Rank(o.Contender(), now) > rank
+	})
+	if i < 0 {
+		i = len(sim.queue)
+	}
+	sim.queue = slices.Insert(sim.queue, i, q)
 }

@@ -21,7 +21,7 @@ func (s *survey) shareOf(q *fsm.Queued, k *needKey) uint64 {
 	if k.memory > 0 {
 		return k.memory
 	}
-	seen := s.forecasts.Memory(q.Submission)
+	seen := s.timer.forecasts.Memory(q.Submission)
 	return (seen + seen/4 + shareStep - 1) / shareStep * shareStep
 }
 

@@ -154,8 +154,8 @@ func (b *batch) isTypical(q *fsm.Queued) bool {
 // excuse puts back what machines have failed that are taken for broken.
 func (p *pass) excuse() {
 	excused := map[uint64]bool{}
-	for _, f := range p.faults {
-		ids := slices.DeleteFunc(f.excuses(p.survey), func(id uint64) bool { return excused[id] })
+	for _, f := range p.failures.faults {
+		ids := slices.DeleteFunc(f.excuses(&p.failures), func(id uint64) bool { return excused[id] })
 		for _, id := range ids {
 			excused[id] = true
 		}
@@ -198,7 +198,7 @@ func (p *pass) visit(q *fsm.Queued) outcome {
 // place looks for the slots of an experiment that is ready.
 func (p *pass) place(q *fsm.Queued, o *outcome) {
 	n := p.demand.needOf(o.batch, q)
-	if why := p.givesUp(q, n); !why.IsZero() {
+	if why := p.failures.givesUp(q, n); !why.IsZero() {
 		o.cause, o.need = givenUp, n
 		p.plan.GiveUps = append(p.plan.GiveUps, fsm.GiveUp{Token: q.Token, Reason: why})
 		return

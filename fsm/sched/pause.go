@@ -74,7 +74,7 @@ func (c *card) heir() uint64 {
 // begin finds the heirs in a queue.
 func (sl *slicer) begin(queue []*fsm.Queued) {
 	s := sl.s
-	if s.slice == 0 {
+	if s.pauses.slice == 0 {
 		return
 	}
 	sl.heirs, sl.overtaking, sl.awaited = map[uint64]*heir{}, map[string]int64{}, map[uint64][]uint64{}
@@ -113,7 +113,7 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 
 // vacancyOf returns what a paused experiment has left.
 func (s *survey) vacancyOf(q *fsm.Queued) vacancy {
-	left, simulated := s.vacancies[q.ID]
+	left, simulated := s.pauses.vacancies[q.ID]
 	if simulated {
 		return left
 	}
@@ -158,7 +158,7 @@ func (sl *slicer) inheritance(h *heir) (seats []seat) {
 	s := sl.s
 	sl.gather()
 	expected := slices.DeleteFunc(slices.Clone(h.runs), func(r *run) bool {
-		return r.request.waiter != h.ID || !r.stopping && (r.victim == nil || s.doubtfulAt(r.victim, h.Slots) <= s.at)
+		return r.request.waiter != h.ID || !r.stopping && (r.victim == nil || s.pauses.doubtfulAt(r.victim, h.Slots) <= s.at)
 	})
 	var freed []*card
 	for _, left := range h.vacancies {
@@ -188,7 +188,7 @@ func (sl *slicer) inheritance(h *heir) (seats []seat) {
 // does not need them.
 func (sl *slicer) gather() {
 	s := sl.s
-	if sl.gathered || s.slice == 0 {
+	if sl.gathered || s.pauses.slice == 0 {
 		return
 	}
 	sl.gathered, sl.lowest = true, fsm.Urgent+1
@@ -208,16 +208,16 @@ func (sl *slicer) gather() {
 func (sl *slicer) enlist(r *run) {
 	s := sl.s
 	if !r.examined {
-		r.examined, r.victim = true, s.newVictim(r)
+		r.examined, r.victim = true, s.pauses.newVictim(r)
 		if r.victim != nil && r.request.waiter != 0 {
-			r.request.takesEffect = s.takesEffect(r.victim)
+			r.request.takesEffect = s.pauses.takesEffect(r.victim)
 		}
 	}
 	v := r.victim
 	if v == nil || r.stopping {
 		return
 	}
-	v.rank, v.chosen = s.ranker.Rank(s.contender(r, v.e), s.now), false
+	v.rank, v.chosen = s.pauses.ranker.Rank(s.timer.contender(r, v.e, s.at), s.now), false
 	sl.victims = append(sl.victims, v)
 	if v.ready <= s.at {
 		sl.worst, sl.lowest, sl.indebted = max(sl.worst, v.rank), min(sl.lowest, v.e.Standing()), sl.indebted || r.borrowed
@@ -238,12 +238,12 @@ func (sl *slicer) bidderOf(q *fsm.Queued, keeps bool) bidder {
 		sl.last = bidder{Queued: q}
 		switch c := q.Contender(); {
 		case !c.Submission.Spec.Interactive && sl.overtaking[q.User]+q.Slots <= s.mostOvertaking():
-			sl.last.rank = s.ranker.Hopeful(c, s.now)
+			sl.last.rank = s.pauses.ranker.Hopeful(c, s.now)
 		case c.Forecast.Basis == fsm.BasisProgram && c.Submission.Spec.TimeLimit == 0:
 			// Nothing bounds the run if its program's earlier runs were tests.
-			sl.last.rank = s.ranker.Rank(fsm.Contender{Experiment: c.Experiment, Submission: c.Submission, Service: c.Service}, s.now)
+			sl.last.rank = s.pauses.ranker.Rank(fsm.Contender{Experiment: c.Experiment, Submission: c.Submission, Service: c.Service}, s.now)
 		default:
-			sl.last.rank = s.ranker.Rank(c, s.now)
+			sl.last.rank = s.pauses.ranker.Rank(c, s.now)
 		}
 	}
 	sl.last.keeps = keeps
@@ -252,7 +252,7 @@ func (sl *slicer) bidderOf(q *fsm.Queued, keeps bool) bidder {
 
 // mayPause reports whether it is worth looking for runs to pause for an experiment.
 func (sl *slicer) mayPause(q *fsm.Queued) bool {
-	if sl.s.slice == 0 {
+	if sl.s.pauses.slice == 0 {
 		return false
 	}
 	if sl.gather(); sl.heirs[q.ID] != nil {
@@ -346,7 +346,7 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 func (sl *slicer) soon(seats []seat) bool {
 	s := sl.s
 	return !slices.ContainsFunc(runsOn(seats), func(r *run) bool {
-		return r.victim != nil && !r.stopping && r.victim.every > 0 && s.nextSave(r.victim, s.at) > s.at+s.slice
+		return r.victim != nil && !r.stopping && r.victim.every > 0 && s.pauses.nextSave(r.victim, s.at) > s.at+s.pauses.slice
 	})
 }
 
@@ -356,10 +356,10 @@ func (sl *slicer) askInTime(victims []*victim, q *fsm.Queued) time.Duration {
 	s := sl.s
 	last := s.at
 	for _, v := range victims {
-		last = max(last, s.nextSave(v, s.at))
+		last = max(last, s.pauses.nextSave(v, s.at))
 	}
 	for _, v := range victims {
-		if next := s.nextSave(v, s.at); v.every == 0 || v.request.waiter != 0 || next+v.every > last {
+		if next := s.pauses.nextSave(v, s.at); v.every == 0 || v.request.waiter != 0 || next+v.every > last {
 			sl.ask(v, q)
 		} else {
 			sl.plan.wake(s.now, s.began.Add(last-v.every+1))
@@ -372,13 +372,13 @@ func (sl *slicer) askInTime(victims []*victim, q *fsm.Queued) time.Duration {
 func (sl *slicer) ask(v *victim, q *fsm.Queued) {
 	s := sl.s
 	if v.request.waiter == 0 {
-		v.request = request{made: s.at, takesEffect: s.takesEffect(v)}
+		v.request = request{made: s.at, takesEffect: s.pauses.takesEffect(v)}
 	}
 	if v.request.waiter != q.ID && v.attempt != nil {
 		sl.plan.Pauses = append(sl.plan.Pauses, fsm.RequestPause{Token: v.attempt.Token, Experiment: q.ID})
 	}
 	v.request.waiter = q.ID
-	sl.plan.wake(s.now, s.began.Add(s.doubtfulAt(v, q.Slots)))
+	sl.plan.wake(s.now, s.began.Add(s.pauses.doubtfulAt(v, q.Slots)))
 }
 
 // setAside bars other work from the seats that an experiment is expected to get at the given time.
@@ -395,7 +395,7 @@ func (sl *slicer) setAside(q *fsm.Queued, seats []seat, at time.Duration, preemp
 // finish withdraws the requests that no experiment needs any more, and schedules the next plan.
 func (sl *slicer) finish(anyWaits bool) {
 	s := sl.s
-	if s.slice == 0 {
+	if s.pauses.slice == 0 {
 		return
 	}
 	if anyWaits {
@@ -418,7 +418,7 @@ func (sl *slicer) finish(anyWaits bool) {
 			sl.plan.wake(s.now, s.began.Add(v.ready))
 		case !v.chosen && s.at < rankHorizon:
 			// Ranks change ever more slowly, as waits and services grow.
-			sl.plan.wake(s.now, s.now.Add(max(s.slice, s.at/4)))
+			sl.plan.wake(s.now, s.now.Add(max(s.pauses.slice, s.at/4)))
 		}
 	}
 }
@@ -437,5 +437,5 @@ func (sl *slicer) keeps(r *run) bool {
 	}
 	// A new leader has not heard from the machines yet.
 	unheard := r.attempt != nil && sl.s.byID[r.attempt.Node] != nil && !sl.s.byID[r.attempt.Node].online
-	return unheard || sl.s.doubtfulAt(v, h.Slots) <= sl.s.at
+	return unheard || sl.s.pauses.doubtfulAt(v, h.Slots) <= sl.s.at
 }

@@ -144,7 +144,7 @@ type offer struct {
 	// score says how well. Among equals, an experiment goes by misfit, then by the least surplus, then by name.
 	score   score
 	surplus int64
-	// busyUntil is survey.busyUntil of the machine, once timed is set.
+	// busyUntil is runTimer.busyUntil of the machine, once timed is set.
 	busyUntil time.Duration
 	timed     bool
 }
@@ -263,7 +263,7 @@ func (pl *placer) misfit(q *fsm.Queued, n *need, o *offer) time.Duration {
 		return 0
 	}
 	if !o.timed {
-		o.busyUntil, o.timed = pl.s.busyUntil(o.machine), true
+		o.busyUntil, o.timed = pl.s.timer.busyUntil(o.machine), true
 	}
 	if !q.Forecast.Informative() && q.Submission.Spec.TimeLimit == 0 {
 		return never - o.busyUntil
@@ -290,7 +290,7 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 	r := pl.s.newRun()
 	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), pl.s.at
 	r.queued = q
-	pl.s.setEnd(r, pl.s.at, q.Forecast)
+	pl.s.timer.setEnd(r, pl.s.at, q.Forecast)
 	slots, entered := make([]fsm.Slot, len(on)), unrestricted
 	for i, v := range on {
 		slots[i].Node, v.tries = v.ID, v.tries || n.faults[v.ID] != nil

@@ -78,7 +78,7 @@ func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 				continue
 			}
 			counted = append(counted, r)
-			since := rs.s.at - rs.s.timed(r).start
+			since := rs.s.at - rs.s.timer.timed(r).start
 			if saved := rs.s.view.Checkpoints(r.experiment); len(saved) > 0 {
 				since = min(since, max(0, rs.s.now.Sub(saved[0].At)))
 			}
@@ -108,7 +108,7 @@ func (rs *reserver) preempt(r *run, c fsm.Preempt) {
 	if r.stopping {
 		return
 	}
-	rs.s.stop(r)
+	rs.s.timer.stop(r)
 	if r.attempt == nil {
 		return
 	}

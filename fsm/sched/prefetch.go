@@ -105,7 +105,7 @@ type candidateKey struct {
 // prefetch adds the copies to start and to call off to the plan. It must be called after walk, and
 // returns the amount of work that it did.
 func (p *pass) prefetch(queue []*fsm.Queued) int {
-	if !p.hasTrees && !slices.ContainsFunc(queue, p.stager.unplaced) {
+	if !p.copies.hasTrees && !slices.ContainsFunc(queue, p.stager.unplaced) {
 		return 0
 	}
 	started := make(map[uint64]bool, len(p.plan.Assignments))
@@ -236,7 +236,7 @@ func (f *prefetcher) arrivalOn(c *candidate) (arrival, bool) {
 	for _, in := range c.missing {
 		d := f.expected(in.stock, c.machine)
 		if d == nil {
-			d = f.newDelivery(in.stock, c.machine, f.copiesTo(c.machine)+added)
+			d = f.copies.newDelivery(in.stock, c.machine, f.copies.copiesTo(c.machine)+added)
 			a.copying, space, added = max(a.copying, d.arrives-f.at), space+d.space, added+1
 			f.steps += 10
 		}
@@ -261,26 +261,6 @@ func (f *prefetcher) expected(st *stock, m *machine) *delivery {
 		return f.intended[m][i]
 	}
 	return nil
-}
-
-// copiesTo counts the copies in progress to a machine.
-func (s *survey) copiesTo(m *machine) (count int) {
-	for _, d := range m.incoming {
-		if s.active(d) {
-			count++
-		}
-	}
-	return count
-}
-
-// prefetches counts the copies in progress that no user has asked for.
-func (s *survey) prefetches(list []*delivery) (count int) {
-	for _, d := range list {
-		if s.active(d) && !d.requested {
-			count++
-		}
-	}
-	return count
 }
 
 // book takes a machine's earliest berths from start to end, and reports whether the experiment is
@@ -313,12 +293,12 @@ func (f *prefetcher) supply(a arrival, due bool) {
 		}
 		d := f.expected(in.stock, m)
 		if d == nil {
-			d = f.newDelivery(in.stock, m, f.copiesTo(m))
+			d = f.copies.newDelivery(in.stock, m, f.copies.copiesTo(m))
 			f.intended[m] = append(f.intended[m], d)
 		}
-		if due && f.prefetches(m.incoming) < mostCopiesEach && f.prefetches(f.deliveries) < mostCopies {
+		if due && f.copies.prefetches(m.incoming) < mostCopiesEach && f.copies.prefetches(f.copies.deliveries) < mostCopies {
 			f.intended[m] = slices.DeleteFunc(f.intended[m], func(o *delivery) bool { return o == d })
-			f.dispatch(d)
+			f.copies.dispatch(d)
 			f.plan.Wanted = append(f.plan.Wanted, Copy{Tree: in.ID, Node: m.ID})
 		}
 	}
@@ -332,7 +312,7 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 		if !v.eligible() && !v.avoided {
 			continue
 		}
-		c := candidate{machine: v.machine, berths: f.berthsOn(q, n, v), missing: f.missingOn(n, v.machine)}
+		c := candidate{machine: v.machine, berths: f.berthsOn(q, n, v), missing: f.copies.missingOn(n, v.machine)}
 		if v.avoided {
 			c.reserved = q.NotBefore.Add(f.limits.AvoidFor).Sub(f.began)
 		}
@@ -365,7 +345,7 @@ func (f *prefetcher) resourcesFree(n *need, v verdict) time.Duration {
 func (f *prefetcher) endOf(runs ...*run) time.Duration {
 	last := f.at
 	for _, r := range runs {
-		if f.timed(r).basis == fsm.BasisNone {
+		if f.timer.timed(r).basis == fsm.BasisNone {
 			return f.at + unknownWait
 		}
 		last = max(last, min(r.end, f.at+unknownWait))

@@ -74,7 +74,7 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	case neverStarts:
 		return message.New("plan.will_be_cancelled", "reason", ex.s.lostParent(o.batch))
 	case givenUp:
-		return ex.s.givesUp(o.queued, o.need)
+		return ex.s.failures.givesUp(o.queued, o.need)
 	case afterParents:
 		return waitsFor(o.spec, o.parents)
 	case notYet:
@@ -182,7 +182,7 @@ func (ex *explainer) noSlot(n *need) said {
 	case n.node != "" && n.nodeID == "":
 		return because(message.New("plan.node_not_found", "node", n.node), true)
 	case len(fit) < n.nodes:
-		if status := ex.s.onlyCopies(n, verdicts, len(fit), idle); !status.IsZero() {
+		if status := ex.s.copies.onlyCopies(n, verdicts, len(fit), idle); !status.IsZero() {
 			s := because(status, false)
 			s.onlyCopies = true
 			return s
@@ -194,7 +194,7 @@ func (ex *explainer) noSlot(n *need) said {
 		return because(status, true)
 	}
 	s := because(n.nearness(fit), false)
-	if i := slices.IndexFunc(idle, func(m *machine) bool { return ex.s.copying(n, m) == nil }); i >= 0 {
+	if i := slices.IndexFunc(idle, func(m *machine) bool { return ex.s.copies.copying(n, m) == nil }); i >= 0 {
 		s.idle = idle[i]
 	}
 	// A free machine beside a waiting run needs an explanation.

@@ -10,6 +10,12 @@ import (
 // to without overflow.
 const never = 100 * 365 * 24 * time.Hour
 
+// clock is the time of a plan. Only a look-ahead advances it.
+type clock struct {
+	began, now time.Time
+	at         time.Duration // now, relative to began
+}
+
 // StopTime is how long a preempted attempt may take to stop: one minute for its checkpoint and 30
 // seconds to exit.
 const StopTime = 90 * time.Second
@@ -34,7 +40,7 @@ type run struct {
 	// Once examined is set, victim is nil only if the run cannot be paused.
 	examined bool
 	victim   *victim
-	// survey.timed fills in the remaining fields on demand, since most plans need them for only a
+	// runTimer.timed fills in the remaining fields on demand, since most plans need them for only a
 	// few runs.
 	timed      bool
 	start      time.Duration
@@ -48,22 +54,30 @@ type run struct {
 	finishes, leaves time.Duration
 }
 
+// runTimer computes when runs end.
+type runTimer struct {
+	view      fsm.View
+	clock     *clock
+	forecasts *fsm.Forecaster
+	future    future
+}
+
 // timed returns r with its times filled in.
-func (s *survey) timed(r *run) *run {
+func (rt *runTimer) timed(r *run) *run {
 	if !r.timed {
-		r.start = -r.attempt.Age(s.began)
-		s.setEnd(r, 0, s.forecasts.Running(r.attempt, r.batch, s.began))
+		r.start = -r.attempt.Age(rt.clock.began)
+		rt.setEnd(r, 0, rt.forecasts.Running(r.attempt, r.batch, rt.clock.began))
 	}
 	return r
 }
 
 // setEnd fills in a run's times from a forecast that was computed at time made.
-func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
+func (rt *runTimer) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 	r.timed, r.basis, r.limit = true, f.Basis, never
-	r.end, r.finishes = made+f.Expected, min(never, made+s.future.takes(r, f))
+	r.end, r.finishes = made+f.Expected, min(never, made+rt.future.takes(r, f))
 	r.leaves, r.forecast, r.forecastAt = r.finishes, f, made
 	if r.batch.Spec.TimeLimit > 0 {
-		r.limit = min(never, r.start+min(never, s.limitOf(r)))
+		r.limit = min(never, r.start+min(never, rt.limitOf(r)))
 	}
 	switch {
 	case f.Informative():
@@ -73,26 +87,26 @@ func (s *survey) setEnd(r *run, made time.Duration, f fsm.Forecast) {
 		r.end, r.basis = made+max(time.Hour, made-r.start), fsm.BasisNone
 	}
 	if r.stopping {
-		s.stop(r)
+		rt.stop(r)
 	}
 }
 
 // limitOf returns the time limit of a run, less what it used before a pause, or 0 if it has none.
-func (s *survey) limitOf(r *run) time.Duration {
+func (rt *runTimer) limitOf(r *run) time.Duration {
 	limit := r.batch.Spec.TimeLimit
 	if r.attempt != nil {
 		limit = r.attempt.LimitLeft(limit)
-	} else if e := s.view.Experiment(r.experiment); e != nil {
+	} else if e := rt.view.Experiment(r.experiment); e != nil {
 		limit = e.LimitLeft(limit)
 	}
 	return time.Duration(limit)
 }
 
 // stop records that a run is preempted now.
-func (s *survey) stop(r *run) {
-	s.timed(r).stopping = true
+func (rt *runTimer) stop(r *run) {
+	rt.timed(r).stopping = true
 	f := fsm.Forecast{Expected: StopTime / 3, High: StopTime, Basis: fsm.BasisLimit}
-	r.end, r.limit, r.leaves, r.basis = s.at, s.at, min(r.leaves, s.at+s.future.of(f)), f.Basis
+	r.end, r.limit, r.leaves, r.basis = rt.clock.at, rt.clock.at, min(r.leaves, rt.clock.at+rt.future.of(f)), f.Basis
 }
 
 func experimentsOf(runs []*run) (ids []uint64) {
@@ -103,12 +117,26 @@ func experimentsOf(runs []*run) (ids []uint64) {
 }
 
 // busyUntil returns when the last run on a machine's GPUs is expected to end.
-func (s *survey) busyUntil(m *machine) time.Duration {
-	until := s.at
+func (rt *runTimer) busyUntil(m *machine) time.Duration {
+	until := rt.clock.at
 	for _, c := range m.cards {
 		for _, r := range c.runs {
-			until = max(until, s.timed(r).end)
+			until = max(until, rt.timed(r).end)
 		}
 	}
 	return until
+}
+
+// contender returns a run as it competes at the given time.
+func (rt *runTimer) contender(r *run, e *fsm.Experiment, at time.Duration) fsm.Contender {
+	c := fsm.Contender{Experiment: e, Submission: r.batch, Forecast: rt.timed(r).forecast, Service: at - r.start}
+	if r.attempt != nil {
+		c.Service += time.Duration(r.attempt.Served)
+	} else {
+		c.Service += time.Duration(e.Served)
+	}
+	passed := at - r.forecastAt
+	f := &c.Forecast
+	f.Low, f.Expected, f.High = max(0, f.Low-passed), max(0, f.Expected-passed), max(0, f.High-passed)
+	return c
 }

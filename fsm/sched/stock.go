@@ -39,8 +39,12 @@ type delivery struct {
 	requested bool
 }
 
-// depot tracks the trees and their copies during a plan or a look-ahead.
-type depot struct {
+// copyTracker tracks the trees and their copies during a plan or a look-ahead.
+type copyTracker struct {
+	view  fsm.View
+	clock *clock
+	byID  map[string]*machine
+
 	stocks map[string]*stock // by tree ID, built on demand
 	// deliveries lists all copies in progress, in a deterministic order.
 	deliveries []*delivery
@@ -48,30 +52,30 @@ type depot struct {
 }
 
 // loadDeliveries records the copies that the state asks for.
-func (s *survey) loadDeliveries() {
-	for t := range s.view.Trees() {
-		s.hasTrees = true
+func (ct *copyTracker) loadDeliveries() {
+	for t := range ct.view.Trees() {
+		ct.hasTrees = true
 		for _, h := range t.Holders {
 			if h.State != fsm.HolderWanted {
 				continue
 			}
-			if m := s.byID[h.Node]; m != nil {
-				d := s.newDelivery(s.stockOf(t.ID), m, 0)
+			if m := ct.byID[h.Node]; m != nil {
+				d := ct.newDelivery(ct.stockOf(t.ID), m, 0)
 				d.requested = h.Requested || h.Pinned
-				s.dispatch(d)
+				ct.dispatch(d)
 			}
 		}
 	}
 }
 
 // stockOf returns the stock of a tree. Its Tree is nil if the state no longer has it.
-func (s *survey) stockOf(id string) *stock {
-	if st := s.stocks[id]; st != nil {
+func (ct *copyTracker) stockOf(id string) *stock {
+	if st := ct.stocks[id]; st != nil {
 		return st
 	}
-	st := &stock{Tree: s.view.Tree(id), deliveries: map[*machine]*delivery{}}
+	st := &stock{Tree: ct.view.Tree(id), deliveries: map[*machine]*delivery{}}
 	for _, h := range st.Sources() {
-		switch m := s.byID[h.Node]; {
+		switch m := ct.byID[h.Node]; {
 		case m == nil:
 		case m.online:
 			st.online = true
@@ -79,26 +83,26 @@ func (s *survey) stockOf(id string) *stock {
 			st.offline = append(st.offline, m)
 		}
 	}
-	if s.stocks == nil {
-		s.stocks = map[string]*stock{}
+	if ct.stocks == nil {
+		ct.stocks = map[string]*stock{}
 	}
-	s.stocks[id] = st
+	ct.stocks[id] = st
 	return st
 }
 
 // holds reports whether a machine has the whole tree. Deliveries arrive only in a look-ahead,
 // because each takes at least copySetup.
-func (s *survey) holds(m *machine, st *stock) bool {
+func (ct *copyTracker) holds(m *machine, st *stock) bool {
 	if st.CompleteOn(m.ID) {
 		return true
 	}
 	d := st.deliveries[m]
-	return d != nil && d.arrives <= s.at
+	return d != nil && d.arrives <= ct.clock.at
 }
 
 // newDelivery estimates the copy of a tree to a machine whose link it shares with other copies.
-func (s *survey) newDelivery(st *stock, m *machine, others int) *delivery {
-	d := &delivery{stock: st, to: m, total: int64(st.Bytes), space: s.spaceFor(st, m)}
+func (ct *copyTracker) newDelivery(st *stock, m *machine, others int) *delivery {
+	d := &delivery{stock: st, to: m, total: int64(st.Bytes), space: ct.spaceFor(st, m)}
 	rest, rate := d.total, m.travel.Rate
 	if rate <= 0 {
 		rate = defaultRate
@@ -119,7 +123,7 @@ func (s *survey) newDelivery(st *stock, m *machine, others int) *delivery {
 	d.arrives = never
 	if st.online && m.online {
 		seconds := min(float64(rest)/float64(rate)*float64(1+others), unknownWait.Seconds()/2)
-		d.arrives = s.at + max(copySetup, files+time.Duration(seconds*float64(time.Second)))
+		d.arrives = ct.clock.at + max(copySetup, files+time.Duration(seconds*float64(time.Second)))
 	}
 	return d
 }
@@ -129,12 +133,12 @@ func part(x, n, of int64) int64 { return int64(float64(x) * float64(n) / float64
 
 // spaceFor returns the cache space that a copy takes. Versions of one directory share unchanged
 // files, but only between copies.
-func (s *survey) spaceFor(st *stock, m *machine) int64 {
+func (ct *copyTracker) spaceFor(st *stock, m *machine) int64 {
 	space := st.Occupied()
 	if st.SharedBytes == 0 || st.Lineage == "" {
 		return int64(space)
 	}
-	for t, h := range s.view.TreesOn(m.ID) {
+	for t, h := range ct.view.TreesOn(m.ID) {
 		if t.Lineage == st.Lineage && t.Owner == st.Owner && h.State == fsm.HolderComplete && !h.Original {
 			return int64(space - min(space, st.SharedBytes))
 		}
@@ -143,14 +147,14 @@ func (s *survey) spaceFor(st *stock, m *machine) int64 {
 }
 
 // dispatch records that a copy is in progress.
-func (s *survey) dispatch(d *delivery) {
+func (ct *copyTracker) dispatch(d *delivery) {
 	d.deliveries[d.to] = d
 	d.to.incoming = append(d.to.incoming, d)
-	s.deliveries = append(s.deliveries, d)
+	ct.deliveries = append(ct.deliveries, d)
 }
 
-// active reports whether a copy is making progress at the survey's time.
-func (s *survey) active(d *delivery) bool { return s.at < d.arrives && d.arrives < never }
+// active reports whether a copy is making progress now.
+func (ct *copyTracker) active(d *delivery) bool { return ct.clock.at < d.arrives && d.arrives < never }
 
 // cacheRoom returns the space in a machine's cache that copies in progress will leave.
 func (m *machine) cacheRoom() int64 {
@@ -176,6 +180,32 @@ func retryAt(h *fsm.Holder) time.Time {
 }
 
 // backsOff reports whether a holder, which may be nil, has failed too recently to be tried again.
-func (s *survey) backsOff(h *fsm.Holder) bool {
-	return h != nil && h.State == fsm.HolderFailed && retryAt(h).After(s.now)
+func (ct *copyTracker) backsOff(h *fsm.Holder) bool {
+	return h != nil && h.State == fsm.HolderFailed && retryAt(h).After(ct.clock.now)
+}
+
+// copiesTo counts the copies in progress to a machine.
+func (ct *copyTracker) copiesTo(m *machine) (count int) {
+	for _, d := range m.incoming {
+		if ct.active(d) {
+			count++
+		}
+	}
+	return count
+}
+
+// prefetches counts the copies in progress that no user has asked for.
+func (ct *copyTracker) prefetches(list []*delivery) (count int) {
+	for _, d := range list {
+		if ct.active(d) && !d.requested {
+			count++
+		}
+	}
+	return count
+}
+
+// couldReceive reports whether some experiment might start a copy of a tree to a machine.
+func (ct *copyTracker) couldReceive(m *machine, st *stock) bool {
+	return st.online && m.out.IsZero() && !st.CompleteOn(m.ID) && st.deliveries[m] == nil &&
+		incompatible(st.Tree, m.Node, false).IsZero() && ct.spaceFor(st, m) <= m.cacheRoom()
 }

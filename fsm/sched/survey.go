@@ -118,14 +118,12 @@ func (m *machine) hosts(r *run) bool {
 type survey struct {
 	view   fsm.View
 	limits Limits
-	// now is began, and in a look ahead later by at.
-	began, now time.Time
-	at         time.Duration
-	machines   []*machine // by name, then ID
-	byID       map[string]*machine
-	cards      int
-	runs       []*run
-	gangs      map[*fsm.Attempt]*run
+	clock
+	machines []*machine // by name, then ID
+	byID     map[string]*machine
+	cards    int
+	runs     []*run
+	gangs    map[*fsm.Attempt]*run
 	// notLoaded counts the GPUs of full machines by workload; nil while the lab has no limits.
 	notLoaded map[fsm.Workload]*holding
 	spareRuns []run // one allocation for many
@@ -134,23 +132,17 @@ type survey struct {
 	// outsiders has the Unix accounts of the users who have a GPU to themselves outside the queue.
 	outsiders map[string]string
 	// packed says that some run has a share of a card.
-	packed bool
-	// slice is the minimum slice, or 0 if time-slicing is off. vacancies holds what the experiments
-	// that a look-ahead has paused have left.
-	slice     time.Duration
-	ranker    *fsm.Ranker
-	vacancies map[uint64]vacancy
-	faults    []*Fault
-	forecasts *fsm.Forecaster
+	packed    bool
 	promise   *fsm.Promise
 	overdueAt time.Time
-	// capabilities holds the compute capabilities of all GPUs, once unbuilt has needed them.
-	capabilities map[string]bool
-	mismatches   []mismatch
-	// In a look ahead, future says how long runs really take, and ended has the experiments that have completed.
-	future future
-	ended  map[uint64]bool
-	depot
+	// ended holds the experiments that have completed in a look-ahead, and is nil outside one.
+	ended map[uint64]bool
+
+	// These share the clock, and do not refer back to the survey.
+	timer    runTimer
+	pauses   pauseModel
+	copies   copyTracker
+	failures failureHistory
 }
 
 // newSurvey loads all machines.
@@ -159,16 +151,20 @@ func newSurvey(in Input) *survey { return surveyOf(in, false) }
 func surveyOf(in Input, skipFull bool) *survey {
 	v := in.View
 	s := &survey{
-		view: v, now: in.Now, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
-		forecasts: v.Forecaster(), promise: v.Promise(), overdueAt: v.OverdueAt(), gangs: map[*fsm.Attempt]*run{},
+		view: v, clock: clock{now: in.Now}, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
+		promise: v.Promise(), overdueAt: v.OverdueAt(), gangs: map[*fsm.Attempt]*run{},
 	}
 	if t := v.Time(); t.After(s.now) {
 		s.now = t
 	}
 	s.began = s.now
+	s.timer = runTimer{view: v, clock: &s.clock, forecasts: v.Forecaster()}
 	settings := v.Scheduling()
 	if settings.TimeSlicing {
-		s.slice, s.ranker, s.vacancies = time.Duration(settings.MinSlice), v.Ranker(), map[uint64]vacancy{}
+		s.pauses = pauseModel{
+			view: v, clock: &s.clock, timer: &s.timer,
+			slice: time.Duration(settings.MinSlice), ranker: v.Ranker(), vacancies: map[uint64]vacancy{},
+		}
 	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
@@ -202,9 +198,10 @@ func surveyOf(in Input, skipFull bool) *survey {
 		m.place = i
 	}
 	s.outsiders = s.findOutsiders()
-	s.loadDeliveries()
-	s.faults, s.mismatches = Faults(v, s.now), mismatchesOf(v, s.now)
-	for _, f := range s.faults {
+	s.copies = copyTracker{view: v, clock: &s.clock, byID: s.byID}
+	s.copies.loadDeliveries()
+	s.failures = failureHistory{view: v, clock: &s.clock, machines: s.machines, faults: Faults(v, s.now), mismatches: mismatchesOf(v, s.now)}
+	for _, f := range s.failures.faults {
 		m := s.byID[f.Node.ID]
 		m.tries = m.tries || f.tried(v)
 	}

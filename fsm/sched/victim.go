@@ -34,32 +34,44 @@ type victim struct {
 	chosen bool
 }
 
+// pauseModel predicts which runs can be paused, and when. Unlike the slicer, it lasts for all passes
+// of a look-ahead. It is the zero value if time-slicing is off.
+type pauseModel struct {
+	view   fsm.View
+	clock  *clock
+	timer  *runTimer
+	slice  time.Duration // the minimum slice
+	ranker *fsm.Ranker
+	// vacancies holds the GPUs that a look-ahead has freed, by paused experiment.
+	vacancies map[uint64]vacancy
+}
+
 // newVictim returns nil for a run that time-slicing leaves alone.
-func (s *survey) newVictim(r *run) *victim {
+func (pm *pauseModel) newVictim(r *run) *victim {
 	if r.gpus == 0 {
 		return nil
 	}
 	v := &victim{run: r}
 	if a := r.attempt; a != nil {
-		v.e = s.view.Experiment(r.experiment)
-		v.pausable = s.view.Pausable(a) || r.assigned && s.view.ResumableIn(v.e, r.batch).OK()
-		v.forfeit = s.view.Reclaimable(a, s.began) && !v.e.Cancelling
+		v.e = pm.view.Experiment(r.experiment)
+		v.pausable = pm.view.Pausable(a) || r.assigned && pm.view.ResumableIn(v.e, r.batch).OK()
+		v.forfeit = pm.view.Reclaimable(a, pm.clock.began) && !v.e.Cancelling
 	} else {
 		v.e = r.queued.Experiment
-		v.pausable = s.view.ResumableIn(v.e, r.batch).OK()
+		v.pausable = pm.view.ResumableIn(v.e, r.batch).OK()
 	}
 	if !v.pausable && !v.forfeit {
 		return nil
 	}
-	v.ready, v.saved = s.timed(r).start+s.view.Slice(v.e), r.start
+	v.ready, v.saved = pm.timer.timed(r).start+pm.view.Slice(v.e), r.start
 	if a := r.attempt; a != nil && a.Pause == nil && !a.PauseWithdrawnAt.IsZero() {
 		// Every request signals the program, so requests must not follow each other closely.
-		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(s.began)+min(s.patience(), settleTime))
+		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(pm.clock.began)+min(pm.patience(), settleTime))
 	}
-	saved := s.view.Checkpoints(r.experiment)
+	saved := pm.view.Checkpoints(r.experiment)
 	for i, c := range saved {
 		if i == 0 && r.attempt != nil && c.Token == r.attempt.Token {
-			v.saved = c.At.Sub(s.began)
+			v.saved = c.At.Sub(pm.clock.began)
 			v.every = v.saved - r.start
 		}
 		if i > 0 && c.Token == saved[i-1].Token {
@@ -73,24 +85,26 @@ func (s *survey) newVictim(r *run) *victim {
 	if r.request.waiter != 0 {
 		due = min(due, r.request.made+2*v.every)
 	}
-	if v.every <= 0 || due+s.grace(v) <= 0 {
+	if v.every <= 0 || due+pm.grace(v) <= 0 {
 		v.every = 0 // it no longer keeps its interval, or its checkpoints do not end in a pause
 	}
 	return v
 }
 
 // patience is how long a request may go unanswered before another run is asked as well.
-func (s *survey) patience() time.Duration { return min(max(s.slice/10, 3*time.Second), 3*time.Minute) }
+func (pm *pauseModel) patience() time.Duration {
+	return min(max(pm.slice/10, 3*time.Second), 3*time.Minute)
+}
 
 // grace is how late a run's checkpoint may be.
-func (s *survey) grace(v *victim) time.Duration { return max(s.patience(), v.every/4) }
+func (pm *pauseModel) grace(v *victim) time.Duration { return max(pm.patience(), v.every/4) }
 
 // nextSave returns when a run that keeps running from the given time is expected to write its next
 // checkpoint.
-func (s *survey) nextSave(v *victim, from time.Duration) time.Duration {
+func (pm *pauseModel) nextSave(v *victim, from time.Duration) time.Duration {
 	switch {
 	case v.every == 0:
-		return from + s.patience()/3 // it may save on request
+		return from + pm.patience()/3 // it may save on request
 	case from <= 0:
 		return max(0, v.saved+v.every)
 	}
@@ -100,32 +114,28 @@ func (s *survey) nextSave(v *victim, from time.Duration) time.Duration {
 // doubtfulAt returns when an experiment stops counting on the standing request for a run. One that
 // needs a single GPU soon asks another run too, and takes the first that pauses. A larger one waits
 // longer, because pausing a second set of runs could leave the first set's GPUs idle.
-func (s *survey) doubtfulAt(v *victim, slots int64) time.Duration {
+func (pm *pauseModel) doubtfulAt(v *victim, slots int64) time.Duration {
 	switch {
 	case v.request.waiter == 0:
 		return never
 	case v.every > 0 && v.request.made <= 0:
-		return v.saved + v.every + s.grace(v)
+		return v.saved + v.every + pm.grace(v)
 	case v.every > 0:
-		return s.nextSave(v, v.request.made) + s.grace(v)
+		return pm.nextSave(v, v.request.made) + pm.grace(v)
 	case slots == 1:
-		return v.request.made + s.patience()
+		return v.request.made + pm.patience()
 	}
-	return v.request.made + max(2*s.slice, time.Minute)
+	return v.request.made + max(2*pm.slice, time.Minute)
 }
 
-// contender returns a run as it competes now.
-func (s *survey) contender(r *run, e *fsm.Experiment) fsm.Contender {
-	c := fsm.Contender{Experiment: e, Submission: r.batch, Forecast: s.timed(r).forecast, Service: s.at - r.start}
-	if r.attempt != nil {
-		c.Service += time.Duration(r.attempt.Served)
-	} else {
-		c.Service += time.Duration(e.Served)
+// takesEffect returns when the request for a run is committed in a look-ahead.
+func (pm *pauseModel) takesEffect(v *victim) time.Duration {
+	wait := pm.nextSave(v, pm.clock.at) - pm.clock.at
+	f := fsm.Forecast{Expected: wait, High: wait + pm.grace(v), Basis: fsm.BasisProgress}
+	if v.attempt != nil && v.attempt.Pause != nil && v.every == 0 && pm.doubtfulAt(v, 1) <= 0 {
+		f.Basis = fsm.BasisNone // it does not save on request
 	}
-	passed := s.at - r.forecastAt
-	f := &c.Forecast
-	f.Low, f.Expected, f.High = max(0, f.Low-passed), max(0, f.Expected-passed), max(0, f.High-passed)
-	return c
+	return min(never, pm.clock.at+pm.timer.future.of(f))
 }
 
 // bidder is a pending experiment that looks for runs to pause.
@@ -169,13 +179,13 @@ func (sl *slicer) yields(v *victim, b bidder) bool {
 // endsAnyway reports whether a run is expected to finish about as soon as it could be paused.
 func (sl *slicer) endsAnyway(v *victim) bool {
 	s := sl.s
-	return v.forecast.Reliable() && v.forecastAt+v.forecast.High <= s.nextSave(v, max(s.at, v.ready))+s.patience()
+	return v.forecast.Reliable() && v.forecastAt+v.forecast.High <= s.pauses.nextSave(v, max(s.at, v.ready))+s.pauses.patience()
 }
 
 // pausedInVain reports whether a run was recently paused for b, which then could not use the GPU,
 // for example because too little of its memory became free.
 func (sl *slicer) pausedInVain(v *victim, b bidder) bool {
-	if b.Slots > 1 || v.attempt == nil || sl.s.at-v.start >= 8*sl.s.slice {
+	if b.Slots > 1 || v.attempt == nil || sl.s.at-v.start >= 8*sl.s.pauses.slice {
 		return false
 	}
 	last := sl.s.view.Attempt(v.attempt.Previous)
@@ -184,7 +194,7 @@ func (sl *slicer) pausedInVain(v *victim, b bidder) bool {
 
 // doubtful reports whether a run has left a request unanswered for too long for b to count on it.
 func (sl *slicer) doubtful(r *run, b bidder) bool {
-	return r.victim != nil && !r.stopping && sl.s.doubtfulAt(r.victim, b.Slots) <= sl.s.at
+	return r.victim != nil && !r.stopping && sl.s.pauses.doubtfulAt(r.victim, b.Slots) <= sl.s.at
 }
 
 // forfeits reports whether a run would be preempted for b instead of paused.
@@ -297,8 +307,8 @@ func (sl *slicer) waitClass(v *victim) int64 {
 	if v.every == 0 {
 		return unknown
 	}
-	if wait := s.nextSave(v, s.at) - s.at; wait < s.slice {
-		return int64(wait * unknown / s.slice)
+	if wait := s.pauses.nextSave(v, s.at) - s.at; wait < s.pauses.slice {
+		return int64(wait * unknown / s.pauses.slice)
 	}
 	return unknown + 1
 }
@@ -306,68 +316,8 @@ func (sl *slicer) waitClass(v *victim) int64 {
 // freeAt returns when a run is expected to leave a seat that is reserved for q, and whether that is
 // because it would be paused for q.
 func (sl *slicer) freeAt(r *run, q *fsm.Queued) (at time.Duration, paused bool) {
-	if sl.gather(); sl.s.timed(r).victim == nil || r.stopping || !sl.yields(r.victim, sl.bidderOf(q, true)) || sl.s.doubtfulAt(r.victim, q.Slots) <= sl.s.at {
+	if sl.gather(); sl.s.timer.timed(r).victim == nil || r.stopping || !sl.yields(r.victim, sl.bidderOf(q, true)) || sl.s.pauses.doubtfulAt(r.victim, q.Slots) <= sl.s.at {
 		return r.end, false
 	}
-	return sl.s.nextSave(r.victim, max(sl.s.at, r.victim.ready)), true
-}
-
-// commitPauses stops the runs of a look-ahead whose pauses take effect first, unless something else
-// happens before next. It returns the time of the next event.
-func (s *survey) commitPauses(next time.Duration) time.Duration {
-	asked := func(r *run) bool { return r.request.waiter != 0 && !r.stopping && r.request.takesEffect < r.leaves }
-	for _, r := range s.runs {
-		if asked(r) {
-			next = min(next, r.request.takesEffect)
-		}
-	}
-	for _, r := range s.runs {
-		if asked(r) && r.request.takesEffect <= next {
-			r.stopping, r.leaves = true, next
-		}
-	}
-	return next
-}
-
-// takesEffect returns when the request for a run is committed in a look-ahead.
-func (s *survey) takesEffect(v *victim) time.Duration {
-	wait := s.nextSave(v, s.at) - s.at
-	f := fsm.Forecast{Expected: wait, High: wait + s.grace(v), Basis: fsm.BasisProgress}
-	if v.attempt != nil && v.attempt.Pause != nil && v.every == 0 && s.doubtfulAt(v, 1) <= 0 {
-		f.Basis = fsm.BasisNone // it does not save on request
-	}
-	return min(never, s.at+s.future.of(f))
-}
-
-// requeuePaused returns the queue with a run that a look-ahead has paused at the given time.
-func (s *survey) requeuePaused(queue []*fsm.Queued, r *run, e fsm.Experiment, at time.Duration) []*fsm.Queued {
-	before := s.at
-	s.at = at
-	c := s.contender(r, &e)
-	s.at = before
-
-	now := s.began.Add(at)
-	e.Status, e.Class, e.QueuedAt, e.Served = fsm.Pending, fsm.ClassPaused, now, fsm.Duration(c.Service)
-	e.Paused, e.Pauses, e.AssignedAs = &fsm.Paused{Since: now, For: r.request.waiter}, e.Pauses+1, nil
-	q := s.view.Queued(&e)
-	q.Forecast, q.Ordinary = c.Forecast, false
-
-	left := vacancy{since: at}
-	for _, m := range s.machines {
-		for _, card := range m.cards {
-			if slices.Contains(card.runs, r) {
-				left.cards = append(left.cards, card)
-			}
-		}
-	}
-	s.vacancies[e.ID] = left
-
-	rank := s.ranker.Rank(q.Contender(), now)
-	i := slices.IndexFunc(queue, func(o *fsm.Queued) bool {
-		return o.Priority < q.Priority || o.Priority == q.Priority && s.ranker.Rank(o.Contender(), now) > rank
-	})
-	if i < 0 {
-		i = len(queue)
-	}
-	return slices.Insert(queue, i, q)
+	return sl.s.pauses.nextSave(r.victim, max(sl.s.at, r.victim.ready)), true
 }

@@ -69,7 +69,7 @@ type change struct {
 
 func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
 	b := ex.demand.batchOf(ex.s.view.Batch(e.Batch))
-	k := ex.s.keyOf(b.spec)
+	k := keyOf(b.spec, ex.s.hasGPU)
 	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
 	h := &past{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),

@@ -22,9 +22,9 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 			id := q.Submission.Spec.Inputs[j].Tree
 			s, known := statuses[id]
 			if !known {
-				st := p.stockOf(id)
-				s.lacked = slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.holds(m, st) })
-				s.matters = s.lacked && (len(p.watch) > 0 || slices.ContainsFunc(p.machines, func(m *machine) bool { return p.couldReceive(m, st) }))
+				st := p.copies.stockOf(id)
+				s.lacked = slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.copies.holds(m, st) })
+				s.matters = s.lacked && (len(p.watch) > 0 || slices.ContainsFunc(p.machines, func(m *machine) bool { return p.copies.couldReceive(m, st) }))
 				statuses[id] = s
 			}
 			if s.matters {
@@ -41,17 +41,11 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 	return users, last
 }
 
-// couldReceive reports whether some experiment might start a copy of a tree to a machine.
-func (s *survey) couldReceive(m *machine, st *stock) bool {
-	return st.online && m.out.IsZero() && !st.CompleteOn(m.ID) && st.deliveries[m] == nil &&
-		incompatible(st.Tree, m.Node, false).IsZero() && s.spaceFor(st, m) <= m.cacheRoom()
-}
-
 // callOff withdraws the copies that no pending experiment could use, and wakes the planner when a
 // failed copy may be retried. A copy that merely seems too slow continues: estimates change, and
 // what has arrived would be lost.
 func (p *pass) callOff(users map[string][]*fsm.Queued) {
-	for _, d := range p.deliveries {
+	for _, d := range p.copies.deliveries {
 		if d.requested {
 			continue
 		}
@@ -67,7 +61,7 @@ func (p *pass) callOff(users map[string][]*fsm.Queued) {
 		}
 	}
 	for id := range users { // the earliest time is the same in any order
-		if t := p.stockOf(id).Tree; t != nil {
+		if t := p.copies.stockOf(id).Tree; t != nil {
 			for i := range t.Holders {
 				if h := &t.Holders[i]; h.State == fsm.HolderFailed {
 					p.plan.wake(p.now, retryAt(h))
@@ -80,13 +74,13 @@ func (p *pass) callOff(users map[string][]*fsm.Queued) {
 // retryPins asks again for the pinned copies that have failed, since a pin is a standing order.
 func (p *pass) retryPins() {
 	for t, h := range FailedPins(p.view) {
-		switch st, m := p.stockOf(t.ID), p.byID[h.Node]; {
-		case p.backsOff(h):
+		switch st, m := p.copies.stockOf(t.ID), p.byID[h.Node]; {
+		case p.copies.backsOff(h):
 			p.plan.wake(p.now, retryAt(h))
 		case m != nil && m.online && st.online && st.deliveries[m] == nil:
-			d := p.newDelivery(st, m, p.copiesTo(m))
+			d := p.copies.newDelivery(st, m, p.copies.copiesTo(m))
 			d.requested = true
-			p.dispatch(d)
+			p.copies.dispatch(d)
 			p.plan.Wanted = append(p.plan.Wanted, Copy{Tree: t.ID, Node: m.ID})
 		}
 	}

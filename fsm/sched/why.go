@@ -105,7 +105,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	for _, v := range verdicts {
 		line := NodeReason{Node: v.ID, Name: v.Name, Sentence: n.line(v)}
 		if v.lacking == uncopied {
-			line.Sentence = ex.s.inputLine(n, v)
+			line.Sentence = ex.s.copies.inputLine(n, v)
 		}
 		if o.cause == starts && slices.ContainsFunc(o.on, func(on verdict) bool { return on.machine == v.machine }) {
 			line.Sentence = message.New("plan.node_takes_it")
@@ -139,7 +139,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		x.Blocking, x.Start = ex.missingAllowance(o.over, n)
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
-		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.s.directoryHints(n, e, verdicts)
+		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.directoryHints(n, e, verdicts)
 		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
 			return
 		}
