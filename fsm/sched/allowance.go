@@ -55,7 +55,8 @@ func (s *survey) newAllowances() allowances {
 		}
 		borrowed := map[string]int64{}
 		for _, r := range s.runs {
-			if add(r.batch, r.gpus); s.pauses.slice > 0 && r.beyondLimit() {
+			add(r.batch, r.gpus)
+			if s.pauses.slice > 0 && r.beyondLimit() {
 				used[fsm.Subject{User: r.batch.User}] -= r.gpus
 				borrowed[r.batch.User] += r.gpus
 			}
@@ -121,7 +122,8 @@ func (s *allowances) usedUp(q *fsm.Queued) (full bool) {
 func (b *batch) use(n *need, experiment uint64) {
 	b.running = append(b.running, experiment)
 	for _, a := range b.allowances {
-		if a.used += n.gpusAtOnce(); a.reservedFor == experiment {
+		a.used += n.gpusAtOnce()
+		if a.reservedFor == experiment {
 			a.reserved, a.reservedFor = 0, 0
 		}
 	}
@@ -148,8 +150,8 @@ func (p *pass) reserve(b *batch, n *need, experiment uint64) {
 // beyondLimit reports whether a run was started beyond its user's limit.
 func (r *run) beyondLimit() bool { return r.borrowed && r.backfill != fsm.BackfillPausable }
 
-// overdrawn reports whether a run was started beyond its user's limit, which is still exceeded.
-func (d *demand) overdrawn(r *run) bool {
+// stillOverLimit reports whether a run was started beyond its user's limit, which is still exceeded.
+func (d *demand) stillOverLimit(r *run) bool {
 	return r.beyondLimit() && slices.ContainsFunc(d.allowancesOf(r.batch.User, r.batch.Spec.ProjectName()), func(a *allowance) bool {
 		return a.User != "" && !a.Allows(a.used+d.allowances.borrowed[a.User])
 	})
@@ -182,10 +184,7 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 	if p.pauses.slice == 0 || len(p.demand.allowances.stopped) == 0 {
 		return
 	}
-	started := map[uint64]bool{}
-	for _, a := range p.plan.Assignments {
-		started[a.Experiment] = true
-	}
+	started := p.plan.started()
 	for _, q := range queue {
 		if p.placer.freeCards == 0 || p.most > 0 && len(p.plan.Assignments) >= p.most {
 			return
@@ -199,11 +198,15 @@ func (p *pass) lendIdle(queue []*fsm.Queued) {
 			continue
 		}
 		on := p.placer.find(q, n)
-		if on == nil || p.awaitFiles(q, n, on) {
+		if on == nil {
+			continue
+		}
+		if p.awaitFiles(q, n, on) {
 			continue
 		}
 		r := p.start(q, n, on)
-		if r.borrowed = true; r.backfill == fsm.BackfillPausable {
+		r.borrowed = true
+		if r.backfill == fsm.BackfillPausable {
 			r.backfill = "" // it gives way to every experiment
 		}
 		a := &p.plan.Assignments[len(p.plan.Assignments)-1]

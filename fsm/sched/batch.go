@@ -60,12 +60,12 @@ func (b *batch) full() bool { return b.spec.MaxParallel > 0 && len(b.running) >=
 
 func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	e, entries := q.Experiment, d.reserver.entriesOf(q)
-	var heir uint64
-	if d.reserver.slicer.heirs[q.ID] != nil {
-		heir = q.ID
+	var recipient uint64
+	if d.reserver.slicer.recipients[q.ID] != nil {
+		recipient = q.ID
 	}
 	spec, typical := b.spec, q.Ordinary || e.Attempts == 0 && e.Needs == nil && e.Data == nil
-	if typical && b.need != nil && b.need.entries == entries && b.need.heir == heir {
+	if typical && b.need != nil && b.need.entries == entries && b.need.recipient == recipient {
 		return b.need
 	}
 	if e.Needs != nil || e.Data != nil {
@@ -73,7 +73,7 @@ func (d *demand) needOf(b *batch, q *fsm.Queued) *need {
 	}
 	k := keyOf(spec, d.s.hasGPU)
 	k.entries, k.share, k.leastMemory = entries, d.s.shareOf(q, &k), e.LeastMemory
-	k.inputText, k.heir = inputText(b.user, spec), heir
+	k.inputText, k.recipient = inputText(b.user, spec), recipient
 	k.account = d.s.outsiders[b.user]
 	if typical {
 		b.need = d.intern(k, b, spec, nil)

@@ -24,12 +24,12 @@ type CardReason struct {
 }
 
 // cardReasons says of every card of the cluster how it stands to an experiment; nothing for an experiment that needs none.
-func (ex *explainer) cardReasons(n *need, verdicts []verdict, id uint64) []CardReason {
+func (ex *explainer) cardReasons(n *need, matches []match, id uint64) []CardReason {
 	if n.gpus == 0 {
 		return nil
 	}
 	var list []CardReason
-	for _, v := range verdicts {
+	for _, v := range matches {
 		out := n.unfit(v.machine)
 		if v.avoided || v.lacking != noShortage && !v.fits() {
 			out = v.unfit
@@ -52,7 +52,7 @@ func (ex *explainer) cardReasons(n *need, verdicts []verdict, id uint64) []CardR
 	return list
 }
 
-func (n *need) cardWords(c *card, v verdict) (code string, experiment uint64, sentence message.Message) {
+func (n *need) cardWords(c *card, v match) (code string, experiment uint64, sentence message.Message) {
 	switch {
 	case len(n.indexes) > 0 && !slices.Contains(n.indexes, c.Index):
 		return "index", 0, message.New("plan.gpu_other_index", "indexes", n.indexes)

@@ -23,9 +23,9 @@ type reserver struct {
 	keeping      bool
 	scratch      []entry
 	lastEntries  string
-	// promised holds the promise, on promisedSeats.
+	// promised holds the promise, on promisedSlots.
 	promised      *fsm.Queued
-	promisedSeats []seat
+	promisedSlots []slot
 	// first, oldest and oldestLarge are the candidates for the next promise.
 	first, oldest, oldestLarge waiter
 	// largestRuns holds the GPUs of each user's largest open attempt. It is nil until it is needed.
@@ -85,7 +85,8 @@ func backfillOf(e entry) fsm.Backfill {
 
 const (
 	// unknownClearance is how long before a reservation work of unknown length may still start on
-	// its machines. Without this bound, maintenance planned for next month would empty the lab today.
+	// its machines. Without this bound, maintenance planned for next month would empty the lab
+	// today.
 	unknownClearance = 24 * time.Hour
 	// Earlier runs below smokeTest may have been tests, which say nothing about the real run.
 	// A run with such a history starts until smokeClearance before a reservation.
@@ -163,7 +164,7 @@ func (rs *reserver) open(c *claim) *claim {
 
 func (n *need) entry(c *claim) entry {
 	switch {
-	case c.handover && c.experiment.ID == n.heir:
+	case c.handover && c.experiment.ID == n.recipient:
 		return unrestricted
 	case c.index == closed:
 		return barred

@@ -56,7 +56,7 @@ func (ct *copyTracker) copying(n *need, on ...*machine) *Copying {
 	var trees []input
 	for _, m := range on {
 		for _, in := range ct.missingOn(n, m) {
-			d := in.deliveries[m]
+			d := in.transfers[m]
 			if d == nil || !ct.active(d) {
 				continue
 			}
@@ -100,11 +100,11 @@ func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Messa
 
 // onlyCopies returns what a need waits for if enough machines have free slots and merely lack its
 // inputs, or have yet to report on them. It returns the zero message otherwise.
-func (ct *copyTracker) onlyCopies(n *need, verdicts []verdict, fit int, idle []*machine) message.Message {
+func (ct *copyTracker) onlyCopies(n *need, matches []match, fit int, idle []*machine) message.Message {
 	if fit+len(idle) >= n.nodes {
 		return message.New("plan.awaits_copy", "inputs", namesOfInputs(ct.missingOn(n, idle[0])))
 	}
-	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked }) {
+	if slices.ContainsFunc(matches, func(v match) bool { return v.lacking == unchecked }) {
 		var paths []string
 		for _, d := range n.inputs.directories {
 			paths = append(paths, d.path)
@@ -116,9 +116,9 @@ func (ct *copyTracker) onlyCopies(n *need, verdicts []verdict, fit int, idle []*
 
 // missingCopies returns what would start a watched experiment that waits for its inputs rather than
 // for slots, or the zero message.
-func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle []*machine) message.Message {
+func (ex *explainer) missingCopies(id uint64, n *need, matches []match, idle []*machine) message.Message {
 	fit := 0
-	for _, v := range verdicts {
+	for _, v := range matches {
 		if v.fits() {
 			fit++
 		}
@@ -129,7 +129,7 @@ func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle 
 	case fit >= n.nodes:
 	case fit+len(idle) >= n.nodes:
 		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.copies.missingOn(n, idle[0])), "nodes", idle[0].Name)
-	case slices.ContainsFunc(verdicts, func(v verdict) bool { return v.lacking == unchecked || v.lacking == unable }):
+	case slices.ContainsFunc(matches, func(v match) bool { return v.lacking == unchecked || v.lacking == unable }):
 		return message.New("plan.node_with_inputs_needed", "request", n.request(ex.s))
 	}
 	return message.Message{}
@@ -138,7 +138,7 @@ func (ex *explainer) missingCopies(id uint64, n *need, verdicts []verdict, idle 
 // copyTime returns how long it would take to copy the inputs that a machine lacks.
 func (ct *copyTracker) copyTime(n *need, m *machine) (took time.Duration) {
 	for _, in := range ct.missingOn(n, m) {
-		took += ct.newDelivery(in.stock, m, 0).arrives - ct.clock.at
+		took += ct.estimate(in.locatedTree, m, 0).arrives - ct.clock.at
 	}
 	return coarse(took)
 }
@@ -146,23 +146,23 @@ func (ct *copyTracker) copyTime(n *need, m *machine) (took time.Duration) {
 // judgeForReasons is like judgeAll, but a busy machine that could get the inputs counts as merely
 // busy, since it gets them while an experiment waits for it. It also returns the machines that lack
 // nothing but a copy.
-func (s *survey) judgeForReasons(n *need) (verdicts []verdict, idle []*machine) {
-	verdicts = s.judgeAll(n)
-	for i, v := range verdicts {
+func (s *survey) judgeForReasons(n *need) (matches []match, idle []*machine) {
+	matches = s.judgeAll(n)
+	for i, v := range matches {
 		if v.lacking != uncopied {
 			continue
 		}
 		if v.enoughSlots(n) {
 			idle = append(idle, v.machine)
 		} else {
-			verdicts[i].unfit = message.Message{}
+			matches[i].unfit = message.Message{}
 		}
 	}
-	return verdicts, idle
+	return matches, idle
 }
 
 // inputLine returns the line of a machine that could get the inputs of a need.
-func (ct *copyTracker) inputLine(n *need, v verdict) message.Message {
+func (ct *copyTracker) inputLine(n *need, v match) message.Message {
 	copies := message.New("plan.node_would_copy", "inputs", namesOfInputs(ct.missingOn(n, v.machine)), "duration", ct.copyTime(n, v.machine))
 	if c := ct.copying(n, v.machine); c != nil {
 		copies = message.New("plan.node_receives", "inputs", c.What, "progress", c.progress())

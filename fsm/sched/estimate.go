@@ -23,8 +23,8 @@ type Estimate struct {
 // Known reports whether there is an expected time.
 func (e Estimate) Known() bool { return !e.Expected.IsZero() }
 
-// Outlook holds all estimates of a cluster. A missing entry means that the time is unknown.
-type Outlook struct {
+// Predictions holds all estimates of a cluster. A missing entry means that the time is unknown.
+type Predictions struct {
 	// Starts holds when each pending experiment starts or continues, and Ends when each running one
 	// finishes.
 	Starts, Ends map[uint64]Estimate
@@ -36,19 +36,19 @@ type Outlook struct {
 	GPUs map[string][]Span
 }
 
-// outlookQueue is the number of pending experiments that Predict plays, beyond those that fill the
-// timeline.
-const outlookQueue = 900
+// lookAheadQueue is the number of pending experiments that Predict simulates, beyond those that
+// fill the timeline.
+const lookAheadQueue = 900
 
 // Predict returns all estimates for the price of one. They equal those of Why.
-func Predict(in Input) Outlook {
+func Predict(in Input) Predictions {
 	es, whole := newEstimator(in), in.View.Queue()
-	o := Outlook{Starts: map[uint64]Estimate{}, Ends: map[uint64]Estimate{}, Sweeps: map[uint64]Estimate{}}
-	queue := whole[:min(len(whole), outlookQueue+timelineDepth*es.present.cards)]
+	o := Predictions{Starts: map[uint64]Estimate{}, Ends: map[uint64]Estimate{}, Sweeps: map[uint64]Estimate{}}
+	queue := whole[:min(len(whole), lookAheadQueue+timelineDepth*es.present.cards)]
 	line := timeline{on: map[*card][]*run{}, planned: map[*card]int{}}
-	var all plays
+	var all traces
 	first := true
-	all[expected] = es.play(expected, queue, func(p *pass, _ *play) bool {
+	all[expected] = es.simulate(expected, queue, func(p *pass, _ *trace) bool {
 		line.note(p)
 		at := p.now
 		if first { // a later pass may have the same time, but waits for a run that is due to end
@@ -58,11 +58,12 @@ func Predict(in Input) Outlook {
 		return true
 	})
 	for _, s := range []scenario{early, late} {
-		all[s] = es.play(s, queue, func(*pass, *play) bool { return true })
+		all[s] = es.simulate(s, queue, func(*pass, *trace) bool { return true })
 	}
 	sweeps := map[uint64][]uint64{}
 	for _, r := range es.present.runs {
-		if o.Ends[r.experiment] = es.endIn(&all, r); r.batch.Count > 1 {
+		o.Ends[r.experiment] = es.endIn(&all, r)
+		if r.batch.Count > 1 {
 			sweeps[r.batch.ID] = append(sweeps[r.batch.ID], r.experiment)
 		}
 	}
@@ -185,8 +186,8 @@ func basisOf(b fsm.Basis) message.Message {
 	return message.New("plan.unknown_length")
 }
 
-// play records a look-ahead. Its times are relative to the present.
-type play struct {
+// trace records a look-ahead. Its times are relative to the present.
+type trace struct {
 	// first holds the first run of each pending experiment that has started, and on its machines.
 	first map[uint64]*run
 	on    map[uint64][]string
@@ -201,53 +202,54 @@ type play struct {
 	cut bool
 }
 
-// plays holds a play for each scenario.
-type plays [3]*play
+// traces holds a trace for each scenario.
+type traces [3]*trace
 
-// play looks ahead in a scenario, as long as more returns true.
-func (es *estimator) play(in scenario, queue []*fsm.Queued, more func(*pass, *play) bool) *play {
+// simulate looks ahead in a scenario, as long as more returns true.
+func (es *estimator) simulate(in scenario, queue []*fsm.Queued, more func(*pass, *trace) bool) *trace {
 	s := newSurvey(es.in)
 	s.timer.future = future{scenario: in, estimator: es, rest: map[uint64]time.Duration{}}
-	pl := &play{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}, guess: never}
+	tr := &trace{first: map[uint64]*run{}, on: map[uint64][]string{}, last: map[uint64]*run{}, guess: never}
 	note := func(r *run) {
-		if pl.last[r.experiment] = s.timer.timed(r); es.runTime(r, r.forecast).Basis == fsm.BasisNone {
-			pl.guess = min(pl.guess, r.finishes)
+		tr.last[r.experiment] = s.timer.timed(r)
+		if es.runTime(r, r.forecast).Basis == fsm.BasisNone {
+			tr.guess = min(tr.guess, r.finishes)
 		}
 	}
 	for _, r := range s.runs {
 		note(r)
 	}
 	sim := simulation{s, slices.Clone(queue)}
-	pl.cut = sim.lookAhead(func(p *pass) bool {
+	tr.cut = sim.lookAhead(func(p *pass) bool {
 		if q := p.reserver.promised; q != nil && p.at == 0 {
-			pl.promised, pl.startsBy = q.ID, p.reserver.startsBy(q.ID)
+			tr.promised, tr.startsBy = q.ID, p.reserver.startsBy(q.ID)
 		}
 		started := s.runs[len(s.runs)-len(p.plan.Assignments):]
 		for i, a := range p.plan.Assignments {
-			if pl.last[a.Experiment] == nil {
-				pl.first[a.Experiment], pl.on[a.Experiment] = started[i], []string{a.Node}
+			if tr.last[a.Experiment] == nil {
+				tr.first[a.Experiment], tr.on[a.Experiment] = started[i], []string{a.Node}
 				for _, other := range a.Others {
-					pl.on[a.Experiment] = append(pl.on[a.Experiment], other.Node)
+					tr.on[a.Experiment] = append(tr.on[a.Experiment], other.Node)
 				}
 			}
 			note(started[i])
 		}
-		return more(p, pl)
+		return more(p, tr)
 	})
-	return pl
+	return tr
 }
 
 // starts returns when a pending experiment starts, or never.
-func (pl *play) starts(id uint64) time.Duration {
-	if r := pl.first[id]; r != nil {
+func (tr *trace) starts(id uint64) time.Duration {
+	if r := tr.first[id]; r != nil {
 		return r.start
 	}
 	return never
 }
 
 // ends returns when an experiment finishes, or never.
-func (pl *play) ends(id uint64) time.Duration {
-	if r := pl.last[id]; r != nil && r.leaves >= r.finishes {
+func (tr *trace) ends(id uint64) time.Duration {
+	if r := tr.last[id]; r != nil && r.leaves >= r.finishes {
 		return r.finishes
 	}
 	return never
@@ -258,11 +260,11 @@ func (pl *play) ends(id uint64) time.Duration {
 func (es *estimator) start(queue []*fsm.Queued, id uint64) (Estimate, []string) {
 	// Experiments far behind it barely affect its start.
 	queue = queue[:min(len(queue), 100+slices.IndexFunc(queue, func(q *fsm.Queued) bool { return q.ID == id }))]
-	var all plays
+	var all traces
 	for s := range all {
-		all[s] = &play{}
+		all[s] = &trace{}
 		if scenario(s) != late || all[expected].first[id] != nil {
-			all[s] = es.play(scenario(s), queue, func(_ *pass, pl *play) bool { return pl.first[id] == nil })
+			all[s] = es.simulate(scenario(s), queue, func(_ *pass, tr *trace) bool { return tr.first[id] == nil })
 		}
 	}
 	return es.startIn(&all, id), all[expected].on[id]
@@ -274,10 +276,10 @@ func (es *estimator) end(queue []*fsm.Queued, e *fsm.Experiment) Estimate {
 	if i < 0 {
 		return Estimate{}
 	}
-	queue = queue[:min(len(queue), outlookQueue+timelineDepth*es.present.cards)]
-	var all plays
+	queue = queue[:min(len(queue), lookAheadQueue+timelineDepth*es.present.cards)]
+	var all traces
 	for s := range all {
-		all[s] = es.play(scenario(s), queue, func(p *pass, pl *play) bool { return !p.ended[e.ID] && pl.last[e.ID].finishes < never })
+		all[s] = es.simulate(scenario(s), queue, func(p *pass, tr *trace) bool { return !p.ended[e.ID] && tr.last[e.ID].finishes < never })
 	}
 	return es.endIn(&all, es.present.runs[i])
 }
@@ -327,7 +329,7 @@ func (es *estimator) unstartable(id uint64) bool {
 	return !slices.ContainsFunc(attempts, func(a *fsm.Attempt) bool { return !a.StartedAt.IsZero() })
 }
 
-func (es *estimator) startIn(all *plays, id uint64) Estimate {
+func (es *estimator) startIn(all *traces, id uint64) Estimate {
 	if es.unstartable(id) {
 		return Estimate{Basis: message.New("source.unknown_start")}
 	}
@@ -348,7 +350,7 @@ func (es *estimator) startIn(all *plays, id uint64) Estimate {
 }
 
 // unknownStart explains why an experiment has no expected start.
-func (es *estimator) unknownStart(all *plays, id uint64) Estimate {
+func (es *estimator) unknownStart(all *traces, id uint64) Estimate {
 	on := all[early].on[id]
 	switch {
 	case all[expected].cut && all[expected].first[id] == nil:
@@ -376,7 +378,7 @@ func (s *survey) promisedTo(id uint64) []string {
 }
 
 // endIn returns the end of a run's experiment, including the time for which it is stopped.
-func (es *estimator) endIn(all *plays, r *run) Estimate {
+func (es *estimator) endIn(all *traces, r *run) Estimate {
 	t := es.runTime(r, fsm.Forecast{})
 	switch {
 	case t.trouble || t.Basis == fsm.BasisNone:
@@ -393,12 +395,12 @@ func (es *estimator) endIn(all *plays, r *run) Estimate {
 
 // sweepEnd returns when the last of a sweep's running and pending experiments finishes. members
 // lists the running ones first.
-func (es *estimator) sweepEnd(all *plays, members []uint64, o Outlook) Estimate {
+func (es *estimator) sweepEnd(all *traces, members []uint64, o Predictions) Estimate {
 	basis := message.New("api.basis_plan")
 	for _, id := range members {
-		t, played := es.runTimes[id]
+		t, simulated := es.runTimes[id]
 		switch start, pending := o.Starts[id]; {
-		case played && (t.trouble || t.Basis == fsm.BasisNone):
+		case simulated && (t.trouble || t.Basis == fsm.BasisNone):
 			return Estimate{Basis: t.basis, Overrun: t.Overrun}
 		case pending && !start.Known() && !all[expected].cut:
 			return start

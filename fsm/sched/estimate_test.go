@@ -326,7 +326,8 @@ func TestRangesAllowForLaterSubmissions(t *testing.T) {
 			c.change(&s)
 			id := w.launch(s)
 			e := *sched.Why(w.input(), id).Estimate
-			if w.expectIn(e, time.Hour); !e.Latest.Equal(epoch.Add(c.latest)) {
+			w.expectIn(e, time.Hour)
+			if !e.Latest.Equal(epoch.Add(c.latest)) {
 				t.Errorf("the latest start is in %s, want %s", e.Latest.Sub(epoch), c.latest)
 			}
 		})

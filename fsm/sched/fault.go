@@ -43,41 +43,41 @@ type Fault struct {
 // Faults returns the machines that are considered faulty.
 func Faults(v fsm.View, now time.Time) []*Fault {
 	var faults []*Fault
-	j := judge{view: v, now: now, own: map[uint64]bool{}}
+	ff := faultFinder{view: v, now: now, own: map[uint64]bool{}}
 	for n := range v.Nodes() {
 		if len(n.Strikes) >= strikesAlike && !n.NoExec {
-			faults = append(faults, j.faultsOf(n)...)
+			faults = append(faults, ff.faultsOf(n)...)
 		}
 	}
 	return faults
 }
 
-type judge struct {
+type faultFinder struct {
 	view fsm.View
 	now  time.Time
 	own  map[uint64]bool // by submission: whether it is itself at fault
 }
 
-func (j judge) faultsOf(n *fsm.Node) []*Fault {
+func (ff faultFinder) faultsOf(n *fsm.Node) []*Fault {
 	held := slices.DeleteFunc(slices.Clone(n.Strikes), func(s fsm.Strike) bool {
-		return s.Mismatch != "" || j.ownFault(s.Batch) || !j.elsewhere(n, s)
+		return s.Mismatch != "" || ff.ownFault(s.Batch) || !ff.elsewhere(n, s)
 	})
 	against := func(a fsm.Against) []fsm.Strike {
 		return slices.DeleteFunc(slices.Clone(held), func(s fsm.Strike) bool { return s.Against != fsm.AgainstAll && s.Against != a })
 	}
 	if all := against(fsm.AgainstAll); len(all) >= strikesAnything && distinctOf(all, func(s fsm.Strike) string { return s.Program }) >= programs &&
-		!j.worksThere(n, all, func(*fsm.Experiment) bool { return true }) {
+		!ff.worksThere(n, all, func(*fsm.Experiment) bool { return true }) {
 		return []*Fault{fault(n, all, 0, "", strikesAnything)}
 	}
 	var faults []*Fault
 	for _, group := range groups(against(fsm.AgainstProgram), func(s fsm.Strike) string { return s.Program }) {
-		if len(group) >= strikesAlike && distinctOf(group, func(s fsm.Strike) uint64 { return s.Batch }) > 1 && !j.failsElsewhere(n, group) &&
-			!j.worksThere(n, group, func(e *fsm.Experiment) bool { return j.view.Spec(e).Program() == group[0].Program }) {
+		if len(group) >= strikesAlike && distinctOf(group, func(s fsm.Strike) uint64 { return s.Batch }) > 1 && !ff.failsElsewhere(n, group) &&
+			!ff.worksThere(n, group, func(e *fsm.Experiment) bool { return ff.view.Spec(e).Program() == group[0].Program }) {
 			faults = append(faults, fault(n, group, 0, group[0].Program, strikesAlike))
 		}
 	}
 	for _, group := range groups(held, func(s fsm.Strike) uint64 { return s.Batch }) {
-		if len(group) >= strikesAlike && !j.worksThere(n, group, func(e *fsm.Experiment) bool { return e.Batch == group[0].Batch }) {
+		if len(group) >= strikesAlike && !ff.worksThere(n, group, func(e *fsm.Experiment) bool { return e.Batch == group[0].Batch }) {
 			faults = append(faults, fault(n, group, group[0].Batch, group[0].Program, strikesAlike))
 		}
 	}
@@ -87,9 +87,9 @@ func (j judge) faultsOf(n *fsm.Node) []*Fault {
 // failsElsewhere reports whether the program failed on other machines at about the same time. If
 // so, some of its runs fail on their own, and a few consecutive failures on one machine are
 // coincidence.
-func (j judge) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
+func (ff faultFinder) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
 	program, since := group[0].Program, group[0].At.Add(-firstPause)
-	for other := range j.view.Nodes() {
+	for other := range ff.view.Nodes() {
 		if other.ID != n.ID && slices.ContainsFunc(other.Strikes, func(s fsm.Strike) bool { return s.Program == program && s.At.After(since) }) {
 			return true
 		}
@@ -100,17 +100,17 @@ func (j judge) failsElsewhere(n *fsm.Node, group []fsm.Strike) bool {
 // worksThere reports whether a similar experiment has already run on the machine for longer than
 // any of the failed ones, and so has passed their point of failure. When many runs end at about the
 // same time, the failures may be reported first.
-func (j judge) worksThere(n *fsm.Node, group []fsm.Strike, like func(*fsm.Experiment) bool) bool {
+func (ff faultFinder) worksThere(n *fsm.Node, group []fsm.Strike, like func(*fsm.Experiment) bool) bool {
 	var longest time.Duration
 	for _, s := range group {
-		for a := range j.view.Attempts(s.Experiment) {
+		for a := range ff.view.Attempts(s.Experiment) {
 			if a.Node == n.ID && !a.StartedAt.IsZero() {
 				longest = max(longest, a.EndedAt.Sub(a.StartedAt))
 			}
 		}
 	}
-	for a := range j.view.Open(n.ID) {
-		if e := j.view.Experiment(a.Experiment); e != nil && a.State == fsm.AttemptStarted && j.now.Sub(a.StartedAt) > longest && like(e) {
+	for a := range ff.view.Open(n.ID) {
+		if e := ff.view.Experiment(a.Experiment); e != nil && a.State == fsm.AttemptStarted && ff.now.Sub(a.StartedAt) > longest && like(e) {
 			return true
 		}
 	}
@@ -127,18 +127,18 @@ func fault(n *fsm.Node, strikes []fsm.Strike, batch uint64, program string, leas
 
 // ownFault reports whether a submission is itself at fault: it failed on several machines, and none
 // of its experiments has worked since.
-func (j judge) ownFault(batch uint64) bool {
-	own, known := j.own[batch]
+func (ff faultFinder) ownFault(batch uint64) bool {
+	own, known := ff.own[batch]
 	if !known {
-		own = j.failsByItself(batch)
-		j.own[batch] = own
+		own = ff.failsByItself(batch)
+		ff.own[batch] = own
 	}
 	return own
 }
 
-func (j judge) failsByItself(batch uint64) bool {
+func (ff faultFinder) failsByItself(batch uint64) bool {
 	nodes, first := 0, time.Time{}
-	for n := range j.view.Nodes() {
+	for n := range ff.view.Nodes() {
 		if i := slices.IndexFunc(n.Strikes, func(s fsm.Strike) bool { return s.Batch == batch }); i >= 0 {
 			nodes++
 			if at := n.Strikes[i].At; first.IsZero() || at.Before(first) {
@@ -146,7 +146,7 @@ func (j judge) failsByItself(batch uint64) bool {
 			}
 		}
 	}
-	return nodes > 1 && !worksSince(j.view, j.now, batch, first)
+	return nodes > 1 && !worksSince(ff.view, ff.now, batch, first)
 }
 
 // siblings is the number of a submission's experiments that are searched for one that works.
@@ -223,13 +223,13 @@ func (p *pass) releaseHalted() {
 
 // elsewhere reports whether another machine, busy or not, meets the requirements of a strike's
 // experiment. A machine without a substitute is never excluded.
-func (j judge) elsewhere(n *fsm.Node, s fsm.Strike) bool {
-	b := j.view.Batch(s.Batch)
+func (ff faultFinder) elsewhere(n *fsm.Node, s fsm.Strike) bool {
+	b := ff.view.Batch(s.Batch)
 	if b == nil {
 		return false
 	}
-	for other := range j.view.Nodes() {
-		if other.ID != n.ID && !other.NoExec && !other.Draining && couldTake(j.view, other, &b.Spec) {
+	for other := range ff.view.Nodes() {
+		if other.ID != n.ID && !other.NoExec && !other.Draining && couldTake(ff.view, other, &b.Spec) {
 			return true
 		}
 	}

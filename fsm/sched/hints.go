@@ -57,7 +57,7 @@ func (ex *explainer) hints(in Input, queue []*fsm.Queued, o outcome) (hints []me
 
 // directoryHints returns the commands that would let a need run on the machines that lack its local
 // data directories.
-func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, verdicts []verdict) (hints []message.Message) {
+func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match) (hints []message.Message) {
 	if n.inputs == nil || len(n.inputs.directories) == 0 {
 		return nil
 	}
@@ -66,16 +66,16 @@ func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, verdicts []verdi
 		taken[d.Name] = taken[d.Name] || d.Owner == e.User
 	}
 	for _, d := range n.inputs.directories {
-		lacks := func(v verdict) bool {
-			has, checked := v.travel.Directories[d.key]
+		lacks := func(v match) bool {
+			has, checked := v.inputs.Directories[d.key]
 			return checked && !has && v.lacking != noShortage
 		}
-		if !slices.ContainsFunc(verdicts, lacks) {
+		if !slices.ContainsFunc(matches, lacks) {
 			continue
 		}
 		var having []string
-		for _, v := range verdicts {
-			if v.travel.Directories[d.key] {
+		for _, v := range matches {
+			if v.inputs.Directories[d.key] {
 				having = append(having, spec.ShellWord(v.Name))
 			}
 		}

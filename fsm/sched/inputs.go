@@ -21,7 +21,7 @@ type inputs struct {
 }
 
 type input struct {
-	*stock
+	*locatedTree
 	name message.Message
 	spec *fsm.Input
 }
@@ -58,8 +58,8 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 	for _, optional := range []bool{false, true} {
 		for i := range spec.Inputs {
 			given := &spec.Inputs[i]
-			st := s.copies.stockOf(given.Tree)
-			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.stock == st }) {
+			st := s.copies.locate(given.Tree)
+			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == st }) {
 				continue
 			}
 			if in := (input{st, given.Name(), given}); !optional || s.attainable(n, in) {
@@ -84,7 +84,7 @@ func (s *survey) attainable(n *need, in input) bool {
 		if !incompatible(in.Tree, m.Node, n.gpus > 0).IsZero() {
 			continue
 		}
-		if !s.copies.holds(m, in.stock) {
+		if !s.copies.holds(m, in.locatedTree) {
 			h := in.Holder(m.ID)
 			if !sourced || s.copies.backsOff(h) && h.Failures >= mostFailures || s.copies.spaceOn(m, append(s.copies.missingOn(n, m), in)) > m.cacheRoom() {
 				continue
@@ -96,7 +96,8 @@ func (s *survey) attainable(n *need, in input) bool {
 			suits = v.fits() || v.lacking == uncopied || v.lacking == unchecked
 		}
 		if suits {
-			if able++; able == n.nodes {
+			able++
+			if able == n.nodes {
 				return true
 			}
 		}
@@ -134,7 +135,7 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	}
 	pending := ""
 	for _, d := range n.inputs.directories {
-		switch has, checked := m.travel.Directories[d.key]; {
+		switch has, checked := m.inputs.Directories[d.key]; {
 		case checked && !has:
 			return unable, message.New("plan.node_no_directory", "path", d.path)
 		case !checked:
@@ -162,7 +163,7 @@ func (ct *copyTracker) whyWaived(n *need, m *machine) message.Message {
 		if why := incompatible(in.Tree, m.Node, n.gpus > 0); !why.IsZero() {
 			return why
 		}
-		if !ct.holds(m, in.stock) {
+		if !ct.holds(m, in.locatedTree) {
 			missing = append(missing, in)
 		}
 	}
@@ -177,7 +178,8 @@ func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 			return why
 		}
 	}
-	if space, room := ct.spaceOn(m, missing), m.cacheRoom(); space > room {
+	space, room := ct.spaceOn(m, missing), m.cacheRoom()
+	if space > room {
 		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
 	}
 	return message.Message{}
@@ -186,8 +188,8 @@ func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 // spaceOn returns the cache space for those of some trees that are not on their way to a machine.
 func (ct *copyTracker) spaceOn(m *machine, trees []input) (space int64) {
 	for _, in := range trees {
-		if in.deliveries[m] == nil {
-			space += ct.spaceFor(in.stock, m)
+		if in.transfers[m] == nil {
+			space += ct.spaceFor(in.locatedTree, m)
 		}
 	}
 	return space
@@ -199,7 +201,7 @@ func (ct *copyTracker) missingOn(n *need, m *machine) (missing []input) {
 		return nil
 	}
 	for _, in := range n.inputs.trees {
-		if !ct.holds(m, in.stock) && n.uses(in, m) {
+		if !ct.holds(m, in.locatedTree) && n.uses(in, m) {
 			missing = append(missing, in)
 		}
 	}
@@ -234,5 +236,5 @@ func namesOfInputs(list []input) any {
 
 // uses reports whether the need uses an input on a machine; see fsm.Spec.On.
 func (n *need) uses(in input, m *machine) bool {
-	return !n.kitCopy || !m.Kit || in.Kind != fsm.TreeEnvironment
+	return n.usesSnapshot(m) || in.Kind != fsm.TreeEnvironment
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// drawTravelers makes a small cluster with datasets, an environment, and a queue that uses them.
+// drawRunsWithInputs makes a small cluster with datasets, an environment, and a queue that uses them.
 // If healthy is set, every machine can get every tree.
-func drawTravelers(t *rapid.T, healthy bool) *world {
+func drawRunsWithInputs(t *rapid.T, healthy bool) *world {
 	w := newWorld(t)
 	var nodes []string
 	for i := range rapid.IntRange(2, 4).Draw(t, "nodes") {
@@ -24,15 +24,16 @@ func drawTravelers(t *rapid.T, healthy bool) *world {
 			n.Platform.Arch = rapid.SampledFrom([]string{"", "amd64", "amd64", "arm64"}).Draw(t, "arch")
 		}
 		w.join(n)
-		if nodes = append(nodes, n.ID); healthy {
+		nodes = append(nodes, n.ID)
+		if healthy {
 			continue
 		}
 		w.drawHealth(t, n)
 		h := w.health[n.ID]
-		h.Travel = scenarioTravel{
+		h.Travel = scenarioInputs{
 			RoomGiB:     new(rapid.SampledFrom([]int64{0, 6, 60, 2000}).Draw(t, "room")),
 			Directories: rapid.MapOf(rapid.Just("/local"), rapid.Bool()).Draw(t, "directories"),
-		}.travel()
+		}.inputStatus()
 		w.health[n.ID] = h
 	}
 	node, trees := rapid.SampledFrom(nodes), []string{"cats", "pets", "torch"}
@@ -43,7 +44,8 @@ func drawTravelers(t *rapid.T, healthy bool) *world {
 	for range rapid.IntRange(1, 8).Draw(t, "submissions") {
 		s := gang(rapid.SampledFrom([]int{1, 1, 1, 2}).Draw(t, "machines"), rapid.SampledFrom([]int{0, 1, 1, 1}).Draw(t, "count"))
 		if !healthy {
-			if s = drawSpec(t, w); rapid.IntRange(0, 5).Draw(t, "local") == 0 {
+			s = drawSpec(t, w)
+			if rapid.IntRange(0, 5).Draw(t, "local") == 0 {
 				s.LocalData = []string{"/local"}
 			}
 		}
@@ -84,7 +86,7 @@ func (w *world) wanted() (list []sched.Copy) {
 
 func TestRunsStartOnlyWithTheirData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := drawTravelers(t, false)
+		w := drawRunsWithInputs(t, false)
 		view, plan := w.state.View(), w.plan()
 		for _, a := range plan.Assignments {
 			spec := view.Spec(view.Experiment(a.Experiment))
@@ -105,7 +107,7 @@ func TestRunsStartOnlyWithTheirData(t *testing.T) {
 // is not called off while nothing changes.
 func TestCopiesAreFeasibleAndStable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := drawTravelers(t, false)
+		w := drawRunsWithInputs(t, false)
 		var asked []sched.Copy
 		for round := 0; ; round++ {
 			view, plan := w.state.View(), w.plan()
@@ -154,9 +156,9 @@ func distinctCopies(list []sched.Copy) (distinct []sched.Copy) {
 
 // In a healthy lab every run starts with all its inputs, no machine receives a tree twice, and no
 // copy is left at the end.
-func TestEveryTravelerStarts(t *testing.T) {
+func TestEveryRunWithInputsStarts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := drawTravelers(t, true)
+		w := drawRunsWithInputs(t, true)
 		for {
 			w.settle()
 			view, copies := w.state.View(), w.wanted()
@@ -214,9 +216,9 @@ func TestNoGPUWaitsForACopy(t *testing.T) {
 	})
 }
 
-func TestEveryTravelerHasAReason(t *testing.T) {
+func TestEveryRunWithInputsHasAReason(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := drawTravelers(t, false)
+		w := drawRunsWithInputs(t, false)
 		in := w.input()
 		queue := in.View.Queue()
 		if len(queue) == 0 {
@@ -310,7 +312,7 @@ func TestUnchangedNoticesInputs(t *testing.T) {
 func TestDirectoriesAreCheckedPerUser(t *testing.T) {
 	w := holderAndIdle(t, 1)
 	h := w.health["gpu2"]
-	h.Travel = scenarioTravel{Directories: map[string]bool{"/local": true}}.travel()
+	h.Travel = scenarioInputs{Directories: map[string]bool{"/local": true}}.inputStatus()
 	w.health["gpu2"] = h
 	s := gpus(1)
 	s.LocalData = []string{"/local"}

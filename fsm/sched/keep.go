@@ -8,24 +8,24 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// seat is a GPU or CPU slot that a pending experiment could use once the runs on it have ended.
-type seat struct {
+// slot is a GPU or a CPU slot that a pending experiment could use once the runs on it have ended.
+type slot struct {
 	*machine
 	card *card // nil for a CPU slot
-	// resources is set if it stands for the experiment's cores and memory instead of a slot.
+	// resources is set if it stands for the experiment's cores and memory instead.
 	resources bool
 	runs      []*run
 	// free is when the runs are expected to finish, and limit is when their time limits expire.
 	// Runs that would be preempted for the experiment are ignored.
 	free, limit time.Duration
-	// guessed is set if free is only a guess. taken is set if the seat is being vacated for another
+	// guessed is set if free is only a guess. taken is set if the slot is being vacated for another
 	// experiment first.
 	guessed, taken bool
 }
 
-// seatOf returns the seat that an experiment gets when runs have ended.
-func (rs *reserver) seatOf(q *fsm.Queued, m *machine, c *card, runs []*run) seat {
-	s := seat{machine: m, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
+// slotOf returns the slot that an experiment gets when runs have ended.
+func (rs *reserver) slotOf(q *fsm.Queued, m *machine, c *card, runs []*run) slot {
+	s := slot{machine: m, card: c, runs: runs, free: rs.s.at, limit: rs.s.at}
 	for _, r := range runs {
 		if !rs.makesWay(r, q, m) {
 			free, paused := rs.slicer.freeAt(r, q)
@@ -36,12 +36,12 @@ func (rs *reserver) seatOf(q *fsm.Queued, m *machine, c *card, runs []*run) seat
 	return s
 }
 
-// seatsOf appends a machine's seats, omitting those reserved for others.
-func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []seat {
+// slotsOf appends a machine's slots, omitting those reserved for others.
+func (rs *reserver) slotsOf(slots []slot, q *fsm.Queued, n *need, v match) []slot {
 	if !v.fits() || n.barredBy(v.reservations) != nil {
-		return seats
+		return slots
 	}
-	add := func(c *card, runs []*run) { seats = append(seats, rs.seatOf(q, v.machine, c, runs)) }
+	add := func(c *card, runs []*run) { slots = append(slots, rs.slotOf(q, v.machine, c, runs)) }
 	if n.gpus == 0 {
 		if v.slots(n) > 0 {
 			add(nil, nil)
@@ -53,17 +53,18 @@ func (rs *reserver) seatsOf(seats []seat, q *fsm.Queued, n *need, v verdict) []s
 		}
 	}
 	for _, c := range v.asked {
-		switch s, next := n.standing(c), n.barredBy(c.claims); {
+		s, next := n.standing(c), n.barredBy(c.claims)
+		switch {
 		case s == usable:
 			add(c, nil)
 		case (s == held || s == short) && next == nil:
 			add(c, c.runs)
 		case next != nil && next.index == closed && next.experiment != q:
 			f := next.experiment.Forecast
-			seats = append(seats, seat{machine: v.machine, card: c, free: rs.s.at + f.Expected, limit: never, guessed: !f.Informative(), taken: true})
+			slots = append(slots, slot{machine: v.machine, card: c, free: rs.s.at + f.Expected, limit: never, guessed: !f.Informative(), taken: true})
 		}
 	}
-	return seats
+	return slots
 }
 
 // makesWay reports whether a run was backfilled onto reserved slots on the condition that it is
@@ -75,59 +76,61 @@ func (rs *reserver) makesWay(r *run, q *fsm.Queued, on *machine) bool {
 	// A run on promised machines may be first in its priority. If it were preempted for anything
 	// but the promise, it would be readmitted immediately.
 	forPromise := q == rs.promised && slices.Contains(rs.s.promise.Nodes, on.ID)
-	if rs.promised != nil && !forPromise && q.Priority <= rs.promised.Priority && slices.ContainsFunc(rs.promisedSeats, func(s seat) bool { return s.hosts(r) }) {
+	if rs.promised != nil && !forPromise && q.Priority <= rs.promised.Priority && slices.ContainsFunc(rs.promisedSlots, func(s slot) bool { return s.hosts(r) }) {
 		return false
 	}
 	return rs.yields(r, q)
 }
 
-// soonest returns the seats that a need is expected to get first, on as many machines as it
-// requires, or nil if there are too few. Seats whose time limits expire by the promised time are
+// soonest returns the slots that a need is expected to get first, on as many machines as it
+// requires, or nil if there are too few. Slots whose time limits expire by the promised time are
 // preferred over all others.
-func (rs *reserver) soonest(q *fsm.Queued, n *need, verdicts []verdict, promised time.Duration) []seat {
+func (rs *reserver) soonest(q *fsm.Queued, n *need, matches []match, promised time.Duration) []slot {
 	want := max(1, n.gpus)
 	var options []option
-	var seats []seat
-	sooner := func(a, b seat) int {
+	var slots []slot
+	sooner := func(a, b slot) int {
 		return cmp.Or(compareBool(a.limit > promised, b.limit > promised), cmp.Compare(a.free, b.free), cmp.Compare(len(a.runs), len(b.runs)))
 	}
-	for _, v := range verdicts {
-		if seats = rs.seatsOf(seats[:0], q, n, v); len(seats) < want {
+	for _, v := range matches {
+		slots = rs.slotsOf(slots[:0], q, n, v)
+		if len(slots) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, sooner)
+		slices.SortStableFunc(slots, sooner)
 		// The run that ends last may free more GPUs than are missing. In that case, leave that many
-		// of the earlier seats to others.
+		// of the earlier slots to others.
 		last := want - 1
-		for last+1 < len(seats) && seats[last].free > rs.s.at && !seats[last].taken && slices.Equal(seats[last].runs, seats[last+1].runs) {
+		for last+1 < len(slots) && slots[last].free > rs.s.at && !slots[last].taken && slices.Equal(slots[last].runs, slots[last+1].runs) {
 			last++
 		}
-		if chosen := rs.withResources(q, n, seats[last+1-want:last+1], seats, func(seat) bool { return true }, sooner); chosen != nil {
+		if chosen := rs.withResources(q, n, slots[last+1-want:last+1], slots, func(slot) bool { return true }, sooner); chosen != nil {
 			options = cheapest(options, n.nodes, option{chosen, rs.costOf(chosen), want - v.has(n)})
 		}
 	}
-	return seatsIn(options, n.nodes)
+	return slotsIn(options, n.nodes)
 }
 
-// unbounded reports whether a seat is held by a run without a time limit.
-func unbounded(seats []seat) bool {
-	return slices.ContainsFunc(seats, func(s seat) bool { return s.limit >= never })
+// unbounded reports whether a slot is held by a run without a time limit.
+func unbounded(slots []slot) bool {
+	return slices.ContainsFunc(slots, func(s slot) bool { return s.limit >= never })
 }
 
 const (
 	// unknownDelay is the delay that a run of unknown length adds, besides a third of its age.
 	unknownDelay = 4 * time.Hour
-	// idleWeight is the weight of the time that seats stay idle, relative to the wait for them.
+	// idleWeight is the weight of the time that slots stay idle, relative to the wait for them.
 	idleWeight = 2
 )
 
-// costOf returns the cost of waiting for seats. Where time limits bound the wait, it is the wait.
-// Otherwise the runs of unknown length add up, since any of them may turn out to be the long one, and
-// the mean time for which the seats stay idle counts too, since hardly anything can backfill them.
-func (rs *reserver) costOf(seats []seat) time.Duration {
+// costOf returns the cost of waiting for slots. Where time limits bound the wait, it is the wait.
+// Otherwise the runs of unknown length add up, since any of them may turn out to be the long one,
+// and the mean time for which the slots stay idle counts too, since hardly anything can backfill
+// them.
+func (rs *reserver) costOf(slots []slot) time.Duration {
 	var wait, guesses, busy time.Duration
 	var counted []*run
-	for _, s := range seats {
+	for _, s := range slots {
 		left := max(0, s.free-rs.s.at)
 		if s.guessed {
 			left = unknownDelay + left/3
@@ -135,18 +138,18 @@ func (rs *reserver) costOf(seats []seat) time.Duration {
 				guesses, counted = min(never/4, guesses+left), append(counted, s.runs...)
 			}
 		}
-		wait, busy = max(wait, left), busy+left/time.Duration(len(seats))
+		wait, busy = max(wait, left), busy+left/time.Duration(len(slots))
 	}
-	if !unbounded(seats) {
+	if !unbounded(slots) {
 		return wait
 	}
 	wait = min(never/4, max(wait, guesses))
 	return wait + idleWeight*max(0, wait-busy)
 }
 
-// option holds the seats of one machine, the cost of getting them, and how many of them are held.
+// option holds the slots of one machine, the cost of getting them, and how many of them are held.
 type option struct {
-	seats []seat
+	slots []slot
 	cost  time.Duration
 	held  int
 }
@@ -161,22 +164,22 @@ func cheapest(options []option, few int, o option) []option {
 	if i == few {
 		return options
 	}
-	o.seats = slices.Clone(o.seats)
+	o.slots = slices.Clone(o.slots)
 	return slices.Insert(options, i, o)[:min(few, len(options)+1)]
 }
 
-func seatsIn(options []option, machines int) (seats []seat) {
+func slotsIn(options []option, machines int) (slots []slot) {
 	for i := 0; len(options) == machines && i < machines; i++ {
-		seats = append(seats, options[i].seats...)
+		slots = append(slots, options[i].slots...)
 	}
-	return seats
+	return slots
 }
 
-// keep claims seats for an experiment. Other work is admitted if it finishes before the last seat
+// keep claims slots for an experiment. Other work is admitted if it finishes before the last slot
 // is expected to be free, or before the promised time.
-func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *claim {
+func (rs *reserver) keep(q *fsm.Queued, slots []slot, promised time.Duration) *claim {
 	c := rs.open(&claim{experiment: q, start: rs.s.at, known: true, limitBy: promised, forecastBy: promised})
-	for _, s := range seats {
+	for _, s := range slots {
 		c.start, c.known = max(c.start, s.free), c.known && !s.guessed
 		for _, r := range s.runs {
 			if r.stopping || rs.makesWay(r, q, s.machine) {
@@ -193,25 +196,25 @@ func (rs *reserver) keep(q *fsm.Queued, seats []seat, promised time.Duration) *c
 		}
 	}
 	// A run may never write a checkpoint, so it must not enter where a latest start is promised.
-	if q == rs.promised && !unbounded(seats) {
+	if q == rs.promised && !unbounded(slots) {
 		c.pausable = false
 	}
 	c.limitBy = max(c.limitBy, c.start)
 	if rs.s.limits.NoBackfill {
 		c.limitBy, c.forecastBy, c.stoppable, c.pausable = 0, 0, false, false
 	}
-	rs.put(c, seats)
+	rs.put(c, slots)
 	return c
 }
 
-func (rs *reserver) put(c *claim, seats []seat) {
-	for _, s := range seats {
+func (rs *reserver) put(c *claim, slots []slot) {
+	for _, s := range slots {
 		s.changes++
 		if s.resources {
-			here := slices.DeleteFunc(slices.Clone(seats), func(o seat) bool { return o.machine != s.machine })
+			here := slices.DeleteFunc(slices.Clone(slots), func(o slot) bool { return o.machine != s.machine })
 			s.resourceClaims = append(s.resourceClaims, resourceClaim{c, runsOn(here)})
 		} else if s.card != nil {
-			if heir := s.card.heir(); heir == 0 || heir == c.experiment.ID { // otherwise the heir goes first
+			if recipient := s.card.recipient(); recipient == 0 || recipient == c.experiment.ID { // otherwise the recipient goes first
 				s.card.claims = append(s.card.claims, c)
 			}
 		} else if !slices.ContainsFunc(s.slotClaims, func(o *claim) bool { return o.experiment == c.experiment }) {
@@ -220,18 +223,18 @@ func (rs *reserver) put(c *claim, seats []seat) {
 	}
 }
 
-// clear preempts the runs that were backfilled onto an experiment's seats, once nothing else blocks
+// clear preempts the runs that were backfilled onto an experiment's slots, once nothing else blocks
 // it there.
-func (rs *reserver) clear(q *fsm.Queued, seats []seat) bool {
+func (rs *reserver) clear(q *fsm.Queued, slots []slot) bool {
 	held := false
-	for _, s := range seats {
+	for _, s := range slots {
 		if s.taken || slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.makesWay(r, q, s.machine) }) {
 			return false
 		}
 		held = held || len(s.runs) > 0
 	}
 	if held {
-		rs.vacate(q, seats)
+		rs.vacate(q, slots)
 	}
 	return held
 }
@@ -245,22 +248,28 @@ func (rs *reserver) starves(n *need) bool {
 // keepFor reserves slots for the first pending experiment that would otherwise starve. Only one
 // experiment may do so, because ten large ones would block every small one.
 func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
-	if q == rs.promised && rs.clear(q, rs.promisedSeats) || !rs.starves(n) || rs.keeping || n.sought {
+	if q == rs.promised {
+		if cleared := rs.clear(q, rs.promisedSlots); cleared {
+			return
+		}
+	}
+	if !rs.starves(n) || rs.keeping || n.sought {
 		return
 	}
 	n.sought = true
-	seats := rs.soonestOfAll(q, n)
-	if seats == nil && q != rs.promised {
+	slots := rs.soonestOfAll(q, n)
+	if slots == nil && q != rs.promised {
 		return
 	}
 	rs.keeping = true
 	// While there is a promise, no second machine is emptied for a time that nothing bounds.
-	second := rs.promised != nil && q.Priority <= rs.promised.Priority && unbounded(seats)
-	if q == rs.promised && (second || seats == nil) {
-		seats, second = rs.promisedSeats, false
+	second := rs.promised != nil && q.Priority <= rs.promised.Priority && unbounded(slots)
+	if q == rs.promised && (second || slots == nil) {
+		slots, second = rs.promisedSlots, false
 	}
-	if !rs.clear(q, seats) && !second {
-		rs.keep(q, seats, 0)
+	cleared := rs.clear(q, slots)
+	if !cleared && !second {
+		rs.keep(q, slots, 0)
 	}
 }
 
@@ -269,17 +278,18 @@ func (rs *reserver) keepFor(q *fsm.Queued, n *need) {
 // the rest of the plan.
 const keepAmong = 64
 
-func (rs *reserver) soonestOfAll(q *fsm.Queued, n *need) []seat {
+func (rs *reserver) soonestOfAll(q *fsm.Queued, n *need) []slot {
 	if n.avoids() || len(rs.s.machines) <= keepAmong {
 		return rs.soonest(q, n, rs.s.judgeAll(n), never)
 	}
-	var verdicts []verdict
+	var matches []match
 	for _, m := range slices.SortedStableFunc(slices.Values(rs.s.machines), func(a, b *machine) int { return cmp.Compare(b.room, a.room) }) {
 		if v := rs.s.judge(n, m); v.fits() && n.barredBy(m.reservations) == nil {
-			if verdicts = append(verdicts, v); len(verdicts) == n.nodes+keepAmong {
+			matches = append(matches, v)
+			if len(matches) == n.nodes+keepAmong {
 				break
 			}
 		}
 	}
-	return rs.soonest(q, n, verdicts, never)
+	return rs.soonest(q, n, matches, never)
 }

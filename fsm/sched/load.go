@@ -96,7 +96,8 @@ func (s *survey) load(m *machine) *machine {
 // addPart adds the slots that an attempt holds on one machine. m is nil if the machine was removed.
 func (s *survey) addPart(p *fsm.OpenPart, m *machine) {
 	r := s.runOf(p)
-	if r.gpus += int64(len(p.GPUs)); m == nil {
+	r.gpus += int64(len(p.GPUs))
+	if m == nil {
 		return
 	}
 	m.reserveFor(r)

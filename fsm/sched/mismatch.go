@@ -105,11 +105,12 @@ func (fh *failureHistory) hasSubstitute(n *need, user string, spec *fsm.Spec) bo
 	able := 0
 	for _, m := range fh.machines {
 		absent := func(path string) bool {
-			has, checked := m.travel.Directories[Directory{user, path}.Key()]
+			has, checked := m.inputs.Directories[Directory{user, path}.Key()]
 			return checked && !has
 		}
 		if n.couldUse(m.Node) && !slices.ContainsFunc(spec.LocalData, absent) {
-			if able++; able == n.nodes {
+			able++
+			if able == n.nodes {
 				return true
 			}
 		}
@@ -173,7 +174,8 @@ func (n *need) whyUnsuitable(cards ...*card) (why message.Message, count int) {
 		if !unsuitable {
 			continue
 		}
-		switch count++; {
+		count++
+		switch {
 		case count > 1:
 		case x == nil:
 			why = n.excluded.unbuilt[c.Capability]

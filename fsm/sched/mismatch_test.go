@@ -18,7 +18,8 @@ const (
 )
 
 // mixedLab returns a cluster of machines gpu1, gpu2 and so on, each given by the compute
-// capabilities of its GPUs. All have the environment "env", which was read on a machine without GPUs.
+// capabilities of its GPUs. All have the environment "env", which was read on a machine without
+// GPUs.
 func mixedLab(t *testing.T, built fsm.Platform, machines ...string) *world {
 	w := newWorld(t)
 	w.join(fsm.Node{ID: "login", Name: "login"})
@@ -52,9 +53,9 @@ func withoutKernelsFor(capabilities ...string) behavior {
 	}
 }
 
-// play ends the oldest attempt and plans again, until nothing runs. It returns the number of failed
+// runAll ends the oldest attempt and plans again, until nothing runs. It returns the number of failed
 // attempts.
-func (w *world) play(run behavior) (failed int) {
+func (w *world) runAll(run behavior) (failed int) {
 	w.t.Helper()
 	for range 200 {
 		for p := w.plan(); len(p.Excuses)+len(p.GiveUps)+len(p.Releases) > 0; p = w.plan() {
@@ -82,7 +83,8 @@ func (w *world) play(run behavior) (failed int) {
 					finish = f
 				}
 			}
-			if finish.Token, finish.Node = a.Token, p.Node; finish.Class != fsm.ClassCompleted {
+			finish.Token, finish.Node = a.Token, p.Node
+			if finish.Class != fsm.ClassCompleted {
 				failed++
 			}
 			w.do(&finish)
@@ -138,7 +140,7 @@ func TestSweepsCompleteBesideUnsuitableGPUs(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := mixedLab(t, tt.built, tt.machines...)
 			w.submit(w.using(tt.spec, tt.uses...), 20)
-			wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), tt.failed)
+			wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), tt.failed)
 			w.wantStatuses(map[fsm.Status]int{fsm.Completed: 20})
 		})
 	}
@@ -162,10 +164,10 @@ func TestHowAvoidanceEnds(t *testing.T) {
 			w := mixedLab(t, fsm.Platform{}, "12.0 8.6")
 			next := w.using(gpus(1), "env")
 			w.submit(next, 1)
-			wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), 1)
+			wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), 1)
 			tt.change(w, &next)
 			w.submit(next, 1)
-			wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), tt.failed)
+			wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), tt.failed)
 		})
 	}
 }
@@ -173,21 +175,21 @@ func TestHowAvoidanceEnds(t *testing.T) {
 func TestRunsFailIfNothingSuits(t *testing.T) {
 	w := mixedLab(t, fsm.Platform{CUDA: "12.4"}, "12.0 12.0 12.0 12.0")
 	w.submit(w.using(gpus(1), "env"), 6)
-	wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), 6)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), 6)
 	w.wantStatuses(map[fsm.Status]int{fsm.Failed: 6})
 	w.wantMessage(6, noKernel+"; no other GPU or machine suits this run")
 
 	// Neither a retry nor another program in the environment is refused.
 	w.do(&fsm.Retry{Experiments: []uint64{1}})
 	w.submit(w.using(gpus(1), "env"), 1)
-	wantFailedAttempts(t, w.play(withoutKernelsFor()), 0)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor()), 0)
 	w.wantStatuses(map[fsm.Status]int{fsm.Failed: 5, fsm.Completed: 2})
 }
 
 func TestAGuessGivesWayBeforeARunFails(t *testing.T) {
 	w := mixedLab(t, fsm.Platform{CUDA: "12.4"}, "12.0 8.6")
 	w.submit(w.using(gpus(1), "env"), 1)
-	wantFailedAttempts(t, w.play(withoutKernelsFor("8.6")), 1)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("8.6")), 1)
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 1})
 }
 
@@ -195,10 +197,10 @@ func TestARunWaitsForADrainedMachineThatSuits(t *testing.T) {
 	w := mixedLab(t, fsm.Platform{}, "12.0", "8.6")
 	w.do(&fsm.Drain{Node: "gpu2", On: true})
 	w.submit(w.using(gpus(1), "env"), 1)
-	wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), 1)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), 1)
 	w.wantStatuses(map[fsm.Status]int{fsm.Pending: 1})
 	w.do(&fsm.Remove{Node: "gpu2"})
-	wantFailedAttempts(t, w.play(withoutKernelsFor("12.0")), 0)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("12.0")), 0)
 	w.wantStatuses(map[fsm.Status]int{fsm.Failed: 1})
 }
 
@@ -212,28 +214,28 @@ func TestAMissingLibraryExcludesTheMachine(t *testing.T) {
 	spec := fsm.Spec{Device: gpus(1).Device, MaxParallel: 1}
 	w := mixedLab(t, fsm.Platform{}, "8.6 8.9", "8.6", "8.6")
 	w.submit(w.using(spec, "env"), 5)
-	wantFailedAttempts(t, w.play(run), 2)
+	wantFailedAttempts(t, w.runAll(run), 2)
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 5})
 
 	// An image brings its own libraries.
 	w = mixedLab(t, fsm.Platform{}, "8.6", "8.6", "8.6")
 	spec.Image, spec.Command = "pytorch/pytorch", []string{"python", "train.py"}
 	w.submit(spec, 1)
-	wantFailedAttempts(t, w.play(run), 1)
+	wantFailedAttempts(t, w.runAll(run), 1)
 	w.wantStatuses(map[fsm.Status]int{fsm.Failed: 1})
 }
 
 func TestTheSameMismatchOnUnlikeMachinesIsThePrograms(t *testing.T) {
 	w := mixedLab(t, fsm.Platform{}, "7.0", "8.0", "8.6", "9.0")
 	w.submit(w.using(gpus(1), "env"), 1)
-	wantFailedAttempts(t, w.play(withoutKernelsFor("7.0", "8.0", "8.6", "9.0")), 2)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("7.0", "8.0", "8.6", "9.0")), 2)
 	w.wantMessage(1, "this happened on gpu1 and gpu2")
 
 	// The machine on which the environment was built is still tried.
 	w = mixedLab(t, fsm.Platform{}, "7.0", "8.0", "8.6")
 	w.do(&fsm.RegisterTree{Tree: w.state.View().Tree("env").TreeInfo, Node: "gpu3", Home: "/home/ana"})
 	w.submit(w.using(gpus(1), "env"), 1)
-	wantFailedAttempts(t, w.play(withoutKernelsFor("7.0", "8.0")), 2)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("7.0", "8.0")), 2)
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 1})
 }
 
@@ -254,7 +256,7 @@ func TestALongRunSurvivesMeetingMismatchesAgain(t *testing.T) {
 		run("gpu1", time.Second, failure(noKernel, fsm.MismatchKernels))
 		run("gpu2", time.Second, failure(noKernel, fsm.MismatchKernels))
 	}
-	wantFailedAttempts(t, w.play(withoutKernelsFor("7.0", "12.0")), 0)
+	wantFailedAttempts(t, w.runAll(withoutKernelsFor("7.0", "12.0")), 0)
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 1})
 }
 
@@ -274,11 +276,11 @@ func TestATypoCostsOneAttemptForEachRun(t *testing.T) {
 				w.card(uuid, func(h *sched.GPUHealth) { h.MemoryUsed = 2 * gib })
 			}
 			w.submit(fsm.Spec{Device: gpus(1).Device, MaxParallel: 2}, 8)
-			wantFailedAttempts(t, w.play(typo), 6)
+			wantFailedAttempts(t, w.runAll(typo), 6)
 			w.wantStatuses(map[fsm.Status]int{fsm.Failed: 6, fsm.Held: 2})
 			w.wantMessage(8, "the sweep fails on gpu1 and gpu2 with: train.py: error")
 			resume(w, []uint64{7, 8})
-			wantFailedAttempts(t, w.play(typo), 2)
+			wantFailedAttempts(t, w.runAll(typo), 2)
 			w.wantStatuses(map[fsm.Status]int{fsm.Failed: 8})
 		})
 	}
@@ -302,7 +304,7 @@ func TestASweepThatMayWorkIsNotHeld(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := mixedLab(t, fsm.Platform{}, "8.6", "8.6", "8.6")
 			w.submit(gpus(1), 8)
-			wantFailedAttempts(t, w.play(tt.run), tt.failed)
+			wantFailedAttempts(t, w.runAll(tt.run), tt.failed)
 			w.wantStatuses(map[fsm.Status]int{fsm.Failed: 2, fsm.Completed: 6})
 			if halted := w.state.View().Batch(1).Halted; halted != strings.HasPrefix(name, "once") {
 				t.Errorf("halted is %v", halted)
@@ -314,7 +316,7 @@ func TestASweepThatMayWorkIsNotHeld(t *testing.T) {
 func TestRunsOfABrokenMachineAreRepeatedOnceTheProgramWorks(t *testing.T) {
 	w := mixedLab(t, fsm.Platform{}, "8.6 8.6 8.6", "8.6")
 	w.submit(gpus(1), 10)
-	w.play(func(a *fsm.Attempt, _ fsm.GPU) fsm.Finish {
+	w.runAll(func(a *fsm.Attempt, _ fsm.GPU) fsm.Finish {
 		return map[string]fsm.Finish{"gpu1": failure("FileNotFoundError: /data", "")}[a.Node]
 	})
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 10})

@@ -33,8 +33,8 @@ type need struct {
 	sought bool
 	// noRoom is set once preemption was found not to help.
 	noRoom bool
-	// outbid is the last experiment that found no runs to pause.
-	outbid *bidder
+	// lastRefused is the last experiment that found no runs to pause.
+	lastRefused *requester
 	// probed is set once outsized is known: that cores or memory keep it from slots that are free.
 	probed, outsized bool
 	// offers are the machines that could take it when they were last judged, best first; nil until it is placed.
@@ -62,8 +62,8 @@ type needKey struct {
 	home string
 	// stays is set if it takes no other machine while its home can serve.
 	stays bool
-	// heir is the experiment's ID if pauses free GPUs for it.
-	heir uint64
+	// recipient is the experiment's ID if pauses free GPUs for it.
+	recipient uint64
 	// account is its user's entry in survey.outsiders: one's own work outside the queue keeps no GPU.
 	account string
 	// harmed is set if its last attempt failed because of a neighbor, so it shares no GPU with a
@@ -202,8 +202,8 @@ func (n *need) named(c *card) bool {
 	return len(n.where) == 0 || c.IsModel(n.where[fsm.WhereGPU])
 }
 
-// verdict is how one machine stands to a need.
-type verdict struct {
+// match is how one machine stands to a need.
+type match struct {
 	*machine
 	// unfit says why the machine cannot take it however much work ends; zero when it can, now or later.
 	unfit message.Message
@@ -222,19 +222,19 @@ type verdict struct {
 }
 
 // fits says whether the machine can take it now or later.
-func (v verdict) fits() bool { return v.unfit.IsZero() }
+func (v match) fits() bool { return v.unfit.IsZero() }
 
 // eligible reports whether the machine can take it now or later, possibly after a copy.
-func (v verdict) eligible() bool { return v.fits() || v.lacking == uncopied }
+func (v match) eligible() bool { return v.fits() || v.lacking == uncopied }
 
 // enough says whether the machine can take it now.
-func (v verdict) enough(n *need) bool { return v.fits() && v.enoughSlots(n) }
+func (v match) enough(n *need) bool { return v.fits() && v.enoughSlots(n) }
 
 // enoughSlots is like enough, but also applies to a machine that lacks the inputs.
-func (v verdict) enoughSlots(n *need) bool { return v.short.IsZero() && v.hasSlots(n) }
+func (v match) enoughSlots(n *need) bool { return v.short.IsZero() && v.hasSlots(n) }
 
 // hasSlots is like enoughSlots, but ignores cores and memory.
-func (v verdict) hasSlots(n *need) bool {
+func (v match) hasSlots(n *need) bool {
 	if n.gpus == 0 {
 		return v.slots(n) > 0
 	}
@@ -242,7 +242,7 @@ func (v verdict) hasSlots(n *need) bool {
 }
 
 // slots counts the CPU slots that can be given to a need now.
-func (v verdict) slots(n *need) int {
+func (v match) slots(n *need) int {
 	if n.barredBy(v.reservations) != nil {
 		return 0
 	}
@@ -256,7 +256,7 @@ func (v verdict) slots(n *need) int {
 }
 
 // has counts what the machine can give now, at most what is asked of it.
-func (v verdict) has(n *need) int {
+func (v match) has(n *need) int {
 	if n.gpus == 0 {
 		return min(1, v.slots(n))
 	}
@@ -264,7 +264,7 @@ func (v verdict) has(n *need) int {
 }
 
 // judge compares one machine with a need, leaving what the need avoids to the caller.
-func (s *survey) judge(n *need, m *machine) verdict {
+func (s *survey) judge(n *need, m *machine) match {
 	v := s.judgeSlots(n, m)
 	switch {
 	case n.inputs == nil:
@@ -280,8 +280,8 @@ func (s *survey) judge(n *need, m *machine) verdict {
 }
 
 // judgeSlots is like judge, but ignores the inputs.
-func (s *survey) judgeSlots(n *need, m *machine) verdict {
-	v := verdict{machine: s.load(m), judged: m.changes}
+func (s *survey) judgeSlots(n *need, m *machine) match {
+	v := match{machine: s.load(m), judged: m.changes}
 	if v.unfit = n.unfit(m); !v.fits() {
 		return v
 	}

@@ -103,10 +103,10 @@ func (c *card) outsideSentence() message.Message {
 
 // awaitedOutsiders returns a message argument that names the users whose work outside the queue is
 // all that keeps a need from having enough machines, or nil.
-func (n *need) awaitedOutsiders(verdicts []verdict) any {
+func (n *need) awaitedOutsiders(matches []match) any {
 	var accounts []string
 	fit, freed := 0, 0
-	for _, v := range verdicts {
+	for _, v := range matches {
 		switch t := n.tally(v); {
 		case v.fits():
 			fit++

@@ -47,7 +47,8 @@ func (l *busyLab) add(change func(*fsm.Spec)) uint64 {
 	case 2, 3:
 		s = gang(l.draw(1, l.nodes), l.draw(1, l.gpus))
 	}
-	if s.Preemptible = l.draw(0, 3) == 3; !s.Preemptible {
+	s.Preemptible = l.draw(0, 3) == 3
+	if !s.Preemptible {
 		s.TimeLimit = fsm.Duration(takes)
 	}
 	change(&s)
@@ -69,7 +70,8 @@ func (l *busyLab) pass(d time.Duration) {
 				l.end(a.Experiment, fsm.ClassPreempted)
 			}
 		}
-		if l.settle(); l.index == before {
+		l.settle()
+		if l.index == before {
 			return
 		}
 	}
@@ -98,16 +100,19 @@ func TestRulesHoldOverTime(t *testing.T) {
 			if step == count-1 {
 				l.sameOnAnotherReplica()
 			}
-			if l.pass(tick); step > 1000 {
+			l.pass(tick)
+			if step > 1000 {
 				t.Fatalf("not all have run: %v", l.state.View().Counts())
 			}
 			memory, used := map[string]uint64{}, map[string]int64{}
 			for p := range l.state.View().OpenParts() {
 				for _, uuid := range p.GPUs {
-					if memory[uuid] += p.Attempt.Share; p.Attempt.Share == 0 {
+					memory[uuid] += p.Attempt.Share
+					if p.Attempt.Share == 0 {
 						memory[uuid] += 24 * gib
 					}
-					if used[p.Batch.User]++; memory[uuid] > 24*gib || used[p.Batch.User] > quota {
+					used[p.Batch.User]++
+					if memory[uuid] > 24*gib || used[p.Batch.User] > quota {
 						t.Fatalf("memory given out %v, GPUs %v of %d", memory, used, quota)
 					}
 				}
@@ -179,7 +184,8 @@ func TestNothingStarves(t *testing.T) {
 			for l.state.View().Counts()[fsm.Pending] <= l.nodes*l.gpus {
 				l.add(small)
 			}
-			if l.pass(time.Hour); large == 0 {
+			l.pass(time.Hour)
+			if large == 0 {
 				large = l.add(func(s *fsm.Spec) {
 					*s = gang(l.draw(1, l.nodes), l.gpus)
 					s.TimeLimit = fsm.Duration(100 * time.Hour)
@@ -286,7 +292,8 @@ func TestNoPlanWhereNothingChanged(t *testing.T) {
 		w.do(&fsm.Reserve{Nodes: []string{"gpu1"}, From: epoch.Add(2 * time.Minute), To: epoch.Add(time.Hour)})
 		before := w.input()
 		w.health = map[string]sched.Health{"gpu1": {GPUs: slices.Clone(w.health["gpu1"].GPUs)}}
-		if c.change(w); sched.Unchanged(before, sched.Make(before), w.input()) != c.unchanged {
+		c.change(w)
+		if sched.Unchanged(before, sched.Make(before), w.input()) != c.unchanged {
 			t.Errorf("after %s: want unchanged %t", c.what, c.unchanged)
 		}
 	}

@@ -29,7 +29,7 @@ type outcome struct {
 	need   *need
 	ahead  int        // experiments in front of it that found no slot of the same sort, or the same limit used up
 	over   *allowance // the limit that is used up, if that is the cause
-	on     []verdict  // the machines that take it, in the order of ranks
+	on     []match    // the machines that take it, in the order of ranks
 }
 
 // waiting counts experiments that have found no slot so far, those for GPUs apart from the others.
@@ -130,7 +130,7 @@ func (p *pass) walk(queue []*fsm.Queued) {
 // hopeless says whether looking at an experiment would change nothing: no card is left and others come first for what is kept, a limit is used up,
 // or another of its batch has found no slot. That is nearly all of a long queue.
 func (p *pass) hopeless(q *fsm.Queued) bool {
-	if q == p.reserver.promised || p.slicer.heirs[q.ID] != nil {
+	if q == p.reserver.promised || p.slicer.recipients[q.ID] != nil {
 		return false
 	}
 	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && !p.reserver.mayGetPromise(q) && !p.slicer.mayPause(q) {
@@ -253,17 +253,17 @@ func (p *pass) place(q *fsm.Queued, o *outcome) {
 }
 
 // start assigns an experiment its slots, and returns its run.
-func (p *pass) start(q *fsm.Queued, n *need, on []verdict) *run {
-	inherits := n.heir != 0 && len(p.slicer.heirs[q.ID].vacancies) > 0
+func (p *pass) start(q *fsm.Queued, n *need, on []match) *run {
+	followsPause := n.recipient != 0 && len(p.slicer.recipients[q.ID].vacancies) > 0
 	a := p.placer.take(q, n, on)
 	r := p.runs[len(p.runs)-1]
 	r.borrowed = r.backfill == fsm.BackfillPausable
-	if r.overtook = inherits && !p.view.ResumableIn(q.Experiment, q.Submission).OK(); r.overtook {
+	if r.overtook = followsPause && !p.view.ResumableIn(q.Experiment, q.Submission).OK(); r.overtook {
 		p.slicer.overtaking[q.User] += r.gpus
 	}
 	a.Borrowed, a.Overtook = r.borrowed, r.overtook
 	if p.plan.Assignments = append(p.plan.Assignments, a); p.slicer.gathered {
-		p.slicer.enlist(r)
+		p.slicer.addVictim(r)
 	}
 	return r
 }

@@ -11,8 +11,8 @@ import (
 
 const (
 	// mostSearches bounds the experiments for which one pass looks for runs to pause, beyond those
-	// that have some, and mostHeirs those that have some.
-	mostSearches, mostHeirs = 64, 64
+	// that have some, and mostRecipients those that have some.
+	mostSearches, mostRecipients = 64, 64
 	// rankHorizon is how far a look-ahead follows the changes of ranks over time.
 	rankHorizon = 30 * 24 * time.Hour
 )
@@ -25,34 +25,35 @@ type slicer struct {
 	reserver *reserver
 	demand   *demand
 
-	// heirs holds the pending experiments for which runs are asked to pause, or have just paused.
-	heirs map[uint64]*heir
+	// recipients holds the pending experiments for which runs are asked to pause, or have just
+	// paused.
+	recipients map[uint64]*recipient
 	// waiting lists those whose GPUs are not set aside yet, highest priority first.
-	waiting []*heir
+	waiting []*recipient
 	// victims is filled in by gather. worst is the worst rank of those whose slice has ended, lowest
-	// their lowest priority, and indebted is set if one of them has borrowed its GPUs.
-	victims  []*victim
-	gathered bool
-	worst    fsm.Rank
-	lowest   fsm.Priority
-	indebted bool
+	// their lowest priority, and anyBorrowed is set if one of them has borrowed its GPUs.
+	victims     []*victim
+	gathered    bool
+	worst       fsm.Rank
+	lowest      fsm.Priority
+	anyBorrowed bool
 	// overtaking counts the GPUs that each user gets from pauses and cannot give back.
 	overtaking map[string]int64
 	searches   int
-	last       bidder // caches bidderOf
+	last       requester // caches requesterOf
 	// awaited maps each pending experiment to the experiments whose pause it waits for.
 	awaited map[uint64][]uint64
 }
 
-// heir is a pending experiment with the runs that are asked to pause for it.
-type heir struct {
+// recipient is a pending experiment with the runs that are asked to pause for it.
+type recipient struct {
 	*fsm.Queued
 	runs      []*run
 	vacancies []vacancy
-	// level is the highest priority of the heir and of the experiments that were paused for it.
+	// level is the highest priority of the recipient and of the experiments that were paused for it.
 	level fsm.Priority
-	// bid is set once the pass has found that it still needs GPUs.
-	bid *bidder
+	// requester is set once the pass has found that it still needs GPUs.
+	requester *requester
 }
 
 // vacancy describes the GPUs that a paused experiment has left.
@@ -61,8 +62,8 @@ type vacancy struct {
 	since time.Duration
 }
 
-// heir returns the experiment for which a pause frees the GPU, or 0 if there is none.
-func (c *card) heir() uint64 {
+// recipient returns the experiment for which a pause frees the GPU, or 0 if there is none.
+func (c *card) recipient() uint64 {
 	for _, claim := range c.claims {
 		if claim.handover {
 			return claim.experiment.ID
@@ -71,25 +72,25 @@ func (c *card) heir() uint64 {
 	return 0
 }
 
-// begin finds the heirs in a queue.
+// begin finds the recipients in a queue.
 func (sl *slicer) begin(queue []*fsm.Queued) {
 	s := sl.s
 	if s.pauses.slice == 0 {
 		return
 	}
-	sl.heirs, sl.overtaking, sl.awaited = map[uint64]*heir{}, map[string]int64{}, map[uint64][]uint64{}
-	heirOf := func(id uint64) *heir {
-		if sl.heirs[id] == nil {
-			sl.heirs[id] = &heir{level: fsm.Low}
+	sl.recipients, sl.overtaking, sl.awaited = map[uint64]*recipient{}, map[string]int64{}, map[uint64][]uint64{}
+	recipientOf := func(id uint64) *recipient {
+		if sl.recipients[id] == nil {
+			sl.recipients[id] = &recipient{level: fsm.Low}
 		}
-		return sl.heirs[id]
+		return sl.recipients[id]
 	}
 	for _, r := range s.runs {
 		if r.overtook {
 			sl.overtaking[r.batch.User] += r.gpus
 		}
 		if r.request.waiter != 0 {
-			h := heirOf(r.request.waiter)
+			h := recipientOf(r.request.waiter)
 			h.runs = append(h.runs, r)
 		}
 	}
@@ -97,18 +98,18 @@ func (sl *slicer) begin(queue []*fsm.Queued) {
 		if q.Ordinary || q.Paused == nil || q.Paused.For == 0 {
 			continue
 		}
-		if h := sl.heirs[q.Paused.For]; h != nil && len(h.runs) > 0 || s.now.Sub(q.Paused.Since) < settleTime {
-			h, left := heirOf(q.Paused.For), s.vacancyOf(q)
+		if h := sl.recipients[q.Paused.For]; h != nil && len(h.runs) > 0 || s.now.Sub(q.Paused.Since) < settleTime {
+			h, left := recipientOf(q.Paused.For), s.vacancyOf(q)
 			h.vacancies, h.level = append(h.vacancies, left), max(h.level, q.Priority)
 		}
 	}
-	for i := 0; i < len(queue) && len(sl.waiting) < len(sl.heirs); i++ {
-		if h := sl.heirs[queue[i].ID]; h != nil {
+	for i := 0; i < len(queue) && len(sl.waiting) < len(sl.recipients); i++ {
+		if h := sl.recipients[queue[i].ID]; h != nil {
 			h.Queued, h.level, sl.waiting = queue[i], max(h.level, queue[i].Priority), append(sl.waiting, h)
 		}
 	}
-	maps.DeleteFunc(sl.heirs, func(_ uint64, h *heir) bool { return h.Queued == nil })
-	slices.SortStableFunc(sl.waiting, func(a, b *heir) int { return cmp.Compare(b.level, a.level) })
+	maps.DeleteFunc(sl.recipients, func(_ uint64, h *recipient) bool { return h.Queued == nil })
+	slices.SortStableFunc(sl.waiting, func(a, b *recipient) int { return cmp.Compare(b.level, a.level) })
 }
 
 // vacancyOf returns what a paused experiment has left.
@@ -128,33 +129,36 @@ func (s *survey) vacancyOf(q *fsm.Queued) vacancy {
 	return left
 }
 
-// handOver sets aside the GPUs of the heirs, before the pass reaches experiments of a priority. They
-// would otherwise go to the head of the queue, which may be the paused experiment itself.
+// handOver sets aside the GPUs of the recipients, before the pass reaches experiments of a
+// priority. They would otherwise go to the head of the queue, which may be the paused experiment
+// itself.
 func (p *pass) handOver(priority fsm.Priority) {
 	sl := &p.slicer
 	for ; len(sl.waiting) > 0 && sl.waiting[0].level >= priority; sl.waiting = sl.waiting[1:] {
 		h := sl.waiting[0]
-		seats := sl.inheritance(h)
-		if len(seats) == 0 {
+		slots := sl.freedSlots(h)
+		if len(slots) == 0 {
 			continue
 		}
 		b := p.demand.batchOf(h.Submission)
 		n := p.demand.needOf(b, h.Queued)
 		c := &claim{index: closed, experiment: h.Queued, start: p.at, known: true, handover: true}
 		p.reserve(b, n, h.ID)
-		if p.reserver.put(c, seats); !n.large() {
+		p.reserver.put(c, slots)
+		if !n.large() {
 			continue
 		}
-		// The state does not record the idle GPUs that it counts on, or the runs that it will ask later.
-		seats = sl.surestSeats(sl.bidderOf(h.Queued, true), n, nil)
-		if slices.ContainsFunc(seats, func(s seat) bool { return s.card != nil && s.card.heir() == h.ID }) && sl.soon(seats) {
-			p.reserver.put(c, seats)
+		// The state does not record the idle GPUs that it counts on, or the runs that it will ask
+		// later.
+		slots = sl.reliableSlots(sl.requesterOf(h.Queued, true), n, nil)
+		if slices.ContainsFunc(slots, func(s slot) bool { return s.card != nil && s.card.recipient() == h.ID }) && sl.soon(slots) {
+			p.reserver.put(c, slots)
 		}
 	}
 }
 
-// inheritance returns the seats that pauses have freed for an heir, or are expected to.
-func (sl *slicer) inheritance(h *heir) (seats []seat) {
+// freedSlots returns the slots that pauses have freed for a recipient, or are expected to.
+func (sl *slicer) freedSlots(h *recipient) (slots []slot) {
 	s := sl.s
 	sl.gather()
 	expected := slices.DeleteFunc(slices.Clone(h.runs), func(r *run) bool {
@@ -171,17 +175,17 @@ func (sl *slicer) inheritance(h *heir) (seats []seat) {
 	}
 	leaves := func(r *run) bool { return slices.Contains(expected, r) }
 	for _, m := range s.machines {
-		before := len(seats)
+		before := len(slots)
 		for _, c := range m.cards {
-			if c.heir() == 0 && (slices.ContainsFunc(c.runs, leaves) || slices.Contains(freed, c) && (len(c.runs) == 0 || c.runs[0].share > 0)) {
-				seats = append(seats, seat{machine: m, card: c, runs: slices.DeleteFunc(slices.Clone(c.runs), func(r *run) bool { return !leaves(r) })})
+			if c.recipient() == 0 && (slices.ContainsFunc(c.runs, leaves) || slices.Contains(freed, c) && (len(c.runs) == 0 || c.runs[0].share > 0)) {
+				slots = append(slots, slot{machine: m, card: c, runs: slices.DeleteFunc(slices.Clone(c.runs), func(r *run) bool { return !leaves(r) })})
 			}
 		}
-		if len(seats) > before && !h.Submission.Spec.Resources().IsZero() {
-			seats = append(seats, seat{machine: m, resources: true})
+		if len(slots) > before && !h.Submission.Spec.Resources().IsZero() {
+			slots = append(slots, slot{machine: m, resources: true})
 		}
 	}
-	return seats
+	return slots
 }
 
 // gather finds and ranks the runs that could be paused. A pass in which nothing waits for a GPU
@@ -200,12 +204,12 @@ func (sl *slicer) gather() {
 		}
 	}
 	for _, r := range s.runs {
-		sl.enlist(r)
+		sl.addVictim(r)
 	}
 }
 
-// enlist adds a run to the victims if it could be paused.
-func (sl *slicer) enlist(r *run) {
+// addVictim adds a run to the victims if it could be paused.
+func (sl *slicer) addVictim(r *run) {
 	s := sl.s
 	if !r.examined {
 		r.examined, r.victim = true, s.pauses.newVictim(r)
@@ -220,7 +224,7 @@ func (sl *slicer) enlist(r *run) {
 	v.rank, v.chosen = s.pauses.ranker.Rank(s.timer.contender(r, v.e, s.at), s.now), false
 	sl.victims = append(sl.victims, v)
 	if v.ready <= s.at {
-		sl.worst, sl.lowest, sl.indebted = max(sl.worst, v.rank), min(sl.lowest, v.e.Standing()), sl.indebted || r.borrowed
+		sl.worst, sl.lowest, sl.anyBorrowed = max(sl.worst, v.rank), min(sl.lowest, v.e.Standing()), sl.anyBorrowed || r.borrowed
 	}
 }
 
@@ -228,14 +232,14 @@ func (sl *slicer) enlist(r *run) {
 // back.
 func (s *survey) mostOvertaking() int64 { return max(2, int64(s.cards)/8) }
 
-// bidderOf returns a pending experiment with the rank by which it pauses others.
+// requesterOf returns a pending experiment with the rank by which it pauses others.
 //
 // A run that cannot be paused keeps its GPUs to its end, so the queue never counts it as short for
 // being new. But most new runs are short, and a pause is the only way for them to pass long ones.
 // Up to mostOvertaking, they therefore get the rank that they would have if they were resumable.
-func (sl *slicer) bidderOf(q *fsm.Queued, keeps bool) bidder {
+func (sl *slicer) requesterOf(q *fsm.Queued, keeps bool) requester {
 	if s := sl.s; sl.last.Queued != q {
-		sl.last = bidder{Queued: q}
+		sl.last = requester{Queued: q}
 		switch c := q.Contender(); {
 		case !c.Submission.Spec.Interactive && sl.overtaking[q.User]+q.Slots <= s.mostOvertaking():
 			sl.last.rank = s.pauses.ranker.Hopeful(c, s.now)
@@ -255,13 +259,14 @@ func (sl *slicer) mayPause(q *fsm.Queued) bool {
 	if sl.s.pauses.slice == 0 {
 		return false
 	}
-	if sl.gather(); sl.heirs[q.ID] != nil {
+	sl.gather()
+	if sl.recipients[q.ID] != nil {
 		return true
 	}
-	if sl.lowest > fsm.Urgent || sl.searches >= mostSearches || len(sl.awaited) >= mostHeirs {
+	if sl.lowest > fsm.Urgent || sl.searches >= mostSearches || len(sl.awaited) >= mostRecipients {
 		return false
 	}
-	return sl.indebted || sl.lowest < q.Priority || sl.lowest == q.Priority && (sl.bidderOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
+	return sl.anyBorrowed || sl.lowest < q.Priority || sl.lowest == q.Priority && (sl.requesterOf(q, false).rank < sl.worst || q.Slots > 1 && !sl.reserver.keeping)
 }
 
 // progress is how far pauses get a pending experiment.
@@ -273,39 +278,40 @@ const (
 	// pauseUncertain means that runs are asked, but their checkpoints are far off or overdue, or
 	// that they will be asked once its files are staged.
 	pauseUncertain
-	// pauseExpected means that its seats are set aside, and are expected to be free soon.
+	// pauseExpected means that its slots are set aside, and are expected to be free soon.
 	pauseExpected
 )
 
 // pauseFor asks runs to pause for an experiment that cannot start. It asks none unless that frees
-// all the seats that it needs. If over is not nil, only runs that count against these allowances
+// all the slots that it needs. If over is not nil, only runs that count against these allowances
 // may be paused.
 func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 	if n.gpus == 0 || !sl.mayPause(q) {
 		return noPause
 	}
-	s, rs, h := sl.s, sl.reserver, sl.heirs[q.ID]
-	b := sl.bidderOf(q, q == rs.promised || !rs.keeping && rs.starves(n))
+	s, rs, h := sl.s, sl.reserver, sl.recipients[q.ID]
+	b := sl.requesterOf(q, q == rs.promised || !rs.keeping && rs.starves(n))
 	if h != nil {
-		h.bid = &b
-	} else if f := n.outbid; f != nil && over == nil && !b.keeps && b.rank >= f.rank && b.Priority == f.Priority && (b.Batch == f.Batch || f.Submission.Count == 1) {
+		h.requester = &b
+	} else if f := n.lastRefused; f != nil && over == nil && !b.keeps && b.rank >= f.rank && b.Priority == f.Priority && (b.Batch == f.Batch || f.Submission.Count == 1) {
 		return noPause
 	}
 	doubtful := func(v *victim) bool { return sl.doubtful(v.run, b) }
-	seats := sl.surestSeats(b, n, over)
-	firm := seats != nil
+	slots := sl.reliableSlots(b, n, over)
+	firm := slots != nil
 	if !firm && slices.ContainsFunc(sl.victims, doubtful) {
-		seats = sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) }, over == nil)
+		slots = sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) }, over == nil)
 	}
-	if seats == nil {
-		if sl.searches++; over == nil {
-			n.outbid = &b
+	if slots == nil {
+		sl.searches++
+		if over == nil {
+			n.lastRefused = &b
 		}
 		return noPause
 	}
-	if rs.stager.await(q, n, seats) {
+	if rs.stager.await(q, n, slots) {
 		// The runs continue during the copy, and no later experiment may ask for them.
-		for _, r := range runsOn(seats) {
+		for _, r := range runsOn(slots) {
 			if r.victim != nil && r.request.waiter == 0 {
 				r.victim.chosen = true
 			}
@@ -316,8 +322,8 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 		sl.overtaking[q.User] += q.Slots
 	}
 	var victims []*victim
-	for _, r := range runsOn(seats) {
-		if v := r.victim; v != nil && !r.stopping && !sl.forfeits(r, b) && !v.chosen {
+	for _, r := range runsOn(slots) {
+		if v := r.victim; v != nil && !r.stopping && !sl.reclaims(r, b) && !v.chosen {
 			v.chosen, victims = true, append(victims, v)
 		}
 		if (r.victim != nil && r.victim.chosen || r.request.waiter == q.ID) && !slices.Contains(sl.awaited[q.ID], r.experiment) {
@@ -327,25 +333,26 @@ func (sl *slicer) pauseFor(q *fsm.Queued, n *need, over []*allowance) progress {
 	if !firm {
 		// Nothing else is stopped until the doubtful runs have paused.
 		for _, v := range victims {
-			if v.chosen = doubtful(v); v.chosen {
+			v.chosen = doubtful(v)
+			if v.chosen {
 				sl.ask(v, q)
 			}
 		}
 		return pauseUncertain
 	}
 	last := sl.askInTime(victims, q)
-	if !sl.soon(seats) {
+	if !sl.soon(slots) {
 		return pauseUncertain
 	}
-	sl.setAside(q, seats, last, len(victims) == 0)
+	sl.setAside(q, slots, last, len(victims) == 0)
 	return pauseExpected
 }
 
-// soon reports whether the runs on seats are expected to save within a slice. Idle GPUs are not set
+// soon reports whether the runs on slots are expected to save within a slice. Idle GPUs are not set
 // aside for longer.
-func (sl *slicer) soon(seats []seat) bool {
+func (sl *slicer) soon(slots []slot) bool {
 	s := sl.s
-	return !slices.ContainsFunc(runsOn(seats), func(r *run) bool {
+	return !slices.ContainsFunc(runsOn(slots), func(r *run) bool {
 		return r.victim != nil && !r.stopping && r.victim.every > 0 && s.pauses.nextSave(r.victim, s.at) > s.at+s.pauses.slice
 	})
 }
@@ -381,15 +388,15 @@ func (sl *slicer) ask(v *victim, q *fsm.Queued) {
 	sl.plan.wake(s.now, s.began.Add(s.pauses.doubtfulAt(v, q.Slots)))
 }
 
-// setAside bars other work from the seats that an experiment is expected to get at the given time.
+// setAside bars other work from the slots that an experiment is expected to get at the given time.
 // If no pause is outstanding, it also preempts the runs that remain on them.
-func (sl *slicer) setAside(q *fsm.Queued, seats []seat, at time.Duration, preempt bool) {
+func (sl *slicer) setAside(q *fsm.Queued, slots []slot, at time.Duration, preempt bool) {
 	rs := sl.reserver
-	if preempt && slices.ContainsFunc(runsOn(seats), func(r *run) bool { return !r.stopping || r.request.waiter != q.ID }) {
-		rs.vacate(q, seats)
+	if preempt && slices.ContainsFunc(runsOn(slots), func(r *run) bool { return !r.stopping || r.request.waiter != q.ID }) {
+		rs.vacate(q, slots)
 		return
 	}
-	rs.put(&claim{index: closed, experiment: q, start: at, known: true, handover: true}, seats)
+	rs.put(&claim{index: closed, experiment: q, start: at, known: true, handover: true}, slots)
 }
 
 // finish withdraws the requests that no experiment needs any more, and schedules the next plan.
@@ -405,7 +412,8 @@ func (sl *slicer) finish(anyWaits bool) {
 		if r.request.waiter == 0 || r.stopping || sl.gathered && sl.keeps(r) {
 			continue
 		}
-		if r.request = (request{}); r.attempt != nil {
+		r.request = (request{})
+		if r.attempt != nil {
 			sl.plan.Unpauses = append(sl.plan.Unpauses, fsm.WithdrawPause{Token: r.attempt.Token})
 		}
 	}
@@ -426,13 +434,13 @@ func (sl *slicer) finish(anyWaits bool) {
 // keeps reports whether the request for a run stands after the pass. An overdue one does while its
 // experiment waits: the run may yet pause first, and the request records that it is slow to.
 func (sl *slicer) keeps(r *run) bool {
-	v, h := r.victim, sl.heirs[r.request.waiter]
+	v, h := r.victim, sl.recipients[r.request.waiter]
 	switch {
 	case v == nil:
 		return false
 	case v.chosen:
 		return true
-	case h == nil || h.bid == nil || !sl.yields(v, *h.bid):
+	case h == nil || h.requester == nil || !sl.yields(v, *h.requester):
 		return false
 	}
 	// A new leader has not heard from the machines yet.

@@ -46,7 +46,8 @@ func (l *slicedLab) step() {
 		if every := l.saveEvery[id]; ran >= l.takes[id] {
 			l.end(id, fsm.ClassCompleted)
 		} else if every > 0 && int(ran/tick)%every == 0 && a.Preempting.IsZero() {
-			if l.save(id); a.Pause != nil && l.tryPause(id) {
+			l.save(id)
+			if a.Pause != nil && l.tryPause(id) {
 				l.takes[id] -= ran
 				l.pauses++
 			}
@@ -69,7 +70,8 @@ func TestTimeSlicingOverTime(t *testing.T) {
 			if step < 2*count && step%2 == 0 {
 				l.addRun(quota)
 			}
-			if l.step(); step > 2000 {
+			l.step()
+			if step > 2000 {
 				t.Fatalf("not all have finished: %v", l.state.View().Counts())
 			}
 			if step == count {
@@ -122,7 +124,8 @@ func TestAPausedRunDoesNotStarve(t *testing.T) {
 			w.settle()
 			w.tryPause(1)
 		}
-		if w.settle(); w.now.Sub(epoch) > 10*24*time.Hour {
+		w.settle()
+		if w.now.Sub(epoch) > 10*24*time.Hour {
 			t.Fatalf("the training still needs %s: %s", left, sched.Reason(w.input(), 1))
 		}
 	}

@@ -99,7 +99,8 @@ func (w *world) wantRunning(want ...uint64) {
 	for a := range w.state.View().Open("") {
 		got = append(got, a.Experiment)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		w.t.Fatalf("after %s, running = %v, want %v", w.now.Sub(epoch), got, want)
 	}
 }
@@ -214,7 +215,8 @@ func TestTheRunThatSavesNextIsAsked(t *testing.T) {
 	w := trainingLab(t, 3)
 	w.add("ana", resumable(gpus(1)), resumable(gpus(1)), resumable(gpus(1)))
 	for minute := 10; minute <= 120; minute += 10 {
-		if w.wait(10 * time.Minute); minute%60 == 0 {
+		w.wait(10 * time.Minute)
+		if minute%60 == 0 {
 			w.save(2)
 		}
 		w.save(3)
@@ -274,7 +276,8 @@ func TestPausesForALargeRunAreTimedToCoincide(t *testing.T) {
 	w := trainingLab(t, 2)
 	w.add("ana", resumable(gpus(1)), resumable(gpus(1)))
 	for minute := 5; minute <= 60; minute += 5 {
-		if w.wait(5 * time.Minute); minute%20 == 0 {
+		w.wait(5 * time.Minute)
+		if minute%20 == 0 {
 			w.save(2)
 		}
 		w.save(1)

@@ -37,7 +37,7 @@ func newPlacer(s *survey) placer {
 	return pl
 }
 
-func (pl *placer) find(q *fsm.Queued, n *need) []verdict {
+func (pl *placer) find(q *fsm.Queued, n *need) []match {
 	if n.full = n.full || n.gpus*n.nodes > pl.freeCards || n.gpus == 0 && n.nodes > pl.freeSlots; n.full {
 		return nil
 	}
@@ -86,21 +86,21 @@ func (n *need) better(a, b *card) int {
 }
 
 // judgeAll judges all machines, and rules out the one to avoid, and those that fail such work, as long as others could serve.
-func (s *survey) judgeAll(n *need) []verdict {
-	verdicts := make([]verdict, 0, len(s.machines))
+func (s *survey) judgeAll(n *need) []match {
+	matches := make([]match, 0, len(s.machines))
 	others := 0
 	for _, m := range s.machines {
 		v := s.judge(n, m)
 		if v.eligible() && m.ID != n.avoid && n.faults[m.ID] == nil {
 			others++
 		}
-		verdicts = append(verdicts, v)
+		matches = append(matches, v)
 	}
-	if others < n.nodes || n.stayHome(verdicts) {
-		return verdicts
+	if others < n.nodes || n.stayHome(matches) {
+		return matches
 	}
-	for i := range verdicts {
-		v := &verdicts[i]
+	for i := range matches {
+		v := &matches[i]
 		f := n.faults[v.ID]
 		before := v.unfit
 		switch {
@@ -118,18 +118,18 @@ func (s *survey) judgeAll(n *need) []verdict {
 			v.faulty, v.lacking = !v.avoided, noShortage
 		}
 	}
-	return verdicts
+	return matches
 }
 
 // stayHome rules out the other machines if the need stays on its home and that can serve.
-func (n *need) stayHome(verdicts []verdict) bool {
-	home := slices.IndexFunc(verdicts, func(v verdict) bool { return n.stays && v.ID == n.home })
-	if home < 0 || !verdicts[home].eligible() || n.faults[n.home] != nil {
+func (n *need) stayHome(matches []match) bool {
+	home := slices.IndexFunc(matches, func(v match) bool { return n.stays && v.ID == n.home })
+	if home < 0 || !matches[home].eligible() || n.faults[n.home] != nil {
 		return false
 	}
-	for i := range verdicts {
-		if v := &verdicts[i]; i != home && v.eligible() {
-			v.unfit, v.lacking = message.New("plan.node_lacks_output", "node", verdicts[home].Name), noShortage
+	for i := range matches {
+		if v := &matches[i]; i != home && v.eligible() {
+			v.unfit, v.lacking = message.New("plan.node_lacks_output", "node", matches[home].Name), noShortage
 		}
 	}
 	return true
@@ -140,7 +140,7 @@ const shortlist = 15
 
 // offer is a machine that can take a need now.
 type offer struct {
-	verdict
+	match
 	// score says how well. Among equals, an experiment goes by misfit, then by the least surplus, then by name.
 	score   score
 	surplus int64
@@ -149,8 +149,8 @@ type offer struct {
 	timed     bool
 }
 
-func (n *need) offerOf(v verdict) offer {
-	o := offer{verdict: v, surplus: int64(len(v.give))}
+func (n *need) offerOf(v match) offer {
+	o := offer{match: v, surplus: int64(len(v.give))}
 	if n.avoids() {
 		o.score = o.score.unless(n.faults[v.ID] != nil).unless(v.ID == n.avoid || n.home != "" && !n.isHome(v.ID))
 	}
@@ -171,7 +171,7 @@ func (n *need) offerOf(v verdict) offer {
 }
 
 // pick gives the machines that take an experiment now, in the order of their names; nil if not as many can as it needs.
-func (pl *placer) pick(q *fsm.Queued, n *need) []verdict {
+func (pl *placer) pick(q *fsm.Queued, n *need) []match {
 	offers := pl.bestOffers(n, n.nodes+shortlist)
 	if len(offers) < n.nodes {
 		return nil
@@ -189,13 +189,13 @@ func (pl *placer) pick(q *fsm.Queued, n *need) []verdict {
 		return byName(a.machine, b.machine)
 	}
 	if n.nodes == 1 {
-		return []verdict{slices.MinFunc(offers, prefer).verdict}
+		return []match{slices.MinFunc(offers, prefer).match}
 	}
-	var best []verdict
+	var best []match
 	for _, o := range slices.SortedFunc(slices.Values(offers), prefer)[:n.nodes] {
-		best = append(best, o.verdict)
+		best = append(best, o.match)
 	}
-	slices.SortFunc(best, func(a, b verdict) int { return byName(a.machine, b.machine) })
+	slices.SortFunc(best, func(a, b match) int { return byName(a.machine, b.machine) })
 	return best
 }
 
@@ -227,7 +227,7 @@ func (pl *placer) bestOffers(n *need, most int) []*offer {
 
 func (pl *placer) offers(n *need) []*offer {
 	var all []offer
-	add := func(v verdict) {
+	add := func(v match) {
 		if v.enough(n) {
 			all = append(all, n.offerOf(v))
 		}
@@ -286,7 +286,7 @@ func compareBool(a, b bool) int {
 }
 
 // take books the slots of an experiment in the survey.
-func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
+func (pl *placer) take(q *fsm.Queued, n *need, on []match) Assignment {
 	r := pl.s.newRun()
 	r.experiment, r.batch, r.gpus, r.start = q.ID, q.Submission, n.gpusAtOnce(), pl.s.at
 	r.queued = q
@@ -327,9 +327,9 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []verdict) Assignment {
 }
 
 // nearest gives the machines in the order of how much they can give of what is asked of each; equals by name.
-func nearest(n *need, fit []verdict) []verdict {
+func nearest(n *need, fit []match) []match {
 	fit = slices.Clone(fit)
-	slices.SortStableFunc(fit, func(a, b verdict) int {
+	slices.SortStableFunc(fit, func(a, b match) int {
 		return cmp.Or(cmp.Compare(b.has(n), a.has(n)), compareBool(b.short.IsZero(), a.short.IsZero()))
 	})
 	return fit

@@ -54,7 +54,7 @@ type scenarioNode struct {
 	Begins map[uint64]string `json:"begins"`
 	// Capabilities are those of its first GPUs.
 	Capabilities []string `json:"capabilities"`
-	scenarioTravel
+	scenarioInputs
 }
 
 type cardState struct {
@@ -156,7 +156,7 @@ func (s scenario) join(t *testing.T, w *world, n scenarioNode) {
 	}
 	w.join(node)
 	h := w.health[node.ID]
-	h.CPU, h.Travel = n.CPU, n.travel()
+	h.CPU, h.Travel = n.CPU, n.inputStatus()
 	h.Unreached = n.Closed
 	switch n.Heard {
 	case "":

@@ -37,7 +37,7 @@ func incompatible(t *fsm.Tree, m *fsm.Node, gpu bool) message.Message {
 	if needs.Arch != "" && has.Arch != "" && needs.Arch != has.Arch {
 		return message.New("plan.node_other_arch", "has", has.Arch, "needs", needs.Arch)
 	}
-	if least, got := parseVersion(needs.Glibc), parseVersion(has.Glibc); got.before(least) {
+	if parseVersion(has.Glibc).before(parseVersion(needs.Glibc)) {
 		return message.New("plan.node_old_glibc", "has", has.Glibc, "needs", needs.Glibc)
 	}
 	least := parseVersion(needs.CUDA)

@@ -27,13 +27,13 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 	}
 	want := max(1, n.gpus)
 	var options []option
-	var seats []seat
-	yielding := func(s seat) bool {
+	var slots []slot
+	yielding := func(s slot) bool {
 		return !slices.ContainsFunc(s.runs, func(r *run) bool { return !r.stopping && !rs.yields(r, q) })
 	}
-	cheaper := func(a, b seat) int { return cmp.Compare(rs.loss(a), rs.loss(b)) }
+	cheaper := func(a, b slot) int { return cmp.Compare(rs.loss(a), rs.loss(b)) }
 	for _, v := range rs.s.judgeAll(n) {
-		seats = slices.DeleteFunc(rs.seatsOf(seats[:0], q, n, v), func(s seat) bool {
+		slots = slices.DeleteFunc(rs.slotsOf(slots[:0], q, n, v), func(s slot) bool {
 			if s.taken {
 				return true
 			}
@@ -42,37 +42,38 @@ func (rs *reserver) makeRoom(q *fsm.Queued, n *need) bool {
 			}
 			return !yielding(s)
 		})
-		if len(seats) < want {
+		if len(slots) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, cheaper)
-		if chosen := rs.withResources(q, n, fewestRuns(seats, want), seats, yielding, cheaper); chosen != nil {
+		slices.SortStableFunc(slots, cheaper)
+		if chosen := rs.withResources(q, n, fewestRuns(slots, want), slots, yielding, cheaper); chosen != nil {
 			options = cheapest(options, n.nodes, option{chosen, rs.loss(chosen...), want - v.has(n)})
 		}
 	}
-	seats = seatsIn(options, n.nodes)
-	if n.noRoom = seats == nil; !n.noRoom {
-		rs.vacate(q, seats)
-		rs.stager.stage(q, seats)
+	slots = slotsIn(options, n.nodes)
+	n.noRoom = slots == nil
+	if !n.noRoom {
+		rs.vacate(q, slots)
+		rs.stager.stage(q, slots)
 	}
 	return !n.noRoom
 }
 
-// fewestRuns returns the first want seats, but spares earlier runs whose seats the last run's other
+// fewestRuns returns the first want slots, but spares earlier runs whose slots the last run's other
 // GPUs can replace.
-func fewestRuns(seats []seat, want int) []seat {
-	last := seats[want-1].runs
-	spared := func(s seat) bool { return len(s.runs) > 0 && !slices.Equal(s.runs, last) }
-	slices.SortStableFunc(seats, func(a, b seat) int { return compareBool(spared(a), spared(b)) })
-	return seats[:want]
+func fewestRuns(slots []slot, want int) []slot {
+	last := slots[want-1].runs
+	spared := func(s slot) bool { return len(s.runs) > 0 && !slices.Equal(s.runs, last) }
+	slices.SortStableFunc(slots, func(a, b slot) int { return compareBool(spared(a), spared(b)) })
+	return slots[:want]
 }
 
-// loss returns the GPU time that the runs on seats would lose since their last checkpoints. A run
+// loss returns the GPU time that the runs on slots would lose since their last checkpoints. A run
 // that did not opt in to preemption, or could not start again, is the last choice.
-func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
+func (rs *reserver) loss(slots ...slot) (lost time.Duration) {
 	const lastChoice = never / 100
 	var counted []*run
-	for _, s := range seats {
+	for _, s := range slots {
 		for _, r := range s.runs {
 			if r.stopping || slices.Contains(counted, r) {
 				continue
@@ -92,16 +93,16 @@ func (rs *reserver) loss(seats ...seat) (lost time.Duration) {
 	return lost
 }
 
-// vacate preempts the runs on seats, and bars all other work from the seats in the meantime.
-func (rs *reserver) vacate(q *fsm.Queued, seats []seat) {
-	for _, s := range seats {
+// vacate preempts the runs on slots, and bars all other work from the slots in the meantime.
+func (rs *reserver) vacate(q *fsm.Queued, slots []slot) {
+	for _, s := range slots {
 		for _, r := range s.runs {
 			r.awaited = true
 			rs.preempt(r, fsm.Preempt{Experiment: q.ID})
 			rs.victims[q.ID] = append(rs.victims[q.ID], r.experiment)
 		}
 	}
-	rs.put(&claim{index: closed, experiment: q, start: rs.s.at, known: true}, seats)
+	rs.put(&claim{index: closed, experiment: q, start: rs.s.at, known: true}, slots)
 }
 
 func (rs *reserver) preempt(r *run, c fsm.Preempt) {

@@ -23,8 +23,8 @@ const (
 	prefetchSteps = 200_000
 )
 
-// lane is the expected use of one GPU or CPU slot.
-type lane struct {
+// schedule is the expected use of one GPU or CPU slot.
+type schedule struct {
 	// free is when the runs on it and those booked on it have ended. booked is set if there are any
 	// of the latter.
 	free   time.Duration
@@ -33,14 +33,14 @@ type lane struct {
 	idleFrom, idleTo time.Duration
 }
 
-// berth is a lane that suits a need. It is open if the need could have it now.
-type berth struct {
-	*lane
+// candidateSlot is a slot that suits a need. It is open if the need could have it now.
+type candidateSlot struct {
+	*schedule
 	open bool
 }
 
-// from returns when a run could get the berth if its inputs are complete at time ready.
-func (b berth) from(now, ready time.Duration) time.Duration {
+// from returns when a run could get the slot if its inputs are complete at time ready.
+func (b candidateSlot) from(now, ready time.Duration) time.Duration {
 	switch {
 	case max(b.idleFrom, ready) < b.idleTo:
 		return b.idleFrom
@@ -53,15 +53,15 @@ func (b berth) from(now, ready time.Duration) time.Duration {
 // candidate is a machine that has suitable slots for a need, and has its inputs or can get them.
 type candidate struct {
 	*machine
-	berths  []berth
+	slots   []candidateSlot
 	missing []input
 	// reserved is when no reservation, lost attempt or lack of cores or memory keeps the need
 	// away any longer.
 	reserved time.Duration
 }
 
-// arrival is how a candidate would serve the next experiment of a need.
-type arrival struct {
+// placement is how a candidate would serve the next experiment of a need.
+type placement struct {
 	*candidate
 	// ready is when it has the inputs, free when it has the slots, and copying how much of the time
 	// until ready is for copies that nobody has asked for yet.
@@ -70,7 +70,7 @@ type arrival struct {
 
 // cost favors a machine that needs no new copy. A copy must gain at least a tenth of its duration,
 // since forecasts are not more precise than that.
-func (a arrival) cost() time.Duration { return max(a.ready, a.free) + a.copying/10 }
+func (a placement) cost() time.Duration { return max(a.ready, a.free) + a.copying/10 }
 
 // booking is where a pending experiment is expected to start.
 type booking struct {
@@ -85,16 +85,16 @@ type booking struct {
 // that this requires. It claims nothing: the pass never sees these placements.
 type prefetcher struct {
 	*pass
-	lanes      map[*machine][]lane // the GPUs in order, and then the CPU slots
+	schedules  map[*machine][]schedule // the GPUs in order, and then the CPU slots
 	candidates map[candidateKey][]candidate
 	// intended holds the copies that placements rely on but that have not been asked for.
-	intended map[*machine][]*delivery
+	intended map[*machine][]*treeCopy
 	// siblings and extra count the placements against max_parallel and GPU limits.
-	siblings map[uint64]int
-	extra    map[*allowance]int64
-	arrivals []arrival
-	times    []time.Duration
-	steps    int
+	siblings   map[uint64]int
+	extra      map[*allowance]int64
+	placements []placement
+	times      []time.Duration
+	steps      int
 }
 
 type candidateKey struct {
@@ -102,22 +102,19 @@ type candidateKey struct {
 	urgent bool
 }
 
-// prefetch adds the copies to start and to call off to the plan. It must be called after walk, and
+// prefetch adds the copies to start and to cancel to the plan. It must be called after walk, and
 // returns the amount of work that it did.
 func (p *pass) prefetch(queue []*fsm.Queued) int {
 	if !p.copies.hasTrees && !slices.ContainsFunc(queue, p.stager.unplaced) {
 		return 0
 	}
-	started := make(map[uint64]bool, len(p.plan.Assignments))
-	for _, a := range p.plan.Assignments {
-		started[a.Experiment] = true
-	}
+	started := p.plan.started()
 	queue = slices.DeleteFunc(slices.Clone(queue), func(q *fsm.Queued) bool { return started[q.ID] })
 	users, last := p.usersOfTrees(queue)
-	p.callOff(users)
+	p.cancelUnused(users)
 	p.retryPins()
 	f := prefetcher{
-		pass: p, lanes: map[*machine][]lane{}, candidates: map[candidateKey][]candidate{}, intended: map[*machine][]*delivery{},
+		pass: p, schedules: map[*machine][]schedule{}, candidates: map[candidateKey][]candidate{}, intended: map[*machine][]*treeCopy{},
 		siblings: map[uint64]int{}, extra: map[*allowance]int64{},
 	}
 	promised := p.reserver.promised
@@ -171,13 +168,13 @@ func (f *prefetcher) place(q *fsm.Queued) {
 	if q.Forecast.Basis != fsm.BasisNone {
 		length = min(length, q.Forecast.Expected)
 	}
-	var staged []seat
+	var staged []slot
 	for _, a := range chosen {
 		next := f.book(a, max(1, n.gpus), ready, start, min(never, start+length))
-		f.supply(a, next || start-f.at <= 2*(ready-f.at)+lead)
+		f.requestCopies(a, next || start-f.at <= 2*(ready-f.at)+lead)
 		// Files are sent to another machine only if the start there is more than a guess.
 		if next && f.stager.unplaced(q) && (n.isHome(a.ID) || start-f.at <= lead) {
-			staged = append(staged, seat{machine: a.machine})
+			staged = append(staged, slot{machine: a.machine})
 		}
 	}
 	if len(staged) == len(chosen) {
@@ -194,49 +191,50 @@ func (f *prefetcher) place(q *fsm.Queued) {
 
 // choose returns the machines on which the next experiment of a need would start first, or nil if
 // there are too few.
-func (f *prefetcher) choose(n *need, candidates []candidate) []arrival {
-	f.arrivals = f.arrivals[:0]
+func (f *prefetcher) choose(n *need, candidates []candidate) []placement {
+	f.placements = f.placements[:0]
 	for i := range candidates {
 		c := &candidates[i]
-		a, fits := f.arrivalOn(c)
+		a, fits := f.placementOn(c)
 		if !fits {
 			continue
 		}
 		f.times = f.times[:0]
-		for _, b := range c.berths {
+		for _, b := range c.slots {
 			f.times = append(f.times, b.from(f.at, a.ready))
 		}
-		if f.steps += len(f.times); n.gpus > 1 {
+		f.steps += len(f.times)
+		if n.gpus > 1 {
 			slices.Sort(f.times)
 			a.free = f.times[n.gpus-1]
 		} else {
 			a.free = slices.Min(f.times)
 		}
 		a.free = max(a.free, c.reserved)
-		f.arrivals = append(f.arrivals, a)
+		f.placements = append(f.placements, a)
 	}
-	sooner := func(a, b arrival) int {
+	sooner := func(a, b placement) int {
 		return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(len(a.missing), len(b.missing)), compareBool(!n.isHome(a.ID), !n.isHome(b.ID)))
 	}
 	switch {
-	case len(f.arrivals) < n.nodes:
+	case len(f.placements) < n.nodes:
 		return nil
 	case n.nodes == 1:
-		f.arrivals[0] = slices.MinFunc(f.arrivals, sooner)
+		f.placements[0] = slices.MinFunc(f.placements, sooner)
 	default:
-		slices.SortStableFunc(f.arrivals, sooner)
+		slices.SortStableFunc(f.placements, sooner)
 	}
-	return f.arrivals[:n.nodes]
+	return f.placements[:n.nodes]
 }
 
-// arrivalOn returns when a candidate would have its missing trees, and whether it has room for
+// placementOn returns when a candidate would have its missing trees, and whether it has room for
 // them.
-func (f *prefetcher) arrivalOn(c *candidate) (arrival, bool) {
-	a, space, added := arrival{candidate: c, ready: f.at}, int64(0), 0
+func (f *prefetcher) placementOn(c *candidate) (placement, bool) {
+	a, space, added := placement{candidate: c, ready: f.at}, int64(0), 0
 	for _, in := range c.missing {
-		d := f.expected(in.stock, c.machine)
+		d := f.expected(in.locatedTree, c.machine)
 		if d == nil {
-			d = f.copies.newDelivery(in.stock, c.machine, f.copies.copiesTo(c.machine)+added)
+			d = f.copies.estimate(in.locatedTree, c.machine, f.copies.copiesTo(c.machine)+added)
 			a.copying, space, added = max(a.copying, d.arrives-f.at), space+d.space, added+1
 			f.steps += 10
 		}
@@ -252,23 +250,23 @@ func (f *prefetcher) arrivalOn(c *candidate) (arrival, bool) {
 }
 
 // expected returns the copy of a tree to a machine that is in progress or intended, or nil.
-func (f *prefetcher) expected(st *stock, m *machine) *delivery {
-	if d := st.deliveries[m]; d != nil {
+func (f *prefetcher) expected(st *locatedTree, m *machine) *treeCopy {
+	if d := st.transfers[m]; d != nil {
 		return d
 	}
 	f.steps += len(f.intended[m])
-	if i := slices.IndexFunc(f.intended[m], func(d *delivery) bool { return d.stock == st }); i >= 0 {
+	if i := slices.IndexFunc(f.intended[m], func(d *treeCopy) bool { return d.locatedTree == st }); i >= 0 {
 		return f.intended[m][i]
 	}
 	return nil
 }
 
-// book takes a machine's earliest berths from start to end, and reports whether the experiment is
+// book takes a machine's earliest slots from start to end, and reports whether the experiment is
 // the next to run on one of them.
-func (f *prefetcher) book(a arrival, count int, ready, start, end time.Duration) (next bool) {
-	slices.SortStableFunc(a.berths, func(x, y berth) int { return cmp.Compare(x.from(f.at, a.ready), y.from(f.at, a.ready)) })
-	free := a.berths[count-1].from(f.at, a.ready)
-	for _, b := range a.berths[:count] {
+func (f *prefetcher) book(a placement, count int, ready, start, end time.Duration) (next bool) {
+	slices.SortStableFunc(a.slots, func(x, y candidateSlot) int { return cmp.Compare(x.from(f.at, a.ready), y.from(f.at, a.ready)) })
+	free := a.slots[count-1].from(f.at, a.ready)
+	for _, b := range a.slots[:count] {
 		switch {
 		case start < b.idleTo: // it passes the run that waits for a copy
 			next, b.idleFrom, b.free = true, end, max(b.free, end)
@@ -283,22 +281,22 @@ func (f *prefetcher) book(a arrival, count int, ready, start, end time.Duration)
 	return next
 }
 
-// supply notes the copies that a placement relies on, and asks for them if they are due. A copy
-// that is not due would only take cache space for a guess that may still change.
-func (f *prefetcher) supply(a arrival, due bool) {
+// requestCopies notes the copies that a placement relies on, and asks for them if they are due. A
+// copy that is not due would only take cache space for a guess that may still change.
+func (f *prefetcher) requestCopies(a placement, due bool) {
 	m := a.machine
 	for _, in := range a.missing {
-		if in.deliveries[m] != nil {
+		if in.transfers[m] != nil {
 			continue
 		}
-		d := f.expected(in.stock, m)
+		d := f.expected(in.locatedTree, m)
 		if d == nil {
-			d = f.copies.newDelivery(in.stock, m, f.copies.copiesTo(m))
+			d = f.copies.estimate(in.locatedTree, m, f.copies.copiesTo(m))
 			f.intended[m] = append(f.intended[m], d)
 		}
-		if due && f.copies.prefetches(m.incoming) < mostCopiesEach && f.copies.prefetches(f.copies.deliveries) < mostCopies {
-			f.intended[m] = slices.DeleteFunc(f.intended[m], func(o *delivery) bool { return o == d })
-			f.copies.dispatch(d)
+		if due && f.copies.prefetches(m.incoming) < mostCopiesEach && f.copies.prefetches(f.copies.transfers) < mostCopies {
+			f.intended[m] = slices.DeleteFunc(f.intended[m], func(o *treeCopy) bool { return o == d })
+			f.copies.add(d)
 			f.plan.Wanted = append(f.plan.Wanted, Copy{Tree: in.ID, Node: m.ID})
 		}
 	}
@@ -312,7 +310,7 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 		if !v.eligible() && !v.avoided {
 			continue
 		}
-		c := candidate{machine: v.machine, berths: f.berthsOn(q, n, v), missing: f.copies.missingOn(n, v.machine)}
+		c := candidate{machine: v.machine, slots: f.slotsOn(q, n, v), missing: f.copies.missingOn(n, v.machine)}
 		if v.avoided {
 			c.reserved = q.NotBefore.Add(f.limits.AvoidFor).Sub(f.began)
 		}
@@ -322,7 +320,7 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 				c.reserved = max(c.reserved, min(never, r.reservation.To.Sub(f.began)))
 			}
 		}
-		if len(c.berths) >= max(1, n.gpus) {
+		if len(c.slots) >= max(1, n.gpus) {
 			list = append(list, c)
 		}
 	}
@@ -330,7 +328,7 @@ func (f *prefetcher) candidatesFor(q *fsm.Queued, n *need) (list []candidate) {
 }
 
 // resourcesFree returns when a machine is expected to have the cores and memory for a need.
-func (f *prefetcher) resourcesFree(n *need, v verdict) time.Duration {
+func (f *prefetcher) resourcesFree(n *need, v match) time.Duration {
 	if v.short.IsZero() {
 		return 0
 	}
@@ -353,13 +351,13 @@ func (f *prefetcher) endOf(runs ...*run) time.Duration {
 	return last
 }
 
-func (f *prefetcher) berthsOn(q *fsm.Queued, n *need, v verdict) (berths []berth) {
-	lanes := f.lanesOf(v.machine)
+func (f *prefetcher) slotsOn(q *fsm.Queued, n *need, v match) (slots []candidateSlot) {
+	schedules := f.schedulesOf(v.machine)
 	if n.gpus == 0 {
-		for i := len(v.cards); i < len(lanes); i++ {
-			berths = append(berths, berth{lane: &lanes[i]})
+		for i := len(v.cards); i < len(schedules); i++ {
+			slots = append(slots, candidateSlot{schedule: &schedules[i]})
 		}
-		return berths
+		return slots
 	}
 	for i, c := range v.cards {
 		standing := n.standing(c)
@@ -367,22 +365,22 @@ func (f *prefetcher) berthsOn(q *fsm.Queued, n *need, v verdict) (berths []berth
 			continue
 		}
 		preempts := q.Priority == fsm.Urgent && !slices.ContainsFunc(c.runs, func(r *run) bool { return !f.reserver.yields(r, q) })
-		berths = append(berths, berth{&lanes[i], standing == usable || preempts})
+		slots = append(slots, candidateSlot{&schedules[i], standing == usable || preempts})
 	}
-	return berths
+	return slots
 }
 
-func (f *prefetcher) lanesOf(m *machine) []lane {
-	if lanes, known := f.lanes[m]; known {
-		return lanes
+func (f *prefetcher) schedulesOf(m *machine) []schedule {
+	if schedules, known := f.schedules[m]; known {
+		return schedules
 	}
-	lanes := make([]lane, len(m.cards)+m.CPUSlots)
+	schedules := make([]schedule, len(m.cards)+m.CPUSlots)
 	for i, c := range m.cards {
-		lanes[i].free = f.endOf(c.runs...)
+		schedules[i].free = f.endOf(c.runs...)
 	}
 	for i := range m.CPUSlots {
-		lanes[len(m.cards)+i].free = f.endOf(m.onCPU[min(i, len(m.onCPU)):min(i+1, len(m.onCPU))]...)
+		schedules[len(m.cards)+i].free = f.endOf(m.onCPU[min(i, len(m.onCPU)):min(i+1, len(m.onCPU))]...)
 	}
-	f.lanes[m] = lanes
-	return lanes
+	f.schedules[m] = schedules
+	return schedules
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// patience is how long the oldest experiment waits before it gets the promise without being first.
-// It is also the minimum interval between such promises.
-const patience = 12 * time.Hour
+// overdueAfter is how long the oldest experiment waits before it gets the promise without being
+// first. It is also the minimum interval between such promises.
+const overdueAfter = 12 * time.Hour
 
 // waiter is an experiment that has found no slot.
 type waiter struct {
@@ -29,31 +29,31 @@ func (p *pass) honor(q *fsm.Queued) (goesFirst bool) {
 	if p.hindrance(q, b) != noSlot || b.overLimit(n, q.ID) != nil {
 		return false
 	}
-	var verdicts []verdict
+	var matches []match
 	if n.avoids() {
-		verdicts = slices.DeleteFunc(p.judgeAll(n), func(v verdict) bool { return !slices.Contains(p.promise.Nodes, v.ID) })
+		matches = slices.DeleteFunc(p.judgeAll(n), func(v match) bool { return !slices.Contains(p.promise.Nodes, v.ID) })
 	} else {
 		for _, id := range p.promise.Nodes {
 			if m := p.byID[id]; m != nil {
-				verdicts = append(verdicts, p.judge(n, m))
+				matches = append(matches, p.judge(n, m))
 			}
 		}
 	}
 	by := max(p.at, p.promise.By.Sub(p.began))
-	seats := rs.soonest(q, n, verdicts, by)
-	if seats == nil {
+	slots := rs.soonest(q, n, matches, by)
+	if slots == nil {
 		return false
 	}
-	if rs.latestStart(seats).IsZero() {
+	if rs.latestStart(slots).IsZero() {
 		if p.placer.find(q, n) != nil {
 			return true
 		}
-		if other := rs.soonestOfAll(q, n); rs.improves(other, seats) {
-			seats, by = other, rs.promiseSeats(q.ID, other, false)
+		if other := rs.soonestOfAll(q, n); rs.improves(other, slots) {
+			slots, by = other, rs.promiseSlots(q.ID, other, false)
 		}
 	}
-	rs.promised, rs.promisedSeats = q, seats
-	rs.keep(q, seats, by)
+	rs.promised, rs.promisedSlots = q, slots
+	rs.keep(q, slots, by)
 	p.reserve(b, n, q.ID)
 	return false
 }
@@ -67,13 +67,14 @@ func (w waiter) yieldsTo(since int64, id uint64) bool {
 // promise. It seldom reads the experiment, and therefore assumes that it has waited since its
 // submission.
 func (rs *reserver) mayGetPromise(q *fsm.Queued) bool {
-	return rs.oldest.yieldsTo(q.Created, q.ID) || rs.outwaits(q, q.Created)
+	return rs.oldest.yieldsTo(q.Created, q.ID) || rs.waitedLonger(q, q.Created)
 }
 
-// outwaits reports whether an experiment that has waited since a Unix time replaces oldestLarge. One
-// whose user already runs an equally large one does not, or a sweep of them would take over the lab.
-func (rs *reserver) outwaits(q *fsm.Queued, since int64) bool {
-	if q.Slots == 1 || rs.promised != nil || time.Duration(rs.s.now.Unix()-since)*time.Second < patience || !rs.oldestLarge.yieldsTo(since, q.ID) {
+// waitedLonger reports whether an experiment that has waited since a Unix time replaces
+// oldestLarge. One whose user already runs an equally large one does not, or a sweep of them would
+// take over the lab.
+func (rs *reserver) waitedLonger(q *fsm.Queued, since int64) bool {
+	if q.Slots == 1 || rs.promised != nil || time.Duration(rs.s.now.Unix()-since)*time.Second < overdueAfter || !rs.oldestLarge.yieldsTo(since, q.ID) {
 		return false
 	}
 	if rs.largestRuns == nil {
@@ -106,7 +107,7 @@ func (rs *reserver) noteWaiter(q *fsm.Queued, n *need) {
 		return
 	}
 	since := q.QueuedAt.Unix()
-	oldest, oldestLarge := rs.oldest.yieldsTo(since, q.ID), n.gpus > 0 && rs.outwaits(q, since)
+	oldest, oldestLarge := rs.oldest.yieldsTo(since, q.ID), n.gpus > 0 && rs.waitedLonger(q, since)
 	if !oldest && !oldestLarge || !rs.s.possible(n) {
 		return
 	}
@@ -128,31 +129,32 @@ func (rs *reserver) makePromise() {
 	if rs.s.view.Version() < fsm.VersionOfScheduling || rs.first.Queued == nil || rs.promised != nil && rs.promised.Priority >= rs.first.Priority {
 		return
 	}
-	seatsOf := func(w waiter) []seat {
+	slotsOf := func(w waiter) []slot {
 		n := *w.need
 		n.entries = n.entries[:rs.reservations] // a promise overrides other claims of its priority
 		return rs.soonestOfAll(w.Queued, &n)
 	}
-	w, overdue := rs.first, rs.s.now.Sub(rs.oldest.QueuedAt) >= patience && rs.s.now.Sub(rs.s.overdueAt) >= patience
+	w, overdue := rs.first, rs.s.now.Sub(rs.oldest.QueuedAt) >= overdueAfter && rs.s.now.Sub(rs.s.overdueAt) >= overdueAfter
 	switch {
 	case overdue:
 		w = rs.oldest
-	case rs.oldestLarge.Queued != nil && unbounded(seatsOf(rs.oldestLarge)):
+	case rs.oldestLarge.Queued != nil && unbounded(slotsOf(rs.oldestLarge)):
 		w = rs.oldestLarge
 	case !rs.starves(w.need):
 		return
 	}
-	if seats := seatsOf(w); seats != nil {
-		rs.promiseSeats(w.ID, seats, overdue)
+	if slots := slotsOf(w); slots != nil {
+		rs.promiseSlots(w.ID, slots, overdue)
 	}
 }
 
-// promiseSeats promises seats to an experiment, and returns the time by which they must be free.
-func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) time.Duration {
+// promiseSlots promises slots to an experiment, and returns the time by which they must be free.
+func (rs *reserver) promiseSlots(experiment uint64, slots []slot, overdue bool) time.Duration {
 	promise, by := &fsm.Promise{Experiment: experiment, Overdue: overdue}, rs.s.at
-	for _, s := range seats {
+	for _, s := range slots {
 		promise.Nodes = append(promise.Nodes, s.ID)
-		if by = max(by, s.free); s.limit < never {
+		by = max(by, s.free)
+		if s.limit < never {
 			by = max(by, s.limit)
 		}
 	}
@@ -163,18 +165,18 @@ func (rs *reserver) promiseSeats(experiment uint64, seats []seat, overdue bool) 
 	return by
 }
 
-// improves reports whether a promise without a latest start moves from its seats to others. It moves
-// on a guess only if fewer seats are still held there, so it cannot move indefinitely.
-func (rs *reserver) improves(other, promised []seat) bool {
-	elsewhere := func(s seat) bool { return !slices.Contains(rs.s.promise.Nodes, s.ID) }
-	guessed := func(s seat) bool { return s.guessed }
+// improves reports whether a promise without a latest start moves from its slots to others. It moves
+// on a guess only if fewer slots are still held there, so it cannot move indefinitely.
+func (rs *reserver) improves(other, promised []slot) bool {
+	elsewhere := func(s slot) bool { return !slices.Contains(rs.s.promise.Nodes, s.ID) }
+	guessed := func(s slot) bool { return s.guessed }
 	return slices.ContainsFunc(other, elsewhere) && rs.costOf(other) < rs.costOf(promised) &&
 		(stillHeld(other) < stillHeld(promised) || !slices.ContainsFunc(other, guessed))
 }
 
-// stillHeld counts the seats with runs that were not backfilled.
-func stillHeld(seats []seat) (count int) {
-	for _, s := range seats {
+// stillHeld counts the slots with runs that were not backfilled.
+func stillHeld(slots []slot) (count int) {
+	for _, s := range slots {
 		if slices.ContainsFunc(s.runs, func(r *run) bool { return r.backfill == "" }) {
 			count++
 		}
@@ -187,14 +189,14 @@ func (rs *reserver) startsBy(id uint64) time.Time {
 	if rs.promised == nil || rs.promised.ID != id {
 		return time.Time{}
 	}
-	return rs.latestStart(rs.promisedSeats)
+	return rs.latestStart(rs.promisedSlots)
 }
 
-// latestStart returns when the promised experiment starts on seats at the latest. It returns zero
+// latestStart returns when the promised experiment starts on slots at the latest. It returns zero
 // while a run on them neither has a time limit that expires in time nor can be preempted.
-func (rs *reserver) latestStart(seats []seat) time.Time {
+func (rs *reserver) latestStart(slots []slot) time.Time {
 	latest := rs.s.promise.By.Add(StopTime)
-	if slices.ContainsFunc(seats, func(s seat) bool { return s.limit > latest.Sub(rs.s.began) }) {
+	if slices.ContainsFunc(slots, func(s slot) bool { return s.limit > latest.Sub(rs.s.began) }) {
 		return time.Time{}
 	}
 	return latest.Add(StopTime) // once for runs at their limit, once for preempted runs

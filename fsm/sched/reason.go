@@ -136,9 +136,9 @@ func (ex *explainer) notWaiting(e *fsm.Experiment) message.Message {
 	return message.New("plan.has_status", "status", message.Word(e.Status))
 }
 
-func namesOf(verdicts []verdict) []string {
-	names := make([]string, 0, len(verdicts))
-	for _, v := range verdicts {
+func namesOf(matches []match) []string {
+	names := make([]string, 0, len(matches))
+	for _, v := range matches {
 		names = append(names, v.Name)
 	}
 	return names
@@ -161,17 +161,17 @@ func (ex *explainer) backoff(e *fsm.Experiment) message.Message {
 
 // noSlot says what a need asks for and how near the cluster is to giving it.
 func (ex *explainer) noSlot(n *need) said {
-	verdicts, idle := ex.s.judgeForReasons(n)
-	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
+	matches, idle := ex.s.judgeForReasons(n)
+	fit := slices.DeleteFunc(slices.Clone(matches), func(v match) bool { return !v.fits() })
 	request := n.request(ex.s)
-	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.unfit.Code() == "plan.node_lacks_output" }); i >= 0 {
-		request = message.New("plan.staying_on_node", "request", request, "node", verdicts[i].unfit.Text("node"))
+	if i := slices.IndexFunc(matches, func(v match) bool { return v.unfit.Code() == "plan.node_lacks_output" }); i >= 0 {
+		request = message.New("plan.staying_on_node", "request", request, "node", matches[i].unfit.Text("node"))
 	}
-	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.avoided }); i >= 0 {
-		request = message.New("plan.avoiding_node", "request", request, "node", verdicts[i].Name)
+	if i := slices.IndexFunc(matches, func(v match) bool { return v.avoided }); i >= 0 {
+		request = message.New("plan.avoiding_node", "request", request, "node", matches[i].Name)
 	}
-	if i := slices.IndexFunc(verdicts, func(v verdict) bool { return v.faulty }); i >= 0 {
-		request = message.New("plan.avoiding_faulty", "request", request, "node", verdicts[i].Name)
+	if i := slices.IndexFunc(matches, func(v match) bool { return v.faulty }); i >= 0 {
+		request = message.New("plan.avoiding_faulty", "request", request, "node", matches[i].Name)
 	}
 	because := func(status message.Message, never bool) said {
 		return said{reason: message.New("plan.insufficient_resources", "request", request, "status", status), never: never}
@@ -182,13 +182,13 @@ func (ex *explainer) noSlot(n *need) said {
 	case n.node != "" && n.nodeID == "":
 		return because(message.New("plan.node_not_found", "node", n.node), true)
 	case len(fit) < n.nodes:
-		if status := ex.s.copies.onlyCopies(n, verdicts, len(fit), idle); !status.IsZero() {
+		if status := ex.s.copies.onlyCopies(n, matches, len(fit), idle); !status.IsZero() {
 			s := because(status, false)
 			s.onlyCopies = true
 			return s
 		}
-		status := n.unfitNodes(verdicts)
-		if users := n.awaitedOutsiders(verdicts); users != nil {
+		status := n.unfitNodes(matches)
+		if users := n.awaitedOutsiders(matches); users != nil {
 			status = message.New("outside.awaited", "users", users, "status", status)
 		}
 		return because(status, true)
@@ -198,18 +198,18 @@ func (ex *explainer) noSlot(n *need) said {
 		s.idle = idle[i]
 	}
 	// A free machine beside a waiting run needs an explanation.
-	excluded := func(v verdict) bool {
+	excluded := func(v match) bool {
 		unsuitable := !v.fits() && n.excluded.any() && n.freeButUnsuitable(v.machine)
 		return unsuitable || v.lacking == unable && v.enoughSlots(n)
 	}
-	if i := slices.IndexFunc(verdicts, excluded); i >= 0 {
-		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", verdicts[i].Name, "state", verdicts[i].unfit)
+	if i := slices.IndexFunc(matches, excluded); i >= 0 {
+		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", matches[i].Name, "state", matches[i].unfit)
 	}
 	return s
 }
 
 // nearness says how near the machines that could serve a need are to it.
-func (n *need) nearness(fit []verdict) message.Message {
+func (n *need) nearness(fit []match) message.Message {
 	near := nearest(n, fit)
 	if n.nodes > 1 {
 		return n.gangNearness(near)
@@ -234,8 +234,8 @@ func (n *need) nearness(fit []verdict) message.Message {
 }
 
 // gangNearness says how many of the machines have what a gang needs of each, and which is the next of the others.
-func (n *need) gangNearness(near []verdict) message.Message {
-	able := slices.IndexFunc(near, func(v verdict) bool { return !v.enough(n) })
+func (n *need) gangNearness(near []match) message.Message {
+	able := slices.IndexFunc(near, func(v match) bool { return !v.enough(n) })
 	next := near[able]
 	if next.onlyShort(n) {
 		return message.New("plan.gang_nodes_short", "ready", able, "nodes", len(near), "node", next.Name, "status", n.shortage(next))

@@ -110,11 +110,11 @@ func (pl *placer) noteShortage(n *need) {
 		return
 	}
 	n.probed = true
-	n.outsized = slices.ContainsFunc(pl.s.judgeAll(n), func(v verdict) bool { return v.fits() && v.onlyShort(n) })
+	n.outsized = slices.ContainsFunc(pl.s.judgeAll(n), func(v match) bool { return v.fits() && v.onlyShort(n) })
 }
 
 // onlyShort reports whether the machine has the slots for a need, but not the cores or memory.
-func (v verdict) onlyShort(n *need) bool { return !v.short.IsZero() && v.hasSlots(n) }
+func (v match) onlyShort(n *need) bool { return !v.short.IsZero() && v.hasSlots(n) }
 
 // runsToEnd returns a minimal set of runs whose end gives a need its cores and memory on a machine,
 // preferring earlier candidates. It reports false if all of them are not enough.
@@ -133,22 +133,22 @@ func (n *need) runsToEnd(m *machine, candidates []*run) ([]*run, bool) {
 	return gone, true
 }
 
-// withResources completes the seats that were chosen from all seats of one machine with a seat for
+// withResources completes the slots that were chosen from all slots of one machine with a slot for
 // the need's cores and memory. It counts only on runs that pass usable, in the given order, and
 // returns nil if they hold too little.
-func (rs *reserver) withResources(q *fsm.Queued, n *need, chosen, all []seat, usable func(seat) bool, order func(a, b seat) int) []seat {
+func (rs *reserver) withResources(q *fsm.Queued, n *need, chosen, all []slot, usable func(slot) bool, order func(a, b slot) int) []slot {
 	if n.resources.IsZero() {
 		return chosen
 	}
 	m := chosen[0].machine
-	var holders []seat
+	var holders []slot
 	for i := range m.reserving {
-		if s := rs.seatOf(q, m, nil, m.reserving[i:i+1]); usable(s) {
+		if s := rs.slotOf(q, m, nil, m.reserving[i:i+1]); usable(s) {
 			holders = append(holders, s)
 		}
 	}
 	onChosen := runsOn(chosen)
-	slices.SortStableFunc(holders, func(a, b seat) int {
+	slices.SortStableFunc(holders, func(a, b slot) int {
 		return cmp.Or(compareBool(slices.Contains(onChosen, b.runs[0]), slices.Contains(onChosen, a.runs[0])), order(a, b))
 	})
 	gone, enough := n.runsToEnd(m, runsOn(holders))
@@ -156,18 +156,18 @@ func (rs *reserver) withResources(q *fsm.Queued, n *need, chosen, all []seat, us
 		return nil
 	}
 	// The slots of those runs are freed anyway, so other slots need not be withheld.
-	freed := func(s seat) bool {
+	freed := func(s slot) bool {
 		return len(s.runs) > 0 && !slices.ContainsFunc(s.runs, func(r *run) bool { return !slices.Contains(gone, r) })
 	}
-	seats := slices.DeleteFunc(slices.Clone(all), func(s seat) bool { return !freed(s) })
-	seats = append(seats, slices.DeleteFunc(slices.Clone(chosen), freed)...)
-	s := rs.seatOf(q, m, nil, gone)
+	slots := slices.DeleteFunc(slices.Clone(all), func(s slot) bool { return !freed(s) })
+	slots = append(slots, slices.DeleteFunc(slices.Clone(chosen), freed)...)
+	s := rs.slotOf(q, m, nil, gone)
 	s.resources = true
-	return append(seats[:len(chosen)], s)
+	return append(slots[:len(chosen)], s)
 }
 
-func runsOn(seats []seat) (runs []*run) {
-	for _, s := range seats {
+func runsOn(slots []slot) (runs []*run) {
+	for _, s := range slots {
 		runs = append(runs, s.runs...)
 	}
 	return runs
@@ -187,9 +187,9 @@ func (n *need) tooSmall(m *machine) message.Message {
 
 // noneLargeEnough explains that the need's reservation exceeds every machine that runs experiments.
 // It returns the zero message if it does not.
-func (n *need) noneLargeEnough(verdicts []verdict) message.Message {
+func (n *need) noneLargeEnough(matches []match) message.Message {
 	var closest *machine
-	for _, v := range verdicts {
+	for _, v := range matches {
 		switch {
 		case v.NoExec:
 		case v.Capacity.IsZero() || v.Capacity.Covers(n.resources):
@@ -217,7 +217,7 @@ func (n *need) part(r fsm.Resources) float64 {
 }
 
 // holdersOf returns the experiments that have reserved or claimed what a machine is short of.
-func (n *need) holdersOf(v verdict) (running, waiting []uint64) {
+func (n *need) holdersOf(v match) (running, waiting []uint64) {
 	for _, r := range v.reserving {
 		if has := r.resources(); v.short.CPUs > 0 && has.CPUs > 0 || v.short.Memory > 0 && has.Memory > 0 {
 			running = append(running, r.experiment)
@@ -227,7 +227,7 @@ func (n *need) holdersOf(v verdict) (running, waiting []uint64) {
 }
 
 // shortage describes what a machine has left of the resources that it is short of, and why.
-func (n *need) shortage(v verdict) message.Message {
+func (n *need) shortage(v match) message.Message {
 	var uses []message.Message
 	running, waiting := n.holdersOf(v)
 	if len(running) > 0 {

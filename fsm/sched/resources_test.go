@@ -45,13 +45,15 @@ func TestReservationsHoldOverTime(t *testing.T) {
 			if step == count-1 {
 				l.sameOnAnotherReplica()
 			}
-			if l.pass(tick); step > 1000 {
+			l.pass(tick)
+			if step > 1000 {
 				t.Fatalf("not all have run: %v", l.state.View().Counts())
 			}
 			cores, memory := map[string]int{}, map[string]uint64{}
 			for p := range l.state.View().OpenParts() {
 				cores[p.Node] += p.Batch.Spec.CPUs
-				if memory[p.Node] += p.Batch.Spec.Memory; cores[p.Node] > 8 || memory[p.Node] > 8*gib {
+				memory[p.Node] += p.Batch.Spec.Memory
+				if cores[p.Node] > 8 || memory[p.Node] > 8*gib {
 					t.Fatalf("reserved cores %v, memory %v", cores, memory)
 				}
 			}
@@ -102,7 +104,8 @@ func TestALargeReservationDoesNotStarve(t *testing.T) {
 			for l.state.View().Counts()[fsm.Pending] <= l.nodes*l.gpus {
 				l.add(single)
 			}
-			if l.pass(3 * tick); large == 0 {
+			l.pass(3 * tick)
+			if large == 0 {
 				large = l.add(func(s *fsm.Spec) {
 					single(s)
 					s.Memory, s.TimeLimit = 8*gib, fsm.Duration(100*time.Hour)

@@ -198,6 +198,15 @@ func (p *Plan) Empty() bool {
 	return len(p.Assignments)+len(p.Cancels)+len(p.Withdrawals)+len(p.Excuses)+len(p.GiveUps)+len(p.Releases)+len(p.Preemptions)+len(p.Pauses)+len(p.Unpauses)+len(p.Wanted)+len(p.Unwanted)+len(p.Stages) == 0 && p.Promise == nil
 }
 
+// started returns the set of experiments that the plan assigns.
+func (p *Plan) started() map[uint64]bool {
+	ids := make(map[uint64]bool, len(p.Assignments))
+	for _, a := range p.Assignments {
+		ids[a.Experiment] = true
+	}
+	return ids
+}
+
 // wake makes sure that the next plan is made no later than at, unless that is not after now.
 func (p *Plan) wake(now, at time.Time) {
 	if d := at.Sub(now); d > 0 && (p.Wake == 0 || d < p.Wake) {

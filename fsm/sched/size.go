@@ -4,14 +4,14 @@ import "slices"
 
 const (
 	gib = 1 << 30
-	// ofItsSize is the minimum percentage of a GPU's nominal memory that its driver reports: a 24
-	// GB GPU has 24,564 MiB, or 22,731 MiB with error correction enabled.
-	ofItsSize = 92
+	// minReportedPercent is the minimum percentage of a GPU's nominal memory that its driver
+	// reports: a 24 GB GPU has 24,564 MiB, or 22,731 MiB with error correction enabled.
+	minReportedPercent = 92
 )
 
-// sold reports whether size is a nominal memory size of GPUs, or of machines that share their
+// nominalSize reports whether size is a nominal memory size of GPUs, or of machines that share their
 // memory with the GPU, and returns it in bytes. It may be written in GiB or, as marketed, in GB.
-func sold(size uint64) (uint64, bool) {
+func nominalSize(size uint64) (uint64, bool) {
 	if size == 0 {
 		return 0, false
 	}
@@ -26,8 +26,8 @@ func sold(size uint64) (uint64, bool) {
 
 // least returns the minimum memory of a GPU that counts as having the requested size.
 func (k *needKey) least() uint64 {
-	if size, is := sold(k.memory); is {
-		return min(k.memory, size/100*ofItsSize)
+	if size, is := nominalSize(k.memory); is {
+		return min(k.memory, size/100*minReportedPercent)
 	}
 	return k.memory
 }
@@ -41,7 +41,7 @@ func (n *need) small(c *card) bool {
 // room returns how much of a GPU's memory must be free. A request for the GPU's full nominal size
 // means an idle GPU, since the driver and the desktop always use some memory.
 func (n *need) room(c *card) uint64 {
-	if _, is := sold(n.memory); is && c.total/100*(100-idleMemory) < n.memory {
+	if _, is := nominalSize(n.memory); is && c.total/100*(100-idleMemory) < n.memory {
 		return c.total / 100 * (100 - idleMemory)
 	}
 	return n.memory

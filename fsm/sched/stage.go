@@ -44,17 +44,17 @@ func (st *stager) unplaced(q *fsm.Queued) bool {
 	return st.source(q) != nil && q.Staging == nil && st.waits[q.ID] == nil
 }
 
-// stage asks the machines of some seats for an experiment's files. It returns nil if there is
+// stage asks the machines of some slots for an experiment's files. It returns nil if there is
 // nothing to wait for.
-func (st *stager) stage(q *fsm.Queued, seats []seat) *staging {
+func (st *stager) stage(q *fsm.Queued, slots []slot) *staging {
 	s, from, since := st.s, st.source(q), st.s.now
 	if from == nil {
 		return nil
 	}
 	var ids, names []string // in the order of the ranks
-	for _, seat := range slices.SortedFunc(slices.Values(seats), func(a, b seat) int { return byName(a.machine, b.machine) }) {
-		if !slices.Contains(ids, seat.ID) {
-			ids, names = append(ids, seat.ID), append(names, seat.Name)
+	for _, slot := range slices.SortedFunc(slices.Values(slots), func(a, b slot) int { return byName(a.machine, b.machine) }) {
+		if !slices.Contains(ids, slot.ID) {
+			ids, names = append(ids, slot.ID), append(names, slot.Name)
 		}
 	}
 	switch asked := q.Staging != nil && slices.Equal(q.Staging.Nodes, ids); {
@@ -76,13 +76,13 @@ func (st *stager) stage(q *fsm.Queued, seats []seat) *staging {
 	return &staging{from, strings.Join(names, ", "), end(usualStaging).Sub(s.began)}
 }
 
-// await is like stage, and reports whether the experiment waits for the copy. An heir and the
+// await is like stage, and reports whether the experiment waits for the copy. A recipient and the
 // holder of the promise do not, because their GPUs are set aside only for a limited time.
-func (st *stager) await(q *fsm.Queued, n *need, seats []seat) bool {
-	if promise := st.s.promise; n.heir != 0 || promise != nil && promise.Experiment == q.ID {
+func (st *stager) await(q *fsm.Queued, n *need, slots []slot) bool {
+	if promise := st.s.promise; n.recipient != 0 || promise != nil && promise.Experiment == q.ID {
 		return false
 	}
-	c := st.stage(q, seats)
+	c := st.stage(q, slots)
 	if c != nil {
 		st.waits[q.ID] = c
 	}
@@ -91,15 +91,15 @@ func (st *stager) await(q *fsm.Queued, n *need, seats []seat) bool {
 
 // awaitFiles reports whether an experiment that has found slots waits for its files. It keeps its
 // turn: the slots admit only work that ends before the copy is expected to.
-func (p *pass) awaitFiles(q *fsm.Queued, n *need, on []verdict) bool {
+func (p *pass) awaitFiles(q *fsm.Queued, n *need, on []match) bool {
 	if p.stager.source(q) == nil {
 		return false
 	}
-	seats := make([]seat, len(on))
+	slots := make([]slot, len(on))
 	for i, v := range on {
-		seats[i].machine = v.machine
+		slots[i].machine = v.machine
 	}
-	if !p.stager.await(q, n, seats) {
+	if !p.stager.await(q, n, slots) {
 		return false
 	}
 	until := p.stager.waits[q.ID].arrives

@@ -71,9 +71,9 @@ func (s *survey) stalledBy(a *fsm.Attempt) *machine {
 
 // idle returns how long a machine has made no progress on an attempt.
 func (s *survey) idle(a *fsm.Attempt, m *machine) time.Duration {
-	idle, inHand := m.begins[a.Token]
+	idle, reported := m.begins[a.Token]
 	switch first := a.Parts()[0]; {
-	case !inHand:
+	case !reported:
 		return s.now.Sub(a.AssignedAt)
 	case idle >= 0:
 		return idle

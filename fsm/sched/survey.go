@@ -77,7 +77,7 @@ type machine struct {
 	// reserving lists its runs that have reserved cores or memory.
 	reserving      []*run
 	resourceClaims []resourceClaim
-	// changes counts what was taken or claimed of it, so that an older verdict can be told from a current one.
+	// changes counts what was taken or claimed of it, so that an older match can be told from a current one.
 	changes int
 	// room counts its cards that are free or shared.
 	room int
@@ -90,9 +90,9 @@ type machine struct {
 	// online is set if it is heard often enough. quiet is how long it has not been heard.
 	online bool
 	quiet  time.Duration
-	travel Travel
+	inputs Travel
 	// incoming lists the copies that it is receiving.
-	incoming []*delivery
+	incoming []*treeCopy
 }
 
 func (m *machine) freeSlots() int { return max(0, m.CPUSlots-len(m.onCPU)) }
@@ -168,7 +168,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, travel: h.Travel}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Travel}
 		m.avoidOutside = settings.AvoidOutside
 		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
 			m.quiet = in.Leading
@@ -199,7 +199,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	}
 	s.outsiders = s.findOutsiders()
 	s.copies = copyTracker{view: v, clock: &s.clock, byID: s.byID}
-	s.copies.loadDeliveries()
+	s.copies.load()
 	s.failures = failureHistory{view: v, clock: &s.clock, machines: s.machines, faults: Faults(v, s.now), mismatches: mismatchesOf(v, s.now)}
 	for _, f := range s.failures.faults {
 		m := s.byID[f.Node.ID]

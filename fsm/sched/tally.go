@@ -30,9 +30,9 @@ type tally struct {
 	last []uint64
 }
 
-func (n *need) tally(verdicts ...verdict) *tally {
+func (n *need) tally(matches ...match) *tally {
 	t := &tally{need: n}
-	for _, v := range verdicts {
+	for _, v := range matches {
 		t.machines++
 		if n.gpus == 0 {
 			t.total += v.CPUSlots

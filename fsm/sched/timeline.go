@@ -83,7 +83,8 @@ func (t *timeline) note(p *pass) {
 		for _, c := range m.cards {
 			for _, r := range c.runs {
 				if t.planned[c] < timelineDepth && !slices.Contains(t.on[c], r) {
-					if t.on[c] = append(t.on[c], r); r.attempt == nil {
+					t.on[c] = append(t.on[c], r)
+					if r.attempt == nil {
 						t.planned[c]++
 					}
 				}

@@ -8,8 +8,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// scenarioTravel is the part of a scenario's machine that concerns inputs.
-type scenarioTravel struct {
+// scenarioInputs is the part of a scenario's machine that concerns inputs.
+type scenarioInputs struct {
 	Platform fsm.Platform `json:"platform"`
 	RoomGiB  *int64       `json:"room_gib"`
 	RateMiB  int64        `json:"rate_mib"`
@@ -21,7 +21,7 @@ type scenarioTravel struct {
 	Directories map[string]bool `json:"directories"` // by path, for ana
 }
 
-func (s scenarioTravel) travel() sched.Travel {
+func (s scenarioInputs) inputStatus() sched.Travel {
 	t := sched.Travel{Rate: s.RateMiB * mib, Directories: map[string]bool{}}
 	if s.RoomGiB != nil {
 		t.Room, t.RoomKnown = *s.RoomGiB*gib, true

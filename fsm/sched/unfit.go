@@ -8,8 +8,8 @@ import (
 )
 
 // unfitNodes explains why the machines cannot satisfy the need, naming a few of them.
-func (n *need) unfitNodes(verdicts []verdict) message.Message {
-	if why := n.noneLargeEnough(verdicts); !why.IsZero() && n.nodeID == "" {
+func (n *need) unfitNodes(matches []match) message.Message {
+	if why := n.noneLargeEnough(matches); !why.IsZero() && n.nodeID == "" {
 		return why
 	}
 	type group struct {
@@ -18,7 +18,7 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 	}
 	var groups []group
 	unfit := 0
-	for _, v := range verdicts {
+	for _, v := range matches {
 		if v.fits() || n.nodeID != "" && v.ID != n.nodeID {
 			continue
 		}
@@ -33,7 +33,7 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 		}
 		groups[i].nodes = append(groups[i].nodes, v.Name)
 	}
-	fit, more := len(verdicts)-unfit, unfit // fit applies only if no node was requested
+	fit, more := len(matches)-unfit, unfit // fit applies only if no node was requested
 	var reasons []message.Message
 	for _, g := range groups[:min(len(groups), maxNamed)] {
 		reason := message.New("plan.node_state", "node", g.nodes[0], "state", g.state)
@@ -53,7 +53,7 @@ func (n *need) unfitNodes(verdicts []verdict) message.Message {
 	case fit == 0 && !slices.ContainsFunc(groups, func(g group) bool { return g.state.Code() != "plan.node_no_kit" }):
 		return message.New("plan.no_node_has_kit")
 	case fit > 0:
-		return message.New("plan.few_nodes_fit", "fit", fit, "nodes", len(verdicts), "reasons", reasons)
+		return message.New("plan.few_nodes_fit", "fit", fit, "nodes", len(matches), "reasons", reasons)
 	}
 	return message.New("plan.no_node_fits", "reasons", reasons)
 }
@@ -94,7 +94,7 @@ func (n *need) unfit(m *machine) message.Message {
 
 // tooFew explains why a machine's GPUs are insufficient even after all the queue's work on them has
 // ended.
-func (n *need) tooFew(v verdict) message.Message {
+func (n *need) tooFew(v match) message.Message {
 	if len(v.cards) == 0 {
 		if n.node != "" {
 			return message.New("plan.node_no_gpu_but_cpu")

@@ -37,7 +37,8 @@ func TestSmokeTestsAdmitNoLongRun(t *testing.T) {
 		w.by = "bob"
 		limit := gap * time.Duration(rapid.SampledFrom([]int{0, 4, 100}).Draw(t, "limit"))
 		id := w.submit(limited(1, limit), 1)[0]
-		if w.settle(); w.current(id) != nil {
+		w.settle()
+		if w.current(id) != nil {
 			t.Fatalf("a run with the limit %s got a gap of %s", limit, gap)
 		}
 	})

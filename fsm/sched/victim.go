@@ -20,9 +20,10 @@ type request struct {
 type victim struct {
 	*run
 	e *fsm.Experiment
-	// pausable is false for a run that has borrowed its GPUs and is no longer resumable. forfeit is
-	// set if it may be preempted, because a pause does not get back what it has borrowed.
-	pausable, forfeit bool
+	// pausable is false for a run that has borrowed its GPUs and is no longer resumable.
+	// reclaimable is set if it may be preempted, because a pause does not get back what it has
+	// borrowed.
+	pausable, reclaimable bool
 	// ready is the end of its slice.
 	ready time.Duration
 	// every is the interval between its checkpoints, or 0 if that is unknown. saved is the time of
@@ -55,18 +56,18 @@ func (pm *pauseModel) newVictim(r *run) *victim {
 	if a := r.attempt; a != nil {
 		v.e = pm.view.Experiment(r.experiment)
 		v.pausable = pm.view.Pausable(a) || r.assigned && pm.view.ResumableIn(v.e, r.batch).OK()
-		v.forfeit = pm.view.Reclaimable(a, pm.clock.began) && !v.e.Cancelling
+		v.reclaimable = pm.view.Reclaimable(a, pm.clock.began) && !v.e.Cancelling
 	} else {
 		v.e = r.queued.Experiment
 		v.pausable = pm.view.ResumableIn(v.e, r.batch).OK()
 	}
-	if !v.pausable && !v.forfeit {
+	if !v.pausable && !v.reclaimable {
 		return nil
 	}
 	v.ready, v.saved = pm.timer.timed(r).start+pm.view.Slice(v.e), r.start
 	if a := r.attempt; a != nil && a.Pause == nil && !a.PauseWithdrawnAt.IsZero() {
 		// Every request signals the program, so requests must not follow each other closely.
-		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(pm.clock.began)+min(pm.patience(), settleTime))
+		v.ready = max(v.ready, a.PauseWithdrawnAt.Sub(pm.clock.began)+min(pm.answerTimeout(), settleTime))
 	}
 	saved := pm.view.Checkpoints(r.experiment)
 	for i, c := range saved {
@@ -91,20 +92,20 @@ func (pm *pauseModel) newVictim(r *run) *victim {
 	return v
 }
 
-// patience is how long a request may go unanswered before another run is asked as well.
-func (pm *pauseModel) patience() time.Duration {
+// answerTimeout is how long a request may go unanswered before another run is asked as well.
+func (pm *pauseModel) answerTimeout() time.Duration {
 	return min(max(pm.slice/10, 3*time.Second), 3*time.Minute)
 }
 
 // grace is how late a run's checkpoint may be.
-func (pm *pauseModel) grace(v *victim) time.Duration { return max(pm.patience(), v.every/4) }
+func (pm *pauseModel) grace(v *victim) time.Duration { return max(pm.answerTimeout(), v.every/4) }
 
 // nextSave returns when a run that keeps running from the given time is expected to write its next
 // checkpoint.
 func (pm *pauseModel) nextSave(v *victim, from time.Duration) time.Duration {
 	switch {
 	case v.every == 0:
-		return from + pm.patience()/3 // it may save on request
+		return from + pm.answerTimeout()/3 // it may save on request
 	case from <= 0:
 		return max(0, v.saved+v.every)
 	}
@@ -123,7 +124,7 @@ func (pm *pauseModel) doubtfulAt(v *victim, slots int64) time.Duration {
 	case v.every > 0:
 		return pm.nextSave(v, v.request.made) + pm.grace(v)
 	case slots == 1:
-		return v.request.made + pm.patience()
+		return v.request.made + pm.answerTimeout()
 	}
 	return v.request.made + max(2*pm.slice, time.Minute)
 }
@@ -138,32 +139,32 @@ func (pm *pauseModel) takesEffect(v *victim) time.Duration {
 	return min(never, pm.clock.at+pm.timer.future.of(f))
 }
 
-// bidder is a pending experiment that looks for runs to pause.
-type bidder struct {
+// requester is a pending experiment that looks for runs to pause.
+type requester struct {
 	*fsm.Queued
 	rank fsm.Rank
 	// keeps is set if GPUs are reserved for it, or would be.
 	keeps bool
 }
 
-// owes reports whether a run got its GPUs on the condition that it gives them back to b.
-func (sl *slicer) owes(v *victim, b bidder) bool {
+// mustReturn reports whether a run got its GPUs on the condition that it gives them back to b.
+func (sl *slicer) mustReturn(v *victim, b requester) bool {
 	if v.backfill == fsm.BackfillPausable {
 		return (b.keeps || v.request.waiter == b.ID) && v.e.Standing() <= b.Priority
 	}
-	return v.batch.ID != b.Batch && sl.demand.overdrawn(v.run)
+	return v.batch.ID != b.Batch && sl.demand.stillOverLimit(v.run)
 }
 
 // yields reports whether a run has to give way to b once its slice has ended.
-func (sl *slicer) yields(v *victim, b bidder) bool {
+func (sl *slicer) yields(v *victim, b requester) bool {
 	switch {
 	case v == nil || v.chosen:
 		return false
-	case v.forfeit && sl.owes(v, b):
+	case v.reclaimable && sl.mustReturn(v, b):
 		return true
 	case !v.pausable || sl.endsAnyway(v):
 		return false
-	case sl.owes(v, b):
+	case sl.mustReturn(v, b):
 		return true
 	case v.e.Standing() != b.Priority:
 		return v.e.Standing() < b.Priority
@@ -179,12 +180,12 @@ func (sl *slicer) yields(v *victim, b bidder) bool {
 // endsAnyway reports whether a run is expected to finish about as soon as it could be paused.
 func (sl *slicer) endsAnyway(v *victim) bool {
 	s := sl.s
-	return v.forecast.Reliable() && v.forecastAt+v.forecast.High <= s.pauses.nextSave(v, max(s.at, v.ready))+s.pauses.patience()
+	return v.forecast.Reliable() && v.forecastAt+v.forecast.High <= s.pauses.nextSave(v, max(s.at, v.ready))+s.pauses.answerTimeout()
 }
 
-// pausedInVain reports whether a run was recently paused for b, which then could not use the GPU,
-// for example because too little of its memory became free.
-func (sl *slicer) pausedInVain(v *victim, b bidder) bool {
+// pausedWithoutUse reports whether a run was recently paused for b, which then could not use the
+// GPU, for example because too little of its memory became free.
+func (sl *slicer) pausedWithoutUse(v *victim, b requester) bool {
 	if b.Slots > 1 || v.attempt == nil || sl.s.at-v.start >= 8*sl.s.pauses.slice {
 		return false
 	}
@@ -193,13 +194,13 @@ func (sl *slicer) pausedInVain(v *victim, b bidder) bool {
 }
 
 // doubtful reports whether a run has left a request unanswered for too long for b to count on it.
-func (sl *slicer) doubtful(r *run, b bidder) bool {
+func (sl *slicer) doubtful(r *run, b requester) bool {
 	return r.victim != nil && !r.stopping && sl.s.pauses.doubtfulAt(r.victim, b.Slots) <= sl.s.at
 }
 
-// forfeits reports whether a run would be preempted for b instead of paused.
-func (sl *slicer) forfeits(r *run, b bidder) bool {
-	if r.victim != nil && r.victim.forfeit && sl.owes(r.victim, b) {
+// reclaims reports whether a run would be preempted for b instead of paused.
+func (sl *slicer) reclaims(r *run, b requester) bool {
+	if r.victim != nil && r.victim.reclaimable && sl.mustReturn(r.victim, b) {
 		return true
 	}
 	makesWay := func(m *machine) bool { return m.hosts(r) && sl.reserver.makesWay(r, b.Queued, m) }
@@ -208,26 +209,26 @@ func (sl *slicer) forfeits(r *run, b bidder) bool {
 
 // available reports whether b may ask for the GPUs of a run now. The run must count against all
 // allowances in over.
-func (sl *slicer) available(r *run, b bidder, over []*allowance) bool {
+func (sl *slicer) available(r *run, b requester, over []*allowance) bool {
 	if slices.ContainsFunc(over, func(a *allowance) bool { return !a.counts(r) }) {
 		return false
 	}
 	v := r.victim
-	return r.stopping || sl.forfeits(r, b) || v != nil && v.ready <= sl.s.at && sl.yields(v, b) && !sl.pausedInVain(v, b)
+	return r.stopping || sl.reclaims(r, b) || v != nil && v.ready <= sl.s.at && sl.yields(v, b) && !sl.pausedWithoutUse(v, b)
 }
 
-// surestSeats is like search for the available runs that b can count on.
-func (sl *slicer) surestSeats(b bidder, n *need, over []*allowance) []seat {
-	return sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) && (!sl.doubtful(r, b) || sl.forfeits(r, b)) }, over == nil)
+// reliableSlots is like search for the available runs that b can count on.
+func (sl *slicer) reliableSlots(b requester, n *need, over []*allowance) []slot {
+	return sl.search(b, n, func(r *run) bool { return sl.available(r, b, over) && (!sl.doubtful(r, b) || sl.reclaims(r, b)) }, over == nil)
 }
 
-// search returns the seats that pauses would free for b at the least cost, or nil if there are too
-// few. It counts only on runs that pass yields, and takes free seats only if idle is set.
-func (sl *slicer) search(b bidder, n *need, yields func(*run) bool, idle bool) []seat {
+// search returns the slots that pauses would free for b at the least cost, or nil if there are too
+// few. It counts only on runs that pass yields, and takes free slots only if idle is set.
+func (sl *slicer) search(b requester, n *need, yields func(*run) bool, idle bool) []slot {
 	rs, want := sl.reserver, n.gpus
-	yielding := func(s seat) bool { return !slices.ContainsFunc(s.runs, func(r *run) bool { return !yields(r) }) }
-	cheaper := func(x, y seat) int { return cmp.Compare(sl.cost(b, want, x), sl.cost(b, want, y)) }
-	useless := func(s seat) bool {
+	yielding := func(s slot) bool { return !slices.ContainsFunc(s.runs, func(r *run) bool { return !yields(r) }) }
+	cheaper := func(x, y slot) int { return cmp.Compare(sl.cost(b, want, x), sl.cost(b, want, y)) }
+	useless := func(s slot) bool {
 		switch {
 		case s.taken:
 			return true
@@ -235,47 +236,48 @@ func (sl *slicer) search(b bidder, n *need, yields func(*run) bool, idle bool) [
 			return s.card.tier == tierForeign || !yielding(s)
 		}
 		// The memory of a paused run is reported as used for a while.
-		return s.card.heir() != b.ID && (!idle || n.standing(s.card) != usable)
+		return s.card.recipient() != b.ID && (!idle || n.standing(s.card) != usable)
 	}
 	var options []option
-	var seats []seat
-	for _, v := range sl.verdicts(n) {
-		if seats = slices.DeleteFunc(rs.seatsOf(seats[:0], b.Queued, n, v), useless); len(seats) < want {
+	var slots []slot
+	for _, v := range sl.matches(n) {
+		slots = slices.DeleteFunc(rs.slotsOf(slots[:0], b.Queued, n, v), useless)
+		if len(slots) < want {
 			continue
 		}
-		slices.SortStableFunc(seats, cheaper)
-		if chosen := rs.withResources(b.Queued, n, fewestRuns(seats, want), seats, yielding, cheaper); chosen != nil {
-			options = cheapest(options, n.nodes, option{seats: chosen, cost: time.Duration(sl.cost(b, want, chosen...))})
+		slices.SortStableFunc(slots, cheaper)
+		if chosen := rs.withResources(b.Queued, n, fewestRuns(slots, want), slots, yielding, cheaper); chosen != nil {
+			options = cheapest(options, n.nodes, option{slots: chosen, cost: time.Duration(sl.cost(b, want, chosen...))})
 		}
 	}
-	return seatsIn(options, n.nodes)
+	return slotsIn(options, n.nodes)
 }
 
-// verdicts judges the machines on which a pause could help a need.
-func (sl *slicer) verdicts(n *need) (verdicts []verdict) {
+// matches judges the machines on which a pause could help a need.
+func (sl *slicer) matches(n *need) (matches []match) {
 	if n.avoids() {
 		return sl.s.judgeAll(n)
 	}
 	for _, m := range sl.s.machines {
 		if !m.full { // gather has loaded those with victims
-			verdicts = append(verdicts, sl.s.judge(n, m))
+			matches = append(matches, sl.s.judge(n, m))
 		}
 	}
-	return verdicts
+	return matches
 }
 
-// cost grades the seats of one machine for a bidder that wants that many. It prefers, in this
-// order: seats that are being freed for it already, runs that are not killed, runs that have not
-// ignored a request, runs that owe their GPUs, low priorities, few GPUs, the machine with its
-// staged files, an early checkpoint and a bad rank.
-func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
+// cost grades the slots of one machine for a requester that wants that many. It prefers, in this
+// order: slots that are being freed for it already, runs that are not killed, runs that have not
+// ignored a request, runs that must return their GPUs, low priorities, few GPUs, the machine with
+// its staged files, an early checkpoint and a bad rank.
+func (sl *slicer) cost(b requester, want int, slots ...slot) score {
 	var own, killed, ignored, entitled bool
 	priority := fsm.Low
 	var gpus, wait int64
 	var counted []*run
 	best := fsm.Rank(math.MaxInt64)
-	for _, s := range seats {
-		own = own || s.card != nil && s.card.heir() == b.ID || len(seats) == 1 && len(s.runs) == 0
+	for _, s := range slots {
+		own = own || s.card != nil && s.card.recipient() == b.ID || len(slots) == 1 && len(s.runs) == 0
 		for _, r := range s.runs {
 			own = own || r.request.waiter == b.ID
 			v := r.victim
@@ -283,9 +285,9 @@ func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
 				continue
 			}
 			counted, gpus, best, wait = append(counted, r), gpus+r.gpus, min(best, v.rank), max(wait, sl.waitClass(v))
-			killed = killed || v.forfeit
+			killed = killed || v.reclaimable
 			ignored = ignored || v.every == 0 && (r.request.waiter != 0 || r.attempt != nil && !r.attempt.PauseWithdrawnAt.IsZero())
-			if !sl.owes(v, b) {
+			if !sl.mustReturn(v, b) {
 				entitled, priority = true, max(priority, v.e.Standing())
 			}
 		}
@@ -294,8 +296,9 @@ func (sl *slicer) cost(b bidder, want int, seats ...seat) score {
 		gpus = max(gpus, int64(want))
 	}
 	s := score(0).unless(!own).unless(killed).unless(ignored).unless(entitled).then(uint64(priority-fsm.Low), 3)
-	s = s.then(uint64(gpus), 12).unless(!b.StagesOn(seats[0].ID))
-	// The bits of a positive float have the order of its value, and fit where those of a rank do not.
+	s = s.then(uint64(gpus), 12).unless(!b.StagesOn(slots[0].ID))
+	// The bits of a positive float have the order of its value, and fit where those of a rank do
+	// not.
 	return s.then(uint64(wait), 3).thenMost(uint64(math.Float32bits(float32(best))), 31)
 }
 
@@ -313,10 +316,12 @@ func (sl *slicer) waitClass(v *victim) int64 {
 	return unknown + 1
 }
 
-// freeAt returns when a run is expected to leave a seat that is reserved for q, and whether that is
+// freeAt returns when a run is expected to leave a slot that is reserved for q, and whether that is
 // because it would be paused for q.
 func (sl *slicer) freeAt(r *run, q *fsm.Queued) (at time.Duration, paused bool) {
-	if sl.gather(); sl.s.timer.timed(r).victim == nil || r.stopping || !sl.yields(r.victim, sl.bidderOf(q, true)) || sl.s.pauses.doubtfulAt(r.victim, q.Slots) <= sl.s.at {
+	sl.gather()
+	sl.s.timer.timed(r)
+	if r.victim == nil || r.stopping || !sl.yields(r.victim, sl.requesterOf(q, true)) || sl.s.pauses.doubtfulAt(r.victim, q.Slots) <= sl.s.at {
 		return r.end, false
 	}
 	return sl.s.pauses.nextSave(r.victim, max(sl.s.at, r.victim.ready)), true

@@ -18,34 +18,34 @@ func (ex *explainer) waited(e *fsm.Experiment) []message.Message {
 		return nil
 	}
 	from, to := a.StartedAt.Add(-time.Duration(a.Waited)*time.Millisecond), a.AssignedAt
-	var said []message.Message
+	var lines []message.Message
 	if before := from.Sub(e.CreatedAt); a.Number == 1 && before >= time.Second {
-		said = append(said, message.New("plan.waited_not_ready", "duration", rounded(before)))
+		lines = append(lines, message.New("plan.waited_not_ready", "duration", rounded(before)))
 	}
 	if to.Sub(from) < time.Second {
-		said = append(said, message.New("plan.waited_not"))
+		lines = append(lines, message.New("plan.waited_not"))
 	} else {
-		said = append(said, message.New("plan.waited", "duration", rounded(to.Sub(from))))
-		said = append(said, ex.newPast(e, a).explain(from, to)...)
+		lines = append(lines, message.New("plan.waited", "duration", rounded(to.Sub(from))))
+		lines = append(lines, ex.newWaitHistory(e, a).explain(from, to)...)
 	}
 	if setup := a.StartedAt.Sub(to); setup >= 2*time.Second {
-		said = append(said, message.New("plan.waited_setup", "duration", rounded(setup)))
+		lines = append(lines, message.New("plan.waited_setup", "duration", rounded(setup)))
 	}
 	switch a.Backfill {
 	case fsm.BackfillLimit:
-		said = append(said, message.New("plan.backfilled_by_limit"))
+		lines = append(lines, message.New("plan.backfilled_by_limit"))
 	case fsm.BackfillForecast:
-		said = append(said, message.New("plan.backfilled_by_forecast"))
+		lines = append(lines, message.New("plan.backfilled_by_forecast"))
 	case fsm.BackfillPausable:
-		said = append(said, message.New("plan.backfilled_pausable"))
+		lines = append(lines, message.New("plan.backfilled_pausable"))
 	case fsm.BackfillStoppable:
-		said = append(said, message.New("plan.backfilled_stoppable"))
+		lines = append(lines, message.New("plan.backfilled_stoppable"))
 	}
-	return said
+	return lines
 }
 
-// past replays the slots that other attempts held while one experiment waited.
-type past struct {
+// waitHistory replays the slots that other attempts held while one experiment waited.
+type waitHistory struct {
 	*survey
 	experiment *fsm.Experiment
 	batch      *batch
@@ -67,11 +67,11 @@ type change struct {
 	apply func(by int)
 }
 
-func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
+func (ex *explainer) newWaitHistory(e *fsm.Experiment, a *fsm.Attempt) *waitHistory {
 	b := ex.demand.batchOf(ex.s.view.Batch(e.Batch))
 	k := keyOf(b.spec, ex.s.hasGPU)
 	k.gpus, k.leastMemory = len(a.GPUs), e.LeastMemory
-	h := &past{
+	h := &waitHistory{
 		survey: ex.s, experiment: e, batch: b, need: newNeed(ex.s.view, k, b.spec),
 		suitable: map[string]*machine{}, holders: map[string]int{}, free: map[*machine]int{}, reserved: map[*machine]int{}, uncopied: map[*machine]int{}, gpus: map[fsm.Subject]int64{},
 		resources: map[*machine]fsm.Resources{},
@@ -92,10 +92,11 @@ func (ex *explainer) newPast(e *fsm.Experiment, a *fsm.Attempt) *past {
 	return h
 }
 
-func (h *past) explain(from, to time.Time) []message.Message {
+func (h *waitHistory) explain(from, to time.Time) []message.Message {
 	changes := []change{{to, 0, func(int) {}}}
 	during := func(begin, end time.Time, apply func(int)) bool {
-		if end = cmp.Or(end, to); !begin.Before(to) || !end.After(from) {
+		end = cmp.Or(end, to)
+		if !begin.Before(to) || !end.After(from) {
 			return false
 		}
 		changes = append(changes, change{begin, 1, apply}, change{end, -1, apply})
@@ -119,44 +120,47 @@ func (h *past) explain(from, to time.Time) []message.Message {
 			}
 		}
 	}
-	var people []string
+	var users []string
 	var later []uint64
 	for e := range h.view.Experiments() {
 		if e == h.experiment || e.Status.Ended() && e.EndedAt.Before(from) || e.CreatedAt.After(to) {
 			continue
 		}
 		for a := range h.view.Attempts(e.ID) {
-			if during(a.AssignedAt, a.EndedAt, func(by int) { h.hold(e, a, by) }) && h.competes(a) {
-				if people = append(people, e.User); e.ID > h.experiment.ID && !a.AssignedAt.Before(from) {
+			overlaps := during(a.AssignedAt, a.EndedAt, func(by int) { h.hold(e, a, by) })
+			if overlaps && h.competes(a) {
+				users = append(users, e.User)
+				if e.ID > h.experiment.ID && !a.AssignedAt.Before(from) {
 					later = append(later, e.ID)
 				}
 			}
 		}
 	}
-	said := h.replay(changes, from, to)
-	if len(people) > 0 {
-		said = append(said, message.New("plan.waited_for_people", "users", few(slices.Compact(slices.Sorted(slices.Values(people))))))
+	lines := h.replay(changes, from, to)
+	if len(users) > 0 {
+		lines = append(lines, message.New("plan.waited_for_people", "users", few(slices.Compact(slices.Sorted(slices.Values(users))))))
 	}
 	if len(later) > 0 {
-		said = append(said, message.New("plan.waited_for_later", "experiments", numbered(later)))
+		lines = append(lines, message.New("plan.waited_for_later", "experiments", numbered(later)))
 	}
-	return said
+	return lines
 }
 
-func (h *past) competes(a *fsm.Attempt) bool {
+func (h *waitHistory) competes(a *fsm.Attempt) bool {
 	return slices.ContainsFunc(a.Parts(), func(p fsm.Part) bool {
 		return len(p.GPUs) == 0 && h.suitable[p.Node] != nil || slices.ContainsFunc(p.GPUs, func(uuid string) bool { return h.suitable[uuid] != nil })
 	})
 }
 
-func (h *past) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
+func (h *waitHistory) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
 	if e.Batch == h.experiment.Batch {
 		h.siblings += by
 	}
 	for _, p := range a.Parts() {
 		h.gpus[fsm.Subject{User: e.User}] += int64(by * len(p.GPUs))
 		h.gpus[fsm.Subject{Project: e.Project}] += int64(by * len(p.GPUs))
-		if m, reserved := h.byID[p.Node], h.view.Batch(e.Batch).Spec.Resources(); by > 0 {
+		m, reserved := h.byID[p.Node], h.view.Batch(e.Batch).Spec.Resources()
+		if by > 0 {
 			h.resources[m] = h.resources[m].Plus(reserved)
 		} else {
 			h.resources[m] = h.resources[m].Minus(reserved)
@@ -173,7 +177,7 @@ func (h *past) hold(e *fsm.Experiment, a *fsm.Attempt, by int) {
 }
 
 // replay sums how long each cause applied, in order of first occurrence.
-func (h *past) replay(changes []change, from, to time.Time) (said []message.Message) {
+func (h *waitHistory) replay(changes []change, from, to time.Time) (lines []message.Message) {
 	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
 	var causes []message.Message
 	// Slots are briefly free between any two runs.
@@ -191,13 +195,13 @@ func (h *past) replay(changes []change, from, to time.Time) (said []message.Mess
 	}
 	for _, cause := range causes {
 		if took[cause] >= least {
-			said = append(said, message.New("plan.waited_because", "duration", rounded(took[cause]), "reason", cause))
+			lines = append(lines, message.New("plan.waited_because", "duration", rounded(took[cause]), "reason", cause))
 		}
 	}
-	return said
+	return lines
 }
 
-func (h *past) cause() message.Message {
+func (h *waitHistory) cause() message.Message {
 	if most := h.batch.spec.MaxParallel; most > 0 && h.siblings >= most {
 		return message.New("plan.was_max_parallel", "max_parallel", most)
 	}
@@ -206,13 +210,17 @@ func (h *past) cause() message.Message {
 			return message.New("plan.was_at_limit", "who", a.Name(), "most", a.Most)
 		}
 	}
-	free, enough, unreserved, supplied, roomy := 0, 0, 0, 0, 0
+	free, enough, unreserved, supplied, withResources := 0, 0, 0, 0, 0
 	for _, m := range h.machines {
-		if free += max(0, h.free[m]); h.free[m] >= max(1, h.need.gpus) {
-			if enough++; h.reserved[m] == 0 {
-				if unreserved++; h.uncopied[m] == 0 {
-					if supplied++; m.Capacity.Minus(h.resources[m]).Covers(h.need.resources) {
-						roomy++
+		free += max(0, h.free[m])
+		if h.free[m] >= max(1, h.need.gpus) {
+			enough++
+			if h.reserved[m] == 0 {
+				unreserved++
+				if h.uncopied[m] == 0 {
+					supplied++
+					if m.Capacity.Minus(h.resources[m]).Covers(h.need.resources) {
+						withResources++
 					}
 				}
 			}
@@ -229,7 +237,7 @@ func (h *past) cause() message.Message {
 		return message.New("plan.was_reserved")
 	case supplied < h.need.nodes:
 		return message.New("plan.was_uncopied")
-	case roomy < h.need.nodes:
+	case withResources < h.need.nodes:
 		return message.New("plan.was_resources")
 	}
 	return message.New("plan.was_unavailable")

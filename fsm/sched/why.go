@@ -101,18 +101,18 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	if n == nil {
 		n = ex.demand.needOf(o.batch, o.queued)
 	}
-	verdicts, idle := ex.s.judgeForReasons(n)
-	for _, v := range verdicts {
+	matches, idle := ex.s.judgeForReasons(n)
+	for _, v := range matches {
 		line := NodeReason{Node: v.ID, Name: v.Name, Sentence: n.line(v)}
 		if v.lacking == uncopied {
 			line.Sentence = ex.s.copies.inputLine(n, v)
 		}
-		if o.cause == starts && slices.ContainsFunc(o.on, func(on verdict) bool { return on.machine == v.machine }) {
+		if o.cause == starts && slices.ContainsFunc(o.on, func(on match) bool { return on.machine == v.machine }) {
 			line.Sentence = message.New("plan.node_takes_it")
 		}
 		x.Nodes = append(x.Nodes, line)
 	}
-	x.Cards = ex.cardReasons(n, verdicts, e.ID)
+	x.Cards = ex.cardReasons(n, matches, e.ID)
 	if victims := ex.reserver.victims[e.ID]; len(victims) > 0 {
 		x.Blocking, x.Start = distinct(victims), message.New("plan.dependencies_end", "experiments", numbered(victims))
 		return
@@ -139,32 +139,32 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		x.Blocking, x.Start = ex.missingAllowance(o.over, n)
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
-		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.directoryHints(n, e, verdicts)
-		if x.Start = ex.missingCopies(e.ID, n, verdicts, idle); !x.Start.IsZero() {
+		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.directoryHints(n, e, matches)
+		if x.Start = ex.missingCopies(e.ID, n, matches, idle); !x.Start.IsZero() {
 			return
 		}
-		if users := n.awaitedOutsiders(verdicts); users != nil {
+		if users := n.awaitedOutsiders(matches); users != nil {
 			x.Start, x.Estimate.Basis = message.New("outside.ends", "users", users), message.New("outside.unknown_end")
 			if ex.s.view.Scheduling().AvoidOutside && n.memory == 0 && !n.harmed {
 				x.Start = message.New("outside.ends_or_fits", "ends", x.Start)
 			}
 			return
 		}
-		x.Blocking, x.Start = ex.missing(n, verdicts, planned)
-		if x.Summary = n.summary(verdicts); !x.Summary.IsZero() {
+		x.Blocking, x.Start = ex.missing(n, matches, planned)
+		if x.Summary = n.summary(matches); !x.Summary.IsZero() {
 			x.Line = ex.s.view.Position(e.ID)
 		}
 	}
 }
 
 // summary says in a few words what the slots do that could serve a need; zero if there are too few.
-func (n *need) summary(verdicts []verdict) message.Message {
-	t := n.tally(slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })...)
+func (n *need) summary(matches []match) message.Message {
+	t := n.tally(slices.DeleteFunc(slices.Clone(matches), func(v match) bool { return !v.fits() })...)
 	switch {
 	case t.machines < n.nodes:
 		return message.Message{}
-	case len(slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() || !v.hasSlots(n) })) >= n.nodes &&
-		slices.ContainsFunc(verdicts, func(v verdict) bool { return v.fits() && v.onlyShort(n) }):
+	case len(slices.DeleteFunc(slices.Clone(matches), func(v match) bool { return !v.fits() || !v.hasSlots(n) })) >= n.nodes &&
+		slices.ContainsFunc(matches, func(v match) bool { return v.fits() && v.onlyShort(n) }):
 		return message.New("plan.summary_resources")
 	case t.held == t.total && t.total > 1:
 		return message.New("plan.summary_all_busy", "slots", n.amount(t.total))
@@ -177,7 +177,7 @@ func (n *need) summary(verdicts []verdict) message.Message {
 }
 
 // line is how one machine stands to a need, for a list.
-func (n *need) line(v verdict) message.Message {
+func (n *need) line(v match) message.Message {
 	if !v.fits() {
 		return v.unfit
 	}
@@ -191,9 +191,9 @@ func (n *need) line(v verdict) message.Message {
 
 // missing says which experiments' ends would give a need its slot, on the planned machines if there
 // are any.
-func (ex *explainer) missing(n *need, verdicts []verdict, planned []string) ([]uint64, message.Message) {
-	fit := slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return !v.fits() })
-	isReserved := func(v verdict) bool { return n.barredBy(v.reservations) != nil }
+func (ex *explainer) missing(n *need, matches []match, planned []string) ([]uint64, message.Message) {
+	fit := slices.DeleteFunc(slices.Clone(matches), func(v match) bool { return !v.fits() })
+	isReserved := func(v match) bool { return n.barredBy(v.reservations) != nil }
 	first := slices.IndexFunc(fit, isReserved)
 	if unreserved := slices.DeleteFunc(slices.Clone(fit), isReserved); len(unreserved) >= n.nodes {
 		fit, first = unreserved, -1
@@ -207,7 +207,7 @@ func (ex *explainer) missing(n *need, verdicts []verdict, planned []string) ([]u
 		return nil, message.New("plan.reservation_ends", "reservation", n.barredBy(fit[first].reservations).reservation.Name())
 	}
 	near := nearest(n, fit)
-	slices.SortStableFunc(near, func(a, b verdict) int {
+	slices.SortStableFunc(near, func(a, b match) int {
 		return compareBool(slices.Contains(planned, b.ID), slices.Contains(planned, a.ID))
 	})
 	if n.nodes > 1 {
@@ -215,7 +215,7 @@ func (ex *explainer) missing(n *need, verdicts []verdict, planned []string) ([]u
 	}
 	best := near[0]
 	if !best.short.IsZero() {
-		return n.missingOn([]verdict{best})
+		return n.missingOn([]match{best})
 	}
 	all, one := n.tally(fit...), n.tally(best)
 	blocking := distinct(append(all.heldBy, all.keptFor...))
@@ -232,11 +232,11 @@ func (ex *explainer) missing(n *need, verdicts []verdict, planned []string) ([]u
 
 // missingOn returns the slots, cores and memory that a need lacks on each of some machines, and the
 // experiments that hold them.
-func (n *need) missingOn(verdicts []verdict) ([]uint64, message.Message) {
+func (n *need) missingOn(matches []match) ([]uint64, message.Message) {
 	var slots []message.Message
 	var holders []uint64
 	more := 0
-	for _, v := range verdicts {
+	for _, v := range matches {
 		if !v.hasSlots(n) {
 			t, lack := n.tally(v), max(1, n.gpus)-v.has(n)
 			slots = append(slots, message.New("plan.on_node", "slots", n.additional(lack), "node", v.Name))

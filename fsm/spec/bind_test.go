@@ -118,7 +118,8 @@ func TestRerunAddsObservedOptions(t *testing.T) {
 		made := mustMake(t, Request{Command: argvOf(c.command)})
 		for _, sets := range [][]string{{c.set}, nil} { // a rerun of the rerun is the same
 			var err error
-			if made, err = Again(WithOptions(&made.Spec, sets, got), 0, Request{Set: sets}); err != nil {
+			made, err = Again(WithOptions(&made.Spec, sets, got), 0, Request{Set: sets})
+			if err != nil {
 				t.Fatal(err)
 			}
 			if text := CommandText(&made.Spec, 0); text != c.want || (len(made.Spec.Unused) > 0) != (text == c.command) {

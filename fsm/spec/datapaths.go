@@ -55,7 +55,8 @@ func AbsolutePaths(before, text string) []PathMention {
 			if k := strings.IndexAny(name, "$*?{%"); k >= 0 {
 				name = name[:max(0, strings.LastIndexByte(name[:k], '/'))]
 			}
-			if name = path.Clean("/" + name); name != "/" {
+			name = path.Clean("/" + name)
+			if name != "/" {
 				all = append(all, PathMention{strings.TrimSuffix(prefix, "/") + name, key})
 			}
 		}
@@ -107,7 +108,8 @@ func appendPaths(all []PathMention, key string, v *value) []PathMention {
 		return append(all, AbsolutePaths(key, v.text)...)
 	}
 	for _, item := range v.items {
-		if all = appendPaths(all, key, item); strings.HasPrefix(item.text, "-") { // a list of arguments
+		all = appendPaths(all, key, item)
+		if strings.HasPrefix(item.text, "-") { // a list of arguments
 			key = item.text + " "
 		}
 	}

@@ -71,10 +71,12 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	if len(s.Command) > 0 && !has(s.Config, blockKey+".command") {
 		beside = append(beside, setting(blockKey+".command", s.Command))
 	}
-	if s.Config, err = withSets(s.Config, beside, s.NeedsKit()); err != nil {
+	s.Config, err = withSets(s.Config, beside, s.NeedsKit())
+	if err != nil {
 		return Draft{}, err
 	}
-	if d.Config, err = Copy(&s); err != nil {
+	d.Config, err = Copy(&s)
+	if err != nil {
 		return Draft{}, err
 	}
 	for _, set := range sets {
@@ -84,7 +86,8 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 			d.Unknown = append(d.Unknown, key)
 		}
 	}
-	if d.Config, err = withSets(d.Config, sets, s.NeedsKit()); err != nil {
+	d.Config, err = withSets(d.Config, sets, s.NeedsKit())
+	if err != nil {
 		return Draft{}, err
 	}
 	if !hadBlock {

@@ -57,7 +57,8 @@ func TestDraftAsksForTheSameAgain(t *testing.T) {
 					}
 					got := storedSpec(t, Request{Config: d.Config, Name: d.Name, Env: KeptEnv(old, d.Config, Private(old))})
 					want := *old
-					if want.Config = got.Config; ordinal != WholeBatch {
+					want.Config = got.Config
+					if ordinal != WholeBatch {
 						want.Axes = nil
 					}
 					if !reflect.DeepEqual(*got, want) {

@@ -43,7 +43,8 @@ func (d *Duration) set(seconds float64) error {
 func (d *Duration) Set(text string) error {
 	v, err := time.ParseDuration(text)
 	if err != nil {
-		if v, err = parseDuration(text); err != nil {
+		v, err = parseDuration(text)
+		if err != nil {
 			return err
 		}
 	}

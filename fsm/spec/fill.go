@@ -66,7 +66,8 @@ func (m *maker) filled(asIs *Result) (*Result, error) {
 	if !f.meantForKit() {
 		return asIs, nil
 	}
-	if f.required(); len(f.changes) == 0 {
+	f.required()
+	if len(f.changes) == 0 {
 		return asIs, nil
 	}
 	f.logger()
@@ -187,7 +188,8 @@ func (f *filler) spread(category, call string, missing []string) {
 		}
 		val := call
 		if category == "dataset" {
-			if val = splitOf(call, part); val == "" {
+			val = splitOf(call, part)
+			if val == "" {
 				return
 			}
 		}

@@ -231,7 +231,8 @@ func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) 
 			if x == nil {
 				return refuse(Problem{Message: message.New("config.hidden_value_unknown", "value", m[0]), Hint: message.New("config.hint_hidden_value")})
 			}
-			if known[m[0]] = x.Text; !may {
+			known[m[0]] = x.Text
+			if !may {
 				foreign.Submission, _ = strconv.ParseUint(m[1], 10, 64)
 				foreign.Keys = append(foreign.Keys, x.Name())
 			}

@@ -140,7 +140,8 @@ func (m *maker) remake(s *fsm.Spec) (_ *Result, err error) {
 	}
 	whole := maker{request: &request}
 	whole.spec.Config, whole.warnings = s.Config, slices.Clone(m.tidying)
-	if whole.root, err = load(s.Config); err != nil {
+	whole.root, err = load(s.Config)
+	if err != nil {
 		return nil, err
 	}
 	return whole.make()
@@ -161,7 +162,8 @@ func withHydraSweep(s *fsm.Spec) (_ *fsm.Spec, changes []string, err error) {
 	out, replacements := *s, map[int]string{}
 	for _, a := range m.axes {
 		key, list := freeKey(out.Config, a.key), hydraList(a.values)
-		if out.Config, err = withSets(out.Config, []string{key + "=" + list}, false); err != nil {
+		out.Config, err = withSets(out.Config, []string{key + "=" + list}, false)
+		if err != nil {
 			return nil, nil, err
 		}
 		replacements[a.word], changes = a.key+"={"+key+"}", append(changes, key+": "+list)
@@ -249,7 +251,8 @@ var bareValue = pattern(`^(?:-?\d[\d.]*(?:[eE][-+]?\d+)?|[A-Za-z_][\w./-]*)$`)
 func hydraList(values []string) string {
 	items := make([]string, len(values))
 	for i, v := range values {
-		if items[i] = v; !bareValue().MatchString(v) || pyNull().MatchString(v) {
+		items[i] = v
+		if !bareValue().MatchString(v) || pyNull().MatchString(v) {
 			items[i] = strconv.Quote(v)
 		}
 	}
@@ -295,7 +298,8 @@ func shellWord(script string, from int) commandWord {
 		}
 		switch {
 		case c == '\\' && i+1 < len(script) && (open == 0 || open == '"' && strings.IndexByte("$`\"\\\n", script[i+1]) >= 0):
-			if i++; script[i] != '\n' {
+			i++
+			if script[i] != '\n' {
 				text.WriteByte(script[i])
 			}
 		case c == open:

@@ -129,7 +129,8 @@ func hydraRange(args []string, named map[string]string) ([]string, bool) {
 			return nil, false
 		}
 		var ok bool
-		if numbers[i], ok = new(big.Rat).SetString(text); !ok {
+		numbers[i], ok = new(big.Rat).SetString(text)
+		if !ok {
 			return nil, false
 		}
 	}
@@ -140,7 +141,8 @@ func hydraRange(args []string, named map[string]string) ([]string, bool) {
 		}
 		text := at.RatString()
 		if x, _ := at.Float64(); floats {
-			if text = strconv.FormatFloat(x, 'f', -1, 64); !strings.Contains(text, ".") {
+			text = strconv.FormatFloat(x, 'f', -1, 64)
+			if !strings.Contains(text, ".") {
 				text += ".0"
 			}
 		}

@@ -90,12 +90,15 @@ func ParseDataset(text string) (fsm.Input, error) {
 		in.Version = int(n)
 	}
 	if hasSub {
-		if in.Sub = path.Clean(sub); !fs.ValidPath(in.Sub) || in.Sub == "." {
+		in.Sub = path.Clean(sub)
+		if !fs.ValidPath(in.Sub) || in.Sub == "." {
 			return in, message.Err("input.not_subdirectory", "value", quote(sub))
 		}
 	}
-	if in.Path = DefaultDatasetPath(in.Dataset.Name); hasPath {
-		if in.Path = path.Clean(strings.TrimSpace(at)); !validDatasetPath(in.Path) {
+	in.Path = DefaultDatasetPath(in.Dataset.Name)
+	if hasPath {
+		in.Path = path.Clean(strings.TrimSpace(at))
+		if !validDatasetPath(in.Path) {
 			return in, message.Err("input.not_path", "value", quote(at))
 		}
 	}
@@ -166,7 +169,8 @@ func readLocalData(b *block, v *value) error {
 	all := slices.Clone(b.spec.LocalData)
 	for _, item := range items {
 		dir, err := readWord(item)
-		switch dir = path.Clean(dir); {
+		dir = path.Clean(dir)
+		switch {
 		case err != nil:
 			return err
 		case dir == NoLocalData:
@@ -205,7 +209,8 @@ func DatasetNameFor(dir string, taken map[string]bool) string {
 		base = path.Base(path.Dir(dir)) + "-" + base
 	}
 	words := strings.FieldsFunc(norm.NFC.String(base), func(r rune) bool { return !fsm.ValidDatasetName("a" + string(r)) })
-	if base = strings.TrimLeft(strings.Join(words, "-"), "._-+"); !fsm.ValidDatasetName(base + "-999") {
+	base = strings.TrimLeft(strings.Join(words, "-"), "._-+")
+	if !fsm.ValidDatasetName(base + "-999") {
 		base = "data"
 	}
 	name := base

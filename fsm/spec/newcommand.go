@@ -33,7 +33,8 @@ func WithCommand(old *fsm.Spec, ordinal int, argv []string) (*fsm.Spec, error) {
 		text = withoutKey(text, key)
 	}
 	if has(text, blockKey+".script") {
-		if text, err = withSets(text, []string{setting(blockKey+".command", argv)}, false); err != nil {
+		text, err = withSets(text, []string{setting(blockKey+".command", argv)}, false)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -69,10 +69,12 @@ func TestScriptsReserveResources(t *testing.T) {
 // option is not dropped silently.
 func TestScriptsRunInOlderClusters(t *testing.T) {
 	made := mustMake(t, Request{Script: "#!/bin/sh\n#SBATCH -c 8 --mem=32G\ntrain\n", Sbatch: true, CPUs: new(2), OnStall: fsm.StallReport})
-	if made.FitVersion(fsm.VersionOfResources); made.Spec.Memory == 0 || len(made.Warnings) > 0 {
+	made.FitVersion(fsm.VersionOfResources)
+	if made.Spec.Memory == 0 || len(made.Warnings) > 0 {
 		t.Errorf("in a current cluster: %+v", made)
 	}
-	if made.FitVersion(fsm.VersionOfResources - 1); made.Spec.Resources() != (fsm.Resources{CPUs: 2}) || made.Spec.OnStall != "" || len(made.Warnings) != 1 {
+	made.FitVersion(fsm.VersionOfResources - 1)
+	if made.Spec.Resources() != (fsm.Resources{CPUs: 2}) || made.Spec.OnStall != "" || len(made.Warnings) != 1 {
 		t.Errorf("in an older cluster: %+v", made)
 	}
 }

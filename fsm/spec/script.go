@@ -94,7 +94,8 @@ func (m *maker) directives() (*sbatch.Job, error) {
 	}
 	indexes := strings.ReplaceAll(fmt.Sprint(job.Array), " ", ", ")
 	var err error
-	if m.spec.Config, err = withSets(m.spec.Config, []string{ArrayKey + "=" + indexes}, false); err != nil {
+	m.spec.Config, err = withSets(m.spec.Config, []string{ArrayKey + "=" + indexes}, false)
+	if err != nil {
 		return nil, err
 	}
 	m.root, err = load(m.spec.Config)

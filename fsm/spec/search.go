@@ -31,7 +31,8 @@ func (m *maker) search(b *block) {
 		s.Ranges = append(s.Ranges, k.Range)
 	}
 	if size := s.Size(); size < float64(s.Trials) {
-		if s.Trials = int(size); b.search.pair.val.get("trials") != nil {
+		s.Trials = int(size)
+		if b.search.pair.val.get("trials") != nil {
 			m.warn(at(b.search.pair.val.get("trials").key, Problem{Key: searchPath + ".trials", Message: message.New("search.few_combinations", "count", s.Trials)}))
 		}
 	}
@@ -138,7 +139,8 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 	for i, k := range keys {
 		p := pick{axis{key: k.Key, pair: k.said}, &value{kind: yaml.ScalarNode, tag: "!!str", text: NotChosen, plain: true}}
 		if i < len(b.search.keys) {
-			if _, p.pair, _, _ = locate(r.root, strings.Split(k.Key, ".")); p.pair == nil {
+			_, p.pair, _, _ = locate(r.root, strings.Split(k.Key, "."))
+			if p.pair == nil {
 				return nil, refuse(at(k.said.key, Problem{Key: k.Key, Message: message.New("search.key_invalid", "key", quote(k.Key))}))
 			}
 		}
@@ -165,7 +167,8 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 func (r *renderer) loadSearch() (*block, error) {
 	for added := false; ; added = true {
 		var err error
-		if r.root, err = load(r.text); err != nil {
+		r.root, err = load(r.text)
+		if err != nil {
 			return nil, err
 		}
 		b := readBlock(r.root, &report{})
@@ -178,10 +181,12 @@ func (r *renderer) loadSearch() (*block, error) {
 				missing = append(missing, k.Key+"=null")
 			}
 		}
-		if r.search = b.search.pair; added || len(missing) == 0 {
+		r.search = b.search.pair
+		if added || len(missing) == 0 {
 			return b, nil
 		}
-		if r.text, err = withSets(r.text, missing, r.kit); err != nil {
+		r.text, err = withSets(r.text, missing, r.kit)
+		if err != nil {
 			return nil, err
 		}
 	}

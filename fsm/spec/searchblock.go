@@ -139,7 +139,8 @@ func (b *searchBlock) complete(r *report) {
 		r.add(at(b.pair.val.get(key).key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
 	}
 	if s.Metric != "" && s.Goal == "" {
-		if s.Goal = fsm.GuessGoal(s.Metric); s.Goal == "" {
+		s.Goal = fsm.GuessGoal(s.Metric)
+		if s.Goal == "" {
 			wrong("metric", message.New("search.goal_unknown", "metric", s.Metric), message.New("search.hint_goal"))
 		}
 	}

@@ -15,19 +15,19 @@ const (
 	defaultRate = 100 << 20 // bytes per second
 )
 
-// stock is a tree with the machines that have it or are receiving it.
-type stock struct {
+// locatedTree is a tree with the machines that have it or are receiving it.
+type locatedTree struct {
 	*fsm.Tree
 	// online is set if a machine that has the tree is reachable. offline lists the others.
 	online  bool
 	offline []*machine
-	// deliveries holds the copies in progress, including those that this plan starts.
-	deliveries map[*machine]*delivery
+	// transfers holds the copies in progress, including those that this plan starts.
+	transfers map[*machine]*treeCopy
 }
 
-// delivery is the copy of a tree to a machine.
-type delivery struct {
-	*stock
+// treeCopy is the copy of a tree to a machine.
+type treeCopy struct {
+	*locatedTree
 	to *machine
 	// done and total are in bytes. rate is 0 until the machine reports one.
 	done, total, rate int64
@@ -45,14 +45,14 @@ type copyTracker struct {
 	clock *clock
 	byID  map[string]*machine
 
-	stocks map[string]*stock // by tree ID, built on demand
-	// deliveries lists all copies in progress, in a deterministic order.
-	deliveries []*delivery
-	hasTrees   bool
+	trees map[string]*locatedTree // by tree ID, built on demand
+	// transfers lists all copies in progress, in a deterministic order.
+	transfers []*treeCopy
+	hasTrees  bool
 }
 
-// loadDeliveries records the copies that the state asks for.
-func (ct *copyTracker) loadDeliveries() {
+// load records the copies that the state asks for.
+func (ct *copyTracker) load() {
 	for t := range ct.view.Trees() {
 		ct.hasTrees = true
 		for _, h := range t.Holders {
@@ -60,20 +60,20 @@ func (ct *copyTracker) loadDeliveries() {
 				continue
 			}
 			if m := ct.byID[h.Node]; m != nil {
-				d := ct.newDelivery(ct.stockOf(t.ID), m, 0)
+				d := ct.estimate(ct.locate(t.ID), m, 0)
 				d.requested = h.Requested || h.Pinned
-				ct.dispatch(d)
+				ct.add(d)
 			}
 		}
 	}
 }
 
-// stockOf returns the stock of a tree. Its Tree is nil if the state no longer has it.
-func (ct *copyTracker) stockOf(id string) *stock {
-	if st := ct.stocks[id]; st != nil {
+// locate returns a tree with its locations. Its Tree is nil if the state no longer has it.
+func (ct *copyTracker) locate(id string) *locatedTree {
+	if st := ct.trees[id]; st != nil {
 		return st
 	}
-	st := &stock{Tree: ct.view.Tree(id), deliveries: map[*machine]*delivery{}}
+	st := &locatedTree{Tree: ct.view.Tree(id), transfers: map[*machine]*treeCopy{}}
 	for _, h := range st.Sources() {
 		switch m := ct.byID[h.Node]; {
 		case m == nil:
@@ -83,27 +83,27 @@ func (ct *copyTracker) stockOf(id string) *stock {
 			st.offline = append(st.offline, m)
 		}
 	}
-	if ct.stocks == nil {
-		ct.stocks = map[string]*stock{}
+	if ct.trees == nil {
+		ct.trees = map[string]*locatedTree{}
 	}
-	ct.stocks[id] = st
+	ct.trees[id] = st
 	return st
 }
 
-// holds reports whether a machine has the whole tree. Deliveries arrive only in a look-ahead,
+// holds reports whether a machine has the whole tree. Copies arrive only in a look-ahead,
 // because each takes at least copySetup.
-func (ct *copyTracker) holds(m *machine, st *stock) bool {
+func (ct *copyTracker) holds(m *machine, st *locatedTree) bool {
 	if st.CompleteOn(m.ID) {
 		return true
 	}
-	d := st.deliveries[m]
+	d := st.transfers[m]
 	return d != nil && d.arrives <= ct.clock.at
 }
 
-// newDelivery estimates the copy of a tree to a machine whose link it shares with other copies.
-func (ct *copyTracker) newDelivery(st *stock, m *machine, others int) *delivery {
-	d := &delivery{stock: st, to: m, total: int64(st.Bytes), space: ct.spaceFor(st, m)}
-	rest, rate := d.total, m.travel.Rate
+// estimate estimates the copy of a tree to a machine whose link it shares with other copies.
+func (ct *copyTracker) estimate(st *locatedTree, m *machine, others int) *treeCopy {
+	d := &treeCopy{locatedTree: st, to: m, total: int64(st.Bytes), space: ct.spaceFor(st, m)}
+	rest, rate := d.total, m.inputs.Rate
 	if rate <= 0 {
 		rate = defaultRate
 	}
@@ -111,8 +111,8 @@ func (ct *copyTracker) newDelivery(st *stock, m *machine, others int) *delivery 
 		rest = part(rest, d.space, occupied)
 	}
 	files := time.Duration(st.Files) * perFile
-	if i := slices.IndexFunc(m.travel.Transfers, func(t Transfer) bool { return t.Tree == st.ID }); i >= 0 && m.travel.Transfers[i].Total > 0 {
-		t := m.travel.Transfers[i]
+	if i := slices.IndexFunc(m.inputs.Transfers, func(t Transfer) bool { return t.Tree == st.ID }); i >= 0 && m.inputs.Transfers[i].Total > 0 {
+		t := m.inputs.Transfers[i]
 		d.total, d.done, d.rate = t.Total, min(max(0, t.Done), t.Total), max(0, t.Rate)
 		rest = d.total - d.done
 		d.space, files = min(d.space, part(int64(st.Occupied()), rest, d.total)), time.Duration(part(int64(files), rest, d.total))
@@ -133,7 +133,7 @@ func part(x, n, of int64) int64 { return int64(float64(x) * float64(n) / float64
 
 // spaceFor returns the cache space that a copy takes. Versions of one directory share unchanged
 // files, but only between copies.
-func (ct *copyTracker) spaceFor(st *stock, m *machine) int64 {
+func (ct *copyTracker) spaceFor(st *locatedTree, m *machine) int64 {
 	space := st.Occupied()
 	if st.SharedBytes == 0 || st.Lineage == "" {
 		return int64(space)
@@ -146,22 +146,22 @@ func (ct *copyTracker) spaceFor(st *stock, m *machine) int64 {
 	return int64(space)
 }
 
-// dispatch records that a copy is in progress.
-func (ct *copyTracker) dispatch(d *delivery) {
-	d.deliveries[d.to] = d
+// add records that a copy is in progress.
+func (ct *copyTracker) add(d *treeCopy) {
+	d.transfers[d.to] = d
 	d.to.incoming = append(d.to.incoming, d)
-	ct.deliveries = append(ct.deliveries, d)
+	ct.transfers = append(ct.transfers, d)
 }
 
 // active reports whether a copy is making progress now.
-func (ct *copyTracker) active(d *delivery) bool { return ct.clock.at < d.arrives && d.arrives < never }
+func (ct *copyTracker) active(d *treeCopy) bool { return ct.clock.at < d.arrives && d.arrives < never }
 
 // cacheRoom returns the space in a machine's cache that copies in progress will leave.
 func (m *machine) cacheRoom() int64 {
-	if !m.travel.RoomKnown {
+	if !m.inputs.RoomKnown {
 		return 1 << 62
 	}
-	room := m.travel.Room
+	room := m.inputs.Room
 	for _, d := range m.incoming {
 		room -= d.space
 	}
@@ -195,7 +195,7 @@ func (ct *copyTracker) copiesTo(m *machine) (count int) {
 }
 
 // prefetches counts the copies in progress that no user has asked for.
-func (ct *copyTracker) prefetches(list []*delivery) (count int) {
+func (ct *copyTracker) prefetches(list []*treeCopy) (count int) {
 	for _, d := range list {
 		if ct.active(d) && !d.requested {
 			count++
@@ -205,7 +205,7 @@ func (ct *copyTracker) prefetches(list []*delivery) (count int) {
 }
 
 // couldReceive reports whether some experiment might start a copy of a tree to a machine.
-func (ct *copyTracker) couldReceive(m *machine, st *stock) bool {
-	return st.online && m.out.IsZero() && !st.CompleteOn(m.ID) && st.deliveries[m] == nil &&
+func (ct *copyTracker) couldReceive(m *machine, st *locatedTree) bool {
+	return st.online && m.out.IsZero() && !st.CompleteOn(m.ID) && st.transfers[m] == nil &&
 		incompatible(st.Tree, m.Node, false).IsZero() && ct.spaceFor(st, m) <= m.cacheRoom()
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// outlookSteps bounds the number of experiments and GPUs that one look-ahead visits. It is enough
+// lookAheadSteps bounds the number of experiments and GPUs that one look-ahead visits. It is enough
 // for a queue of about a thousand in a lab.
-const outlookSteps = 600_000
+const lookAheadSteps = 600_000
 
 // scenario selects the end of their ranges at which all runs of a look-ahead finish.
 type scenario int
@@ -66,10 +66,11 @@ type simulation struct {
 func (sim *simulation) lookAhead(more func(*pass) bool) (cut bool) {
 	s := sim.s
 	s.ended = map[uint64]bool{}
-	for steps := 0; steps < outlookSteps; steps += 10 + len(sim.queue) + s.cards {
+	for steps := 0; steps < lookAheadSteps; steps += 10 + len(sim.queue) + s.cards {
 		p := s.newPass()
 		p.walk(sim.queue)
-		// Later copies are simulated only while slots are unused, which keeps long queues affordable.
+		// Later copies are simulated only while slots are unused, which keeps long queues
+		// affordable.
 		if steps == 0 || p.placer.freeCards > 0 || p.waiting.slots > 0 {
 			steps += p.prefetch(sim.queue) / 10
 		}
@@ -78,7 +79,8 @@ func (sim *simulation) lookAhead(more func(*pass) bool) (cut bool) {
 			sim.queue = slices.Delete(sim.queue, i, i+1)
 		}
 		if promise := p.plan.Promise; promise != nil {
-			if s.promise = promise; promise.Overdue {
+			s.promise = promise
+			if promise.Overdue {
 				s.overdueAt = s.now
 			}
 		}
@@ -89,12 +91,13 @@ func (sim *simulation) lookAhead(more func(*pass) bool) (cut bool) {
 		for _, r := range s.runs {
 			next = min(next, s.timer.timed(r).leaves)
 		}
-		for _, d := range s.copies.deliveries {
+		for _, d := range s.copies.transfers {
 			if s.copies.active(d) {
 				next = min(next, d.arrives)
 			}
 		}
-		if next = sim.commitPauses(next); !more(p) || next >= never {
+		next = sim.commitPauses(next)
+		if !more(p) || next >= never {
 			return false
 		}
 		sim.requeue(next)
@@ -111,7 +114,8 @@ func (sim *simulation) requeue(by time.Duration) {
 		if !r.stopping || r.leaves > by {
 			continue
 		}
-		if s.timer.future.rest[r.experiment] = never; r.finishes < never {
+		s.timer.future.rest[r.experiment] = never
+		if r.finishes < never {
 			s.timer.future.rest[r.experiment] = max(0, r.finishes-by)
 		}
 		stored := s.view.Experiment(r.experiment)
@@ -152,8 +156,10 @@ func (sim *simulation) advance(to time.Duration) {
 		m.reserving, m.resourceClaims = slices.DeleteFunc(m.reserving, over), nil
 		for _, c := range m.cards {
 			held := len(c.runs) > 0
-			if c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil; held && len(c.runs) == 0 {
-				if c.free = c.total - min(c.foreignMemory, c.total); c.tier != tierForeign {
+			c.runs, c.claims = slices.DeleteFunc(c.runs, over), nil
+			if held && len(c.runs) == 0 {
+				c.free = c.total - min(c.foreignMemory, c.total)
+				if c.tier != tierForeign {
 					c.tier = tierIdle
 				}
 			}

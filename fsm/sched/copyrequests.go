@@ -22,7 +22,7 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 			id := q.Submission.Spec.Inputs[j].Tree
 			s, known := statuses[id]
 			if !known {
-				st := p.copies.stockOf(id)
+				st := p.copies.locate(id)
 				s.lacked = slices.ContainsFunc(p.machines, func(m *machine) bool { return !m.NoExec && !p.copies.holds(m, st) })
 				s.matters = s.lacked && (len(p.watch) > 0 || slices.ContainsFunc(p.machines, func(m *machine) bool { return p.copies.couldReceive(m, st) }))
 				statuses[id] = s
@@ -41,11 +41,11 @@ func (p *pass) usersOfTrees(queue []*fsm.Queued) (users map[string][]*fsm.Queued
 	return users, last
 }
 
-// callOff withdraws the copies that no pending experiment could use, and wakes the planner when a
-// failed copy may be retried. A copy that merely seems too slow continues: estimates change, and
-// what has arrived would be lost.
-func (p *pass) callOff(users map[string][]*fsm.Queued) {
-	for _, d := range p.copies.deliveries {
+// cancelUnused withdraws the copies that no pending experiment could use, and wakes the planner
+// when a failed copy may be retried. A copy that merely seems too slow continues: estimates change,
+// and what has arrived would be lost.
+func (p *pass) cancelUnused(users map[string][]*fsm.Queued) {
+	for _, d := range p.copies.transfers {
 		if d.requested {
 			continue
 		}
@@ -54,14 +54,14 @@ func (p *pass) callOff(users map[string][]*fsm.Queued) {
 			if !d.to.online { // it cannot be judged, and may return
 				return n.node == "" || n.nodeID == d.to.ID
 			}
-			return p.judge(n, d.to).lacking != noShortage && slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.stock == d.stock })
+			return p.judge(n, d.to).lacking != noShortage && slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == d.locatedTree })
 		}
 		if !slices.ContainsFunc(users[d.ID], uses) {
 			p.plan.Unwanted = append(p.plan.Unwanted, Copy{Tree: d.ID, Node: d.to.ID})
 		}
 	}
 	for id := range users { // the earliest time is the same in any order
-		if t := p.copies.stockOf(id).Tree; t != nil {
+		if t := p.copies.locate(id).Tree; t != nil {
 			for i := range t.Holders {
 				if h := &t.Holders[i]; h.State == fsm.HolderFailed {
 					p.plan.wake(p.now, retryAt(h))
@@ -71,16 +71,17 @@ func (p *pass) callOff(users map[string][]*fsm.Queued) {
 	}
 }
 
-// retryPins asks again for the pinned copies that have failed, since a pin is a standing order.
+// retryPins asks again for the pinned copies that have failed, since a pin stays in effect.
 func (p *pass) retryPins() {
 	for t, h := range FailedPins(p.view) {
-		switch st, m := p.copies.stockOf(t.ID), p.byID[h.Node]; {
+		st, m := p.copies.locate(t.ID), p.byID[h.Node]
+		switch {
 		case p.copies.backsOff(h):
 			p.plan.wake(p.now, retryAt(h))
-		case m != nil && m.online && st.online && st.deliveries[m] == nil:
-			d := p.copies.newDelivery(st, m, p.copies.copiesTo(m))
+		case m != nil && m.online && st.online && st.transfers[m] == nil:
+			d := p.copies.estimate(st, m, p.copies.copiesTo(m))
 			d.requested = true
-			p.copies.dispatch(d)
+			p.copies.add(d)
 			p.plan.Wanted = append(p.plan.Wanted, Copy{Tree: t.ID, Node: m.ID})
 		}
 	}
