@@ -7,6 +7,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // hints returns the option changes that would let a blocked experiment start now. Each change is
@@ -76,20 +77,20 @@ func (ex *explainer) directoryHints(n *need, e *fsm.Experiment, matches []match)
 		var having []string
 		for _, v := range matches {
 			if v.inputs.Directories[d.key] {
-				having = append(having, spec.ShellWord(v.Name))
+				having = append(having, cmdline.ShellWord(v.Name))
 			}
 		}
-		name, quoted := spec.DatasetNameFor(d.path, taken), spec.ShellWord(d.path)
+		name, quoted := spec.DatasetNameFor(d.path, taken), cmdline.ShellWord(d.path)
 		taken[name] = true
 		registered := ex.s.view.DatasetAt(e.User, d.path)
 		switch {
-		case registered == nil && ex.s.view.Version() < fsm.VersionOfDataChanges:
+		case registered == nil && ex.s.view.Version() < fsm.Version18:
 			hints = append(hints, message.New("plan.hint_add_dataset", "path", d.path, "name", name, "quoted", quoted))
 		case ex.s.view.Spec(e).Places[d.path] == "": // it needs the directory itself
 		case registered != nil && registered.Owner == e.User:
 			hints = append(hints, message.New("data.hint_retry", "path", d.path, "dataset", registered.Name, "experiment", e.ID))
 		case len(having) == 0:
-			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", spec.ShellWord(name+"="+d.path)))
+			hints = append(hints, message.New("data.hint_copy", "path", d.path, "name", name, "experiment", e.ID, "choice", cmdline.ShellWord(name+"="+d.path)))
 		case len(having) == 1:
 			hints = append(hints, message.New("data.hint_add", "path", d.path, "name", name, "quoted", quoted+" --node "+having[0]))
 		default: // their data may differ, so the user's own machine decides

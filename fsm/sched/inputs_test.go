@@ -284,19 +284,21 @@ func TestTimelineIncludesCopies(t *testing.T) {
 
 func TestUnchangedNoticesInputs(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*world, *sched.Travel)
+		change func(*world, *sched.InputStatus)
 		same   bool
 	}{
-		"progress":    {func(_ *world, x *sched.Travel) { x.Transfers = []sched.Transfer{{Tree: "pets", Done: 1, Total: 2}} }, true},
-		"little room": {func(_ *world, x *sched.Travel) { x.Room -= mib }, true},
-		"much room":   {func(_ *world, x *sched.Travel) { x.Room *= 2 }, false},
-		"directory":   {func(_ *world, x *sched.Travel) { x.Directories = map[string]bool{"key": true} }, false},
-		"complete":    {func(w *world, _ *sched.Travel) { w.complete(sched.Copy{Tree: "pets", Node: "gpu2"}) }, false},
-		"failed":      {func(w *world, _ *sched.Travel) { w.fail(sched.Copy{Tree: "pets", Node: "gpu2"}) }, false},
+		"progress": {func(_ *world, x *sched.InputStatus) {
+			x.Transfers = []sched.Transfer{{Tree: "pets", Done: 1, Total: 2}}
+		}, true},
+		"little room": {func(_ *world, x *sched.InputStatus) { x.Room -= mib }, true},
+		"much room":   {func(_ *world, x *sched.InputStatus) { x.Room *= 2 }, false},
+		"directory":   {func(_ *world, x *sched.InputStatus) { x.Directories = map[string]bool{"key": true} }, false},
+		"complete":    {func(w *world, _ *sched.InputStatus) { w.complete(sched.Copy{Tree: "pets", Node: "gpu2"}) }, false},
+		"failed":      {func(w *world, _ *sched.InputStatus) { w.fail(sched.Copy{Tree: "pets", Node: "gpu2"}) }, false},
 	} {
 		w := holderAndIdle(t, 5)
 		h := w.health["gpu2"]
-		h.Travel = sched.Travel{Room: 100 * gib, RoomKnown: true}
+		h.Travel = sched.InputStatus{Room: 100 * gib, RoomKnown: true}
 		w.health["gpu2"] = h
 		w.submit(w.using(gpus(1), "pets"), 3)
 		w.settle()

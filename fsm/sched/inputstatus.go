@@ -5,8 +5,8 @@ import (
 	"encoding/base64"
 )
 
-// Travel is what a machine reports about the inputs of experiments.
-type Travel struct {
+// InputStatus is what a machine reports about the inputs of experiments.
+type InputStatus struct {
 	// Transfers lists the trees that the machine is receiving.
 	Transfers []Transfer
 	// Room is the number of bytes that its cache could still accept after evicting every copy that

@@ -12,7 +12,8 @@ import (
 type slot struct {
 	*machine
 	card *card // nil for a CPU slot
-	// resources is set if it stands for the experiment's cores and memory instead.
+	// resources is set if it stands for the experiment's cores and memory, not for a GPU or CPU
+	// slot.
 	resources bool
 	runs      []*run
 	// free is when the runs are expected to finish, and limit is when their time limits expire.

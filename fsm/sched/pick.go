@@ -317,7 +317,7 @@ func (pl *placer) take(q *fsm.Queued, n *need, on []match) Assignment {
 			}
 		}
 	}
-	if pl.s.view.Version() >= fsm.VersionOfScheduling {
+	if pl.s.view.Version() >= fsm.Version7 {
 		r.backfill = backfillOf(entered)
 	}
 	pl.s.packed = pl.s.packed || r.share > 0

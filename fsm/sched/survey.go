@@ -90,7 +90,7 @@ type machine struct {
 	// online is set if it is heard often enough. quiet is how long it has not been heard.
 	online bool
 	quiet  time.Duration
-	inputs Travel
+	inputs InputStatus
 	// incoming lists the copies that it is receiving.
 	incoming []*treeCopy
 }

@@ -21,8 +21,8 @@ type scenarioInputs struct {
 	Directories map[string]bool `json:"directories"` // by path, for ana
 }
 
-func (s scenarioInputs) inputStatus() sched.Travel {
-	t := sched.Travel{Rate: s.RateMiB * mib, Directories: map[string]bool{}}
+func (s scenarioInputs) inputStatus() sched.InputStatus {
+	t := sched.InputStatus{Rate: s.RateMiB * mib, Directories: map[string]bool{}}
 	if s.RoomGiB != nil {
 		t.Room, t.RoomKnown = *s.RoomGiB*gib, true
 	}

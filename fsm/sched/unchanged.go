@@ -46,7 +46,7 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 
 // like reports whether two reports lead to the same copies. Progress only refines estimates, so it
 // can wait for forecastAge.
-func (t Travel) like(o Travel) bool {
+func (t InputStatus) like(o InputStatus) bool {
 	near := func(a, b int64) bool { return max(a, b)-min(a, b) <= max(a, b)/16 }
 	return t.RoomKnown == o.RoomKnown && near(t.Room, o.Room) && near(t.Rate, o.Rate) && maps.Equal(t.Directories, o.Directories)
 }

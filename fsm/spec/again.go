@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Again makes a spec of what one experiment of a batch was asked for (ordinal from 0), to run it again by itself: the config with its own
@@ -110,7 +111,7 @@ func alone(s *fsm.Spec, ordinal int) (string, error) {
 
 // remade reads a text as a request without settings would, with the command of the old spec where the text has none.
 func remade(old *fsm.Spec, text string) (*Result, error) {
-	root := &value{kind: yaml.MappingNode, tag: "!!map"}
+	root := &yamldoc.Value{Kind: yaml.MappingNode, Tag: "!!map"}
 	if text != "" {
 		var err error
 		if root, err = load(text); err != nil {
@@ -155,4 +156,65 @@ func Private(s *fsm.Spec) []string {
 		}
 	}
 	return names
+}
+
+// WithCommand returns the spec of one experiment of a batch (ordinal from 0) with another command,
+// for Again. The error is an *Error.
+func WithCommand(old *fsm.Spec, ordinal int, argv []string) (*fsm.Spec, error) {
+	if err := checkWords(argv); err != nil {
+		return nil, refuse(Problem{Key: "command", Message: message.Of(err)})
+	}
+	text, err := alone(old, ordinal)
+	if err != nil {
+		return nil, err
+	}
+	before, err := remade(old, text)
+	if err != nil {
+		return nil, err
+	}
+	s := *old
+	s.Command, s.Shell, s.Axes, s.Search = slices.Clone(argv), "", nil, nil
+	gone := append(replacedKeys(old, &s, text), blockKey+".command")
+	if len(old.Command) == 0 || old.Command[0] != argv[0] { // otherwise only the script's arguments change
+		s.Script, s.Sbatch = "", false
+		gone = append(gone, blockKey+".script", blockKey+".sbatch")
+	}
+	for _, key := range gone {
+		text = yamldoc.WithoutKey(text, key)
+	}
+	if yamldoc.Has(text, blockKey+".script") {
+		text, err = withSets(text, []string{setting(blockKey+".command", argv)}, false)
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.Config = text
+	after, err := remade(&s, text)
+	if err != nil {
+		return nil, err
+	}
+	if s.Name == before.Spec.Name { // the user has not named it
+		s.Name = after.Spec.Name
+	}
+	return &s, nil
+}
+
+// replacedKeys returns the keys of a config whose values the command of s no longer gets: those that
+// only the old command has placeholders for, and those that s sets itself. They would be recorded as
+// parameters that the program never received.
+func replacedKeys(old, s *fsm.Spec, config string) (keys []string) {
+	root, err := load(config)
+	if err != nil || slices.ContainsFunc(s.Command, readsConfig().MatchString) {
+		return nil
+	}
+	flatten(root, "", func(key string, _ *yamldoc.Value) {
+		setsKey := func(word string) bool {
+			name, _, _ := strings.Cut(word, "=")
+			return word != key && strings.ReplaceAll(strings.TrimLeft(name, "-+"), "-", "_") == strings.ReplaceAll(key, "-", "_")
+		}
+		if !usesKey(s, key) && (usesKey(old, key) || slices.ContainsFunc(s.Command, setsKey)) {
+			keys = append(keys, key)
+		}
+	})
+	return keys
 }

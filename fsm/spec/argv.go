@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // Argv gives the words to start for the experiment with an ordinal (0-based, below s.Count()); nil when cvlab-kit runs. In
@@ -57,28 +58,14 @@ func inWord(words []string, _ int) string {
 	if len(words) == 1 {
 		return words[0]
 	}
-	return QuoteWords(words)
+	return cmdline.QuoteWords(words)
 }
-
-// QuoteWords joins words, quoted as a shell needs them.
-func QuoteWords(words []string) string {
-	out := make([]string, len(words))
-	for i, w := range words {
-		if out[i] = w; !harmless().MatchString(w) {
-			out[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(out, " ")
-}
-
-// harmless texts mean themselves in every corner of a shell script.
-var harmless = pattern(`^[A-Za-z0-9_./:@%+,-]+$`)
 
 func shellArgv(script string, values map[string][]string) []string {
 	var params []string
 	quotes := quoteScan{script: script}
 	place := func(v string, quote byte) string {
-		if harmless().MatchString(v) {
+		if cmdline.Harmless().MatchString(v) {
 			return v
 		}
 		n := slices.Index(params, v)
@@ -129,4 +116,17 @@ func (q *quoteScan) upTo(offset int) byte {
 		}
 	}
 	return q.open
+}
+
+// CommandText returns the command of an experiment, with its values, as one would type it in a
+// shell. The placeholders of a trial that has no values yet remain. It returns "" for cvlab-kit.
+func CommandText(s *fsm.Spec, ordinal int) string {
+	argv, err := Argv(s, ordinal, "")
+	switch {
+	case err != nil || !s.Chosen(ordinal):
+		return s.Shell + cmdline.TypedWords(s.Command)
+	case s.Shell != "" && len(argv) == len([]string{"bash", "-c", s.Shell}):
+		return argv[2]
+	}
+	return cmdline.TypedWords(argv)
 }

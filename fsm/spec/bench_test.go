@@ -8,6 +8,7 @@ import (
 	"golang.org/x/text/encoding/korean"
 
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/charset"
 )
 
 func BenchmarkParseMebibyte(b *testing.B) {
@@ -53,7 +54,7 @@ func BenchmarkLines(b *testing.B) {
 				b.SetBytes(int64(len(data)))
 				b.ReportAllocs()
 				for b.Loop() {
-					config, encoding := spec.Decode([]byte(data))
+					config, encoding := charset.Decode([]byte(data))
 					made, err := parse(config, spec.Request{})
 					if err != nil || encoding != name {
 						b.Fatal(encoding, err)

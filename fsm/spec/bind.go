@@ -6,6 +6,10 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // binding is a key that a request sets, with the kind of its values.
@@ -29,16 +33,16 @@ func bindingsOf(s *fsm.Spec, sets []string) (all []binding) {
 	}
 	config, err := load(s.Config)
 	sweeps := err != nil || !readBlock(config, &report{}).whole
-	flatten(root, "", func(key string, v *value) {
-		choices := []*value{v}
-		if sweeps && v.isList() && len(v.items) > 0 {
-			choices = v.items
+	flatten(root, "", func(key string, v *yamldoc.Value) {
+		choices := []*yamldoc.Value{v}
+		if sweeps && v.IsList() && len(v.Items) > 0 {
+			choices = v.Items
 		}
 		b := binding{key: key, boolean: true, harmless: true}
 		for _, c := range choices {
-			b.boolean = b.boolean && c.isScalar() && c.pythonKind() == "bool"
-			b.list = b.list || c.isList()
-			b.harmless = b.harmless && harmless().MatchString(strings.Join(c.words(), ""))
+			b.boolean = b.boolean && c.IsScalar() && c.PythonKind() == "bool"
+			b.list = b.list || c.IsList()
+			b.harmless = b.harmless && cmdline.Harmless().MatchString(strings.Join(c.Words(), ""))
 		}
 		if !isOwnKey(s, key) {
 			all = append(all, b)
@@ -64,12 +68,12 @@ func isOwnKey(s *fsm.Spec, key string) bool {
 // there is nothing to change.
 func WithOptions(s *fsm.Spec, sets []string, got Received) *fsm.Spec {
 	for _, b := range bindingsOf(s, sets) {
-		c := parseCommand(s)
-		if c.inner > 0 && !b.harmless || !placeholder().MatchString("{"+b.key+"}") {
+		c := cmdline.Parse(s)
+		if c.Inner > 0 && !b.harmless || !placeholder().MatchString("{"+b.key+"}") {
 			continue
 		}
-		edits := c.bind(b, usesKey(s, b.key), got)
-		text, ok := applyEdits(c.text, edits)
+		edits := b.edits(c, usesKey(s, b.key), got)
+		text, ok := usertext.ApplyEdits(c.Text, edits)
 		if len(edits) == 0 || !ok {
 			continue
 		}
@@ -77,11 +81,11 @@ func WithOptions(s *fsm.Spec, sets []string, got Received) *fsm.Spec {
 		switch {
 		case s.Shell != "":
 			out.Shell = text
-		case c.inner > 0:
+		case c.Inner > 0:
 			out.Command = slices.Clone(s.Command)
-			out.Command[c.inner] = text
+			out.Command[c.Inner] = text
 		default:
-			out.Command = textsOf(shellWords(text))
+			out.Command = cmdline.Texts(cmdline.Scan(text))
 		}
 		if storeCommand(&out) == nil { // otherwise the key is reported as unused
 			s = &out
@@ -92,30 +96,30 @@ func WithOptions(s *fsm.Spec, sets []string, got Received) *fsm.Spec {
 
 // usesKey reports whether a placeholder of the command or of its variables refers to a key.
 func usesKey(s *fsm.Spec, key string) bool {
-	return slices.ContainsFunc(placeholders(s), func(a asked) bool {
-		_, _, ok := a.find(map[string]*value{key: {}})
+	return slices.ContainsFunc(placeholders(s), func(a reference) bool {
+		_, _, ok := a.find(map[string]*yamldoc.Value{key: {}})
 		return ok
 	})
 }
 
-// bind returns the edits that pass a key to the program. used is set if it has a placeholder.
-func (c *commandLine) bind(b binding, used bool, got Received) (edits []edit) {
-	key, known := CanonicalKey(b.key), got.Find(b.key)
-	args := slices.DeleteFunc(slices.Clone(c.args), func(a argument) bool {
-		name := CanonicalKey(a.name)
-		isAlias := known != nil && c.calls[a.call].program == got.Program && known.HasName(name)
+// edits returns the edits that pass a key to the program. used is set if it has a placeholder.
+func (b binding) edits(c *cmdline.Command, used bool, got Received) (edits []usertext.Edit) {
+	key, known := cmdline.CanonicalKey(b.key), got.Find(b.key)
+	args := slices.DeleteFunc(slices.Clone(c.Args), func(a cmdline.Argument) bool {
+		name := cmdline.CanonicalKey(a.Name)
+		isAlias := known != nil && c.Calls[a.Call].Program == got.Program && known.HasName(name)
 		return name != key && !isAlias && (!b.boolean || name != "no_"+key)
 	})
 	switch {
-	case used && (len(args) == 0 || len(c.calls) > 1 || slices.ContainsFunc(args, func(a argument) bool { return a.hasPlaceholder() })):
+	case used && (len(args) == 0 || len(c.Calls) > 1 || slices.ContainsFunc(args, func(a cmdline.Argument) bool { return a.HasPlaceholder() })):
 		return nil
 	case len(args) == 0 && known != nil:
-		return c.add(b, known, got.Program)
-	case !consistent(args):
+		return b.add(c, known, got.Program)
+	case !cmdline.Consistent(args):
 		return nil
 	}
 	for _, a := range args {
-		e, ok := a.replace(b)
+		e, ok := b.replace(a)
 		if !ok {
 			return nil
 		}
@@ -124,26 +128,26 @@ func (c *commandLine) bind(b binding, used bool, got Received) (edits []edit) {
 	return edits
 }
 
-var truthWord = pattern(`^(?i:true|false|yes|no|on|off|[01])$`)
+var truthWord = lazyregexp.New(`^(?i:true|false|yes|no|on|off|[01])$`)
 
 // replace returns the edit that gives an argument the value of a key, or false if none is safe.
-func (a *argument) replace(b binding) (edit, bool) {
-	values := a.ownValues()
-	isFlag := !a.joined && (len(values) == 0 || b.boolean && !truthWord().MatchString(values[0].text))
-	switch name := CanonicalKey(a.name); {
+func (b binding) replace(a cmdline.Argument) (usertext.Edit, bool) {
+	values := a.OwnValues()
+	isFlag := !a.Joined && (len(values) == 0 || b.boolean && !truthWord().MatchString(values[0].Text))
+	switch name := cmdline.CanonicalKey(a.Name); {
 	case isFlag && b.boolean:
-		named := strings.TrimPrefix(name, "no_") == strings.TrimPrefix(CanonicalKey(b.key), "no_")
-		return edit{a.word.from, a.word.to, "{" + a.name + "}"}, named && strings.HasPrefix(a.name, "--")
-	case a.computed(), name == "no_"+CanonicalKey(b.key):
-		return edit{}, false
+		named := strings.TrimPrefix(name, "no_") == strings.TrimPrefix(cmdline.CanonicalKey(b.key), "no_")
+		return usertext.Edit{From: a.Word.From, To: a.Word.To, Text: "{" + a.Name + "}"}, named && strings.HasPrefix(a.Name, "--")
+	case a.Computed(), name == "no_"+cmdline.CanonicalKey(b.key):
+		return usertext.Edit{}, false
 	case isFlag:
-		return edit{a.word.from, a.word.to, a.name + " " + b.placeholder()}, true
-	case a.joined && (!b.list || !strings.HasPrefix(a.name, "-")):
-		return edit{a.word.from, a.word.to, a.name + "={" + b.key + "}"}, true
-	case b.list && !isNumber(values[0].text):
-		values = a.values
+		return usertext.Edit{From: a.Word.From, To: a.Word.To, Text: a.Name + " " + b.placeholder()}, true
+	case a.Joined && (!b.list || !strings.HasPrefix(a.Name, "-")):
+		return usertext.Edit{From: a.Word.From, To: a.Word.To, Text: a.Name + "={" + b.key + "}"}, true
+	case b.list && !cmdline.IsNumber(values[0].Text):
+		values = a.Values
 	}
-	return edit{a.word.from, values[len(values)-1].to, a.name + " " + b.placeholder()}, true
+	return usertext.Edit{From: a.Word.From, To: values[len(values)-1].To, Text: a.Name + " " + b.placeholder()}, true
 }
 
 func (b binding) placeholder() string {
@@ -155,8 +159,8 @@ func (b binding) placeholder() string {
 
 // add returns the edit that adds a known parameter to the call of a program. It goes before the
 // first argument of its form, because some programs give trailing words another meaning.
-func (c *commandLine) add(b binding, known *Parameter, program string) []edit {
-	at := slices.IndexFunc(c.calls, func(x programCall) bool { return x.program == program })
+func (b binding) add(c *cmdline.Command, known *Parameter, program string) []usertext.Edit {
+	at := slices.IndexFunc(c.Calls, func(x cmdline.Call) bool { return x.Program == program })
 	text, _, _ := strings.Cut(known.Options, " ")
 	switch {
 	case at < 0, text == "": // a wrapper may not pass the option on
@@ -168,12 +172,12 @@ func (c *commandLine) add(b binding, known *Parameter, program string) []edit {
 	case !b.boolean || !usesKey(&fsm.Spec{Shell: text}, b.key):
 		return nil
 	}
-	for _, a := range c.args {
-		if a.call == at && strings.HasPrefix(a.name, "-") != strings.HasSuffix(known.Options, "=") {
-			return []edit{{a.word.from, a.word.from, text + " "}}
+	for _, a := range c.Args {
+		if a.Call == at && strings.HasPrefix(a.Name, "-") != strings.HasSuffix(known.Options, "=") {
+			return []usertext.Edit{{From: a.Word.From, To: a.Word.From, Text: text + " "}}
 		}
 	}
-	return []edit{{c.calls[at].end, c.calls[at].end, " " + text}}
+	return []usertext.Edit{{From: c.Calls[at].End, To: c.Calls[at].End, Text: " " + text}}
 }
 
 // unusedKeys returns the keys that do not reach the program, among those that sets changes and
@@ -214,14 +218,14 @@ func WarnUnused(s *fsm.Spec) (warnings []Problem) {
 		return nil
 	}
 	passed := PassedBy(s)
-	flatten(root, "", func(key string, v *value) {
+	flatten(root, "", func(key string, v *yamldoc.Value) {
 		if len(warnings) == maxWarnings || slices.ContainsFunc(s.Axes, func(a fsm.Axis) bool { return a.Key == key }) {
 			return
 		}
 		short := message.Clip(key, 60)
 		typed, _ := passed.typed(key)
 		switch {
-		case typed != nil && !sameValue(v.json(), typed):
+		case typed != nil && !sameValue(v.JSON(), typed):
 			warnings = append(warnings, Problem{Key: key, Message: message.New("params.contradicted", "key", short, "value", shownValue(typed)),
 				Hint: message.New("params.hint_contradicted", "value", "{"+short+"}")})
 		case slices.Contains(s.Unused, key):
@@ -240,7 +244,7 @@ func MayReadConfig(s *fsm.Spec) bool {
 		return false
 	}
 	found := len(s.Unused) > 0
-	flatten(root, "", func(key string, _ *value) { found = found || !isOwnKey(s, key) && !usesKey(s, key) })
+	flatten(root, "", func(key string, _ *yamldoc.Value) { found = found || !isOwnKey(s, key) && !usesKey(s, key) })
 	return found
 }
 

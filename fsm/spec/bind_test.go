@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
-func argvOf(line string) []string { return textsOf(shellWords(line)) }
+func argvOf(line string) []string { return cmdline.Texts(cmdline.Scan(line)) }
 
 // Each case runs as a submission, a rerun and a draft, with the command as words and as a script.
 func TestSetReplacesOptions(t *testing.T) {
@@ -35,7 +37,7 @@ func TestSetReplacesOptions(t *testing.T) {
 		{"mim train --lr 1 --config c.py", "lr=2", "mim train --lr 2 --config c.py"},
 		{"python t.py --project runs", "project=cats", "python t.py --project runs"},
 	} {
-		for form, request := range map[string]Request{"words": {Command: argvOf(c.command)}, "script": {Config: "cvlab:\n  command: " + doubleQuoted(c.command)}} {
+		for form, request := range map[string]Request{"words": {Command: argvOf(c.command)}, "script": {Config: "cvlab:\n  command: " + yamldoc.DoubleQuoted(c.command)}} {
 			old := &mustMake(t, request).Spec
 			request.Set = []string{c.set}
 			again, err := Again(old, 0, Request{Set: request.Set})

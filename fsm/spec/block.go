@@ -12,6 +12,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 )
 
 // block is what the cvlab: block of a config, or a request beside it, says.
@@ -36,14 +39,14 @@ func (b *block) runs() bool {
 }
 
 // readBlock reads the cvlab: block; all that is wrong with it goes into the report.
-func readBlock(root *value, r *report) *block {
+func readBlock(root *yamldoc.Value, r *report) *block {
 	b := &block{places: map[string]*yaml.Node{}}
-	p := root.get(blockKey)
-	if p == nil || p.val.isNull() {
+	p := root.Get(blockKey)
+	if p == nil || p.Val.IsNull() {
 		return b
 	}
-	if !p.val.isMap() {
-		r.add(at(p.val.place(), Problem{Key: blockKey, Message: message.New("config.block_not_map"), Hint: message.New("config.hint_block")}))
+	if !p.Val.IsMap() {
+		r.add(at(p.Val.Place(), Problem{Key: blockKey, Message: message.New("config.block_not_map"), Hint: message.New("config.hint_block")}))
 		return b
 	}
 	keys := map[string]Option{}
@@ -52,36 +55,36 @@ func readBlock(root *value, r *report) *block {
 			keys[key] = o
 		}
 	}
-	for _, e := range p.val.pairs {
-		key := blockKey + "." + e.key.Value
-		option, known := keys[e.key.Value]
+	for _, e := range p.Val.Pairs {
+		key := blockKey + "." + e.Key.Value
+		option, known := keys[e.Key.Value]
 		if !known {
 			names := slices.Sorted(maps.Keys(keys))
 			hint := message.New("config.hint_known_keys", "keys", strings.Join(names, ", "))
-			if n := Nearest(e.key.Value, names); n != "" {
+			if n := Nearest(e.Key.Value, names); n != "" {
 				hint = message.New("config.hint_nearest", "key", n)
 			}
-			r.add(at(e.key, Problem{Key: key, Message: message.New("config.unknown_key"), Hint: hint}))
+			r.add(at(e.Key, Problem{Key: key, Message: message.New("config.unknown_key"), Hint: hint}))
 			continue
 		}
-		if e.val.isNull() { // a key that is there without a value says nothing
+		if e.Val.IsNull() { // a key that is there without a value says nothing
 			continue
 		}
-		b.places[option.Key] = e.val.place()
+		b.places[option.Key] = e.Val.Place()
 		if option.Key == searchKey { // it has keys of its own, each with its own place
 			b.search = readSearch(e, r)
-		} else if err := option.read(b, e.val); err != nil {
-			r.add(at(e.val.place(), Problem{Key: key, Message: message.Of(err), Hint: option.Values}))
+		} else if err := option.read(b, e.Val); err != nil {
+			r.add(at(e.Val.Place(), Problem{Key: key, Message: message.Of(err), Hint: option.Values}))
 		}
 	}
 	return b
 }
 
-// whole reads a whole number within limits. YAML numbers such as 1e2, 0x10 or .inf are not what somebody means here.
-func (v *value) whole(least, most int) (int, error) {
-	n, err := strconv.ParseInt(v.text, 10, 64)
+// wholeNumber reads a whole number within limits. YAML numbers such as 1e2, 0x10 or .inf are not what somebody means here.
+func wholeNumber(v *yamldoc.Value, least, most int) (int, error) {
+	n, err := strconv.ParseInt(v.Text, 10, 64)
 	switch {
-	case !v.isScalar() || err != nil:
+	case !v.IsScalar() || err != nil:
 		return 0, message.Err("config.not_integer", "value", quoted(v), "min", least, "max", most)
 	case n < int64(least) || n > int64(most):
 		return 0, message.Err("config.out_of_range", "value", quoted(v), "min", least, "max", most)
@@ -90,41 +93,41 @@ func (v *value) whole(least, most int) (int, error) {
 }
 
 // oneOf reads one of some words.
-func oneOf(words ...string) func(v *value) (string, error) {
-	return func(v *value) (string, error) {
-		if v.isScalar() && slices.Contains(words, v.text) {
-			return v.text, nil
+func oneOf(words ...string) func(v *yamldoc.Value) (string, error) {
+	return func(v *yamldoc.Value) (string, error) {
+		if v.IsScalar() && slices.Contains(words, v.Text) {
+			return v.Text, nil
 		}
 		return "", message.Err("config.not_one_of", "value", quoted(v), "values", strings.Join(words, ", "))
 	}
 }
 
 // quoted shows a value as an argument of a message.
-func quoted(v *value) any {
-	switch v.kind {
+func quoted(v *yamldoc.Value) any {
+	switch v.Kind {
 	case yaml.SequenceNode:
 		return message.New("config.list")
 	case yaml.MappingNode:
 		return message.New("config.map")
 	}
-	return quote(v.text)
+	return usertext.Quote(v.Text)
 }
 
-func readCommand(b *block, v *value) error {
+func readCommand(b *block, v *yamldoc.Value) error {
 	switch {
-	case v.isScalar():
-		if strings.TrimSpace(v.text) == "" {
+	case v.IsScalar():
+		if strings.TrimSpace(v.Text) == "" {
 			return message.Err("config.command_empty")
 		}
-		b.spec.Shell = v.text
-		return checkArgv([]string{v.text})
-	case v.isList():
+		b.spec.Shell = v.Text
+		return checkArgv([]string{v.Text})
+	case v.IsList():
 		var argv []string
-		for i, item := range v.items {
-			if !item.isScalar() || item.isNull() {
+		for i, item := range v.Items {
+			if !item.IsScalar() || item.IsNull() {
 				return message.Err("config.command_word_not_text", "index", i+1)
 			}
-			argv = append(argv, item.text)
+			argv = append(argv, item.Text)
 		}
 		b.spec.Command = argv
 		return checkWords(argv)
@@ -157,18 +160,18 @@ func checkWords(argv []string) error {
 	}
 	program, rest, more := strings.Cut(argv[0], " ")
 	if more && program != "" && strings.TrimSpace(rest) != "" && !strings.Contains(program, "/") {
-		return message.Err("config.command_is_one_word", "value", quote(argv[0]), "program", message.Clip(program, 60))
+		return message.Err("config.command_is_one_word", "value", usertext.Quote(argv[0]), "program", message.Clip(program, 60))
 	}
 	return nil
 }
 
-func readDevice(b *block, v *value) (err error) {
+func readDevice(b *block, v *yamldoc.Value) (err error) {
 	b.device, err = wishOf(v)
 	return err
 }
 
-func readGPUs(b *block, v *value) error {
-	n, err := v.whole(0, MaxGPUs)
+func readGPUs(b *block, v *yamldoc.Value) error {
+	n, err := wholeNumber(v, 0, MaxGPUs)
 	if err != nil {
 		return err
 	}
@@ -183,17 +186,17 @@ func askedGPUs(s *fsm.Spec) any {
 	return s.Device.Count
 }
 
-func readMemory(b *block, v *value) (err error) {
-	if !v.isScalar() {
+func readMemory(b *block, v *yamldoc.Value) (err error) {
+	if !v.IsScalar() {
 		return message.Err("config.not_size", "value", quoted(v))
 	}
-	b.spec.Device.Memory, err = parseSize(v.text)
+	b.spec.Device.Memory, err = units.ParseGPUMemory(v.Text)
 	return err
 }
 
-func askedMemory(s *fsm.Spec) any { return sizeWords(s.Device.Memory) }
+func askedMemory(s *fsm.Spec) any { return units.FormatSize(s.Device.Memory) }
 
-func readPriority(v *value) (fsm.Priority, error) {
+func readPriority(v *yamldoc.Value) (fsm.Priority, error) {
 	word, err := oneOf("low", "normal", "high", "urgent")(v)
 	if err != nil {
 		return fsm.Normal, err
@@ -201,16 +204,16 @@ func readPriority(v *value) (fsm.Priority, error) {
 	return fsm.ParsePriority(word)
 }
 
-func readTimeLimit(b *block, v *value) error {
-	if !v.isScalar() {
+func readTimeLimit(b *block, v *yamldoc.Value) error {
+	if !v.IsScalar() {
 		return message.Err("config.not_duration", "value", quoted(v))
 	}
-	d, err := parseDuration(v.text)
+	d, err := units.ParseDuration(v.Text)
 	b.spec.TimeLimit = fsm.Duration(d)
 	return err
 }
 
-func askedTimeLimit(s *fsm.Spec) any { return durationWords(time.Duration(s.TimeLimit)) }
+func askedTimeLimit(s *fsm.Spec) any { return units.FormatDuration(time.Duration(s.TimeLimit)) }
 
 // The shortest and the longest lease. A shorter one would freeze experiments for a slow disk or an election.
 const (
@@ -218,14 +221,14 @@ const (
 	maxLease = 7 * 24 * time.Hour
 )
 
-func readLease(v *value) (string, error) {
-	if v.isScalar() && v.text == fsm.LeaseHold {
+func readLease(v *yamldoc.Value) (string, error) {
+	if v.IsScalar() && v.Text == fsm.LeaseHold {
 		return fsm.LeaseHold, nil
 	}
-	if !v.isScalar() {
+	if !v.IsScalar() {
 		return "", message.Err("config.not_duration", "value", quoted(v))
 	}
-	d, err := parseDuration(v.text)
+	d, err := units.ParseDuration(v.Text)
 	if err != nil {
 		return "", err
 	}
@@ -236,18 +239,18 @@ func readLease(v *value) (string, error) {
 }
 
 // listOf gives the items of a list, or a single value as a list of one.
-func listOf(v *value) []*value {
-	if v.isList() {
-		return v.items
+func listOf(v *yamldoc.Value) []*yamldoc.Value {
+	if v.IsList() {
+		return v.Items
 	}
-	return []*value{v}
+	return []*yamldoc.Value{v}
 }
 
-func readAfter(v *value) ([]uint64, error) {
+func readAfter(v *yamldoc.Value) ([]uint64, error) {
 	var ids []uint64
 	for _, item := range listOf(v) {
-		n, err := strconv.ParseUint(item.text, 10, 63)
-		if err != nil || !item.isScalar() {
+		n, err := strconv.ParseUint(item.Text, 10, 63)
+		if err != nil || !item.IsScalar() {
 			return nil, message.Err("config.not_experiment", "value", quoted(item))
 		}
 		ids = append(ids, n)
@@ -268,43 +271,43 @@ func readAfter(v *value) ([]uint64, error) {
 	return out, nil
 }
 
-func readBool(v *value) (bool, error) {
-	if !v.isScalar() || v.tag != "!!bool" {
+func readBool(v *yamldoc.Value) (bool, error) {
+	if !v.IsScalar() || v.Tag != "!!bool" {
 		return false, message.Err("config.not_boolean", "value", quoted(v))
 	}
-	return pyTrue().MatchString(v.text), nil
+	return yamldoc.PyTrue().MatchString(v.Text), nil
 }
 
-func readResumable(v *value) (*bool, error) {
+func readResumable(v *yamldoc.Value) (*bool, error) {
 	resumable, err := readBool(v)
 	return &resumable, err
 }
 
-func readSweep(b *block, v *value) error {
+func readSweep(b *block, v *yamldoc.Value) error {
 	sweep, err := readBool(v)
 	b.whole = err == nil && !sweep
 	return err
 }
 
-func readNotify(v *value) ([]string, error) {
+func readNotify(v *yamldoc.Value) ([]string, error) {
 	items := listOf(v)
 	if len(items) > maxNotify {
 		return nil, message.Err("config.too_many_urls", "count", len(items), "limit", maxNotify)
 	}
 	var all []string
 	for _, item := range items {
-		if _, err := channel.Parse(item.text); err != nil || !item.isScalar() {
+		if _, err := channel.Parse(item.Text); err != nil || !item.IsScalar() {
 			return nil, message.Err("config.not_url", "value", quoted(item))
 		}
-		all = append(all, item.text)
+		all = append(all, item.Text)
 	}
 	return all, nil
 }
 
-func readNotifyOn(v *value) ([]fsm.Event, error) {
+func readNotifyOn(v *yamldoc.Value) ([]fsm.Event, error) {
 	var all []fsm.Event
 	for _, item := range listOf(v) {
-		e := fsm.Event(item.text)
+		e := fsm.Event(item.Text)
 		if !slices.Contains(fsm.Events(), e) {
 			return nil, message.Err("config.event_unknown", "value", quoted(item))
 		}
@@ -314,19 +317,19 @@ func readNotifyOn(v *value) ([]fsm.Event, error) {
 }
 
 // texts reads a map of scalars, each as it was written.
-func texts(v *value) (map[string]string, error) {
-	if !v.isMap() {
+func texts(v *yamldoc.Value) (map[string]string, error) {
+	if !v.IsMap() {
 		return nil, message.Err("config.not_map", "value", quoted(v))
 	}
 	out := map[string]string{}
-	for _, p := range v.pairs {
+	for _, p := range v.Pairs {
 		switch {
-		case !p.val.isScalar():
-			return nil, message.Err("config.value_not_text", "key", quote(p.key.Value), "value", quoted(p.val))
-		case p.val.isNull():
-			out[p.key.Value] = ""
+		case !p.Val.IsScalar():
+			return nil, message.Err("config.value_not_text", "key", usertext.Quote(p.Key.Value), "value", quoted(p.Val))
+		case p.Val.IsNull():
+			out[p.Key.Value] = ""
 		default:
-			out[p.key.Value] = p.val.text
+			out[p.Key.Value] = p.Val.Text
 		}
 	}
 	return out, nil
@@ -346,25 +349,25 @@ func joined(m, more map[string]string) map[string]string {
 	return all
 }
 
-func readWhere(b *block, v *value) error {
+func readWhere(b *block, v *yamldoc.Value) error {
 	out, err := texts(v)
 	if err != nil {
 		return err
 	}
-	for _, p := range v.pairs {
-		key, text := p.key.Value, out[p.key.Value]
+	for _, p := range v.Pairs {
+		key, text := p.Key.Value, out[p.Key.Value]
 		switch {
-		case key == "" || len(key) > maxLabel || hasControl(key):
-			return message.Err("config.invalid_label", "label", quote(key))
-		case text == "" || len(text) > maxLabel || hasControl(text):
-			return message.Err("config.invalid_label_value", "value", quote(text), "label", key)
+		case key == "" || len(key) > maxLabel || usertext.HasControl(key):
+			return message.Err("config.invalid_label", "label", usertext.Quote(key))
+		case text == "" || len(text) > maxLabel || usertext.HasControl(text):
+			return message.Err("config.invalid_label_value", "value", usertext.Quote(text), "label", key)
 		}
 	}
 	b.spec.Where = joined(b.spec.Where, out)
 	return nil
 }
 
-func readEnv(b *block, v *value) error {
+func readEnv(b *block, v *yamldoc.Value) error {
 	out, err := texts(v)
 	if err != nil {
 		return err
@@ -386,8 +389,8 @@ func checkEnv(env map[string]string) error {
 	for _, name := range names {
 		total += len(name) + len(env[name]) + 2
 		switch {
-		case name == "" || strings.ContainsAny(name, "=\x00") || hasControl(name):
-			return message.Err("config.invalid_env_name", "name", quote(name))
+		case name == "" || strings.ContainsAny(name, "=\x00") || usertext.HasControl(name):
+			return message.Err("config.invalid_env_name", "name", usertext.Quote(name))
 		case strings.HasPrefix(name, "CVLAB_") && name != "CVLAB_HOOKS":
 			return message.Err("config.reserved_env_name", "name", message.Clip(name, 60))
 		case strings.IndexByte(env[name], 0) >= 0:
@@ -400,16 +403,12 @@ func checkEnv(env map[string]string) error {
 	return nil
 }
 
-func hasControl(s string) bool {
-	return strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == '\u2028' || r == '\u2029' })
-}
-
 // readWord reads a text that becomes one word of a command line, such as a path or a name.
-func readWord(v *value) (string, error) {
-	if !v.isScalar() || v.text == "" || len(v.text) > maxWord || hasControl(v.text) || strings.HasPrefix(v.text, "-") {
+func readWord(v *yamldoc.Value) (string, error) {
+	if !v.IsScalar() || v.Text == "" || len(v.Text) > maxWord || usertext.HasControl(v.Text) || strings.HasPrefix(v.Text, "-") {
 		return "", message.Err("config.not_word", "value", quoted(v))
 	}
-	return v.text, nil
+	return v.Text, nil
 }
 
 // maxWord is longer than any path that Linux takes.

@@ -9,6 +9,9 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // wish is what one way of asking for a device says. Several are laid over each other: the config's device, its cvlab.gpus,
@@ -22,8 +25,8 @@ type wish struct {
 }
 
 var (
-	nodeName  = pattern(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
-	indexText = pattern(`^(?:(?:cuda|gpu):)?([0-9]{1,4})$`)
+	nodeName  = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+	indexText = lazyregexp.New(`^(?:(?:cuda|gpu):)?([0-9]{1,4})$`)
 )
 
 // parseDevice reads a device as a config or an option gives it.
@@ -41,20 +44,20 @@ func parseDevice(s string) (wish, error) {
 	}
 	node, cards, hasCards := strings.Cut(s, ":")
 	if !nodeName().MatchString(node) || len(node) > maxLabel || strings.Trim(node, "0123456789") == "" {
-		return wish{}, message.Err("config.not_device", "value", quote(s))
+		return wish{}, message.Err("config.not_device", "value", usertext.Quote(s))
 	}
 	if !hasCards {
 		return wish{node: node}, nil
 	}
 	if strings.EqualFold(node, "cuda") || strings.EqualFold(node, "gpu") || strings.EqualFold(node, "cpu") {
-		return wish{}, message.Err("config.not_device", "value", quote(s))
+		return wish{}, message.Err("config.not_device", "value", usertext.Quote(s))
 	}
 	if cards == "cpu" {
 		return wish{node: node, cpu: true}, nil
 	}
 	w, ok, err := parseCards(cards)
 	if !ok {
-		return wish{}, message.Err("config.not_gpus_of_node", "value", quote(s))
+		return wish{}, message.Err("config.not_gpus_of_node", "value", usertext.Quote(s))
 	}
 	w.node = node
 	return w, err
@@ -87,7 +90,7 @@ func wishFor(texts []string) (wish, error) {
 	for _, t := range texts {
 		m := indexText().FindStringSubmatch(strings.Trim(strings.TrimSpace(t), `"'`))
 		if m == nil {
-			return wish{}, message.Err("config.not_gpu_index", "value", quote(strings.TrimSpace(t)))
+			return wish{}, message.Err("config.not_gpu_index", "value", usertext.Quote(strings.TrimSpace(t)))
 		}
 		n, _ := strconv.Atoi(m[1]) // four digits at most
 		if slices.Contains(w.indexes, n) {
@@ -99,27 +102,27 @@ func wishFor(texts []string) (wish, error) {
 }
 
 // wishOf reads the device of a config.
-func wishOf(v *value) (wish, error) {
+func wishOf(v *yamldoc.Value) (wish, error) {
 	switch {
-	case v.isNull():
+	case v.IsNull():
 		return wish{}, nil
-	case v.kind == yaml.SequenceNode && len(v.items) == 0: // an empty list
+	case v.Kind == yaml.SequenceNode && len(v.Items) == 0: // an empty list
 		return wish{}, message.Err("config.gpu_list_empty")
-	case len(v.items) > 0:
-		texts := make([]string, len(v.items))
-		for i, item := range v.items {
-			if !item.isScalar() || item.text == "" {
+	case len(v.Items) > 0:
+		texts := make([]string, len(v.Items))
+		for i, item := range v.Items {
+			if !item.IsScalar() || item.Text == "" {
 				return wish{}, message.Err("config.item_not_gpu_index", "item", i+1)
 			}
-			texts[i] = item.text
+			texts[i] = item.Text
 		}
 		return wishFor(texts)
-	case !v.isScalar():
+	case !v.IsScalar():
 		return wish{}, message.Err("config.device_is_map")
-	case v.tag == "!!bool" || v.tag == "!!float" || strings.HasPrefix(v.text, "-"):
-		return wish{}, message.Err("config.not_device", "value", quote(v.text))
+	case v.Tag == "!!bool" || v.Tag == "!!float" || strings.HasPrefix(v.Text, "-"):
+		return wish{}, message.Err("config.not_device", "value", usertext.Quote(v.Text))
 	}
-	return parseDevice(v.text)
+	return parseDevice(v.Text)
 }
 
 // over lays a stronger wish over a weaker one. Naming only a node keeps how many GPUs were asked for.

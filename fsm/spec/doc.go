@@ -11,6 +11,9 @@
 //	}
 //	text, err := spec.Render(&made.Spec, 1, spec.Handed{})
 //
+// The packages below this one handle syntax that does not depend on a submission's options: YAML,
+// command lines, units, encodings, paths and the source of cvlab-kit.
+//
 // Everything here is a pure function of its arguments: no clock, dice, files, goroutines or map order. Every function may be
 // called from any goroutine. All are bounded in time and memory by the limits in this package, whatever text they are given.
 package spec

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Draft is a stored submission as editable text. Together with the spec's code and Private
@@ -61,14 +65,14 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	default:
 		d.Name = old.Name
 	}
-	if w := wishIn(s.Device); !reflect.DeepEqual(w, wishIn(inText.Spec.Device)) && (w.node != "" || has(s.Config, deviceKey)) {
+	if w := wishIn(s.Device); !reflect.DeepEqual(w, wishIn(inText.Spec.Device)) && (w.node != "" || yamldoc.Has(s.Config, deviceKey)) {
 		beside = append(beside, setting(deviceKey, w.text()))
-		if has(s.Config, blockKey+".gpus") {
+		if yamldoc.Has(s.Config, blockKey+".gpus") {
 			beside = append(beside, blockKey+".gpus=null") // Copy writes the effective number
 		}
 	}
-	hadBlock := has(s.Config, blockKey)
-	if len(s.Command) > 0 && !has(s.Config, blockKey+".command") {
+	hadBlock := yamldoc.Has(s.Config, blockKey)
+	if len(s.Command) > 0 && !yamldoc.Has(s.Config, blockKey+".command") {
 		beside = append(beside, setting(blockKey+".command", s.Command))
 	}
 	s.Config, err = withSets(s.Config, beside, s.NeedsKit())
@@ -82,7 +86,7 @@ func DraftOf(old *fsm.Spec, ordinal int, sets []string) (Draft, error) {
 	for _, set := range sets {
 		key, _, _ := strings.Cut(set, "=")
 		key = strings.TrimLeft(strings.TrimSpace(key), "+")
-		if !has(d.Config, key) && !usesKey(old, key) && !slices.ContainsFunc(options(), func(o Option) bool { return o.Config == key }) {
+		if !yamldoc.Has(d.Config, key) && !usesKey(old, key) && !slices.ContainsFunc(options(), func(o Option) bool { return o.Config == key }) {
 			d.Unknown = append(d.Unknown, key)
 		}
 	}
@@ -109,34 +113,24 @@ func (w wish) text() string {
 
 // setting formats key=value. Plain words are left unquoted, as a user would write them.
 func setting[T string | []string](key string, value T) string {
-	if word, is := any(value).(string); is && isPlainKey(word) {
+	if word, is := any(value).(string); is && yamldoc.IsPlainKey(word) {
 		return key + "=" + word
 	}
 	text, _ := json.Marshal(value) // marshaling strings cannot fail
 	return key + "=" + string(text)
 }
 
-// has reports whether a config contains a dotted key.
-func has(text, key string) bool {
-	root, err := load(text)
-	if err != nil {
-		return false
-	}
-	_, p, _, err := locate(root, strings.Split(key, "."))
-	return err == nil && p != nil
-}
-
 // withBlockLast moves a cvlab: block that overrides have put on one line to the end, with one line
 // per option. If that is not possible, it returns text unchanged.
 func withBlockLast(text string) string {
 	root, err := load(text)
-	if err != nil || root.get(blockKey) == nil {
+	if err != nil || root.Get(blockKey) == nil {
 		return text
 	}
-	block := root.get(blockKey)
-	edits, done := newSource(text).removePair(root, block)
-	rest, applied := applyEdits(text, edits)
-	if len(root.pairs) == 1 {
+	block := root.Get(blockKey)
+	edits, done := yamldoc.NewSource(text).RemovePair(root, block)
+	rest, applied := usertext.ApplyEdits(text, edits)
+	if len(root.Pairs) == 1 {
 		rest = ""
 	} else if !done || !applied {
 		return text
@@ -145,12 +139,12 @@ func withBlockLast(text string) string {
 		rest += "\n"
 	}
 	lines := []string{rest + blockKey + ":"}
-	for _, p := range block.val.pairs {
-		lines = append(lines, "  "+p.key.Value+": "+inlineText(p.val))
+	for _, p := range block.Val.Pairs {
+		lines = append(lines, "  "+p.Key.Value+": "+inlineText(p.Val))
 	}
 	want := *root
-	want.pairs = append(slices.DeleteFunc(slices.Clone(root.pairs), func(p *pair) bool { return p == block }), block)
-	if out := strings.Join(lines, "\n") + "\n"; holds(out, &want) {
+	want.Pairs = append(slices.DeleteFunc(slices.Clone(root.Pairs), func(p *yamldoc.Pair) bool { return p == block }), block)
+	if out := strings.Join(lines, "\n") + "\n"; yamldoc.Holds(out, &want) {
 		return out
 	}
 	return text
@@ -158,34 +152,34 @@ func withBlockLast(text string) string {
 
 // plainWord matches a string that needs no quotes inside brackets and that no YAML parser reads as
 // a number.
-var plainWord = pattern(`^(?:--?[A-Za-z]|\.{0,2}/|[A-Za-z_])[A-Za-z0-9_./=+-]*$`)
+var plainWord = lazyregexp.New(`^(?:--?[A-Za-z]|\.{0,2}/|[A-Za-z_])[A-Za-z0-9_./=+-]*$`)
 
 // inlineText formats a value on one line, with quotes only where needed.
-func inlineText(v *value) string {
+func inlineText(v *yamldoc.Value) string {
 	var parts []string
-	switch v.kind {
+	switch v.Kind {
 	case yaml.SequenceNode:
-		for _, item := range v.items {
+		for _, item := range v.Items {
 			parts = append(parts, inlineText(item))
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
 	case yaml.MappingNode:
-		for _, p := range v.pairs {
-			parts = append(parts, entryText([]string{p.key.Value}, inlineText(p.val)))
+		for _, p := range v.Pairs {
+			parts = append(parts, yamldoc.EntryText([]string{p.Key.Value}, inlineText(p.Val)))
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
 	}
-	if v.tag != "!!str" {
-		return cmp.Or(v.text, "null")
+	if v.Tag != "!!str" {
+		return cmp.Or(v.Text, "null")
 	}
 	// The secret that replaces it may contain commas or backslashes.
-	if strings.Contains(v.text, hiddenValue) && !hasControl(v.text) {
-		return "'" + strings.ReplaceAll(v.text, "'", "''") + "'"
+	if strings.Contains(v.Text, hiddenValue) && !usertext.HasControl(v.Text) {
+		return "'" + strings.ReplaceAll(v.Text, "'", "''") + "'"
 	}
-	if plainWord().MatchString(v.text) && !pyBool().MatchString(v.text) && !pyNull().MatchString(v.text) {
-		return v.text
+	if plainWord().MatchString(v.Text) && !yamldoc.PyBool().MatchString(v.Text) && !yamldoc.PyNull().MatchString(v.Text) {
+		return v.Text
 	}
-	return doubleQuoted(v.text)
+	return yamldoc.DoubleQuoted(v.Text)
 }
 
 // KeptEnv returns the values of the named variables that old's request specified outside its
@@ -207,4 +201,54 @@ func KeptEnv(old *fsm.Spec, config string, names []string) map[string]string {
 		}
 	}
 	return kept
+}
+
+// Copy returns a config that is equivalent to a spec, for editing and resubmission: the submitted
+// text, plus the command and options that the request specified separately. It omits dependencies,
+// and variables that were not in the text, since those may be secrets.
+func Copy(s *fsm.Spec) (string, error) {
+	inText := &fsm.Spec{}
+	if s.Config != "" {
+		made, err := Make(Request{Config: s.Config}, nil)
+		if err != nil {
+			return "", err
+		}
+		inText = &made.Spec
+	}
+	var sets []string
+	set := func(key string, value any) error {
+		text, err := json.Marshal(value)
+		if err != nil {
+			return fmt.Errorf("write %s into a config: %w", key, err)
+		}
+		sets = append(sets, key+"="+string(text))
+		return nil
+	}
+	if len(s.Command) > 0 && len(inText.Command) == 0 {
+		if err := set(blockKey+".command", s.Command); err != nil {
+			return "", err
+		}
+	}
+	if d := s.Device; d.Node != inText.Device.Node {
+		device := d.Node
+		if len(d.Indexes) > 0 {
+			device += ":" + strings.ReplaceAll(fmt.Sprint(d.Indexes), " ", ",")
+		}
+		if err := set(deviceKey, device); err != nil {
+			return "", err
+		}
+	}
+	said := map[string]json.RawMessage{}
+	for _, p := range Asked(inText) {
+		said[p.Key] = p.Value
+		if !slices.ContainsFunc(Asked(s), func(x fsm.Param) bool { return x.Key == p.Key }) {
+			sets = append(sets, blockKey+"."+p.Key+"=null")
+		}
+	}
+	for _, p := range Asked(s) {
+		if p.Key != "env" && p.Key != searchKey && !strings.HasPrefix(p.Key, "after") && !bytes.Equal(said[p.Key], p.Value) {
+			sets = append(sets, blockKey+"."+p.Key+"="+string(p.Value))
+		}
+	}
+	return withSets(s.Config, append(sets, waivedReservations(s)...), s.NeedsKit())
 }

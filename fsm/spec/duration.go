@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 )
 
 // Duration is a time.Duration that is written to JSON as seconds, and read from seconds or from text such as "12h".
@@ -43,7 +44,7 @@ func (d *Duration) set(seconds float64) error {
 func (d *Duration) Set(text string) error {
 	v, err := time.ParseDuration(text)
 	if err != nil {
-		v, err = parseDuration(text)
+		v, err = units.ParseDuration(text)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // maxFiles is the maximum number of files from earlier runs that one experiment may name.
@@ -23,17 +25,17 @@ const (
 
 // readFiles parses a map such as {init.pt: 17/checkpoints/latest.pt}. An entry replaces an earlier
 // one with the same destination.
-func readFiles(b *block, v *value) error {
+func readFiles(b *block, v *yamldoc.Value) error {
 	said, err := texts(v)
 	if err != nil {
 		return err
 	}
-	if len(v.pairs) > maxFiles {
-		return message.Err("config.too_many_files", "count", len(v.pairs), "limit", maxFiles)
+	if len(v.Pairs) > maxFiles {
+		return message.Err("config.too_many_files", "count", len(v.Pairs), "limit", maxFiles)
 	}
 	files := slices.Clone(b.spec.Files)
-	for _, p := range v.pairs {
-		f, err := earlierFile(p.key.Value, said[p.key.Value])
+	for _, p := range v.Pairs {
+		f, err := earlierFile(p.Key.Value, said[p.Key.Value])
 		if err != nil {
 			return err
 		}
@@ -46,8 +48,8 @@ func readFiles(b *block, v *value) error {
 
 func earlierFile(name, from string) (fsm.EarlierFile, error) {
 	name = strings.TrimSuffix(strings.TrimPrefix(name, "./"), "/")
-	if !fs.ValidPath(name) || name == "." || hasControl(name) || slices.Contains([]string{ConfigFile, JSONFile}, name) {
-		return fsm.EarlierFile{}, message.Err("config.invalid_file_name", "value", quote(name))
+	if !fs.ValidPath(name) || name == "." || usertext.HasControl(name) || slices.Contains([]string{ConfigFile, JSONFile}, name) {
+		return fsm.EarlierFile{}, message.Err("config.invalid_file_name", "value", usertext.Quote(name))
 	}
 	f, err := ParseSource(from)
 	f.Name = name
@@ -63,7 +65,7 @@ func ParseSource(source string) (fsm.EarlierFile, error) {
 		run, rest = run[:i], run[i:]
 		f.Path = strings.TrimSuffix(strings.TrimPrefix(rest[1:], "./"), "/")
 	}
-	valid := fs.ValidPath(f.Path) && f.Path != "." && !hasControl(f.Path)
+	valid := fs.ValidPath(f.Path) && f.Path != "." && !usertext.HasControl(f.Path)
 	if word, _, _ := strings.Cut(strings.TrimSpace(rest), "/"); word == bestCheckpoint || word == lastCheckpoint {
 		f.BestCheckpoint, f.LastCheckpoint = word == bestCheckpoint, word == lastCheckpoint
 		valid, f.Path = strings.TrimRight(rest, "/ ") == word, ""
@@ -71,7 +73,7 @@ func ParseSource(source string) (fsm.EarlierFile, error) {
 	var err error
 	f.Experiment, err = strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(run), "#"), 10, 63)
 	if err != nil || f.Experiment == 0 || !valid {
-		return fsm.EarlierFile{}, message.Err("config.not_earlier_file", "value", quote(source))
+		return fsm.EarlierFile{}, message.Err("config.not_earlier_file", "value", usertext.Quote(source))
 	}
 	return f, nil
 }

@@ -4,6 +4,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // Proposal is an edited config that the user may accept.
@@ -14,13 +18,14 @@ type Proposal struct {
 	Changes []string
 }
 
-// habit is the default for a component that a config omits. The key is a category, optionally
-// followed by a prefix of the component's name.
-type habit struct{ key, value string }
+// componentDefault is the default for a component that a config omits. The key is a category,
+// optionally followed by a prefix of the component's name.
+type componentDefault struct{ key, value string }
 
-// usual returns the defaults. Those for components whose name indicates training come first.
-func usual() []habit {
-	return []habit{
+// componentDefaults returns the defaults. Those for components whose name indicates training come
+// first.
+func componentDefaults() []componentDefault {
+	return []componentDefault{
 		{"transform.train", `random_flip | to_tensor | normalize`}, {"transform.labeled", `random_flip | to_tensor | normalize`},
 		{"transform.weak", `random_flip | to_tensor | normalize`}, {"transform", `to_tensor | normalize`},
 		{"dataloader.train", `basic(shuffle=True)`}, {"dataloader.labeled", `basic(shuffle=True)`}, {"dataloader.unlabeled", `basic(shuffle=True)`},
@@ -41,8 +46,8 @@ const (
 
 // Fill proposes a config that adds the lines that its agent needs, and a logger. It never replaces
 // a component, and it preserves comments. It returns nil if there is nothing to propose.
-func Fill(text string, sets []string, kit *Inventory) *Proposal {
-	text, _ = tidied(text)
+func Fill(text string, sets []string, kit *kitinfo.Inventory) *Proposal {
+	text, _ = yamldoc.Tidied(text)
 	text, root, err := withSettings(text, sets)
 	if err != nil || kit == nil || readBlock(root, &report{}).runs() {
 		return nil
@@ -96,7 +101,7 @@ type filler struct {
 	changes []string
 }
 
-func newFiller(text string, root *value, kit *Inventory) *filler {
+func newFiller(text string, root *yamldoc.Value, kit *kitinfo.Inventory) *filler {
 	return &filler{kitCheck: kitCheck{kit: kit, root: root, r: &report{}}, text: text}
 }
 
@@ -121,8 +126,8 @@ func (f *filler) required() {
 		for _, key := range missing {
 			category, part, _ := strings.Cut(key, ".")
 			loaders = loaders || category == "dataloader"
-			if v := f.get(category); part != "" && v != nil && v.isScalar() && !v.isNull() && v.text != "" {
-				f.spread(category, v.text, missing)
+			if v := f.get(category); part != "" && v != nil && v.IsScalar() && !v.IsNull() && v.Text != "" {
+				f.spread(category, v.Text, missing)
 			} else if f.lacks(key) {
 				f.set(key, f.usualOf(name, key))
 			}
@@ -138,7 +143,7 @@ func (f *filler) searches(key string) bool { return readBlock(f.root, &report{})
 // logger adds the logger that produces curves, unless the config mentions one.
 func (f *filler) logger() {
 	for _, name := range f.agents() {
-		if f.get("logger") == nil && f.kit.Agents[name].asks("logger") {
+		if f.get("logger") == nil && f.kit.Agents[name].Asks("logger") {
 			f.set("logger", f.usualOf(name, "logger"))
 		}
 	}
@@ -166,7 +171,7 @@ func inlineCall(val string) string {
 
 // edit sets a key to a YAML value and reports whether it succeeded.
 func (f *filler) edit(key, val string) bool {
-	text, err := withSet(f.text, key, val, true)
+	text, err := yamldoc.WithSet(f.text, key, val, true)
 	if err != nil {
 		return false
 	}
@@ -200,7 +205,7 @@ func (f *filler) spread(category, call string, missing []string) {
 	}
 }
 
-var splitArgument = pattern(`(\bsplit\s*=\s*["']?)(train|TRAIN)\b`)
+var splitArgument = lazyregexp.New(`(\bsplit\s*=\s*["']?)(train|TRAIN)\b`)
 
 // splitOf returns the call that reads the train or val part of a dataset, given the call for the
 // whole dataset or its training split. It returns "" if the dataset's splits are unknown.
@@ -216,7 +221,7 @@ func splitOf(call, part string) string {
 		}
 		return call[:at[4]] + split + call[at[5]:]
 	}
-	if !libraryOf("dataset").has(m[1]) || strings.Contains(call, "split") {
+	if !kitinfo.LibraryOf("dataset").Has(m[1]) || strings.Contains(call, "split") {
 		return ""
 	}
 	arguments := []string{"split=" + split}
@@ -237,7 +242,7 @@ func (f *filler) usualOf(agent, key string) string {
 	if category == "dataset" {
 		return f.usualDataset(agent, part)
 	}
-	for _, u := range usual() {
+	for _, u := range componentDefaults() {
 		if !strings.HasPrefix(key, u.key) || slices.ContainsFunc(steps(u.value), func(step string) bool {
 			return !slices.Contains(has, component().FindStringSubmatch(step)[1])
 		}) {
@@ -246,7 +251,7 @@ func (f *filler) usualOf(agent, key string) string {
 		switch train := f.get("dataset.train"); {
 		case category == "optimizer" && f.lacks("lr") && !f.searches("lr"):
 			return u.value + "(lr=0.001)"
-		case category == "model" && f.lacks("num_classes") && train != nil && componentName(train.text) == usualDataset:
+		case category == "model" && f.lacks("num_classes") && train != nil && componentName(train.Text) == usualDataset:
 			return u.value + "(num_classes=10)"
 		}
 		return u.value
@@ -260,10 +265,10 @@ func (f *filler) usualOf(agent, key string) string {
 // usualDataset returns the other split of the config's training set, or the default dataset if the
 // config names none.
 func (f *filler) usualDataset(agent, part string) string {
-	if train := f.get("dataset.train"); train != nil && train.isScalar() && !train.isNull() {
-		return splitOf(train.text, part)
+	if train := f.get("dataset.train"); train != nil && train.IsScalar() && !train.IsNull() {
+		return splitOf(train.Text, part)
 	}
-	if all := f.get("dataset"); agent != usualAgent || all != nil && !all.isNull() && (!all.isMap() || len(all.pairs) > 0) {
+	if all := f.get("dataset"); agent != usualAgent || all != nil && !all.IsNull() && (!all.IsMap() || len(all.Pairs) > 0) {
 		return ""
 	}
 	return splitOf(usualDataset, part)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Flat gives the config that the experiment with an ordinal is handed as a flat list, to compare experiments by: one entry for each
@@ -19,6 +20,6 @@ func Flat(s *fsm.Spec, ordinal int) ([]fsm.Param, error) {
 		return nil, fmt.Errorf("read the config of experiment %d of its sweep: %w", ordinal, err)
 	}
 	var list []fsm.Param
-	flatten(root, "", func(key string, v *value) { list = append(list, fsm.Param{Key: key, Value: v.json()}) })
+	flatten(root, "", func(key string, v *yamldoc.Value) { list = append(list, fsm.Param{Key: key, Value: v.JSON()}) })
 	return list, nil
 }

@@ -5,23 +5,24 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // axis is one swept key. A list of one value is an axis as well, though it sweeps nothing: its value is the one item.
 type axis struct {
 	key    string
-	pair   *pair
-	values []*value
+	pair   *yamldoc.Pair
+	values []*yamldoc.Value
 }
 
 // axesOf finds the axes of a config in document order, as cvlab-kit flattens it: maps are gone through, anything else is a
 // value, and a value that is a list is an axis whatever it means. The cvlab: block and the device are not for cvlab-kit.
-func axesOf(root *value) ([]axis, error) {
+func axesOf(root *yamldoc.Value) ([]axis, error) {
 	w := gridWalk{seen: map[string]bool{}}
 	w.walk(root, "")
 	for _, a := range w.found {
 		if w.twice[a.key] {
-			return nil, refuse(at(a.pair.key, Problem{
+			return nil, refuse(at(a.pair.Key, Problem{
 				Key: a.key, Message: message.New("config.duplicate_swept_key"), Hint: message.New("config.hint_duplicate"),
 			}))
 		}
@@ -29,7 +30,7 @@ func axesOf(root *value) ([]axis, error) {
 	n := 1
 	for _, a := range w.found {
 		if n > MaxSweep/len(a.values) { // before multiplying, which could overflow
-			return nil, refuse(at(a.pair.key, Problem{
+			return nil, refuse(at(a.pair.Key, Problem{
 				Key: a.key, Message: message.New("config.sweep_too_large", "limit", MaxSweep),
 				Hint: message.New("config.hint_sweep_too_large"),
 			}))
@@ -45,14 +46,14 @@ type gridWalk struct {
 	twice map[string]bool
 }
 
-func (w *gridWalk) walk(v *value, prefix string) {
-	for _, p := range v.pairs {
-		if prefix == "" && (p.key.Value == blockKey || p.key.Value == deviceKey) {
+func (w *gridWalk) walk(v *yamldoc.Value, prefix string) {
+	for _, p := range v.Pairs {
+		if prefix == "" && (p.Key.Value == blockKey || p.Key.Value == deviceKey) {
 			continue
 		}
-		key := prefix + p.key.Value
-		if p.val.isMap() {
-			w.walk(p.val, key+".")
+		key := prefix + p.Key.Value
+		if p.Val.IsMap() {
+			w.walk(p.Val, key+".")
 			continue
 		}
 		if w.seen[key] {
@@ -62,8 +63,8 @@ func (w *gridWalk) walk(v *value, prefix string) {
 			w.twice[key] = true
 		}
 		w.seen[key] = true
-		if p.val.isList() && len(p.val.items) > 0 {
-			w.found = append(w.found, axis{key: key, pair: p, values: p.val.items})
+		if p.Val.IsList() && len(p.Val.Items) > 0 {
+			w.found = append(w.found, axis{key: key, pair: p, values: p.Val.Items})
 		}
 	}
 }
@@ -77,7 +78,7 @@ func shownAxes(axes []axis) []fsm.Axis {
 		}
 		values := make([]json.RawMessage, len(a.values))
 		for i, v := range a.values {
-			values[i] = v.json()
+			values[i] = v.JSON()
 		}
 		out = append(out, fsm.Axis{Key: a.key, Values: values})
 	}

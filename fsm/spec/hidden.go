@@ -14,6 +14,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Secret is a password, token or similar credential found in a submission.
@@ -96,11 +98,11 @@ func inConfig(text string) []credential.Found {
 	if text == "" { // a plain command
 		return nil
 	}
-	root, err := read(text)
+	root, err := yamldoc.Read(text)
 	if err != nil || root == nil {
 		return nil
 	}
-	src := newSource(text)
+	src := yamldoc.NewSource(text)
 	var found []credential.Found
 	var look func(name string, n *yaml.Node)
 	look = func(name string, n *yaml.Node) {
@@ -117,7 +119,7 @@ func inConfig(text string) []credential.Found {
 			if !credential.IsValue(name, n.Value) {
 				return
 			}
-			f := credential.Found{Name: name, From: src.skipProperties(src.start(n)), To: src.end(n)}
+			f := credential.Found{Name: name, From: src.SkipProperties(src.Start(n)), To: src.End(n)}
 			if n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 {
 				f.From, f.To = f.From+1, f.To-1
 			}
@@ -223,7 +225,7 @@ func (e *ForeignError) Error() string {
 func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) error {
 	known, foreign := map[string]string{}, &ForeignError{}
 	for _, text := range requestTexts(r) {
-		for _, m := range standIns().FindAllStringSubmatch(*text, -1) {
+		for _, m := range hiddenPlaceholder().FindAllStringSubmatch(*text, -1) {
 			if _, done := known[m[0]]; done {
 				continue
 			}
@@ -246,7 +248,7 @@ func FillIn(r *Request, stored func(submission uint64) (s *fsm.Spec, may bool)) 
 	}
 	r.Command, r.Set, r.Search, r.Notify = slices.Clone(r.Command), slices.Clone(r.Set), slices.Clone(r.Search), slices.Clone(r.Notify)
 	for _, text := range requestTexts(r) {
-		*text = standIns().ReplaceAllStringFunc(*text, func(place string) string { return known[place] })
+		*text = hiddenPlaceholder().ReplaceAllStringFunc(*text, func(place string) string { return known[place] })
 	}
 	return nil
 }
@@ -279,7 +281,7 @@ func requestTexts(r *Request) []*string {
 	return all
 }
 
-var standIns = pattern(hiddenValue + `_([0-9]+)_([0-9]+)`)
+var hiddenPlaceholder = lazyregexp.New(hiddenValue + `_([0-9]+)_([0-9]+)`)
 
 // SecretValues returns the values to mask in the output of a spec's runs: the credentials that are
 // recognized in the spec, and the values of its other private variables.

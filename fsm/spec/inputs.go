@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // NoLocalData as the value of local_data turns off the search for data directories. The API removes
@@ -22,7 +23,7 @@ const NoLocalData = "none"
 // readDatasets parses a list of [OWNER/]NAME[@VERSION][:SUBDIR][=PATH] into inputs without a tree,
 // which the API resolves. An entry replaces the one of a weaker source, such as the config, that has
 // the same path or that it names without a path.
-func readDatasets(b *block, v *value) error {
+func readDatasets(b *block, v *yamldoc.Value) error {
 	items := listOf(v)
 	if len(items) > fsm.MaxInputs {
 		return message.Err("input.too_many", "count", len(items), "limit", fsm.MaxInputs)
@@ -30,14 +31,14 @@ func readDatasets(b *block, v *value) error {
 	weaker := slices.Clone(b.spec.Inputs)
 	var added []fsm.Input
 	for _, item := range items {
-		if !item.isScalar() {
+		if !item.IsScalar() {
 			return message.Err("input.not_dataset", "value", quoted(item))
 		}
-		in, err := ParseDataset(item.text)
+		in, err := ParseDataset(item.Text)
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(weaker, func(old fsm.Input) bool { return selects(in, old) }); i >= 0 && !strings.Contains(item.text, "=") {
+		if i := slices.IndexFunc(weaker, func(old fsm.Input) bool { return selects(in, old) }); i >= 0 && !strings.Contains(item.Text, "=") {
 			for j, old := range weaker { // another version, in the same places
 				if selects(in, old) {
 					weaker[j] = fsm.Input{Kind: in.Kind, Dataset: old.Dataset, Version: in.Version, Sub: old.Sub, Path: old.Path}
@@ -77,29 +78,29 @@ func ParseDataset(text string) (fsm.Input, error) {
 	name, version, hasVersion := strings.Cut(name, "@")
 	in.Dataset.Name = norm.NFC.String(name)
 	if strings.ContainsAny(in.Dataset.Owner, "/~") || strings.HasPrefix(in.Dataset.Owner, ".") || strings.HasPrefix(name, "/") {
-		return in, message.Err("input.directory_for_name", "value", quote(text))
+		return in, message.Err("input.directory_for_name", "value", usertext.Quote(text))
 	}
-	if !fsm.ValidDatasetName(in.Dataset.Name) || hasControl(text) || len(text) > maxWord {
-		return in, message.Err("input.not_dataset", "value", quote(text))
+	if !fsm.ValidDatasetName(in.Dataset.Name) || usertext.HasControl(text) || len(text) > maxWord {
+		return in, message.Err("input.not_dataset", "value", usertext.Quote(text))
 	}
 	if hasVersion {
 		n, err := strconv.ParseInt(strings.TrimPrefix(version, "v"), 10, 32)
 		if err != nil || n < 1 {
-			return in, message.Err("input.not_version", "value", quote(version))
+			return in, message.Err("input.not_version", "value", usertext.Quote(version))
 		}
 		in.Version = int(n)
 	}
 	if hasSub {
 		in.Sub = path.Clean(sub)
 		if !fs.ValidPath(in.Sub) || in.Sub == "." {
-			return in, message.Err("input.not_subdirectory", "value", quote(sub))
+			return in, message.Err("input.not_subdirectory", "value", usertext.Quote(sub))
 		}
 	}
 	in.Path = DefaultDatasetPath(in.Dataset.Name)
 	if hasPath {
 		in.Path = path.Clean(strings.TrimSpace(at))
 		if !validDatasetPath(in.Path) {
-			return in, message.Err("input.not_path", "value", quote(at))
+			return in, message.Err("input.not_path", "value", usertext.Quote(at))
 		}
 	}
 	return in, nil
@@ -161,7 +162,7 @@ func askedDatasets(s *fsm.Spec) any {
 }
 
 // readLocalData parses a list of absolute directories, or NoLocalData, which discards the others.
-func readLocalData(b *block, v *value) error {
+func readLocalData(b *block, v *yamldoc.Value) error {
 	items := listOf(v)
 	if len(items) > fsm.MaxInputs {
 		return message.Err("input.too_many", "count", len(items), "limit", fsm.MaxInputs)
@@ -176,7 +177,7 @@ func readLocalData(b *block, v *value) error {
 		case dir == NoLocalData:
 			all = []string{NoLocalData}
 		case !path.IsAbs(dir):
-			return message.Err("input.not_absolute", "value", quote(dir))
+			return message.Err("input.not_absolute", "value", usertext.Quote(dir))
 		case !slices.Contains(all, dir):
 			all = append(all, dir)
 		}
@@ -218,15 +219,4 @@ func DatasetNameFor(dir string, taken map[string]bool) string {
 		name = base + "-" + strconv.Itoa(n)
 	}
 	return name
-}
-
-// ShellWord returns text as one word of a shell command, quoted only if necessary.
-func ShellWord(text string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+=:@,", r)
-	}
-	if text != "" && !strings.ContainsFunc(text, special) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

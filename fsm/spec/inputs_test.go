@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -109,43 +107,10 @@ func TestRerunKeepsResolvedDatasets(t *testing.T) {
 	}
 }
 
-func TestPathsOf(t *testing.T) {
-	s := &fsm.Spec{
-		Command: []string{"python", "train.py", "/mnt/a/", "--out", "/mnt/out", "--glob=/mnt/b/x*/y", "https://example.org/c", "/mnt/my data", "a/b"},
-		Script:  "#!/bin/sh\n# /mnt/comment\nmkdir -p /mnt/made\nls $HOME/d > /mnt/list\n",
-		Config:  "data: {root: /mnt/e}\nckpt_dir: /mnt/ckpt\ncvlab: {datasets: [pets=/mnt/pets], environment: /opt/env}\n",
-		Env:     map[string]string{"IMAGES": "/mnt/f:/mnt/g", "PYTHONPATH": "/mnt/code", "TMPDIR": "/mnt/tmp"},
-	}
-	var read, written []string
-	for _, m := range PathsOf(s) {
-		if m.Output() {
-			written = append(written, m.Path)
-		} else {
-			read = append(read, m.Path)
-		}
-	}
-	if diff := cmp.Diff([]string{"/mnt/a", "/mnt/b", "/mnt/my", "/mnt/my data", "~/d", "~/d > /mnt/list", "/mnt/e", "/mnt/f", "/mnt/f:/mnt/g", "/mnt/g"}, read); diff != "" {
-		t.Errorf("inputs (-want +got):\n%s", diff)
-	}
-	if diff := cmp.Diff([]string{"/mnt/out", "/mnt/made", "/mnt/list", "/mnt/ckpt", "/mnt/tmp"}, written); diff != "" {
-		t.Errorf("outputs (-want +got):\n%s", diff)
-	}
-}
-
-func TestReplaceDirectory(t *testing.T) {
-	got := ReplaceDirectory(`/mnt/a --x=/mnt/a/b "/mnt/a" /mnt/ab /x/mnt/a`, "/mnt/a", "/c")
-	if want := `/c --x=/c/b "/c" /mnt/ab /x/mnt/a`; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
 func TestDatasetNameFor(t *testing.T) {
 	for dir, want := range map[string]string{"/mnt/coco": "coco", "/home/a/vit/data": "vit-data", "/data": "data", "/x/_my pets (2)": "my-pets-2", "/x/@": "data", "/x/pets": "pets-2"} {
 		if got := DatasetNameFor(dir, map[string]bool{"pets": true}); got != want {
 			t.Errorf("%s: got %s, want %s", dir, got, want)
 		}
-	}
-	if got, want := ShellWord("/a b/it's"), `'/a b/it'\''s'`; got != want {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -2,12 +2,15 @@ package spec
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 )
 
 const (
@@ -19,11 +22,11 @@ const (
 	minIdleLimit = time.Minute
 )
 
-func readIdleLimit(b *block, v *value) error {
-	if !v.isScalar() {
+func readIdleLimit(b *block, v *yamldoc.Value) error {
+	if !v.IsScalar() {
 		return message.Err("config.not_duration", "value", quoted(v))
 	}
-	d, err := parseDuration(v.text)
+	d, err := units.ParseDuration(v.Text)
 	if err == nil && d < minIdleLimit {
 		return message.Err("config.idle_limit_too_short", "value", quoted(v))
 	}
@@ -31,7 +34,7 @@ func readIdleLimit(b *block, v *value) error {
 	return err
 }
 
-func askedIdleLimit(s *fsm.Spec) any { return durationWords(time.Duration(s.IdleLimit)) }
+func askedIdleLimit(s *fsm.Spec) any { return units.FormatDuration(time.Duration(s.IdleLimit)) }
 
 // completeInteractive reports options that conflict with a terminal. places holds the positions of
 // the values in the cvlab: block.
@@ -52,4 +55,30 @@ func (m *maker) completeInteractive(places map[string]*yaml.Node) {
 			m.add(at(places[x.key], Problem{Key: blockKey + "." + x.key, Message: message.New("config.not_interactive", "key", x.key), Hint: message.New("config.hint_not_interactive", "key", x.key)}))
 		}
 	}
+}
+
+// Like returns the spec of an interactive experiment in the setting of one experiment of a batch
+// (ordinal from 0): its config, code, environment, inputs and resources on one machine. It runs
+// r.Command, or a shell. The options of r override the others. The error is an *Error.
+func Like(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
+	again, err := Again(old, ordinal, Request{})
+	if err != nil {
+		return nil, err
+	}
+	if len(r.Command) == 0 {
+		r.Command = []string{usualShell}
+	}
+	if err := checkWords(r.Command); err != nil {
+		return nil, refuse(Problem{Key: "command", Message: message.Of(err)})
+	}
+	m := maker{request: &r, spec: again.Spec}
+	s := &m.spec
+	s.Interactive, s.Command, s.Shell, s.Script, s.Stdin, s.Launcher = true, slices.Clone(r.Command), "", "", "", ""
+	s.Device.Nodes, s.Epochs = 0, 0
+	// How the original was queued, restarted and reported does not suit a terminal.
+	s.Priority, s.TimeLimit, s.Preemptible, s.Retries, s.Resume, s.OnStall = fsm.Normal, 0, false, 0, "", ""
+	s.Notify, s.NotifyOn, s.Resumable = nil, nil, nil
+	m.ask()
+	m.complete(nil)
+	return &Result{Spec: m.spec, Warnings: m.finish(), Count: 1}, m.err()
 }

@@ -9,12 +9,15 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // kitCheck validates a config against the kit that will read it.
 type kitCheck struct {
-	kit  *Inventory
-	root *value
+	kit  *kitinfo.Inventory
+	root *yamldoc.Value
 	r    *report
 }
 
@@ -27,28 +30,20 @@ type kitFindings struct {
 }
 
 // chosen returns the agents that the config names. There are several if it sweeps over them.
-func (c kitCheck) chosen() []*value {
-	p := c.root.get("agent")
-	if p == nil || p.val.isNull() {
+func (c kitCheck) chosen() []*yamldoc.Value {
+	p := c.root.Get("agent")
+	if p == nil || p.Val.IsNull() {
 		return nil
 	}
-	return choices(p.val)
-}
-
-// choices returns the items of a swept value, or else the value itself.
-func choices(v *value) []*value {
-	if v.isList() {
-		return v.items
-	}
-	return []*value{v}
+	return listOf(p.Val)
 }
 
 // agents returns the config's agents that the kit has.
 func (c kitCheck) agents() []string {
 	var known []string
 	for _, v := range c.chosen() {
-		name := strings.TrimSpace(v.text)
-		if _, has := c.kit.Agents[name]; has && v.isScalar() {
+		name := strings.TrimSpace(v.Text)
+		if _, has := c.kit.Agents[name]; has && v.IsScalar() {
 			known = append(known, name)
 		}
 	}
@@ -59,8 +54,8 @@ func (c kitCheck) agents() []string {
 func (c kitCheck) unknownAgents(found *kitFindings) {
 	var unknown []Problem
 	for _, v := range c.chosen() {
-		name := strings.TrimSpace(v.text)
-		if _, has := c.kit.Agents[name]; !has && v.isScalar() && !strings.Contains(name, "{{") {
+		name := strings.TrimSpace(v.Text)
+		if _, has := c.kit.Agents[name]; !has && v.IsScalar() && !strings.Contains(name, "{{") {
 			unknown = append(unknown, c.unknown(v, "agent", name))
 		}
 	}
@@ -78,16 +73,16 @@ func (c kitCheck) names(category string) []string {
 }
 
 // unknown warns about a name that the kit lacks, and returns the warning.
-func (c kitCheck) unknown(v *value, category, name string) Problem {
+func (c kitCheck) unknown(v *yamldoc.Value, category, name string) Problem {
 	has := c.names(category)
 	hint := message.New("kit.has", "names", has[:min(len(has), 12)])
-	switch near := nearestNames(name, c.kit.Choices(category)); {
+	switch near := kitinfo.NearestNames(name, c.kit.Choices(category)); {
 	case len(near) == 1:
 		hint = message.New("kit.did_you_mean", "name", near[0])
 	case len(near) > 1:
 		hint = message.New("kit.nearest", "names", near)
 	}
-	p := at(v.place(), Problem{Key: category, Message: message.New("kit.unknown", "category", category, "name", message.Clip(name, 60)), Hint: hint})
+	p := at(v.Place(), Problem{Key: category, Message: message.New("kit.unknown", "category", category, "name", message.Clip(name, 60)), Hint: hint})
 	c.r.warn(p)
 	return p
 }
@@ -104,12 +99,12 @@ func (c kitCheck) check(found *kitFindings) (logger bool) {
 	logger = len(agents) == 0
 	for _, name := range agents {
 		agent := c.kit.Agents[name]
-		logger = logger || agent.asks("logger") && !agent.Writes
-		if !slices.Contains(ResumingAgents(), name) {
+		logger = logger || agent.Asks("logger") && !agent.Writes
+		if !slices.Contains(kitinfo.ResumingAgents(), name) {
 			found.restarting = append(found.restarting, name)
 		}
 		if missing := c.missing(agent); len(missing) > 0 {
-			c.r.warn(at(keyOr(c.root.get("agent"), c.root), Problem{Key: "agent", Message: message.New("kit.missing", "agent", name, "parts", missing), Hint: message.New("kit.fill")}))
+			c.r.warn(at(keyOr(c.root.Get("agent"), c.root), Problem{Key: "agent", Message: message.New("kit.missing", "agent", name, "parts", missing), Hint: message.New("kit.fill")}))
 		}
 		for _, key := range slices.Concat(agent.Needs, agent.May) {
 			if v := c.get(key); v != nil {
@@ -125,7 +120,7 @@ func (c kitCheck) check(found *kitFindings) (logger bool) {
 }
 
 // missing returns the components that an agent always needs and the config lacks.
-func (c kitCheck) missing(a Agent) []string {
+func (c kitCheck) missing(a kitinfo.Agent) []string {
 	var keys []string
 	for _, key := range a.Needs {
 		category, _, _ := strings.Cut(key, ".")
@@ -139,30 +134,30 @@ func (c kitCheck) missing(a Agent) []string {
 // lacks reports whether a key is absent or empty.
 func (c kitCheck) lacks(key string) bool {
 	v := c.get(key)
-	return v == nil || v.isNull() || v.isScalar() && v.text == ""
+	return v == nil || v.IsNull() || v.IsScalar() && v.Text == ""
 }
 
 // get returns the value of a dotted key, or nil if there is none.
-func (c kitCheck) get(key string) *value {
-	if p := c.root.get(key); p != nil {
-		return p.val
+func (c kitCheck) get(key string) *yamldoc.Value {
+	if p := c.root.Get(key); p != nil {
+		return p.Val
 	}
 	category, part, dotted := strings.Cut(key, ".")
-	p := c.root.get(category)
+	p := c.root.Get(category)
 	if p == nil || !dotted {
 		return valueOf(p)
 	}
-	return valueOf(p.val.get(part))
+	return valueOf(p.Val.Get(part))
 }
 
-func valueOf(p *pair) *value {
+func valueOf(p *yamldoc.Pair) *yamldoc.Value {
 	if p == nil {
 		return nil
 	}
-	return p.val
+	return p.Val
 }
 
-var component = pattern(`^\s*([A-Za-z_][A-Za-z0-9_]*)\s*(?:\(|$)`)
+var component = lazyregexp.New(`^\s*([A-Za-z_][A-Za-z0-9_]*)\s*(?:\(|$)`)
 
 // componentName returns the name in a component's text, or "" if the text is no component.
 func componentName(text string) string {
@@ -175,23 +170,23 @@ func componentName(text string) string {
 // components warns about names that neither the kit nor a library has. A value may be one
 // component, a pipeline of components, or a list of choices. It returns the warnings if every choice
 // has one.
-func (c kitCheck) components(key string, v *value, found *kitFindings) []Problem {
+func (c kitCheck) components(key string, v *yamldoc.Value, found *kitFindings) []Problem {
 	category, _, _ := strings.Cut(key, ".")
-	has, library := c.names(category), libraryOf(category)
+	has, library := c.names(category), kitinfo.LibraryOf(category)
 	var unknown []Problem
 	usable := false
-	for _, v := range choices(v) {
-		if p := v.get("_type"); v.isMap() && p != nil {
-			v = p.val
+	for _, v := range listOf(v) {
+		if p := v.Get("_type"); v.IsMap() && p != nil {
+			v = p.Val
 		}
 		before := len(unknown)
-		for _, step := range steps(v.text) {
+		for _, step := range steps(v.Text) {
 			switch name := componentName(step); {
-			case name == "" || !v.isScalar() || v.isNull() || len(has) == 0 || slices.Contains(has, name):
-			case !library.has(name):
+			case name == "" || !v.IsScalar() || v.IsNull() || len(has) == 0 || slices.Contains(has, name):
+			case !library.Has(name):
 				unknown = append(unknown, c.unknown(v, category, name))
 			default:
-				if line := category + ": " + name + " (" + library.source + ")"; !slices.Contains(found.supplied, line) {
+				if line := category + ": " + name + " (" + library.Source + ")"; !slices.Contains(found.supplied, line) {
 					found.supplied = append(found.supplied, line)
 				}
 			}
@@ -227,27 +222,27 @@ func steps(text string) []string {
 	return append(list, text[from:])
 }
 
-var pathLike = pattern(`[\p{L}\p{N}_.~+-]*(?:/[\p{L}\p{N}_.~+-]+)+`)
+var pathLike = lazyregexp.New(`[\p{L}\p{N}_.~+-]*(?:/[\p{L}\p{N}_.~+-]+)+`)
 
 // files warns about paths to files of the checkout. A run has its own directory, which links only
 // to the kit's data.
-func (c kitCheck) files(v *value, key string) {
-	if v.kind == yaml.ScalarNode && !v.isNull() {
-		for _, word := range pathLike().FindAllString(v.text, -1) {
+func (c kitCheck) files(v *yamldoc.Value, key string) {
+	if v.Kind == yaml.ScalarNode && !v.IsNull() {
+		for _, word := range pathLike().FindAllString(v.Text, -1) {
 			if _, is := slices.BinarySearch(c.kit.Files, path.Clean(word)); is {
-				c.r.warn(at(v.place(), Problem{Key: key, Message: message.New("kit.file_not_in_run", "path", word), Hint: message.New("kit.file_into_data")}))
+				c.r.warn(at(v.Place(), Problem{Key: key, Message: message.New("kit.file_not_in_run", "path", word), Hint: message.New("kit.file_into_data")}))
 			}
 		}
 		return
 	}
-	for _, item := range v.items {
+	for _, item := range v.Items {
 		c.files(item, key)
 	}
-	for _, p := range v.pairs {
-		if key == "" && p.key.Value == blockKey {
+	for _, p := range v.Pairs {
+		if key == "" && p.Key.Value == blockKey {
 			continue
 		}
-		c.files(p.val, strings.TrimPrefix(key+"."+p.key.Value, "."))
+		c.files(p.Val, strings.TrimPrefix(key+"."+p.Key.Value, "."))
 	}
 }
 
@@ -270,11 +265,59 @@ func ReadsKitData(s *fsm.Spec, entries []string) bool {
 		return err != nil
 	}
 	local := slices.ContainsFunc(entries, func(name string) bool { return strings.Contains(s.Config, "data/"+name) })
-	flatten(root, "", func(key string, v *value) {
-		for _, choice := range choices(v) {
-			downloads := libraryOf("dataset").has(componentName(choice.text)) || strings.Contains(strings.ToLower(choice.text), "download=true")
-			local = local || strings.HasPrefix(key+".", "dataset.") && componentName(choice.text) != "" && !downloads
+	flatten(root, "", func(key string, v *yamldoc.Value) {
+		for _, choice := range listOf(v) {
+			downloads := kitinfo.LibraryOf("dataset").Has(componentName(choice.Text)) || strings.Contains(strings.ToLower(choice.Text), "download=true")
+			local = local || strings.HasPrefix(key+".", "dataset.") && componentName(choice.Text) != "" && !downloads
 		}
 	})
 	return local
+}
+
+// mistake returns a problem if a config names no agent, so that cvlab-kit cannot start it on any
+// machine. The problem names the tool if the config clearly belongs to another one. A config with
+// an agent yields the zero Problem.
+func mistake(root *yamldoc.Value) Problem {
+	if p := root.Get("agent"); p != nil && !p.Val.IsNull() {
+		return Problem{}
+	}
+	if tool, hint := toolOf(root); tool != "" {
+		return Problem{Message: message.New("config.of_another_tool", "tool", tool), Hint: hint}
+	}
+	return Problem{Message: message.New("config.nothing_to_run"), Hint: message.New("config.hint_nothing_to_run")}
+}
+
+// toolOf recognizes other tools' configs by their keys.
+func toolOf(root *yamldoc.Value) (string, message.Message) {
+	has := func(keys ...string) bool {
+		for _, key := range keys {
+			if root.Get(key) == nil {
+				return false
+			}
+		}
+		return true
+	}
+	run := message.New("config.hint_command_for_tool")
+	switch {
+	case has("method", "parameters") || has("program", "parameters"):
+		return "a W&B sweep", message.New("config.hint_wandb")
+	case has("backbone", "head"), has("nc", "names"), has("nc", "anchors"):
+		return "YOLO", run
+	case has("_BASE_"), has("MODEL") && root.Get("MODEL").Val.IsMap():
+		return "detectron2", run
+	case has("defaults") && root.Get("defaults").Val.IsList():
+		return "Hydra", run
+	case has("_base_"):
+		return "mmengine", run
+	}
+	capitals := 0
+	for _, p := range root.Pairs {
+		if key := p.Key.Value; len(key) > 2 && key == strings.ToUpper(key) && key != strings.ToLower(key) && p.Val.IsMap() {
+			capitals++
+		}
+	}
+	if capitals > 1 { // yacs, which many vision projects use
+		return "yacs", run
+	}
+	return "", message.Message{}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Request is a submission: the body of POST /api/queue/add, which "cvlab run" sends. Its fields
@@ -103,7 +104,7 @@ type Option struct {
 	Values message.Message
 
 	field int // field index in Request; -1 for none
-	read  func(b *block, v *value) error
+	read  func(b *block, v *yamldoc.Value) error
 	asked func(s *fsm.Spec) any // its value in a stored spec, in config form
 }
 
@@ -163,7 +164,7 @@ var options = sync.OnceValue(func() []Option {
 	}
 })
 
-func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spec) any, values message.Message) Option {
+func option(key string, read func(b *block, v *yamldoc.Value) error, asked func(*fsm.Spec) any, values message.Message) Option {
 	o := Option{Key: key, Config: blockKey + "." + key, Values: values, read: read, asked: asked}
 	fields := reflect.TypeFor[Request]()
 	for o.field = fields.NumField() - 1; o.field >= 0; o.field-- {
@@ -185,8 +186,8 @@ func option(key string, read func(b *block, v *value) error, asked func(*fsm.Spe
 }
 
 // stored returns an option whose value is a field of the spec.
-func stored[T any](key string, field func(*fsm.Spec) *T, read func(v *value) (T, error), values message.Message) Option {
-	return option(key, func(b *block, v *value) error {
+func stored[T any](key string, field func(*fsm.Spec) *T, read func(v *yamldoc.Value) (T, error), values message.Message) Option {
+	return option(key, func(b *block, v *yamldoc.Value) error {
 		x, err := read(v)
 		if err == nil {
 			*field(&b.spec) = x
@@ -197,7 +198,7 @@ func stored[T any](key string, field func(*fsm.Spec) *T, read func(v *value) (T,
 
 // number returns an option whose value is an integer within limits.
 func number(key string, field func(*fsm.Spec) *int, least, most int) Option {
-	return stored(key, field, func(v *value) (int, error) { return v.whole(least, most) }, message.New("config.hint_whole", "min", least, "max", most))
+	return stored(key, field, func(v *yamldoc.Value) (int, error) { return wholeNumber(v, least, most) }, message.New("config.hint_whole", "min", least, "max", most))
 }
 
 // elsewhere moves an option out of the cvlab: block, to another config key or to none.
@@ -273,8 +274,8 @@ func (r *Request) over(b *block, found *report) {
 }
 
 // saidIn converts a request field to a config value. It returns nil for an empty field.
-func saidIn(field any) *value {
-	text := func(s string) *value { return &value{kind: yaml.ScalarNode, tag: "!!str", text: s} }
+func saidIn(field any) *yamldoc.Value {
+	text := func(s string) *yamldoc.Value { return &yamldoc.Value{Kind: yaml.ScalarNode, Tag: "!!str", Text: s} }
 	switch x := field.(type) {
 	case *string:
 		if *x != "" {
@@ -282,11 +283,11 @@ func saidIn(field any) *value {
 		}
 	case *bool:
 		if *x {
-			return &value{kind: yaml.ScalarNode, tag: "!!bool", text: "true"}
+			return &yamldoc.Value{Kind: yaml.ScalarNode, Tag: "!!bool", Text: "true"}
 		}
 	case **bool:
 		if *x != nil {
-			return &value{kind: yaml.ScalarNode, tag: "!!bool", text: strconv.FormatBool(**x)}
+			return &yamldoc.Value{Kind: yaml.ScalarNode, Tag: "!!bool", Text: strconv.FormatBool(**x)}
 		}
 	case *int:
 		if *x != 0 {
@@ -304,27 +305,27 @@ func saidIn(field any) *value {
 		if len(*x) == 0 {
 			return nil
 		}
-		list := &value{kind: yaml.SequenceNode, tag: "!!seq"}
+		list := &yamldoc.Value{Kind: yaml.SequenceNode, Tag: "!!seq"}
 		for _, s := range *x {
-			list.items = append(list.items, text(s))
+			list.Items = append(list.Items, text(s))
 		}
 		return list
 	case *[]uint64:
 		if len(*x) == 0 {
 			return nil
 		}
-		list := &value{kind: yaml.SequenceNode, tag: "!!seq"}
+		list := &yamldoc.Value{Kind: yaml.SequenceNode, Tag: "!!seq"}
 		for _, n := range *x {
-			list.items = append(list.items, text(strconv.FormatUint(n, 10)))
+			list.Items = append(list.Items, text(strconv.FormatUint(n, 10)))
 		}
 		return list
 	case *map[string]string:
 		if len(*x) == 0 {
 			return nil
 		}
-		table := &value{kind: yaml.MappingNode, tag: "!!map"}
+		table := &yamldoc.Value{Kind: yaml.MappingNode, Tag: "!!map"}
 		for _, key := range slices.Sorted(maps.Keys(*x)) {
-			table.pairs = append(table.pairs, &pair{key: keyNode(key), val: text((*x)[key])})
+			table.Pairs = append(table.Pairs, &yamldoc.Pair{Key: yamldoc.KeyNode(key), Val: text((*x)[key])})
 		}
 		return table
 	}

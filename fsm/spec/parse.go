@@ -13,6 +13,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // Result is what a submission came to.
@@ -43,7 +46,7 @@ type Result struct {
 // Make checks a request and makes a spec of it. A command may have settings in r.Set, which are the config of such a run: a list sweeps, and
 // {key} in the command stands for the value. The kit is what the checkout has that will read the config; nil when nobody knows. The error is an
 // *Error with all that is wrong, as far as can be seen at once.
-func Make(r Request, kit *Inventory) (*Result, error) {
+func Make(r Request, kit *kitinfo.Inventory) (*Result, error) {
 	if r.Script != "" && r.Config == "" && len(r.Command) == 0 {
 		r.Command = []string{fsm.AnonymousScript}
 	}
@@ -53,9 +56,12 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 	m := maker{request: &r, kit: kit}
 	var err error
 	if len(r.Command) == 0 {
-		m.spec.Config, m.tidying = tidied(r.Config)
+		text, notes := yamldoc.Tidied(r.Config)
+		for _, note := range notes {
+			m.tidying = append(m.tidying, Problem(note))
+		}
 		m.warnings = slices.Clone(m.tidying)
-		if m.spec.Config, m.root, err = withSettings(m.spec.Config, r.settings()); err != nil {
+		if m.spec.Config, m.root, err = withSettings(text, r.settings()); err != nil {
 			return nil, err
 		}
 		return m.makeComplete()
@@ -66,7 +72,7 @@ func Make(r Request, kit *Inventory) (*Result, error) {
 	if m.spec.Config, err = withSets("", r.settings(), false); err != nil {
 		return nil, err
 	}
-	m.root = &value{kind: yaml.MappingNode, tag: "!!map"}
+	m.root = &yamldoc.Value{Kind: yaml.MappingNode, Tag: "!!map"}
 	if m.spec.Config != "" {
 		if m.root, err = load(m.spec.Config); err != nil {
 			return nil, err
@@ -107,7 +113,7 @@ func (m *maker) makeComplete() (*Result, error) {
 }
 
 // withSettings gives a text with the settings of a request, and its data.
-func withSettings(text string, sets []string) (string, *value, error) {
+func withSettings(text string, sets []string) (string, *yamldoc.Value, error) {
 	out, err := withSets(text, sets, true)
 	if err != nil {
 		return "", nil, err
@@ -129,8 +135,8 @@ func withSettings(text string, sets []string) (string, *value, error) {
 // maker puts a spec together.
 type maker struct {
 	request  *Request
-	kit      *Inventory
-	root     *value
+	kit      *kitinfo.Inventory
+	root     *yamldoc.Value
 	spec     fsm.Spec
 	lists    bool
 	tidying  []Problem     // warnings about characters that were reinterpreted
@@ -153,9 +159,9 @@ func (m *maker) make() (*Result, error) {
 	b.spec.Config = m.spec.Config
 	m.spec = b.spec
 	m.names(b.search)
-	if p := m.root.get(deviceKey); p != nil {
-		if err := readDevice(b, p.val); err != nil {
-			m.add(at(p.val.place(), Problem{Key: deviceKey, Message: message.Of(err), Hint: message.New("config.hint_device")}))
+	if p := m.root.Get(deviceKey); p != nil {
+		if err := readDevice(b, p.Val); err != nil {
+			m.add(at(p.Val.Place(), Problem{Key: deviceKey, Message: message.Of(err), Hint: message.New("config.hint_device")}))
 		}
 	}
 	m.slot(b, wish{})
@@ -200,7 +206,7 @@ func (m *maker) make() (*Result, error) {
 func (m *maker) tryOut() error {
 	s := withEnds(m.spec)
 	for i, ordinal := range []int{0, m.spec.Count() - 1} {
-		if ordinal == 0 && i > 0 && m.root.get(deviceKey) == nil {
+		if ordinal == 0 && i > 0 && m.root.Get(deviceKey) == nil {
 			continue // the same text as before
 		}
 		_, err := Render(&s, ordinal, Handed{CPU: i > 0})
@@ -217,22 +223,22 @@ func (m *maker) tryOut() error {
 // names reads project, run_name and epochs.
 func (m *maker) names(search *searchBlock) {
 	m.spec.Project, m.spec.Name = "default", ""
-	if p := m.root.get("project"); p != nil {
-		v := p.val
-		if v.isList() && len(v.items) > 0 {
-			v = v.items[0]
-			if len(p.val.items) > 1 {
-				m.warn(at(p.val.place(), Problem{Key: "project", Message: message.New("config.project_swept", "project", quoted(v)), Hint: message.New("config.hint_project_swept")}))
+	if p := m.root.Get("project"); p != nil {
+		v := p.Val
+		if v.IsList() && len(v.Items) > 0 {
+			v = v.Items[0]
+			if len(p.Val.Items) > 1 {
+				m.warn(at(p.Val.Place(), Problem{Key: "project", Message: message.New("config.project_swept", "project", quoted(v)), Hint: message.New("config.hint_project_swept")}))
 			}
 		}
 		m.name(&m.spec.Project, "project", v)
 	}
-	if p := m.root.get("run_name"); p != nil && p.val.isScalar() {
-		m.name(&m.spec.Name, "run_name", p.val)
+	if p := m.root.Get("run_name"); p != nil && p.Val.IsScalar() {
+		m.name(&m.spec.Name, "run_name", p.Val)
 		m.spec.Name = norm.NFC.String(m.filledName(m.spec.Name, search))
 	}
-	if p := m.root.get("epochs"); p != nil && p.val.isScalar() && !search.ranges("epochs") {
-		if n, err := strconv.ParseInt(p.val.text, 10, 32); err == nil && n > 0 {
+	if p := m.root.Get("epochs"); p != nil && p.Val.IsScalar() && !search.ranges("epochs") {
+		if n, err := strconv.ParseInt(p.Val.Text, 10, 32); err == nil && n > 0 {
 			m.spec.Epochs = int(n)
 		}
 	}
@@ -245,9 +251,9 @@ func (m *maker) filledName(name string, search *searchBlock) string {
 		return name
 	}
 	known := map[string]string{}
-	flatten(m.root, "", func(key string, v *value) {
-		if v.isScalar() && !v.isNull() && !search.ranges(key) && !credential.IsValue(key, v.text) && len(credential.Find(v.text)) == 0 {
-			known[key] = v.text
+	flatten(m.root, "", func(key string, v *yamldoc.Value) {
+		if v.IsScalar() && !v.IsNull() && !search.ranges(key) && !credential.IsValue(key, v.Text) && len(credential.Find(v.Text)) == 0 {
+			known[key] = v.Text
 		}
 	})
 	filled := template().ReplaceAllStringFunc(name, func(place string) string {
@@ -256,14 +262,14 @@ func (m *maker) filledName(name string, search *searchBlock) string {
 		}
 		return place
 	})
-	if len(filled) > MaxName || hasControl(filled) {
+	if len(filled) > MaxName || usertext.HasControl(filled) {
 		return name
 	}
 	return filled
 }
 
-func (m *maker) name(to *string, key string, v *value) {
-	if v.isNull() || v.isScalar() && v.text == "" {
+func (m *maker) name(to *string, key string, v *yamldoc.Value) {
+	if v.IsNull() || v.IsScalar() && v.Text == "" {
 		return
 	}
 	read := readName
@@ -272,36 +278,36 @@ func (m *maker) name(to *string, key string, v *value) {
 	}
 	name, err := read(v)
 	if err != nil {
-		m.add(at(v.place(), Problem{Key: key, Message: message.Of(err), Hint: message.New("config.hint_name")}))
+		m.add(at(v.Place(), Problem{Key: key, Message: message.Of(err), Hint: message.New("config.hint_name")}))
 		return
 	}
 	*to = name
 }
 
-func readName(v *value) (string, error) {
+func readName(v *yamldoc.Value) (string, error) {
 	switch {
-	case !v.isScalar():
+	case !v.IsScalar():
 		return "", message.Err("config.not_name", "value", quoted(v))
-	case len(v.text) > MaxName:
-		return "", message.Err("config.name_too_long", "size", len(v.text), "limit", MaxName)
-	case hasControl(v.text):
-		return "", message.Err("config.invalid_name", "value", quote(v.text))
+	case len(v.Text) > MaxName:
+		return "", message.Err("config.name_too_long", "size", len(v.Text), "limit", MaxName)
+	case usertext.HasControl(v.Text):
+		return "", message.Err("config.invalid_name", "value", usertext.Quote(v.Text))
 	}
-	return norm.NFC.String(v.text), nil // macOS takes Hangul apart
+	return norm.NFC.String(v.Text), nil // macOS takes Hangul apart
 }
 
-func readProject(v *value) (string, error) {
-	if v.text == "." || v.text == ".." {
-		return "", message.Err("config.invalid_name", "value", quote(v.text))
+func readProject(v *yamldoc.Value) (string, error) {
+	if v.Text == "." || v.Text == ".." {
+		return "", message.Err("config.invalid_name", "value", usertext.Quote(v.Text))
 	}
 	return readName(v)
 }
 
-func readCode(v *value) (string, error) {
-	if len(v.text) > MaxName || hasControl(v.text) {
-		return "", message.Err("config.not_snapshot", "value", quote(v.text))
+func readCode(v *yamldoc.Value) (string, error) {
+	if len(v.Text) > MaxName || usertext.HasControl(v.Text) {
+		return "", message.Err("config.not_snapshot", "value", usertext.Quote(v.Text))
 	}
-	return v.text, nil
+	return v.Text, nil
 }
 
 // ask lays what the request says over what there is.

@@ -1,7 +1,9 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -9,26 +11,28 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
 )
 
 // Passed describes how a spec passes values to its program. It is the same for a whole sweep.
 type Passed struct {
 	spec        *fsm.Spec
-	command     *commandLine
-	args        map[string][]argument // by canonical key
-	used        map[string]bool       // the canonical keys that have a placeholder
+	command     *cmdline.Command
+	args        map[string][]cmdline.Argument // by canonical key
+	used        map[string]bool               // the canonical keys that have a placeholder
 	readsConfig bool
 }
 
 // PassedBy analyzes the command of a spec.
 func PassedBy(s *fsm.Spec) *Passed {
-	p := &Passed{spec: s, command: parseCommand(s), args: map[string][]argument{}, used: map[string]bool{}}
-	p.readsConfig = s.ReadsConfig || mentionsConfig(s) || slices.ContainsFunc(textsOf(shellWords(p.command.text)), IsConfig)
-	for _, a := range p.command.args {
-		p.args[CanonicalKey(a.name)] = append(p.args[CanonicalKey(a.name)], a)
+	p := &Passed{spec: s, command: cmdline.Parse(s), args: map[string][]cmdline.Argument{}, used: map[string]bool{}}
+	p.readsConfig = s.ReadsConfig || mentionsConfig(s) || slices.ContainsFunc(cmdline.Texts(cmdline.Scan(p.command.Text)), cmdline.IsConfig)
+	for _, a := range p.command.Args {
+		p.args[cmdline.CanonicalKey(a.Name)] = append(p.args[cmdline.CanonicalKey(a.Name)], a)
 	}
 	for _, a := range placeholders(s) {
-		p.used[CanonicalKey(strings.TrimSuffix(a.key, "..."))] = true
+		p.used[cmdline.CanonicalKey(strings.TrimSuffix(a.key, "..."))] = true
 	}
 	return p
 }
@@ -36,21 +40,21 @@ func PassedBy(s *fsm.Spec) *Passed {
 // typed returns the value that the command spells out for a key, or nil. words are all the words
 // that may belong to it.
 func (p *Passed) typed(key string) (value json.RawMessage, words []string) {
-	args := p.args[CanonicalKey(key)]
-	if len(args) == 0 || isOwnKey(p.spec, key) || !consistent(args) || p.used[CanonicalKey(key)] && len(p.command.calls) > 1 {
+	args := p.args[cmdline.CanonicalKey(key)]
+	if len(args) == 0 || isOwnKey(p.spec, key) || !cmdline.Consistent(args) || p.used[cmdline.CanonicalKey(key)] && len(p.command.Calls) > 1 {
 		return nil, nil
 	}
 	for _, a := range args {
-		if a.computed() || a.hasPlaceholder() {
+		if a.Computed() || a.HasPlaceholder() {
 			return nil, nil
 		}
-		words = append(words, textsOf(a.values)...)
+		words = append(words, cmdline.Texts(a.Values)...)
 	}
 	var items []json.RawMessage
-	for _, w := range args[len(args)-1].ownValues() { // the last one wins
-		item := json.RawMessage(w.text)
-		if !isNumber(w.text) || !json.Valid(item) {
-			item, _ = json.Marshal(w.text) // a string can always be encoded
+	for _, w := range args[len(args)-1].OwnValues() { // the last one wins
+		item := json.RawMessage(w.Text)
+		if !cmdline.IsNumber(w.Text) || !json.Valid(item) {
+			item, _ = json.Marshal(w.Text) // a string can always be encoded
 		}
 		items = append(items, item)
 	}
@@ -66,9 +70,9 @@ func (p *Passed) typed(key string) (value json.RawMessage, words []string) {
 
 // Typed returns the values that the command spells out, by the names of their options.
 func (p *Passed) Typed() (list []fsm.Param) {
-	for _, a := range p.command.args {
-		if value, _ := p.typed(a.name); value != nil && p.args[CanonicalKey(a.name)][0].word == a.word && !isOwnKey(p.spec, CanonicalKey(a.name)) {
-			list = append(list, fsm.Param{Key: strings.TrimLeft(a.name, "+-"), Value: value})
+	for _, a := range p.command.Args {
+		if value, _ := p.typed(a.Name); value != nil && p.args[cmdline.CanonicalKey(a.Name)][0].Word == a.Word && !isOwnKey(p.spec, cmdline.CanonicalKey(a.Name)) {
+			list = append(list, fsm.Param{Key: strings.TrimLeft(a.Name, "+-"), Value: value})
 		}
 	}
 	return list
@@ -76,7 +80,7 @@ func (p *Passed) Typed() (list []fsm.Param) {
 
 // observed returns the observed parameter that stands for a submitted key, or nil.
 func (p *Passed) observed(key string, got Received) *Parameter {
-	known, name := got.Find(key), CanonicalKey(key)
+	known, name := got.Find(key), cmdline.CanonicalKey(key)
 	if known == nil || string(known.Value) == hiddenParameter || isOwnKey(p.spec, key) || key == "command" {
 		return nil
 	}
@@ -84,11 +88,11 @@ func (p *Passed) observed(key string, got Received) *Parameter {
 	if len(p.args[name]) == 0 && (p.used[name] || p.readsConfig) {
 		return nil
 	}
-	started := slices.ContainsFunc(p.command.calls, func(c programCall) bool { return c.program == got.Program })
+	started := slices.ContainsFunc(p.command.Calls, func(c cmdline.Call) bool { return c.Program == got.Program })
 	for _, a := range p.args[name] {
-		text := strings.Join(textsOf(a.ownValues()), " ")
+		text := strings.Join(cmdline.Texts(a.OwnValues()), " ")
 		composed := strings.Contains(text, "{") && placeholder().FindString(text) != text // as in runs/{name}
-		if composed || started && p.command.calls[a.call].program != got.Program {
+		if composed || started && p.command.Calls[a.Call].Program != got.Program {
 			return nil
 		}
 	}
@@ -145,7 +149,7 @@ type Mismatch struct {
 func (p *Passed) Mismatches(ordinal int, got Received) (list []Mismatch) {
 	submitted, _ := Flat(p.spec, ordinal) // a trial may have no config yet
 	for _, option := range p.Typed() {
-		if !slices.ContainsFunc(submitted, func(s fsm.Param) bool { return CanonicalKey(s.Key) == CanonicalKey(option.Key) }) {
+		if !slices.ContainsFunc(submitted, func(s fsm.Param) bool { return cmdline.CanonicalKey(s.Key) == cmdline.CanonicalKey(option.Key) }) {
 			submitted = append(submitted, option)
 		}
 	}
@@ -196,3 +200,36 @@ func unquoted(value json.RawMessage) string {
 }
 
 func shownValue(value json.RawMessage) string { return message.Clip(unquoted(value), 200) }
+
+var (
+	epochsKey = lazyregexp.New(`^(?i:(?:num_|n_?|max_|total_|nb_)?(?:train_)?epochs|max_epoch)$`)
+	stepsKey  = lazyregexp.New(`^(?i:(?:max|num|n|total)_(?:train(?:ing)?_)?(?:iters?|iterations|steps|updates)|train_steps)$`)
+	// otherPhase matches the sections of a config whose totals are not those of the training.
+	otherPhase = lazyregexp.New(`(?i)sched|warm|eval|val|test|callback|sampl|diffus|env`)
+)
+
+// Totals returns the number of epochs and of steps that an experiment trains for, or 0 where that
+// is unknown. Observed values take precedence over the command's options and the config.
+func Totals(s *fsm.Spec, ordinal int, got Received) (epochs, steps int) {
+	if s.NeedsKit() {
+		return s.Epochs, 0
+	}
+	passed := PassedBy(s)
+	config, _ := Flat(s, ordinal) // an unparsable one has no totals
+	all := passed.Correct(slices.Concat(passed.Typed(), config), got)
+	for _, p := range got.Parameters {
+		all = append(all, fsm.Param{Key: p.Key, Value: p.Value})
+	}
+	for _, p := range slices.Backward(all) { // the first one wins
+		dot := strings.LastIndexByte(p.Key, '.') + 1
+		n, err := strconv.ParseFloat(unquoted(p.Value), 64)
+		switch name := cmdline.CanonicalKey(p.Key[dot:]); {
+		case err != nil || !(n >= 1 && n < 1<<31) || otherPhase().MatchString(p.Key[:dot]):
+		case epochsKey().MatchString(name):
+			epochs = int(math.Ceil(n))
+		case stepsKey().MatchString(name):
+			steps = int(n)
+		}
+	}
+	return cmp.Or(epochs, s.Epochs), steps
+}

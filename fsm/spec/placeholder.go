@@ -9,6 +9,8 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // placeholder matches the placeholders in commands and in the values of environment variables:
@@ -20,7 +22,7 @@ import (
 //	{config.yaml}   the path of the experiment's config file; {config.json} is the same in JSON
 //
 // A dollar sign before the brace leaves ${key} to the shell.
-var placeholder = pattern(`\$?(?:\{\{([A-Za-z_][A-Za-z0-9_.-]*)\}\}|\{(-{0,2}[A-Za-z_][A-Za-z0-9_.-]*)\})`)
+var placeholder = lazyregexp.New(`\$?(?:\{\{([A-Za-z_][A-Za-z0-9_.-]*)\}\}|\{(-{0,2}[A-Za-z_][A-Za-z0-9_.-]*)\})`)
 
 // Names of an experiment's config files in its run directory. JSONFile exists only if the command
 // refers to it.
@@ -29,8 +31,8 @@ const (
 	JSONFile   = "config.json"
 )
 
-// asked is a placeholder in a command or a variable.
-type asked struct {
+// reference is a placeholder in a command or a variable.
+type reference struct {
 	text string // with its braces
 	key  string
 	// option is set for {--key}, and spread for {key...}.
@@ -38,17 +40,17 @@ type asked struct {
 }
 
 // placeholders returns the distinct placeholders in a command and its variables.
-func placeholders(s *fsm.Spec) []asked {
-	var all []asked
+func placeholders(s *fsm.Spec) []reference {
+	var all []reference
 	for _, word := range slices.Concat([]string{s.Shell}, s.Command, slices.Sorted(maps.Values(s.Env))) {
 		if !strings.Contains(word, "{") { // much cheaper than the pattern
 			continue
 		}
 		for _, m := range placeholder().FindAllStringSubmatch(word, -1) {
-			a := asked{text: m[0], key: m[1] + m[2]}
+			a := reference{text: m[0], key: m[1] + m[2]}
 			a.key, a.option = strings.CutPrefix(a.key, "--")
 			if a.text[0] == '$' || a.key[0] == '-' || a.key == deviceKey || a.key == blockKey || strings.HasPrefix(a.key, blockKey+".") ||
-				slices.ContainsFunc(all, func(o asked) bool { return o.text == a.text }) {
+				slices.ContainsFunc(all, func(o reference) bool { return o.text == a.text }) {
 				continue
 			}
 			all = append(all, a)
@@ -59,7 +61,7 @@ func placeholders(s *fsm.Spec) []asked {
 
 // find returns the config key that a placeholder refers to. {--batch-size} also matches batch_size,
 // and {--no-amp} is emitted if amp is false.
-func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
+func (a *reference) find(known map[string]*yamldoc.Value) (key string, negated, ok bool) {
 	if known[a.key] != nil {
 		return a.key, false, true
 	}
@@ -81,38 +83,26 @@ func (a *asked) find(known map[string]*value) (key string, negated, ok bool) {
 }
 
 // words returns the expansion of a placeholder, or false if it is left unexpanded.
-func (a *asked) words(v *value, negated bool) ([]string, bool) {
-	truth := v.isScalar() && v.pythonKind() == "bool"
+func (a *reference) words(v *yamldoc.Value, negated bool) ([]string, bool) {
+	truth := v.IsScalar() && v.PythonKind() == "bool"
 	switch {
 	case a.option && truth:
-		if pyTrue().MatchString(v.text) == negated {
+		if yamldoc.PyTrue().MatchString(v.Text) == negated {
 			return nil, true
 		}
 		return []string{"--" + a.key}, true
 	case negated:
 		return nil, false
-	case a.option && v.isNull():
+	case a.option && v.IsNull():
 		return nil, true
-	case a.option && v.isList() && len(v.items) == 0:
+	case a.option && v.IsList() && len(v.Items) == 0:
 		return nil, true
 	case a.option:
-		return append([]string{"--" + a.key}, v.words()...), true
+		return append([]string{"--" + a.key}, v.Words()...), true
 	case a.spread:
-		return v.words(), true
+		return v.Words(), true
 	}
-	return []string{v.shown()}, true
-}
-
-// words returns the items of a list, or the value as a single word.
-func (v *value) words() []string {
-	if !v.isList() {
-		return []string{v.shown()}
-	}
-	out := make([]string, len(v.items))
-	for i, item := range v.items {
-		out[i] = item.shown()
-	}
-	return out
+	return []string{v.Shown()}, true
 }
 
 // fillers returns the expansions of one experiment's placeholders, keyed by their text including
@@ -132,8 +122,8 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	known := map[string]*value{}
-	flatten(r.root, "", func(key string, v *value) { known[key] = v })
+	known := map[string]*yamldoc.Value{}
+	flatten(r.root, "", func(key string, v *yamldoc.Value) { known[key] = v })
 	for _, p := range r.picks {
 		known[p.key] = p.value
 	}
@@ -150,7 +140,7 @@ func fillers(s *fsm.Spec, ordinal int, dir string) (map[string][]string, error) 
 	return filled, nil
 }
 
-func (a *asked) isFile() bool { return !a.option && (a.key == ConfigFile || a.key == JSONFile) }
+func (a *reference) isFile() bool { return !a.option && (a.key == ConfigFile || a.key == JSONFile) }
 
 // fill expands the placeholders in word. write returns the text for the expansion at a given offset
 // in word.
@@ -176,19 +166,19 @@ func fill(word string, values map[string][]string, write func(words []string, of
 // AsJSON converts the config that is passed to one experiment to JSON if the command refers to the
 // JSON file. Otherwise it returns "".
 func AsJSON(s *fsm.Spec, handed string) (string, error) {
-	if handed == "" || !slices.ContainsFunc(placeholders(s), func(a asked) bool { return a.key == JSONFile && a.isFile() }) {
+	if handed == "" || !slices.ContainsFunc(placeholders(s), func(a reference) bool { return a.key == JSONFile && a.isFile() }) {
 		return "", nil
 	}
 	root, err := load(handed)
 	if err != nil {
 		return "", err
 	}
-	return string(root.json()) + "\n", nil
+	return string(root.JSON()) + "\n", nil
 }
 
 // readsConfig matches commands that read their values from a file or the environment, so that the
 // keys they use are unknown.
-var readsConfig = pattern(`(?:^|[\s="'{<])(?:\.\.?/|\$\{?PWD\}?/)*config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
+var readsConfig = lazyregexp.New(`(?:^|[\s="'{<])(?:\.\.?/|\$\{?PWD\}?/)*config\.(?:yaml|json)|CVLAB_(?:CONFIG|RUN_DIR)`)
 
 // mentionsConfig reports whether a command, its job script or its variables refer to the config file.
 func mentionsConfig(s *fsm.Spec) bool {
@@ -198,20 +188,20 @@ func mentionsConfig(s *fsm.Spec) bool {
 
 // warnPlaceholders warns about placeholders that look like a misspelled config key, and about swept
 // keys that have no effect.
-func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
-	known, names, used := map[string]*value{}, []string(nil), map[string]bool{}
-	flatten(root, "", func(key string, v *value) {
+func warnPlaceholders(s *fsm.Spec, root *yamldoc.Value, r *report) {
+	known, names, used := map[string]*yamldoc.Value{}, []string(nil), map[string]bool{}
+	flatten(root, "", func(key string, v *yamldoc.Value) {
 		known[key] = v
 		names = append(names, key)
 	})
 	for _, key := range searchedKeys(s) {
 		if known[key] == nil {
-			known[key], names = &value{}, append(names, key)
+			known[key], names = &yamldoc.Value{}, append(names, key)
 		}
 	}
 	warn := func(p Problem) {
-		if block := root.get(blockKey); block != nil {
-			p = at(block.key, p)
+		if block := root.Get(blockKey); block != nil {
+			p = at(block.Key, p)
 		}
 		r.warn(p)
 	}
@@ -250,16 +240,16 @@ func warnPlaceholders(s *fsm.Spec, root *value, r *report) {
 }
 
 // flatten visits all non-map values with their dotted keys, in document order.
-func flatten(v *value, prefix string, visit func(key string, v *value)) {
-	for _, p := range v.pairs {
-		key := prefix + p.key.Value
+func flatten(v *yamldoc.Value, prefix string, visit func(key string, v *yamldoc.Value)) {
+	for _, p := range v.Pairs {
+		key := prefix + p.Key.Value
 		if prefix == "" && (key == blockKey || key == deviceKey) {
 			continue
 		}
-		if p.val.isMap() {
-			flatten(p.val, key+".", visit)
+		if p.Val.IsMap() {
+			flatten(p.Val, key+".", visit)
 			continue
 		}
-		visit(key, p.val)
+		visit(key, p.Val)
 	}
 }

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // Problem is one thing that is wrong, or likely to go wrong, with a place in the text and a way out.
@@ -120,9 +121,6 @@ func at(n *yaml.Node, p Problem) Problem {
 	return p
 }
 
-// quote shows what a user wrote as an argument of a message, on one line and without control characters.
-func quote(s string) string { return strconv.Quote(message.Clip(s, 60)) }
-
 // Nearest gives the word of the list that was probably meant, or "". Only slips of one or two letters count.
 func Nearest(word string, list []string) string {
 	if len(word) > 64 {
@@ -130,35 +128,11 @@ func Nearest(word string, list []string) string {
 	}
 	best, least := "", 3
 	for _, w := range list {
-		if d := distance(strings.ToLower(word), w); d < least && d < len(w) {
+		if d := usertext.Distance(strings.ToLower(word), w); d < least && d < len(w) {
 			best, least = w, d
 		}
 	}
 	return best
-}
-
-// distance is the number of letters to insert, delete, replace or swap to get from a to b.
-func distance(a, b string) int {
-	before, prev := make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := range len(a) {
-		row := make([]int, len(b)+1)
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			row[j+1] = min(prev[j]+cost, prev[j+1]+1, row[j]+1)
-			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				row[j+1] = min(row[j+1], before[j-1]+1)
-			}
-		}
-		before, prev = prev, row
-	}
-	return prev[len(b)]
 }
 
 // asProblems gives an error as an *Error; false for no error at all.
@@ -170,4 +144,23 @@ func asProblems(err error) (*Error, bool) {
 		return bad, true
 	}
 	return &Error{Problems: []Problem{{Message: message.Of(err)}}}, true
+}
+
+// load is yamldoc.Load with an *Error.
+func load(text string) (*yamldoc.Value, error) {
+	root, err := yamldoc.Load(text)
+	return root, fromYAML(err)
+}
+
+// withSets is yamldoc.WithSets with an *Error.
+func withSets(text string, sets []string, kit bool) (string, error) {
+	text, err := yamldoc.WithSets(text, sets, kit)
+	return text, fromYAML(err)
+}
+
+func fromYAML(err error) error {
+	if p, ok := errors.AsType[*yamldoc.Problem](err); ok {
+		return refuse(Problem(*p))
+	}
+	return err
 }

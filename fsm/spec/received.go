@@ -7,6 +7,9 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
 )
 
 // Received holds the values that a program's argparse or Hydra has produced, defaults included.
@@ -30,7 +33,7 @@ const hiddenParameter = `"` + hiddenValue + `"`
 // Encode returns the form of fsm.Experiment.Received: the program, then a line of tab-separated
 // fields for each parameter that fits. It hides credentials and the private variables of s.
 func (r Received) Encode(s *fsm.Spec) string {
-	if len(r.Parameters) == 0 || hasControl(r.Program) || len(r.Program) > MaxName {
+	if len(r.Parameters) == 0 || usertext.HasControl(r.Program) || len(r.Program) > MaxName {
 		return ""
 	}
 	mask := credential.NewMask(slices.Concat(SecretValues(s)))
@@ -38,7 +41,7 @@ func (r Received) Encode(s *fsm.Spec) string {
 	out.WriteString(r.Program)
 	for _, p := range r.Parameters {
 		value, err := json.Marshal(p.Value) // without tabs
-		if err != nil || p.Key == "" || hasControl(p.Key+p.Options) || !safeOptions().MatchString(p.Options) {
+		if err != nil || p.Key == "" || usertext.HasControl(p.Key+p.Options) || !safeOptions().MatchString(p.Options) {
 			continue
 		}
 		if mask.Contains(value) || isSecret(p.Key, p.Value) {
@@ -52,7 +55,7 @@ func (r Received) Encode(s *fsm.Spec) string {
 }
 
 // safeOptions matches the options that may be written into a script.
-var safeOptions = pattern(`^[\w ./@={}-]*$`)
+var safeOptions = lazyregexp.New(`^[\w ./@={}-]*$`)
 
 // isSecret reports whether a value is a credential, or has a stored secret that is already masked.
 func isSecret(key string, value json.RawMessage) bool {
@@ -77,8 +80,8 @@ func DecodeReceived(text string) (r Received) {
 
 // Find returns the parameter that a key or the name of an option refers to, or nil.
 func (r Received) Find(name string) *Parameter {
-	name = CanonicalKey(name)
-	i := slices.IndexFunc(r.Parameters, func(p Parameter) bool { return CanonicalKey(p.Key) == name })
+	name = cmdline.CanonicalKey(name)
+	i := slices.IndexFunc(r.Parameters, func(p Parameter) bool { return cmdline.CanonicalKey(p.Key) == name })
 	if i < 0 {
 		i = slices.IndexFunc(r.Parameters, func(p Parameter) bool { return p.HasName(name) })
 	}
@@ -92,11 +95,11 @@ func (r Received) Find(name string) *Parameter {
 // of a flag do not count, because --no-amp means the opposite of amp.
 func (p *Parameter) HasName(name string) bool {
 	for option := range strings.FieldsSeq(p.Options) {
-		if !p.isFlag() && CanonicalKey(option) == name {
+		if !p.isFlag() && cmdline.CanonicalKey(option) == name {
 			return true
 		}
 	}
-	return CanonicalKey(p.Key) == name
+	return cmdline.CanonicalKey(p.Key) == name
 }
 
 func (p *Parameter) isFlag() bool { return strings.HasPrefix(p.Options, "{") }

@@ -8,6 +8,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sbatch"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 )
 
 const (
@@ -19,31 +22,31 @@ const (
 )
 
 // readCPUs reads a number of cores. Zero removes a reservation.
-func readCPUs(b *block, v *value) (err error) {
-	b.spec.CPUs, err = v.whole(0, MaxCPUs)
+func readCPUs(b *block, v *yamldoc.Value) (err error) {
+	b.spec.CPUs, err = wholeNumber(v, 0, MaxCPUs)
 	b.saidCPUs = true
 	return err
 }
 
 // readHostMemory reads a size with a unit. Zero and "none" remove a reservation.
-func readHostMemory(b *block, v *value) error {
-	if !v.isScalar() {
+func readHostMemory(b *block, v *yamldoc.Value) error {
+	if !v.IsScalar() {
 		return message.Err("config.not_size", "value", quoted(v))
 	}
 	b.spec.Memory, b.saidMemory = 0, true
-	text := strings.TrimSpace(v.text)
-	n, ok := sizeOf(text)
+	text := strings.TrimSpace(v.Text)
+	n, ok := units.SizeOf(text)
 	switch {
 	case ok && n == 0 || slices.Contains([]string{"0", "none"}, strings.ToLower(text)):
 		return nil
-	case plainNumber().MatchString(text):
+	case units.PlainNumber().MatchString(text):
 		return message.Err("config.size_without_unit", "value", text)
 	case !ok:
-		return message.Err("config.not_size", "value", quote(text))
+		return message.Err("config.not_size", "value", usertext.Quote(text))
 	case n < minHostMemory:
-		return message.Err("config.memory_too_small", "value", quote(text))
+		return message.Err("config.memory_too_small", "value", usertext.Quote(text))
 	case n > maxHostMemory:
-		return message.Err("config.memory_too_large", "value", quote(text))
+		return message.Err("config.memory_too_large", "value", usertext.Quote(text))
 	}
 	b.spec.Memory = uint64(n)
 	return nil
@@ -58,11 +61,11 @@ func askedHostMemory(s *fsm.Spec) any {
 			}
 		}
 	}
-	return sizeWords(s.Memory)
+	return units.FormatSize(s.Memory)
 }
 
 // readOnStall stores the default as "", which clusters of older state versions accept.
-func readOnStall(v *value) (string, error) {
+func readOnStall(v *yamldoc.Value) (string, error) {
 	word, err := oneOf(fsm.StallReport, fsm.StallRestart)(v)
 	if word == fsm.StallReport {
 		word = ""
@@ -82,7 +85,7 @@ func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
 		r.CPUs = &cpus
 	}
 	if !config.saidMemory && m.request.Memory == "" {
-		r.Memory = sizeWords(job.MemoryOnNode(nodes, gpus, cpus))
+		r.Memory = units.FormatSize(job.MemoryOnNode(nodes, gpus, cpus))
 	}
 	m.applyDirectives(&r, b)
 	m.scripted = b.spec.Resources().Minus(s.Resources())
@@ -93,10 +96,13 @@ func (m *maker) reserveAsScript(job *sbatch.Job, config *block) {
 // cannot store them. Job scripts thus keep running during an upgrade. It also drops an opt-out of
 // pauses, or a job script's consent to them, since such a cluster's experiments are never paused.
 func (r *Result) FitVersion(version int) {
-	if s := &r.Spec; version < fsm.VersionOfSlicing && s.Resumable != nil && (s.Sbatch || !*s.Resumable) {
+	if version >= fsm.Version17 {
+		return
+	}
+	if s := &r.Spec; s.Resumable != nil && (s.Sbatch || !*s.Resumable) {
 		s.Resumable = nil
 	}
-	if version >= fsm.VersionOfResources || r.scripted.IsZero() {
+	if r.scripted.IsZero() {
 		return
 	}
 	r.Spec.CPUs -= r.scripted.CPUs

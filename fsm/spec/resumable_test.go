@@ -43,8 +43,13 @@ func TestResumable(t *testing.T) {
 		t.Errorf("warnings with resume: clean: %v", made.Warnings)
 	}
 	made := mustMake(t, Request{Script: script, Sbatch: true})
-	made.FitVersion(fsm.VersionOfSlicing - 1)
-	if _, err := fsm.Fit(&fsm.Submit{Spec: made.Spec}, fsm.VersionOfSlicing-1); err != nil {
-		t.Errorf("a job script during an upgrade: %v", err)
+	made.FitVersion(fsm.Version11)
+	if made.Spec.Resumable != nil {
+		t.Error("a job script consents to pauses during an upgrade")
+	}
+	made = mustMake(t, Request{Command: []string{"train"}, Resumable: new(false)})
+	made.FitVersion(fsm.Version11)
+	if _, err := fsm.Fit(&fsm.Submit{Spec: made.Spec}, fsm.Version11); err != nil {
+		t.Errorf("an opt-out during an upgrade: %v", err)
 	}
 }

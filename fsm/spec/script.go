@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sbatch"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 const (
@@ -23,32 +24,32 @@ const (
 
 // UnixText returns a script without a byte order mark, and with LF line endings.
 func UnixText(text string) string {
-	return strings.ReplaceAll(strings.TrimPrefix(text, byteOrderMark), "\r\n", "\n")
+	return strings.ReplaceAll(strings.TrimPrefix(text, yamldoc.ByteOrderMark), "\r\n", "\n")
 }
 
 // IsSettings reports whether a text of unknown kind is a YAML map that is not also a plausible
 // script, as `echo "loss: 1"` is.
 func IsSettings(text string) bool {
-	text, _ = tidied(text)
+	text, _ = yamldoc.Tidied(text)
 	root, err := load(text)
-	return err == nil && !slices.ContainsFunc(root.pairs, func(p *pair) bool { return strings.ContainsAny(p.key.Value, " =(") })
+	return err == nil && !slices.ContainsFunc(root.Pairs, func(p *yamldoc.Pair) bool { return strings.ContainsAny(p.Key.Value, " =(") })
 }
 
 // readText reads a script or the input of a command.
-func readText(v *value) (string, error) {
+func readText(v *yamldoc.Value) (string, error) {
 	switch {
-	case !v.isScalar() || strings.IndexByte(v.text, 0) >= 0:
+	case !v.IsScalar() || strings.IndexByte(v.Text, 0) >= 0:
 		return "", message.Err("sbatch.not_text")
-	case len(v.text) > MaxText:
-		return "", message.Err("sbatch.text_too_long", "size", len(v.text), "limit", MaxText)
+	case len(v.Text) > MaxText:
+		return "", message.Err("sbatch.text_too_long", "size", len(v.Text), "limit", MaxText)
 	}
-	return UnixText(v.text), nil
+	return UnixText(v.Text), nil
 }
 
 // MaxExported is the size limit of the exported variables, in bytes of NAME=VALUE lines.
 const MaxExported = maxEnv
 
-func readExported(v *value) (map[string]string, error) {
+func readExported(v *yamldoc.Value) (map[string]string, error) {
 	all, err := texts(v)
 	return all, cmp.Or(err, checkEnv(all))
 }
@@ -59,7 +60,7 @@ func EnvironmentSource(option string) (machine, environment string, ok bool) {
 	return machine, environment, machine != "" && environment != "" && !strings.Contains(machine, "/")
 }
 
-func readEnvironments(v *value) ([]string, error) {
+func readEnvironments(v *yamldoc.Value) ([]string, error) {
 	items := listOf(v)
 	if len(items) > maxEnvironments {
 		return nil, message.Err("sbatch.too_many_environments", "limit", maxEnvironments)
@@ -89,7 +90,7 @@ func (m *maker) directives() (*sbatch.Job, error) {
 	for _, n := range job.Ignored {
 		m.warn(m.problemAt(n, message.New("sbatch.ignored", "option", message.Clip(n.Option, 80))))
 	}
-	if len(job.Array) == 0 || m.root.get(ArrayKey) != nil {
+	if len(job.Array) == 0 || m.root.Get(ArrayKey) != nil {
 		return job, nil
 	}
 	indexes := strings.ReplaceAll(fmt.Sprint(job.Array), " ", ", ")

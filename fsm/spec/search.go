@@ -10,6 +10,8 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 // NotChosen is the placeholder in a trial's config and command for a value that has not been chosen
@@ -32,8 +34,8 @@ func (m *maker) search(b *block) {
 	}
 	if size := s.Size(); size < float64(s.Trials) {
 		s.Trials = int(size)
-		if b.search.pair.val.get("trials") != nil {
-			m.warn(at(b.search.pair.val.get("trials").key, Problem{Key: searchPath + ".trials", Message: message.New("search.few_combinations", "count", s.Trials)}))
+		if b.search.pair.Val.Get("trials") != nil {
+			m.warn(at(b.search.pair.Val.Get("trials").Key, Problem{Key: searchPath + ".trials", Message: message.New("search.few_combinations", "count", s.Trials)}))
 		}
 	}
 	if m.spec.MaxParallel == 0 && s.Method == fsm.SearchTPE {
@@ -47,18 +49,18 @@ func (m *maker) search(b *block) {
 // warnRanges warns about ranges that probably do not do what the user intended.
 func (m *maker) warnRanges(b *searchBlock) {
 	var names []string
-	flatten(m.root, "", func(key string, _ *value) { names = append(names, key) })
+	flatten(m.root, "", func(key string, _ *yamldoc.Value) { names = append(names, key) })
 	for _, k := range b.keys {
 		warn := func(what, hint message.Message) {
-			m.warn(at(k.said.key, Problem{Key: rangesPath + "." + k.Key, Message: what, Hint: hint}))
+			m.warn(at(k.said.Key, Problem{Key: rangesPath + "." + k.Key, Message: what, Hint: hint}))
 		}
 		if slices.ContainsFunc(m.request.Set, func(set string) bool { return strings.HasPrefix(set, k.Key+"=") }) {
 			warn(message.New("search.set_ignored", "key", message.Clip(k.Key, 60)), message.New("search.hint_set_ignored"))
 		}
-		if _, p, _, _ := locate(m.root, strings.Split(k.Key, ".")); p != nil || len(names) > 1000 {
+		if _, p, _, _ := yamldoc.Locate(m.root, strings.Split(k.Key, ".")); p != nil || len(names) > 1000 {
 			continue
 		}
-		if near := Nearest(k.Key, names); near != "" && !slices.ContainsFunc(placeholders(&m.spec), func(a asked) bool { return a.key == k.Key }) {
+		if near := Nearest(k.Key, names); near != "" && !slices.ContainsFunc(placeholders(&m.spec), func(a reference) bool { return a.key == k.Key }) {
 			warn(message.New("search.new_key", "key", message.Clip(k.Key, 60)), message.New("config.hint_nearest", "key", near))
 		}
 	}
@@ -66,7 +68,7 @@ func (m *maker) warnRanges(b *searchBlock) {
 
 // space returns the search space: the explicit ranges, followed by the config's lists, which a grid
 // would sweep. Lists with a single value are returned separately.
-func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []axis, err error) {
+func (b *searchBlock) space(root *yamldoc.Value, whole bool) (keys []searched, single []axis, err error) {
 	keys = slices.Clone(b.keys)
 	w := gridWalk{seen: map[string]bool{}}
 	if !whole {
@@ -83,13 +85,13 @@ func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []
 	}
 	switch {
 	case len(keys) == 0:
-		return nil, nil, refuse(at(b.pair.key, Problem{Key: searchPath, Message: message.New("search.nothing_to_search"), Hint: message.New("search.hint_block")}))
+		return nil, nil, refuse(at(b.pair.Key, Problem{Key: searchPath, Message: message.New("search.nothing_to_search"), Hint: message.New("search.hint_block")}))
 	case len(keys) > maxRanges:
-		return nil, nil, refuse(at(b.pair.key, Problem{Key: searchPath, Message: message.New("search.too_many_ranges", "limit", maxRanges)}))
+		return nil, nil, refuse(at(b.pair.Key, Problem{Key: searchPath, Message: message.New("search.too_many_ranges", "limit", maxRanges)}))
 	}
 	for i, k := range keys {
 		if what := k.unusable(root, keys[:i], i < len(b.keys)); !what.IsZero() {
-			return nil, nil, refuse(at(k.said.key, Problem{Key: k.Key, Message: what}))
+			return nil, nil, refuse(at(k.said.Key, Problem{Key: k.Key, Message: what}))
 		}
 	}
 	return keys, single, nil
@@ -97,10 +99,10 @@ func (b *searchBlock) space(root *value, whole bool) (keys []searched, single []
 
 // unusable returns the reason why a key cannot be searched together with the preceding keys. named
 // is set if the key comes from cvlab.search rather than from a list in the config.
-func (k *searched) unusable(root *value, before []searched, named bool) message.Message {
+func (k *searched) unusable(root *yamldoc.Value, before []searched, named bool) message.Message {
 	for _, o := range before {
 		if strings.HasPrefix(k.Key+".", o.Key+".") || strings.HasPrefix(o.Key, k.Key+".") {
-			return message.New("search.key_twice", "key", message.Clip(o.Key, 60), "line", o.said.key.Line)
+			return message.New("search.key_twice", "key", message.Clip(o.Key, 60), "line", o.said.Key.Line)
 		}
 	}
 	if !named {
@@ -108,11 +110,11 @@ func (k *searched) unusable(root *value, before []searched, named bool) message.
 	}
 	parts := strings.Split(k.Key, ".")
 	if slices.Contains([]string{blockKey, deviceKey, "project"}, parts[0]) || slices.Contains(parts, "") ||
-		hasControl(k.Key) || strings.Contains(k.Key, "=") || k.Key != strings.TrimSpace(k.Key) {
-		return message.New("search.key_invalid", "key", quote(k.Key))
+		usertext.HasControl(k.Key) || strings.Contains(k.Key, "=") || k.Key != strings.TrimSpace(k.Key) {
+		return message.New("search.key_invalid", "key", usertext.Quote(k.Key))
 	}
-	if _, _, _, err := locate(root, parts); err != nil {
-		return reason(err)
+	if _, _, _, err := yamldoc.Locate(root, parts); err != nil {
+		return yamldoc.Reason(err)
 	}
 	return message.Message{}
 }
@@ -137,11 +139,11 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 		return nil, errors.New("the ranges of the spec do not match its config")
 	}
 	for i, k := range keys {
-		p := pick{axis{key: k.Key, pair: k.said}, &value{kind: yaml.ScalarNode, tag: "!!str", text: NotChosen, plain: true}}
+		p := pick{axis{key: k.Key, pair: k.said}, &yamldoc.Value{Kind: yaml.ScalarNode, Tag: "!!str", Text: NotChosen, Plain: true}}
 		if i < len(b.search.keys) {
-			_, p.pair, _, _ = locate(r.root, strings.Split(k.Key, "."))
+			_, p.pair, _, _ = yamldoc.Locate(r.root, strings.Split(k.Key, "."))
 			if p.pair == nil {
-				return nil, refuse(at(k.said.key, Problem{Key: k.Key, Message: message.New("search.key_invalid", "key", quote(k.Key))}))
+				return nil, refuse(at(k.said.Key, Problem{Key: k.Key, Message: message.New("search.key_invalid", "key", usertext.Quote(k.Key))}))
 			}
 		}
 		switch {
@@ -149,9 +151,9 @@ func chosenTrial(s *fsm.Spec, ordinal int) (*renderer, error) {
 		case len(k.choices) > 0:
 			p.value = k.choices[int(point[i])]
 		case k.Integer:
-			p.value.tag, p.value.text = "!!int", string(k.Value(point[i]))
+			p.value.Tag, p.value.Text = "!!int", string(k.Value(point[i]))
 		default:
-			p.value.tag, p.value.text = "!!float", string(k.Value(point[i]))
+			p.value.Tag, p.value.Text = "!!float", string(k.Value(point[i]))
 		}
 		r.picks = append(r.picks, p)
 	}
@@ -177,7 +179,7 @@ func (r *renderer) loadSearch() (*block, error) {
 		}
 		var missing []string
 		for _, k := range b.search.keys {
-			if _, p, _, _ := locate(r.root, strings.Split(k.Key, ".")); p == nil {
+			if _, p, _, _ := yamldoc.Locate(r.root, strings.Split(k.Key, ".")); p == nil {
 				missing = append(missing, k.Key+"=null")
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 
 // searchBlock is the parsed cvlab.search.
 type searchBlock struct {
-	pair *pair
+	pair *yamldoc.Pair
 	// settings holds everything but the ranges, to which the config's lists are added later.
 	settings fsm.Search
 	keys     []searched
@@ -36,8 +37,8 @@ type searchBlock struct {
 type searched struct {
 	fsm.Range
 	// said is the range's location in the text, and choices holds its values there.
-	said    *pair
-	choices []*value
+	said    *yamldoc.Pair
+	choices []*yamldoc.Value
 }
 
 // ranges reports whether a search has a range for key. b may be nil.
@@ -48,32 +49,32 @@ func (b *searchBlock) ranges(key string) bool {
 // field is one key of a map with fixed keys.
 type field struct {
 	key  string
-	read func(p *pair) error
+	read func(p *yamldoc.Pair) error
 	hint message.Message
 }
 
 // into returns a field reader that stores the parsed value in to.
-func into[T any](to *T, read func(v *value) (T, error)) func(*pair) error {
-	return func(p *pair) (err error) {
-		*to, err = read(p.val)
+func into[T any](to *T, read func(v *yamldoc.Value) (T, error)) func(*yamldoc.Pair) error {
+	return func(p *yamldoc.Pair) (err error) {
+		*to, err = read(p.Val)
 		return err
 	}
 }
 
-func wholeFrom(least, most int) func(v *value) (int, error) {
-	return func(v *value) (int, error) { return v.whole(least, most) }
+func wholeFrom(least, most int) func(v *yamldoc.Value) (int, error) {
+	return func(v *yamldoc.Value) (int, error) { return wholeNumber(v, least, most) }
 }
 
 // readFields parses a map with fixed keys and reports whether it is valid. other holds hints for
 // keys that other tools use.
-func readFields(m *value, path string, fields []field, other map[string]message.Message, r *report) bool {
+func readFields(m *yamldoc.Value, path string, fields []field, other map[string]message.Message, r *report) bool {
 	var names []string
 	for _, f := range fields {
 		names = append(names, f.key)
 	}
 	fine := true
-	for _, p := range m.pairs {
-		key := p.key.Value
+	for _, p := range m.Pairs {
+		key := p.Key.Value
 		i := slices.Index(names, key)
 		if i < 0 {
 			hint := message.New("config.hint_known_keys", "keys", strings.Join(names, ", "))
@@ -82,12 +83,12 @@ func readFields(m *value, path string, fields []field, other map[string]message.
 			} else if near := Nearest(key, names); near != "" {
 				hint = message.New("config.hint_nearest", "key", near)
 			}
-			r.add(at(p.key, Problem{Key: path + "." + key, Message: message.New("config.unknown_key"), Hint: hint}))
+			r.add(at(p.Key, Problem{Key: path + "." + key, Message: message.New("config.unknown_key"), Hint: hint}))
 			fine = false
-		} else if p.val.isNull() {
+		} else if p.Val.IsNull() {
 			continue
 		} else if err := fields[i].read(p); err != nil {
-			r.add(at(p.val.place(), Problem{Key: path + "." + key, Message: message.Of(err), Hint: fields[i].hint}))
+			r.add(at(p.Val.Place(), Problem{Key: path + "." + key, Message: message.Of(err), Hint: fields[i].hint}))
 			fine = false
 		}
 	}
@@ -95,16 +96,16 @@ func readFields(m *value, path string, fields []field, other map[string]message.
 }
 
 // readSearch parses cvlab.search and adds all its problems to r.
-func readSearch(p *pair, r *report) *searchBlock {
+func readSearch(p *yamldoc.Pair, r *report) *searchBlock {
 	b := &searchBlock{pair: p, settings: fsm.Search{Trials: usualTrials}}
-	if !p.val.isMap() {
-		r.add(at(p.val.place(), Problem{Key: searchPath, Message: message.New("config.not_map", "value", quoted(p.val)), Hint: message.New("search.hint_block")}))
+	if !p.Val.IsMap() {
+		r.add(at(p.Val.Place(), Problem{Key: searchPath, Message: message.New("config.not_map", "value", quoted(p.Val)), Hint: message.New("search.hint_block")}))
 		return b
 	}
 	s := &b.settings
 	method, goal, stop, seed := string(fsm.SearchTPE), "", "none", -1
 	ranges, parallel := message.New("config.hint_nearest", "key", "ranges"), message.New("search.hint_parallel")
-	fine := readFields(p.val, searchPath, []field{
+	fine := readFields(p.Val, searchPath, []field{
 		{"trials", into(&s.Trials, wholeFrom(1, MaxSweep)), message.New("search.hint_trials")},
 		{"method", into(&method, oneOf(string(fsm.SearchTPE), string(fsm.SearchRandom))), message.New("search.hint_method")},
 		{"seed", into(&seed, wholeFrom(0, maxSeed)), message.New("search.hint_seed")},
@@ -113,7 +114,7 @@ func readSearch(p *pair, r *report) *searchBlock {
 		{"stop", into(&stop, oneOf(string(fsm.StopHalving), string(fsm.StopMedian), "none")), message.New("search.hint_stop")},
 		{"first_check", into(&s.FirstCheck, wholeFrom(1, maxCheck)), message.New("search.hint_first_check")},
 		{"factor", into(&s.Factor, wholeFrom(2, maxFactor)), message.New("search.hint_factor")},
-		{"ranges", func(p *pair) error { return b.readRanges(p.val, "", r) }, message.New("search.hint_range")},
+		{"ranges", func(p *yamldoc.Pair) error { return b.readRanges(p.Val, "", r) }, message.New("search.hint_range")},
 	}, map[string]message.Message{
 		"parameters": ranges, "params": ranges, "space": ranges, "parallel": parallel, "max_parallel": parallel,
 		"early_terminate": message.New("search.hint_stop"), "pruner": message.New("search.hint_stop"), "direction": message.New("search.hint_goal"),
@@ -136,7 +137,7 @@ func readSearch(p *pair, r *report) *searchBlock {
 func (b *searchBlock) complete(r *report) {
 	s := &b.settings
 	wrong := func(key string, what, hint message.Message) {
-		r.add(at(b.pair.val.get(key).key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
+		r.add(at(b.pair.Val.Get(key).Key, Problem{Key: searchPath + "." + key, Message: what, Hint: hint}))
 	}
 	if s.Metric != "" && s.Goal == "" {
 		s.Goal = fsm.GuessGoal(s.Metric)
@@ -155,35 +156,35 @@ func (b *searchBlock) complete(r *report) {
 	}
 }
 
-func readMetric(v *value) (string, error) {
-	if len(v.text) > fsm.MaxMetricName {
-		return "", message.Err("config.name_too_long", "size", len(v.text), "limit", fsm.MaxMetricName)
+func readMetric(v *yamldoc.Value) (string, error) {
+	if len(v.Text) > fsm.MaxMetricName {
+		return "", message.Err("config.name_too_long", "size", len(v.Text), "limit", fsm.MaxMetricName)
 	}
 	return readName(v)
 }
 
 // readRanges parses a map of ranges. A nested map that contains another map or a list, and neither
 // min nor max, is treated as a nesting level of the config.
-func (b *searchBlock) readRanges(m *value, prefix string, r *report) error {
-	if !m.isMap() {
+func (b *searchBlock) readRanges(m *yamldoc.Value, prefix string, r *report) error {
+	if !m.IsMap() {
 		return message.Err("config.not_map", "value", quoted(m))
 	}
-	for _, p := range m.pairs {
-		k := searched{Range: fsm.Range{Key: prefix + p.key.Value}, said: p}
+	for _, p := range m.Pairs {
+		k := searched{Range: fsm.Range{Key: prefix + p.Key.Value}, said: p}
 		var err error
-		switch v := p.val; {
+		switch v := p.Val; {
 		case len(b.keys) >= maxRanges:
 			return message.Err("search.too_many_ranges", "limit", maxRanges)
-		case v.isList() && len(v.items) > 0:
-			k.offer(v.items)
-		case v.isMap() && v.get("values") != nil:
+		case v.IsList() && len(v.Items) > 0:
+			k.offer(v.Items)
+		case v.IsMap() && v.Get("values") != nil:
 			err = message.Err("search.not_range", "value", "{values: …}")
-		case v.isMap() && v.get("min") == nil && v.get("max") == nil && slices.ContainsFunc(v.pairs, func(p *pair) bool { return !p.val.isScalar() }):
+		case v.IsMap() && v.Get("min") == nil && v.Get("max") == nil && slices.ContainsFunc(v.Pairs, func(p *yamldoc.Pair) bool { return !p.Val.IsScalar() }):
 			if err := b.readRanges(v, k.Key+".", r); err != nil {
 				return err
 			}
 			continue
-		case v.isMap():
+		case v.IsMap():
 			if !k.readNumbers(r) {
 				continue
 			}
@@ -191,7 +192,7 @@ func (b *searchBlock) readRanges(m *value, prefix string, r *report) error {
 			err = message.Err("search.not_range", "value", quoted(v))
 		}
 		if err != nil {
-			r.add(at(p.key, Problem{Key: rangesPath + "." + k.Key, Message: message.Of(err), Hint: message.New("search.hint_range")}))
+			r.add(at(p.Key, Problem{Key: rangesPath + "." + k.Key, Message: message.Of(err), Hint: message.New("search.hint_range")}))
 			continue
 		}
 		b.keys = append(b.keys, k)
@@ -199,19 +200,19 @@ func (b *searchBlock) readRanges(m *value, prefix string, r *report) error {
 	return nil
 }
 
-func (k *searched) offer(choices []*value) {
+func (k *searched) offer(choices []*yamldoc.Value) {
 	k.choices = choices
 	for _, v := range choices {
-		k.Choices = append(k.Choices, v.json())
+		k.Choices = append(k.Choices, v.JSON())
 	}
 }
 
 // readNumbers parses {min: 1, max: 9} and reports whether it is valid. As in W&B, endpoints written
 // without a dot select integers.
 func (k *searched) readNumbers(r *report) bool {
-	m, path, hint := k.said.val, rangesPath+"."+k.Key, message.New("search.hint_range")
-	said := func(key string) bool { return m.get(key) != nil && !m.get(key).val.isNull() }
-	k.Integer = !slices.ContainsFunc([]string{"min", "max", "step"}, func(key string) bool { return said(key) && m.get(key).val.tag != "!!int" })
+	m, path, hint := k.said.Val, rangesPath+"."+k.Key, message.New("search.hint_range")
+	said := func(key string) bool { return m.Get(key) != nil && !m.Get(key).Val.IsNull() }
+	k.Integer = !slices.ContainsFunc([]string{"min", "max", "step"}, func(key string) bool { return said(key) && m.Get(key).Val.Tag != "!!int" })
 	if !readFields(m, path, []field{
 		{"min", into(&k.Min, readNumber), hint},
 		{"max", into(&k.Max, readNumber), hint},
@@ -236,7 +237,7 @@ func (k *searched) readNumbers(r *report) bool {
 		what = message.New("search.not_whole")
 	}
 	if !what.IsZero() {
-		r.add(at(k.said.key, Problem{Key: path, Message: what, Hint: hint}))
+		r.add(at(k.said.Key, Problem{Key: path, Message: what, Hint: hint}))
 		return false
 	}
 	if k.Integer && k.Step == 0 {
@@ -244,16 +245,16 @@ func (k *searched) readNumbers(r *report) bool {
 	}
 	if k.Integer && !said("integer") && k.Max-k.Min == 1 {
 		least, most := int64(k.Min), int64(k.Max)
-		r.warn(at(k.said.key, Problem{Key: path, Message: message.New("search.only_two", "min", least, "max", most), Hint: message.New("search.hint_only_two", "min", least, "max", most)}))
+		r.warn(at(k.said.Key, Problem{Key: path, Message: message.New("search.only_two", "min", least, "max", most), Hint: message.New("search.hint_only_two", "min", least, "max", most)}))
 	}
 	return true
 }
 
 // readNumber parses an endpoint of a range. 1e-4 is a number here, even in quotes, regardless of
 // how YAML types it.
-func readNumber(v *value) (float64, error) {
-	x, err := strconv.ParseFloat(strings.ReplaceAll(v.text, "_", ""), 64)
-	if !v.isScalar() || err != nil || !(math.Abs(x) <= fsm.MaxRangeNumber) {
+func readNumber(v *yamldoc.Value) (float64, error) {
+	x, err := strconv.ParseFloat(strings.ReplaceAll(v.Text, "_", ""), 64)
+	if !v.IsScalar() || err != nil || !(math.Abs(x) <= fsm.MaxRangeNumber) {
 		return 0, message.Err("search.not_number", "value", quoted(v))
 	}
 	return x, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/node/worker"
@@ -21,7 +22,7 @@ import (
 
 // starterConfigs returns the configs that the Execute page offers and the tutorial's config,
 // completed as the page completes them.
-func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
+func starterConfigs(t *testing.T, kit *kitinfo.Inventory) map[string]string {
 	t.Helper()
 	source, err := os.ReadFile("../../ui/src/pages/execute/templates.ts")
 	if err != nil {
@@ -50,9 +51,9 @@ func starterConfigs(t *testing.T, kit *spec.Inventory) map[string]string {
 
 // upstream returns the inventory of cvlab-kit at 88e8974, limited to the parts that the starter
 // configs need.
-func upstream() *spec.Inventory {
-	return &spec.Inventory{
-		Agents: map[string]spec.Agent{"supervised": {
+func upstream() *kitinfo.Inventory {
+	return &kitinfo.Inventory{
+		Agents: map[string]kitinfo.Agent{"supervised": {
 			Needs: []string{"dataloader.train", "dataloader.val", "dataset.train", "dataset.val", "loss", "metric", "model", "optimizer", "sampler", "transform.train", "transform.val"},
 			May:   []string{"logger"},
 		}},

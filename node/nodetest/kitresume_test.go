@@ -13,7 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/node/nodetest"
@@ -53,7 +53,7 @@ func TestKitContinuesElsewhere(t *testing.T) {
 		ranks int
 	}
 	trainings := []training{{"supervised", 2}}
-	for _, agent := range spec.ResumingAgents() {
+	for _, agent := range kitinfo.ResumingAgents() {
 		trainings = append(trainings, training{agent, 1})
 	}
 	for _, c := range trainings {

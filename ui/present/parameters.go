@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -97,7 +98,7 @@ type columns struct {
 
 // add adds a key, and returns its spelling in the comparison.
 func (c *columns) add(key string) string {
-	canonical := spec.CanonicalKey(key)
+	canonical := cmdline.CanonicalKey(key)
 	if c.spellings[canonical] == "" {
 		c.spellings[canonical] = key
 		clear(c.resolved)
@@ -112,7 +113,7 @@ func (c *columns) of(p spec.Parameter) string {
 		return key
 	}
 	for _, name := range append([]string{p.Key}, strings.Fields(p.Options)...) {
-		if name = spec.CanonicalKey(name); key == "" && p.HasName(name) && !slices.Contains([]string{"command", "project", "run_name"}, name) {
+		if name = cmdline.CanonicalKey(name); key == "" && p.HasName(name) && !slices.Contains([]string{"command", "project", "run_name"}, name) {
 			key = c.spellings[name]
 		}
 	}
@@ -136,7 +137,7 @@ func (c *columns) addVarying(received []spec.Received) {
 			settled[p.Key] = true
 			group, _, _ := strings.Cut(p.Key, ".")
 			incidental := incidentalKey().MatchString(p.Key) || incidentalValue().Match(value) || incidentalValue().Match(p.Value)
-			if c.of(p) == "" && c.spellings[spec.CanonicalKey(group)] == "" && !incidental {
+			if c.of(p) == "" && c.spellings[cmdline.CanonicalKey(group)] == "" && !incidental {
 				c.add(p.Key)
 			}
 		}

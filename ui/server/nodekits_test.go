@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -78,9 +78,9 @@ func TestNamesOfASweep(t *testing.T) {
 // The preview tells at once what the kit will ask for, and proposes a config that has it. Shipped code may have a kit of its own.
 func TestThePreviewKnowsTheKit(t *testing.T) {
 	l := newLab(t)
-	l.srv.submit.Kit = func(context.Context) *spec.Inventory {
-		return &spec.Inventory{
-			Agents:     map[string]spec.Agent{"supervised": {Needs: []string{"metric", "model"}}},
+	l.srv.submit.Kit = func(context.Context) *kitinfo.Inventory {
+		return &kitinfo.Inventory{
+			Agents:     map[string]kitinfo.Agent{"supervised": {Needs: []string{"metric", "model"}}},
 			Components: map[string][]string{"metric": {"accuracy"}, "model": {"resnet18"}},
 		}
 	}

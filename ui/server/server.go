@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/assistant"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -72,7 +72,7 @@ type Options struct {
 	Notifier Notifier
 	// Kit returns the inventory of the cvlab-kit that will read a config. Kit, or its result, is
 	// nil if that is unknown.
-	Kit      func(ctx context.Context) *spec.Inventory
+	Kit      func(ctx context.Context) *kitinfo.Inventory
 	Version  string // of the binary
 	NodeName string
 	NodeID   string

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )
 
@@ -54,7 +54,7 @@ func pretendedIn(dir string) uint64 {
 	if err != nil {
 		return 0
 	}
-	size, err := spec.Size(string(text))
+	size, err := units.ParseSize(string(text))
 	if err != nil {
 		return 0
 	}

@@ -11,13 +11,13 @@ import (
 // Traveler is the component that receives this machine's datasets and environments.
 type Traveler interface {
 	// Travel returns the current status. It is called every second and must not block.
-	Travel() sched.Travel
+	Travel() sched.InputStatus
 	// TravelChanged returns a channel that is closed when a directory check has a new result, so
 	// that the leader learns of it at once. It is called before Travel.
 	TravelChanged() <-chan struct{}
 }
 
-// travelReport is sched.Travel in a Report. Older versions ignore it.
+// travelReport is sched.InputStatus in a Report. Older versions ignore it.
 type travelReport struct {
 	Transfers []transferReport `json:"t,omitempty"`
 	Room      *int64           `json:"o,omitempty"` // bytes
@@ -40,7 +40,7 @@ const (
 	maxDirectories = 1000 // each of Has and Lacks
 )
 
-func newTravelReport(t sched.Travel) travelReport {
+func newTravelReport(t sched.InputStatus) travelReport {
 	r := travelReport{Rate: t.Rate}
 	if t.RoomKnown {
 		r.Room = &t.Room
@@ -59,8 +59,8 @@ func newTravelReport(t sched.Travel) travelReport {
 	return r
 }
 
-func (r travelReport) travel() sched.Travel {
-	t := sched.Travel{Rate: r.Rate}
+func (r travelReport) travel() sched.InputStatus {
+	t := sched.InputStatus{Rate: r.Rate}
 	if r.Room != nil {
 		t.Room, t.RoomKnown = *r.Room, true
 	}

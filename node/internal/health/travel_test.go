@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func encodeTravel(t *testing.T, travel sched.Travel) []byte {
+func encodeTravel(t *testing.T, travel sched.InputStatus) []byte {
 	t.Helper()
 	payload, err := Report{Travel: newTravelReport(travel)}.Encode()
 	if err != nil {
@@ -23,7 +23,7 @@ func encodeTravel(t *testing.T, travel sched.Travel) []byte {
 }
 
 func TestTravelReachesThePlanner(t *testing.T) {
-	for name, want := range map[string]sched.Travel{
+	for name, want := range map[string]sched.InputStatus{
 		"nothing":    {},
 		"full cache": {RoomKnown: true},
 		"everything": {
@@ -42,7 +42,7 @@ func TestTravelReachesThePlanner(t *testing.T) {
 }
 
 func TestTravelNeverOverflowsAReport(t *testing.T) {
-	travel := sched.Travel{Directories: map[string]bool{}}
+	travel := sched.InputStatus{Directories: map[string]bool{}}
 	for i := range 10_000 {
 		travel.Directories[sched.Directory{User: "ana", Path: strconv.Itoa(i)}.Key()] = i%2 == 0
 		travel.Transfers = append(travel.Transfers, sched.Transfer{Tree: strings.Repeat("f", 64), Done: 1 << 40, Total: 1 << 41, Rate: 1 << 30})
@@ -54,7 +54,7 @@ func TestTravelNeverOverflowsAReport(t *testing.T) {
 
 func TestDeviceShowsTransfersWhileItIsHeard(t *testing.T) {
 	v, n := fsm.New().View(), &fsm.Node{ID: "n"}
-	h := membership.Health{Payload: encodeTravel(t, sched.Travel{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
+	h := membership.Health{Payload: encodeTravel(t, sched.InputStatus{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
 	want := []api.Incoming{{Tree: "a", TransferProgress: api.TransferProgress{Done: 25, Total: 100, Fraction: 0.25, Rate: 10, Left: new(8.0)}}}
 	if diff := cmp.Diff(want, Device(v, n, h, true).Incoming); diff != "" {
 		t.Error(diff)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/worker"
 )
@@ -24,8 +24,8 @@ type Inventory struct {
 	Logger *slog.Logger
 
 	mu    sync.Mutex
-	until time.Time       // when last expires
-	last  *spec.Inventory // nil if unknown
+	until time.Time          // when last expires
+	last  *kitinfo.Inventory // nil if unknown
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 )
 
 // Get returns the inventory, or nil if none is known. The returned value is never modified.
-func (k *Inventory) Get(ctx context.Context) *spec.Inventory {
+func (k *Inventory) Get(ctx context.Context) *kitinfo.Inventory {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if time.Now().Before(k.until) {
@@ -72,17 +72,17 @@ func (k *Inventory) others() []*fsm.Node {
 
 // elsewhere returns the first inventory that one of the machines sends. They are asked in order with
 // a head start each, so that one that is down does not delay a submission for long.
-func (k *Inventory) elsewhere(ctx context.Context, nodes []*fsm.Node) *spec.Inventory {
+func (k *Inventory) elsewhere(ctx context.Context, nodes []*fsm.Node) *kitinfo.Inventory {
 	// The result is shared, so a client that gives up must not cut it short.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askInventory)
 	defer cancel()
-	var first atomic.Pointer[spec.Inventory]
+	var first atomic.Pointer[kitinfo.Inventory]
 	var asking sync.WaitGroup
 	for _, n := range nodes {
 		answered := make(chan struct{})
 		asking.Go(func() {
 			defer close(answered)
-			var i *spec.Inventory
+			var i *kitinfo.Inventory
 			if err := k.Peers.GetJSON(ctx, n.ID, "/kit", nil, &i); err != nil {
 				k.Logger.DebugContext(ctx, "could not fetch another machine's kit inventory", "node", n.Name, "error", err)
 			} else if i != nil && first.CompareAndSwap(nil, i) {

@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // Declared returns the addition for the arguments of the on_resume option.
@@ -48,7 +49,7 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 	option, parameter, from := t.option(), frameworkOptions[t.framework.Name], found.withOptimizer()
 	try := t.suggestion()
 	decline := func(why message.Message) *fsm.Addition {
-		return &fsm.Addition{Note: message.New("resume.declined", "why", why, "args", spec.ShellWord(try)), Try: try}
+		return &fsm.Addition{Note: message.New("resume.declined", "why", why, "args", cmdline.ShellWord(try)), Try: try}
 	}
 	switch {
 	case len(found.byDigest) == 0:
@@ -60,7 +61,7 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 	case t.several:
 		return decline(message.New("resume.several_trainings"))
 	case parameter != "" && t.framework.Given:
-		return &fsm.Addition{Note: message.New("resume.already_given", "option", parameter, "args", spec.ShellWord(try)), Try: try}
+		return &fsm.Addition{Note: message.New("resume.already_given", "option", parameter, "args", cmdline.ShellWord(try)), Try: try}
 	case parameter != "":
 		return &fsm.Addition{
 			Via: t.framework.Name, Program: t.framework.Program, Checkpoint: from.path, Automatic: true, Tentative: true,
@@ -69,7 +70,7 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 	case !option.Accepted:
 		return decline(message.New("resume.no_option"))
 	case option.Given:
-		return &fsm.Addition{Note: message.New("resume.already_given", "option", option.Name, "args", spec.ShellWord(try)), Try: try}
+		return &fsm.Addition{Note: message.New("resume.already_given", "option", option.Name, "args", cmdline.ShellWord(try)), Try: try}
 	case option.Start != "":
 		return decline(message.New("resume.start_given", "option", option.Start))
 	case !option.Flag && !from.complete:
@@ -123,7 +124,7 @@ func (t *training) suggestion() string {
 func quote(words []string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		quoted[i] = spec.ShellWord(word)
+		quoted[i] = cmdline.ShellWord(word)
 	}
 	return strings.Join(quoted, " ")
 }

@@ -34,8 +34,8 @@ type Reporter struct {
 }
 
 // Travel implements health.Traveler.
-func (r *Reporter) Travel() sched.Travel {
-	t := sched.Travel{Directories: r.directories.results()}
+func (r *Reporter) Travel() sched.InputStatus {
+	t := sched.InputStatus{Directories: r.directories.results()}
 	if m := r.space.last.Load(); m != nil {
 		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
 	}

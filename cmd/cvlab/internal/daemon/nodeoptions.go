@@ -23,6 +23,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/node/worker"
@@ -122,7 +124,7 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 			return o, exitcode.Usagef("Invalid --kit-dir %s: main.py not found. Clone cvlab-kit into this directory first", o.Kit.Dir)
 		}
 	}
-	if o.Kit.Command, err = spec.SplitWords(f.KitCommand); err != nil {
+	if o.Kit.Command, err = cmdline.SplitWords(f.KitCommand); err != nil {
 		return o, exitcode.Usagef("--kit-command: %w", err)
 	}
 	if len(o.Kit.Command) > 0 && o.Kit.Command[0] == "cvlab" {
@@ -191,7 +193,7 @@ func bytesOf(text string) (int64, error) {
 	if n, err := strconv.ParseInt(strings.TrimSuffix(text, "B"), 10, 64); err == nil && n > 0 {
 		return n, nil
 	}
-	return spec.Size(text)
+	return units.ParseSize(text)
 }
 
 // environmentFlags returns the Python environments that a machine offers. Flags override settings.

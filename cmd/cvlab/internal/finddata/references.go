@@ -11,7 +11,8 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
 // commandSources returns the text of a submission's command, script, config and variables.
@@ -30,7 +31,7 @@ func commandSources(s *fsm.Spec) []ship.Source {
 // dynamically, and everything if the command may find its scripts by itself, as pytest does.
 func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
 	own := slices.Concat(command, named)
-	if !slices.ContainsFunc(named, func(s ship.Source) bool { return spec.IsScript(s.Name) }) || mentionsAny(own, []string{"*.py", "*.sh", "pytest"}) {
+	if !slices.ContainsFunc(named, func(s ship.Source) bool { return cmdline.IsScript(s.Name) }) || mentionsAny(own, []string{"*.py", "*.sh", "pytest"}) {
 		return code
 	}
 	packages, unnamed := map[string]bool{}, map[string][]string{}
@@ -40,7 +41,7 @@ func withoutOtherPrograms(code, command, named []ship.Source) []ship.Source {
 	isBreak := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }
 	stemOf := func(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
 	for _, s := range code {
-		if stem := stemOf(s.Name); spec.IsScript(s.Name) && !packages[path.Dir(s.Name)] && stem != "__main__" && !strings.ContainsFunc(stem, isBreak) {
+		if stem := stemOf(s.Name); cmdline.IsScript(s.Name) && !packages[path.Dir(s.Name)] && stem != "__main__" && !strings.ContainsFunc(stem, isBreak) {
 			unnamed[stem] = append(unnamed[stem], s.Name)
 		}
 	}
@@ -85,7 +86,7 @@ func references(sources []ship.Source, name string) []reference {
 		if !strings.Contains(source.Text, name) {
 			continue
 		}
-		text := "\n" + spec.WithoutComments(source.Text) + "\n"
+		text := "\n" + pathref.WithoutComments(source.Text) + "\n"
 		for at := 0; ; {
 			i := strings.Index(text[at:], name)
 			if i < 0 {
@@ -130,7 +131,7 @@ func referenceAt(before, after string, python bool) (reference, bool) {
 	if i := strings.IndexAny(rest, "$*?{%"); i >= 0 {
 		rest = rest[:strings.LastIndexByte(rest[:i], '/')]
 	}
-	return reference{below: path.Clean("/" + rest)[1:], output: spec.IsOutput(key)}, true
+	return reference{below: path.Clean("/" + rest)[1:], output: pathref.IsOutput(key)}, true
 }
 
 // isKey reports whether a word between before and after is a key, as in data: or batch["data"].

@@ -20,7 +20,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // Project is a pixi project with one of its environments. Empty fields are pixi's defaults, until a
@@ -178,7 +178,7 @@ func (p *Project) Translate(ctx context.Context, args []string) (words, rest []s
 func (t task) script(line string) string {
 	script := `cd "$PIXI_PROJECT_ROOT" || exit; `
 	if t.Cwd != "" {
-		script += "cd " + spec.ShellWord(filepath.ToSlash(t.Cwd)) + " || exit; "
+		script += "cd " + cmdline.ShellWord(filepath.ToSlash(t.Cwd)) + " || exit; "
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Env)) {
 		script += fmt.Sprintf(`export %s="%s"; `, name, t.Env[name]) // pixi expands the values too
@@ -204,7 +204,7 @@ func (p *Project) TranslateScript(ctx context.Context, script string) (_ string,
 			failed = cmp.Or(failed, fmt.Errorf("the meaning of %s depends on the shell; write it out", text))
 		}
 		err = cmp.Or(err, failed)
-		return m[1] + strings.TrimLeft(spec.QuoteWords(words)+tail, " ")
+		return m[1] + strings.TrimLeft(cmdline.QuoteWords(words)+tail, " ")
 	})
 	return script, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/charset"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -114,7 +115,7 @@ func (c *scriptConverter) read(f api.CodeFile) []byte {
 // convert returns a script as Linux needs it. Interpreters other than shells accept CRLF, so only
 // their #! line changes.
 func (c *scriptConverter) convert(name string, saved []byte) []byte {
-	if text, encoding := spec.Decode(saved); encoding == spec.UTF16 {
+	if text, encoding := charset.Decode(saved); encoding == charset.UTF16 {
 		return []byte(spec.UnixText(text))
 	}
 	end := bytes.IndexByte(saved, '\n') + 1

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // InstalledWords returns the command line of an installed unit, or nil if there is none.
@@ -24,7 +24,7 @@ func unitLine(path, begin string, plain *strings.Replacer) []string {
 	}
 	for line := range strings.Lines(string(text)) {
 		if rest, is := strings.CutPrefix(line, begin); is {
-			list, _ := spec.SplitWords(plain.Replace(rest))
+			list, _ := cmdline.SplitWords(plain.Replace(rest))
 			return list
 		}
 	}

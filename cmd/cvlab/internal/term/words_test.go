@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 func TestWords(t *testing.T) {
@@ -20,12 +20,12 @@ func TestWords(t *testing.T) {
 		{`"a\"b" 'c\d' x"y"z`, []string{`a"b`, `c\d`, "xyz"}},
 		{"a\nb", []string{"a", "b"}},
 	} {
-		if got, err := spec.SplitWords(c.command); err != nil || !slices.Equal(got, c.want) {
+		if got, err := cmdline.SplitWords(c.command); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("words(%q) = %q, %v; want %q", c.command, got, err, c.want)
 		}
 	}
 	for _, bad := range []string{`"a`, `a 'b`, `a\`} {
-		if got, err := spec.SplitWords(bad); err == nil {
+		if got, err := cmdline.SplitWords(bad); err == nil {
 			t.Errorf("words(%q) = %q, want an error", bad, got)
 		}
 	}

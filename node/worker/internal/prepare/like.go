@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
@@ -103,7 +103,7 @@ func (p *likeHook) Populate(_ context.Context, o hook.Request) (res hook.Result,
 	}
 	words := make([]string, len(argv))
 	for i, word := range argv {
-		words[i] = spec.ShellWord(o.Visible(word))
+		words[i] = cmdline.ShellWord(o.Visible(word))
 	}
 	command := strings.Join(words, " ")
 	res.Env = map[string]string{"CVLAB_ORIGINAL_COMMAND": command}

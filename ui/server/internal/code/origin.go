@@ -4,24 +4,27 @@ import (
 	"net/http"
 
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Origin returns where shipped code was taken. It is empty if there is no such code, or if it
 // cannot be read.
-func (s *Service) Origin(r *http.Request, digest string) spec.Origin {
+func (s *Service) Origin(r *http.Request, digest string) pathref.Origin {
 	if digest == "" {
-		return spec.Origin{}
+		return pathref.Origin{}
 	}
 	code, err := s.Snapshot(r, digest)
 	if err != nil {
-		return spec.Origin{}
+		return pathref.Origin{}
 	}
-	return spec.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
+	return pathref.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
 }
 
 // Inventory returns what a shipped checkout of cvlab-kit offers, or nil for other code.
-func (s *Service) Inventory(r *http.Request, digest string) *spec.Inventory {
+func (s *Service) Inventory(r *http.Request, digest string) *kitinfo.Inventory {
 	code, err := s.Snapshot(r, digest)
 	if err != nil {
 		return nil
@@ -30,7 +33,7 @@ func (s *Service) Inventory(r *http.Request, digest string) *spec.Inventory {
 	for _, f := range code.Files {
 		paths = append(paths, f.Path)
 	}
-	return spec.ReadInventory(paths, func(name string) string {
+	return kitinfo.ReadInventory(paths, func(name string) string {
 		text, _ := s.codeFile(r.Context(), digest, name) // nothing is known of an unreadable agent
 		return string(text)
 	})
@@ -47,7 +50,7 @@ func (s *Service) ReadsConfig(r *http.Request, digest string) bool {
 	}
 	read := 0
 	for _, f := range code.Files {
-		if !spec.IsScript(f.Path) || read > maxSearched {
+		if !cmdline.IsScript(f.Path) || read > maxSearched {
 			continue
 		}
 		text, err := s.codeFile(r.Context(), digest, f.Path)

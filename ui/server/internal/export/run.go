@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
@@ -125,13 +126,13 @@ func (x *run) writeCommand(s *fsm.Spec) {
 	if s.Code != "" {
 		start := path.Join(api.ExportCode, x.Code.Origin(x.r, s.Code).Start)
 		up = path.Clean(strings.Repeat("../", 1+strings.Count(start, "/")))
-		text += "cd " + spec.QuoteWords([]string{start}) + " || exit\n"
+		text += "cd " + cmdline.QuoteWords([]string{start}) + " || exit\n"
 	}
 	argv, err := spec.Argv(s, x.e.Ordinal, up)
 	if x.note(api.ExportCommand, err); s.NeedsKit() {
 		argv = []string{"python", "main.py", "--config", path.Join(up, api.ExportConfig), "--fast"}
 	}
-	x.writeText(api.ExportCommand, text+spec.QuoteWords(argv)+"\n")
+	x.writeText(api.ExportCommand, text+cmdline.QuoteWords(argv)+"\n")
 }
 
 func (x *run) writeCode(digest string) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/present"
 )
@@ -62,7 +63,7 @@ func readSettings(shown *fsm.Spec, e *fsm.Experiment, sweep bool) sharedSettings
 	if err != nil {
 		flat = nil
 	}
-	settings, options := analysis.WithCommand(flat, spec.CommandWords(shown))
+	settings, options := analysis.WithCommand(flat, cmdline.CommandWords(shown))
 	swept := sweptKeys(shown)
 	settings = slices.DeleteFunc(settings, func(p fsm.Param) bool {
 		return sweep && slices.ContainsFunc(swept, func(key string) bool { return p.Key == key || strings.HasPrefix(p.Key, key+".") })

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/charset"
 )
 
 // maxConfig is the API's limit, doubled for UTF-16. Reading one extra byte lets the server reject
@@ -66,8 +67,8 @@ func inputName(file string) string {
 
 // decodeText decodes a text, with a warning if its encoding had to be guessed.
 func decodeText(ios *term.IO, name string, data []byte) string {
-	text, encoding := spec.Decode(data)
-	if encoding != spec.UTF8 && encoding != spec.UTF16 {
+	text, encoding := charset.Decode(data)
+	if encoding != charset.UTF8 && encoding != charset.UTF16 {
 		fmt.Fprintf(ios.Stderr, "warning: %s is not UTF-8 and was decoded as %s: %s\n         If this looks wrong, save the file as UTF-8\n", name, encoding, term.Plain(foreign(text)))
 	}
 	return text

@@ -12,14 +12,15 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 )
 
 // notes describes how a run will differ from the same command in the terminal. s is nil if no code
 // is shipped.
 func (u upload) notes(s *ship.Snapshot) []string {
 	var notes []string
-	var origin spec.Origin
+	var origin pathref.Origin
 	if s != nil {
 		notes, origin = s.Notes, ship.OriginOf(s.CodeSnapshot)
 	} else if u.fixed {
@@ -47,10 +48,10 @@ func (u upload) notes(s *ship.Snapshot) []string {
 	commands := strings.Join(u.command.words, " ")
 	for _, file := range u.command.scripts() {
 		text := head(file, maxScript)
-		if _, found := origin.Relocate("", text, ""); slices.ContainsFunc(found, func(m spec.Mention) bool { return m.Moved }) {
+		if _, found := origin.Relocate("", text, ""); slices.ContainsFunc(found, func(m pathref.Mention) bool { return m.Moved }) {
 			add("%s contains absolute paths of the project, which lead to the original files and not to the run's copy; use relative paths or $CVLAB_CODE_ROOT", []string{file})
 		}
-		if filepath.Ext(file) != ".py" && !spec.IsConfig(file) {
+		if filepath.Ext(file) != ".py" && !cmdline.IsConfig(file) {
 			commands += "\n" + text
 		}
 	}
@@ -76,7 +77,7 @@ func head(file string, n int64) string {
 
 // absolutePaths returns the command's paths that lead to a run's copy, and the scripts and project
 // paths that do not.
-func (u upload) absolutePaths(origin spec.Origin) (moved, kept []string) {
+func (u upload) absolutePaths(origin pathref.Origin) (moved, kept []string) {
 	_, all := origin.RelocateWords(u.command.words, "")
 	_, found := origin.Relocate("", u.command.text, "")
 	all = append(all, found...)
@@ -92,7 +93,7 @@ func (u upload) absolutePaths(origin spec.Origin) (moved, kept []string) {
 		}
 	}
 	for _, file := range u.command.scripts() {
-		if spec.IsScript(file) && (filepath.IsAbs(file) && !slices.Contains(moved, file) || len(origin.Roots) == 0) {
+		if cmdline.IsScript(file) && (filepath.IsAbs(file) && !slices.Contains(moved, file) || len(origin.Roots) == 0) {
 			kept = append(kept, file)
 		}
 	}

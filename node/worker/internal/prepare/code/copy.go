@@ -16,7 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
@@ -31,8 +31,8 @@ type codeFile struct {
 	Link string `json:"link"`
 }
 
-func (l codeList) origin() spec.Origin {
-	return spec.ReadOrigin(l.Files, func(f codeFile) (string, string) { return f.Path, f.Link })
+func (l codeList) origin() pathref.Origin {
+	return pathref.ReadOrigin(l.Files, func(f codeFile) (string, string) { return f.Path, f.Link })
 }
 
 func readCodeList(dir string) (codeList, error) {

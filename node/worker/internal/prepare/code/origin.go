@@ -13,13 +13,14 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // enterCopy makes the copy at into stand in for the original tree: the command starts in the same
 // subdirectory, and absolute paths of shipped files lead to the copy.
-func enterCopy(o hook.Request, job *executor.Job, origin spec.Origin, into string) error {
+func enterCopy(o hook.Request, job *executor.Job, origin pathref.Origin, into string) error {
 	for _, name := range []string{spec.ConfigFile, spec.JSONFile} {
 		if err := relocateFile(filepath.Join(filepath.Dir(into), name), origin, o.Visible(into)); err != nil {
 			return fmt.Errorf("point the config at the shipped code: %w", err)
@@ -66,24 +67,24 @@ func makeStart(into, start string) error {
 }
 
 // originOf returns the origin of another attempt's code. It is empty if that cannot be read.
-func (e *EarlierHook) originOf(ctx context.Context, a *fsm.Attempt) spec.Origin {
+func (e *EarlierHook) originOf(ctx context.Context, a *fsm.Attempt) pathref.Origin {
 	_, s := e.Replica.SpecOf(a.Token)
 	if s == nil || s.Code == "" || e.Code == nil {
-		return spec.Origin{}
+		return pathref.Origin{}
 	}
 	file, err := e.Code.File(ctx, s.Code, CodeList)
 	if err != nil {
-		return spec.Origin{}
+		return pathref.Origin{}
 	}
 	defer file.Close()
 	var list codeList
 	if json.NewDecoder(file).Decode(&list) != nil {
-		return spec.Origin{}
+		return pathref.Origin{}
 	}
 	return list.origin()
 }
 
-func relocateFile(name string, origin spec.Origin, to string) error {
+func relocateFile(name string, origin pathref.Origin, to string) error {
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

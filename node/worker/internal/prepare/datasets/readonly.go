@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -48,7 +48,7 @@ func (v *provision) withoutLayer(ctx context.Context, d *dataset, why error) err
 			return d.notHere(err)
 		}
 	}
-	remedy := message.New("layer.read_only_dataset", "dataset", d.Dataset, "node", v.h.NodeName, "why", message.Of(why), "path", spec.ShellWord(d.original))
+	remedy := message.New("layer.read_only_dataset", "dataset", d.Dataset, "node", v.h.NodeName, "why", message.Of(why), "path", cmdline.ShellWord(d.original))
 	if d.lease.Original { // the job may also see additions, so it is told in any case
 		v.note(remedy)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -29,7 +29,7 @@ const maxVariablesFile = 1 << 20
 func inspect(files *envtree.Environment, dir string, conda bool, visible func(string) string) pythonEnvironment {
 	e := pythonEnvironment{dir: visible(dir), conda: conda, base: files.Has(dir + "/condabin")}
 	step := func(command, argument string) {
-		e.steps += fmt.Sprintf("%s %s </dev/null\n", command, spec.ShellWord(visible(argument)))
+		e.steps += fmt.Sprintf("%s %s </dev/null\n", command, cmdline.ShellWord(visible(argument)))
 	}
 	if !conda {
 		if files.Has(dir + "/bin/activate") {

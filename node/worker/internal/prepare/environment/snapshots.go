@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
@@ -162,7 +162,7 @@ func (s snapshots) open(dir string) (pythonEnvironment, error) {
 // pinHooks returns the steps of activation that add the Python hooks to the layered environments.
 func (s snapshots) pinHooks() (steps string) {
 	for _, dir := range s.layered {
-		steps += "__cvlab_pin " + spec.ShellWord(dir) + "\n"
+		steps += "__cvlab_pin " + cmdline.ShellWord(dir) + "\n"
 	}
 	return steps
 }

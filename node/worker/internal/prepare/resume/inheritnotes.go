@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 )
 
 // The maximum number of paths that a message names in the state, and in the job's output.
@@ -51,7 +51,7 @@ func describe(omissions []omission, limit int) (list []message.Message) {
 func (o omission) heldBack(limit int) message.Message {
 	example := "PATH"
 	if held := o.got.HeldBack; len(held) == 1 && held[0] == printable(held[0]) {
-		example = spec.ShellWord(held[0])
+		example = cmdline.ShellWord(held[0])
 	}
 	command := fmt.Sprintf("cvlab get %d %s --attempt %d", o.run.Experiment, example, o.run.Attempt)
 	if o.rank > 0 {

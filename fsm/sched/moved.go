@@ -1,0 +1,4 @@
+package sched
+
+// Travel is the former name of InputStatus.
+type Travel = InputStatus
