@@ -33,13 +33,13 @@ func TestDailyLoopInATerminal(t *testing.T) {
 	got, said := m.terminal(t, dailyProject+`
 cvlab run --gpus 0 python3 train.py --lr 1 2>&1 | has 'cvlab run --gpus 0 -- python3 train.py --lr 1'
 cvlab run --gpus 0 --name first --with local.txt --set lr=0.25 -f -- python3 train.py --lr {lr} 2>&1 | has NameError
-cvlab rerun first --dry-run 2>&1 | has 'Reusing the code and environment of experiment 1' 'train.py --lr 0.25'
+cvlab rerun first --dry-run 2>&1 | has 'Reusing the code and environment of run 1' 'train.py --lr 0.25'
 
 sed -i s/prnt/print/ train.py
 cvlab retry first 2>&1 | has 'without your changes: tools/train.py' 'cvlab rerun 1 --current'
 cvlab logs -f 1 2>&1 | has NameError
 augs 2.0
-cvlab rerun 1 --code . --dry-run 2>&1 | has 'using the environment of experiment 1' 'installed augs==2.0'
+cvlab rerun 1 --code . --dry-run 2>&1 | has 'using the environment of run 1' 'installed augs==2.0'
 cvlab rerun 1 --current --dry-run -- python3 train.py --lr 3 2>&1 | has 'Would upload' 'Would snapshot' 'train.py --lr 3'
 cvlab rerun first --current --name a:b --set lr=0.75 -f | head -2; cvlab wait 2 >&2
 cvlab diff 1 2 | has lr 0.25 0.75 train.py

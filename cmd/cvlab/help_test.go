@@ -20,7 +20,7 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		want string
 	}{
 		{"", 0, "  network"},
-		{"", 0, "Run experiments:"},
+		{"", 0, "Submit and follow runs:"},
 		{"network", 0, "8001/tcp"},
 		{"network#firewall", 0, "ufw allow"},
 		{"network#nothing", exitUsage, "has no heading #nothing"},

@@ -69,7 +69,7 @@ func TestLeave(t *testing.T) {
 	}
 	l.letGo()
 	o := <-left
-	if o.code != 0 || !strings.Contains(o.out, "has left") || !strings.Contains(o.errs, "Waiting for experiments "+word(first)) {
+	if o.code != 0 || !strings.Contains(o.out, "has left") || !strings.Contains(o.errs, "Waiting for runs "+word(first)) {
 		t.Fatalf("leave: %+v", o)
 	}
 	if code := goes.exited(); code != 0 {

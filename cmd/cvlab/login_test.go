@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -168,5 +169,27 @@ func TestLoginKnowsAllMachines(t *testing.T) {
 	ci = newPerson(t, both, "CVLAB_FINGERPRINT="+ids["m1"])
 	if _, errs, code := ci.cvlab("queue"); code != exitUsage || !strings.Contains(errs, "one fingerprint per server") {
 		t.Errorf("one ID for two machines: exit code %d, %s", code, errs)
+	}
+}
+
+func TestLoginAcceptsAnInvitation(t *testing.T) {
+	t.Parallel()
+	l := newLabWith(t, nil, 1)
+	m := l.machines[0]
+	l.eventually(time.Minute, "the machine's own token", func() bool { return strings.Contains(m.must("token", "list"), "node-") })
+	screen := newPerson(t, "CVLAB_DATA_DIR="+m.dir).onTerminal("user", "invite", "ana")
+	_, command, found := strings.Cut(screen, ": cvlab login ")
+	if !found {
+		t.Fatalf("the invitation names no command:\n%s", screen)
+	}
+	login, ana := strings.Fields("login "+strings.ReplaceAll(command, "'", "")), newPerson(t)
+	if out, errs, code := ana.cvlab(login...); code != 0 || !strings.Contains(out, "as ana (member)") {
+		t.Fatalf("cvlab %v: exit code %d, said %q %q", login, code, out, errs)
+	}
+	if _, errs, code := ana.cvlab(login...); code != exitFailed || !strings.Contains(errs, "--again") {
+		t.Errorf("a used link: exit code %d, said %q", code, errs)
+	}
+	if _, errs, code := ana.cvlab("queue"); code != 0 {
+		t.Errorf("queue after login: exit code %d, said %q", code, errs)
 	}
 }

@@ -63,11 +63,11 @@ func TestWrongUsage(t *testing.T) {
 		"queue --nonsense":                  "--help",
 		"queue extra":                       "cvlab show",
 		"queue --status done":               "pending",
-		"show":                              "Missing experiment ID. Usage: cvlab show ID",
+		"show":                              "Missing run ID. Usage: cvlab show ID",
 		"show 1-2":                          "cvlab queue",
 		"show 1 2":                          `Unexpected argument "2". Usage: cvlab show ID`,
 		"why 0":                             "cvlab queue",
-		"logs":                              "Missing experiment ID. Usage: cvlab logs ID",
+		"logs":                              "Missing run ID. Usage: cvlab logs ID",
 		"ckpt":                              "done PATH",
 		"ckpt rm":                           "Unknown command",
 		"ckpt ls":                           "Usage: cvlab ckpt ls ID",
@@ -77,14 +77,14 @@ func TestWrongUsage(t *testing.T) {
 		"run /nonexistent.yaml":             "no such file",
 		"run --":                            "FILE.yaml",
 		"run --env X -- true":               "KEY=VALUE",
-		"run --after 0 -- true":             "Invalid experiment ID",
+		"run --after 0 -- true":             "Invalid run ID",
 		"run --gpus two -- true":            "--help",
 		"run --time-limit soon -- true":     "--help",
-		"cancel":                            "Missing experiment IDs",
+		"cancel":                            "Missing run IDs",
 		"cancel 3 --project p":              "not both",
 		"cancel 9-3":                        "range",
 		"priority 3":                        "low, normal",
-		"drain":                             "node",
+		"drain":                             "machine",
 		"token create":                      "--join",
 		"token create --join --user x":      "cannot be combined",
 		"token create --user x --role king": "viewer",
@@ -101,7 +101,7 @@ func TestWrongUsage(t *testing.T) {
 		"run --gpus -1 -- true":             "gpus",
 		"doctor a b":                        "PEER",
 		"projects a b":                      "Usage: cvlab projects [NAME]",
-		"priority high":                     "experiment IDs",
+		"priority high":                     "run IDs",
 		"up --http nonsense":                "HOST:PORT",
 		"run --retries -1 -- true":          "retries",
 	} {
@@ -124,7 +124,7 @@ func TestNoServer(t *testing.T) {
 	var out, errs bytes.Buffer
 	code := run([]string{"queue"}, strings.NewReader(""), &out, &errs)
 	want := "cvlab: cannot reach a cvlab server at http://127.0.0.1:1: connection refused\n" +
-		"On a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000\n" +
+		"On a GPU machine, start it with: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000\n" +
 		"Learn more: cvlab help troubleshooting#cannot-reach-a-cvlab-server\n"
 	if code != exitUnreachable || errs.String() != want {
 		t.Errorf("exit code %d, said\n%swant %d and\n%s", code, errs.String(), exitUnreachable, want)

@@ -201,7 +201,7 @@ func (m *machine) recordTranscript(steps []transcriptStep) (text []byte) {
 // withoutTranscript lists the commands that no transcript runs, by the reason.
 var withoutTranscript = map[string][]string{
 	"only prints help": {
-		"admin", "ckpt", "dataset", "experiment", "gpu", "node", "notify", "project", "report",
+		"admin", "ckpt", "dataset", "runs", "gpu", "machine", "notify", "project", "report",
 		"secret", "token", "user", "view",
 	},
 	"is interactive or keeps running": {"dev", "forward", "join", "mcp", "shell", "top", "up"},
@@ -213,8 +213,8 @@ var withoutTranscript = map[string][]string{
 	"prints nothing":                      {"ckpt done"},
 	"needs a receiver on another machine": {"notify test"},
 	"sets up or repairs a machine": {
-		"admin recover", "admin restore", "cluster raise", "install", "login", "node kill-orphan",
-		"node leave", "node remove", "node reset-identity", "ssh-config", "uninstall",
+		"admin recover", "admin restore", "cluster raise", "install", "login", "machine kill-orphan",
+		"machine leave", "machine remove", "machine reset-identity", "ssh-config", "uninstall",
 		"user account",
 	},
 	"confirms with a sentence that has no value to parse": {"resumable clear", "user unblock"},

@@ -2,13 +2,16 @@ package main
 
 import (
 	"flag"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
@@ -84,6 +87,9 @@ func optionsPage(l message.Language) string {
 		if o.Flag != "" {
 			dashes = "--" + o.Flag
 		}
+		if shown := root.RenamedFlags[o.Flag]; shown != "" {
+			dashes = "--" + shown
+		}
 		rows = append(rows, []string{code(o.Key), code(o.Config), code(dashes), o.Meaning().In(l), o.Values.In(l)})
 	}
 	markdownTable(&b, head, rows)
@@ -107,11 +113,11 @@ func settingsPage(l message.Language) string {
 	head := []string{"Key in cvlab.yaml", "Flag", "Environment variable", "Description"}
 	if l == message.Korean {
 		head = []string{"cvlab.yaml의 키", "플래그", "환경 변수", "하는 일"}
-		b.WriteString("# 노드 설정\n\n`cvlab up`, `cvlab join`, `cvlab install`의 플래그이자 `/etc/cvlab/cvlab.yaml`과 `~/.config/cvlab/cvlab.yaml`의 키입니다. 플래그가 환경 변수보다, 환경 변수가 파일보다 우선하며, 사용자의 파일이 `/etc`의 파일보다 우선합니다.\n" +
-			"`cvlab install`은 받은 플래그를 systemd 유닛에 적어 둡니다. 파일을 바꾸면 노드를 다시 시작해야 적용됩니다.\n\n")
+		b.WriteString("# 머신 설정\n\n`cvlab up`, `cvlab join`, `cvlab install`의 플래그이자 `/etc/cvlab/cvlab.yaml`과 `~/.config/cvlab/cvlab.yaml`의 키입니다. 플래그가 환경 변수보다, 환경 변수가 파일보다 우선하며, 사용자의 파일이 `/etc`의 파일보다 우선합니다.\n" +
+			"`cvlab install`은 받은 플래그를 systemd 유닛에 적어 둡니다. 파일을 바꾸면 cvlab을 다시 시작해야 적용됩니다.\n\n")
 	} else {
-		b.WriteString("# Node settings\n\nSettings are flags of `cvlab up`, `cvlab join` and `cvlab install`, and keys in `/etc/cvlab/cvlab.yaml` and `~/.config/cvlab/cvlab.yaml`. Flags override environment variables, variables override the files, and the user's file overrides the one in `/etc`.\n" +
-			"`cvlab install` writes its flags into the systemd unit. Changes to a file take effect when the node restarts.\n\n")
+		b.WriteString("# Machine settings\n\nSettings are flags of `cvlab up`, `cvlab join` and `cvlab install`, and keys in `/etc/cvlab/cvlab.yaml` and `~/.config/cvlab/cvlab.yaml`. Flags override environment variables, variables override the files, and the user's file overrides the one in `/etc`.\n" +
+			"`cvlab install` writes its flags into the systemd unit. Changes to a file take effect when cvlab restarts.\n\n")
 	}
 	var rows [][]string
 	for _, s := range (&config.Settings{}).Table() {
@@ -133,19 +139,81 @@ func settingsPage(l message.Language) string {
 
 func commandsPage() string {
 	var b strings.Builder
-	b.WriteString("# Commands\n\nEvery command also accepts `--json`, `--server` and `--data`. `cvlab COMMAND --help` prints the same information, with examples. `cvlab --version` prints the version.\n\n" +
-		"An experiment's `ID` may also be its name; see [names and IDs](cli.md#names-and-ids).\n")
-	for _, c := range allCommands(root.New(&cli.Env{IO: &term.IO{}})) {
+	b.WriteString("# Commands\n\nEvery command also accepts `--json` and `--server`. `cvlab COMMAND -h` prints the everyday flags, and `--help` all of them, with examples. `cvlab --version` prints the version.\n\n" +
+		"A run's `ID` may also be its name; see [names and IDs](cli.md#names-and-ids).\n")
+	tree := root.New(&cli.Env{IO: &term.IO{}})
+	for _, c := range allCommands(tree) {
 		if !c.HasParent() || help.Canonical(c) != c.CommandPath() || c.Parent().Name() == "completion" {
 			continue
 		}
-		about := c.Short + "."
-		if names := help.OtherNames(c); len(names) > 0 {
-			about += " Also `" + strings.Join(names, "`, `") + "`."
-		}
-		b.WriteString("\n## " + c.CommandPath() + "\n\n" + about + "\n\n```text\n" + help.Reference(c, 100) + "```\n")
+		own, shared := splitFlags(c)
+		b.WriteString("\n## " + c.CommandPath() + "\n\n" + c.Short + "." + shared + "\n\n```text\n" + help.Reference(c, own, 100) + "```\n")
 	}
+	b.WriteString("\n## Older spellings\n\nThese spellings and abbreviations keep working, with their own piped output. " +
+		"Every command also accepts `--data DIR`, which selects the cvlab service on that data directory.\n\n")
+	markdownTable(&b, []string{"Current", "Also accepted"}, olderSpellings(tree))
 	return b.String()
+}
+
+// splitFlags returns the flags that the reference describes under c, and a sentence that names those
+// that it describes under run or up.
+func splitFlags(c *cobra.Command) (own *pflag.FlagSet, shared string) {
+	name := map[string]string{
+		"rerun": "run", "retry": "run", "shell": "run", "ssh-config": "run", "join": "up", "install": "up",
+	}[c.Name()]
+	if name == "" {
+		return c.NonInheritedFlags(), ""
+	}
+	base, _, _ := c.Root().Find([]string{name})
+	own = pflag.NewFlagSet("", pflag.ContinueOnError)
+	var same, missing []string
+	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		// rerun's descriptions omit the defaults.
+		if other := base.Flag(f.Name); other == nil || !strings.HasPrefix(other.Usage, f.Usage) {
+			own.AddFlag(f)
+		} else if !f.Hidden {
+			same = append(same, code("--"+f.Name))
+		}
+	})
+	base.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if mine := c.Flag(f.Name); !f.Hidden && (mine == nil || mine.Hidden) {
+			missing = append(missing, code("--"+f.Name))
+		}
+	})
+	link := "[`cvlab " + name + "`](#cvlab-" + name + ")"
+	switch {
+	case len(missing) == 0:
+		return own, " It also has the flags of " + link + "."
+	case len(missing) < len(same):
+		return own, " It also has the flags of " + link + ", except " + strings.Join(missing, ", ") + "."
+	}
+	return own, " It also has these flags of " + link + ": " + strings.Join(same, ", ") + "."
+}
+
+// olderSpellings returns the other spellings of commands and flags, by the current one.
+func olderSpellings(tree *cobra.Command) (rows [][]string) {
+	older := map[string][]string{"machine list": {"cluster"}, "user invite": {"token create --user"}}
+	for old, shown := range root.RenamedFlags {
+		older["--"+shown] = []string{"--" + old}
+	}
+	for _, parent := range allCommands(tree) {
+		if parent.Name() == "runs" || help.Canonical(parent) != parent.CommandPath() {
+			continue
+		}
+		for _, c := range parent.Commands() {
+			shown := strings.TrimPrefix(help.Canonical(c), "cvlab ")
+			for _, name := range append([]string{c.Name()}, c.Aliases...) {
+				path := strings.TrimPrefix(parent.CommandPath()+" "+name, "cvlab ")
+				if path != shown && path != parent.Name()+" "+shown {
+					older[shown] = append(older[shown], path)
+				}
+			}
+		}
+	}
+	for _, shown := range slices.Sorted(maps.Keys(older)) {
+		rows = append(rows, []string{code(shown), code(strings.Join(older[shown], "`, `"))})
+	}
+	return rows
 }
 
 // allCommands returns c and all visible commands below it.

@@ -239,7 +239,7 @@ func TestShell(t *testing.T) {
 	}
 }
 
-// Ctrl-C while the shell is queued also cancels the experiment. A batch job has no terminal.
+// Ctrl-C while the shell is queued also cancels the run. A batch job has no terminal.
 func TestShellWaitsForItsTurn(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
@@ -251,7 +251,7 @@ func TestShellWaitsForItsTurn(t *testing.T) {
 		t.Errorf("a batch job opened a terminal: code %d, %s", code, errs)
 	}
 	w := m.window("shell", "--device", "cpu")
-	w.until("Experiment 2 is queued: .+\r\n")
+	w.until("Run 2 is queued: .+\r\n")
 	w.typeIn("\x03")
 	if code := w.code(); code != 130 {
 		t.Errorf("Ctrl-C ended it with %d:\n%s", code, w.text())

@@ -255,7 +255,7 @@ func storyTerminal(t *testing.T, m *machine) {
 		{"projects", "cvlab queue --all --project"},
 		{"queue --status failed", "cvlab why"},
 		{"queue --status completed", "cvlab show"},
-		{"drain m1", "cvlab node resume m1"},
+		{"drain m1", "cvlab machine resume m1"},
 		{"resume m1", "m1"},
 	} {
 		if text := u.onTerminal(strings.Fields(c.args)...); !strings.Contains(text, c.next) {

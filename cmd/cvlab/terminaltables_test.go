@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,9 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 )
+
+// pipedWord matches the words that only piped output keeps. The IDs of some tokens begin with "node-".
+var pipedWord = regexp.MustCompile(`(?i)\b(experiments?\b|nodes?\s)`)
 
 // Every table fits a real terminal of 80 and of 120 columns, also with long and wide names.
 func storyTables(t *testing.T, l *lab, m *machine) {
@@ -35,14 +39,26 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 	for _, width := range []int{80, 120} {
 		for command := range strings.SplitSeq(fmt.Sprintf("queue,queue --all,queue --all --unfold,queue --sweep %[1]s --sort best.val_acc,"+
 			"mine --since -1d,show %[1]s,show %[2]s,sweep,sweep %[1]s,table %[1]s,metrics %[1]s,files %[1]s,diff %[1]s %[2]s,"+
-			"project list,project show %[3]s,node list,cluster,gpu timeline,gpu fair-share,gpu usage --by project,"+
+			"project list,project show %[3]s,machine list,cluster,gpu timeline,gpu fair-share,gpu usage --by project,"+
 			"limit,user list,token list,report list,view list", first, failed, long), ",") {
-			wantTablesFit(t, width, command, u.onTerminalOf(width, strings.Fields(command)...))
+			output := u.onTerminalOf(width, strings.Fields(command)...)
+			wantTablesFit(t, width, command, output)
+			if word := pipedWord.FindString(term.Unstyle(output)); word != "" {
+				t.Errorf("cvlab %s says %q on a terminal:\n%s", command, word, output)
+			}
+		}
+		for _, id := range []string{first, failed, held} {
+			if got := u.onTerminalOf(width, "why", id); strings.Count(got, "\n") > 3 || strings.HasPrefix(got, "cvlab:") {
+				t.Errorf("cvlab why %s at %d columns: want at most three lines:\n%s", id, width, got)
+			}
 		}
 	}
 
 	if got := term.Unstyle(u.onTerminalOf(120, "queue", "--mine")); !strings.Contains(got, "\nsweep "+held+" ") || !strings.Contains(got, "3 held") {
 		t.Errorf("the sweep is not folded into one row:\n%s", got)
+	}
+	if got := u.onTerminalOf(80, "why", failed, "--details"); !strings.Contains(got, "cvlab shell --like "+failed) {
+		t.Errorf("cvlab why --details is not complete:\n%s", got)
 	}
 	for command, extra := range map[string]string{"limit": " of ∞", "user list": "ACCESS"} {
 		piped, _, _ := u.cvlab(strings.Fields(command)...)

@@ -83,9 +83,9 @@ func storyTop(t *testing.T, l *lab, m *machine) {
 		}
 	}
 	press("", "> "+running+" ", "I train", "m1", "Simulated")
-	press("w", "Status of experiment "+running, "on m1")
-	press("l", "Log of experiment "+running, "I train")
-	press("qc", "Cancel experiment "+running+" (watched)")
+	press("w", "Status of run "+running, "on m1")
+	press("l", "Log of run "+running, "I train")
+	press("qc", "Cancel run "+running+" (watched)")
 	press("n", "q quit")
 	m.expect(t, 0, say("show %s", running), "status     running")
 	resize(t, master, 40, 12)

@@ -236,7 +236,7 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	y.eventually(time.Minute, "the model to be listed", func() bool { return stays.atRisk("m2").NoRoom })
 	stays.expect(t, 0, say("storage"), "Would be lost with m2: files of 1 run", "No other machine has room")
 	stays.expect(t, 0, say("node remove m2 --dry-run"), "experiment 1 only-copy")
-	goes.expect(t, exitFailed, say("node leave"), "experiment 1 only-copy", "--accept-loss")
+	goes.expect(t, exitFailed, say("node leave"), "run 1 only-copy", "--accept-loss")
 	stays.empty()
 	goes.expect(t, 0, say("node leave"), "has left")
 	goes.exited()

@@ -41,7 +41,7 @@ func nextStep(err error) string {
 		return "\nThe server's key is not trusted yet. Sign in once with: cvlab login " + serverIn(err)
 	}
 	if errors.Is(err, api.ErrUnreachable) {
-		return "\nOn a GPU machine, start the node: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000"
+		return "\nOn a GPU machine, start it with: cvlab up\nOn any other computer, sign in to your cluster: cvlab login https://MACHINE:8000"
 	}
 	return ""
 }
@@ -102,7 +102,7 @@ func (env *Env) Explain(err error) string {
 	if text := env.explainLocalNode(err); text != "" {
 		return text
 	}
-	return err.Error() + Advice(err)
+	return env.errorText(err) + Advice(err)
 }
 
 // explainLocalNode tells a user without credentials that this machine's node belongs to another
@@ -133,7 +133,7 @@ func (env *Env) explainLocalNode(err error) string {
 	if owner != "root" {
 		sudo += " -iu " + owner
 	}
-	return fmt.Sprintf("you are not signed in to this machine's node, which runs as %s\n"+
+	return fmt.Sprintf("you are not signed in to cvlab on this machine, which runs as %s\n"+
 		"As its administrator, put %s before the command, such as: %[2]s cvlab queue\n"+
 		"As a user, ask an administrator for a token, and sign in: cvlab login http://%s", owner, sudo, address)
 }

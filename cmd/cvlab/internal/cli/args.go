@@ -34,7 +34,7 @@ func ParseIDs(args []string) ([]uint64, error) {
 				}
 			}
 			if b < a || b-a >= maxRange {
-				return nil, exitcode.Usagef("Invalid range %q: expected an ascending range of at most %d experiments, such as 3-9", word, maxRange)
+				return nil, exitcode.Usagef("Invalid range %q: expected an ascending range of at most %d runs, such as 3-9", word, maxRange)
 			}
 			for i := range b - a + 1 {
 				list = append(list, a+i)
@@ -48,7 +48,7 @@ func ParseIDs(args []string) ([]uint64, error) {
 func ParseID(word string) (uint64, error) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(word, "#"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, exitcode.Usagef("Invalid experiment ID %q. List experiments with: cvlab queue", word)
+		return 0, exitcode.Usagef("Invalid run ID %q. List runs with: cvlab queue", word)
 	}
 	return id, nil
 }
@@ -59,7 +59,7 @@ func ParseStatuses(list []string) ([]fsm.Status, error) {
 	for _, arg := range list {
 		for word := range strings.SplitSeq(arg, ",") {
 			if word == "paused" {
-				return nil, exitcode.Usagef("Paused experiments have the status pending. To list only them: cvlab queue --status paused")
+				return nil, exitcode.Usagef("Paused runs have the status pending. To list only them: cvlab queue --status paused")
 			}
 			if !slices.Contains(fsm.Statuses(), fsm.Status(word)) {
 				return nil, exitcode.Usagef("Invalid status %q: expected pending, running, completed, failed, cancelled or held", word)

@@ -23,12 +23,12 @@ func TestIDs(t *testing.T) {
 		{"#5-#6", []uint64{5, 6}, ""},
 		{"7-5", nil, "range"},
 		{"1-10001", nil, "at most 10000"},
-		{"0", nil, "Invalid experiment ID"},
-		{"-1", nil, "Invalid experiment ID"},
-		{"1-", nil, "Invalid experiment ID"},
-		{"1,,2", nil, "Invalid experiment ID"},
+		{"0", nil, "Invalid run ID"},
+		{"-1", nil, "Invalid run ID"},
+		{"1-", nil, "Invalid run ID"},
+		{"1,,2", nil, "Invalid run ID"},
 		{"train", nil, "cvlab queue"},
-		{"18446744073709551616", nil, "Invalid experiment ID"},
+		{"18446744073709551616", nil, "Invalid run ID"},
 		{"18446744073709551614-18446744073709551615", []uint64{1<<64 - 2, 1<<64 - 1}, ""},
 	} {
 		t.Run(c.args, func(t *testing.T) {

@@ -134,7 +134,7 @@ func (env *Env) lookUp(ctx context.Context, name string) (matches, error) {
 	case m.query.Name != "" && len(m.list) == len(page.Experiments):
 		m.total = count(page)
 	default:
-		return m, fmt.Errorf("%s runs an older cvlab that cannot look up a name as common as %q\nUse the experiment's ID, or upgrade the node", c.URL(), name)
+		return m, fmt.Errorf("%s runs an older cvlab that cannot look up a name as common as %q\nUse the run's ID, or upgrade that machine", c.URL(), name)
 	}
 	return m, nil
 }
@@ -168,7 +168,7 @@ func (m matches) one(ctx context.Context) (uint64, error) {
 	if m.total > candidatesShown {
 		list += "\nList them with: cvlab queue --all --text " + term.Plain(term.ShellLine([]string{m.query.Text}))
 	}
-	return 0, exitcode.Usagef("%d experiments are named %q. Use an ID instead:%s", m.total, m.name, list)
+	return 0, exitcode.Usagef("%d runs are named %q. Use an ID instead:%s", m.total, m.name, list)
 }
 
 // sweep returns the ID of the only sweep with a match.
@@ -228,10 +228,10 @@ func (m matches) notFound(ctx context.Context) error {
 	if m.query.Text != "" {
 		page, err := m.c.Queue(ctx, api.QueueQuery{Text: m.query.Text, Limit: candidatesShown})
 		if err == nil && len(page.Experiments) > 0 {
-			return exitcode.Usagef("No experiment is named %q. Similar names:%s", m.name, candidates(page.Experiments, count(page)))
+			return exitcode.Usagef("No run is named %q. Similar names:%s", m.name, candidates(page.Experiments, count(page)))
 		}
 	}
-	return exitcode.Usagef("No experiment is named %q. List experiments with: cvlab queue --all", m.name)
+	return exitcode.Usagef("No run is named %q. List runs with: cvlab queue --all", m.name)
 }
 
 // candidates formats the first experiments of list, each on a new line.

@@ -98,19 +98,19 @@ func TestExperimentNames(t *testing.T) {
 			"name:2024":      "[5]",
 			"lr=1,bs=8":      "[6]",
 			`say "hi"`:       "[7]",
-			"twin":           `exit 2: 2 experiments are named "twin". Use an ID instead: 4 completed twin (ana`,
-			"base,twin":      `exit 2: 2 experiments are named "twin"`,
-			"basel":          `exit 2: No experiment is named "basel". Similar names: 2 completed baseline`,
-			"nothing":        `exit 2: No experiment is named "nothing". List experiments with: cvlab queue --all`,
-			"base,":          `exit 2: Invalid experiment ID ""`,
-			"name:":          `exit 2: Invalid experiment ID "name:"`,
+			"twin":           `exit 2: 2 runs are named "twin". Use an ID instead: 4 completed twin (ana`,
+			"base,twin":      `exit 2: 2 runs are named "twin"`,
+			"basel":          `exit 2: No run is named "basel". Similar names: 2 completed baseline`,
+			"nothing":        `exit 2: No run is named "nothing". List runs with: cvlab queue --all`,
+			"base,":          `exit 2: Invalid run ID ""`,
+			"name:":          `exit 2: Invalid run ID "name:"`,
 		} {
 			if got := result(env.ExperimentIDs(t.Context(), []string{arg})); !strings.HasPrefix(got, want) {
 				t.Errorf("older=%v, %s: got %s, want %s", older, arg, got, want)
 			}
 		}
 		h.sent.Store(0)
-		want := `exit 2: 600 experiments are named "again"`
+		want := `exit 2: 600 runs are named "again"`
 		if older {
 			want = "exit 1: " + env.Server + " runs an older cvlab"
 		}
@@ -151,7 +151,7 @@ func TestNamesInFlags(t *testing.T) {
 	if after, sweep, err := parse("--after 9 --after base --after 3-4 --sweep grid"); err != nil || !slices.Equal(after, []uint64{9, 1, 3, 4}) || sweep != 8 {
 		t.Errorf("got %v, %d, %v", after, sweep, err)
 	}
-	if _, _, err := parse("--after twin"); err == nil || ExitCode(err) != exitcode.Usage || !strings.HasPrefix(err.Error(), "--after: 2 experiments") {
+	if _, _, err := parse("--after twin"); err == nil || ExitCode(err) != exitcode.Usage || !strings.HasPrefix(err.Error(), "--after: 2 runs") {
 		t.Errorf("got %v, want a usage error that names the flag", err)
 	}
 }

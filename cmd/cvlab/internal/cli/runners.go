@@ -50,12 +50,23 @@ func (env *Env) WithID(do func(cmd *cobra.Command, id uint64, args []string) err
 	}
 }
 
+// ConnectedWithID combines Connected and WithID.
+func (env *Env) ConnectedWithID(do func(ctx context.Context, c *client.Client, id uint64) error) RunE {
+	return env.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
+		c, err := env.Connect()
+		if err != nil {
+			return err
+		}
+		return do(cmd.Context(), c, id)
+	})
+}
+
 // ExperimentCommand returns a command that requests information about one experiment.
 func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.Context, c *client.Client, id uint64) (T, error), render func(ios *term.IO, id uint64, answer T) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   use + " ID",
 		Short: short,
-		Args:  ExactArgs(1, "experiment ID"),
+		Args:  ExactArgs(1, "run ID"),
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			return Request(env, func(ctx context.Context, c *client.Client, _ []string) (T, error) { return ask(ctx, c, id) },
 				func(ios *term.IO, answer T) error { return render(ios, id, answer) })(cmd, args)

@@ -98,6 +98,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 	if instead := kitFlags[word]; instead != "" && (!cmd.HasParent() || cmd.Flags().Lookup("client-only") != nil) {
 		return exitcode.Usagef("--%s is a flag of cvlab-kit's app.py. %s\nLearn more: cvlab help from-cvlab-kit", word, instead)
 	}
+	if (word == "machine" || word == "node") && cmd.Flag("device") != nil {
+		return exitcode.Usagef("%w. Choose a machine with --device MACHINE, or their number with --machines", err)
+	}
 	var typos, longer []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		switch {
@@ -119,5 +122,5 @@ var kitFlags = map[string]string{
 	"url":  "To add this machine to a cluster, run: cvlab join SERVER --token TOKEN. Create TOKEN on SERVER with: cvlab token create --join",
 	"host": "Give the address together with the port: cvlab up --server-only --http 0.0.0.0:8000",
 	"port": "Give the port together with the address: cvlab up --server-only --http 0.0.0.0:8000",
-	"full": "Leave it out: every machine runs experiments and shares its logs. For one that runs none: cvlab up --server-only",
+	"full": "Leave it out: every machine accepts runs and shares its logs. For one that accepts none: cvlab up --server-only",
 }

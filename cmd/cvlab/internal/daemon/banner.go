@@ -20,7 +20,9 @@ import (
 // printBanner prints startup information once the node is ready. It omits secrets when writing to
 // the journal, which is persistent and readable by others.
 func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) error {
-	err := n.WaitForLeader(ctx, func(m message.Message) { fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.String())) })
+	err := n.WaitForLeader(ctx, func(m message.Message) {
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.PlainLines(m.In(message.English)))
+	})
 	if err != nil {
 		return nil // the node is exiting and reports the cause itself
 	}
@@ -33,12 +35,12 @@ func printBanner(ctx context.Context, ios *term.IO, n *node.Node, pages bool) er
 		return nil // as above
 	}
 	if os.Getpid() == 1 {
-		fmt.Fprintln(ios.Stderr, "cvlab: this node is PID 1 of its container, so stopping or restarting the container also stops its experiments")
+		fmt.Fprintln(ios.Stderr, "cvlab: this process is PID 1 of its container, so stopping or restarting the container also stops its runs")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n", w.Cluster, w.Node, w.GPUs, local.SudoPath(fmt.Sprint(w.Accounts)))
+	fmt.Fprintf(&b, ios.Reword("\ncluster  %s\nnode     %s\nGPUs     %s\naccounts %s\n"), w.Cluster, w.Node, ios.Reword(w.GPUs), local.SudoPath(w.Accounts.In(ios.Wording())))
 	if !w.Unable.IsZero() {
-		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.String()))
+		fmt.Fprintf(&b, "warning  this machine %s\n", term.PlainLines(w.Unable.In(ios.Wording())))
 	}
 	switch w.Invitation {
 	case nil:
@@ -92,6 +94,6 @@ func tellWhatGoesOn(ios *term.IO, n *node.Node) {
 	if len(running) > 1 {
 		it = "them"
 	}
-	fmt.Fprintf(ios.Stderr, "cvlab: node stopped; %s still running on this machine: %s\n       Run cvlab up to reattach. To stop %s afterward: cvlab cancel %s\n",
-		term.Count(len(running), "experiment"), list, it, list)
+	fmt.Fprintf(ios.Stderr, "cvlab: stopped; %s still running on this machine: %s\n       Run cvlab up to reattach. To stop %s afterward: cvlab cancel %s\n",
+		term.Count(len(running), "run"), list, it, list)
 }

@@ -16,7 +16,7 @@ import (
 // is replaced.
 func guardUpgradeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: upgrade.GuardCommand, Short: "Supervise an upgrade of this machine's node (started automatically)", Hidden: true, Args: cli.NoArgs,
+		Use: upgrade.GuardCommand, Short: "Supervise an upgrade of cvlab on this machine (started automatically)", Hidden: true, Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			patience, err := testDuration("CVLAB_TEST_UPGRADE")
 			if err != nil {

@@ -35,23 +35,23 @@ func devCommand(ios *term.IO) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local demo cluster with simulated GPUs",
-		Long: `Start several nodes with simulated GPUs on this computer, and run a short sweep of the
+		Long: `Start several machines with simulated GPUs on this computer, and run a short sweep of the
 built-in example. Demo accounts then keep the cluster busy for several minutes, with sweeps, a
 search and a run that fails. Only the GPUs are simulated; the training is real. Everything is
 removed on exit.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd.Context(), ios, f) },
 	}
-	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes, 1 to 9")
-	c.Flags().IntVar(&f.gpus, "gpus", 2, "simulated GPUs per node, 0 to 8")
-	c.Flags().BoolVar(&f.once, "once", false, "run only the short sweep, and exit with 0 if all its experiments completed")
-	c.Flags().BoolVar(&f.keep, "keep", false, "keep the nodes' data directories on exit and print their location")
+	c.Flags().IntVar(&f.nodes, "machines", 3, "number of machines, 1 to 9")
+	c.Flags().IntVar(&f.gpus, "gpus", 2, "simulated GPUs per machine, 0 to 8")
+	c.Flags().BoolVar(&f.once, "once", false, "run only the short sweep, and exit with 0 if all its runs completed")
+	c.Flags().BoolVar(&f.keep, "keep", false, "keep the machines' data directories on exit and print their location")
 	return c
 }
 
 func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	if f.nodes < 1 || f.nodes > 9 || f.gpus < 0 || f.gpus > 8 {
-		return exitcode.Usagef("Invalid cluster size: --nodes must be 1 to 9, and --gpus 0 to 8")
+		return exitcode.Usagef("Invalid cluster size: --machines must be 1 to 9, and --gpus 0 to 8")
 	}
 	dir, err := os.MkdirTemp("", "cvlab-dev-")
 	if err != nil {
@@ -70,7 +70,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 		}
 		err = errors.Join(err, rmtree.Remove(dir))
 	}()
-	fmt.Fprintf(ios.Stdout, "Starting %d nodes with %d simulated GPUs each…\n", f.nodes, f.gpus)
+	fmt.Fprintf(ios.Stdout, ios.Reword("Starting %d nodes with %d simulated GPUs each…\n"), f.nodes, f.gpus)
 	began := time.Now()
 	if err := cluster.start(ctx, f.nodes); err != nil {
 		return cluster.explain(err)
@@ -103,7 +103,7 @@ func dev(ctx context.Context, ios *term.IO, f devFlags) (err error) {
 	}
 	for _, e := range final {
 		if e.Status != fsm.Completed {
-			return fmt.Errorf("experiment %d %s: %s", e.ID, e.Status, cmp.Or(e.Message, e.Reason))
+			return fmt.Errorf("run %d %s: %s", e.ID, e.Status, cmp.Or(e.Message, e.Reason))
 		}
 	}
 	return nil
@@ -155,12 +155,12 @@ func (w *watcher) show(list []api.Experiment) error {
 			}
 			if w.said[e.ID] != now {
 				w.said[e.ID] = now
-				fmt.Fprintf(w.ios.Stdout, "%s  experiment %s  %s\n", time.Now().Format(time.TimeOnly), now, display.Params(e.Params))
+				fmt.Fprintf(w.ios.Stdout, w.ios.Reword("%s  experiment %s  %s\n"), time.Now().Format(time.TimeOnly), now, display.Params(e.Params))
 			}
 		}
 		return nil
 	}
-	t := term.NewTable(w.ios.Stdout, "ID", "NAME", "STATUS", "NODE", "SINCE")
+	t := term.NewTable(w.ios.Stdout, "ID", "NAME", "STATUS", "NODE", "SINCE").Reword()
 	t.OneLine = true // a wrapped line would not be erased
 	for _, e := range list {
 		t.Row(term.ID(e.ID), display.Name(e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
@@ -189,7 +189,7 @@ func printResults(ios *term.IO, list []api.Experiment) error {
 		return -1
 	}
 	best := slices.MaxFunc(list, func(a, b api.Experiment) int { return cmp.Compare(accuracy(a), accuracy(b)) })
-	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "BEST ACCURACY", "")
+	t := term.NewTable(ios.Stdout, "ID", "PARAMETERS", "STATUS", "NODE", "DURATION", "BEST ACCURACY", "").Reword()
 	for _, e := range list {
 		took, score, mark := "-", "-", ""
 		if e.StartedAt != nil && e.EndedAt != nil {

@@ -72,7 +72,7 @@ func (d *devCluster) start(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	return local.Until(ctx, "all nodes to be online", func() bool {
+	return local.Until(ctx, "all machines to be online", func() bool {
 		devices, err := c.Devices(ctx)
 		active := 0
 		for _, m := range devices {
@@ -206,7 +206,7 @@ func (d *devCluster) cancelAll(ctx context.Context) {
 	}
 	open := []fsm.Status{fsm.Pending, fsm.Running, fsm.Held}
 	_, _ = c.Bulk(ctx, api.BulkRequest{Action: "cancel", Select: &api.BulkSelect{Status: open}})
-	_ = local.Until(ctx, "experiments to stop", func() bool {
+	_ = local.Until(ctx, "runs to stop", func() bool {
 		page, err := c.Queue(ctx, api.QueueQuery{Status: []fsm.Status{fsm.Running}, Limit: 1})
 		return err == nil && len(page.Experiments) == 0
 	})

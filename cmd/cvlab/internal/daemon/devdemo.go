@@ -105,7 +105,7 @@ func (d *devCluster) submitDemo(ctx context.Context, c *client.Client) error {
 			}
 		}
 		if _, err := owner.Add(ctx, job.request(d.gpus)); err != nil {
-			return fmt.Errorf("submit the demo's experiments: %w", err)
+			return fmt.Errorf("submit the demo's runs: %w", err)
 		}
 	}
 	return nil

@@ -37,17 +37,17 @@ func leaveCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this machine from its cluster permanently",
-		Long: `Drain this machine, wait for its experiments to finish, copy whatever only it has to the other
+		Long: `Drain this machine, wait for its runs to finish, copy whatever only it has to the other
 machines, hand over its vote, and remove it from the cluster. If the others have no room, the command
-lists that and refuses. The node then exits, and does not start again by itself. Its own copies of run
+lists that and refuses. cvlab then exits, and does not start again by itself. Its own copies of run
 files, datasets and environments stay in its data directory.
 
 If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
-node resume NODE".`,
-		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab node remove NODE"),
+machine resume MACHINE".`,
+		Args: cli.ExactArgs(0, "\nTo remove a different machine: cvlab machine remove MACHINE"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, d, now) },
 	}
-	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments and move them elsewhere instead of waiting for them")
+	c.Flags().BoolVar(&now, "now", false, "checkpoint active runs and move them elsewhere instead of waiting for them")
 	d.Define(c.Flags())
 	return c
 }
@@ -70,21 +70,21 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	}
 	name := status.Answered.Name
 	if len(status.Nodes) < 2 {
-		return fmt.Errorf("%s is the only machine in its cluster, so leaving would discard the queue and all experiments\n"+
-			"To discard them anyway, stop the node and delete %s", name, l.dir)
+		return fmt.Errorf("%s is the only machine in its cluster, so leaving would discard the queue and all runs\n"+
+			"To discard them anyway, stop cvlab and delete %s", name, l.dir)
 	}
 	if d.DryRun {
 		return d.Preview(ctx, env.IO, l.c, l.here.Node)
 	}
-	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab node leave --now"
+	drain, hint := l.c.Drain, " to finish. To checkpoint and move them now: cvlab machine leave --now"
 	if now {
 		drain, hint = l.c.DrainNow, " to stop"
 	}
 	if err := drain(ctx, l.here.Node); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "Draining %s. Undo with: cvlab node resume %s\n", name, name)
-	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "Waiting for experiments " + display.Ranges(d.Running) + hint })
+	fmt.Fprintf(env.Stderr, "Draining %s. Undo with: cvlab machine resume %s\n", name, name)
+	_, err = machines.WaitUntilEmpty(ctx, env.IO, l.c, l.here.Node, func(d api.Device) string { return "Waiting for runs " + display.Ranges(d.Running) + hint })
 	if err != nil {
 		return err
 	}
@@ -97,15 +97,15 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	}
 	answer := map[string]any{"node": name, "left": true, "cluster": status.Name}
 	machines.ReportLoss(env.IO, answer, lost)
-	if err := local.Until(ctx, "the node to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
+	if err := local.Until(ctx, "cvlab to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}
 	if datadir.Admitted(l.dir) {
-		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start a node on it again", name, l.dir)
+		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start cvlab on it again", name, l.dir)
 	}
 	env.Hint("The machine's run files, datasets and environments stay in %s until you delete it", l.dir)
 	return env.Done(answer,
-		"%s has left %s and its node has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)", name, status.Name)
+		env.Reword("%s has left %s and its node has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)"), name, status.Name)
 }
 
 // ownNode finds the node that runs on this machine's data directory; another one cannot be made to leave.
@@ -115,12 +115,12 @@ func ownNode(env *cli.Env) (leaver, error) {
 		return leaver{}, err
 	}
 	if env.Server != "" {
-		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab node remove NODE")
+		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab machine remove MACHINE")
 	}
 	l := leaver{}
 	l.dir, _ = env.DataDir(s)
 	if l.here, err = datadir.ReadRunning(l.dir); err != nil || !datadir.Locked(l.dir) {
-		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("no node is running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab node remove NODE", l.dir)}
+		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("cvlab is not running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab machine remove MACHINE", l.dir)}
 	}
 	l.c, err = local.Client(l.dir)
 	return l, err
@@ -170,7 +170,7 @@ func refuseLeft(dir string, newCluster bool) error {
 func lastWords(ios *term.IO, err error, dir string) error {
 	switch {
 	case errors.Is(err, node.ErrLeft):
-		fmt.Fprintf(ios.Stdout, "This node has left its cluster, and %s was reset\n", dir)
+		fmt.Fprintf(ios.Stdout, ios.Reword("This node has left its cluster, and %s was reset\n"), dir)
 		if os.Getenv("NOTIFY_SOCKET") != "" {
 			return &exitcode.Error{Code: exitcode.Left}
 		}

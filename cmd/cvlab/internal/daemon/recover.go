@@ -31,13 +31,13 @@ func recoverCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover a cluster that has permanently lost quorum",
-		Long: `Recover the cluster from this stopped node's data after most voters are permanently lost.
+		Long: `Recover the cluster from this machine's data after most voters are permanently lost. Stop cvlab first.
 
-The command shows how far this node's log extends, which changes may be lost, and the state of
+The command shows how far this machine's log extends, which changes may be lost, and the state of
 the other members, and then asks for confirmation. Without a terminal, it changes nothing unless
 you pass --yes. Recovery is rejected while another member has a leader or a longer log.
 
-Once this node starts, the other members rejoin automatically and keep their experiments,
+Once cvlab starts here, the other members rejoin automatically and keep their runs,
 including members that come online later. A member with changes that are missing here stops and
 prints the command to run.`,
 		Args: cli.NoArgs,
@@ -50,7 +50,7 @@ prints the command to run.`,
 			o.Logger = slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			r, err := recoverOnce(cmd.Context(), env.IO, o)
 			if err == nil && r.Kept == "" && len(r.Against) == 0 && !o.Carry && !env.JSON {
-				if o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster from this node?"); o.Carry {
+				if o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster from this machine?"); o.Carry {
 					r, err = recoverOnce(cmd.Context(), env.IO, o)
 				}
 			}
@@ -60,9 +60,9 @@ prints the command to run.`,
 			case len(r.Against) > 0:
 				return &exitcode.Error{Code: exitcode.Failed}
 			case r.Kept == "" && !o.Carry:
-				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this node: cvlab admin recover --yes")
+				fmt.Fprintln(env.Stderr, "Nothing was changed. To recover the cluster from this machine: cvlab admin recover --yes")
 			default:
-				env.Hint("%s", local.SudoPath("Start the node: sudo cvlab install, or cvlab up without a service"))
+				env.Hint("%s", local.SudoPath("Start cvlab: sudo cvlab install, or cvlab up without a service"))
 			}
 			return nil
 		},
@@ -99,7 +99,7 @@ func recovered(r *repair.Recovered) map[string]any {
 
 func printRecovery(ios *term.IO, r *repair.Recovered) {
 	fmt.Fprintf(ios.Stdout, "cluster   %s (%s), epoch %d after recovery\n", term.Plain(r.Name), r.Cluster, r.Epoch)
-	fmt.Fprintf(ios.Stdout, "this node has a log up to entry %d of term %d, written at %s\n", r.Last, r.Term, r.Time.Local().Format(time.DateTime))
+	fmt.Fprintf(ios.Stdout, ios.Reword("this node has a log up to entry %d of term %d, written at %s\n"), r.Last, r.Term, r.Time.Local().Format(time.DateTime))
 	for _, x := range r.Lost {
 		fmt.Fprintf(ios.Stdout, "lost      %s\n", term.Plain(x))
 	}
@@ -112,11 +112,11 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		switch {
 		case peer.Err != nil:
 			away = true
-			says = fmt.Sprintf("is unreachable (%v); if its disk is intact, start it first", peer.Err)
+			says = fmt.Sprintf(ios.Reword("is unreachable (%v); if its disk is intact, start it first"), peer.Err)
 		case len(r.Against) == 0:
 			says += ", and will rejoin the recovered cluster"
 			if peer.Running > 0 {
-				says += fmt.Sprintf(" with %s", term.Count(peer.Running, "experiment"))
+				says += fmt.Sprintf(" with %s", term.Count(peer.Running, ios.Reword("experiment")))
 			}
 		}
 		fmt.Fprintf(ios.Stdout, "member    %s %s\n", term.Plain(peer.Name), term.Plain(says))
@@ -125,7 +125,7 @@ func printRecovery(ios *term.IO, r *repair.Recovered) {
 		fmt.Fprintln(ios.Stdout, "No other machine is reachable. Make sure that they are powered off and that this machine is not just disconnected: machines that are still working without it would have to stop")
 	}
 	if away {
-		fmt.Fprintf(ios.Stdout, "may be lost: changes that the unreachable machines acknowledged after %s; entries that were in flight at that time count as acknowledged\n",
+		fmt.Fprintf(ios.Stdout, ios.Reword("may be lost: changes that the unreachable machines acknowledged after %s; entries that were in flight at that time count as acknowledged\n"),
 			r.Time.Local().Format(time.DateTime))
 	}
 	for _, x := range r.Against {
@@ -143,7 +143,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 	var keep, yes bool
 	c := &cobra.Command{
 		Use:   "reset-identity",
-		Short: "Reset a cloned node's identity, or keep it after a hardware change",
+		Short: "Reset a cloned machine's identity, or keep it after a hardware change",
 		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := config.Load()
@@ -155,7 +155,7 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 				if err := repair.KeepIdentity(dir, os.Getenv(testMachine)); err != nil {
 					return err
 				}
-				return env.Done(map[string]any{"kept": true}, "Kept the node's identity for this machine. %s", local.SudoPath("Start it with: sudo cvlab install, or cvlab up without a service"))
+				return env.Done(map[string]any{"kept": true}, env.Reword("Kept the node's identity for this machine. %s"), local.SudoPath("Start it with: sudo cvlab install, or cvlab up without a service"))
 			}
 			kept, err := startAnew(cmd.Context(), env.IO, dir, yes, false)
 			if err != nil {
@@ -164,11 +164,11 @@ func resetIdentityCommand(env *cli.Env) *cobra.Command {
 			if kept == "" {
 				return env.Done(map[string]any{"reset": false}, "Nothing to reset: %s contains no cluster", dir)
 			}
-			return env.Done(map[string]any{"reset": true, "files": kept}, "Reset the node's identity and moved its files to %s. Join a cluster with: cvlab join HOST", kept)
+			return env.Done(map[string]any{"reset": true, "files": kept}, env.Reword("Reset the node's identity and moved its files to %s. Join a cluster with: cvlab join HOST"), kept)
 		},
 	}
 	c.Flags().BoolVar(&keep, "keep", false, "keep the identity, because this is the same machine with new hardware")
-	c.Flags().BoolVar(&yes, "yes", false, "stop the experiments that run under the current identity without asking")
+	c.Flags().BoolVar(&yes, "yes", false, "stop the runs of the current identity without asking")
 	return c
 }
 
@@ -197,8 +197,8 @@ func restoreCommand(env *cli.Env) *cobra.Command {
 		Long: `Create a cluster from a file written by "cvlab admin backup", with this machine as its only member.
 The data directory must not contain a cluster. Other machines join again as new members.
 
-Experiments that were running at the time of the backup wait until their machine is back, or
-until you confirm that it is powered off: cvlab node remove NODE --it-is-off`,
+Runs that were active at the time of the backup wait until their machine is back, or
+until you confirm that it is powered off: cvlab machine remove MACHINE --it-is-off`,
 		Args: cli.ExactArgs(1, "backup file, or - for standard input"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			s, err := config.Load()
@@ -219,7 +219,7 @@ until you confirm that it is powered off: cvlab node remove NODE --it-is-off`,
 			}
 			r, err := repair.Restore(o, in)
 			if errors.Is(err, recovery.ErrNotFresh) {
-				return fmt.Errorf("%w\nChoose another directory with --data, or start the existing node with: cvlab up", err)
+				return fmt.Errorf("%w\nChoose another directory with --data, or start the existing installation with: cvlab up", err)
 			}
 			if err != nil {
 				return err
@@ -238,7 +238,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	}
 	text := fmt.Sprintf("Restored cluster %s as of %s", r.Name, r.Time.Local().Format(time.DateTime))
 	if len(others) > 0 {
-		text += "\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab node remove NODE --it-is-off (" + strings.Join(others, ", ") + ")"
+		text += ios.Reword("\nRejoin its machines with cvlab join HOST --as-new, or remove them with cvlab node remove NODE --it-is-off (") + strings.Join(others, ", ") + ")"
 	}
 	for _, s := range r.LostSecrets() {
 		text += "\n" + setAgain(s).String()
@@ -246,7 +246,7 @@ func restored(ios *term.IO, r *recovery.Recovery) error {
 	if err := ios.DoneLines(map[string]any{"cluster": r.Cluster, "name": r.Name, "epoch": r.Epoch, "time": r.Time, "machines": others, "lost_secrets": r.LostSecrets()}, text); err != nil {
 		return err
 	}
-	ios.Hint("%s", local.SudoPath("Start the node: sudo cvlab install, or cvlab up without a service"))
+	ios.Hint("%s", local.SudoPath("Start cvlab: sudo cvlab install, or cvlab up without a service"))
 	return nil
 }
 

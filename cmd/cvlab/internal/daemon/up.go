@@ -30,7 +30,7 @@ func upCommand(env *cli.Env) *cobra.Command {
 	f := &config.NodeFlags{}
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Run this machine's node, creating a new cluster on first start",
+		Short: "Run cvlab on this machine, creating a new cluster on first start",
 		Args:  cli.ExactArgs(0, "\nTo join a cluster: cvlab join HOST"),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return runNode(cmd.Context(), env, f, "") },
 	}
@@ -43,8 +43,8 @@ func joinCommand(env *cli.Env) *cobra.Command {
 	f := &config.NodeFlags{}
 	c := &cobra.Command{
 		Use:   "join PEER",
-		Short: "Run this machine's node and join the cluster of PEER (host or host:port)",
-		Long: `Run this machine's node as a member of PEER's cluster.
+		Short: "Run cvlab on this machine and join the cluster of PEER (host or host:port)",
+		Long: `Run cvlab on this machine as a member of PEER's cluster.
 
 Only the first start requires a join token. Create one on any member with "cvlab token create
 --join", and pass it with --token-file or CVLAB_JOIN_TOKEN, or enter it at the prompt. --token
@@ -55,8 +55,8 @@ also works, but exposes the token to other users of this machine.`,
 	f.Define(c.Flags(), true)
 	c.Flags().StringVar(&f.Token, "token", "", "join token")
 	c.Flags().StringVar(&f.TokenFile, "token-file", "", "read the join token from this file")
-	c.Flags().BoolVar(&f.AsNew, "as-new", false, "join as a new node, setting aside this directory's current identity and state")
-	c.Flags().BoolVar(&f.Yes, "yes", false, "with --as-new, stop this machine's experiments without asking; the cluster reruns them")
+	c.Flags().BoolVar(&f.AsNew, "as-new", false, "join as a new machine, setting aside this directory's current identity and state")
+	c.Flags().BoolVar(&f.Yes, "yes", false, "with --as-new, stop this machine's runs without asking; the cluster reruns them")
 	return c
 }
 
@@ -76,7 +76,7 @@ func runNode(ctx context.Context, env *cli.Env, f *config.NodeFlags, peer string
 			return err
 		}
 		if kept != "" {
-			fmt.Fprintf(env.Stderr, "cvlab: joining as a new node; the previous identity and state are in %s\n", kept)
+			fmt.Fprintf(env.Stderr, "cvlab: joining as a new machine; the previous identity and state are in %s\n", kept)
 		}
 	}
 	if peer != "" {
@@ -175,9 +175,9 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	}
 	if len(before.Nodes) > 1 {
 		if err := c.JoinOther(ctx, peer, ""); err != nil {
-			return true, fmt.Errorf("a node is already running here (PID %d) as a member of %s: %w", here.PID, before.Name, err)
+			return true, fmt.Errorf("cvlab is already running here (PID %d) as a member of %s: %w", here.PID, before.Name, err)
 		}
-		fmt.Fprintf(ios.Stdout, "The running node (PID %d) has reached %s and is notifying the other members\n", here.PID, peer)
+		fmt.Fprintf(ios.Stdout, ios.Reword("The running node (PID %d) has reached %s and is notifying the other members\n"), here.PID, peer)
 		return true, nil
 	}
 	token, err := JoinToken(ctx, ios, f)
@@ -185,11 +185,11 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 		return true, err
 	}
 	if err := c.JoinOther(ctx, peer, token); err != nil {
-		return true, fmt.Errorf("a node is already running here (PID %d): %w", here.PID, err)
+		return true, fmt.Errorf("cvlab is already running here (PID %d): %w", here.PID, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, JoinTimeout)
 	defer cancel()
-	err = local.Until(ctx, "the running node to join", func() bool {
+	err = local.Until(ctx, "the running cvlab process to join", func() bool {
 		if datadir.ReadJoinError(dir) != "" {
 			return true
 		}
@@ -206,7 +206,7 @@ func JoinRunning(ctx context.Context, ios *term.IO, f *config.NodeFlags, dir, pe
 	if why := datadir.ReadJoinError(dir); why != "" {
 		return true, errors.New(strings.TrimSpace(why))
 	}
-	fmt.Fprintf(ios.Stdout, "The running node (PID %d) has joined the cluster of %s\n", here.PID, peer)
+	fmt.Fprintf(ios.Stdout, ios.Reword("The running node (PID %d) has joined the cluster of %s\n"), here.PID, peer)
 	return true, nil
 }
 
@@ -221,7 +221,7 @@ func offerExample() error {
 	}
 	path := strings.TrimPrefix(os.Getenv("PATH")+":"+filepath.Dir(self), ":")
 	if err := os.Setenv("PATH", path); err != nil {
-		return fmt.Errorf("add cvlab to the PATH of experiments: %w", err)
+		return fmt.Errorf("add cvlab to the PATH of runs: %w", err)
 	}
 	return nil
 }

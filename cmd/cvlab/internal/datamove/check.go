@@ -45,7 +45,7 @@ func (m *Move) checkDestination() error {
 	entries, err := os.ReadDir(m.To)
 	switch {
 	case datadir.Admitted(m.To):
-		return fmt.Errorf("%s holds the data of another node%s, or delete that one if you do not need it", m.To, choose)
+		return fmt.Errorf("%s holds the data of another installation%s, or delete that one if you do not need it", m.To, choose)
 	case len(entries) > 0:
 		return fmt.Errorf("%s is not empty%s", m.To, choose)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):

@@ -235,7 +235,7 @@ func TestPlanRefuses(t *testing.T) {
 	}
 	refused(from+"/runs/new", "one contains the other")
 	refused(top, "one contains the other")
-	refused(usersNode(t, top+"/other"), "another node")
+	refused(usersNode(t, top+"/other"), "another installation")
 	refused(top+"/home/cache", "not empty")
 	refused(top+"/home/private", "not a directory")
 	refused(small, "is a mount point")

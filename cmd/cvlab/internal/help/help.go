@@ -15,7 +15,7 @@ import (
 const (
 	orderKey     = "help.order"
 	groupKey     = "help.group"
-	synonymKey   = "help.synonym"
+	everydayKey  = "help.everyday"
 	canonicalKey = "help.canonical"
 )
 
@@ -28,15 +28,9 @@ func Group(parent *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// Synonyms records that two commands in a tree are the same, and which one the manual uses. If
-// other has several synonyms, the manual uses the first.
-func Synonyms(canonical, other *cobra.Command) {
-	if path := canonical.Annotations[canonicalKey]; path != "" { // itself a synonym
-		annotate(other, canonicalKey, path)
-		return
-	}
-	annotate(other, canonicalKey, cmp.Or(other.Annotations[canonicalKey], canonical.CommandPath()))
-	annotate(canonical, synonymKey, strings.TrimPrefix(canonical.Annotations[synonymKey]+", "+other.CommandPath(), ", "))
+// Prefer records that the manual uses canonical in place of other. The first such record counts.
+func Prefer(canonical, other *cobra.Command) {
+	annotate(other, canonicalKey, cmp.Or(other.Annotations[canonicalKey], Canonical(canonical)))
 }
 
 // Canonical returns the path by which the manual refers to a command.
@@ -44,22 +38,10 @@ func Canonical(c *cobra.Command) string {
 	if path := c.Annotations[canonicalKey]; path != "" {
 		return path
 	}
-	if !c.HasParent() || c.Annotations[synonymKey] != "" {
+	if !c.HasParent() {
 		return c.CommandPath()
 	}
 	return Canonical(c.Parent()) + " " + c.Name()
-}
-
-// OtherNames returns the other ways to invoke a command, including its aliases.
-func OtherNames(c *cobra.Command) []string {
-	var names []string
-	if other := cmp.Or(c.Annotations[canonicalKey], c.Annotations[synonymKey]); other != "" {
-		names = strings.Split(other, ", ")
-	}
-	for _, alias := range c.Aliases {
-		names = append(names, c.Parent().CommandPath()+" "+alias)
-	}
-	return names
 }
 
 func annotate(c *cobra.Command, key, value string) {
@@ -101,8 +83,9 @@ func Synopsis(c *cobra.Command) []string {
 
 // section is a titled list of commands or flags.
 type section struct {
-	title string
-	items []item
+	title  string
+	items  []item
+	inline bool // lists only the names
 }
 
 type item struct{ name, text string }
@@ -120,7 +103,7 @@ func commandSections(c *cobra.Command) []section {
 	})
 	var sections []section
 	for _, g := range groups {
-		s := section{title: g.Title}
+		s := section{title: g.Title, inline: g.Title == Inline}
 		for _, sub := range commands {
 			if sub.GroupID == g.ID && !sub.Hidden {
 				s.items = append(s.items, item{sub.Name(), sub.Short})

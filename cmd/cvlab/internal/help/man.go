@@ -10,7 +10,7 @@ import (
 // manExampleWidth is what remains of 80 columns after man's indentation.
 const manExampleWidth = 71
 
-// ManName returns the name of the man page of c, such as cvlab-node-drain.
+// ManName returns the name of the man page of c, such as cvlab-machine-drain.
 func ManName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
 // Man returns the man page of c. It has no date, so that packages are reproducible. cobra's own
@@ -46,8 +46,8 @@ func Man(c *cobra.Command) string {
 	}
 	write(".SH DESCRIPTION")
 	describe(description(c))
-	if names := OtherNames(c); len(names) > 0 {
-		describe("Same as: " + strings.Join(names, ", "))
+	if path := Canonical(c); path != c.CommandPath() {
+		describe("See also: " + path)
 	}
 	list(commandSections(c))
 	list(flagSections(c.NonInheritedFlags()))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 )
@@ -24,8 +25,10 @@ const (
 )
 
 // Write prints the help of c, wrapped to the width of the terminal.
-func Write(w io.Writer, c *cobra.Command) error {
-	p := page{out: w, width: pipedWidth}
+func Write(w io.Writer, c *cobra.Command) error { return fullPage(w, c).flush() }
+
+func fullPage(w io.Writer, c *cobra.Command) *page {
+	p := &page{out: w, width: pipedWidth}
 	if width := term.Width(w); width > 0 {
 		p.width = min(max(width, minWidth), maxWidth)
 	}
@@ -34,18 +37,24 @@ func Write(w io.Writer, c *cobra.Command) error {
 	} else {
 		p.overview(c)
 	}
-	if _, err := io.WriteString(w, strings.TrimRight(p.String(), "\n")+"\n"); err != nil {
+	return p
+}
+
+func (p *page) flush() error {
+	if _, err := io.WriteString(p.out, p.text()); err != nil {
 		return fmt.Errorf("print the help: %w", err)
 	}
 	return nil
 }
 
-// Reference returns the synopsis and the flags of c as plain text.
-func Reference(c *cobra.Command, width int) string {
+func (p *page) text() string { return strings.TrimRight(p.String(), "\n") + "\n" }
+
+// Reference returns the synopsis of c and the given flags as plain text.
+func Reference(c *cobra.Command, flags *pflag.FlagSet, width int) string {
 	p := page{out: io.Discard, width: width}
 	p.WriteString(strings.Join(Synopsis(c), "\n") + "\n\n")
-	p.sections(flagSections(c.NonInheritedFlags()))
-	return strings.TrimRight(p.String(), "\n") + "\n"
+	p.sections(flagSections(flags))
+	return p.text()
 }
 
 // page collects text in parts, each of which ends with a blank line.
@@ -55,38 +64,41 @@ type page struct {
 	width int
 }
 
-// overview writes the root's help, which must fit on one screen.
+// overview writes the root's help.
 func (p *page) overview(c *cobra.Command) {
 	p.hanging("", c.Short+".")
 	p.WriteByte('\n')
 	p.labeled("Usage", strings.Join(Synopsis(c), " | "))
 	p.WriteByte('\n')
 	p.sections(commandSections(c))
-	p.labeled("Learn more", "cvlab COMMAND --help, or cvlab help for the manual")
+	p.labeled("Learn more", "cvlab COMMAND -h, or cvlab help for the manual")
 }
 
 func (p *page) command(c *cobra.Command) {
 	p.blocks(description(c))
+	p.usage(c, c.Example)
+	p.sections(commandSections(c))
+	p.sections(flagSections(c.NonInheritedFlags()))
+	if !c.DisableFlagParsing {
+		for _, s := range flagSections(c.InheritedFlags()) {
+			p.sections([]section{{title: "Global flags", items: s.items}})
+		}
+	}
+}
+
+func (p *page) usage(c *cobra.Command, examples string) {
 	p.heading("Usage")
-	flags := flagSections(c.NonInheritedFlags())
 	for _, form := range forms(c) {
 		p.hanging("  ", form)
 	}
 	p.WriteByte('\n')
-	if names := OtherNames(c); len(names) > 0 {
-		p.labeled("Same as", strings.Join(names, ", "))
+	if path := Canonical(c); path != c.CommandPath() {
+		p.labeled("See also", path)
 		p.WriteByte('\n')
 	}
-	if c.Example != "" {
+	if examples != "" {
 		p.heading("Examples")
-		p.blocks(c.Example)
-	}
-	p.sections(commandSections(c))
-	p.sections(flags)
-	if !c.DisableFlagParsing {
-		for _, s := range flagSections(c.InheritedFlags()) {
-			p.sections([]section{{"Global flags", s.items}})
-		}
+		p.blocks(examples)
 	}
 }
 
@@ -121,13 +133,13 @@ func (p *page) sections(all []section) {
 	column := 0
 	for _, s := range all {
 		for _, it := range s.items {
-			if n := term.Columns(it.name); n <= min(maxName, p.width/3) && s.title != Inline {
+			if n := term.Columns(it.name); n <= min(maxName, p.width/3) && !s.inline {
 				column = max(column, n)
 			}
 		}
 	}
 	for _, s := range all {
-		if s.title == Inline {
+		if s.inline {
 			var names []string
 			for _, it := range s.items {
 				names = append(names, it.name)

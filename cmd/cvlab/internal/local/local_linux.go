@@ -57,7 +57,7 @@ func Examine(ctx context.Context, dir string, excludedGPUs []string) []Finding {
 // PortInUseMessage returns the advice for a user who tries to start a node on a machine where
 // another account already runs one.
 func PortInUseMessage(port, uid int) string {
-	return fmt.Sprintf("port %d is in use by a process of user %s. If that is this machine's node, sign in to it instead of starting another: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
+	return fmt.Sprintf("port %d is in use by a process of user %s. If that is cvlab on this machine, sign in to it instead of starting another: cvlab login http://127.0.0.1:%[1]d", port, AccountName(uid))
 }
 
 // ExplainPortInUse annotates an address-in-use error with the account whose node probably holds the
@@ -96,7 +96,7 @@ func InstalledDataDir() string {
 func Client(dir string) (*client.Client, error) {
 	here, err := datadir.ReadRunning(dir)
 	if err != nil {
-		return nil, fmt.Errorf("the node on %s is not responding yet: %w; try again", dir, err)
+		return nil, fmt.Errorf("cvlab on %s is not responding yet: %w; try again", dir, err)
 	}
 	token, err := datadir.ReadToken(dir)
 	if err != nil {

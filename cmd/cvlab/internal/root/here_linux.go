@@ -37,7 +37,7 @@ func ckptDoneCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			run, checkpoints := os.Getenv("CVLAB_RUN_DIR"), os.Getenv("CVLAB_CKPT_DIR")
 			if run == "" || checkpoints == "" {
-				return fmt.Errorf("CVLAB_RUN_DIR and CVLAB_CKPT_DIR are not set; this command works only inside an experiment")
+				return fmt.Errorf("CVLAB_RUN_DIR and CVLAB_CKPT_DIR are not set; this command works only inside a run")
 			}
 			return worker.Announce(run, checkpoints, args[0])
 		},

@@ -14,9 +14,9 @@ import (
 // overview lists what "cvlab --help" shows. Every other top-level command is listed under a noun.
 var overview = []struct{ title, commands string }{
 	{"Get started", "dev install login doctor"},
-	{"Run experiments", "run shell queue mine why logs top cancel"},
+	{"Submit and follow runs", "run shell queue mine why logs top cancel"},
 	{"See results", "show sweep get open"},
-	{"More commands", "experiment dataset project report gpu node cluster storage user token limit secret notify admin"},
+	{"More commands", "runs dataset project report gpu machine cluster storage user token limit secret notify admin"},
 	{help.Inline, "certificate completion example mcp openapi ssh-config version view"},
 }
 
@@ -38,10 +38,10 @@ type verbs struct {
 
 var nouns = []noun{
 	{
-		name: "experiment", aliases: []string{"exp", "experiments"}, short: "Retry, hold, reorder, compare, tag and delete experiments",
-		long: `Work with experiments. The word "experiment" is optional: "cvlab retry 17" is "cvlab experiment retry 17".
+		name: "runs", aliases: []string{"experiment", "exp", "experiments"}, short: "Retry, hold, reorder, diff, tag and delete runs",
+		long: `Work with runs. The word "runs" is optional: "cvlab retry 17" is "cvlab runs retry 17".
 
-Wherever a command takes an ID, it also takes a name that exactly one experiment has. A number is always an ID: for an experiment named 2024, write name:2024.`,
+Wherever a command takes an ID, it also takes a name that exactly one run has. A number is always an ID: for a run named 2024, write name:2024.`,
 		groups: []verbs{
 			{"Start", "run*, rerun*, shell*"},
 			{"Follow", "list=queue*, show*, why*, logs*, wait*, exec*, forward*, stack*"},
@@ -54,7 +54,7 @@ Wherever a command takes an ID, it also takes a name that exactly one experiment
 		groups: []verbs{{"Commands", "list=projects, show=projects, set=projects, readers, export, import, projects reindex"}},
 	},
 	{
-		name: "node", aliases: []string{"machine"}, short: "List, start, join, drain and remove machines",
+		name: "machine", aliases: []string{"node"}, short: "List, start, join, drain and remove machines",
 		groups: []verbs{
 			{"Any machine", "list=devices, storage*, drain, resume, remove, kill-orphan"},
 			{"This machine", "install*, uninstall*, up*, join*, leave, reset-identity"},
@@ -106,9 +106,9 @@ func addNouns(root *cobra.Command, build func(name string) []*cobra.Command) {
 					narrowProjects(c)
 				}
 				if keepsName {
-					help.Synonyms(find(root, path), c)
+					help.Prefer(find(root, path), c)
 				} else {
-					help.Synonyms(c, find(root, path))
+					help.Prefer(c, find(root, path))
 				}
 			}
 			help.Group(parent, g.title, group...)
@@ -131,7 +131,7 @@ func find(parent *cobra.Command, path string) *cobra.Command {
 func rename(c *cobra.Command, name string) {
 	old := c.Name()
 	c.Use = name + strings.ReplaceAll(strings.TrimPrefix(c.Use, old), " | "+old+" ", " | "+name+" ")
-	c.Aliases, c.SuggestFor = nil, nil
+	c.Aliases = nil
 	if name == "list" {
 		c.Aliases = []string{"ls"}
 	}
@@ -145,13 +145,13 @@ func narrowProjects(c *cobra.Command) {
 	case "list":
 		c.Use, c.Short, c.Args = "list", "List projects", cli.NoArgs
 	case "show":
-		c.Use, c.Short = "show NAME", "Show a project, best experiments first"
+		c.Use, c.Short = "show NAME", "Show a project, best runs first"
 		c.Args = cli.ExactArgs(1, "project name\nList projects with: cvlab project list")
 	default:
 		c.Use, c.Short = "set [NAME] [flags]", "Set a project's ranking metric, reading rules, file retention or your defaults"
 		c.Args = cobra.MatchAll(c.Args, func(cmd *cobra.Command, _ []string) error {
-			if !slices.ContainsFunc([]string{"metric", "read", "unread", "keep", "environment", "on-resume"}, cmd.Flags().Changed) {
-				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --environment or --on-resume")
+			if !slices.ContainsFunc([]string{"metric", "read", "unread", "keep", "python", "on-resume"}, cmd.Flags().Changed) {
+				return cli.UsageError(cmd, "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume")
 			}
 			return nil
 		})

@@ -2,9 +2,11 @@
 package root
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/access"
@@ -24,9 +26,9 @@ import (
 func New(env *cli.Env) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
-		Use:   "cvlab COMMAND [--json] [--server URL] [--data DIR] | cvlab --version",
-		Short: "One experiment queue for all of a lab's GPU machines, without a central server",
-		Long:  "cvlab runs experiments on the best idle GPU of any machine in your lab. Without a command, it lists the queue.",
+		Use:   "cvlab COMMAND [--json] [--server URL] | cvlab --version",
+		Short: "One queue for all of a lab's GPU machines, without a central server",
+		Long:  "cvlab starts your runs on the best idle GPU of any machine in your lab. Without a command, it lists the queue.",
 		Example: `  cvlab dev                      # try cvlab with a local demo cluster
   sudo ./cvlab install           # set up a lab's first machine
   cvlab run -- python train.py   # submit a command
@@ -50,8 +52,12 @@ func New(env *cli.Env) *cobra.Command {
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
 	root.SetFlagErrorFunc(cli.FlagError)
-	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-		if err := help.Write(env.Stdout, cmd); err != nil {
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		write := help.Write
+		if help.WantsShort(args) {
+			write = help.WriteShort
+		}
+		if err := write(env.Stdout, cmd); err != nil {
 			cmd.PrintErrln("cvlab:", err)
 		}
 	})
@@ -66,14 +72,17 @@ func New(env *cli.Env) *cobra.Command {
 			f.StringVar(&env.Data, s.Flag, "", s.Help())
 		}
 	}
+	data := *f.Lookup("data")
+	f.Lookup("data").Hidden = true
 	sourceOf := map[string]source{}
 	for _, s := range sources {
-		for _, c := range s.build(env) {
+		for _, c := range s.build(env, data) {
 			root.AddCommand(c)
 			sourceOf[c.Name()] = s
 		}
 	}
-	addNouns(root, func(name string) []*cobra.Command { return sourceOf[name].build(env) })
+	addNouns(root, func(name string) []*cobra.Command { return sourceOf[name].build(env, data) })
+	hideReplaced(root)
 	root.SetHelpCommand(helpCommand(env.IO, root))
 	root.InitDefaultCompletionCmd()
 	completion := find(root, "completion")
@@ -105,11 +114,23 @@ var sources = []source{
 	},
 }
 
-// build returns the commands of s with their suggestions, flag groups and completion.
-func (s source) build(env *cli.Env) []*cobra.Command {
+// build returns the commands of s with their suggestions, flag groups and completion. data is the
+// visible form of the global flag --data.
+func (s source) build(env *cli.Env, data pflag.Flag) []*cobra.Command {
 	commands := s(env)
 	for _, c := range commands {
 		c.SuggestFor = otherTools[c.Name()]
+		if slices.Contains(localCommands, c.Name()) {
+			c.Flags().AddFlag(new(data))
+		} else { // a machine's --environment is another flag
+			renameFlags(c)
+		}
+		if c.Flag("local-data") != nil {
+			explainDataFlag(env, c)
+		}
+		if !c.Hidden { // the stubs for other systems have no flags
+			help.Everyday(c, everydayFlags[c.Name()])
+		}
 		help.GroupFlags(c, flagGroups[c.Name()])
 	}
 	completing(env, commands)
@@ -121,8 +142,10 @@ var otherTools = map[string][]string{
 	"run":     {"submit", "sbatch", "srun", "add", "launch"},
 	"shell":   {"ssh", "salloc", "attach"},
 	"forward": {"tunnel", "port-forward"},
-	"queue":   {"list", "ps", "squeue", "sacct", "jobs", "runs", "history"},
+	"queue":   {"list", "ps", "squeue", "sacct", "jobs", "history"},
 	"show":    {"describe", "inspect", "info"},
+	"diff":    {"compare"},
+	"rerun":   {"clone"},
 	"logs":    {"tail", "output"},
 	"get":     {"download", "pull"},
 	"open":    {"ui", "web", "browse", "dashboard"},

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/clitest"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
@@ -38,14 +39,17 @@ func allCommands() []*cobra.Command {
 }
 
 func TestCommands(t *testing.T) {
-	for _, c := range allCommands()[1:] {
+	all := allCommands()
+	for _, c := range all[1:] {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: Short is %q, want a phrase without a period", c.CommandPath(), c.Short)
 		}
 		if !c.Runnable() && !c.HasSubCommands() && c.Name() != "example" {
 			t.Errorf("%s does nothing", c.CommandPath())
 		}
-		underNoun := slices.ContainsFunc(help.OtherNames(c), func(path string) bool { return strings.Count(path, " ") > 1 })
+		underNoun := slices.ContainsFunc(all[1:], func(other *cobra.Command) bool {
+			return other.Parent() != c.Root() && help.Canonical(other) == help.Canonical(c)
+		})
 		if c.Parent() == c.Root() && c.GroupID == "" && !underNoun {
 			t.Errorf("no help lists %s; add it to nouns.go", c.CommandPath())
 		}
@@ -60,7 +64,7 @@ func TestOverviewFitsOneScreen(t *testing.T) {
 	if lines := strings.Count(text, "\n"); lines > 45 {
 		t.Errorf("%d lines, want at most 45; shorten the summaries that wrap:\n%s", lines, text)
 	}
-	if !regexp.MustCompile(`(?s)\n  dev .*\n  run .*\n  queue .*\n  cancel .*\n  node .*\n  admin `).MatchString(text) {
+	if !regexp.MustCompile(`(?s)\n  dev .*\n  run .*\n  queue .*\n  cancel .*\n  machine .*\n  admin `).MatchString(text) {
 		t.Errorf("the commands are not in order of use:\n%s", text)
 	}
 }
@@ -100,8 +104,8 @@ func TestSynonymsAreTheSameCommand(t *testing.T) {
 		})
 		return facts
 	}
-	pairs := 0
-	for _, c := range allCommands() {
+	pairs, all := 0, allCommands()
+	for _, c := range append(all, find(all[0], "devices"), find(all[0], "gpu list")) {
 		path := help.Canonical(c)
 		if path == c.CommandPath() || c.Name() == "projects" { // split into list, show and set
 			continue
@@ -123,8 +127,8 @@ func TestUsageErrors(t *testing.T) {
 		"lsit":              `Unknown command "lsit". See cvlab --help`,
 		"resport":           `Unknown command "resport". Did you mean report?`,
 		"lgos":              `Unknown command "lgos". Did you mean logs?`,
-		"drian":             `Unknown command "drian". Did you mean node drain?`,
-		"sinfo":             `Unknown command "sinfo". Did you mean node list?`,
+		"drian":             `Unknown command "drian". Did you mean machine drain?`,
+		"sinfo":             `Unknown command "sinfo". Did you mean machine list?`,
 		"fair-share":        `Unknown command "fair-share". Did you mean gpu fair-share?`,
 		"node lsit":         `Unknown command "lsit". Did you mean list?`,
 		"node rm gpu1":      `Unknown command "rm". Did you mean remove?`,
@@ -132,9 +136,10 @@ func TestUsageErrors(t *testing.T) {
 		"admin nonsense":    `Unknown command "nonsense". See cvlab admin --help`,
 		"run --gpu 2":       "unknown flag: --gpu. Did you mean --gpus or --gpu-memory? See cvlab run --help",
 		"logs 3 --nonsense": "unknown flag: --nonsense. See cvlab logs --help",
-		"logs":              "Missing experiment ID. Usage: cvlab logs ID",
-		"exp logs":          "Missing experiment ID. Usage: cvlab experiment logs ID",
-		"project set p":     "Missing --metric, --read, --unread or --keep, or a default: --environment or --on-resume. Usage: cvlab project set [NAME] [flags]",
+		"run --machine m1":  "unknown flag: --machine. Choose a machine with --device MACHINE, or their number with --machines",
+		"logs":              "Missing run ID. Usage: cvlab logs ID",
+		"exp logs":          "Missing run ID. Usage: cvlab runs logs ID",
+		"project set p":     "Missing --metric, --read, --unread or --keep, or a default: --python or --on-resume. Usage: cvlab project set [NAME] [flags]",
 		"project list p":    `Unexpected argument "p". Usage: cvlab project list`,
 	} {
 		if _, err := execute(line); err == nil || err.Error() != want || cli.ExitCode(err) != exitcode.Usage {
@@ -160,5 +165,73 @@ func TestCommandsOutsideTheOverviewComplete(t *testing.T) {
 		if got, err := execute("__complete " + line); err != nil || !strings.HasPrefix(got, want) {
 			t.Errorf("completing %q: got %q, %v; want %q", line, got, err, want)
 		}
+	}
+}
+
+// helpOf returns what a help flag prints for a command.
+func helpOf(t *testing.T, c *cobra.Command, flag string) string {
+	t.Helper()
+	text, err := execute(strings.TrimPrefix(c.CommandPath(), "cvlab") + " " + flag)
+	if err != nil {
+		t.Fatalf("%s %s: %v", c.CommandPath(), flag, err)
+	}
+	return text
+}
+
+func TestShortHelpFitsOneScreen(t *testing.T) {
+	flag, rare := regexp.MustCompile(`(?m)^  (-\w, )?--`), regexp.MustCompile(`(?m)^  --(resume|preemptible|no-snapshot) `)
+	for _, c := range allCommands() {
+		text, height := helpOf(t, c, "-h"), 0
+		for line := range strings.Lines(text) {
+			height += 1 + (term.Columns(strings.TrimRight(line, "\n"))-1)/80
+		}
+		own, _, _ := strings.Cut(text, "Global flags:")
+		if height > 40 || len(flag.FindAllString(own, -1)) > 12 || rare.MatchString(text) {
+			t.Errorf("%s -h: want at most 40 lines and 12 everyday flags:\n%s", c.CommandPath(), text)
+		}
+		if text != helpOf(t, c, "--help") && !strings.HasSuffix(text, c.CommandPath()+" --help\n") {
+			t.Errorf("%s -h does not point to --help:\n%s", c.CommandPath(), text)
+		}
+	}
+	if text, _ := execute("run --help -- ls -h"); !rare.MatchString(text) {
+		t.Errorf("run --help is not the full help:\n%s", text)
+	}
+}
+
+func TestHelpUsesOneWordPerConcept(t *testing.T) {
+	old := regexp.MustCompile(`(?i)\b(experiments?|nodes?|unreachable|ckpt ls|cvlab media|create --user)\b`)
+	accountRule := regexp.MustCompile(`person\|node|\n  node  |or\s+node\s+for`)
+	for _, c := range allCommands() {
+		text := helpOf(t, c, "--help")
+		if found := old.FindAllString(accountRule.ReplaceAllString(text, ""), -1); found != nil {
+			t.Errorf("the help of %s says %q", c.CommandPath(), found)
+		}
+		if shown := strings.Contains(text, "\n  --data "); shown && !slices.Contains(localCommands, c.Name()) {
+			t.Errorf("the help of %s shows --data", c.CommandPath())
+		}
+	}
+}
+
+func TestOlderFlagsSetTheShownOnes(t *testing.T) {
+	for line, shown := range map[string]string{
+		"run --nodes": "machines", "experiment retry --nodes": "machines", "dataset add --node": "machine",
+		"run --environment": "python", "ssh-config --environment": "python", "project set --environment": "python",
+		"node up --environment": "environment",
+	} {
+		c, args, err := New(cli.NewEnv(&term.IO{})).Find(strings.Fields(line + " 2"))
+		if err == nil {
+			err = c.ParseFlags(args)
+		}
+		if f := c.Flag(shown); err != nil || f == nil || f.Name != shown || !strings.Contains(f.Value.String(), "2") {
+			t.Errorf("cvlab %s 2: --%s is %+v, error %v", line, shown, f, err)
+		}
+	}
+}
+
+func TestMistakenDataFlag(t *testing.T) {
+	clitest.AtHome(t)
+	_, err := execute("run --data " + t.TempDir() + " -- true")
+	if cli.ExitCode(err) != exitcode.Unreachable || !strings.Contains(err.Error(), "--dataset NAME or --local-data DIR") {
+		t.Errorf("got %v, want the flags for training data", err)
 	}
 }

@@ -77,7 +77,7 @@ func recoverConversion(ctx context.Context, env *cli.Env, f *installFlags) (*dat
 func (i *installation) planMove(f *installFlags) error {
 	if f.user || !i.began {
 		if f.moveTo != "" {
-			return fmt.Errorf("--move-to needs the system service and an existing node, which %s does not have\nTo choose the directory of a new node, use --data", i.dir)
+			return fmt.Errorf("--move-to needs the system service and an existing installation, which %s does not have\nTo choose the directory of a new installation, use --data", i.dir)
 		}
 		return nil
 	}
@@ -111,10 +111,10 @@ func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags
 	}
 	c, status, err := awaitLeader(ctx, m.From, leaderTimeout)
 	if err != nil {
-		return fmt.Errorf("cannot drain the node: %w\nCheck that a quorum of machines is online (cvlab cluster), and run the command again", err)
+		return fmt.Errorf("cannot drain the machine: %w\nCheck that a quorum of machines is online (cvlab machine list), and run the command again", err)
 	}
 	if m.New.UID == 0 && m.Old.UID != 0 && status.Accounts.Rule != fsm.AccountOfPerson && !f.jobsAsRoot && earlier == nil {
-		return errors.New("this cluster runs experiments as the node's account, so they would all run as root\n" +
+		return errors.New("this cluster starts runs as the cvlab service's account, so they would all run as root\n" +
 			"Run them as their submitters first: cvlab cluster accounts person. To accept root, add --accounts node")
 	}
 	d, err := ownDevice(ctx, c, status)
@@ -136,7 +136,7 @@ func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags
 		if uerr := i.rollBack(context.WithoutCancel(ctx), ios); uerr != nil {
 			return unfinished(errors.New(err.Error() + "\nUndoing it also failed: " + uerr.Error()))
 		}
-		_, _ = fmt.Fprintf(ios.Stderr, "The node runs as %s on %s, as before\n", i.owner.name, m.From)
+		_, _ = fmt.Fprintf(ios.Stderr, "cvlab runs as %s on %s, as before\n", i.owner.name, m.From)
 		return err
 	}
 	if err == nil {
@@ -216,7 +216,7 @@ func ownDevice(ctx context.Context, c *client.Client, status api.ClusterStatus) 
 	}
 	at := slices.IndexFunc(list, func(d api.Device) bool { return d.ID == status.Answered.ID })
 	if at < 0 {
-		return api.Device{}, errors.New("this node is not a member of its cluster\nCheck it with: cvlab doctor")
+		return api.Device{}, errors.New("this machine is not a member of its cluster\nCheck it with: cvlab doctor")
 	}
 	return list[at], nil
 }
@@ -235,7 +235,7 @@ func drain(ctx context.Context, ios *term.IO, c *client.Client, status api.Clust
 	// A replica that has the drain also has every assignment before it.
 	limit, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	err := local.Until(limit, "the node to be drained", func() bool {
+	err := local.Until(limit, "the machine to be drained", func() bool {
 		d, err := ownDevice(limit, c, status)
 		return err == nil && d.Draining
 	})
@@ -243,7 +243,7 @@ func drain(ctx context.Context, ios *term.IO, c *client.Client, status api.Clust
 		return err
 	}
 	d, err := machines.WaitUntilEmpty(ctx, ios, c, id, func(d api.Device) string {
-		return "Waiting for experiments " + display.Ranges(d.Running) + hint
+		return "Waiting for runs " + display.Ranges(d.Running) + hint
 	})
 	switch {
 	case err != nil:
@@ -251,7 +251,7 @@ func drain(ctx context.Context, ios *term.IO, c *client.Client, status api.Clust
 	case !d.Draining:
 		return fmt.Errorf("%s was resumed while it was being drained\nRun the command again", name)
 	case len(d.Strays) > 0:
-		return fmt.Errorf("an orphan attempt of experiment %d is still on this machine\nKill it first: cvlab node kill-orphan %s %s", d.Strays[0].Experiment, name, d.Strays[0].Token)
+		return fmt.Errorf("an orphan attempt of run %d is still on this machine\nKill it first: cvlab machine kill-orphan %s %s", d.Strays[0].Experiment, name, d.Strays[0].Token)
 	}
 	return nil
 }
@@ -307,7 +307,7 @@ func finishConversion(ctx context.Context, m *datamove.Move, dir string) error {
 	}
 	if !m.WasDraining {
 		if err := c.Resume(ctx, status.Answered.ID); err != nil {
-			return fmt.Errorf("resume the node: %w", err)
+			return fmt.Errorf("resume the machine: %w", err)
 		}
 	}
 	return m.Forget()

@@ -138,7 +138,7 @@ var removeIPCLine = regexp.MustCompile(`(?m)^\s*RemoveIPC\s*=\s*(?i:yes|y|true|t
 
 // keepSharedMemory turns off RemoveIPC, unless an administrator has turned it on.
 func (h *host) keepSharedMemory(ctx context.Context) error {
-	const remedy = "\n         A logout can break the user's experiments. Set RemoveIPC=no there, then run: sudo systemctl kill -s HUP systemd-logind"
+	const remedy = "\n         A logout can break the user's runs. Set RemoveIPC=no there, then run: sudo systemctl kill -s HUP systemd-logind"
 	files, _ := filepath.Glob(h.logind + ".d/*.conf") // the pattern is valid
 	for _, file := range append(files, h.logind) {
 		text, _ := os.ReadFile(file) // the main file is optional
@@ -164,7 +164,7 @@ func (h *host) keepSharedMemory(ctx context.Context) error {
 	if local.Until(limit, "systemd-logind to reload", func() bool { return !doctor.RemovesIPC(ctx) }) != nil {
 		return fmt.Errorf("another file overrides it; find it with systemd-analyze cat-config systemd/logind.conf%s", remedy)
 	}
-	h.say("Wrote %s (RemoveIPC=no), so that a logout does not delete the shared memory of experiments", h.dropIn())
+	h.say(h.ios.Reword("Wrote %s (RemoveIPC=no), so that a logout does not delete the shared memory of experiments"), h.dropIn())
 	return nil
 }
 

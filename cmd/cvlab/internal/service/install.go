@@ -55,15 +55,15 @@ func InstallCommand(env *cli.Env) *cobra.Command {
 	f := &installFlags{up: pflag.NewFlagSet("up", pflag.ContinueOnError)}
 	c := &cobra.Command{
 		Use:   "install [--join PEER]",
-		Short: "Install this machine's node as a systemd service",
-		Long: `Run this machine's node as a systemd service. On a machine without a node, install creates a
-new cluster and prints a sign-in link and the line that adds other machines. An existing node keeps
-its cluster, data, account and options, and its experiments keep running.
+		Short: "Install cvlab on this machine as a systemd service",
+		Long: `Run cvlab on this machine as a systemd service. On a new machine, install creates a
+new cluster and prints a sign-in link and the line that adds other machines. An existing installation keeps
+its cluster, data, account and options, and its runs continue.
 
-With sudo, a new node runs as root, and each experiment runs as the user who submitted it. With
---user or --account NAME, all experiments share one account.
+With sudo, a new installation runs as root, and each run starts as the user who submitted it. With
+--user or --account NAME, all runs share one account.
 
-To convert an ordinary user's node, pass --account root. This drains the node, moves its data out
+To convert an ordinary user's installation, pass --account root. This drains the machine, moves its data out
 of the home directory, and resumes it. If it is interrupted, run it again.
 
 install prints each change that it makes to the machine, and "cvlab uninstall" reverts them.
@@ -71,16 +71,16 @@ install prints each change that it makes to the machine, and "cvlab uninstall" r
 install accepts every flag of "cvlab up".`,
 		Example: `  sudo ./cvlab install                  # set up the first machine
   sudo ./cvlab install --join gpu1      # join gpu1's cluster; asks for a join token
-  sudo ./cvlab install --account root   # convert a node that was started with cvlab up`,
+  sudo ./cvlab install --account root   # convert an installation that was started with cvlab up`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runInstall(cmd.Context(), env, f) },
 	}
 	f.define(c)
 	f.node.Define(f.up, false)
 	c.Flags().AddFlagSet(f.up)
-	c.Flags().StringVar(&f.account, "account", "", "account that the node runs as; only root runs experiments as their submitters (default: the existing node's account, or root)")
-	c.Flags().StringVar(&f.moveTo, "move-to", "", "drain the existing node and move its data to this directory")
-	c.Flags().BoolVar(&f.now, "now", false, "when draining, checkpoint running experiments and move them instead of waiting for them")
+	c.Flags().StringVar(&f.account, "account", "", "account that cvlab runs as; only root starts runs as their submitters (default: the existing installation's account, or root)")
+	c.Flags().StringVar(&f.moveTo, "move-to", "", "drain the machine and move its data to this directory")
+	c.Flags().BoolVar(&f.now, "now", false, "when draining, checkpoint active runs and move them instead of waiting for them")
 	c.Flags().StringVar(&f.join, "join", "", "join the cluster of this member (host or host:port) instead of creating a new one")
 	c.Flags().StringVar(&f.node.Token, "token", "", "join token")
 	c.Flags().StringVar(&f.node.TokenFile, "token-file", "", "read the join token from this file")
@@ -123,7 +123,7 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 	var m *datamove.Move
 	if !f.user && !f.print {
 		if os.Geteuid() != 0 {
-			return errors.New(local.SudoPath("installing the system service requires root\nRun: sudo cvlab install. Without root, all experiments run as you: cvlab install --user"))
+			return errors.New(local.SudoPath("installing the system service requires root\nRun: sudo cvlab install. Without root, all runs use your account: cvlab install --user"))
 		}
 		lock, err := lockInstall()
 		if err != nil {
@@ -196,11 +196,11 @@ func printPlan(ctx context.Context, ios *term.IO, i *installation, f *installFla
 	var b strings.Builder
 	step := func(words ...string) { b.WriteString("# " + strings.Join(words, " ") + "\n") }
 	if m := i.move; m != nil {
-		step("drain and stop the node on", m.From)
+		step(ios.Reword("drain and stop the node on"), m.From)
 		if m.From != m.To {
 			step("move its data to", m.To)
 		}
-		step("give the data to", i.Account+", and resume the node once it has started")
+		step("give the data to", i.Account+ios.Reword(", and resume the node once it has started"))
 		i.dir = m.To
 	}
 	if i.copyOf != "" {
@@ -260,7 +260,7 @@ func planInstall(ctx context.Context, env *cli.Env, f *installFlags) (*installat
 		return nil, err
 	}
 	if _, named := env.DataDir(s); !named && !f.user && !i.began && datadir.Admitted(systemData) {
-		return nil, fmt.Errorf("the service's directory %s is empty, but %s holds a node's data\n"+
+		return nil, fmt.Errorf("the service's directory %s is empty, but %s holds cvlab's data\n"+
 			"To use that data, add --data %[2]s. To start without it, add --data %[1]s", i.dir, systemData)
 	}
 	if dir := i.dir; !f.user && i.runsAs.UID == 0 && !f.node.ServerOnly {
@@ -369,7 +369,7 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo fu
 		return errors.Join(s.run(ctx, "disable", "--now", i.Name), putBack(), s.run(ctx, "daemon-reload"))
 	}
 	if i.here != nil && i.here.Unit != i.Name {
-		_, _ = fmt.Fprintf(ios.Stderr, "Handing the running node (PID %d, user %s) over to systemd. Its experiments are not affected\n", i.here.PID, local.AccountName(i.here.UID))
+		_, _ = fmt.Fprintf(ios.Stderr, "Handing the running cvlab process (PID %d, user %s) over to systemd. Its runs are not affected\n", i.here.PID, local.AccountName(i.here.UID))
 		if err := endHere(ctx, i.here, s); err != nil {
 			return nil, errors.Join(err, putBack())
 		}
@@ -420,11 +420,11 @@ func endHere(ctx context.Context, here *procinfo.Process, s service) error {
 			return err
 		}
 	} else if err := syscall.Kill(here.PID, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return fmt.Errorf("stop the running node: %w", err)
+		return fmt.Errorf("stop the running cvlab process: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, endLimit)
 	defer cancel()
-	return local.Until(ctx, "the running node to exit", func() bool { return !datadir.Locked(here.Dir) })
+	return local.Until(ctx, "the running cvlab process to exit", func() bool { return !datadir.Locked(here.Dir) })
 }
 
 // joinInstalled has the node that was just started join a cluster, unless it is in one with others.
@@ -436,7 +436,7 @@ func joinInstalled(ctx context.Context, ios *term.IO, i *installation, f *instal
 	ctx, cancel := context.WithTimeout(ctx, 2*daemon.JoinTimeout)
 	defer cancel()
 	var members int
-	err = local.Until(ctx, "the node to load its cluster", func() bool {
+	err = local.Until(ctx, "cvlab to load its cluster", func() bool {
 		s, current, _ := currentStatus(ctx, c) // an error is retried
 		members = len(s.Nodes)
 		return members > 1 || current

@@ -54,7 +54,7 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 	case f.print, other.Dir == "" && other.Unit == upgrade.Unit && other.UserUnit == f.user: // the service is starting
 		return dir, nil, nil
 	case other.Dir != "":
-		return "", nil, fmt.Errorf("port %d is in use by the node of user %s on %s (PID %d)\nTo keep that node, omit --data. To add a second node, choose other ports with --http, --mesh and --gossip",
+		return "", nil, fmt.Errorf("port %d is in use by the cvlab service of user %s on %s (PID %d)\nTo keep that installation, omit --data. To add a second installation, choose other ports with --http, --mesh and --gossip",
 			port, local.AccountName(other.UID), other.Dir, other.PID)
 	case other.PID != 0:
 		return "", nil, fmt.Errorf("port %d is in use by %s (PID %d, user %s)\nChoose another port with --http", port, strings.Join(other.Args, " "), other.PID, local.AccountName(other.UID))
@@ -129,13 +129,13 @@ func (i *installation) mayKeep(*installFlags) error {
 	case h == nil || h.Unit == "" && h.UID == os.Geteuid() || h.Unit == i.Name && h.UserUnit == i.User && !i.User:
 		return nil
 	case i.User && h.UID != os.Geteuid():
-		return fmt.Errorf("this machine's node is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
+		return fmt.Errorf("cvlab on this machine is already running as %s\nSign in to it with: cvlab login http://127.0.0.1:8000", local.AccountName(h.UID))
 	case h.Unit == "" || h.UserUnit && (i.User || i.move != nil && i.userUnit != nil):
 		return nil
 	case h.UserUnit:
-		return fmt.Errorf("this node is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))
+		return fmt.Errorf("cvlab is managed by a user service of %s\nRun this as %[1]s first: cvlab uninstall --user", local.AccountName(h.UID))
 	}
-	return fmt.Errorf("this node is managed by the service %s\nDisable it first: sudo systemctl disable --now %[1]s", h.Unit)
+	return fmt.Errorf("cvlab is managed by the service %s\nDisable it first: sudo systemctl disable --now %[1]s", h.Unit)
 }
 
 // prepareData creates the data directory, in which the service may then create a cluster.

@@ -23,10 +23,10 @@ func (h *host) linger(ctx context.Context) {
 		return
 	}
 	if err := h.enableLingering(ctx, name); err == nil {
-		fmt.Fprintf(h.ios.Stdout, "Enabled lingering: the node and its experiments keep running after %s logs out\n", name)
+		fmt.Fprintf(h.ios.Stdout, h.ios.Reword("Enabled lingering: the node and its experiments keep running after %s logs out\n"), name)
 		return
 	}
-	fmt.Fprintf(h.ios.Stderr, "warning: when %s logs out, this node stops and ALL of its experiments are killed\n"+
+	fmt.Fprintf(h.ios.Stderr, "warning: when %s logs out, cvlab stops and ALL of its runs are killed\n"+
 		"         To prevent this, ask an administrator to run: sudo loginctl enable-linger %[1]s\n", name)
 }
 
@@ -37,11 +37,11 @@ func (h *host) delegate(ctx context.Context, account string) {
 		return
 	}
 	if err := h.enableLingering(ctx, account, account); err != nil {
-		fmt.Fprintf(h.ios.Stderr, "warning: experiments will not have their own share of the CPU: %v\n"+
+		fmt.Fprintf(h.ios.Stderr, "warning: runs will not have their own share of the CPU: %v\n"+
 			"         To fix this, run: sudo loginctl enable-linger %s\n", err, account)
 		return
 	}
-	fmt.Fprintf(h.ios.Stdout, "Enabled lingering for %s, so that systemd divides CPU and memory among its experiments\n", account)
+	fmt.Fprintf(h.ios.Stdout, h.ios.Reword("Enabled lingering for %s, so that systemd divides CPU and memory among its experiments\n"), account)
 }
 
 // enableLingering records and enables lingering for an account that lacks it. args name the account

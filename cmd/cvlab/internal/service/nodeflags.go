@@ -38,7 +38,7 @@ func carryOver(flags *pflag.FlagSet, words []string, cwd string) error {
 	was.ParseErrorsAllowlist.UnknownFlags = true // global flags, or those of another version
 	(&config.NodeFlags{}).Define(was, false)
 	if err := was.Parse(words); err != nil {
-		return fmt.Errorf("read the running node's options: %w", err)
+		return fmt.Errorf("read the running cvlab process's options: %w", err)
 	}
 	if err := config.AbsolutePaths(was, cwd); err != nil {
 		return err

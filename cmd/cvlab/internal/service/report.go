@@ -57,9 +57,9 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		say("Moved the data from %s", m.From)
 	}
 	if converted && m.WasDraining {
-		say("The node was drained before, and stays drained. To use it again: cvlab node resume %s", status.Answered.Name)
+		say(ios.Reword("The node was drained before, and stays drained. To use it again: cvlab node resume %s"), status.Answered.Name)
 	}
-	say("Installed %s. The node is running and starts automatically at boot", i.Path)
+	say(ios.Reword("Installed %s. The node is running and starts automatically at boot"), i.Path)
 	i.host.apply(ctx, i.hostSteps(ctx, f))
 	if i.User {
 		i.host.linger(ctx)
@@ -67,18 +67,18 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		i.host.delegate(ctx, i.Account)
 	}
 	if at := foreignPart(filepath.Dir(i.dir)); at != "" && !i.User && i.runsAs.UID == 0 {
-		_, _ = fmt.Fprintf(ios.Stderr, "warning: an account other than root can replace the node's data, because it can write to %s\n"+
+		_, _ = fmt.Fprintf(ios.Stderr, "warning: an account other than root can replace cvlab's data, because it can write to %s\n"+
 			"         Give that directory to root, or move the data: sudo cvlab install --move-to %s\n", at, systemData)
 	}
 	if sentence := local.SudoPath(status.Accounts.Sentence); sentence != "" {
 		say("%s%s", strings.ToUpper(sentence[:1]), sentence[1:])
 	}
 	if err != nil {
-		say("The cluster has no leader yet. Check it with cvlab cluster, and then get a sign-in link with cvlab open")
+		say("%s", ios.Reword("The cluster has no leader yet. Check it with cvlab cluster, and then get a sign-in link with cvlab open"))
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 		defer cancel()
-		if others := access.OtherAccounts(ctx, c, status); others != "" {
+		if others := access.OtherAccounts(ctx, ios, c, status); others != "" {
 			say("%s", others)
 		}
 		// The invoker either creates the cluster or was its administrator through the node's token.
@@ -130,7 +130,7 @@ func nextSteps(ctx context.Context, ios *term.IO, i *installation, c *client.Cli
 			daemon.JoinUses, i.joinLine(t, status.Nodes[0].Mesh))
 	}
 	if did == founded {
-		b.WriteString("\nAdd a user: " + sudo + "cvlab token create --user NAME\n")
+		b.WriteString("\nAdd a user: " + sudo + ios.Reword("cvlab token create --user NAME\n"))
 	}
 	return nil
 }

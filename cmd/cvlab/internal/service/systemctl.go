@@ -69,7 +69,7 @@ func (s service) available(ctx context.Context) error {
 	state := strings.TrimSpace(string(out))
 	switch {
 	case errors.Is(err, exec.ErrNotFound) || state == "offline":
-		return errors.New("systemd is not running here, as is usual in containers\nRun the node directly instead: cvlab up")
+		return errors.New("systemd is not running here, as is usual in containers\nRun cvlab directly instead: cvlab up")
 	case err != nil && state == "" && s.user:
 		name := local.AccountName(os.Geteuid())
 		return fmt.Errorf("this session has no systemd user instance\nLog in as %s, or ask an administrator to run: sudo loginctl enable-linger %[1]s", name)

@@ -26,9 +26,9 @@ func UninstallCommand(ios *term.IO) *cobra.Command {
 	var f installFlags
 	c := &cobra.Command{
 		Use:   "uninstall",
-		Short: "Remove the systemd service, keeping data and running experiments",
+		Short: "Remove the systemd service, keeping data and active runs",
 		Long: `Remove the systemd service, and revert the changes that install made to this machine. Files that
-you have edited are kept, and so are the binary, the data and running experiments.`,
+you have edited are kept, and so are the binary, the data and active runs.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return uninstall(cmd.Context(), ios, f) },
 	}
@@ -66,7 +66,7 @@ func uninstall(ctx context.Context, ios *term.IO, f installFlags) error {
 		return fmt.Errorf("remove the unit: %w", err)
 	}
 	reloaded := h.run(ctx, "daemon-reload")
-	h.say("Removed %s. Running experiments continue, and the data remains in %s (to use it again: cvlab up --data %[2]s)", u.Path, cmp.Or(dir, "its directory"))
+	h.say(ios.Reword("Removed %s. Running experiments continue, and the data remains in %s (to use it again: cvlab up --data %[2]s)"), u.Path, cmp.Or(dir, "its directory"))
 	h.perform(ctx, h.planRevert(dir)...)
 	return reloaded
 }
@@ -98,7 +98,7 @@ func (h *host) planRevert(dir string) (steps []hostStep) {
 	}
 	for _, account := range slices.Compact(slices.Sorted(slices.Values(h.made.Lingering))) {
 		if hasRunningAttempts(dir) {
-			keep("lingering for "+account, "the running experiments need it. Afterward, run: sudo loginctl disable-linger "+account)
+			keep("lingering for "+account, h.ios.Reword("the running experiments need it. Afterward, run: sudo loginctl disable-linger ")+account)
 			continue
 		}
 		steps = append(steps, hostStep{"loginctl disable-linger " + account, func(ctx context.Context) error {

@@ -14,6 +14,8 @@ const (
 	wrappedWidth, truncatedWidth = 28, 18
 	// longWord is the widest word, such as a path, that is worth dropping columns to keep whole.
 	longWord = 44
+	// Text that Table.Keep protects wraps between these widths.
+	minKeptWidth, maxKeptWidth = 24, 60
 )
 
 // column is the layout of one column of a table.
@@ -26,6 +28,8 @@ type column struct {
 	// least.
 	full, preferred, least int
 	width                  int
+	// reserved is the width that no optional column may take from this one.
+	reserved int
 }
 
 // layout returns the columns to print with their widths, as one part if they fit side by side.
@@ -78,7 +82,13 @@ func (t *Table) measure() (columns []column) {
 		case c.full > rigidWidth:
 			c.preferred, c.least = min(c.full, max(wrappedWidth, min(longest[i], longWord))), minWidth
 		}
-		c.preferred = max(c.preferred, min(c.full, t.preferred[c.name]))
+		switch kept := min(c.full, t.keptWidth); {
+		case c.name != t.kept:
+		case t.OneLine:
+			c.reserved, c.preferred = kept, max(c.preferred, kept)
+		default:
+			c.reserved, c.preferred = min(kept, minKeptWidth), max(c.preferred, min(kept, maxKeptWidth))
+		}
 		c.truncated = c.truncated || t.OneLine
 	}
 	return columns
@@ -91,11 +101,17 @@ func (t *Table) dropOptional(columns []column) []column {
 	for _, c := range columns {
 		if !slices.Contains(t.optional, c.name) {
 			room -= c.preferred + gap
+		} else if c.reserved > 0 {
+			room -= c.reserved + gap
 		}
 	}
 	for _, name := range slices.Backward(t.optional) {
 		columns = slices.DeleteFunc(columns, func(c column) bool {
 			if c.name != name {
+				return false
+			}
+			if c.reserved > 0 {
+				room -= c.preferred - c.reserved
 				return false
 			}
 			if c.least+gap > room {
@@ -142,6 +158,7 @@ func distribute(columns []column, width int) {
 		last.width = max(last.width+room, 1)
 	}
 	for _, limit := range []func(column) int{
+		func(c column) int { return c.reserved },
 		func(c column) int { return c.preferred },
 		func(c column) int { return c.full },
 	} {

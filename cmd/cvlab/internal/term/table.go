@@ -26,7 +26,8 @@ type Table struct {
 	header              []string
 	rows                [][]cell // including the header
 	optional, truncated []string
-	preferred           map[string]int
+	kept                string // see Keep
+	keptWidth           int
 }
 
 type cell struct {
@@ -57,13 +58,10 @@ func (t *Table) Truncated(columns ...string) *Table {
 	return t
 }
 
-// Prefer sets the width that a column gets before less important optional columns are shown.
-func (t *Table) Prefer(column string, width int) *Table {
-	if t.preferred == nil {
-		t.preferred = map[string]int{}
-	}
-	t.preferred[column] = width
-	return t
+// Keep protects text of the given width in an optional column. The text wraps beside more important
+// optional columns, and displaces them rather than being cut or omitted.
+func (t *Table) Keep(column string, width int) {
+	t.kept, t.keptWidth = column, width
 }
 
 // Row adds a row. Control characters in the cells are replaced.

@@ -19,13 +19,13 @@ func AccountsCommand(env *cli.Env) *cobra.Command {
 	var setuid bool
 	c := &cobra.Command{
 		Use:   "accounts [person|node]",
-		Short: "Show or set the Unix account that experiments run as",
-		Long: `Show or set the Unix account that experiments run as on machines whose node runs as root. A
-change applies to experiments that start afterward.
+		Short: "Show or set the Unix account that runs use",
+		Long: `Show or set the Unix account that runs use on machines where cvlab runs as root. A
+change applies to runs that start afterward.
 
   person   Run as the submitting user: the account of the same name, the one set with
            "cvlab user account", or a dedicated user ID if the machine has neither.
-  node     Run as the node's account, root. Every member gets full control of every machine.`,
+  node     Run as the cvlab service's account, root. Every member gets full control of every machine.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := env.Connect()
@@ -60,18 +60,18 @@ change applies to experiments that start afterward.
 			if now.Rule == fsm.AccountOfPerson {
 				text += fmt.Sprintf("\nUsers without a Unix account get user IDs %d-%d", now.FirstID, now.LastID)
 				if now.AllowSetuid {
-					text += "\nExperiments may gain privileges through setuid programs"
+					text += env.Reword("\nExperiments may gain privileges through setuid programs")
 				}
 			}
 			if s, err := c.Cluster(cmd.Context()); err == nil {
 				s.Accounts = now
-				text = strings.TrimSpace(text + "\n" + OtherAccounts(cmd.Context(), c, s))
+				text = strings.TrimSpace(text + "\n" + OtherAccounts(cmd.Context(), env.IO, c, s))
 			}
 			return env.DoneLines(now, text)
 		},
 	}
 	c.Flags().StringVar(&ids, "ids", "", "range of user IDs for users without a Unix account, such as 2100000000-2100099999")
-	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow experiments to gain privileges through setuid programs (needed by rootless containers)")
+	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow runs to gain privileges through setuid programs (needed by rootless containers)")
 	return c
 }
 
@@ -89,8 +89,8 @@ func userAccountCommand(env *cli.Env) *cobra.Command {
 	var setuid bool
 	c := &cobra.Command{
 		Use:   "account NAME [ACCOUNT]",
-		Short: "Set the Unix account that a user's experiments run as",
-		Long: `Run a user's experiments as a Unix account with a different name. An empty name resets it. Users
+		Short: "Set the Unix account that a user's runs use",
+		Long: `Start a user's runs as a Unix account with a different name. An empty name resets it. Users
 who registered through the identity provider have no Unix account until one is set here, even if
 an account of the same name exists.
 
@@ -119,6 +119,6 @@ an account of the same name exists.
 			return env.Done(m, "%s", m.Message)
 		},
 	}
-	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow this user's experiments to gain privileges through setuid programs (needed by rootless containers)")
+	c.Flags().BoolVar(&setuid, "allow-setuid", false, "allow this user's runs to gain privileges through setuid programs (needed by rootless containers)")
 	return c
 }

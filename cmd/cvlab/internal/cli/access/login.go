@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	xterm "golang.org/x/term"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
@@ -35,15 +35,15 @@ func loginCommand(ios *term.IO) *cobra.Command {
 only you can read. The other machines of the cluster are cached next to it, so that commands
 keep working when this server is down.
 
-An administrator creates the token with "cvlab token create --user NAME --role member". Pass it
-with --token-file or CVLAB_TOKEN, or enter it at the prompt.
+URL is the link that an administrator creates with "cvlab user invite NAME", or the address of any
+machine. With an address, pass your token with --token-file or CVLAB_TOKEN, or enter it at the prompt.
 
 Flags, environment variables and settings override the login. To sign out, delete the file.`,
 		Args: cli.ExactArgs(1, "server URL, such as https://gpu1:8000"),
 		RunE: func(cmd *cobra.Command, args []string) error { return login(cmd.Context(), ios, f, args[0]) },
 	}
 	c.Flags().StringVar(&f.tokenFile, "token-file", "", "read your token from this file")
-	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "expected ID of the node, as shown by cvlab cluster (default: ask for confirmation)")
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "expected ID of the machine, as shown by cvlab machine list (default: ask for confirmation)")
 	return c
 }
 
@@ -52,7 +52,7 @@ func login(ctx context.Context, ios *term.IO, f loginFlags, server string) error
 	if err != nil {
 		return err
 	}
-	if l.Token, err = userToken(ctx, ios, f, l); err != nil {
+	if l.Token, err = userToken(ctx, ios, f, l, server); err != nil {
 		return err
 	}
 	c, err := client.New(client.Options{URL: l.ServerURL, Fingerprint: l.Fingerprint, Token: l.Token})
@@ -108,7 +108,7 @@ func identify(ctx context.Context, ios *term.IO, f loginFlags, server string) (c
 	case err != nil:
 		return config.Login{}, fmt.Errorf("cannot verify the key of %s: %w\nIf the server only supports HTTP, start the URL with http://", address, err)
 	case f.fingerprint != "" && shown != secure.Fingerprint:
-		return config.Login{}, fmt.Errorf("fingerprint mismatch: the node at %s is %s, expected %s\nFind the cause before you send it your token", address, shown, secure.Fingerprint)
+		return config.Login{}, fmt.Errorf("fingerprint mismatch: the machine at %s is %s, expected %s\nFind the cause before you send it your token", address, shown, secure.Fingerprint)
 	case f.fingerprint != "" || trusted:
 		return secure, nil
 	}
@@ -141,10 +141,10 @@ func peek(ctx context.Context, address, name string) (id string, trusted bool, e
 
 func confirm(ctx context.Context, ios *term.IO, address, id string) error {
 	f, ok := ios.Stdin.(*os.File)
-	if !ok || !xterm.IsTerminal(int(f.Fd())) {
-		return exitcode.Usagef("The node at %s has the ID %s. Check that \"cvlab cluster\" shows the same ID on that machine, then rerun with --fingerprint %s (%w)", address, id, id, term.ErrNoTerminal)
+	if !ok || !term.IsTerminal(f) {
+		return exitcode.Usagef("The machine at %s has the ID %s. Check that \"cvlab machine list\" shows the same ID on that machine, then rerun with --fingerprint %s (%w)", address, id, id, term.ErrNoTerminal)
 	}
-	fmt.Fprintf(ios.Stderr, "The node at %s has the ID %s.\nDoes \"cvlab cluster\" show the same ID on that machine? [y/N] ", address, id)
+	fmt.Fprintf(ios.Stderr, "The machine at %s has the ID %s.\nDoes \"cvlab machine list\" show the same ID on that machine? [y/N] ", address, id)
 	if err := term.WaitForLine(ctx, f); err != nil {
 		return fmt.Errorf("read the response: %w", err)
 	}
@@ -159,7 +159,7 @@ func confirm(ctx context.Context, ios *term.IO, address, id string) error {
 }
 
 // userToken finds the token to keep.
-func userToken(ctx context.Context, ios *term.IO, f loginFlags, l config.Login) (string, error) {
+func userToken(ctx context.Context, ios *term.IO, f loginFlags, l config.Login, server string) (string, error) {
 	if f.tokenFile != "" {
 		text, err := os.ReadFile(f.tokenFile)
 		if err != nil {
@@ -169,6 +169,9 @@ func userToken(ctx context.Context, ios *term.IO, f loginFlags, l config.Login) 
 	}
 	if t := os.Getenv("CVLAB_TOKEN"); t != "" {
 		return t, nil
+	}
+	if link, err := url.Parse(server); err == nil && link.Query().Has("code") {
+		return acceptInvitation(ctx, l, link.Query().Get("code"))
 	}
 	// A restored cluster has new keys and the old tokens. The user has just confirmed the key.
 	if old, err := config.LoadLogin(); err == nil && old.Token != "" && old.ServerURL == l.ServerURL && old.Fingerprint != l.Fingerprint && l.Fingerprint != "" {

@@ -17,14 +17,14 @@ func openCommand(env *cli.Env) *cobra.Command {
 	var noBrowser bool
 	c := &cobra.Command{
 		Use:   "open [ID]",
-		Short: "Get a sign-in link to the web UI, or open an experiment there",
+		Short: "Get a sign-in link to the web UI, or open a run there",
 		Long: `Print a one-time link that signs you in to the web UI. The browser gets the role of your token,
 and is signed out when that token expires or is revoked.
 
-With an experiment, the link leads to its page. On a desktop, the page also opens in your browser,
+With a run, the link leads to its page. On a desktop, the page also opens in your browser,
 or in the one that BROWSER names. Use the link if that browser is not signed in.`,
 		Example: `  cvlab open      # sign in
-  cvlab open 17   # sign in and show experiment 17`,
+  cvlab open 17   # sign in and show run 17`,
 		Args: cli.MaxArgs(1),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			page := ""

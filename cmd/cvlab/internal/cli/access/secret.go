@@ -18,7 +18,7 @@ import (
 )
 
 func secretCommand(env *cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "secret COMMAND", Short: "Manage secrets that experiments receive as environment variables", Args: cli.NoArgs,
+	c := &cobra.Command{Use: "secret COMMAND", Short: "Manage secrets that runs receive as environment variables", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.AddCommand(secretSetCommand(env), secretListCommand(env), secretRemoveCommand(env))
 	return c

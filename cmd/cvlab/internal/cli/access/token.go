@@ -30,8 +30,9 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	var role string
 	var ttl time.Duration
 	c := &cobra.Command{
-		Use:   "create --join | create --user NAME --role viewer|member|admin",
-		Short: "Create a token for a user or a new machine",
+		Use:   "create --join",
+		Short: "Create a token with which a new machine joins",
+		Long:  `Create a token with which a new machine joins. To add a user, run "cvlab user invite NAME".`,
 		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.Kind, r.Role, r.TTL = fsm.AccessUser, fsm.Role(role), api.Duration(ttl)
@@ -41,7 +42,7 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 			case join:
 				r.Kind, r.Role = fsm.AccessJoin, ""
 			case r.User == "":
-				return cli.UsageError(cmd, "Missing --join or --user")
+				return cli.UsageError(cmd, "Missing --join. To add a user, run cvlab user invite NAME")
 			case !r.Role.Valid():
 				return exitcode.Usagef("Invalid --role %q: expected viewer, member or admin", role)
 			}
@@ -50,9 +51,10 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().BoolVar(&join, "join", false, "create a join token for a new machine")
 	c.Flags().IntVar(&r.Uses, "uses", 0, "number of machines that can join with the token (default 1)")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for --user)")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h)")
 	c.Flags().StringVar(&r.User, "user", "", "create a token for this user")
 	c.Flags().StringVar(&role, "role", "member", "role of the user: viewer, member or admin")
+	c.Flag("user").Hidden, c.Flag("role").Hidden = true, true
 	return c
 }
 
@@ -105,7 +107,7 @@ func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRe
 		ios.Hint("Run on the new machine (%s): CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Token, peer)
 		return
 	}
-	ios.Hint("Paste this line on the new machine (%s):\n  %s\nOr run a node there by hand, without root:\n  CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Install, t.Token, peer)
+	ios.Hint("Paste this line on the new machine (%s):\n  %s\nOr run cvlab there by hand, without root:\n  CVLAB_JOIN_TOKEN=%s cvlab join %s", good, t.Install, t.Token, peer)
 }
 
 func tokenListCommand(env *cli.Env) *cobra.Command {

@@ -32,9 +32,9 @@ func userListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List users with their roles, status and accounts",
-		Long: `List everyone who has or had access, is invited, or owns experiments.
+		Long: `List everyone who has or had access, is invited, or owns runs.
 
-For administrators, ACCOUNT and USER ID show what each user's experiments run as on the responding machine. A user without a Unix account there gets a dedicated user ID.`,
+For administrators, ACCOUNT and USER ID show the account of each user's runs on the responding machine. A user without a Unix account there gets a dedicated user ID.`,
 		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.UsersAnswer, error) {
 			users, err := c.Users(ctx)
@@ -48,7 +48,7 @@ func printUsers(ios *term.IO, answer api.UsersAnswer) error {
 	if term.IsTerminal(ios.Stdout) { // scripts expect the identity last
 		header = append(header, "ACCESS")
 	}
-	t := term.NewTable(ios.Stdout, header...).Optional("IDENTITY", "EXPERIMENTS", "USER ID")
+	t := term.NewTable(ios.Stdout, header...).Reword().Optional("IDENTITY", "EXPERIMENTS", "USER ID")
 	machine := ""
 	for _, u := range answer.Users {
 		role, identity := string(cmp.Or(u.Role, u.AssignedRole)), u.SignsInAs
@@ -124,13 +124,13 @@ func parseRole(text string) (fsm.Role, error) {
 
 func userInviteCommand(env *cli.Env) *cobra.Command {
 	var q api.InviteRequest
-	var role string
+	var role, command string
 	c := &cobra.Command{
 		Use:   "invite NAME",
 		Short: "Create a one-time invitation link for a user",
-		Long: `Print a link that signs a new user in to the web UI and gives them a token for the command line. The link works once, on any machine of the cluster.
+		Long: `Print a link that signs a new user in to the web UI and gives them a token for the command line. Without a browser, they pass it to "cvlab login". The link works once, on any machine of the cluster.
 
-Use the name of their Unix account, if they have one, so that their experiments run under it.`,
+Use the name of their Unix account, if they have one, so that their runs use it.`,
 		Example: `  cvlab user invite ana
   cvlab user invite guest --role viewer --ttl 1d
 
@@ -144,12 +144,17 @@ Use the name of their Unix account, if they have one, so that their experiments 
 					return made, err
 				}
 			}
-			return c.InviteUser(ctx, q)
+			made, err = c.InviteUser(ctx, q)
+			if err == nil && term.IsTerminal(env.Stdout) {
+				command = invitationCommand(ctx, c, made.URL)
+			}
+			return made, err
 		}, func(ios *term.IO, made api.Invitation) error {
 			if _, err := fmt.Fprintln(ios.Stdout, term.Plain(made.URL)); err != nil {
 				return err
 			}
-			ios.Hint("Send this link to %s (%s). It works once, until %s.", made.User, made.Role, made.Expires.Local().Format(expiryLayout))
+			ios.Hint("Send this link to %s (%s). It works once, until %s.\nThey open it in a browser, or run: %s",
+				made.User, made.Role, made.Expires.Local().Format(expiryLayout), command)
 			return nil
 		}),
 	}

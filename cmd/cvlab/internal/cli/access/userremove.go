@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 
@@ -25,9 +24,9 @@ func userRemoveCommand(env *cli.Env) *cobra.Command {
 		Use:     "remove NAME",
 		Aliases: []string{"rm"},
 		Short:   "Remove a user and revoke their access",
-		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their shells, cancels their notifications and reservations, and holds their pending experiments.
+		Long: `Remove a user. This revokes their tokens and sessions, deletes their secrets, closes their shells, cancels their notifications and reservations, and holds their pending runs.
 
-Results are kept. Running experiments continue; they are listed with the command to cancel them. On a terminal, the command first shows what will happen and asks for confirmation.
+Results are kept. Active runs continue; they are listed with the command to cancel them. On a terminal, the command first shows what will happen and asks for confirmation.
 
 The command lists their projects, datasets and environments. --give-to transfers the private projects, datasets and environments to another user, also if the user was removed earlier.`,
 		Example: "  cvlab user remove kim --dry-run\n  cvlab user remove kim --give-to lee",
@@ -68,7 +67,7 @@ func previewRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 	case ios.JSON:
 		return ios.PrintJSON(removal)
 	}
-	printRemoval(ios.Stdout, name, recipient, removal)
+	printRemoval(ios, name, recipient, removal)
 	return nil
 }
 
@@ -80,7 +79,7 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 	} else if err != nil {
 		return err
 	} else {
-		printRemoval(ios.Stderr, name, recipient, removal)
+		printRemoval(&term.IO{Stdout: ios.Stderr}, name, recipient, removal)
 	}
 	agreed, err := ios.Confirm(ctx, "Remove "+term.Plain(name)+"?")
 	if err == nil && !agreed {
@@ -90,8 +89,8 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 }
 
 // printRemoval lists the effects that removing a user will have.
-func printRemoval(w io.Writer, name, recipient string, x api.UserRemoval) {
-	term.PrintText(w, "", "Removing "+name+" will:")
+func printRemoval(ios *term.IO, name, recipient string, x api.UserRemoval) {
+	term.PrintText(ios.Stdout, "", "Removing "+name+" will:")
 	owned, fate := cmp.Or(x.Owned, &api.Owned{}), "keep, until --give-to transfers them, their "
 	if recipient != "" {
 		fate = "give " + recipient + " their "
@@ -106,9 +105,9 @@ func printRemoval(w io.Writer, name, recipient string, x api.UserRemoval) {
 		{x.Subscriptions > 0, "delete " + term.Count(x.Subscriptions, "notification destination")},
 		{len(x.Reservations) > 0, "cancel " + term.Count(len(x.Reservations), "reservation")},
 		{len(x.Shells) > 0, "close their shells: " + display.Ranges(x.Shells)},
-		{len(x.Held) > 0, "hold their pending experiments: " + display.Ranges(x.Held)},
-		{len(x.Running) > 0, "let their running experiments continue: " + display.Ranges(x.Running)},
-		{len(x.Machines) > 0, "leave them an administrator, because their account runs the node of " + strings.Join(x.Machines, ", ")},
+		{len(x.Held) > 0, ios.Reword("hold their pending experiments: ") + display.Ranges(x.Held)},
+		{len(x.Running) > 0, ios.Reword("let their running experiments continue: ") + display.Ranges(x.Running)},
+		{len(x.Machines) > 0, ios.Reword("leave them an administrator, because their account runs the node of ") + strings.Join(x.Machines, ", ")},
 		{len(owned.PublicProjects) > 0, "keep their runs in the public projects: " + strings.Join(owned.PublicProjects, ", ")},
 		{len(owned.PrivateProjects) > 0, fate + "private projects: " + strings.Join(owned.PrivateProjects, ", ")},
 		{len(owned.Datasets) > 0, fate + "datasets: " + strings.Join(owned.Datasets, ", ")},
@@ -116,7 +115,7 @@ func printRemoval(w io.Writer, name, recipient string, x api.UserRemoval) {
 		{true, "keep their results, files, datasets and reports"},
 	} {
 		if effect.applies {
-			term.PrintText(w, "  - ", effect.text)
+			term.PrintText(ios.Stdout, "  - ", effect.text)
 		}
 	}
 }

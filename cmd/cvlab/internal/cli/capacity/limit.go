@@ -21,9 +21,9 @@ func limitCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limit",
 		Short: "Show or change the limits of users and projects",
-		Long: `Show the limits and current usage of each user and project: GPUs, queued experiments and disk
+		Long: `Show the limits and current usage of each user and project: GPUs, queued runs and disk
 space. HIGH shows who may use high priority. URGENT shows who may also use urgent priority and move
-experiments ahead of other users'.`,
+runs ahead of other users'.`,
 		Args: cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.LimitsAnswer, error) {
 			return c.Limits(ctx)
@@ -93,7 +93,7 @@ func formatLimit(l api.LimitOf, amount func(int64) string) string {
 // limitOf adds the flags that select whose limits to operate on.
 func limitOf(c *cobra.Command, q *api.LimitPatch) {
 	c.Flags().StringVar(&q.User, "user", "", "apply to this user")
-	c.Flags().StringVar(&q.Project, "project", "", "apply to all experiments of this project combined, regardless of who submits them")
+	c.Flags().StringVar(&q.Project, "project", "", "apply to all runs of this project combined, regardless of who submits them")
 	c.Flags().BoolVar(&q.Everyone, "everyone", false, "apply to each user who has no limits of their own")
 	c.MarkFlagsMutuallyExclusive("user", "project", "everyone")
 	c.MarkFlagsOneRequired("user", "project", "everyone")
@@ -131,9 +131,9 @@ func limitSetCommand(env *cli.Env) *cobra.Command {
 	limitOf(c, &q)
 	for name, what := range map[string]string{
 		fsm.LimitGPUs:    "maximum number of GPUs in use at a time",
-		fsm.LimitWaiting: "maximum number of queued experiments, including held ones",
+		fsm.LimitWaiting: "maximum number of queued runs, including held ones",
 		fsm.LimitDisk:    "maximum disk space for the files of runs, such as 500GB",
-		fsm.LimitUrgent:  "allow urgent priority and moving experiments ahead of other users': yes or no",
+		fsm.LimitUrgent:  "allow urgent priority and moving runs ahead of other users': yes or no",
 		fsm.LimitHigh:    "allow high priority: yes or no",
 	} {
 		values[name] = c.Flags().String(name, "", what)

@@ -22,9 +22,9 @@ func reserveCommand(env *cli.Env) *cobra.Command {
 	var q api.ReserveRequest
 	var from, to string
 	c := &cobra.Command{
-		Use:   "reserve [NODE...]",
+		Use:   "reserve [MACHINE...]",
 		Short: "Reserve machines for a user or for maintenance, or list reservations",
-		Long: `Keep other users' experiments off some machines for a period. Without arguments, list the
+		Long: `Keep other users' runs off some machines for a period. Without arguments, list the
 reservations. Administrators can reserve for any user; users who may use urgent priority can
 reserve for themselves.
 
@@ -81,9 +81,9 @@ func printReserved(ios *term.IO, r api.Reserved) error {
 
 func printReservations(ios *term.IO, found api.ReservationsAnswer) error {
 	if len(found.Reservations) == 0 {
-		return ios.Done(found, "No reservations. Create one with: cvlab gpu reserve NODE --from 14:00 --to 18:00")
+		return ios.DoneLines(found, ios.Reword("No reservations. Create one with: cvlab gpu reserve NODE --from 14:00 --to 18:00"))
 	}
-	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE"), time.Now()
+	t, now := term.NewTable(ios.Stdout, "ID", "NODES", "FOR", "FROM", "TO", "BY", "PREEMPTS", "MAY OVERLAP", "NOTE").Reword(), time.Now()
 	t.Optional("BY", "NOTE", "MAY OVERLAP", "PREEMPTS")
 	for _, r := range found.Reservations {
 		t.Row(term.ID(r.ID), strings.Join(r.Nodes, ", "), cmp.Or(r.For, "maintenance"), api.ClockText(r.From, now), api.ClockText(r.To, now), r.By,

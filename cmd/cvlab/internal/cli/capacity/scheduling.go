@@ -50,7 +50,7 @@ Learn more: cvlab help scheduling`,
 		return server.PatchScheduling(ctx, change)
 	}, printScheduling)
 	c.Flags().StringVar(&order, "order", "", "queue order within a priority: fair, shortest or submitted")
-	c.Flags().StringVar(&packing, "packing", "", "let small experiments share a GPU: on or off")
+	c.Flags().StringVar(&packing, "packing", "", "let small runs share a GPU: on or off")
 	c.Flags().StringVar(&slicing, "time-slicing", "", "pause long resumable runs at a checkpoint to let shorter ones start: on or off")
 	c.Flags().Var(&minSlice, "min-slice", "how long a run keeps its GPUs before it may be paused, such as 30m")
 	c.Flags().StringVar(&outside, "avoid-outside", "", "keep runs off GPUs that someone uses outside the queue: on or off")
@@ -75,9 +75,9 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 		fsm.OrderShortest:  "favors short runs and long waits",
 		fsm.OrderSubmitted: "first come, first served",
 	}[fsm.QueueOrder(s.Order)]
-	packing := "off: experiments never share a GPU"
+	packing := ios.Reword("off: experiments never share a GPU")
 	if s.Packing {
-		packing = "on: small experiments may share a GPU"
+		packing = ios.Reword("on: small experiments may share a GPU")
 	}
 	slicing := "off: runs are never paused"
 	if s.TimeSlicing {
@@ -97,9 +97,9 @@ func printScheduling(ios *term.IO, s api.Scheduling) error {
 	}
 	switch {
 	case !s.Available:
-		text += "\nThese settings can be changed after all machines are upgraded. Check progress: cvlab cluster"
+		text += ios.Reword("\nThese settings can be changed after all machines are upgraded. Check progress: cvlab cluster")
 	case !s.TimeSlicingAvailable:
-		text += "\nTime-slicing can be enabled after all machines are upgraded. Check progress: cvlab cluster"
+		text += ios.Reword("\nTime-slicing can be enabled after all machines are upgraded. Check progress: cvlab cluster")
 	}
 	return ios.DoneLines(s, text)
 }

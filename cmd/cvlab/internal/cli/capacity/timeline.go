@@ -20,7 +20,7 @@ import (
 func timelineCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "timeline",
-		Short: "Show the current and upcoming experiments on each GPU",
+		Short: "Show the current and upcoming runs on each GPU",
 		Long: `Show the expected schedule of each GPU, assuming no new submissions. Times marked with ~ are
 estimates. Nothing is planned after a run whose end time is unknown.
 Learn more: cvlab help scheduling`,
@@ -37,7 +37,7 @@ Learn more: cvlab help scheduling`,
 
 func printTimeline(ios *term.IO, x api.Timeline) error {
 	if len(x.GPUs) == 0 {
-		return ios.Done(x, "No machine has a GPU. List machines with: cvlab node list")
+		return ios.DoneLines(x, ios.Reword("No machine has a GPU. List machines with: cvlab node list"))
 	}
 	t, now := term.NewTable(ios.Stdout, "GPU", "NOW", "NEXT", "LATER"), x.Now.Local()
 	t.Optional("LATER").Truncated("LATER")
@@ -52,7 +52,7 @@ func printTimeline(ios *term.IO, x api.Timeline) error {
 			running = slices.Insert(running, 0, g.State)
 		}
 		next, later := "-", ""
-		if all := upcoming(g, x.Reservations, now); len(all) > 0 {
+		if all := upcoming(ios, g, x.Reservations, now); len(all) > 0 {
 			next, later = all[0], strings.Join(all[1:], "; ")
 		}
 		t.Row(fmt.Sprintf("%s:%d", g.Name, g.Index), cmp.Or(strings.Join(running, "; "), g.State), next, later)
@@ -76,7 +76,7 @@ func runningText(s api.Span, now time.Time) string {
 
 // upcoming describes the expected experiments and the reservations of a GPU, in chronological
 // order.
-func upcoming(g api.GPUTimeline, reservations []api.Reservation, now time.Time) (texts []string) {
+func upcoming(ios *term.IO, g api.GPUTimeline, reservations []api.Reservation, now time.Time) (texts []string) {
 	type entry struct {
 		at   time.Time
 		text string
@@ -102,7 +102,7 @@ func upcoming(g api.GPUTimeline, reservations []api.Reservation, now time.Time) 
 		texts = append(texts, e.text)
 	}
 	if k := g.Kept; k != nil && k.Experiment != 0 && !slices.ContainsFunc(g.Spans, func(s api.Span) bool { return s.Experiment == k.Experiment }) {
-		texts = append(texts, k.Text(now))
+		texts = append(texts, display.Kept(ios, k, now))
 	}
 	return texts
 }

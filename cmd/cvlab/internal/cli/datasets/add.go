@@ -18,12 +18,12 @@ func addCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME DIR",
 		Short: "Register a directory as a dataset, without copying it",
-		Long: `Register DIR as version 1 of the dataset NAME. The node reads every file once, with your
+		Long: `Register DIR as version 1 of the dataset NAME. cvlab reads every file once, with your
 permissions, and leaves out credential files. The dataset is private until you share it.
 
-DIR is on this machine unless you pass --node.`,
+DIR is on this machine unless you pass --machine.`,
 		Example: `  cvlab dataset add pets data/pets
-  cvlab dataset add imagenet /mnt/imagenet --node gpu2 --lab`,
+  cvlab dataset add imagenet /mnt/imagenet --machine gpu2 --lab`,
 		Args: cli.ExactArgs(2, "dataset name or directory"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) (err error) {
 			q.Name = args[0]
@@ -62,7 +62,7 @@ unfinished runs on earlier versions, and says whether those are still available.
 
 Pass DIR if the directory has moved.`,
 		Example: `  cvlab dataset update pets
-  cvlab dataset update pets /mnt/pets --node gpu2   # the directory has moved`,
+  cvlab dataset update pets /mnt/pets --machine gpu2   # the directory has moved`,
 		Args: cli.RangeArgs(1, 2, datasetArg),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) (err error) {
 			if len(args) == 2 {

@@ -66,21 +66,21 @@ func completeMachines(env *cli.Env, cmd *cobra.Command, except []string) ([]cobr
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// nodeFlag defines --node for one machine.
+// nodeFlag defines --machine for one machine.
 func nodeFlag(env *cli.Env, cmd *cobra.Command, node *string, usage string) {
-	cmd.Flags().StringVar(node, "node", "", usage)
+	cmd.Flags().StringVar(node, "machine", "", usage)
 	completeNodeFlag(env, cmd)
 }
 
-// nodesFlag defines a repeatable --node.
+// nodesFlag defines a repeatable --machine.
 func nodesFlag(env *cli.Env, cmd *cobra.Command, nodes *[]string, usage string) {
-	cmd.Flags().StringArrayVar(nodes, "node", nil, usage)
+	cmd.Flags().StringArrayVar(nodes, "machine", nil, usage)
 	completeNodeFlag(env, cmd)
 }
 
 func completeNodeFlag(env *cli.Env, cmd *cobra.Command) {
 	// Registration fails only if the flag is missing or already has a completion.
-	_ = cmd.RegisterFlagCompletionFunc("node", func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	_ = cmd.RegisterFlagCompletionFunc("machine", func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		return completeMachines(env, cmd, nil)
 	})
 }

@@ -24,12 +24,12 @@ func removeCommand(env *cli.Env) *cobra.Command {
 		Aliases: []string{"remove", "delete"},
 		Short:   "Unregister a dataset and delete its copies, but never the original",
 		Long: `Unregister a dataset and delete the copies that cvlab made. Your original directory is not touched.
-With --node, only delete the copies on that machine.
+With --machine, only delete the copies on that machine.
 
 On a terminal, the command asks for confirmation. Scripts need --yes if a version exists only as
 copies, because it would be lost.`,
 		Example: `  cvlab dataset rm pets
-  cvlab dataset rm pets --node gpu2   # free space on one machine`,
+  cvlab dataset rm pets --machine gpu2   # free space on one machine`,
 		Args: cli.ExactArgs(1, datasetArg), ValidArgsFunction: completeNameThen(env, cobra.NoFileCompletions),
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, args []string) (api.MessageAnswer, error) {
 			if len(nodes) == 0 && !yes {

@@ -33,7 +33,7 @@ func locate(dir, node string, localNode func() (string, error)) (machine, absolu
 		return "", "", exitcode.Usagef("%q is relative to this computer. Use the absolute path that it has on %s", dir, node)
 	case err != nil:
 		return "", "", exitcode.Usagef("This computer is not a machine of the cluster, so cvlab cannot read %s here\n"+
-			"Copy the directory to one of the machines (cvlab node list lists them), and pass its absolute path there with --node MACHINE", dir)
+			"Copy the directory to one of the machines (cvlab machine list lists them), and pass its absolute path there with --machine MACHINE", dir)
 	}
 	if absolute, err = localPath(dir); err != nil {
 		return "", "", err
@@ -41,7 +41,7 @@ func locate(dir, node string, localNode func() (string, error)) (machine, absolu
 	// The node checks permissions, since it may read with another account.
 	switch info, err := os.Stat(absolute); {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", "", fmt.Errorf("%s does not exist on this machine (%s)\nCheck the path, or name the machine that has it with --node MACHINE", absolute, here)
+		return "", "", fmt.Errorf("%s does not exist on this machine (%s)\nCheck the path, or name the machine that has it with --machine MACHINE", absolute, here)
 	case err == nil && !info.IsDir():
 		return "", "", fmt.Errorf("%s is not a directory\nRegister the directory that contains it, or unpack it first", absolute)
 	}

@@ -44,7 +44,7 @@ func TestLocate(t *testing.T) {
 		{"/mnt/pets", "gpu2", onLaptop, "gpu2:/mnt/pets"},
 		{"~/pets", "gpu2", onNode, "absolute path that it has on gpu2"},
 		{"pets", "gpu2", onLaptop, "absolute path that it has on gpu2"},
-		{"~/pets", "", onLaptop, "--node MACHINE"},
+		{"~/pets", "", onLaptop, "--machine MACHINE"},
 		{"missing", "", onNode, "does not exist on this machine (gpu1)"},
 		{"~/pets.tar", "", onNode, "unpack it first"},
 		{"", "", onNode, "DIR is empty"},

@@ -63,7 +63,7 @@ func syncCommand(env *cli.Env) *cobra.Command {
 		Long: `Copy a dataset now instead of when a run needs it, and retry copies that failed. The command waits
 until the copies are complete, and fails if one fails or its machine is offline. Copying continues
 if you interrupt it.`,
-		Example: `  cvlab dataset sync pets             # all machines that run experiments
+		Example: `  cvlab dataset sync pets             # all machines that accept runs
   cvlab dataset sync pets gpu2 gpu3 --no-wait`,
 	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
 		q.Version = number

@@ -28,7 +28,7 @@ func Used(used, total uint64) string {
 // GPUTable returns a table of all GPUs and their users for the terminal behind ios. Runs that are
 // among experiments are shown with their names.
 func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, now time.Time) *term.Table {
-	t := term.NewTable(ios.Stdout, "NODE", "GPU", "MODEL", "CAPABILITY", "STATE", "UTIL", "LOAD", "MEMORY", "TEMP", "USER", "RUN")
+	t := term.NewTable(ios.Stdout, "MACHINE", "GPU", "MODEL", "CAPABILITY", "STATE", "UTIL", "LOAD", "MEMORY", "TEMP", "USER", "RUN")
 	t.Optional("CAPABILITY", "TEMP", "LOAD", "MODEL").Truncated("MODEL", "USER", "RUN")
 	for _, d := range devices {
 		for _, g := range d.GPUs {
@@ -57,7 +57,7 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 			if Silent(d) {
 				g.Processes, g.Outside = nil, nil
 			}
-			users, runs := gpuUsers(g, experiments, now)
+			users, runs := gpuUsers(ios, g, experiments, now)
 			t.Row(d.Name, fmt.Sprint(g.Index), g.Name, cmp.Or(g.Capability, "-"), state, util, bar, memory, temperature, users, runs)
 		}
 	}
@@ -65,7 +65,7 @@ func GPUTable(ios *term.IO, devices []api.Device, experiments []api.Experiment, 
 }
 
 // gpuUsers returns who uses a GPU, and with which runs. A reservation follows the runs.
-func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, runs string) {
+func gpuUsers(ios *term.IO, g api.GPU, experiments []api.Experiment, now time.Time) (users, runs string) {
 	var who, what []string
 	if len(g.Holders) == 0 && g.Experiment != nil { // from an older node
 		g.Holders = []api.Holder{{Experiment: *g.Experiment}}
@@ -96,7 +96,7 @@ func gpuUsers(g api.GPU, experiments []api.Experiment, now time.Time) (users, ru
 	case k.Reservation == 0 && len(what) > 0:
 		what = append(what, "next "+term.ID(k.Experiment))
 	default:
-		what = append(what, k.Text(now))
+		what = append(what, Kept(ios, k, now))
 	}
 	return distinct(who), distinct(what)
 }
@@ -126,4 +126,10 @@ func MarkOffline(ctx context.Context, ios *term.IO, c *client.Client, gpus []api
 			}
 		}
 	}
+}
+
+// Kept describes for whom a GPU is reserved.
+func Kept(ios *term.IO, k *api.Kept, now time.Time) string {
+	const prefix = "reserved for experiment "
+	return strings.Replace(k.Text(now), prefix, ios.Reword(prefix), 1)
 }

@@ -107,7 +107,7 @@ func (r Row) Name() string {
 	return Name(r.Members[0])
 }
 
-// noteWidth is the width of a reason for waiting that takes precedence over less useful columns.
+// noteWidth limits the other notes in a column that wraps reasons for waiting.
 const noteWidth = 60
 
 // waits reports whether the row's note gives a reason for waiting.
@@ -126,8 +126,8 @@ func (r Row) note() string {
 // QueueTable returns a table of rows for the terminal behind ios. If title is not empty, the table
 // has a further column with that title and the value of each row's lead.
 func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value func(api.Experiment) string) *term.Table {
-	header := []string{"ID", "NAME", "PARAMS", title, "STATUS", "PRIORITY", "USER", "NODE", "SINCE", "EXPECTED", "DISK", "NOTE"}
-	t := term.NewTable(ios.Stdout, header...).Truncated("NAME", "NODE")
+	header := []string{"ID", "NAME", "PARAMS", title, "STATUS", "PRIORITY", "USER", "MACHINE", "SINCE", "EXPECTED", "DISK", "NOTE"}
+	t := term.NewTable(ios.Stdout, header...).Truncated("NAME", "MACHINE")
 	var leads []api.Experiment
 	reasons := 0 // the width of the longest reason for waiting
 	for _, r := range rows {
@@ -136,16 +136,19 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 			reasons = max(reasons, term.Columns(r.note()))
 		}
 	}
-	t.Prefer("NOTE", min(reasons, noteWidth))
+	t.Keep("NOTE", reasons)
 	if reasons == 0 {
 		t.Truncated("NOTE") // a reason wraps instead
 	}
 	// Experiments of one sweep differ only in their parameters, which then need a column.
 	unfolded := len(BySweep(leads)) < len(leads)
 	if slices.ContainsFunc(leads, func(e api.Experiment) bool { return e.User != leads[0].User }) {
-		t.Optional("DISK", "PRIORITY", "SINCE", "NODE", "NOTE", "USER", "EXPECTED", "PARAMS", "")
+		t.Optional("DISK", "PRIORITY", "SINCE", "MACHINE", "NOTE", "USER", "EXPECTED", "")
 	} else {
-		t.Optional("DISK", "PRIORITY", "USER", "SINCE", "NODE", "NOTE", "EXPECTED", "PARAMS", "")
+		t.Optional("DISK", "PRIORITY", "USER", "SINCE", "MACHINE", "NOTE", "EXPECTED", "")
+	}
+	if !unfolded || !slices.ContainsFunc(leads, func(e api.Experiment) bool { return len(e.Params) > 0 }) {
+		t.Optional("PARAMS")
 	}
 	for i, r := range rows {
 		cells, params, figure := r.cells(now), "", ""
@@ -253,15 +256,13 @@ func Unreachable(e api.Experiment) bool {
 	return e.Status == fsm.Running && slices.Contains([]string{"api.machine_silent", "api.machine_silent_lease", "api.frozen_presumed"}, code)
 }
 
-// Condition is like Status, but does not call an experiment running while it is frozen or its
-// machine is unreachable.
+// Condition is like Status, but does not call an experiment running while its machine is out of
+// contact.
 func Condition(e api.Experiment) string {
 	switch {
 	case e.Cancelling:
-	case Unreachable(e):
-		return "unreachable"
-	case e.FrozenSince != nil:
-		return "frozen"
+	case Unreachable(e) || e.FrozenSince != nil:
+		return "offline"
 	case e.StoppedEarly:
 		return "stopped early"
 	}

@@ -58,7 +58,7 @@ func Aside(ios *term.IO) io.Writer {
 // PrintCaveats prints the reasons to doubt a guessed ranking, which may be nil.
 func PrintCaveats(ios *term.IO, r *api.Ranking) {
 	for _, m := range r.Caveats() {
-		term.PrintText(Aside(ios), "", m.String())
+		term.PrintText(Aside(ios), "", m.In(ios.Wording()))
 	}
 }
 
@@ -83,7 +83,7 @@ func PrintSource(ios *term.IO, e api.Experiment) {
 	}
 	goal := []string{r.Ranking.Metric + " is a guess."}
 	for _, m := range r.Ranking.Caveats() {
-		goal = append(goal, m.String())
+		goal = append(goal, m.In(ios.Wording()))
 	}
 	field("goal", strings.Join(goal, " "))
 	set := "cvlab project set " + term.ShellLine([]string{e.Project})

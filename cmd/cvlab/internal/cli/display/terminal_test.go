@@ -46,7 +46,7 @@ func TestQueueTable(t *testing.T) {
 	ios := &term.IO{Stdout: &term.Buffer{Width: 120}}
 	wantCells(t, QueueTable(ios, Fold(list, sweeps), now, "", nil),
 		"ID NAME STATUS EXPECTED NOTE",
-		"1 vit unreachable - gpu2 is unreachable",
+		"1 vit offline - gpu2 is unreachable",
 		"sweep 3 wrn-seeds running 41m left 1 running, 2 pending of 4",
 		"9 ddp\ufffd[2J pending starts in 19m 0 of 4 free")
 	wantCells(t, QueueTable(ios, Unfold(list[3:]), now, "LOSS", func(api.Experiment) string { return "0.5" }),
@@ -69,6 +69,27 @@ func TestQueueTableKeepsTheReason(t *testing.T) {
 	}
 }
 
+func TestReasonDisplacesOptionalColumns(t *testing.T) {
+	for width, reason := range map[int]string{
+		80:  "Needs 2 GPUs on one machine; gpu1 has 1 free",
+		120: "Needs 2 GPUs on one machine; 0 of 2 GPUs free on gpu1, and 1 of 2 GPUs free on gpu2",
+	} {
+		list := []api.Experiment{
+			{ID: 1, Name: "resnet", User: "ana", Status: fsm.Running, Node: "gpu1", DiskBytes: 1 << 30},
+			{ID: 1200, Name: "vit-large-patch16-384", User: "maximilian.schneider", Status: fsm.Pending, Reason: reason,
+				ExpectedStart: &api.Estimate{At: time.Now().Add(90 * time.Minute)}},
+		}
+		for _, live := range []bool{false, true} {
+			table := QueueTable(&term.IO{Stdout: &term.Buffer{Width: width}}, Unfold(list), time.Now(), "", nil)
+			table.OneLine = live
+			text := strings.Join(table.Lines(), "\n")
+			if !strings.Contains(strings.Join(strings.Fields(text), " "), reason) {
+				t.Errorf("%d columns, live = %v:\n%s", width, live, text)
+			}
+		}
+	}
+}
+
 func TestGPUTable(t *testing.T) {
 	busy := api.GPU{Name: "A100", Capability: "8.0", State: "busy", Utilization: 96, MemoryUsed: 16 << 30, MemoryTotal: 24 << 30, Temperature: 70, Holders: []api.Holder{{Experiment: 7, User: "ana"}}}
 	foreign := api.GPU{Index: 1, Name: "A100", State: "foreign", MemoryTotal: 24 << 30, Processes: []api.GPUProcess{{User: "bob"}, {User: "bob"}}}
@@ -78,7 +99,7 @@ func TestGPUTable(t *testing.T) {
 		{Name: "gpu3", State: "lost", GPUs: []api.GPU{foreign}},
 	}
 	wantCells(t, GPUTable(&term.IO{Stdout: &term.Buffer{Width: 120}}, devices, []api.Experiment{{ID: 7, Name: "vit"}}, time.Time{}),
-		"NODE GPU MODEL CAPABILITY STATE UTIL LOAD MEMORY TEMP USER RUN",
+		"MACHINE GPU MODEL CAPABILITY STATE UTIL LOAD MEMORY TEMP USER RUN",
 		"gpu1 0 A100 8.0 busy 96% ██████████ 16.0/24.0 GiB 70°C ana 7 vit",
 		"gpu1 1 A100 - foreign 0% ░░░░░░░░░░ 0/24.0 GiB - bob outside the queue",
 		"gpu2 0 A100 8.0 stale - - - ana 7 vit",

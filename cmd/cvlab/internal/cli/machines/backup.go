@@ -22,7 +22,7 @@ func backupCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the cluster's state to a file",
-		Long: `Write the replicated state to FILE, or to standard output if FILE is "-": experiments with their
+		Long: `Write the replicated state to FILE, or to standard output if FILE is "-": runs with their
 configs and results, projects, users, tokens and machines. The files of runs are not included;
 they stay on the machines. Protect the backup like a password, because configs may contain
 secrets.`,
@@ -42,7 +42,7 @@ secrets.`,
 				count += n
 			}
 			if err := env.Done(map[string]any{"file": args[0], "cluster": name, "experiments": count, "index": v.Index(), "time": v.Time()},
-				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, "experiment"), name); err != nil {
+				"Wrote and verified %s (%s, cluster %s)", args[0], term.Count(count, env.Reword("experiment")), name); err != nil {
 				return err
 			}
 			env.Hint("If all machines are lost, restore it on a new one: cvlab admin restore %s", term.Plain(filepath.Base(args[0])))

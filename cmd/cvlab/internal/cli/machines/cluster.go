@@ -3,7 +3,9 @@ package machines
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -22,11 +24,18 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "devices",
 		Aliases: []string{"nodes"},
-		Short:   "List machines and their GPUs, and when GPUs become available",
+		Short:   "List machines and their GPUs, with the cluster's health",
 		Args:    cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found devicesReport, err error) {
 			if found.Devices, err = c.Devices(ctx); err == nil {
 				found.Availability = display.Availability(ctx, c)
+			}
+			if env.JSON || !term.IsTerminal(env.Stdout) || errors.Is(err, api.ErrUnreachable) {
+				return found, err
+			}
+			found.cluster, _ = c.Cluster(ctx)         // the machines are worth showing without it
+			if err != nil && found.cluster.ID != "" { // it may explain the error
+				err = errors.Join(err, printCluster(env.IO, clusterReport{ClusterStatus: found.cluster}))
 			}
 			return found, err
 		}, printDevices),
@@ -37,12 +46,20 @@ func devicesCommand(env *cli.Env) *cobra.Command {
 type devicesReport struct {
 	api.DevicesAnswer
 	Availability api.Availability `json:"availability"`
+	// cluster is set only for a terminal.
+	cluster api.ClusterStatus
 }
 
 func printDevices(ios *term.IO, found devicesReport) error {
+	if s := found.cluster; s.ID != "" {
+		printClusterFields(ios, s)
+		display.PrintField(ios, "version", commonVersion(s))
+		display.PrintField(ios, "server", fmt.Sprintf("%s (ID %s)", s.Answered.Name, s.Answered.ID))
+		fmt.Fprintln(ios.Stdout)
+	}
 	tables := []*term.Table{deviceTable(ios, found.Devices)}
 	if term.IsTerminal(ios.Stdout) {
-		tables = []*term.Table{machineTable(ios, found.Devices)}
+		tables = []*term.Table{machineTable(ios, found.Devices, found.cluster)}
 		if slices.ContainsFunc(found.Devices, func(d api.Device) bool { return len(d.GPUs) > 0 }) {
 			tables = append(tables, display.GPUTable(ios, found.Devices, nil, time.Now()))
 		}
@@ -57,14 +74,25 @@ func printDevices(ios *term.IO, found devicesReport) error {
 	}
 	display.PrintAvailability(ios, found.Availability, time.Now())
 	printAlerts(ios, found.Devices)
-	ios.Hint("View the queue: cvlab queue")
+	printClusterNotes(ios.Stdout, found.cluster, nil) // the alerts include the certificates
+	ios.Hint("View the queue: cvlab queue\nAdd a machine: cvlab token create --join")
 	return nil
 }
 
 // machineTable lists the machines for a terminal, which shows their GPUs in a second table.
-func machineTable(ios *term.IO, list []api.Device) *term.Table {
-	t := term.NewTable(ios.Stdout, "NODE", "STATE", "LAST SEEN", "CPU", "MEMORY", "GPUS", "KIT", "RUNS")
-	t.Optional("KIT", "GPUS", "LAST SEEN")
+func machineTable(ios *term.IO, list []api.Device, cluster api.ClusterStatus) *term.Table {
+	t := term.NewTable(ios.Stdout, "MACHINE", "STATE", "ROLE", "LAST SEEN", "CPU", "MEMORY", "GPUS", "KIT", "RUNS", "VERSION", "ADDRESS", "ID")
+	t.Optional("ID", "ADDRESS", "KIT", "GPUS", "LAST SEEN")
+	members, mixed := map[string]api.ClusterNode{}, len(cluster.Nodes) > 0 && commonVersion(cluster) == ""
+	for _, n := range cluster.Nodes {
+		if !mixed {
+			n.Version = ""
+		}
+		members[n.ID] = n
+	}
+	if !mixed {
+		t.Optional("VERSION") // omits the empty column
+	}
 	for _, d := range list {
 		state, seen := d.State, "-"
 		cpu, memory := fmt.Sprintf("%.0f%%", d.CPU.Utilization), display.Used(d.Memory.Used, d.Memory.Total)
@@ -82,9 +110,36 @@ func machineTable(ios *term.IO, list []api.Device) *term.Table {
 		default:
 			cpu, memory, seen = "-", "-", term.Duration(time.Duration(*d.LastHeard*float64(time.Second)))+" ago"
 		}
-		t.Row(d.Name, state, seen, cpu, memory, fmt.Sprint(len(d.GPUs)), kitMark(d.KitCode), cmp.Or(display.IDs(d.Running), "-"))
+		n := members[d.ID]
+		if len(n.Closed) > 0 {
+			state += ", " + n.State
+		}
+		t.Row(d.Name, state+memberFaults(n), n.Role, seen, cpu, memory, fmt.Sprint(len(d.GPUs)), kitMark(d.KitCode),
+			cmp.Or(display.IDs(d.Running), "-"), n.Version, n.Mesh, d.ID)
 	}
 	return t
+}
+
+// commonVersion returns the version of cvlab on all machines, or "" if they differ.
+func commonVersion(s api.ClusterStatus) (version string) {
+	for i, n := range s.Nodes {
+		if i > 0 && n.Version != version {
+			return ""
+		}
+		version = n.Version
+	}
+	return version
+}
+
+// memberFaults returns the suffix of a machine's state for closed ports and a stuck log.
+func memberFaults(n api.ClusterNode) (text string) {
+	if len(n.Closed) > 0 {
+		text = " at " + strings.Join(n.Closed, ", ")
+	}
+	if n.Stuck {
+		text += ", not applying changes"
+	}
+	return text
 }
 
 // deviceTable lists the machines and their GPUs for a pipe or file.
@@ -161,13 +216,13 @@ func printAlerts(ios *term.IO, list []api.Device) {
 		for _, f := range d.Frozen {
 			at, lease := f.Since.Local().Format(time.TimeOnly), term.Duration(time.Duration(f.Lease*float64(time.Second)))
 			if f.Presumed {
-				lines = append(lines, fmt.Sprintf("%s is unreachable; if experiment %d is still there, it has been frozen since %s", d.Name, f.Experiment, at))
+				lines = append(lines, fmt.Sprintf(ios.Reword("%s is unreachable; if experiment %d is still there, it has been frozen since %s"), d.Name, f.Experiment, at))
 				continue
 			}
-			lines = append(lines, fmt.Sprintf("Experiment %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the node reconnects", f.Experiment, d.Name, at, lease))
+			lines = append(lines, fmt.Sprintf(ios.Reword("Experiment %d on %s has been frozen since %s: no contact with the cluster for %s. It resumes when the node reconnects"), f.Experiment, d.Name, at, lease))
 		}
 		for _, s := range d.Strays {
-			lines = append(lines, fmt.Sprintf("Frozen %s on %s: %s. Kill it with: cvlab node kill-orphan %s %s", orphan(s), d.Name, s.Reason, d.Name, s.Token))
+			lines = append(lines, fmt.Sprintf(ios.Reword("Frozen %s on %s: %s. Kill it with: cvlab node kill-orphan %s %s"), orphan(ios, s), d.Name, s.Reason, d.Name, s.Token))
 		}
 		for _, w := range d.Warnings {
 			lines = append(lines, d.Name+": "+w)
@@ -192,8 +247,8 @@ func diskWords(disk string) string {
 
 func clusterCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "cluster",
-		Short: "Show the cluster's leader, voters and fault tolerance",
+		Use:   "cluster COMMAND",
+		Short: "Set up accounts and single sign-on; finish an upgrade",
 		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (found clusterReport, err error) {
 			found.ClusterStatus, err = c.Cluster(ctx)
@@ -231,8 +286,7 @@ func byName(a, b api.ClusterNode) int {
 	return cmp.Or(cmp.Compare(stem(a.Name), stem(b.Name)), cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
 }
 
-func printCluster(ios *term.IO, found clusterReport) error {
-	s, out := found.ClusterStatus, ios.Stdout
+func printClusterFields(ios *term.IO, s api.ClusterStatus) {
 	leader := "none (changes are rejected until a quorum of voters is reachable)"
 	if s.Leader != nil {
 		leader = s.Leader.Name
@@ -246,16 +300,15 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	display.PrintField(ios, "accounts", s.Accounts.Sentence)
 	display.PrintField(ios, "replicas", replicasText(s))
 	display.PrintField(ios, "upgrade", upgradeText(s))
+}
+
+func printCluster(ios *term.IO, found clusterReport) error {
+	s, out := found.ClusterStatus, ios.Stdout
+	printClusterFields(ios, s)
 	fmt.Fprintln(out)
-	t := term.NewTable(out, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Optional("ID", "ADDRESS")
+	t := term.NewTable(out, "NODE", "ID", "ROLE", "STATE", "GPUS", "VERSION", "ADDRESS").Reword().Optional("ID", "ADDRESS")
 	for _, n := range slices.SortedFunc(slices.Values(s.Nodes), byName) {
-		state := n.State + diskWords(n.Disk)
-		if len(n.Closed) > 0 {
-			state += " at " + strings.Join(n.Closed, ", ")
-		}
-		if n.Stuck {
-			state += ", not applying changes"
-		}
+		state := n.State + diskWords(n.Disk) + memberFaults(n)
 		gpus := fmt.Sprint(n.GPUs)
 		if n.State == "dead" && term.IsTerminal(out) {
 			if state = "offline"; n.GPUs > 0 {
@@ -267,6 +320,12 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	printClusterNotes(out, s, certificateWarnings(found.devices))
+	ios.Hint("Add a machine: cvlab token create --join")
+	return nil
+}
+
+func printClusterNotes(out io.Writer, s api.ClusterStatus, warnings []string) {
 	paragraphs := func(label string, texts ...string) {
 		for _, text := range texts {
 			if text != "" {
@@ -278,16 +337,14 @@ func printCluster(ios *term.IO, found clusterReport) error {
 	paragraphs("", s.Note)
 	paragraphs("", s.Advice...)
 	paragraphs(term.Paint(out, term.Red, "PROBLEM: "), s.Problems...)
-	paragraphs(term.Paint(out, term.Yellow, "WARNING: "), certificateWarnings(found.devices)...)
-	ios.Hint("Add a machine: cvlab token create --join")
-	return nil
+	paragraphs(term.Paint(out, term.Yellow, "WARNING: "), warnings...)
 }
 
 func resumeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "resume NODE",
+		Use:   "resume MACHINE",
 		Short: "Resume scheduling on a drained machine",
-		Args:  cli.ExactArgs(1, "node name or ID"),
+		Args:  cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Resume(ctx, args[0]); err != nil {
 				return err

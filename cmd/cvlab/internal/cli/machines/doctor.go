@@ -33,9 +33,9 @@ func doctorCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [PEER]",
 		Short: "Diagnose problems with this machine and the cluster network",
-		Long: `Check that this machine can run a node: disk, GPUs, process control and free ports. If a cluster
-is reachable, also test the ports between all machines, run a test job on each, and check their
-clocks, certificates and accounts. The test job does not enter the queue. On each idle NVIDIA GPU,
+		Long: `Check that this machine can run cvlab: disk, GPUs, process control and free ports. If a cluster
+is reachable, also test the ports between all machines, start a test run on each, and check their
+clocks, certificates and accounts. The test run does not enter the queue. On each idle NVIDIA GPU,
 it initializes CUDA under an ordinary account and checks that it sees exactly that GPU.
 
 With PEER (host or host:port), check before joining that this member is reachable.
@@ -56,6 +56,10 @@ Exits with 1 if a check fails (✗), but not for a warning (!) or a skipped chec
 				dir = "" // the caller's directory says nothing about that node
 			}
 			found := local.Examine(cmd.Context(), dir, s.Node.ExcludeGPUs)
+			env.RewordResponse(found)
+			for i := range found {
+				found[i].Codes = nil // --json has no codes for the local checks
+			}
 			switch {
 			case len(args) == 1:
 				found = append(found, reachPeer(cmd.Context(), args[0])...)
@@ -95,7 +99,17 @@ func printFindings(ios *term.IO, found []local.Finding) error {
 	return nil
 }
 
+// findingWords is like term.IO.Reword. It has whole phrases, because findings contain names.
+var findingWords = strings.NewReplacer(
+	"test job", "test run", "this machine's node", "the cvlab service", "Start the node", "Start cvlab",
+	"the node's cvlab", "its cvlab", "the node's options", "cvlab's options", "its node is", "cvlab is",
+	"multi-node experiments (--nodes)", "multi-machine runs", "fail: cvlab cluster", "fail: cvlab machine list",
+)
+
 func printFinding(w io.Writer, f local.Finding) {
+	if term.IsTerminal(w) {
+		f.Check, f.Detail, f.Fix = findingWords.Replace(f.Check), findingWords.Replace(f.Detail), findingWords.Replace(f.Fix)
+	}
 	mark := term.Paint(w, term.Green, "✓")
 	switch {
 	case !f.OK:

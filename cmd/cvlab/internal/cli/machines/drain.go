@@ -21,17 +21,17 @@ import (
 func drainCommand(env *cli.Env) *cobra.Command {
 	var now, wait, yes bool
 	c := &cobra.Command{
-		Use:   "drain NODE",
-		Short: "Stop scheduling experiments on a machine",
-		Long: `Stop scheduling experiments on a machine. Running experiments continue until they finish; use
+		Use:   "drain MACHINE",
+		Short: "Stop scheduling runs on a machine",
+		Long: `Stop scheduling runs on a machine. Active runs continue until they finish; use
 --wait to block until then.
 
-With --now, running experiments are also moved elsewhere: each receives SIGUSR1 and has up to a
+With --now, active runs are also moved elsewhere: each receives SIGUSR1 and has up to a
 minute to write a checkpoint. When the command returns, the machine can be powered off.
-Experiments restart with their files. Those without a checkpoint may lose their progress, so drain
+Runs restart with their files. Those without a checkpoint may lose their progress, so drain
 lists them and asks for confirmation. Without a terminal, it lists them on standard error and
 continues.`,
-		Args: cli.ExactArgs(1, "node name or ID"),
+		Args: cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			drain := c.Drain
 			if now {
@@ -50,17 +50,17 @@ continues.`,
 			if err != nil {
 				return err
 			}
-			still := "No experiments are running on it"
+			still := env.Reword("No experiments are running on it")
 			if len(d.Running) > 0 {
 				still = "Still running: " + display.Ranges(d.Running) + " (use --now to checkpoint and stop)"
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": true, "running": d.Running},
-				"Draining %s. %s. Undo with: cvlab node resume %s", d.Name, still, args[0])
+				env.Reword("Draining %s. %s. Undo with: cvlab node resume %s"), d.Name, still, args[0])
 		}),
 	}
-	c.Flags().BoolVar(&now, "now", false, "checkpoint running experiments, move them elsewhere, and wait until they have stopped")
-	c.Flags().BoolVar(&yes, "yes", false, "with --now, do not ask before stopping experiments that have no checkpoint")
-	c.Flags().BoolVar(&wait, "wait", false, "wait until no experiment is running on the machine")
+	c.Flags().BoolVar(&now, "now", false, "checkpoint active runs, move them elsewhere, and wait until they have stopped")
+	c.Flags().BoolVar(&yes, "yes", false, "with --now, do not ask before stopping runs that have no checkpoint")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until no run is left on the machine")
 	return c
 }
 
@@ -74,15 +74,15 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	for _, e := range d.Unsaved {
 		fate, saved := fateOf(ctx, c, e)
 		atRisk = atRisk || !saved
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Experiment %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), fate)))
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), fate)))
 	}
 	if yes || !atRisk || !term.IsTerminal(ios.Stdin) {
 		return nil
 	}
-	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop the experiments on %s anyway?", term.Plain(d.Name))); err != nil || sure {
+	if sure, err := ios.Confirm(ctx, fmt.Sprintf("Stop the runs on %s anyway?", term.Plain(d.Name))); err != nil || sure {
 		return err
 	}
-	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the experiments to finish instead: cvlab node drain %s --wait", node)}
+	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the runs to finish instead: cvlab machine drain %s --wait", node)}
 }
 
 // fateOf describes how an experiment without a published checkpoint would restart, and reports whether
@@ -132,7 +132,7 @@ func device(ctx context.Context, c *client.Client, word string) (api.Device, err
 		}
 	}
 	if len(found) != 1 {
-		return api.Device{}, fmt.Errorf("node %q no longer exists\nList nodes with: cvlab node list", word)
+		return api.Device{}, fmt.Errorf("machine %q no longer exists\nList machines with: cvlab machine list", word)
 	}
 	return found[0], nil
 }
@@ -148,7 +148,7 @@ func drained(ctx context.Context, ios *term.IO, c *client.Client, node string, n
 	}
 	text := d.Name + " is drained and can be powered off"
 	for _, s := range d.Strays {
-		text += fmt.Sprintf("\nFrozen %s on %s would be lost: %s", orphan(s), d.Name, s.Reason)
+		text += fmt.Sprintf("\nFrozen %s on %s would be lost: %s", orphan(ios, s), d.Name, s.Reason)
 	}
 	return ios.DoneLines(map[string]any{"node": node, "draining": true, "running": d.Running}, text)
 }
@@ -175,27 +175,27 @@ func WaitUntilEmpty(ctx context.Context, ios *term.IO, c *client.Client, node st
 func awaited(d api.Device, now bool) string {
 	switch {
 	case d.State != "active":
-		return fmt.Sprintf("Waiting for %s on %s: the machine is unreachable, and nothing can be stopped until it is back", display.Ranges(d.Running), d.Name)
+		return fmt.Sprintf("Waiting for %s on %s: the machine is offline, and nothing can be stopped until it is back", display.Ranges(d.Running), d.Name)
 	case now:
 		return fmt.Sprintf("Waiting for %s on %s to checkpoint and stop (at most one minute plus the grace period)", display.Ranges(d.Running), d.Name)
 	}
-	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab node drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
+	return fmt.Sprintf("Waiting for %s on %s to finish. To checkpoint and stop now: cvlab machine drain %s --now", display.Ranges(d.Running), d.Name, d.Name)
 }
 
-func orphan(s api.Stray) string {
-	return fmt.Sprintf("orphan attempt %s of experiment %d", s.Token, s.Experiment)
+func orphan(ios *term.IO, s api.Stray) string {
+	return fmt.Sprintf(ios.Reword("orphan attempt %s of experiment %d"), s.Token, s.Experiment)
 }
 
 func killOrphanCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:     "kill-orphan NODE TOKEN",
+		Use:     "kill-orphan MACHINE TOKEN",
 		Aliases: []string{"kill-stray"},
 		Short:   "Kill an orphan attempt that the cluster has no record of",
 		Long: `After a cluster is recovered or restored from a backup, a machine may still run an attempt that
-the cluster has no record of. The cluster does not adopt it, because its experiment may be
-running elsewhere. The attempt stays frozen and is listed by "cvlab node list" until you kill it
+the cluster has no record of. The cluster does not adopt it, because its run may be
+running elsewhere. The attempt stays frozen and is listed by "cvlab machine list" until you kill it
 with this command.`,
-		Args: cli.ExactArgs(2, "node or attempt token\nList orphan attempts with: cvlab node list"),
+		Args: cli.ExactArgs(2, "machine or attempt token\nList orphan attempts with: cvlab machine list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.KillOrphan(ctx, args[0], args[1]); err != nil {
 				return err

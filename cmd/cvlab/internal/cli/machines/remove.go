@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,13 +23,13 @@ func removeCommand(env *cli.Env) *cobra.Command {
 	var d Departure
 	var off bool
 	c := &cobra.Command{
-		Use:   "remove NODE",
+		Use:   "remove MACHINE",
 		Short: "Remove a machine from the cluster permanently",
 		Long: `Remove a machine from the cluster. If it is reachable, it is drained and first copies whatever only
 it has to the other machines. If they have no room, the command lists that and refuses. An offline
 machine is removed at once, and the command lists what was lost with it.`,
-		Example: "  cvlab node remove gpu2 --dry-run\n  cvlab node remove gpu2\n  cvlab node remove gpu3 --it-is-off",
-		Args:    cli.ExactArgs(1, "node name or ID"),
+		Example: "  cvlab machine remove gpu2 --dry-run\n  cvlab machine remove gpu2\n  cvlab machine remove gpu3 --it-is-off",
+		Args:    cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			node := args[0]
 			if d.DryRun {
@@ -51,7 +50,7 @@ machine is removed at once, and the command lists what was lost with it.`,
 			return env.Done(answer, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", node)
 		}),
 	}
-	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its experiments can run elsewhere")
+	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its runs can run elsewhere")
 	d.Define(c.Flags())
 	return c
 }
@@ -88,7 +87,7 @@ func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, n
 		text = fmt.Sprintf("%s is offline, so this would be lost: %s", m.Node, m.AtRisk.Summary)
 	}
 	term.PrintText(ios.Stdout, "", text)
-	printAtRisk(ios.Stdout, m.AtRisk, true)
+	printAtRisk(ios, m.AtRisk, true)
 	if len(m.AtRisk.Running) > 0 {
 		fmt.Fprintf(ios.Stdout, "Still running there: %s\n", display.Ranges(m.AtRisk.Running))
 	}
@@ -111,11 +110,11 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 			return err
 		}
 		if h.State == api.HandoverStuck {
-			var list strings.Builder
-			printAtRisk(&list, h.Left, true)
+			var list term.Buffer
+			printAtRisk(&term.IO{Stdout: &list}, h.Left, true)
 			return fmt.Errorf("the machine stays in the cluster, because no other one takes what only it has: %s\n%s"+
 				"Free space on another machine (cvlab storage) and repeat the command, or add --accept-loss\n"+
-				"To use the machine again: cvlab node resume %s", cmp.Or(h.Left.Summary, "runs whose copies cannot be counted"), list.String(), node)
+				"To use the machine again: cvlab machine resume %s", cmp.Or(h.Left.Summary, "runs whose copies cannot be counted"), list.String(), node)
 		}
 		if !announced && h.Left.Summary != "" {
 			announced = true
@@ -136,6 +135,6 @@ func ReportLoss(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
 	}
 	if answer["lost"] = lost; !ios.JSON {
 		term.PrintText(ios.Stderr, "", "Lost with the machine: "+lost.Summary)
-		printAtRisk(ios.Stderr, *lost, true)
+		printAtRisk(&term.IO{Stdout: ios.Stderr}, *lost, true)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 func storageCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "storage [NODE]",
+		Use:   "storage [MACHINE]",
 		Short: "Show disk use, and what would be lost with each machine",
 		Long: `Show for each machine what fills the disk of its data directory, and what would be lost if it died
 now. RUNS are the files of its own runs. COPIES, DATASETS and ENVS are cvlab's copies, which give way
@@ -26,7 +26,7 @@ when the disk runs short, unless they are the last ones. OTHER is everything els
 
 With a machine's name, list what only that machine has, and whose runs fill it.`,
 		Example: "  cvlab storage\n  cvlab storage gpu2",
-		Args:    cli.RangeArgs(0, 1, "node name or ID"),
+		Args:    cli.RangeArgs(0, 1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			s, err := c.Storage(ctx, strings.Join(args, ""))
 			switch {
@@ -41,7 +41,7 @@ With a machine's name, list what only that machine has, and whose runs fill it.`
 }
 
 func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
-	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "COPIES", "DATASETS", "ENVS", "OTHER", "FREE", "DISK", "AT RISK")
+	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "COPIES", "DATASETS", "ENVS", "OTHER", "FREE", "DISK", "AT RISK").Reword()
 	for _, m := range s.Machines {
 		row := []string{m.Node, "-", "-", "-", "-", "-", "-", "offline", "-"}
 		if d := m.Disk; d != nil {
@@ -66,7 +66,7 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 		x := m.AtRisk
 		if x.Summary != "" {
 			term.PrintText(ios.Stdout, "", fmt.Sprintf("Would be lost with %s: %s", m.Node, x.Summary))
-			printAtRisk(ios.Stdout, x, detailed)
+			printAtRisk(ios, x, detailed)
 		}
 		if len(x.Running) > 0 && detailed {
 			fmt.Fprintf(ios.Stdout, "Running there, and would lose what they wrote since their last copy: %s\n", display.Ranges(x.Running))
@@ -79,7 +79,7 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	if safe {
 		fmt.Fprintf(ios.Stdout, "Nothing that has finished would be lost with %s\n", map[bool]string{true: "this machine", false: "any one machine"}[detailed])
 	} else if !detailed {
-		ios.Hint("For details: cvlab storage NODE")
+		ios.Hint("For details: cvlab storage MACHINE")
 	}
 	return nil
 }
@@ -97,13 +97,14 @@ func printOwners(w io.Writer, what string, owners []api.DiskOwner) {
 }
 
 // printAtRisk lists what only one machine has. With detailed, each of the largest runs has a line.
-func printAtRisk(w io.Writer, x api.AtRisk, detailed bool) {
+func printAtRisk(ios *term.IO, x api.AtRisk, detailed bool) {
+	w := ios.Stdout
 	if len(x.Experiments) > 0 && (!detailed || len(x.Largest) < len(x.Experiments)) {
-		fmt.Fprintf(w, "  experiments %s\n", display.Ranges(x.Experiments))
+		fmt.Fprintf(w, ios.Reword("  experiments %s\n"), display.Ranges(x.Experiments))
 	}
 	for i := 0; detailed && i < len(x.Largest); i++ {
 		run := x.Largest[i]
-		term.PrintText(w, "  ", fmt.Sprintf("experiment %d %s (%s, project %s): %s", run.ID, run.Name, run.User, run.Project, size(run.Bytes)))
+		term.PrintText(w, "  ", fmt.Sprintf(ios.Reword("experiment %d %s (%s, project %s): %s"), run.ID, run.Name, run.User, run.Project, size(run.Bytes)))
 	}
 	for _, t := range x.Trees {
 		text := fmt.Sprintf("%s %s (%s): %s", t.Kind, cmp.Or(t.Name, "of another user"), t.User, size(t.Bytes))

@@ -23,13 +23,13 @@ import (
 func topCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "top",
-		Short: "Monitor GPUs, the queue and experiment output",
-		Long: `Show each GPU with its user, the queue, and the output of the selected experiment, refreshed
+		Short: "Monitor GPUs, the queue and run output",
+		Long: `Show each GPU with its user, the queue, and the output of the selected run, refreshed
 every second.
 
-  ↑ ↓ or k j   select an experiment, or scroll; also Page Up and Page Down
+  ↑ ↓ or k j   select a run, or scroll; also Page Up and Page Down
   → ←          unfold or fold a sweep
-  l            show the experiment's log
+  l            show the run's log
   w            explain why it is waiting
   c            cancel it, or a folded sweep, after confirmation
   g            show all GPUs
@@ -37,7 +37,7 @@ every second.
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !term.IsTerminal(env.Stdin) || !term.CanRedraw(env.Stdout) {
-				return exitcode.Usagef("top requires a terminal. In scripts, use cvlab node list and cvlab queue --watch")
+				return exitcode.Usagef("top requires a terminal. In scripts, use cvlab machine list and cvlab queue --watch")
 			}
 			c, outdated, err := env.ConnectLive(cmd.Context())
 			if err != nil {
@@ -283,7 +283,7 @@ func (b *board) act(key string) term.Reaction {
 	case key == "c" && listed:
 		b.confirming = &row
 	case key == "c":
-		b.notice = fmt.Sprintf("Experiment %d has already finished", b.selected)
+		b.notice = fmt.Sprintf("Run %d has already finished", b.selected)
 	default:
 		return term.Redraw
 	}

@@ -49,9 +49,9 @@ func (b *board) footer(frame *term.Buffer) (lines []string) {
 	style, text := term.Faint, "↑↓ scroll  l log  w why  c cancel  q back"
 	switch row := b.confirming; {
 	case row != nil:
-		what := "experiment " + term.ID(row.Lead().ID)
+		what := "run " + term.ID(row.Lead().ID)
 		if row.Folded() {
-			what = fmt.Sprintf("%d experiments of sweep %d", len(row.Members), *row.Lead().Sweep)
+			what = fmt.Sprintf("%d runs of sweep %d", len(row.Members), *row.Lead().Sweep)
 		}
 		style, text = term.Yellow, fmt.Sprintf("Cancel %s (%s) by %s? [y/N]", what, term.Ellipsize(row.Name(), 30), row.Lead().User)
 	case b.notice != "":
@@ -89,7 +89,7 @@ func (b *board) overview(frame *term.Buffer, room int) []string {
 	}
 	lines = append(lines, "")
 	if len(rows) == 0 {
-		return append(lines, "The queue is empty. Submit an experiment: cvlab run config.yaml")
+		return append(lines, "The queue is empty. Submit a run: cvlab run config.yaml")
 	}
 	left := room - len(lines)
 	if shared := max(left/2, 2*minQueueLines); left-shared > minPreviewLines {
@@ -151,9 +151,9 @@ func (b *board) queueLines(frame *term.Buffer, rows []display.Row, room int) []s
 
 func (b *board) detailTitle(frame *term.Buffer) string {
 	s := b.subject()
-	title := fmt.Sprintf("Log of experiment %d", s.id)
+	title := fmt.Sprintf("Log of run %d", s.id)
 	if s.why {
-		title = fmt.Sprintf("Status of experiment %d", s.id)
+		title = fmt.Sprintf("Status of run %d", s.id)
 	}
 	if i := slices.IndexFunc(b.queue.Experiments, func(e api.Experiment) bool { return e.ID == s.id }); i >= 0 {
 		title += ": " + display.Name(b.queue.Experiments[i])

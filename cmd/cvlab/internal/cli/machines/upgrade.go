@@ -39,12 +39,12 @@ func upgradeCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "upgrade FILE",
 		Short: "Upgrade cvlab on all machines, one at a time",
-		Long: `Verify the cvlab binary FILE, copy it to all machines, and restart the nodes with it one at a
-time, the leader last. Experiments keep running throughout.
+		Long: `Verify the cvlab binary FILE, copy it to all machines, and restart cvlab on one machine at a
+time, the leader last. Runs continue throughout.
 
-Each node must be healthy before the next one is upgraded. If the new binary fails on a machine,
+Each machine must be healthy before the next one is upgraded. If the new binary fails on a machine,
 that machine is rolled back and the upgrade stops. Rerun the command to resume an interrupted
-upgrade. Only nodes set up with "cvlab install" restart automatically; for the others, upgrade
+upgrade. Only machines set up with "cvlab install" restart automatically; for the others, upgrade
 prints the commands to run.`,
 		Args: cli.ExactArgs(1, "path of the new binary, such as ./cvlab"),
 		RunE: func(cmd *cobra.Command, args []string) error { return upgrade(cmd.Context(), env, args[0], dryRun) },
@@ -112,7 +112,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 		}
 	}
 	printByHand(env.IO, plan)
-	env.Hint("Check the version of each machine: cvlab cluster")
+	env.Hint("Check the version of each machine: cvlab machine list")
 	return nil
 }
 
@@ -148,7 +148,7 @@ func sendProgram(ctx context.Context, ios *term.IO, c *client.Client, path strin
 	program, err := c.SendProgram(ctx, io.TeeReader(file, bar), keep)
 	bar.Clear()
 	if no, refused := errors.AsType[*api.Error](err); refused && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
-		return program, fmt.Errorf("the node at %s is too old for cvlab upgrade\nReplace the binary and restart the node manually, one machine at a time", c.URL())
+		return program, fmt.Errorf("the version at %s is too old for cvlab upgrade\nReplace the binary and restart cvlab manually, one machine at a time", c.URL())
 	}
 	if err != nil {
 		return program, fmt.Errorf("%s: %w; no machine was upgraded", filepath.Base(path), err)
@@ -310,7 +310,7 @@ func replaced(plan []upgradeOf) (list []upgradeOf) {
 // printPlan lists the steps in order, followed by the machines that are skipped.
 func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
-	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION")
+	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION").Reword()
 	for i, x := range plan {
 		step, what := "-", x.why
 		switch {
@@ -318,6 +318,8 @@ func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 			step, what = fmt.Sprint(i+1), "replace and restart (last, because it is the leader)"
 		case x.do == stepReplace:
 			step, what = fmt.Sprint(i+1), "replace and restart"
+		case x.do == stepAway:
+			what = ios.Reword(x.why)
 		case x.do == stepHas:
 			what = "already up to date"
 		case x.do == stepHand:
@@ -336,10 +338,10 @@ func printByHand(ios *term.IO, plan []upgradeOf) {
 		}
 		fmt.Fprintf(ios.Stdout, "\nUpgrade %s manually (%s):\n", term.Plain(x.node.Name), term.Plain(x.why))
 		if x.of.PreparedFile == "" {
-			fmt.Fprintln(ios.Stdout, "  Replace its cvlab binary with this one, then restart the node: systemctl restart cvlab")
+			fmt.Fprintln(ios.Stdout, ios.Reword("  Replace its cvlab binary with this one, then restart the node: systemctl restart cvlab"))
 			continue
 		}
-		fmt.Fprintf(ios.Stdout, "  %s\n  Then restart the node with the same options. Experiments keep running.\n",
+		fmt.Fprintf(ios.Stdout, ios.Reword("  %s\n  Then restart the node with the same options. Experiments keep running.\n"),
 			term.Plain(term.ShellLine([]string{"install", "-m", "755", x.of.PreparedFile, x.of.File})))
 	}
 }

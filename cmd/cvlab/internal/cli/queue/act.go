@@ -31,8 +31,8 @@ type selection struct {
 }
 
 func (s *selection) flags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&s.project, "project", "", "select all experiments of this project")
-	c.Flags().StringSliceVar(&s.status, "status", nil, "select all experiments with this status")
+	c.Flags().StringVar(&s.project, "project", "", "select all runs of this project")
+	c.Flags().StringSliceVar(&s.status, "status", nil, "select all runs with this status")
 	return c
 }
 
@@ -40,10 +40,10 @@ func (s *selection) flags(c *cobra.Command) *cobra.Command {
 func actionCommands(env *cli.Env) []*cobra.Command {
 	var list []*cobra.Command
 	for _, a := range []struct{ verb, short, done, next string }{
-		{"cancel", "Cancel pending or running experiments", "cancelled:", "Requeue: cvlab retry %s"},
-		{"retry", "Requeue failed or cancelled experiments", "back in the queue:", "View the queue: cvlab queue"},
-		{"hold", "Prevent pending experiments from starting", "held:", "Undo: cvlab release %s"},
-		{"release", "Return held experiments to the queue", "released:", "View the queue: cvlab queue"},
+		{"cancel", "Cancel pending or active runs", "cancelled:", "Requeue: cvlab retry %s"},
+		{"retry", "Requeue failed or cancelled runs", "back in the queue:", "View the queue: cvlab queue"},
+		{"hold", "Prevent pending runs from starting", "held:", "Undo: cvlab release %s"},
+		{"release", "Return held runs to the queue", "released:", "View the queue: cvlab queue"},
 	} {
 		var s selection
 		var current bool
@@ -61,11 +61,11 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 				return bulk(env, cmd, request, args, s, a.done, a.next)
 			},
 		})
-		c.Flags().Var(env.SweepFlag(&s.sweep), "sweep", "select all experiments of a sweep, given by name or by the ID of its first experiment")
+		c.Flags().Var(env.SweepFlag(&s.sweep), "sweep", "select all runs of a sweep, given by name or by the ID of its first run")
 		if a.verb == "retry" {
 			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
 			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
-			c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new experiments, like rerun --current")
+			c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new runs, like rerun --current")
 			retryFlags(c.Flags(), &request.RetryOptions)
 		}
 		list = append(list, c)
@@ -75,7 +75,7 @@ func actionCommands(env *cli.Env) []*cobra.Command {
 
 // retryFlags defines the flags for the options of a submission that a retry can change.
 func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
-	help := func(key string) string { return message.New("option." + key).String() }
+	help := func(key string) string { return message.New("option." + key).In(message.English) }
 	number := func(name string, to **int) {
 		flags.Func(name, help(name), func(text string) error {
 			n, err := strconv.Atoi(text)
@@ -87,10 +87,10 @@ func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
 	flags.StringVar(&o.Device, "device", "", help("device"))
 	flags.StringVar(&o.GPUMemory, "gpu-memory", "", help("gpu_memory"))
 	flags.StringVar(&o.Memory, "memory", "", help("memory"))
-	flags.IntVar(&o.Nodes, "nodes", 0, help("nodes"))
+	flags.IntVar(&o.Nodes, "machines", 0, help("nodes"))
 	number("gpus", &o.GPUs)
 	number("cpus", &o.CPUs)
-	flags.Func("dataset", "continue with the current version of dataset `NAME`, or with NAME@VERSION; also for pending and held experiments (repeatable)", func(text string) error {
+	flags.Func("dataset", "continue with the current version of dataset `NAME`, or with NAME@VERSION; also for pending and held runs (repeatable)", func(text string) error {
 		o.Datasets = cmp.Or(o.Datasets, &[]string{})
 		*o.Datasets = append(*o.Datasets, text)
 		return nil
@@ -145,11 +145,11 @@ func (s selection) addTo(env *cli.Env, cmd *cobra.Command, r *api.BulkRequest, n
 	some := s.project != "" || len(selected) > 0 || s.sweep > 0
 	switch {
 	case some && len(r.IDs) > 0:
-		return exitcode.Usagef("Specify either experiment IDs or filters such as --project and --status, not both")
+		return exitcode.Usagef("Specify either run IDs or filters such as --project and --status, not both")
 	case some:
 		r.Select = &api.BulkSelect{Project: s.project, Status: selected, Sweep: s.sweep}
 	case len(r.IDs) == 0:
-		return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
+		return cli.UsageError(cmd, "Missing run IDs, such as 3 5-9")
 	}
 	return nil
 }
@@ -187,10 +187,10 @@ func priorityCommand(env *cli.Env) *cobra.Command {
 	var s selection
 	return s.flags(&cobra.Command{
 		Use:   "priority ID… LEVEL | priority --project P --status S LEVEL",
-		Short: "Set the priority of experiments: low, normal, high or urgent",
+		Short: "Set the priority of runs: low, normal, high or urgent",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
-				return cli.UsageError(cmd, "Missing experiment IDs or level (low, normal, high or urgent)")
+				return cli.UsageError(cmd, "Missing run IDs or level (low, normal, high or urgent)")
 			}
 			level := args[len(args)-1]
 			if _, err := fsm.ParsePriority(level); err != nil {

@@ -29,10 +29,10 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 		Short: "Delete the files of finished runs from all machines",
 		Long: `Delete the output, metrics, checkpoints and all other files of finished runs, including their
 copies. Offline machines delete theirs when they are back. The record of each run (ID, config,
-results and cost) is kept, so it can still be rerun or cloned.
+results and cost) is kept, so it can still be rerun.
 
 Environment snapshots, and shipped code larger than 2 MiB, are deleted with the last run that uses
-them. Rerunning such a run then needs --code or --environment.
+them. Rerunning such a run then needs --code or --python.
 
 The command names the selected runs that are tagged keep or are the best of their project, and asks
 about them separately. With --yes they are deleted too, unless you add --spare-kept.`,
@@ -53,11 +53,11 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
 			some := s.project != "" || user != "" || len(selected) > 0 || older > 0
 			switch {
 			case some && len(q.IDs) > 0:
-				return exitcode.Usagef("Specify either experiment IDs or --project, --user, --status and --older-than, not both")
+				return exitcode.Usagef("Specify either run IDs or --project, --user, --status and --older-than, not both")
 			case some:
 				q.Select = &api.BulkSelect{Project: s.project, User: user, Status: selected, OlderThan: older}
 			case len(q.IDs) == 0:
-				return cli.UsageError(cmd, "Missing experiment IDs, such as 3 5-9")
+				return cli.UsageError(cmd, "Missing run IDs, such as 3 5-9")
 			}
 			return env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 				return deleteFiles(ctx, env.IO, c, q, yes, dry)

@@ -88,7 +88,7 @@ func (x listing) printRows(ios *term.IO) error {
 // printHint names the likely next command.
 func (x listing) printHint(ios *term.IO) {
 	if len(x.rows) == 0 {
-		ios.Hint("Submit an experiment: cvlab run config.yaml")
+		ios.Hint("Submit a run: cvlab run config.yaml")
 		return
 	}
 	hint := fmt.Sprintf("Details: cvlab show %d", x.page.Experiments[0].ID)
@@ -105,7 +105,7 @@ func (x listing) printHint(ios *term.IO) {
 		}
 	}
 	if slices.ContainsFunc(x.rows, display.Row.Folded) {
-		hint += "\nTo list the experiments of a sweep, add --unfold"
+		hint += "\nTo list the runs of a sweep, add --unfold"
 	}
 	ios.Hint("%s", hint)
 }

@@ -58,9 +58,9 @@ func mineCommand(env *cli.Env) *cobra.Command {
 		Use:     "mine",
 		Aliases: []string{"home"},
 		Short:   "Show your recent results, your queue and free GPUs",
-		Long: `Show an overview of your experiments, with one line per sweep.
+		Long: `Show an overview of your runs, with one line per sweep.
 
-It lists the experiments that finished since you last ran it on this computer, or in the last
+It lists the runs that finished since you last ran it on this computer, or in the last
 day on first use. Running it again within 30 minutes shows the same list. With --since or
 --json, nothing is marked as seen, so scripts do not hide results from you.
 
@@ -69,7 +69,7 @@ day on first use. Running it again within 30 minutes shows the same list. With -
 		Args: cli.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return mine(ctx, env.IO, c, since) }),
 	}
-	c.Flags().StringVar(&since, "since", "", "show experiments that finished since this time: 2026-12-19, 2026-12-19T14:30, yesterday, -7d")
+	c.Flags().StringVar(&since, "since", "", "show runs that finished since this time: 2026-12-19, 2026-12-19T14:30, yesterday, -7d")
 	return c
 }
 

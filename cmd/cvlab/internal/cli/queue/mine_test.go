@@ -28,7 +28,7 @@ func TestNewsLastForAVisit(t *testing.T) {
 func TestKeptGPUsAreNotFree(t *testing.T) {
 	now := time.Now()
 	var out bytes.Buffer
-	err := printGlance(&term.IO{Stdout: &out}, overview{Share: api.Share{Fraction: 0.25, GPUSeconds: 5400}, GPUs: []api.GPUTimeline{
+	err := printGPUUsers(&term.IO{Stdout: &out}, overview{Share: api.Share{Fraction: 0.25, GPUSeconds: 5400}, GPUs: []api.GPUTimeline{
 		{Name: "a", Index: 0, State: "idle"},
 		{Name: "a", Index: 1, State: "idle", Kept: &api.Kept{Experiment: 315, User: "tom"}},
 		{Name: "a", Index: 2, State: "busy", Spans: []api.Span{{User: "ana", Running: true, To: new(now.Add(time.Hour))}, {User: "next"}}},

@@ -13,7 +13,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func printOverview(ios *term.IO, x overview, now time.Time) error {
+// overviewCells formats the cells of an overview for an output.
+type overviewCells struct {
+	overview
+	ios *term.IO
+}
+
+func printOverview(ios *term.IO, o overview, now time.Time) error {
+	x := overviewCells{o, ios}
 	waiting := display.BySweep(x.Waiting)
 	for _, part := range []struct {
 		title   string
@@ -54,7 +61,7 @@ func printOverview(ios *term.IO, x overview, now time.Time) error {
 	if len(waiting) > forecastLines {
 		fmt.Fprintf(ios.Stdout, "%d queued in total: cvlab queue --user %s\n\n", len(x.Waiting), term.Plain(x.User))
 	}
-	return printGlance(ios, x, now)
+	return printGPUUsers(ios, o, now)
 }
 
 func (x overview) sweep(e api.Experiment) *api.Sweep {
@@ -65,12 +72,12 @@ func (x overview) sweep(e api.Experiment) *api.Sweep {
 }
 
 // best formats the best value of an experiment or of its sweep. It returns "" if there is none.
-func (x overview) best(e api.Experiment) string {
+func (x overviewCells) best(e api.Experiment) string {
 	if s := x.sweep(e); s != nil {
 		if s.Best == nil || s.Ranking == nil {
 			return ""
 		}
-		return fmt.Sprintf("best %s %s (experiment %s)", s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed)) +
+		return fmt.Sprintf(x.ios.Reword("best %s %s (experiment %s)"), s.Ranking.Metric, display.Number(api.Number(s.Best.Value)), display.BestRun(s.Best.ID, s.Best.Failed)) +
 			display.Fallback(s.Ranking)
 	}
 	return display.Result(e.Result)
@@ -102,7 +109,7 @@ func statesOf(line []api.Experiment) string {
 	return strings.Join(words, ", ")
 }
 
-func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
+func (x overviewCells) endedCells(line []api.Experiment, now time.Time) []string {
 	e := line[0]
 	result := x.best(e)
 	if i := slices.IndexFunc(line, func(e api.Experiment) bool { return e.Status == fsm.Failed }); e.Sweep != nil && i >= 0 {
@@ -115,11 +122,11 @@ func (x overview) endedCells(line []api.Experiment, now time.Time) []string {
 	return []string{statesOf(line), display.Since(e, now), result}
 }
 
-func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
+func (x overviewCells) runningCells(line []api.Experiment, now time.Time) []string {
 	e, progress, left := line[0], "-", line[0].ExpectedEnd.LeftText(now)
 	if s := x.sweep(e); s != nil {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		progress, left = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(line)), s.ExpectedEnd.LeftText(now)
+		progress, left = fmt.Sprintf("%d of %d finished, %s", ended, s.Total, runningCounts(x.ios, line)), s.ExpectedEnd.LeftText(now)
 	} else if e.Progress != nil {
 		progress = display.Progress(*e.Progress)
 	}
@@ -140,15 +147,15 @@ func (x overview) runningCells(line []api.Experiment, now time.Time) []string {
 }
 
 // runningCounts counts running experiments, separately from those on unreachable machines.
-func runningCounts(line []api.Experiment) string {
+func runningCounts(ios *term.IO, line []api.Experiment) string {
 	reachable := len(slices.DeleteFunc(slices.Clone(line), display.Unreachable))
 	if reachable == len(line) {
 		return fmt.Sprintf("%d running", reachable)
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%d unreachable, %d running", len(line)-reachable, reachable), ", 0 running")
+	return strings.TrimSuffix(fmt.Sprintf(ios.Reword("%d unreachable, %d running"), len(line)-reachable, reachable), ", 0 running")
 }
 
-func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {
+func (x overviewCells) waitingCells(line []api.Experiment, now time.Time) []string {
 	forecast := display.Note(line[0])
 	if i := slices.IndexFunc(x.Next, func(why api.Explanation) bool { return why.ID == line[0].ID }); i >= 0 {
 		forecast = strings.TrimPrefix(x.Next[i].Requeued+" · "+x.Next[i].Headline(now), " · ")
@@ -156,9 +163,9 @@ func (x overview) waitingCells(line []api.Experiment, now time.Time) []string {
 	return []string{statesOf(line), forecast}
 }
 
-// printGlance prints which GPUs are free, who holds the others and until when, and the user's
+// printGPUUsers prints which GPUs are free, who holds the others and until when, and the user's
 // usage.
-func printGlance(ios *term.IO, x overview, now time.Time) error {
+func printGPUUsers(ios *term.IO, x overview, now time.Time) error {
 	type holding struct {
 		gpus []string
 		ends []time.Time
@@ -182,7 +189,7 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 			}
 			continue
 		case g.Kept != nil:
-			who = g.Kept.Text(now)
+			who = display.Kept(ios, g.Kept, now)
 		case g.State == "idle":
 			free = append(free, name)
 			continue
@@ -192,7 +199,7 @@ func printGlance(ios *term.IO, x overview, now time.Time) error {
 	term.PrintText(ios.Stdout, "", strings.TrimSuffix(fmt.Sprintf("%d of %s free: %s", len(free), term.Count(len(x.GPUs), "GPU"), strings.Join(free, " ")), ": "))
 	display.PrintAvailability(ios, x.Availability, now)
 	if len(held) > 0 {
-		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES")
+		t := term.NewTable(ios.Stdout, "USED BY", "GPUS", "UNTIL", "DEVICES").Reword()
 		for _, who := range slices.Sorted(maps.Keys(held)) {
 			h, until := held[who], "-"
 			if len(h.ends) > 0 {

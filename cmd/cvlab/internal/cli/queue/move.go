@@ -30,8 +30,8 @@ func printMoved(ios *term.IO, moved api.Moved) error {
 func moveCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move ID… up|down|top|bottom|before=ID",
-		Short: "Reorder pending experiments within their priority",
-		Args:  cli.RangeArgs(2, math.MaxInt, "experiment IDs or position, such as 3 5-9 top"),
+		Short: "Reorder pending runs within their priority",
+		Args:  cli.RangeArgs(2, math.MaxInt, "run IDs or position, such as 3 5-9 top"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			numbers, err := env.ExperimentIDs(cmd.Context(), args[:len(args)-1])
 			if err != nil {

@@ -44,28 +44,28 @@ func queueCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "queue",
 		Aliases: []string{"ls", "status"},
-		Short:   "List running and queued experiments",
-		Long: `List running and queued experiments. With --all, --status, --sweep, --text, --since or --until,
-finished experiments are included too. Dates are in this machine's time zone.
+		Short:   "List active and queued runs",
+		Long: `List active and queued runs. With --all, --status, --sweep, --text, --since or --until,
+finished runs are included too. Dates are in this machine's time zone.
 
   cvlab queue --sweep 17 --sort best.val_acc -n 3   # the three best runs of a sweep
   cvlab queue --status failed --since yesterday     # failures since yesterday at 00:00
   cvlab queue --text "user:ana lr<0.01 ended>-7d"   # filter by user, values and dates`,
-		Args: cli.ExactArgs(0, "\nTo view one experiment: cvlab show ID"),
+		Args: cli.ExactArgs(0, "\nTo view one run: cvlab show ID"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return listQueue(env, cmd, f) },
 	}
-	c.Flags().BoolVarP(&f.all, "all", "a", false, "include finished experiments")
+	c.Flags().BoolVarP(&f.all, "all", "a", false, "include finished runs")
 	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held; or paused alone")
 	c.Flags().StringVar(&f.project, "project", "", "filter by project")
 	c.Flags().StringVar(&f.user, "user", "", "filter by user")
-	c.Flags().BoolVar(&f.mine, "mine", false, "list only your own experiments")
+	c.Flags().BoolVar(&f.mine, "mine", false, "list only your own runs")
 	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep the list up to date; in a pipe, print it again after each change")
-	c.Flags().BoolVar(&f.unfold, "unfold", false, "on a terminal, list each experiment of a sweep instead of one row per sweep")
-	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of experiments to list, up to 1000")
-	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "filter by sweep, given by name or by the ID of its first experiment")
+	c.Flags().BoolVar(&f.unfold, "unfold", false, "on a terminal, list each run of a sweep instead of one row per sweep")
+	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of runs to list, up to 1000")
+	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "filter by sweep, given by name or by the ID of its first run")
 	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
-	c.Flags().StringVar(&f.since, "since", "", "list experiments that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
-	c.Flags().StringVar(&f.until, "until", "", "list experiments that had finished by this time")
+	c.Flags().StringVar(&f.since, "since", "", "list runs that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
+	c.Flags().StringVar(&f.until, "until", "", "list runs that had finished by this time")
 	c.Flags().StringVar(&f.sort, "sort", "", "sort key, such as best.val_loss (best run first), -metrics.val_acc (highest last value first), min.loss, -ended, name or params.lr")
 	c.Flags().StringVar(&f.cursor, "cursor", "", "continue from the \"next\" field of a previous page's JSON")
 	return c

@@ -19,14 +19,14 @@ func resumableCommand(env *cli.Env) *cobra.Command {
 	var user, onResume string
 	c := s.flags(&cobra.Command{
 		Use:   "resumable [ID | ID… yes|no|auto]",
-		Short: "Show or change how experiments resume, and which may be paused",
-		Long: `Show or change whether experiments are resumable. Time-slicing may pause a resumable run right
+		Short: "Show or change how runs resume, and which may be paused",
+		Long: `Show or change whether runs are resumable. Time-slicing may pause a resumable run right
 after a checkpoint to let a shorter one start. With auto, a run is resumable once cvlab has seen
 the same script with the same options resume. Without arguments, list what was seen of each
 program. Learn more: cvlab help resuming, cvlab help time-slicing
 
   cvlab resumable                 # programs that resumed or started over
-  cvlab resumable 17              # whether experiment 17 is resumable, and why
+  cvlab resumable 17              # whether run 17 is resumable, and why
   cvlab resumable 17 20-25 yes
   cvlab resumable 17 no           # never pause it
   cvlab resumable 17 --on-resume '--resume {checkpoint}'   # arguments for its later attempts
@@ -73,7 +73,7 @@ program. Learn more: cvlab help resuming, cvlab help time-slicing
 	})
 	c.Flags().StringVar(&user, "user", "", "list only this user's programs; use me for yourself")
 	c.Flags().StringVar(&onResume, "on-resume", "", "set the arguments that later attempts get, or none, or auto")
-	c.AddCommand(cli.ExperimentCommand(env, "clear", "Forget whether an experiment's program resumed or started over",
+	c.AddCommand(cli.ExperimentCommand(env, "clear", "Forget whether a run's program resumed or started over",
 		func(ctx context.Context, c *client.Client, id uint64) (api.MessageAnswer, error) {
 			return c.ClearResumeRecord(ctx, id)
 		}, func(ios *term.IO, _ uint64, done api.MessageAnswer) error { return cli.PrintMessage(ios, done) }))
@@ -109,7 +109,7 @@ func printResumeRecords(ios *term.IO, found api.ResumeRecords) error {
 	if len(found.Records) == 0 {
 		return ios.Done(found, "No program has been seen to resume or start over. Declare a run resumable with: cvlab resumable ID yes")
 	}
-	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", "EXPERIMENT", "WHEN"), time.Now()
+	t, now := term.NewTable(ios.Stdout, "USER", "PROGRAM", "OBSERVED", "EXPERIMENT", "WHEN").Reword(), time.Now()
 	for _, r := range found.Records {
 		verdict := "resumed"
 		if r.Verdict == api.StartedOver {

@@ -57,7 +57,7 @@ func retriable(ctx context.Context, c *client.Client, r api.BulkRequest) (ids []
 			return nil, err
 		}
 		if !slices.Contains(ended, d.Status) {
-			return nil, exitcode.Usagef("Experiment %d is %s, not failed or cancelled. To run it again: cvlab rerun %[1]d --current", id, d.Status)
+			return nil, exitcode.Usagef("Run %d is %s, not failed or cancelled. To run it again: cvlab rerun %[1]d --current", id, d.Status)
 		}
 	}
 	if r.Select == nil {
@@ -81,7 +81,7 @@ func retriable(ctx context.Context, c *client.Client, r api.BulkRequest) (ids []
 		query.Cursor = page.Next
 	}
 	if len(ids) == 0 {
-		return nil, errors.New("none of your failed or cancelled experiments match")
+		return nil, errors.New("none of your failed or cancelled runs match")
 	}
 	slices.Sort(ids)
 	return ids, nil

@@ -26,7 +26,7 @@ func showCommand(env *cli.Env) *cobra.Command {
 		}
 		return d, err
 	}
-	return cli.ExperimentCommand(env, "show", "Show an experiment and its attempts", ask, printDetail)
+	return cli.ExperimentCommand(env, "show", "Show a run and its attempts", ask, printDetail)
 }
 
 // shown is an experiment with the machines, which map its GPUs to their indexes.
@@ -56,7 +56,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if term.IsTerminal(out) && display.Unreachable(d.Experiment) {
 		d.ExpectedEnd = nil
 	}
-	line("experiment", fmt.Sprintf("%d  %s", d.ID, d.Name))
+	line(ios.Reword("experiment"), fmt.Sprintf("%d  %s", d.ID, d.Name))
 	line("status", status)
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
 	d.Restart = nil // it has a line of its own
@@ -185,7 +185,7 @@ func printAttempts(ios *term.IO, d shown) error {
 		said += "\n" + sentence
 		return sentence
 	}
-	t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT").Optional("STARTED")
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "NODE", "GPUS", "STARTED", "DURATION", "RESULT").Reword().Optional("STARTED")
 	for _, a := range d.Attempts {
 		from := ""
 		if r := a.Resumed; r != nil && terminal {

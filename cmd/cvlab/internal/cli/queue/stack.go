@@ -15,7 +15,7 @@ import (
 
 func stackCommand(env *cli.Env) *cobra.Command {
 	var attempt int
-	cmd := cli.ExperimentCommand(env, "stack", "Show the Python stacks of an experiment's ranks and workers",
+	cmd := cli.ExperimentCommand(env, "stack", "Show the Python stacks of a run's ranks and workers",
 		func(ctx context.Context, c *client.Client, id uint64) (api.Stacks, error) {
 			return c.Stacks(ctx, id, attempt)
 		},
@@ -23,8 +23,8 @@ func stackCommand(env *cli.Env) *cobra.Command {
 			_, err := fmt.Fprint(ios.Stdout, term.PlainLines(s.Text(time.Now())))
 			return err
 		})
-	cmd.Long = `Show the Python stacks of an experiment's ranks and workers, on all of its machines.
-The experiment keeps running. For an attempt that has ended, show the stacks that were
+	cmd.Long = `Show the Python stacks of a run's ranks and workers, on all of its machines.
+The run continues. For an attempt that has ended, show the stacks that were
 saved when it stalled. Learn more: cvlab help stalls`
 	cmd.Flags().IntVar(&attempt, "attempt", 0, "attempt number (default: the running attempt, or else the last one that stalled)")
 	return cmd

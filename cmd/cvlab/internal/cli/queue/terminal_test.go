@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,5 +101,30 @@ func TestWhyGroupsIdenticalLines(t *testing.T) {
 		" 2 machines too small (gpu1, gpu3) GPU 0,1 has 24 GiB gpu2 too small GPU 0 has 24 GiB GPU 1 has 12 GiB"
 	if got := strings.Join(strings.Fields(screen.String()), " "); got != want {
 		t.Errorf("got\n%s\nwant %s", screen, want)
+	}
+}
+
+func TestBriefWhy(t *testing.T) {
+	now, long := time.Now(), strings.Repeat("and so on ", 40)
+	for want, x := range map[string]api.Explanation{
+		"All 6 GPUs busy · 2nd in line · start time unknown\nTo start it: a free GPU\nMore: cvlab why 7 --details": {
+			Status: fsm.Pending, Summary: "all 6 GPUs busy", Sentence: long, Line: 2, Start: "a free GPU", Nodes: make([]api.NodeReason, 6),
+		},
+		"Expected to finish":           {Status: fsm.Running, Sentence: "running", Left: &api.Estimate{At: now.Add(time.Hour)}},
+		"…\nno progress":               {Status: fsm.Running, Sentence: long, Stall: &api.Stall{Sentence: "no progress " + long}},
+		"gpu4 went offline":            {Status: fsm.Running, Sentence: "running", Outage: &api.Outage{Node: "gpu4", OfflineAt: &now}},
+		"lr\nOutput: cvlab logs 7":     {Status: fsm.Failed, Sentence: "failed:\nKeyError: lr"},
+		"… (see --details)":            {Status: fsm.Failed, Sentence: "failed: \x1b[2J" + long},
+		"completed\nMore: cvlab why 7": {Status: fsm.Completed, Sentence: "completed", Waited: []string{long}},
+	} {
+		x.ID = 7
+		for _, width := range []int{80, 120} {
+			lines := briefWhy(x, width, now)
+			text := strings.Join(lines, "\n")
+			tooWide := slices.ContainsFunc(lines, func(line string) bool { return term.Columns(line) > width })
+			if strings.Count(text, "\n") > 2 || tooWide || !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
+				t.Errorf("want %q within three lines of %d columns:\n%s", want, width, text)
+			}
+		}
 	}
 }

@@ -40,8 +40,8 @@ func timeLimitCommand(env *cli.Env) *cobra.Command {
 	var s selection
 	return s.flags(&cobra.Command{
 		Use:   "time-limit ID… LIMIT | time-limit --project P --status S LIMIT",
-		Short: "Change the time limit of pending or running experiments",
-		Long: `Change the time limit of pending or running experiments. The limit counts from the start of the
+		Short: "Change the time limit of pending or active runs",
+		Long: `Change the time limit of pending or active runs. The limit counts from the start of the
 attempt and continues across pauses. A run that is already past it is stopped. Only an administrator
 can extend a run that was backfilled, or extend a run into someone else's reservation.
 
@@ -50,7 +50,7 @@ can extend a run that was backfilled, or extend a run into someone else's reserv
   cvlab retry 17 --time-limit 36h     # continue a run that has timed out`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
-				return cli.UsageError(cmd, "Missing experiment IDs or limit (such as 12h, or none)")
+				return cli.UsageError(cmd, "Missing run IDs or limit (such as 12h, or none)")
 			}
 			limit, err := parseLimit(args[len(args)-1])
 			if err != nil {

@@ -34,12 +34,12 @@ func waitCommand(env *cli.Env) *cobra.Command {
 	var f waitFlags
 	c := &cobra.Command{
 		Use:   "wait ID… | wait --sweep N | wait --project P",
-		Short: "Wait for experiments to finish",
-		Long: `Wait until all specified experiments have finished, including their pauses and automatic retries,
+		Short: "Wait for runs to finish",
+		Long: `Wait until all specified runs have finished, including their pauses and automatic retries,
 and print each one as it finishes. The wait survives the failure of any machine. --project waits for
-the experiments that are currently running or queued in that project.
+the runs that are currently running or queued in that project.
 
-Exits with 0 if all experiments completed (with --any, at least one), 8 if one failed or was
+Exits with 0 if all runs completed (with --any, at least one), 8 if one failed or was
 cancelled, and 124 on timeout.
 
   cvlab wait 17 20-25 && echo "all completed"
@@ -57,14 +57,14 @@ cancelled, and 124 on timeout.
 				}
 			}
 			if given != 1 {
-				return cli.UsageError(cmd, "Specify exactly one of experiment IDs, --sweep and --project")
+				return cli.UsageError(cmd, "Specify exactly one of run IDs, --sweep and --project")
 			}
 			return runWait(cmd.Context(), env, f, numbers)
 		},
 	}
-	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "wait for a sweep, given by name or by the ID of its first experiment")
-	c.Flags().StringVar(&f.project, "project", "", "wait for the running and queued experiments of this project")
-	c.Flags().BoolVar(&f.any, "any", false, "return as soon as one experiment finishes")
+	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "wait for a sweep, given by name or by the ID of its first run")
+	c.Flags().StringVar(&f.project, "project", "", "wait for the active and queued runs of this project")
+	c.Flags().BoolVar(&f.any, "any", false, "return as soon as one run finishes")
 	c.Flags().Var(&f.timeout, "timeout", "maximum time to wait, such as 90m or 12h")
 	return c
 }
@@ -188,7 +188,7 @@ func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) err
 		query.Set("cursor", page.Next)
 	}
 	if a.flags.sweep > 0 && len(known) == 0 {
-		return fmt.Errorf("sweep %d not found\nList experiments with: cvlab queue --all", a.flags.sweep)
+		return fmt.Errorf("sweep %d not found\nList runs with: cvlab queue --all", a.flags.sweep)
 	}
 	a.known = known
 	return nil
@@ -203,7 +203,7 @@ func (a *waitedFor) look() error {
 		if !e.Status.Ended() {
 			if e.Status == fsm.Held && !a.told[id] {
 				a.told[id] = true
-				fmt.Fprintf(a.ios.Stderr, "Experiment %d is held. To let it run: cvlab release %d\n", id, id)
+				fmt.Fprintf(a.ios.Stderr, "Run %d is held. To let it run: cvlab release %d\n", id, id)
 			}
 			continue
 		}
@@ -214,7 +214,7 @@ func (a *waitedFor) look() error {
 				line += " (stopped early)"
 			}
 			if e.Warning != "" {
-				fmt.Fprintf(a.ios.Stderr, "Experiment %d: %s\n", id, term.Plain(e.Warning))
+				fmt.Fprintf(a.ios.Stderr, "Run %d: %s\n", id, term.Plain(e.Warning))
 			}
 			fmt.Fprintln(a.ios.Stdout, term.Plain(line))
 		}

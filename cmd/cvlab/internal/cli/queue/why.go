@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -19,7 +20,18 @@ import (
 )
 
 func whyCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "why", "Explain why an experiment is waiting, stalled or failed", askWhy, printWhy)
+	var details bool
+	c := cli.ExperimentCommand(env, "why", "Explain why a run is waiting, stalled or failed", askWhy,
+		func(ios *term.IO, id uint64, why explanation) error {
+			if details || !term.IsTerminal(ios.Stdout) {
+				return printWhy(ios, id, why)
+			}
+			lines := briefWhy(why.Explanation, term.Width(ios.Stdout), time.Now())
+			_, err := fmt.Fprintln(ios.Stdout, strings.Join(lines, "\n"))
+			return err
+		})
+	c.Flags().BoolVar(&details, "details", false, "also show each machine and GPU, estimates and stacks (default unless the output is a terminal)")
+	return c
 }
 
 // explanation is an api.Explanation with the stacks of a run that stalled.
@@ -43,7 +55,7 @@ func askWhy(ctx context.Context, c *client.Client, id uint64) (x explanation, er
 }
 
 // Explain requests the explanation of an experiment, and returns a function that prints it as cvlab
-// why does.
+// why --details does.
 func Explain(ctx context.Context, c *client.Client, id uint64) (func(*term.IO) error, error) {
 	why, err := askWhy(ctx, c, id)
 	return func(ios *term.IO) error { return printWhy(ios, id, why) }, err
@@ -82,7 +94,7 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 		say("%s", text)
 	}
 	if x.StartsBy != nil {
-		say("Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns", api.DeadlineText(*x.StartsBy, now))
+		say(ios.Reword("Guaranteed to start by %s, unless a higher-priority experiment arrives or a backfilled run overruns"), api.DeadlineText(*x.StartsBy, now))
 	}
 	printStacks(ios, why, now)
 	switch {
@@ -148,7 +160,7 @@ func printPlaces(ios *term.IO, x api.Explanation, now time.Time) {
 				continue
 			}
 			if g.Kept != nil {
-				g.Sentence = g.Kept.Text(now)
+				g.Sentence = display.Kept(ios, g.Kept, now)
 			}
 			m.gpus = group{names: []string{strconv.Itoa(g.Index)}, sentence: g.Sentence}.add(m.gpus, merge)
 		}

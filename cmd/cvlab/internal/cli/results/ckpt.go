@@ -19,9 +19,9 @@ import (
 // CkptCommand returns "cvlab ckpt" without its subcommand "done", which exists only on Linux.
 func CkptCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "ckpt",
-		Short: "List checkpoints, or mark one as complete from within a run",
-		Long: `A restarted experiment resumes from its latest complete checkpoint, whose path it finds in
+		Use:   "ckpt COMMAND",
+		Short: "Mark a checkpoint as complete from within a run",
+		Long: `A restarted run resumes from its latest complete checkpoint, whose path it finds in
 CVLAB_RESUME_FROM. To publish a checkpoint, rename it into CVLAB_CKPT_DIR:
 
   torch.save(state, f"{dir}/.epoch3.part"); os.replace(f"{dir}/.epoch3.part", f"{dir}/epoch3.pt")
@@ -34,10 +34,10 @@ If it cannot be renamed, mark it as complete after writing it:
 			if len(args) > 0 {
 				return cli.UnknownCommand(cmd, args[0])
 			}
-			return cli.UsageError(cmd, "Missing subcommand: ls ID or done PATH")
+			return cli.UsageError(cmd, "Missing subcommand: done PATH. To list checkpoints, use cvlab files ID")
 		},
 	}
-	c.AddCommand(ckptListCommand(env))
+	c.AddCommand(cli.ExperimentCommand(env, "ls", "List a run's checkpoints", findCheckpoints, printCheckpoints))
 	return c
 }
 
@@ -77,26 +77,24 @@ func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found ch
 	return found, nil
 }
 
-func ckptListCommand(env *cli.Env) *cobra.Command {
-	return cli.ExperimentCommand(env, "ls", "List an experiment's checkpoints", findCheckpoints, func(ios *term.IO, id uint64, found checkpoints) error {
-		if len(found.Checkpoints)+len(found.Unpublished) == 0 {
-			fmt.Fprintf(ios.Stdout, "Experiment %d has no checkpoints\n", id)
-			ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
-			return nil
-		}
-		t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "NODE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST")
-		t.Optional("DIGEST", "FILES", "NODE")
-		for _, k := range found.Checkpoints {
-			t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
-				k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])
-		}
-		for _, k := range found.Unpublished {
-			t.Row(fmt.Sprint(k.Attempt), "-", k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size), "-", "-")
-		}
-		if err := t.Flush(); err != nil {
-			return err
-		}
-		ios.Hint("Download the best one: cvlab get %d:best\nSee which one each attempt resumed from: cvlab show %[1]d", id)
+func printCheckpoints(ios *term.IO, id uint64, found checkpoints) error {
+	if len(found.Checkpoints)+len(found.Unpublished) == 0 {
+		fmt.Fprintf(ios.Stdout, ios.Reword("Experiment %d has no checkpoints\n"), id)
+		ios.Hint("Learn how to publish checkpoints: cvlab ckpt --help")
 		return nil
-	})
+	}
+	t := term.NewTable(ios.Stdout, "ATTEMPT", "SEQ", "NODE", "PATH", "FILES", "SIZE", "PUBLISHED", "DIGEST").Reword()
+	t.Optional("DIGEST", "FILES", "NODE")
+	for _, k := range found.Checkpoints {
+		t.Row(fmt.Sprint(k.Attempt), fmt.Sprint(k.Seq), k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size),
+			k.At.Local().Format(time.DateTime), k.Digest[:min(12, len(k.Digest))])
+	}
+	for _, k := range found.Unpublished {
+		t.Row(fmt.Sprint(k.Attempt), "-", k.Node, k.Path, fmt.Sprint(k.Files), term.Size(k.Size), "-", "-")
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	ios.Hint("Download the best one: cvlab get %d:best\nSee which one each attempt resumed from: cvlab show %[1]d", id)
+	return nil
 }

@@ -21,8 +21,8 @@ func diffCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "diff A B",
 		Aliases: []string{"compare"},
-		Short:   "Compare the config, code, packages, data and results of two experiments",
-		Args:    cli.ExactArgs(2, "experiment ID"),
+		Short:   "Compare the config, code, packages, data and results of two runs",
+		Args:    cli.ExactArgs(2, "run ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := env.ExperimentID(cmd.Context(), args[0])
 			if err != nil {

@@ -79,13 +79,13 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 	for _, e := range list {
 		changed, missing, err := x.run(ctx, e)
 		if err != nil {
-			return fmt.Errorf("export experiment %d: %w\nRepeat the command to resume", e.ID, err)
+			return fmt.Errorf("export run %d: %w\nRepeat the command to resume", e.ID, err)
 		}
 		switch {
 		case missing != "":
 			sum.Incomplete = append(sum.Incomplete, e.ID)
 			x.bar.Clear()
-			fmt.Fprintf(ios.Stderr, "Experiment %d is incomplete; see %s\n", e.ID, term.Plain(filepath.Join(dir, missing)))
+			fmt.Fprintf(ios.Stderr, "Run %d is incomplete; see %s\n", e.ID, term.Plain(filepath.Join(dir, missing)))
 		case changed:
 			sum.Exported++
 		default:
@@ -101,7 +101,7 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 	if err := ios.Done(sum, "%s", text); err != nil || len(sum.Incomplete) == 0 {
 		return err
 	}
-	return fmt.Errorf("files are missing from experiments %s\nIf a machine is offline, repeat the command when it is back", display.Ranges(sum.Incomplete))
+	return fmt.Errorf("files are missing from runs %s\nIf a machine is offline, repeat the command when it is back", display.Ranges(sum.Incomplete))
 }
 
 // finishedRuns returns the readable runs of some projects that have started and finished, oldest

@@ -19,23 +19,51 @@ import (
 )
 
 func filesCommand(env *cli.Env) *cobra.Command {
-	var attempt, rank int
+	var q client.FilesQuery
 	var all bool
 	c := &cobra.Command{
 		Use:   "files ID",
-		Short: "List an experiment's files",
-		Args:  cli.ExactArgs(1, "experiment ID"),
-		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			return listFiles(cmd.Context(), env.IO, c, client.FilesQuery{ID: id, Attempt: attempt, Rank: rank}, all || env.JSON || !term.IsTerminal(env.Stdout))
-		}),
+		Short: "List a run's files, checkpoints and media",
+		Example: `  cvlab files 17
+  cvlab files 17 --dir samples --step 12
+  cvlab files 17 --table predictions.csv`,
+		Args: cli.ExactArgs(1, "run ID"),
 	}
-	runFlags(c, &attempt, &rank)
+	media := addMediaFlags(c)
+	c.RunE = env.ConnectedWithID(func(ctx context.Context, c *client.Client, id uint64) error {
+		q.ID = id
+		switch {
+		case media.given():
+			return media.show(ctx, env.IO, c, q)
+		case env.JSON || !term.IsTerminal(env.Stdout):
+			return listFiles(ctx, env.IO, c, q, true)
+		}
+		err := listFiles(ctx, env.IO, c, q, all)
+		if errors.Is(err, api.ErrUnreachable) {
+			return err
+		}
+		// Published checkpoints are known even while the files are offline.
+		return cmp.Or(err, listCheckpointsAndMedia(ctx, env.IO, c, q))
+	})
+	runFlags(c, &q.Attempt, &q.Rank)
 	c.Flags().BoolVar(&all, "all", false, allFilesUsage+" (default unless the output is a terminal)")
 	return c
+}
+
+// listCheckpointsAndMedia supplements a list of files, so it omits what the server cannot report.
+// Unpublished checkpoints are among the files.
+func listCheckpointsAndMedia(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
+	if published, err := c.Checkpoints(ctx, q.ID); err == nil && len(published.Checkpoints) > 0 {
+		fmt.Fprintln(ios.Stdout, "\nPublished checkpoints:")
+		if err := printCheckpoints(ios, q.ID, checkpoints{CheckpointsAnswer: published}); err != nil {
+			return err
+		}
+	}
+	if media, err := allMedia(ctx, c, q); err == nil && len(media.Series) > 0 {
+		fmt.Fprintln(ios.Stdout, "\nMedia:")
+		return listSeries(ios, media)
+	}
+	return nil
 }
 
 const allFilesUsage = "include the shipped code, other inputs and __pycache__"
@@ -50,7 +78,7 @@ func noteAuxiliary(ios *term.IO, count int) {
 
 func runFlags(c *cobra.Command, attempt, rank *int) {
 	c.Flags().IntVar(attempt, "attempt", 0, "attempt number (default: the latest)")
-	c.Flags().IntVar(rank, "rank", 0, "rank of the machine in a multi-node experiment, starting at 0")
+	c.Flags().IntVar(rank, "rank", 0, "rank of the machine in a multi-machine run, starting at 0")
 }
 
 // filesShown is how many files a terminal gets; scripts get all.
@@ -73,7 +101,8 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		maps.Copy(dirLinks, page.DirLinks)
 		addMissing(&all, page)
 		page.Missing, page.Lost = all.Missing, all.Lost
-		page.MissingNote = page.Codes.Say("missing_note", all.Codes.Of("missing_note", all.MissingNote))
+		page.MissingNote = all.MissingNote
+		page.Codes.Set("missing_note", all.Codes.Of("missing_note", all.MissingNote))
 		page.Environments = union(all.Environments, page.Environments)
 		all = page
 		all.DirLinks = dirLinks
@@ -96,7 +125,6 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		return nil
 	}
 	t := term.NewTable(ios.Stdout, "PATH", "KIND", "SIZE", "MODIFIED")
-	t.Optional("KIND")
 	for _, f := range all.Files {
 		kind := f.Kind
 		if kind == "other" {

@@ -29,8 +29,8 @@ func getCommand(env *cli.Env) *cobra.Command {
 	var d download
 	c := &cobra.Command{
 		Use:   "get ID [PATH] [-o DIR] | get [sweep:]ID:best [-o DIR]",
-		Short: "Download an experiment's files",
-		Long: `Download one file, one directory or all files that an experiment wrote. PATH is as its program wrote
+		Short: "Download a run's files",
+		Long: `Download one file, one directory or all files that a run wrote. PATH is as its program wrote
 it, as "cvlab files" lists it, or a pattern. Every source of "cvlab run --file" works too.
 
 Each file appears only after it is complete and its checksum is verified. Rerun the command to resume
@@ -40,7 +40,7 @@ an interrupted download; files that are up to date are skipped.`,
   cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt
   cvlab get 17:best                   # its best checkpoint; 17:last is the last one
   cvlab get sweep:16:best             # that of the best run of a sweep`,
-		Args: cli.RangeArgs(1, 2, "experiment ID"),
+		Args: cli.RangeArgs(1, 2, "run ID"),
 		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), env, args) },
 	}
 	runFlags(c, &d.query.Attempt, &d.query.Rank)
@@ -136,7 +136,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
-			return fmt.Errorf("experiment %d has no files yet", q.ID)
+			return fmt.Errorf("run %d has no files yet", q.ID)
 		}
 		return errNoSuchFile
 	}

@@ -117,5 +117,5 @@ func (d download) getPath(ctx context.Context, ios *term.IO, c *client.Client, w
 }
 
 func (d download) notFound(ctx context.Context, c *client.Client, name string) error {
-	return fmt.Errorf("experiment %d has no file or directory %s\n%s", d.query.ID, term.Plain(name), listingHint(ctx, c, d.query))
+	return fmt.Errorf("run %d has no file or directory %s\n%s", d.query.ID, term.Plain(name), listingHint(ctx, c, d.query))
 }

@@ -19,7 +19,7 @@ func importCommand(env *cli.Env) *cobra.Command {
 		Use:   "import DIR",
 		Short: "Import an export, or past runs of W&B or a standalone cvlab-kit",
 		Long: `Import each run in an export, a cvlab-kit logs/ directory or a wandb/ directory as a finished
-experiment. Its config, metrics, files, times and outcome are displayed, compared and replicated like
+run. Its config, metrics, files, times and outcome are displayed, compared and replicated like
 those of any other run. An exported run that the cluster still knows only gets back the files that
 it has lost. DIR may also be one project's or one run's directory, or have wandb/ directories below it.
 
@@ -57,7 +57,7 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 		lines = append(lines, line)
 		count[line.State]++
 		if !ios.JSON {
-			fmt.Fprintln(ios.Stdout, term.Plain(importWords(line)))
+			fmt.Fprintln(ios.Stdout, term.Plain(importWords(ios, line)))
 		}
 	})
 	if ios.JSON {
@@ -87,13 +87,13 @@ func importRuns(ios *term.IO, cmd *cobra.Command, client *client.Client, q api.I
 	return nil
 }
 
-func importWords(x api.Imported) string {
+func importWords(ios *term.IO, x api.Imported) string {
 	what := fmt.Sprintf("%s (project %s, %s, %d files, %s)", x.Run, x.Project, x.Outcome, x.Files, term.Size(x.Bytes))
 	switch x.State {
 	case api.ImportNew:
-		return strings.TrimSuffix(fmt.Sprintf("%s imported as experiment %d; %s", what, x.Experiment, x.Warning), "; ")
+		return strings.TrimSuffix(fmt.Sprintf(ios.Reword("%s imported as experiment %d; %s"), what, x.Experiment, x.Warning), "; ")
 	case api.ImportKnown:
-		return fmt.Sprintf("%s already imported as experiment %d", x.Run, x.Experiment)
+		return fmt.Sprintf(ios.Reword("%s already imported as experiment %d"), x.Run, x.Experiment)
 	case api.ImportLeftOut:
 		if x.Run != "" {
 			return fmt.Sprintf("skipped: %s: %s", x.Run, x.Message)

@@ -22,12 +22,12 @@ func logsCommand(env *cli.Env) *cobra.Command {
 	var follow, raw, timestamps bool
 	c := &cobra.Command{
 		Use:   "logs ID",
-		Short: "Show an experiment's output",
-		Long: `Show an experiment's output so far. With --follow, stream it until the experiment finishes and
-exit with the experiment's exit code. Streaming continues across attempts and node failures.
+		Short: "Show a run's output",
+		Long: `Show a run's output so far. With --follow, stream it until the run finishes and
+exit with the run's exit code. Streaming continues across attempts and machine failures.
 
 The output of a run that was paused includes the attempts before its pauses.`,
-		Args: cli.ExactArgs(1, "experiment ID"),
+		Args: cli.ExactArgs(1, "run ID"),
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
 				return exitcode.Usagef("--attempt, --rank and --tail must not be negative")
@@ -42,9 +42,9 @@ The output of a run that was paused includes the attempts before its pauses.`,
 			return followLogs(cmd.Context(), env.IO, c, id, o, raw, timestamps)
 		}),
 	}
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream output until the experiment finishes")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream output until the run finishes")
 	c.Flags().IntVar(&o.Attempt, "attempt", 0, "attempt number (default: the latest)")
-	c.Flags().IntVar(&o.Rank, "rank", 0, "rank of the machine in a multi-node experiment")
+	c.Flags().IntVar(&o.Rank, "rank", 0, "rank of the machine in a multi-machine run")
 	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "show only this many lines from the end")
 	c.Flags().BoolVarP(&timestamps, "timestamps", "t", false, "show the time at which each line was written")
 	c.Flags().BoolVar(&raw, "raw", false, "do not escape control characters on a terminal")
@@ -74,7 +74,7 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 		return err
 	}
 	if body.Incomplete {
-		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing because the machine that stores them is unreachable; retry when it is back online")
+		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing because the machine that stores them is offline; retry when it is back online")
 	}
 	return nil
 }
@@ -128,5 +128,5 @@ func outcome(id uint64, f api.FinalStatus) error {
 	if f.ExitCode != nil && *f.ExitCode > 0 && *f.ExitCode < 256 {
 		code = *f.ExitCode
 	}
-	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d %s", id, term.Plain(cmp.Or(f.Sentence, string(f.Status))))}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("run %d %s", id, term.Plain(cmp.Or(f.Sentence, string(f.Status))))}
 }

@@ -32,7 +32,7 @@ func TestOutcome(t *testing.T) {
 				}
 				return
 			}
-			if got := cli.ExitCode(err); got != c.want || !strings.Contains(err.Error(), "experiment 7") {
+			if got := cli.ExitCode(err); got != c.want || !strings.Contains(err.Error(), "run 7") {
 				t.Errorf("got %d %v, want %d and the experiment's number", got, err, c.want)
 			}
 		})

@@ -18,51 +18,67 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
+// mediaFlags select the media of a run.
+type mediaFlags struct {
+	cmd                *cobra.Command
+	dir, table, sample string
+	step               float64
+}
+
+func addMediaFlags(c *cobra.Command) *mediaFlags {
+	f := &mediaFlags{cmd: c}
+	c.Flags().StringVar(&f.dir, "dir", "", "list the media in this directory by step")
+	c.Flags().Float64Var(&f.step, "step", 0, "list the media of this step or epoch")
+	c.Flags().StringVar(&f.sample, "sample", "", "list the media of this sample")
+	c.Flags().StringVar(&f.table, "table", "", "show the confusion matrix and average precision of this CSV file, or its first rows")
+	return f
+}
+
+func (f *mediaFlags) given() bool {
+	return slices.ContainsFunc([]string{"dir", "step", "sample", "table"}, f.cmd.Flags().Changed)
+}
+
+// show prints the selected media, or else all series.
+func (f *mediaFlags) show(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery) error {
+	if f.table != "" {
+		return showTable(ctx, ios, c, q, f.table)
+	}
+	all, err := allMedia(ctx, c, q)
+	if err != nil {
+		return err
+	}
+	only := url.Values{}
+	if f.cmd.Flags().Changed("step") {
+		only.Set("step", decimal(f.step))
+	}
+	if f.cmd.Flags().Changed("sample") {
+		only.Set("sample", f.sample)
+	}
+	if f.dir == "" && len(only) == 0 {
+		return listSeries(ios, all)
+	}
+	return listMediaFiles(ctx, ios, c, q, all, f.dir, only)
+}
+
+func allMedia(ctx context.Context, c *client.Client, q client.FilesQuery) (api.Media, error) {
+	for {
+		all, err := c.Media(ctx, q)
+		if err != nil || !all.Listing { // each request lists for up to a second
+			return all, err
+		}
+	}
+}
+
 func mediaCommand(env *cli.Env) *cobra.Command {
 	var q client.FilesQuery
-	var dir, table, sample string
-	var step float64
-	c := &cobra.Command{
-		Use:   "media ID",
-		Short: "List an experiment's images, videos and tables",
-		Example: `  cvlab media 17
-  cvlab media 17 --dir samples --step 12
-  cvlab media 17 --table predictions.csv`,
-		Args: cli.ExactArgs(1, "experiment ID"),
-		RunE: env.WithID(func(cmd *cobra.Command, id uint64, _ []string) error {
-			c, err := env.Connect()
-			if err != nil {
-				return err
-			}
-			if q.ID = id; table != "" {
-				return showTable(cmd.Context(), env.IO, c, q, table)
-			}
-			all, err := c.Media(cmd.Context(), q)
-			for err == nil && all.Listing { // each request lists for up to a second
-				all, err = c.Media(cmd.Context(), q)
-			}
-			if err != nil {
-				return err
-			}
-			only := url.Values{}
-			if cmd.Flags().Changed("step") {
-				only.Set("step", decimal(step))
-			}
-			if cmd.Flags().Changed("sample") {
-				only.Set("sample", sample)
-			}
-			if dir == "" && len(only) == 0 {
-				return listSeries(env.IO, all)
-			}
-			return listMediaFiles(cmd.Context(), env.IO, c, q, all, dir, only)
-		}),
-	}
+	c := &cobra.Command{Use: "media ID", Short: "List a run's images, videos and tables", Args: cli.ExactArgs(1, "run ID")}
+	media := addMediaFlags(c)
 	runFlags(c, &q.Attempt, &q.Rank)
 	c.Flags().Lookup("attempt").Usage = "attempt number (default: all attempts)"
-	c.Flags().StringVar(&dir, "dir", "", "list the files of the series in this directory")
-	c.Flags().Float64Var(&step, "step", 0, "list the files of this step or epoch")
-	c.Flags().StringVar(&sample, "sample", "", "list the files of this sample")
-	c.Flags().StringVar(&table, "table", "", "show the confusion matrix and average precision of this CSV file, or its first rows")
+	c.RunE = env.ConnectedWithID(func(ctx context.Context, c *client.Client, id uint64) error {
+		q.ID = id
+		return media.show(ctx, env.IO, c, q)
+	})
 	return c
 }
 
@@ -91,7 +107,7 @@ func listSeries(ios *term.IO, all api.Media) error {
 	if all.Note != "" {
 		_, _ = fmt.Fprintln(ios.Stderr, term.Plain(all.Note))
 	}
-	ios.Hint("List the files of a series: cvlab media %d --dir DIR\nTo view them, open the experiment's Media tab in the web UI", all.Experiment)
+	ios.Hint("List the files of a series: cvlab files %d --dir DIR\nTo view them, open the run's Media tab in the web UI", all.Experiment)
 	return nil
 }
 
@@ -123,11 +139,11 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 	}
 	switch found.Total = len(found.Files); {
 	case !known:
-		return fmt.Errorf("experiment %d has no media in %s\nList its series with: cvlab media %d", q.ID, term.Plain(dir), q.ID)
+		return fmt.Errorf("run %d has no media in %s\nList its series with: cvlab files %d", q.ID, term.Plain(dir), q.ID)
 	case ios.JSON:
 		return ios.PrintJSON(found)
 	case found.Total == 0:
-		_, err := fmt.Fprintf(ios.Stdout, "No matching files. List the series with: cvlab media %d\n", q.ID)
+		_, err := fmt.Fprintf(ios.Stdout, ios.Reword("No matching files. List the series with: cvlab media %d\n"), q.ID)
 		return err
 	}
 	if err := t.Flush(); err != nil {

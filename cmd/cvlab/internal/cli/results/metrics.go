@@ -28,13 +28,13 @@ func metricsCommand(env *cli.Env) *cobra.Command {
 	var attempt int
 	c := &cobra.Command{
 		Use:   "metrics ID [KEY...]",
-		Short: "Show an experiment's metrics",
+		Short: "Show a run's metrics",
 		Long: `Show the last, minimum, maximum and best value of each metric, and its split. Each metric's best
 value is at its own step. --csv prints every value; a repeated step has several rows.
 
 Metrics are read from the run's tables, JSON Lines files and TensorBoard events or, if it has none,
 from the epoch lines in its output. A run that was interrupted and resumed has one continuous series.`,
-		Args: cli.RangeArgs(1, math.MaxInt, "experiment ID"),
+		Args: cli.RangeArgs(1, math.MaxInt, "run ID"),
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if attempt < 0 {
 				return exitcode.Usagef("--attempt must not be negative")
@@ -92,11 +92,11 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 		}
 	}
 	if m.Error != "" && (!ios.JSON || len(keys) > 0) {
-		return fmt.Errorf("experiment %d: %s", id, term.Plain(m.Error))
+		return fmt.Errorf("run %d: %s", id, term.Plain(m.Error))
 	}
 	for _, k := range keys {
 		if !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return s.Key == k }) {
-			return fmt.Errorf("experiment %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
+			return fmt.Errorf("run %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
 		}
 	}
 	if ios.JSON {

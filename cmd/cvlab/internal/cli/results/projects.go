@@ -51,15 +51,15 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 				if cmd.Flags().Changed("on-resume") {
 					patch.OnResume = &onResume
 				}
-				if cmd.Flags().Changed("environment") {
+				if cmd.Flags().Changed("python") {
 					patch.Environment = &environment
 				}
 				if len(read) > 0 {
 					patch.AddRules = &read
 				}
 				return showProject(env, cmd, args[0], patch, unread)
-			case cmd.Flags().Changed("environment"):
-				return cli.UsageError(cmd, "Missing project name for --environment")
+			case cmd.Flags().Changed("python"):
+				return cli.UsageError(cmd, "Missing project name for --python")
 			case cmd.Flags().Changed("on-resume"):
 				return cli.UsageError(cmd, "Missing project name for --on-resume")
 			case metric != "":
@@ -80,17 +80,17 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 			}, printProjects)(cmd, args)
 		},
 	}
-	c.Flags().StringVar(&metric, "metric", "", "rank the project's experiments by this metric")
+	c.Flags().StringVar(&metric, "metric", "", "rank the project's runs by this metric")
 	c.Flags().StringVar(&goal, "goal", "", "whether higher or lower values are better: max or min; by default it follows from the metric's name, or else is max")
 	c.Flags().StringArrayVar(&read, "read", nil, "add a rule that reads metrics from the output: a piece of a line with {NAME} for each number, {epoch} or {step} for its position, {} to skip a number, ... to skip text and \\n to continue in a later line")
 	c.Flags().StringArrayVar(&unread, "unread", nil, "remove the rule with this number or text, or all")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what --read would match, and change nothing")
 	c.Flags().StringVar(&onResume, "on-resume", "", "your own default of cvlab run --on-resume in this project; auto removes it")
-	c.Flags().StringVar(&environment, "environment", "", "your own default of cvlab run --environment in this project, such as gpu1:~/envs/vision; auto removes it")
+	c.Flags().StringVar(&environment, "python", "", "your own default of cvlab run --python in this project, such as gpu1:~/envs/vision; auto removes it")
 	c.Flags().StringVar(&keep, "keep", "", "how long to retain files after a run finishes: 90d, forever or default")
 	c.AddCommand(&cobra.Command{
 		Use:   "reindex",
-		Short: "Rescan the files of all runs on all nodes",
+		Short: "Rescan the files of all runs on all machines",
 		Args:  cli.NoArgs,
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReindexAnswer, error) {
 			return c.Reindex(ctx)
@@ -101,7 +101,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 
 func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	list := found.Projects
-	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST")
+	t := term.NewTable(ios.Stdout, "PROJECT", "EXPERIMENTS", "RUNNING", "PENDING", "COMPLETED", "FAILED", "BEST", "DISK", "USERS", "LATEST").Reword()
 	t.Optional("USERS", "COMPLETED", "DISK", "LATEST", "FAILED", "PENDING").Truncated("USERS")
 	for _, x := range list {
 		t.Row(x.Name, fmt.Sprint(x.Experiments), fmt.Sprint(x.Counts[fsm.Running]), fmt.Sprint(x.Counts[fsm.Pending]),
@@ -169,13 +169,13 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	}
 	display.PrintWarnings(env.IO, x.Warnings)
 	if x.Experiments == 0 {
-		fmt.Fprintf(env.Stdout, "%s: no experiments yet\n", term.Plain(x.Name))
+		fmt.Fprintf(env.Stdout, env.Reword("%s: no experiments yet\n"), term.Plain(x.Name))
 		display.PrintField(env.IO, "environment", cmp.Or(x.Environment, "auto"))
 		display.PrintField(env.IO, "on-resume", cmp.Or(x.OnResume, "auto"))
 		printRules(env.IO, x)
 		return nil
 	}
-	fmt.Fprintf(env.Stdout, "%s: %d experiments by %s\n", term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
+	fmt.Fprintf(env.Stdout, env.Reword("%s: %d experiments by %s\n"), term.Plain(x.Name), x.Experiments, term.Plain(strings.Join(x.Users, ", ")))
 	display.PrintCounts(env.IO, x.Counts, 0)
 	for _, line := range []struct{ name, text string }{
 		{"best", best(x)}, {"metrics", strings.Join(x.Metrics, ", ")}, {"tags", strings.Join(x.Tags, ", ")}, {"notes", x.Notes},
@@ -229,7 +229,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		env.Hint("Set the ranking metric: cvlab project set %s --metric %s --goal max", term.Plain(name), term.Plain(x.Metrics[0]))
 		return nil
 	}
-	env.Hint("List all experiments: cvlab queue --all --project %s", term.Plain(name))
+	env.Hint("List all runs: cvlab queue --all --project %s", term.Plain(name))
 	return nil
 }
 
@@ -259,7 +259,7 @@ func filesOfProject(x api.Project) string {
 }
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
-	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR")
+	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR").Reword()
 	for _, n := range found.Nodes {
 		if n.Away {
 			n.Error = cmp.Or(n.Error, "offline; its runs were read from copies")

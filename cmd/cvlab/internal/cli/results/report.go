@@ -30,7 +30,7 @@ import (
 func reportCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "report COMMAND", Short: "Manage Markdown reports with live charts, tables and images", Args: cli.NoArgs,
-		Long: "A report is a Markdown document with blocks that display experiments. Every node serves it\nat /reports/ID. Learn more: cvlab help reports",
+		Long: "A report is a Markdown document with blocks that display runs. Every machine serves it\nat /reports/ID. Learn more: cvlab help reports",
 		Example: `  cvlab report save week-12.md       # create a report; the first heading is its title
   cvlab report show 3 > week-12.md   # download its Markdown
   cvlab report save week-12.md --id 3

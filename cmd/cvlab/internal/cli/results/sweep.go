@@ -116,7 +116,7 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
-	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, s.Name, term.Count(s.Total, "experiment"), s.User, s.Project))
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, s.Name, term.Count(s.Total, ios.Reword("experiment")), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)
 	switch {
@@ -172,7 +172,7 @@ func printFailure(ios *term.IO, s api.Sweep) {
 		ios = &term.IO{Stdout: ios.Stderr}
 	}
 	display.PrintField(ios, "error", f.Error)
-	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, "experiment"), strings.Join(f.Nodes, ", "), f.Experiment))
+	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, ios.Reword("experiment")), strings.Join(f.Nodes, ", "), f.Experiment))
 	if f.HeldUntil != nil {
 		display.PrintField(ios, "held", fmt.Sprintf("the rest, until %s. Continue now: cvlab release --sweep %d", f.HeldUntil.Local().Format("15:04"), s.ID))
 	}
@@ -295,6 +295,6 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 		command = append(command, "--set", set)
 	}
 	fmt.Fprintln(ios.Stdout)
-	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, term.Count(next.Count, "experiment")))
+	term.PrintText(ios.Stdout, "next: ", fmt.Sprintf("%s (%s)", text, term.Count(next.Count, ios.Reword("experiment"))))
 	fmt.Fprintf(ios.Stdout, "  %s\n", term.Plain(term.ShellLine(command)))
 }

@@ -33,9 +33,9 @@ func tableCommand(env *cli.Env) *cobra.Command {
 		Short: "Print mean ± standard deviation over seeds, also as Markdown, CSV or LaTeX",
 		Long: `Print the mean and sample standard deviation of metrics over seeds, with one row for each
 combination of the other settings. By default, values are taken at the step where each
-experiment's goal is best, and only completed experiments are averaged.
+run's goal is best, and only completed runs are averaged.
 
-One number selects a sweep. Several numbers or a range select those experiments.`,
+One number selects a sweep. Several numbers or a range select those runs.`,
 		Example: `  cvlab table paper                                # a project
   cvlab table 12 --by method --metric test_acc     # a sweep
   cvlab table paper 'lr<0.01' --at last
@@ -71,14 +71,14 @@ One number selects a sweep. Several numbers or a range select those experiments.
 	f := c.Flags()
 	f.StringVar(&q.Project, "project", "", "select a project")
 	f.StringArrayVar(&sweeps, "sweep", nil, "select sweeps by ID or name, such as 12 or 12,30")
-	f.StringArrayVar(&runs, "runs", nil, "select experiments by ID or name, such as 3,5-9")
-	f.StringVar(&q.Text, "search", "", "select experiments with a search, such as 'tag:final lr<0.01'")
+	f.StringArrayVar(&runs, "runs", nil, "select runs by ID or name, such as 3,5-9")
+	f.StringVar(&q.Text, "search", "", "select runs with a search, such as 'tag:final lr<0.01'")
 	f.StringArrayVar(&q.By, "by", nil, "settings to group by, comma-separated, or none (default: all that differ, except seeds and labels)")
 	f.StringArrayVarP(&q.Metrics, "metric", "m", nil, "metrics to show, comma-separated; last.NAME, min.NAME and max.NAME override --at (default: the main metrics)")
 	f.StringVar(&q.At, "at", "", "which values to show: best (at the goal's best step), last, or each (each metric's own best) (default best)")
 	f.StringVar(&q.Rank, "rank", "", "metric that determines the best step (default: the goal of the search or project)")
 	f.StringVar(&q.Goal, "goal", "", "min or max for --rank (default: inferred from its name)")
-	f.StringArrayVar(&q.Include, "include", nil, "also average experiments that are failed, stopped, cancelled or unfinished")
+	f.StringArrayVar(&q.Include, "include", nil, "also average runs that are failed, stopped, cancelled or unfinished")
 	f.StringVar(&q.Sort, "sort", "", "sort rows by this metric, best first (default: by settings)")
 	f.IntVar(&digits, "digits", 0, "number of decimals (default: chosen per column)")
 	f.BoolVar(&q.Percent, "percent", false, "show scores between 0 and 1 as percentages")

@@ -40,7 +40,7 @@ func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *ap
 	innermost := term.Plain(active[len(active)-1])
 	if status, err := c.Cluster(ctx); err != nil || status.StateVersion < fsm.Version17 { // the submission reports an error
 		if err == nil && r.Environment == "" && len(scripts) > 0 {
-			fmt.Fprintf(env.Stderr, "note: until all machines are upgraded, scripts do not get the active Python environment. To require it: --environment %s\n", innermost)
+			fmt.Fprintf(env.Stderr, "note: until all machines are upgraded, scripts do not get the active Python environment. To require it: --python %s\n", innermost)
 		}
 		return
 	}

@@ -125,7 +125,7 @@ func (d *dataSearch) complete(r *api.AddRequest) {
 	}
 	if _, err := d.localNode(); errors.Is(err, cli.ErrNoLocalNode) {
 		fmt.Fprintf(d.ios.Stderr, "warning: this computer is not a machine of the cluster, so the run waits unless a machine also has %s.\n"+
-			"Copy the data to a machine, register it with cvlab dataset add NAME DIR --node MACHINE, and pass --dataset NAME=PATH.\n"+
+			"Copy the data to a machine, register it with cvlab dataset add NAME DIR --machine MACHINE, and pass --dataset NAME=PATH.\n"+
 			"If the program downloads its data, or does not need it, pass --local-data none.\n", term.Plain(ship.List(d.found.LocalData)))
 	}
 }

@@ -55,7 +55,7 @@ func surround(ios *term.IO, r *api.AddRequest, h submittedCommand, code string) 
 		}
 	}
 	if modules := os.Getenv("LOADEDMODULES"); modules != "" && !r.Sbatch {
-		fmt.Fprintf(ios.Stderr, "note: loaded environment modules are not passed to the experiment. To load them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
+		fmt.Fprintf(ios.Stderr, "note: loaded environment modules are not passed to the run. To load them: cvlab run -- bash -lc 'module load %s && …'\n", term.Plain(strings.ReplaceAll(modules, ":", " ")))
 	}
 }
 

@@ -30,23 +30,23 @@ func execCommand(env *cli.Env) *cobra.Command {
 	var tty bool
 	c := &cobra.Command{
 		Use:   "exec ID [flags] [-- CMD ARG…]",
-		Short: "Run a shell or a command inside a running experiment",
-		Long: `Run a command inside a running experiment, with its account, directory, environment, limits and
+		Short: "Run a shell or a command inside an active run",
+		Long: `Run a command inside an active run, with its account, directory, environment, limits and
 GPUs, and exit with the command's exit code. Without a command, open a shell.
 
-The command is run without a shell. Its output does not go to the experiment's log, and the
-experiment keeps running when it exits. If the experiment is pending, exec waits for it to start.`,
+The command is run without a shell. Its output does not go to the run's log, and the
+run continues when it exits. If the run is pending, exec waits for it to start.`,
 		Example: `  cvlab exec 17                          # a shell next to the training
   cvlab exec 17 -- nvidia-smi            # one command
   cvlab exec 17 -- sh -c 'ls | wc -l'    # a shell command line
-  cvlab exec 17 --rank 1 -- top          # on the second machine of a multi-node run
+  cvlab exec 17 --rank 1 -- top          # on the second machine of a multi-machine run
   cvlab exec 17 -- tar c logs > logs.tar`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch dash := cmd.ArgsLenAtDash(); {
 			case len(args) == 0 || dash == 0:
-				return cli.UsageError(cmd, "Missing experiment ID")
+				return cli.UsageError(cmd, "Missing run ID")
 			case len(args) > 1 && dash != 1:
-				return cli.UsageError(cmd, "Expected -- between the experiment ID and the command")
+				return cli.UsageError(cmd, "Expected -- between the run ID and the command")
 			case rank < 0:
 				return exitcode.Usagef("Invalid --rank %d: expected 0 or more", rank)
 			}
@@ -62,7 +62,7 @@ experiment keeps running when it exits. If the experiment is pending, exec waits
 	c.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return cli.UsageError(cmd, err.Error()+". Put -- before the command")
 	})
-	c.Flags().IntVar(&rank, "rank", 0, "machine of a multi-node experiment, counted from 0")
+	c.Flags().IntVar(&rank, "rank", 0, "machine of a multi-machine run, counted from 0")
 	c.Flags().BoolVarP(&tty, "tty", "t", false, "give the command a terminal (default: if both input and output are terminals)")
 	return c
 }
@@ -82,10 +82,10 @@ func execInside(ctx context.Context, env *cli.Env, id uint64, rank int, argv []s
 	case errors.Is(err, errLeft):
 		return nil
 	case rejected:
-		return fmt.Errorf("cannot enter experiment %d: %s", id, rejection.Message)
+		return fmt.Errorf("cannot enter run %d: %s", id, rejection.Message)
 	case err != nil:
 		return cmp.Or(whyClosed(ctx, c, id), error(&exitcode.Error{
-			Code: exitcode.Unknown, Err: fmt.Errorf("lost the connection to experiment %d: %w\nSee whether it is still running: cvlab show %d", id, err, id),
+			Code: exitcode.Unknown, Err: fmt.Errorf("lost the connection to run %d: %w\nSee whether it is still running: cvlab show %d", id, err, id),
 		}))
 	case code != 0:
 		return &exitcode.Error{Code: code}
@@ -211,13 +211,13 @@ func awaitSession(ctx context.Context, ios *term.IO, c *client.Client, id uint64
 		switch d, failed := c.Get(ctx, id); {
 		case failed != nil: // treated as an outage
 		case d.Status.Ended():
-			return nil, fmt.Errorf("experiment %d is no longer running: it is %s\nDebug it in a new shell: cvlab shell --like %d", id, d.Status, id)
+			return nil, fmt.Errorf("run %d is no longer running: it is %s\nDebug it in a new shell: cvlab shell --like %d", id, d.Status, id)
 		case d.Status == fsm.Held:
-			return nil, fmt.Errorf("experiment %d is held\nRelease it with: cvlab release %d", id, id)
+			return nil, fmt.Errorf("run %d is held\nRelease it with: cvlab release %d", id, id)
 		case refused && refusal.Status == http.StatusConflict && (d.Status == fsm.Pending || !started(d)):
 			since, waited = time.Now(), true
 			if stage := d.WaitStage(); d.Reason != "" && stage != said {
-				_, _ = fmt.Fprintf(ios.Stderr, "Experiment %d is queued: %s\n", id, term.Plain(d.Reason))
+				_, _ = fmt.Fprintf(ios.Stderr, "Run %d is queued: %s\n", id, term.Plain(d.Reason))
 				said = stage
 			}
 		}
@@ -248,7 +248,7 @@ func whyClosed(ctx context.Context, c *client.Client, id uint64) error {
 		return err
 	}
 	if err == nil && (over(d.Experiment) || d.Status != fsm.Running) {
-		return fmt.Errorf("experiment %d has stopped, which closed this session\nSee why with: cvlab show %d", id, id)
+		return fmt.Errorf("run %d has stopped, which closed this session\nSee why with: cvlab show %d", id, id)
 	}
 	return context.Cause(ctx)
 }

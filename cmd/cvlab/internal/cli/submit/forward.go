@@ -26,13 +26,13 @@ import (
 func forwardCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "forward ID PORT… | forward ID LOCAL:PORT…",
-		Short: "Forward local ports to a running experiment",
-		Long: `Forward local ports to a server that runs in an experiment, such as Jupyter, TensorBoard or VS
-Code. The local ports listen on loopback only. Only ports that a process of the experiment
+		Short: "Forward local ports to an active run",
+		Long: `Forward local ports to a server inside a run, such as Jupyter, TensorBoard or VS
+Code. The local ports listen on loopback only. Only ports that a process of the run
 listens on can be reached.`,
-		Example: `  cvlab forward 17 8888           # http://127.0.0.1:8888 is port 8888 of experiment 17
-  cvlab forward 17 6006 9000:80   # two ports; local port 9000 is the experiment's port 80`,
-		Args: cli.RangeArgs(2, math.MaxInt, "experiment ID or port"),
+		Example: `  cvlab forward 17 8888           # http://127.0.0.1:8888 is port 8888 of run 17
+  cvlab forward 17 6006 9000:80   # two ports; local port 9000 is the run's port 80`,
+		Args: cli.RangeArgs(2, math.MaxInt, "run ID or port"),
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			var ports []forwarded
 			for _, text := range args[1:] {
@@ -67,7 +67,7 @@ func readForwarded(text string) (f forwarded, err error) {
 }
 
 // errOver stops port forwarding when the experiment has ended.
-var errOver = errors.New("the experiment has finished")
+var errOver = errors.New("the run has finished")
 
 func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) error {
 	c, err := env.ConnectAll(ctx)
@@ -92,7 +92,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 			if err := awaitPort(ctx, env.IO, c, id, f.there); err != nil {
 				return err
 			}
-			fmt.Fprintf(env.Stdout, "Forwarding http://%s to port %d of experiment %d\n", listeners[i].Addr(), f.there, id)
+			fmt.Fprintf(env.Stdout, env.Reword("Forwarding http://%s to port %d of experiment %d\n"), listeners[i].Addr(), f.there, id)
 			return takeConnections(ctx, listeners[i], func(conn net.Conn) { lead(ctx, env.IO, c, id, f.there, conn) })
 		})
 	}
@@ -100,7 +100,7 @@ func forward(ctx context.Context, env *cli.Env, id uint64, ports []forwarded) er
 	if err := g.Wait(); !errors.Is(err, errOver) {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "Experiment %d has finished\n", id)
+	fmt.Fprintf(env.Stderr, "Run %d has finished\n", id)
 	return nil
 }
 

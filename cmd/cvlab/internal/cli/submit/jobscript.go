@@ -180,6 +180,6 @@ func suggestSbatch(ios *term.IO, r *api.AddRequest, h submittedCommand) {
 	case slices.ContainsFunc(scripts, sbatch.HasDirectives):
 		fmt.Fprintf(ios.Stderr, "note: the script's #SBATCH lines are ignored, and srun is not available. To use them: cvlab run --sbatch %s\n", term.Plain(name))
 	case slices.Contains(shellWords(strings.Join(append(scripts, h.words...), "\n")), "srun"):
-		fmt.Fprintln(ios.Stderr, "note: srun is available only in experiments that are submitted with --sbatch")
+		fmt.Fprintln(ios.Stderr, "note: srun is available only in runs that are submitted with --sbatch")
 	}
 }

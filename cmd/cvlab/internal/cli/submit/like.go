@@ -17,7 +17,7 @@ func placeLike(ctx context.Context, env *cli.Env, c *client.Client, p *report, f
 		return api.Added{}, err
 	}
 	if len(f.with) > 0 || f.noSnapshot {
-		return api.Added{}, exitcode.Usagef("--like uses the code and environment of experiment %d; remove --with and --no-snapshot", id)
+		return api.Added{}, exitcode.Usagef("--like uses the code and environment of run %d; remove --with and --no-snapshot", id)
 	}
 	if dir := f.request.Code; dir != "" {
 		o, err := readOriginal(ctx, env, c, id, nil)

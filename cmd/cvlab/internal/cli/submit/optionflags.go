@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -19,7 +20,7 @@ func optionFlags(env *cli.Env, flags *pflag.FlagSet, r *spec.Request) {
 		if o.Flag == "" {
 			continue
 		}
-		help := o.Meaning().String()
+		help := o.Meaning().In(message.English)
 		switch field := o.Of(r).(type) {
 		case *string:
 			flags.StringVar(field, o.Flag, "", help)

@@ -114,7 +114,7 @@ func (o *original) noteReuse(ctx context.Context, code, environment bool, comman
 	if environment && len(o.snapshots()) > 0 {
 		reused, changes = append(reused, "environment"), append(changes, o.changedPackages(ctx)...)
 	}
-	what := fmt.Sprintf("the %s of experiment %d", strings.Join(reused, " and "), o.ID)
+	what := fmt.Sprintf("the %s of run %d", strings.Join(reused, " and "), o.ID)
 	if len(changes) > 0 {
 		fmt.Fprintf(o.env.Stderr, "warning: using %s, without your changes: %s\nTo use your current code and environment: %s\n",
 			what, term.Plain(strings.Join(changes, "; ")), command)

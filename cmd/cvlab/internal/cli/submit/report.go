@@ -138,10 +138,10 @@ func (p *report) printAdded(a api.Added, key string) error {
 	hint := "View the queue: cvlab queue"
 	switch n := len(a.Experiments); {
 	case n == 1:
-		fmt.Fprintf(p.ios.Stdout, "experiment %d added to the queue: %s\n", a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
+		fmt.Fprintf(p.ios.Stdout, p.ios.Reword("experiment %d added to the queue: %s\n"), a.Experiments[0].ID, term.Plain(a.Experiments[0].Name))
 		hint = fmt.Sprintf("Follow its output: cvlab logs -f %d", a.Experiments[0].ID)
 	case n > 1:
-		fmt.Fprintf(p.ios.Stdout, "experiments %d-%d added to the queue (%d total)\n", a.Experiments[0].ID, a.Experiments[n-1].ID, n)
+		fmt.Fprintf(p.ios.Stdout, p.ios.Reword("experiments %d-%d added to the queue (%d total)\n"), a.Experiments[0].ID, a.Experiments[n-1].ID, n)
 	}
 	if !p.repeated {
 		p.ios.Hint("%s", hint)

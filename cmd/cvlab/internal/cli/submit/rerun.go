@@ -24,8 +24,8 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 	var current bool
 	c := &cobra.Command{
 		Use:   "rerun ID [flags] [-- CMD ARG…]",
-		Short: "Submit a new experiment with the config and code of an earlier one",
-		Long: `Submit a new experiment like an earlier one. Whatever you do not specify stays as in the original:
+		Short: "Submit a new run with the config and code of an earlier one",
+		Long: `Submit a new run like an earlier one. Whatever you do not specify stays as in the original:
 its command, config, options, code, environment and datasets.`,
 		Example: `  cvlab rerun 17 --set lr=0.1                  # the same code with another value
   cvlab rerun 17 --current -f                  # after fixing the code or installing a package
@@ -34,7 +34,7 @@ its command, config, options, code, environment and datasets.`,
 			if dash := cmd.ArgsLenAtDash(); dash > 0 {
 				args = args[:dash]
 			}
-			return cmp.Or(missingDashes(args[min(1, len(args)):]), cli.ExactArgs(1, "experiment ID")(cmd, args))
+			return cmp.Or(missingDashes(args[min(1, len(args)):]), cli.ExactArgs(1, "run ID")(cmd, args))
 		},
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			f.request.Command = args[1:]
@@ -52,8 +52,8 @@ its command, config, options, code, environment and datasets.`,
 	flags.Lookup("code").Usage = "ship this directory in its current state instead of the original's code"
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&current, "current", false, "use your current code and environment instead of the original's")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the experiments without submitting them")
-	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the experiment's exit code")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the runs without submitting them")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the run's exit code")
 	return c
 }
 
@@ -108,11 +108,11 @@ func RetryCurrent(ctx context.Context, env *cli.Env, c *client.Client, ids []uin
 		}
 		added, err := p.submit(&r.Key, func() (api.Added, error) { return c.Rerun(ctx, id, api.RerunRequest(r)) })
 		if err != nil {
-			return fmt.Errorf("experiment %d: %w", id, err)
+			return fmt.Errorf("run %d: %w", id, err)
 		}
 		p.uses, all.Experiments = nil, append(all.Experiments, added.Experiments...)
 		if !env.JSON {
-			fmt.Fprintf(env.Stdout, "experiment %d added to the queue in place of %d; it starts from the beginning\n", added.Experiments[0].ID, id)
+			fmt.Fprintf(env.Stdout, env.Reword("experiment %d added to the queue in place of %d; it starts from the beginning\n"), added.Experiments[0].ID, id)
 		}
 	}
 	if env.JSON {
@@ -154,7 +154,7 @@ func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequ
 	case !current:
 		o.noteReuse(ctx, shipped == nil, keeps, "add --current")
 	case keeps && len(o.snapshots()) > 0:
-		fmt.Fprintf(o.env.Stderr, "warning: using the environment of experiment %d, because this computer cannot take a new snapshot of it; to take one on a machine: --environment MACHINE:%s\n",
+		fmt.Fprintf(o.env.Stderr, "warning: using the environment of run %d, because this computer cannot take a new snapshot of it; to take one on a machine: --python MACHINE:%s\n",
 			o.ID, term.Plain(spec.ShellWord(o.snapshots()[0])))
 	}
 	return nil
@@ -168,7 +168,7 @@ func (o *original) currentUpload(ctx context.Context) (upload, error) {
 	}
 	dir, err := codeDir(&submitFlags{}, o.command)
 	if err == nil && dir == "" && o.Spec.Code != "" {
-		err = exitcode.Usagef("Cannot find the code of experiment %d on this computer. Name its directory: cvlab rerun %[1]d --current --code DIR", o.ID)
+		err = exitcode.Usagef("Cannot find the code of run %d on this computer. Name its directory: cvlab rerun %[1]d --current --code DIR", o.ID)
 	}
 	u := o.upload(ctx, dir)
 	u.fixed = len(u.former.Roots) > 0

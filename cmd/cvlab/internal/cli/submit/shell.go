@@ -32,19 +32,19 @@ func shellCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "shell [flags] [-- CMD ARG…] | shell ID",
 		Short: "Open an interactive shell on a GPU through the queue",
-		Long: `Submit an interactive experiment, wait for it to start, and attach to its terminal. It runs bash
+		Long: `Submit an interactive run, wait for it to start, and attach to its terminal. It runs bash
 unless you specify a command.
 
-The session survives lost connections, laptop sleep and node restarts. Press Enter ~ . to
+The session survives lost connections, laptop sleep and restarts of cvlab. Press Enter ~ . to
 detach, and run "cvlab shell ID" to reattach. The session closes when its program exits, at its
 time limit, or after 30 minutes of inactivity.
 
 With --like, the shell gets the code, config, environment, datasets and resources of an earlier
-experiment, and a copy of its files if it is yours. Other flags override its options.`,
+run, and a copy of its files if it is yours. Other flags override its options.`,
 		Example: `  cvlab shell --gpus 1 --time-limit 2h   # a shell on one GPU
   cvlab shell --gpus 1 --code .          # with a copy of this directory
   cvlab shell --gpus 1 -- python         # any other program
-  cvlab shell --like 12                  # debug experiment 12 with its code, data and files
+  cvlab shell --like 12                  # debug run 12 with its code, data and files
   cvlab shell 17                         # reattach to a running shell
   cvlab forward 17 8888                  # forward its port 8888, for example for Jupyter`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,7 +56,7 @@ experiment, and a copy of its files if it is yours. Other flags override its opt
 				return attach(cmd.Context(), env, id, false)
 			}
 			if dash := cmd.ArgsLenAtDash(); dash > 0 || dash < 0 && len(args) > 0 {
-				return cli.UsageError(cmd, "Expected one experiment ID, or -- followed by a command")
+				return cli.UsageError(cmd, "Expected one run ID, or -- followed by a command")
 			}
 			return newShell(cmd.Context(), env, f, like, args)
 		},
@@ -67,7 +67,7 @@ experiment, and a copy of its files if it is yours. Other flags override its opt
 	for _, name := range []string{"interactive", "set", "nodes", "retries", "max-parallel", "launcher"} {
 		_ = flags.MarkHidden(name)
 	}
-	flags.StringVar(&like, "like", "", "start with the code, environment, datasets and files of the experiment with this `ID`")
+	flags.StringVar(&like, "like", "", "start with the code, environment, datasets and files of the run with this `ID`")
 	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
@@ -136,9 +136,9 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 			defer cancel()
 			if _, failed := c.Cancel(bounded, id, ""); failed != nil {
-				return fmt.Errorf("experiment %d is still queued: %w\nCancel it with: cvlab cancel %d", id, failed, id)
+				return fmt.Errorf("run %d is still queued: %w\nCancel it with: cvlab cancel %d", id, failed, id)
 			}
-			fmt.Fprintf(env.Stderr, "\ncancelled: experiment %d\n", id)
+			fmt.Fprintf(env.Stderr, "\ncancelled: run %d\n", id)
 		}
 		return err
 	}
@@ -156,7 +156,7 @@ func attach(ctx context.Context, env *cli.Env, id uint64, fresh bool) error {
 	case over && s.from == 0: // it exited while its terminal was being opened
 		return results.Follow(ctx, env.IO, c, id, client.LogOptions{}, true)
 	case errors.Is(err, errLeft), err != nil && ctx.Err() != nil:
-		fmt.Fprintf(env.Stderr, "\nDetached. Experiment %d is still running\nReattach: cvlab shell %d\nCancel: cvlab cancel %d\n", id, id, id)
+		fmt.Fprintf(env.Stderr, "\nDetached. Run %d is still running\nReattach: cvlab shell %d\nCancel: cvlab cancel %d\n", id, id, id)
 		if errors.Is(err, errLeft) {
 			return nil
 		}
@@ -190,9 +190,9 @@ func awaitTerminal(ctx context.Context, ios *term.IO, s *session) (*websocket.Co
 		if d.Status.Ended() {
 			return nil, ended(d)
 		}
-		why := fmt.Sprintf("Experiment %d is queued: %s", s.id, d.Reason)
+		why := fmt.Sprintf("Run %d is queued: %s", s.id, d.Reason)
 		if d.Position > 1 {
-			why = fmt.Sprintf("Experiment %d is queued at position %d: %s", s.id, d.Position, d.Reason)
+			why = fmt.Sprintf("Run %d is queued at position %d: %s", s.id, d.Position, d.Reason)
 		}
 		if stage := fmt.Sprint(d.Position, d.WaitStage()); d.Reason != "" && stage != said {
 			fmt.Fprintln(ios.Stderr, term.Plain(why))
@@ -220,7 +220,7 @@ func ended(d api.Detail) error {
 	if n := len(d.Attempts); n > 0 {
 		why = cmp.Or(why, d.Attempts[n-1].Sentence)
 	}
-	return &exitcode.Error{Code: code, Err: fmt.Errorf("experiment %d %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "no longer running")))}
+	return &exitcode.Error{Code: code, Err: fmt.Errorf("run %d %s: %s", d.ID, d.Status, term.Plain(cmp.Or(why, "no longer running")))}
 }
 
 // screenSize returns the size of the local terminal, or zero if there is none.

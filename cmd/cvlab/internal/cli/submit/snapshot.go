@@ -164,11 +164,11 @@ func snapshotNode(ctx context.Context, env *cli.Env, c *client.Client) (string, 
 		return "", err
 	}
 	if status.StateVersion < fsm.Version17 {
-		return "", errors.New("that requires an upgrade of all machines; cvlab cluster shows their versions")
+		return "", errors.New("that requires an upgrade of all machines; cvlab machine list shows their versions")
 	}
 	node, err := env.LocalNode(ctx, c)
 	if errors.Is(err, cli.ErrNoLocalNode) {
-		return "", errors.New("this computer is not part of the cluster; use the environment of one of its machines with --environment MACHINE:DIRECTORY")
+		return "", errors.New("this computer is not part of the cluster; use the environment of one of its machines with --python MACHINE:DIRECTORY")
 	}
 	return node, err
 }

@@ -33,12 +33,12 @@ func sshConfigCommand(env *cli.Env) *cobra.Command {
 	f := &sshConfigFlags{}
 	c := &cobra.Command{
 		Use:   "ssh-config [flags]",
-		Short: "Set up ssh, scp, rsync and editors to reach experiments",
-		Long: `Add a section to ~/.ssh/config that makes these hosts reachable through any node, with your cvlab
+		Short: "Set up ssh, scp, rsync and editors to reach runs",
+		Long: `Add a section to ~/.ssh/config that makes these hosts reachable through any machine, with your cvlab
 login instead of an SSH key:
 
-  17.cvlab         running experiment 17
-  17-rank1.cvlab   the second machine of multi-node experiment 17
+  17.cvlab         active run 17
+  17-rank1.cvlab   the second machine of multi-machine run 17
   dev.cvlab        your interactive run, which is queued if you have none
 
 Options such as --gpus describe the run that dev.cvlab queues, and replace those that you set
@@ -161,7 +161,7 @@ func writeSSHConfig(env *cli.Env, f *sshConfigFlags, section, host string, hosts
 		text = "Updated " + file
 	}
 	if !f.remove {
-		text += fmt.Sprintf("\nQueue an interactive run, or return to it: ssh %s\nEnter a running experiment, such as 17: ssh 17%s", host, sshconfig.Suffix)
+		text += fmt.Sprintf(env.Reword("\nQueue an interactive run, or return to it: ssh %s\nEnter a running experiment, such as 17: ssh 17%s"), host, sshconfig.Suffix)
 	}
 	return env.DoneLines(struct {
 		File    string   `json:"file"`

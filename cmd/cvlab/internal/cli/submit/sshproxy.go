@@ -25,7 +25,7 @@ import (
 func sshProxyCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:    "ssh-proxy HOST",
-		Short:  "Connect standard input and output to an experiment; ssh runs this after cvlab ssh-config",
+		Short:  "Connect standard input and output to a run; ssh runs this after cvlab ssh-config",
 		Hidden: true,
 		Args:   cli.ExactArgs(1, "host name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -155,7 +155,7 @@ func runOfHost(ctx context.Context, ios *term.IO, c *client.Client, r api.AddReq
 		e := added.Experiments[0]
 		if !over(e) || e.Name == r.Name {
 			display.PrintWarnings(ios, added.Warnings)
-			_, _ = fmt.Fprintf(ios.Stderr, "%s is experiment %d. Release its GPUs with: cvlab cancel %d\n", r.Name, e.ID, e.ID)
+			_, _ = fmt.Fprintf(ios.Stderr, "%s is run %d. Release its GPUs with: cvlab cancel %d\n", r.Name, e.ID, e.ID)
 			return e.ID, nil
 		}
 		previous = e.ID // the key belongs to a finished run that was renamed

@@ -34,14 +34,14 @@ func runCommand(env *cli.Env) *cobra.Command {
 	f := &submitFlags{}
 	c := &cobra.Command{
 		Use:   "run FILE.yaml | run [flags] -- CMD ARG… | run --sbatch SCRIPT [ARG…]",
-		Short: "Submit an experiment or a sweep",
+		Short: "Submit a run or a sweep",
 		Example: `  cvlab run config.yaml                          # a cvlab-kit config; lists in it are swept
   cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key from the command line
   cvlab run --gpus 2 -- python train.py          # any command
-  cvlab run --nodes 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
+  cvlab run --machines 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
   cvlab run --file m.pt=sweep:17:best -- python eval.py m.pt   # evaluate a sweep's best checkpoint
   cvlab run --dataset pets -- python train.py    # a registered dataset, at data/pets
-  cvlab run --environment gpu1:~/envs/vision -- python train.py   # from a laptop
+  cvlab run --python gpu1:~/envs/vision -- python train.py   # from a laptop
   cvlab run --sbatch job.sh                      # a Slurm job script
   cvlab run config.yaml --dry-run                # preview without submitting
   cvlab run config.yaml --follow                 # stream the output until it finishes`,
@@ -58,8 +58,8 @@ func runCommand(env *cli.Env) *cobra.Command {
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
 	flags.BoolVar(&f.yes, "yes", false, "submit without confirmation, even if the sweep is large or cannot start")
 	flags.BoolVar(&f.fill, "fill", false, "also add a csv logger if the config has none; required keys are always added")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the experiments without submitting them")
-	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the experiment's exit code; a sweep is shown one run at a time")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the runs without submitting them")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the run's exit code; a sweep is shown one run at a time")
 	return c
 }
 
@@ -265,7 +265,7 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 			all = append(all, e.ID)
 		}
 		which := display.Ranges(all)
-		fmt.Fprintf(env.Stderr, "\nStopped following experiment %s. To cancel it: cvlab cancel %s\n", which, strings.ReplaceAll(which, ", ", " "))
+		fmt.Fprintf(env.Stderr, "\nStopped following run %s. To cancel it: cvlab cancel %s\n", which, strings.ReplaceAll(which, ", ", " "))
 	}()
 	c, err := env.ConnectAll(ctx)
 	if err != nil {
@@ -276,7 +276,7 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 	}
 	code, failed := 0, []uint64{}
 	for _, e := range a.Experiments {
-		fmt.Fprintf(env.Stderr, "==> experiment %d: %s <==\n", e.ID, term.Plain(display.Name(e)))
+		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.Name(e)))
 		err := results.Follow(ctx, env.IO, c, e.ID, client.LogOptions{}, false)
 		ended, ok := errors.AsType[*exitcode.Error](err)
 		if err != nil && !ok {

@@ -91,7 +91,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 
 func (u upload) takeWidest(ctx context.Context, t ship.Tree) (*ship.Snapshot, error) {
 	if t.Start != "" && !u.current() {
-		return nil, errors.New("starting in a subdirectory requires an upgrade of all machines; cvlab cluster shows their versions")
+		return nil, errors.New("starting in a subdirectory requires an upgrade of all machines; cvlab machine list shows their versions")
 	}
 	s, err := ship.Take(ctx, t)
 	if err != nil {
