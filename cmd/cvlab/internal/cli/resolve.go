@@ -143,7 +143,8 @@ func (env *Env) lookUp(ctx context.Context, name string) (matches, error) {
 func NameSearch(text string) string {
 	// A search cannot contain quotes, and has a limited length.
 	text, _, _ = strings.Cut(strings.TrimLeft(text, `"`), `"`)
-	if text = strings.ToValidUTF8(text[:min(len(text), api.MaxName)], ""); text == "" {
+	text = strings.ToValidUTF8(text[:min(len(text), api.MaxName)], "")
+	if text == "" {
 		return ""
 	}
 	return `name:"` + text + `"`

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -76,3 +77,17 @@ func ExperimentCommand[T any](env *Env, use, short string, ask func(ctx context.
 
 // PrintMessage prints the server's confirmation message.
 func PrintMessage(ios *term.IO, a api.MessageAnswer) error { return ios.Done(a, "%s", a.Message) }
+
+// completeTime limits how long a shell completion waits for the server.
+const completeTime = 2 * time.Second
+
+// ForCompletion returns the response to a request, or the zero value if there is none in time. A
+// completion cannot show an error.
+func ForCompletion[T any](env *Env, cmd *cobra.Command, ask func(*client.Client, context.Context) (T, error)) (answer T) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
+	defer cancel()
+	if c, err := env.Connect(); err == nil {
+		answer, _ = ask(c, ctx)
+	}
+	return answer
+}

@@ -47,7 +47,8 @@ func suggestions(cmd *cobra.Command, word string) []string {
 				if !cmd.HasParent() {
 					path = help.Canonical(c)
 				}
-				if path = strings.TrimPrefix(path, cmd.CommandPath()+" "); matches(c) && !slices.Contains(found, path) {
+				path = strings.TrimPrefix(path, cmd.CommandPath()+" ")
+				if matches(c) && !slices.Contains(found, path) {
 					found = append(found, path)
 				}
 				visit(c)

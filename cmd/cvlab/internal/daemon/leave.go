@@ -52,8 +52,8 @@ machine resume MACHINE".`,
 	return c
 }
 
-// leaver is this machine's node as the command sees it.
-type leaver struct {
+// localNode is this machine's node as the command sees it.
+type localNode struct {
 	dir  string
 	here datadir.Running
 	c    *client.Client
@@ -91,7 +91,7 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	if err := d.HandOver(ctx, env.IO, l.c, name); err != nil {
 		return err
 	}
-	lost, err := letGo(ctx, env.IO, l, d.AcceptLoss)
+	lost, err := requestLeave(ctx, env.IO, l, d.AcceptLoss)
 	if err != nil {
 		return err
 	}
@@ -109,25 +109,26 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 }
 
 // ownNode finds the node that runs on this machine's data directory; another one cannot be made to leave.
-func ownNode(env *cli.Env) (leaver, error) {
+func ownNode(env *cli.Env) (localNode, error) {
 	s, err := config.Load()
 	if err != nil {
-		return leaver{}, err
+		return localNode{}, err
 	}
 	if env.Server != "" {
-		return leaver{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab machine remove MACHINE")
+		return localNode{}, exitcode.Usagef("Run leave on the machine that is leaving. To remove a different machine: cvlab machine remove MACHINE")
 	}
-	l := leaver{}
+	l := localNode{}
 	l.dir, _ = env.DataDir(s)
-	if l.here, err = datadir.ReadRunning(l.dir); err != nil || !datadir.Locked(l.dir) {
-		return leaver{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("cvlab is not running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab machine remove MACHINE", l.dir)}
+	l.here, err = datadir.ReadRunning(l.dir)
+	if err != nil || !datadir.Locked(l.dir) {
+		return localNode{}, &exitcode.Error{Code: exitcode.Unreachable, Err: fmt.Errorf("cvlab is not running on %s\nStart it with cvlab up and retry, or run on another machine: cvlab machine remove MACHINE", l.dir)}
 	}
 	l.c, err = local.Client(l.dir)
 	return l, err
 }
 
-// letGo asks the node to leave until it has; others may need a moment to take over its part.
-func letGo(ctx context.Context, ios *term.IO, l leaver, acceptLoss bool) (lost *api.AtRisk, err error) {
+// requestLeave asks the node to leave until it has; others may need a moment to take over its part.
+func requestLeave(ctx context.Context, ios *term.IO, l localNode, acceptLoss bool) (lost *api.AtRisk, err error) {
 	said := ""
 	for {
 		done, err := l.c.LeaveCluster(ctx, acceptLoss)

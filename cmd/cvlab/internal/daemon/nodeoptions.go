@@ -85,7 +85,8 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.RunMemory > 0 && o.RunMemory < 64<<20 { // most likely the unit is missing
 		return o, exitcode.Usagef("Invalid --run-memory %s: expected at least 64MiB, with a unit, such as 200GiB", f.RunMemory)
 	}
-	if o.MirrorCopies = f.MirrorCopies; o.MirrorCopies < 0 || o.MirrorCopies > 16 {
+	o.MirrorCopies = f.MirrorCopies
+	if o.MirrorCopies < 0 || o.MirrorCopies > 16 {
 		return o, exitcode.Usagef("Invalid --mirror-copies %d: expected 1 to 16, or 0 for the default", o.MirrorCopies)
 	}
 	if f.StallAfter != "" {
@@ -116,7 +117,8 @@ func nodeOptions(env *cli.Env, f *config.NodeFlags, peer string) (node.Options, 
 	if o.Forget, err = testDuration("CVLAB_TEST_FORGET"); err != nil {
 		return o, err
 	}
-	if o.Kit.Dir = f.KitDir; o.Kit.Dir != "" {
+	o.Kit.Dir = f.KitDir
+	if o.Kit.Dir != "" {
 		if o.Kit.Dir, err = filepath.Abs(o.Kit.Dir); err != nil {
 			return o, fmt.Errorf("--kit-dir: %w", err)
 		}
@@ -155,7 +157,8 @@ func testLease(text string) (node.LeaseTimes, error) {
 	length, margin, _ := strings.Cut(text, ",")
 	f, err := time.ParseDuration(length)
 	k, kerr := time.ParseDuration(margin)
-	if err = errors.Join(err, kerr); err != nil || f <= 0 || k <= 0 {
+	err = errors.Join(err, kerr)
+	if err != nil || f <= 0 || k <= 0 {
 		return node.LeaseTimes{}, exitcode.Usagef("Invalid CVLAB_TEST_LEASE=%q: expected LENGTH,MARGIN, such as 6s,1s (%w)", text, err)
 	}
 	return node.LeaseTimes{Length: f, Margin: k}, nil

@@ -50,7 +50,8 @@ prints the command to run.`,
 			o.Logger = slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			r, err := recoverOnce(cmd.Context(), env.IO, o)
 			if err == nil && r.Kept == "" && len(r.Against) == 0 && !o.Carry && !env.JSON {
-				if o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster from this machine?"); o.Carry {
+				o.Carry, err = env.Confirm(cmd.Context(), "Recover the cluster from this machine?")
+				if o.Carry {
 					r, err = recoverOnce(cmd.Context(), env.IO, o)
 				}
 			}

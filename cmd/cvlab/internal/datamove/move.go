@@ -140,7 +140,8 @@ func (m *Move) Commit(ctx context.Context, copying func(size uint64)) error {
 	if err := makeParents(m.To); err != nil {
 		return err
 	}
-	if err = m.place(m.From); !errors.Is(err, syscall.EXDEV) {
+	err = m.place(m.From)
+	if !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
 	size, err := m.checkSpace()

@@ -136,7 +136,8 @@ func referenceAt(before, after string, python bool) (reference, bool) {
 
 // isKey reports whether a word between before and after is a key, as in data: or batch["data"].
 func isKey(before, after string) bool {
-	if after = strings.TrimLeft(after, `"' `); strings.HasPrefix(after, ":") || strings.HasPrefix(after, "=") {
+	after = strings.TrimLeft(after, `"' `)
+	if strings.HasPrefix(after, ":") || strings.HasPrefix(after, "=") {
 		return true
 	}
 	owner, ok := strings.CutSuffix(strings.TrimRight(before, `"'`), "[")

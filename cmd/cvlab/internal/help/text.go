@@ -186,7 +186,8 @@ func fitExamples(lines []string, width int) []string {
 				fitted = append(fitted, "  # "+part)
 			}
 		}
-		if command = strings.TrimRight(command, " "); command != "" {
+		command = strings.TrimRight(command, " ")
+		if command != "" {
 			fitted = append(fitted, command)
 		}
 	}

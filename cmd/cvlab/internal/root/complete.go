@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,10 +14,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
-
-// completeTime is how long somebody who has pressed Tab waits for a server.
-const completeTime = 2 * time.Second
 
 // completing adds the completion of experiments, machines and datasets to top-level commands.
 func completing(env *cli.Env, commands []*cobra.Command) {
@@ -59,18 +56,12 @@ func completing(env *cli.Env, commands []*cobra.Command) {
 // names once the user has typed the start of one. Without a server there is nothing to complete.
 func completeExperiments(env *cli.Env, s []fsm.Status) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, given []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
-		defer cancel()
-		c, err := env.Connect()
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
 		q := api.QueueQuery{Status: s, Limit: queue.DefaultLimit}
 		byName := cli.IsName(typed)
 		if byName {
 			q.Text = cli.NameSearch(typed)
 		}
-		page, _ := c.Queue(ctx, q)
+		page := cli.ForCompletion(env, cmd, func(c *client.Client, ctx context.Context) (api.Queue, error) { return c.Queue(ctx, q) })
 		var found []cobra.Completion
 		taken := slices.Clone(given)
 		for _, e := range page.Experiments {
@@ -89,15 +80,11 @@ func completeExperiments(env *cli.Env, s []fsm.Status) cobra.CompletionFunc {
 
 func completeMachines(env *cli.Env) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, given []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
-		defer cancel()
-		c, err := env.Connect()
-		if err != nil || len(given) > 0 {
+		if len(given) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		list, _ := c.Devices(ctx)
 		var found []cobra.Completion
-		for _, d := range list {
+		for _, d := range cli.ForCompletion(env, cmd, (*client.Client).Devices) {
 			found = append(found, term.Plain(d.Name))
 		}
 		return found, cobra.ShellCompDirectiveNoFileComp

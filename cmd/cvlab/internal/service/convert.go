@@ -121,7 +121,8 @@ func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags
 	if err != nil {
 		return err
 	}
-	if m.WasDraining = d.Draining; earlier != nil {
+	m.WasDraining = d.Draining
+	if earlier != nil {
 		m.WasDraining = earlier.WasDraining
 	}
 	if err := m.Save(); err != nil {
@@ -199,7 +200,8 @@ func awaitLeader(ctx context.Context, dir string, timeout time.Duration) (c *cli
 // currentStatus returns the cluster's status, and whether the node has a leader and has caught up
 // with it. Until then, the status may lack machines and settings.
 func currentStatus(ctx context.Context, c *client.Client) (status api.ClusterStatus, current bool, err error) {
-	if status, err = c.Cluster(ctx); err != nil || status.Leader == nil {
+	status, err = c.Cluster(ctx)
+	if err != nil || status.Leader == nil {
 		return status, false, err
 	}
 	if _, err := ownDevice(ctx, c, status); err != nil { // this request waits for the replica

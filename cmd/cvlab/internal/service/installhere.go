@@ -34,7 +34,8 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 		return "", nil, fmt.Errorf("data directory: %w", err)
 	}
 	dir = followMove(dir)
-	if here = procinfo.FindProcess(dir); here != nil {
+	here = procinfo.FindProcess(dir)
+	if here != nil {
 		return dir, here, nil
 	}
 	_, text, _ := net.SplitHostPort(cmp.Or(f.node.HTTP, s.Node.HTTP, ":8000"))

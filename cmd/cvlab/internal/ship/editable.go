@@ -82,7 +82,8 @@ var quotedPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 func (e *Editable) read(site string) {
 	for _, file := range append(glob(site, "*.pth"), glob(site, "*.egg-link")...) {
 		for line := range strings.Lines(strings.TrimPrefix(readText(file), "\ufeff")) {
-			if line = strings.TrimSpace(line); line == "" || line[0] == '#' || strings.HasPrefix(line, "import ") {
+			line = strings.TrimSpace(line)
+			if line == "" || line[0] == '#' || strings.HasPrefix(line, "import ") {
 				continue
 			}
 			if !filepath.IsAbs(line) {

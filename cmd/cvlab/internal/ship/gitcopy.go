@@ -117,7 +117,8 @@ func (s *Snapshot) pack(ctx context.Context, to string) (withheld []string, err 
 // remote returns the Git config section for the origin remote, with credentials removed.
 func (s *Snapshot) remote(ctx context.Context) string {
 	at, err := ask(ctx, s.dir, "remote", "get-url", "origin")
-	if at = strings.TrimSpace(at); err != nil || at == "" {
+	at = strings.TrimSpace(at)
+	if err != nil || at == "" {
 		return ""
 	}
 	if u, err := url.Parse(at); err == nil && u.User != nil && u.Scheme != "ssh" {

@@ -19,7 +19,8 @@ import (
 // if it is too broad to ship, as with a home directory that tracks dotfiles.
 func Repository(ctx context.Context, dir string) string {
 	top, err := ask(ctx, dir, "rev-parse", "--show-toplevel")
-	if top = filepath.FromSlash(strings.TrimSuffix(top, "\n")); err != nil || top == "" || TooBroad(top) {
+	top = filepath.FromSlash(strings.TrimSuffix(top, "\n"))
+	if err != nil || top == "" || TooBroad(top) {
 		return ""
 	}
 	return Resolve(top)
@@ -108,7 +109,8 @@ func (s *Snapshot) recordOrigin(t Tree) {
 	o := spec.Origin{Start: s.start}
 	home, _ := os.UserHomeDir()
 	for _, at := range roots {
-		if at = filepath.ToSlash(at); at != "" && len(o.Roots) < spec.MaxRoots && !slices.Contains(o.Roots, at) {
+		at = filepath.ToSlash(at)
+		if at != "" && len(o.Roots) < spec.MaxRoots && !slices.Contains(o.Roots, at) {
 			o.Roots = append(o.Roots, at)
 		}
 		if home != "" && strings.HasPrefix(at, filepath.ToSlash(home)+"/") {
@@ -124,7 +126,8 @@ func (s *Snapshot) recordOrigin(t Tree) {
 func (s *Snapshot) fromRoot(words []string) []string {
 	all := make([]string, len(words))
 	for i, word := range words {
-		if all[i] = word; !filepath.IsAbs(word) {
+		all[i] = word
+		if !filepath.IsAbs(word) {
 			all[i] = path.Join(s.start, filepath.ToSlash(word))
 		}
 	}
@@ -136,7 +139,8 @@ func (s *Snapshot) fromStart(names []string) []string {
 	all := slices.Clone(names)
 	for i, name := range names {
 		if below, err := filepath.Rel(s.local(s.start), s.local(name)); err == nil {
-			if all[i] = filepath.ToSlash(below); strings.HasSuffix(name, "/") {
+			all[i] = filepath.ToSlash(below)
+			if strings.HasSuffix(name, "/") {
 				all[i] += "/"
 			}
 		}

@@ -1,4 +1,4 @@
-// Package term handles terminal input and output: prompts, tables, colors, progress bars, CSV,
+// Package term handles terminal input and output: prompts, tables, colors, progress bars,
 // formatted values, and the escaping of untrusted text.
 package term
 

@@ -160,7 +160,8 @@ func (l *live) run(ctx context.Context) error {
 			if key == keyCtrlC {
 				return nil
 			}
-			switch l.dirty = true; l.view.Key(ctx, key) {
+			l.dirty = true
+			switch l.view.Key(ctx, key) {
 			case Quit:
 				return nil
 			case Refresh:

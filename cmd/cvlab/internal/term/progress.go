@@ -69,7 +69,8 @@ func (p *Progress) Update(tasks ...Task) {
 	p.next = now.Add(logEvery)
 	logged := make(map[string]string, len(tasks))
 	for _, t := range tasks {
-		if logged[t.Label] = t.status(); logged[t.Label] != p.logged[t.Label] {
+		logged[t.Label] = t.status()
+		if logged[t.Label] != p.logged[t.Label] {
 			fmt.Fprintf(p.w, "%s: %s\n", Plain(t.Label), logged[t.Label])
 		}
 	}

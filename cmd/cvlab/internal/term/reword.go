@@ -11,7 +11,7 @@ import (
 var currentWords = sync.OnceValue(func() *strings.Replacer {
 	return strings.NewReplacer(
 		"cvlab cluster", "cvlab machine list", "cvlab media", "cvlab files",
-		"token create --user", "user invite",
+		"token create --user", "user invite", "Kept the node's", "Kept the",
 		// Here a node is the daemon, not its machine.
 		"The node is running", "cvlab is running", "running node", "running cvlab process",
 		"restart the node", "restart cvlab", "stop the node", "stop cvlab",

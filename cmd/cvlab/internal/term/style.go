@@ -64,7 +64,8 @@ var statePattern = sync.OnceValue(func() *regexp.Regexp {
 // PaintStates colors the names of states in the line s, such as "2 running, 1 failed", if w has
 // colors. Control characters in s are replaced.
 func PaintStates(w any, s string) string {
-	if s = Plain(s); !HasColor(w) {
+	s = Plain(s)
+	if !HasColor(w) {
 		return s
 	}
 	return paintStates(s)

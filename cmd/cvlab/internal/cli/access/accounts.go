@@ -34,7 +34,8 @@ change applies to runs that start afterward.
 			}
 			var change api.AccountsPatch
 			if len(args) > 0 {
-				if change.Rule = fsm.AccountRule(args[0]); change.Rule != fsm.AccountOfPerson && change.Rule != fsm.AccountOfNode {
+				change.Rule = fsm.AccountRule(args[0])
+				if change.Rule != fsm.AccountOfPerson && change.Rule != fsm.AccountOfNode {
 					return cli.UsageError(cmd, `Expected "person" or "node"`)
 				}
 			}

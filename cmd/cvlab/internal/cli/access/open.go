@@ -42,7 +42,8 @@ or in the one that BROWSER names. Use the link if that browser is not signed in.
 			if err != nil {
 				return err
 			}
-			if _, err = fmt.Fprint(env.Stdout, text); err != nil || page == "" || noBrowser || !term.IsTerminal(env.Stdout) {
+			_, err = fmt.Fprint(env.Stdout, text)
+			if err != nil || page == "" || noBrowser || !term.IsTerminal(env.Stdout) {
 				return err
 			}
 			if err := openBrowser(link); err != nil {

@@ -91,9 +91,9 @@ func confirmRemoval(ctx context.Context, ios *term.IO, c *client.Client, name, r
 // printRemoval lists the effects that removing a user will have.
 func printRemoval(ios *term.IO, name, recipient string, x api.UserRemoval) {
 	term.PrintText(ios.Stdout, "", "Removing "+name+" will:")
-	owned, fate := cmp.Or(x.Owned, &api.Owned{}), "keep, until --give-to transfers them, their "
+	owned, action := cmp.Or(x.Owned, &api.Owned{}), "keep, until --give-to transfers them, their "
 	if recipient != "" {
-		fate = "give " + recipient + " their "
+		action = "give " + recipient + " their "
 	}
 	for _, effect := range []struct {
 		applies bool
@@ -109,9 +109,9 @@ func printRemoval(ios *term.IO, name, recipient string, x api.UserRemoval) {
 		{len(x.Running) > 0, ios.Reword("let their running experiments continue: ") + display.Ranges(x.Running)},
 		{len(x.Machines) > 0, ios.Reword("leave them an administrator, because their account runs the node of ") + strings.Join(x.Machines, ", ")},
 		{len(owned.PublicProjects) > 0, "keep their runs in the public projects: " + strings.Join(owned.PublicProjects, ", ")},
-		{len(owned.PrivateProjects) > 0, fate + "private projects: " + strings.Join(owned.PrivateProjects, ", ")},
-		{len(owned.Datasets) > 0, fate + "datasets: " + strings.Join(owned.Datasets, ", ")},
-		{len(owned.Environments) > 0, fate + "environments: " + strings.Join(owned.Environments, ", ")},
+		{len(owned.PrivateProjects) > 0, action + "private projects: " + strings.Join(owned.PrivateProjects, ", ")},
+		{len(owned.Datasets) > 0, action + "datasets: " + strings.Join(owned.Datasets, ", ")},
+		{len(owned.Environments) > 0, action + "environments: " + strings.Join(owned.Environments, ", ")},
 		{true, "keep their results, files, datasets and reports"},
 	} {
 		if effect.applies {

@@ -166,7 +166,8 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 			return exitcode.Usagef("Invalid --disk: expected a size such as 500GB, unlimited or default")
 		}
 	default:
-		if amount, err = strconv.ParseInt(value, 10, 64); err != nil || amount < 0 {
+		amount, err = strconv.ParseInt(value, 10, 64)
+		if err != nil || amount < 0 {
 			return exitcode.Usagef("Invalid --%s: expected a number, unlimited or default", name)
 		}
 	}

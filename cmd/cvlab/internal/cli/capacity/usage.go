@@ -3,6 +3,7 @@ package capacity
 import (
 	"cmp"
 	"context"
+	"encoding/csv"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -145,17 +146,16 @@ func idleHours(u api.UsageSum) string {
 
 // usageCSV prints the response as CSV, with durations in seconds.
 func usageCSV(ios *term.IO, answer api.UsageAnswer, daily bool) error {
-	out := term.NewSheet(ios.Stdout)
-	out.Row(periodName(daily), "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes")
+	rows := [][]string{{periodName(daily), "user", "project", "runs", "starts", "failed", "waited_seconds", "gpu_seconds", "measured_gpu_seconds", "idle_gpu_seconds", "disk_bytes"}}
 	for _, r := range answer.Rows {
 		idle := ""
 		if r.IdleGPUSeconds != nil {
 			idle = plainNumber(*r.IdleGPUSeconds)
 		}
-		out.Row(cmp.Or(r.Day, r.Month), api.SpreadsheetText(r.User), api.SpreadsheetText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
-			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10))
+		rows = append(rows, []string{cmp.Or(r.Day, r.Month), api.SpreadsheetText(r.User), api.SpreadsheetText(r.Project), strconv.Itoa(r.Runs), strconv.Itoa(r.Starts), strconv.Itoa(failures(r.UsageSum)),
+			plainNumber(r.WaitedSeconds), plainNumber(r.GPUSeconds), plainNumber(r.MeasuredGPUSeconds), idle, strconv.FormatUint(r.DiskBytes, 10)})
 	}
-	return out.Flush()
+	return csv.NewWriter(ios.Stdout).WriteAll(rows)
 }
 
 func plainNumber(n api.Number) string { return strconv.FormatFloat(float64(n), 'f', -1, 64) }

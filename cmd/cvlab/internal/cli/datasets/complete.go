@@ -1,37 +1,20 @@
 package datasets
 
 import (
-	"context"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
-
-// completeTime limits how long a shell completion waits for the server.
-const completeTime = 2 * time.Second
-
-// known returns the datasets and machines, or nothing if the server does not respond.
-func known(env *cli.Env, cmd *cobra.Command) api.DatasetsAnswer {
-	c, err := env.Connect()
-	if err != nil {
-		return api.DatasetsAnswer{}
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
-	defer cancel()
-	found, _ := c.Datasets(ctx) // a completion cannot show an error
-	return found
-}
 
 // CompleteNames returns a function that completes the names of datasets.
 func CompleteNames(env *cli.Env) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var names []cobra.Completion
-		for _, d := range known(env, cmd).Datasets {
+		for _, d := range cli.ForCompletion(env, cmd, (*client.Client).Datasets).Datasets {
 			names = append(names, cobra.CompletionWithDesc(term.Plain(d.Ref), term.Plain(d.Node+":"+d.Path)))
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
@@ -58,7 +41,7 @@ func completeDirectory(_ *cobra.Command, args []string, _ string) ([]cobra.Compl
 
 func completeMachines(env *cli.Env, cmd *cobra.Command, except []string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	var names []cobra.Completion
-	for _, m := range known(env, cmd).Machines {
+	for _, m := range cli.ForCompletion(env, cmd, (*client.Client).Datasets).Machines {
 		if !slices.Contains(except, m.Node) {
 			names = append(names, term.Plain(m.Node))
 		}

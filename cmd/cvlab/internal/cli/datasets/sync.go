@@ -46,7 +46,8 @@ func machineNames(args []string) []string {
 	var names []string
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {
-			if name = strings.TrimSpace(name); !slices.Contains(names, name) {
+			name = strings.TrimSpace(name)
+			if !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
@@ -206,7 +207,8 @@ func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dat
 			return err
 		}
 		current, _ := version(d, v.Version) // an update does not change what is being copied
-		if now = copiesOf(current, machines); len(now.copying) > 0 {
+		now = copiesOf(current, machines)
+		if len(now.copying) > 0 {
 			idle = 0
 		} else {
 			idle++

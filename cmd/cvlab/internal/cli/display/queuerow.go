@@ -203,7 +203,8 @@ func (r Row) nodes() string {
 		}
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > 2 {
+	names = slices.Compact(names)
+	if len(names) > 2 {
 		return term.Count(len(names), "machine")
 	}
 	return cmp.Or(strings.Join(names, ", "), "-")
@@ -232,7 +233,8 @@ func (r Row) summary() string {
 	order := []string{Condition(lead)}
 	for _, e := range r.Members {
 		condition := Condition(e)
-		if counts[condition]++; !slices.Contains(order, condition) {
+		counts[condition]++
+		if !slices.Contains(order, condition) {
 			order = append(order, condition)
 		}
 	}

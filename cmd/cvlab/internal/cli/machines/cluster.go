@@ -200,7 +200,8 @@ func holders(g api.GPU) string {
 // kitMark is a kit's code as short as a table needs it: its commit, with a plus where files differ from it.
 func kitMark(code string) string {
 	commit, _, changed := strings.Cut(code, "+")
-	switch commit = commit[:min(len(commit), 7)]; {
+	commit = commit[:min(len(commit), 7)]
+	switch {
 	case commit == "":
 		return "-"
 	case changed:
@@ -311,7 +312,8 @@ func printCluster(ios *term.IO, found clusterReport) error {
 		state := n.State + diskWords(n.Disk) + memberFaults(n)
 		gpus := fmt.Sprint(n.GPUs)
 		if n.State == "dead" && term.IsTerminal(out) {
-			if state = "offline"; n.GPUs > 0 {
+			state = "offline"
+			if n.GPUs > 0 {
 				gpus += " offline"
 			}
 		}

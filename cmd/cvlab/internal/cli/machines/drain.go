@@ -72,9 +72,9 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	}
 	atRisk := false
 	for _, e := range d.Unsaved {
-		fate, saved := fateOf(ctx, c, e)
+		restart, saved := describeRestart(ctx, c, e)
 		atRisk = atRisk || !saved
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), fate)))
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), restart)))
 	}
 	if yes || !atRisk || !term.IsTerminal(ios.Stdin) {
 		return nil
@@ -85,9 +85,9 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	return &exitcode.Error{Code: exitcode.Failed, Err: fmt.Errorf("drain cancelled\nTo wait for the runs to finish instead: cvlab machine drain %s --wait", node)}
 }
 
-// fateOf describes how an experiment without a published checkpoint would restart, and reports whether
-// it has saved a checkpoint of its own.
-func fateOf(ctx context.Context, c *client.Client, e api.Unsaved) (fate string, saved bool) {
+// describeRestart describes how an experiment without a published checkpoint would restart, and
+// reports whether it has saved a checkpoint of its own.
+func describeRestart(ctx context.Context, c *client.Client, e api.Unsaved) (restart string, saved bool) {
 	const withFiles = "would restart with its files, and resumes if its program loads them"
 	if e.Clean {
 		return "would restart from the beginning, because its resume option is clean", false

@@ -50,7 +50,7 @@ machine is removed at once, and the command lists what was lost with it.`,
 			return env.Done(answer, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", node)
 		}),
 	}
-	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its runs can run elsewhere")
+	c.Flags().BoolVar(&off, "it-is-off", false, "confirm that the machine is powered off, so that its runs can restart elsewhere")
 	d.Define(c.Flags())
 	return c
 }
@@ -69,7 +69,8 @@ func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, n
 	s, err := c.Storage(ctx, node)
 	for err == nil && s.Machines[0].AtRisk.Unchecked > 0 && s.Machines[0].Disk != nil && backoff.Sleep(ctx, lookHandover) == nil {
 		before := s.Machines[0].AtRisk.Unchecked
-		if s, err = c.Storage(ctx, node); err == nil && s.Machines[0].AtRisk.Unchecked >= before {
+		s, err = c.Storage(ctx, node)
+		if err == nil && s.Machines[0].AtRisk.Unchecked >= before {
 			break
 		}
 	}
@@ -133,7 +134,8 @@ func ReportLoss(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
 	if lost == nil {
 		return
 	}
-	if answer["lost"] = lost; !ios.JSON {
+	answer["lost"] = lost
+	if !ios.JSON {
 		term.PrintText(ios.Stderr, "", "Lost with the machine: "+lost.Summary)
 		printAtRisk(&term.IO{Stdout: ios.Stderr}, *lost, true)
 	}

@@ -217,7 +217,8 @@ func (b *board) selectRow(index int) {
 func (b *board) Key(ctx context.Context, key string) term.Reaction {
 	b.notice = ""
 	if row := b.confirming; row != nil {
-		if b.confirming = nil; key == "y" || key == "Y" {
+		b.confirming = nil
+		if key == "y" || key == "Y" {
 			b.notice = b.cancel(ctx, row.IDs())
 		}
 		return term.Refresh
@@ -271,12 +272,14 @@ func (b *board) act(key string) term.Reaction {
 	case sweep != 0 && key == term.KeyLeft:
 		delete(b.unfolded, sweep)
 	case key == "l" || key == term.KeyEnter:
-		if b.pane, b.scroll = logPane, 0; listed {
+		b.pane, b.scroll = logPane, 0
+		if listed {
 			b.selected = row.Lead().ID
 		}
 	case key == "w":
 		// A sweep that is partly running is explained by its first waiting experiment.
-		if b.pane, b.scroll = whyPane, 0; listed {
+		b.pane, b.scroll = whyPane, 0
+		if listed {
 			waiting := slices.IndexFunc(row.Members, func(e api.Experiment) bool { return e.Status != fsm.Running })
 			b.selected = row.Members[max(waiting, 0)].ID
 		}

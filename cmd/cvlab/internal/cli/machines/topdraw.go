@@ -96,7 +96,8 @@ func (b *board) overview(frame *term.Buffer, room int) []string {
 		left = shared
 	}
 	lines = append(lines, b.queueLines(frame, rows, left)...)
-	if left = room - len(lines) - 1; left < minPreviewLines-1 {
+	left = room - len(lines) - 1
+	if left < minPreviewLines-1 {
 		return lines
 	}
 	preview := b.detailLines(frame, false)

@@ -120,7 +120,7 @@ func upgrade(ctx context.Context, env *cli.Env, path string, dryRun bool) error 
 const packagedBinary = "/usr/bin/cvlab"
 
 // warnOfPackages names the machines on which the plan overwrites a package's file.
-func warnOfPackages(ios *term.IO, plan []upgradeOf) {
+func warnOfPackages(ios *term.IO, plan []machineUpgrade) {
 	var names []string
 	for _, x := range replaced(plan) {
 		if x.of.File == packagedBinary {
@@ -158,12 +158,12 @@ func sendProgram(ctx context.Context, ios *term.IO, c *client.Client, path strin
 
 // takeTurn removes and returns the next machine to upgrade. It picks the current leader only if no
 // other machine is left.
-func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgradeOf, error) {
+func takeTurn(ctx context.Context, c *client.Client, todo *[]machineUpgrade) (machineUpgrade, error) {
 	status, err := c.Cluster(ctx)
 	if err != nil {
-		return upgradeOf{}, err
+		return machineUpgrade{}, err
 	}
-	i := max(0, slices.IndexFunc(*todo, func(x upgradeOf) bool { return status.Leader == nil || status.Leader.ID != x.node.ID }))
+	i := max(0, slices.IndexFunc(*todo, func(x machineUpgrade) bool { return status.Leader == nil || status.Leader.ID != x.node.ID }))
 	x := (*todo)[i]
 	*todo = slices.Delete(*todo, i, i+1)
 	return x, nil
@@ -171,7 +171,7 @@ func takeTurn(ctx context.Context, c *client.Client, todo *[]upgradeOf) (upgrade
 
 // upgradeOne replaces one machine's binary, then waits until the machine is healthy and the cluster
 // has regained its fault tolerance.
-func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x upgradeOf, program api.Program, tolerates int) error {
+func upgradeOne(ctx context.Context, ios *term.IO, c *client.Client, x machineUpgrade, program api.Program, tolerates int) error {
 	began := time.Now()
 	fmt.Fprintf(ios.Stderr, "Upgrading %s from %s to %s\n", term.Plain(x.node.Name), term.Plain(x.of.Version), term.Plain(program.Version))
 	if _, err := c.TakeProgram(ctx, x.node.ID, api.ProgramStep{Program: program, Replace: true}); err != nil {
@@ -212,7 +212,7 @@ func together(ctx context.Context, c *client.Client, id string, tolerates int) b
 }
 
 // stopped returns an error that describes how far the upgrade got.
-func stopped(x upgradeOf, left []upgradeOf, err error) error {
+func stopped(x machineUpgrade, left []machineUpgrade, err error) error {
 	rest := "All other planned machines were upgraded"
 	if len(left) > 0 {
 		names := make([]string, len(left))
@@ -225,7 +225,7 @@ func stopped(x upgradeOf, left []upgradeOf, err error) error {
 }
 
 // printUpgrade prints a plan or its outcome as JSON.
-func printUpgrade(ios *term.IO, program api.Program, plan []upgradeOf) error {
+func printUpgrade(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 	lines := make([]map[string]any, len(plan))
 	for i, x := range plan {
 		lines[i] = map[string]any{"node": x.node.ID, "name": x.node.Name, "from": x.node.Version, "step": x.do, "why": x.why}
@@ -233,8 +233,8 @@ func printUpgrade(ios *term.IO, program api.Program, plan []upgradeOf) error {
 	return ios.PrintJSON(map[string]any{"program": program, "machines": lines})
 }
 
-// upgradeOf is the upgrade plan for one machine.
-type upgradeOf struct {
+// machineUpgrade is the upgrade plan for one machine.
+type machineUpgrade struct {
 	node api.ClusterNode
 	of   api.ProgramOf
 	// do is the action for the machine. If it is not upgraded, why holds the reason.
@@ -255,10 +255,10 @@ const (
 
 // planUpgrade queries each machine's binary. Machines to upgrade come first in the plan, with the
 // leader last among them.
-func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []upgradeOf {
-	var plan []upgradeOf
+func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus, program api.Program) []machineUpgrade {
+	var plan []machineUpgrade
 	for _, n := range status.Nodes {
-		x := upgradeOf{node: n}
+		x := machineUpgrade{node: n}
 		if n.State != "alive" {
 			x.do, x.why = stepAway, "unreachable; rerun the upgrade when it is back online"
 			plan = append(plan, x)
@@ -283,11 +283,11 @@ func planUpgrade(ctx context.Context, c *client.Client, status api.ClusterStatus
 		}
 		plan = append(plan, x)
 	}
-	slices.SortFunc(plan, func(a, b upgradeOf) int { return cmp.Or(a.rank()-b.rank(), cmp.Compare(a.node.Name, b.node.Name)) })
+	slices.SortFunc(plan, func(a, b machineUpgrade) int { return cmp.Or(a.rank()-b.rank(), cmp.Compare(a.node.Name, b.node.Name)) })
 	return plan
 }
 
-func (x upgradeOf) rank() int {
+func (x machineUpgrade) rank() int {
 	switch {
 	case x.do != stepReplace:
 		return 2
@@ -298,7 +298,7 @@ func (x upgradeOf) rank() int {
 }
 
 // replaced returns the machines whose binaries are to be replaced.
-func replaced(plan []upgradeOf) (list []upgradeOf) {
+func replaced(plan []machineUpgrade) (list []machineUpgrade) {
 	for _, x := range plan {
 		if x.do == stepReplace {
 			list = append(list, x)
@@ -308,7 +308,7 @@ func replaced(plan []upgradeOf) (list []upgradeOf) {
 }
 
 // printPlan lists the steps in order, followed by the machines that are skipped.
-func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
+func printPlan(ios *term.IO, program api.Program, plan []machineUpgrade) error {
 	fmt.Fprintf(ios.Stdout, "cvlab %s for %s\n\n", term.Plain(program.Version), program.Platform)
 	t := term.NewTable(ios.Stdout, "STEP", "NODE", "FROM", "ACTION").Reword()
 	for i, x := range plan {
@@ -331,7 +331,7 @@ func printPlan(ios *term.IO, program api.Program, plan []upgradeOf) error {
 }
 
 // printByHand prints instructions for the machines that must be upgraded manually.
-func printByHand(ios *term.IO, plan []upgradeOf) {
+func printByHand(ios *term.IO, plan []machineUpgrade) {
 	for _, x := range plan {
 		if x.do != stepHand {
 			continue

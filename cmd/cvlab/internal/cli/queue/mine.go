@@ -120,7 +120,8 @@ func everyPage(ctx context.Context, c *client.Client, q api.QueueQuery) (api.Que
 			return all, err
 		}
 		all.Experiments, all.Since = append(all.Experiments, page.Experiments...), page.Since
-		if q.Cursor = page.Next; q.Cursor == "" {
+		q.Cursor = page.Next
+		if q.Cursor == "" {
 			return all, nil
 		}
 	}
@@ -220,17 +221,17 @@ func isNews(e api.Experiment) bool {
 // lineOf returns a key that all experiments of a sweep share.
 func lineOf(e api.Experiment) uint64 { return *cmp.Or(e.Sweep, &e.ID) }
 
-// pastLook records one use of cvlab mine: when it ran, and the end time of the newest experiment
+// visit records one use of cvlab mine: when it ran, and the end time of the newest experiment
 // that it showed. UpTo uses the cluster's clock.
-type pastLook struct {
+type visit struct {
 	At   time.Time `json:"at"`
 	UpTo time.Time `json:"up_to"`
 }
 
-// lastLooks holds the start of the news for the current visit and for the next one.
-type lastLooks struct {
-	Since pastLook `json:"since"`
-	Last  pastLook `json:"last"`
+// lastVisits holds the start of the news for the current visit and for the next one.
+type lastVisits struct {
+	Since visit `json:"since"`
+	Last  visit `json:"last"`
 }
 
 // A call after more than visitPause starts a new visit. The first visit covers the last firstNews.
@@ -240,38 +241,38 @@ const (
 )
 
 // visit returns l updated for a call at time now.
-func (l lastLooks) visit(now time.Time) lastLooks {
+func (l lastVisits) visit(now time.Time) lastVisits {
 	switch {
 	case l.Last.At.IsZero():
-		start := pastLook{At: now.Add(-firstNews), UpTo: now.Add(-firstNews)}
-		return lastLooks{Since: start, Last: start}
+		start := visit{At: now.Add(-firstNews), UpTo: now.Add(-firstNews)}
+		return lastVisits{Since: start, Last: start}
 	case now.Sub(l.Last.At) > visitPause:
 		l.Since = l.Last
 	}
 	return l
 }
 
-// savedLooks holds the lastLooks of each cluster and user. It is stored next to the login.
-type savedLooks map[string]lastLooks
+// savedVisits holds the lastVisits of each cluster and user. It is stored next to the login.
+type savedVisits map[string]lastVisits
 
-func looksPath() (string, error) {
+func visitsPath() (string, error) {
 	login, err := config.LoginPath()
 	return filepath.Join(filepath.Dir(login), "looked.json"), err
 }
 
 // loadLooks treats an unreadable file as missing, in which case the last day's news is shown.
-func loadLooks() savedLooks {
-	var all savedLooks
-	if path, err := looksPath(); err == nil {
+func loadLooks() savedVisits {
+	var all savedVisits
+	if path, err := visitsPath(); err == nil {
 		if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &all) == nil && all != nil {
 			return all
 		}
 	}
-	return savedLooks{}
+	return savedVisits{}
 }
 
-func (all savedLooks) save() error {
-	path, err := looksPath()
+func (all savedVisits) save() error {
+	path, err := visitsPath()
 	if err != nil {
 		return err
 	}

@@ -12,11 +12,11 @@ import (
 
 func TestNewsLastForAVisit(t *testing.T) {
 	evening := time.Date(2026, 12, 24, 19, 0, 0, 0, time.UTC)
-	l := lastLooks{}.visit(evening)
+	l := lastVisits{}.visit(evening)
 	if want := evening.Add(-24 * time.Hour); !l.Since.UpTo.Equal(want) {
 		t.Errorf("the first news begin at %s, want %s", l.Since.UpTo, want)
 	}
-	l.Last = pastLook{At: evening, UpTo: evening.Add(-time.Hour)}
+	l.Last = visit{At: evening, UpTo: evening.Add(-time.Hour)}
 	if again := l.visit(evening.Add(10 * time.Minute)); again.Since != l.Since {
 		t.Errorf("ten minutes later the news begin at %s, want the same news", again.Since.UpTo)
 	}

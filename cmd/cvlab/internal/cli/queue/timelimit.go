@@ -14,7 +14,8 @@ import (
 // parseLimit parses a time limit. "none" and 0 mean no limit.
 func parseLimit(text string) (*api.Duration, error) {
 	limit := new(api.Duration)
-	if text = strings.TrimSpace(text); strings.EqualFold(text, "none") || strings.EqualFold(text, "unlimited") {
+	text = strings.TrimSpace(text)
+	if strings.EqualFold(text, "none") || strings.EqualFold(text, "unlimited") {
 		return limit, nil
 	}
 	// A leading + would be read as an absolute limit, although it looks like an extension.

@@ -73,8 +73,8 @@ cancelled, and 124 on timeout.
 // restarts for an upgrade and shorter network outages.
 const silentFor = 10 * time.Minute
 
-// waitedFor holds the last known state of the experiments being waited for.
-type waitedFor struct {
+// waitState holds the last known state of the experiments being waited for.
+type waitState struct {
 	ios   *term.IO
 	flags waitFlags
 	known map[uint64]api.Experiment // nil before the first response
@@ -94,7 +94,7 @@ func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) e
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(f.timeout), errTimeOver)
 		defer cancel()
 	}
-	a := &waitedFor{ios: env.IO, flags: f, order: numbers, told: map[uint64]bool{}}
+	a := &waitState{ios: env.IO, flags: f, order: numbers, told: map[uint64]bool{}}
 	query := url.Values{"topic": {api.TopicExperiment}}
 	if f.project != "" {
 		query.Set("project", f.project)
@@ -126,7 +126,7 @@ var errTimeOver = errors.New("timed out")
 
 // hear handles one event. Each stream starts with a hello; a read after the hello plus the
 // subsequent events leave no gap.
-func (a *waitedFor) hear(ctx context.Context, c *client.Client, e api.Event) error {
+func (a *waitState) hear(ctx context.Context, c *client.Client, e api.Event) error {
 	switch e.Type {
 	case api.TopicHello:
 		var hello api.Hello
@@ -153,7 +153,7 @@ func (a *waitedFor) hear(ctx context.Context, c *client.Client, e api.Event) err
 }
 
 // read fetches all experiments being waited for.
-func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) error {
+func (a *waitState) read(ctx context.Context, c *client.Client, seen uint64) error {
 	known := map[uint64]api.Experiment{}
 	if a.flags.sweep == 0 && a.flags.project == "" || a.known != nil {
 		for _, id := range a.order {
@@ -196,7 +196,7 @@ func (a *waitedFor) read(ctx context.Context, c *client.Client, seen uint64) err
 
 // look prints the experiments that have ended since the last call, and returns errEnough when the
 // wait is over.
-func (a *waitedFor) look() error {
+func (a *waitState) look() error {
 	ended := 0
 	for _, id := range a.order {
 		e := a.known[id]
@@ -228,7 +228,7 @@ func (a *waitedFor) look() error {
 
 // result returns an error that carries the exit code. With --json it also prints the current state
 // of the experiments.
-func (a *waitedFor) result(late bool) error {
+func (a *waitState) result(late bool) error {
 	all := []api.Experiment{}
 	var open []uint64
 	failed, completed := 0, 0

@@ -78,7 +78,8 @@ func (w *watcher) log(ctx context.Context, ios *term.IO, ticks <-chan time.Time)
 		case err != nil && !warned:
 			fmt.Fprintf(ios.Stderr, "warning: the list is not current: %s\n", term.PlainLines(err.Error()))
 		}
-		if warned = err != nil; apply != nil {
+		warned = err != nil
+		if apply != nil {
 			apply()
 		}
 		if state := w.current.state(); state != printed {

@@ -43,7 +43,8 @@ type explanation struct {
 }
 
 func askWhy(ctx context.Context, c *client.Client, id uint64) (x explanation, err error) {
-	if x.Explanation, err = c.Why(ctx, id); err != nil || !x.HasStacks {
+	x.Explanation, err = c.Why(ctx, id)
+	if err != nil || !x.HasStacks {
 		return x, err
 	}
 	if stacks, err := c.Stacks(ctx, id, 0); err != nil {

@@ -118,7 +118,8 @@ func finishedRuns(ctx context.Context, c *client.Client, projects []string) (lis
 				if e.Hidden {
 					continue
 				}
-				if readable++; !e.Status.Ended() {
+				readable++
+				if !e.Status.Ended() {
 					unfinished++
 				} else if e.StartedAt != nil {
 					list = append(list, api.Experiment{ID: e.ID, Index: e.Index, CreatedAt: e.CreatedAt}) // all that the export needs

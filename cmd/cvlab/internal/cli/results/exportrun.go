@@ -150,7 +150,8 @@ func (r *exporting) readRecord(in *tar.Reader) ([]byte, error) {
 	if err == nil {
 		err = json.Unmarshal(text, &r.record)
 	}
-	if r.dir = path.Dir(h.Name); err == nil {
+	r.dir = path.Dir(h.Name)
+	if err == nil {
 		err = r.root.MkdirAll(r.dir, 0o755)
 	}
 	if err == nil && r.record.Project.Private {

@@ -106,7 +106,8 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		page.Environments = union(all.Environments, page.Environments)
 		all = page
 		all.DirLinks = dirLinks
-		if q.Cursor = page.Next; q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
+		q.Cursor = page.Next
+		if q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {
 			break
 		}
 	}

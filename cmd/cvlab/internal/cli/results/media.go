@@ -132,12 +132,14 @@ func listMediaFiles(ctx context.Context, ios *term.IO, c *client.Client, q clien
 				t.Row(step, cmp.Or(f.Sample, "-"), f.Path, strconv.Itoa(f.Attempt), term.Size(uint64(f.Size)))
 			}
 			found.Files = append(found.Files, page.Files...)
-			if offset += len(page.Files); offset >= page.Total || len(page.Files) == 0 {
+			offset += len(page.Files)
+			if offset >= page.Total || len(page.Files) == 0 {
 				break
 			}
 		}
 	}
-	switch found.Total = len(found.Files); {
+	found.Total = len(found.Files)
+	switch {
 	case !known:
 		return fmt.Errorf("run %d has no media in %s\nList its series with: cvlab files %d", q.ID, term.Plain(dir), q.ID)
 	case ios.JSON:

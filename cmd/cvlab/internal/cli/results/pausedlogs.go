@@ -74,7 +74,8 @@ func lastLines(ctx context.Context, c *client.Client, id uint64, earlier []clien
 	for i := len(earlier) - 1; i >= 0; i-- {
 		lines := &lineCounter{Writer: io.Discard}
 		_ = copyOutput(ctx, c, id, q, lines) // printing it reports the error
-		if earlier[i].Tail = q.Tail - lines.count(); earlier[i].Tail <= 0 {
+		earlier[i].Tail = q.Tail - lines.count()
+		if earlier[i].Tail <= 0 {
 			return earlier[i+1:]
 		}
 		q = earlier[i]

@@ -127,7 +127,8 @@ With --id, replace the text of an existing report. If another user saved it last
 			return checkReport(ctx, env.IO, conn, args[0], text, skipped)
 		}
 		q := api.ReportRequest{Text: &text, Revision: revision}
-		if title = cmp.Or(title, heading); title == "" && id == 0 && args[0] != "-" {
+		title = cmp.Or(title, heading)
+		if title == "" && id == 0 && args[0] != "-" {
 			title = strings.TrimSuffix(filepath.Base(args[0]), filepath.Ext(args[0]))
 		}
 		if title != "" {

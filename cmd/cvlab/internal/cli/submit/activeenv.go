@@ -19,9 +19,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// passEnvironments adds to a request the active environments that surround has not required. A script
-// may well run without them, so it waits for one only if it uses it and this machine, which has it,
-// can run the experiment. Otherwise each machine activates those that it has.
+// passEnvironments adds to a request the active environments that addActiveEnvironment has not
+// required. A script may well run without them, so it waits for one only if it uses it and this
+// machine, which has it, can run the experiment. Otherwise each machine activates those that it
+// has.
 func passEnvironments(ctx context.Context, env *cli.Env, c *client.Client, r *api.AddRequest, h submittedCommand) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return

@@ -35,9 +35,9 @@ func useDefault(ctx context.Context, c *client.Client, r *api.AddRequest, h *sub
 	return err
 }
 
-// surround adds the active Python environment to the request if the command's program comes from
-// it.
-func surround(ios *term.IO, r *api.AddRequest, h submittedCommand, code string) {
+// addActiveEnvironment adds the active Python environment to the request if the command's program
+// comes from it.
+func addActiveEnvironment(ios *term.IO, r *api.AddRequest, h submittedCommand, code string) {
 	if h.kit || h.environment != "" || r.Image != "" {
 		return
 	}

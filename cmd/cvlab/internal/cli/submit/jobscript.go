@@ -48,7 +48,8 @@ func addJobScript(ctx context.Context, ios *term.IO, r *api.AddRequest, args []s
 		r.Config = text
 		return nil
 	}
-	switch name = filepath.ToSlash(name); {
+	name = filepath.ToSlash(name)
+	switch {
 	case name == "-":
 		name = stdinScript
 	case isFile(name) && filepath.IsLocal(name) && !strings.Contains(name, "/"):
@@ -123,7 +124,8 @@ func shellScripts(r *api.AddRequest, h submittedCommand) []string {
 		if seen[file] {
 			continue
 		}
-		if seen[file] = true; !isFile(file) || environmentOf(file) != "" {
+		seen[file] = true
+		if !isFile(file) || environmentOf(file) != "" {
 			continue
 		}
 		text := spec.UnixText(head(file, maxScript))

@@ -82,7 +82,8 @@ func withoutPixi(ctx context.Context, r api.AddRequest, h submittedCommand) (_ a
 		text, _ := json.Marshal(command) // strings cannot fail
 		r.Set = append(slices.Clone(r.Set), "cvlab.command="+string(text))
 	}
-	if r.Exported, err = project.Activation(ctx); err == nil && !isEnvironment(r.Exported["CONDA_PREFIX"]) {
+	r.Exported, err = project.Activation(ctx)
+	if err == nil && !isEnvironment(r.Exported["CONDA_PREFIX"]) {
 		err = errors.New("it is not installed here; run pixi install -e " + project.Environment)
 	}
 	return r, err

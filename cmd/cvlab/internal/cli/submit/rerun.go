@@ -194,7 +194,7 @@ func (o *original) currentEnvironments(ctx context.Context, q *api.AddRequest, c
 		}
 		return dirs
 	}
-	surround(o.env.IO, &r, h, code)
+	addActiveEnvironment(o.env.IO, &r, h, code)
 	useProgramEnvironment(&r, h)
 	passEnvironments(ctx, o.env, o.c, &r, h)
 	dirs := append(environmentsToSnapshot(&submitFlags{}, r, h), kitEnvironments(ctx, o.c, &submitFlags{}, h, code)...)

@@ -255,7 +255,7 @@ const (
 func keyboard(ios *term.IO, leave func()) <-chan []byte {
 	keys := make(chan []byte, 64)
 	typed := term.IsTerminal(ios.Stdin)
-	e := leaving{fresh: true}
+	e := escapeFilter{fresh: true}
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		buffer := make([]byte, 4<<10)
@@ -264,7 +264,8 @@ func keyboard(ios *term.IO, leave func()) <-chan []byte {
 			text := slices.Clone(buffer[:n])
 			if typed {
 				var left bool
-				if text, left = e.filter(text); left {
+				text, left = e.filter(text)
+				if left {
 					leave()
 					return
 				}
@@ -287,11 +288,11 @@ func keyboard(ios *term.IO, leave func()) <-chan []byte {
 	return keys
 }
 
-// leaving detects "~." at the start of a line, which detaches from the terminal as in ssh. "~~"
-// sends one "~".
-type leaving struct{ fresh, tilde bool }
+// escapeFilter detects "~." at the start of a line, which detaches from the terminal as in ssh.
+// "~~" sends one "~".
+type escapeFilter struct{ fresh, tilde bool }
 
-func (e *leaving) filter(typed []byte) (text []byte, left bool) {
+func (e *escapeFilter) filter(typed []byte) (text []byte, left bool) {
 	for _, c := range typed {
 		if e.tilde {
 			e.tilde = false

@@ -14,7 +14,7 @@ func TestLeaving(t *testing.T) {
 		{[]string{"~~.\r"}, "~.\r", false},
 		{[]string{"~/bin\r"}, "~/bin\r", false},
 	} {
-		e, text, left := leaving{fresh: true}, "", false
+		e, text, left := escapeFilter{fresh: true}, "", false
 		for _, piece := range c.typed {
 			if !left {
 				var more []byte

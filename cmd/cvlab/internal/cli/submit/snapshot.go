@@ -93,7 +93,8 @@ func activatedBy(words []string) []string {
 			continue
 		}
 		root := cmp.Or(dir, conda)
-		if last = append(last, root); root == "" || i+1 == len(words) {
+		last = append(last, root)
+		if root == "" || i+1 == len(words) {
 			continue
 		}
 		if name := expandHome(words[i+1]); filepath.IsAbs(name) {

@@ -47,7 +47,8 @@ func addStdin(ctx context.Context, ios *term.IO, r *api.AddRequest) error {
 	case err != nil:
 		return fmt.Errorf("read standard input: %w", err)
 	}
-	if r.Stdin = decodeText(ios, "standard input", data); r.Stdin != "" {
+	r.Stdin = decodeText(ios, "standard input", data)
+	if r.Stdin != "" {
 		fmt.Fprintf(ios.Stderr, "Passing %s from standard input to the command\n", term.Count(strings.Count(strings.TrimSuffix(r.Stdin, "\n"), "\n")+1, "line"))
 	}
 	return nil
@@ -115,7 +116,8 @@ func readPatiently(ctx context.Context, in io.Reader, patience time.Duration) ([
 		}()
 		select {
 		case c := <-read:
-			if all = append(all, c.data...); errors.Is(c.err, io.EOF) {
+			all = append(all, c.data...)
+			if errors.Is(c.err, io.EOF) {
 				return all, nil
 			} else if c.err != nil {
 				return nil, c.err

@@ -94,7 +94,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	if err := useDefault(ctx, c, &request, &at, code); err != nil {
 		return added, "", err
 	}
-	surround(env.IO, &request, at, code)
+	addActiveEnvironment(env.IO, &request, at, code)
 	useProgramEnvironment(&request, at)
 	passEnvironments(ctx, env, c, &request, at)
 	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(ctx, c, f, at, code)...)
