@@ -42,7 +42,7 @@ const manual = "../../ui/docs"
 // node "gpu1" with two simulated GPUs, unless the page starts that node itself. Its first
 // experiment therefore has ID 1. Configs run on the built-in example. http://127.0.0.1:8000 refers
 // to that node. Pages that use Python are skipped if it is not installed. The tutorial runs as an
-// ordinary member, with python3 but no python.
+// ordinary member, on two machines with python3 but no python.
 //
 // In all other blocks and in the text, commands and their flags must exist, and cvlab must accept
 // the configs.
@@ -252,6 +252,9 @@ func runPage(t *testing.T, page []block, newcomer bool) {
 	if !slices.ContainsFunc(page, func(b block) bool { return b.has("node") }) {
 		l.startNode("gpu1", "cvlab up")
 	}
+	if newcomer {
+		l.startNode("gpu2", "cvlab join")
+	}
 	var printed, token string
 	for _, b := range page {
 		if name, is := b.mark("node"); is {
@@ -299,6 +302,10 @@ func (l *lab) startNode(name, text string) {
 	m.join(l.machines[0], l.joinToken(1, time.Hour))
 	if len(l.machines) == 3 {
 		l.waitVoters(3)
+		const want = "the cluster tolerates the failure of any one machine"
+		if got := l.machines[0].must("cluster"); !strings.Contains(got, want) {
+			l.t.Errorf("cvlab cluster does not say %q:\n%s", want, got)
+		}
 	}
 }
 
