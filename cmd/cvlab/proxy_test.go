@@ -45,11 +45,11 @@ func writeCertificate(l *lab, dir, name string) []byte {
 
 // startNginx runs the manual's recipe, with the certificate in dir, and returns its access log.
 func startNginx(l *lab, program, dir string) string {
-	page, err := os.ReadFile(manual + "/en/network.md")
+	page, err := os.ReadFile(manual + "/en/cluster.md")
 	l.must(err)
 	recipe := regexp.MustCompile("(?s)```nginx\n(.*?)```").FindSubmatch(page)
 	if recipe == nil {
-		l.t.Fatal("network.md has no recipe for nginx")
+		l.t.Fatal("cluster.md has no recipe for nginx")
 	}
 	config := "daemon off; master_process off; pid nginx.pid; events {}\nhttp {\naccess_log access.log;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {

@@ -22,7 +22,7 @@ import (
 // labURL is the web UI's URL in the manual's recipes.
 const labURL = "https://lab.uni.example:8000"
 
-// TestSignInRecipes runs each recipe of sign-in.md against a local provider that behaves like that
+// TestSignInRecipes runs each recipe of users.md against a local provider that behaves like that
 // service. It replaces only the issuer's host and the path of the secret.
 func TestSignInRecipes(t *testing.T) {
 	type claims = providertest.Claims
@@ -101,10 +101,10 @@ type recipe struct {
 	args     []string
 }
 
-// followRecipe starts a provider, and runs the command in a section of sign-in.md.
+// followRecipe starts a provider, and runs the command in a section of users.md.
 func followRecipe(t *testing.T, m *machine, heading string, o providertest.Options) *recipe {
 	t.Helper()
-	page, err := os.ReadFile(manual + "/en/sign-in.md")
+	page, err := os.ReadFile(manual + "/en/users.md")
 	m.lab.must(err)
 	_, section, _ := strings.Cut(string(page), "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
