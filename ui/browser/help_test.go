@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -13,12 +14,12 @@ import (
 func TestHelp(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/help")
-	x.read("GPUs", ".contents")
+	x.read("Troubleshooting", ".contents")
 	if eval[bool](x, `!!document.querySelector(".empty")`) {
 		t.Error("the front page says that a page is missing")
 	}
 	x.accessible()
-	x.click(".contents a", "Network")
+	x.click(".contents a", "Operating a cluster")
 	x.read("8001/tcp", "article")
 	x.see("article pre [data-token]")
 	x.click(".outline a", "Firewall")
@@ -29,14 +30,14 @@ func TestHelp(t *testing.T) {
 	x.picture("help-phone")
 	x.size(1280, 900)
 
-	x.goTo("/help/network#firewall")
+	x.goTo("/help/cluster#firewall")
 	x.until(`document.querySelector(".body").scrollTop > 0 && document.querySelector("#firewall").getBoundingClientRect().top < innerHeight`)
 	x.dress(look{"ko", "light", 1280})
 	x.read("방화벽", "article #firewall")
 
 	x.press("/")
 	x.write("ufw")
-	x.read("네트워크 › 방화벽", ".found")
+	x.read("클러스터 운영 › 방화벽", ".found")
 	x.accessible()
 	x.picture("help-found")
 	x.click(".found a", "Firewall")
@@ -46,6 +47,20 @@ func TestHelp(t *testing.T) {
 	x.read("CUDA out of memory", ".found li:first-child a")
 	x.goTo("/help/nothing-of-the-kind")
 	x.read("Page not found")
+}
+
+func TestHelpRedirectsFormerPlaces(t *testing.T) {
+	x := newLab(t).open("/help")
+	for _, c := range []struct{ former, topic, heading string }{
+		{"network#firewall", "cluster", "firewall"},
+		{"stalls", "troubleshooting", "stalled-runs"},
+		{"cluster#back-up-and-restore", "storage", "back-up-and-restore"},
+		{"figures#latency", "guarantees", "benchmarks-and-contributor-pages"},
+	} {
+		x.goTo("/help/" + c.former)
+		x.until(fmt.Sprintf(`location.pathname + location.hash === "/help/%s#%s"`, c.topic, c.heading))
+		x.until(fmt.Sprintf(`document.getElementById(%q)?.getBoundingClientRect().top < innerHeight`, c.heading))
+	}
 }
 
 // A user who cannot sign in can read how to do so.

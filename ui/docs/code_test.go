@@ -8,16 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // The code map explains why each direct dependency is needed.
 func TestTheMapOfTheCode(t *testing.T) {
-	page, _, err := Source(message.English, "code")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := readPage(t, "dev/code.md")
 	mod, err := os.ReadFile("../../go.mod")
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +21,7 @@ func TestTheMapOfTheCode(t *testing.T) {
 	named := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(section(page, "Dependencies"), -1)
 	for _, m := range regexp.MustCompile(`(?m)^\t(\S+) v`).FindAllStringSubmatch(direct[:strings.LastIndex(direct, "\n")], -1) {
 		if !slices.ContainsFunc(named, func(n []string) bool { return strings.Contains(m[1]+"/", n[1]+"/") }) {
-			t.Errorf("en/code.md does not say why %s is needed", m[1])
+			t.Errorf("dev/code.md does not say why %s is needed", m[1])
 		}
 	}
 }
@@ -63,17 +58,14 @@ func packageDirs(t *testing.T) []string {
 
 // The code that the glossary refers to exists.
 func TestTheGlossaryPointsIntoTheCode(t *testing.T) {
-	page, _, err := Source(message.English, "glossary")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := readPage(t, "dev/glossary.md")
 	dirs := packageDirs(t)
 	cell := regexp.MustCompile(`(?m)\| ([^|\n]*) \|$`)
 	for _, row := range cell.FindAllStringSubmatch(page, -1) {
 		for _, name := range regexp.MustCompile("`(\\w+)\\.([A-Z]\\w+)`").FindAllStringSubmatch(row[1], -1) {
 			i := slices.IndexFunc(dirs, func(dir string) bool { return filepath.Base(dir) == name[1] })
 			if i < 0 || !written(t, dirs[i], "*.go", "\ntype "+name[2]+" ") {
-				t.Errorf("en/glossary.md: there is no type %s", name[0])
+				t.Errorf("dev/glossary.md: there is no type %s", name[0])
 			}
 		}
 	}

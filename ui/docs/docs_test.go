@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"cmp"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -27,6 +28,39 @@ func pages(t *testing.T, l message.Language) []string {
 		names[i] = strings.TrimSuffix(path.Base(name), ".md")
 	}
 	return names
+}
+
+// pageFiles returns the files of the manual and of the contributor pages, such as "dev/code.md".
+func pageFiles(t *testing.T) []string {
+	t.Helper()
+	names, err := filepath.Glob("*/*.md")
+	if err != nil || len(names) == 0 {
+		t.Fatal(names, err)
+	}
+	return names
+}
+
+func readPage(t *testing.T, file string) string {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+// Words are counted as by "wc -w", without the generated reference.
+func TestManualStaysShort(t *testing.T) {
+	const limit = 35_000
+	words := 0
+	for _, topic := range pages(t, message.English) {
+		if !slices.Contains([]string{"commands", "options", "settings"}, topic) {
+			words += len(strings.Fields(readPage(t, "en/"+topic+".md")))
+		}
+	}
+	if words > limit {
+		t.Errorf("the English manual has %d written words, want at most %d", words, limit)
+	}
 }
 
 func TestContentsHaveEveryPage(t *testing.T) {
@@ -85,18 +119,12 @@ func TestEveryPageHasATitle(t *testing.T) {
 	}
 }
 
-// Every link target exists, both as a file for readers on GitHub and as a URL on a node.
+// Every link names an existing file and heading, not an alias, so that it also works on GitHub.
 func TestLinksLeadSomewhere(t *testing.T) {
-	for _, l := range []message.Language{message.English, message.Korean} {
-		for _, topic := range pages(t, l) {
-			source, _, err := Source(l, topic)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, address := range links(parse(source)) {
-				if problem := broken(l, topic, address); problem != "" {
-					t.Errorf("%s/%s.md links to %s: %s", l, topic, address, problem)
-				}
+	for _, file := range pageFiles(t) {
+		for _, address := range links(parse(readPage(t, file))) {
+			if problem := broken(t, file, address); problem != "" {
+				t.Errorf("%s links to %s: %s", file, address, problem)
 			}
 		}
 	}
@@ -121,7 +149,8 @@ func links(doc ast.Node) []string {
 	return all
 }
 
-func broken(l message.Language, topic, address string) string {
+func broken(t *testing.T, from, address string) string {
+	t.Helper()
 	if strings.HasPrefix(address, "https://") {
 		return ""
 	}
@@ -129,19 +158,16 @@ func broken(l message.Language, topic, address string) string {
 		return "write https://… for another site, and a path from this file for anything else"
 	}
 	file, id, _ := strings.Cut(address, "#")
-	if file == "" {
-		file = topic + ".md"
-	}
-	if _, err := os.Stat(filepath.Join(string(l), file)); err != nil {
+	file = filepath.Join(filepath.Dir(from), cmp.Or(file, filepath.Base(from)))
+	if _, err := os.Stat(file); err != nil {
 		return "there is no such file"
 	}
-	if id == "" || !strings.HasPrefix((outlines{}).served(l, topic, file), "/help/") {
+	if id == "" || filepath.Ext(file) != ".md" {
 		return ""
 	}
-	at := path.Join(string(l), file)
-	all := outlines{}.of(message.Language(path.Dir(at)), strings.TrimSuffix(path.Base(at), ".md"))
+	source := readPage(t, file)
 	var ids []string
-	for _, h := range all {
+	for _, h := range headingsOf(parse(source), source) {
 		ids = append(ids, h.id)
 	}
 	if !slices.Contains(ids, id) {
@@ -173,7 +199,7 @@ func TestManual(t *testing.T) {
 
 // Page content is rendered the same way in the web UI and on GitHub.
 func TestElements(t *testing.T) {
-	source := "Ports <8000> &amp; `a < b` of [gpu](gpus.md#memory-sizes), [its design](../../../fsm/DESIGN.md) and [포트](../ko/network.md#포트).\n\n![A picture](../pictures/queue.png)"
+	source := "Ports <8000> &amp; `a < b` of [gpu](runs.md#gpus), [its design](../../../fsm/DESIGN.md) and [포트](../ko/cluster.md#방화벽).\n\n![A picture](../pictures/queue.png)"
 	body, err := outlines{}.body(message.English, "install", source, parse(source))
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +208,7 @@ func TestElements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `[["p",{},"Ports \u003c8000\u003e \u0026 ",["code",{},"a \u003c b"]," of ",["a",{"href":"/help/gpus#memory-sizes"},"gpu"],", ","its design"," and ",["a",{"href":"/help/network#ports"},"포트"],"."],"\n",["p",{},["img",{"alt":"A picture","src":"/help/pictures/queue.png"}]],"\n"]`
+	want := `[["p",{},"Ports \u003c8000\u003e \u0026 ",["code",{},"a \u003c b"]," of ",["a",{"href":"/help/runs#gpus"},"gpu"],", ","its design"," and ",["a",{"href":"/help/cluster#firewall"},"포트"],"."],"\n",["p",{},["img",{"alt":"A picture","src":"/help/pictures/queue.png"}]],"\n"]`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -190,21 +216,16 @@ func TestElements(t *testing.T) {
 
 // GitHub hides <NAME> outside of code.
 func TestPagesHaveNoHTML(t *testing.T) {
-	for _, l := range []message.Language{message.English, message.Korean} {
-		for _, topic := range pages(t, l) {
-			source, _, err := Source(l, topic)
-			if err != nil {
-				t.Fatal(err)
+	for _, file := range pageFiles(t) {
+		source := readPage(t, file)
+		err := ast.Walk(parse(source), func(n ast.Node, _ bool) (ast.WalkStatus, error) {
+			if k := n.Kind(); k == ast.KindRawHTML || k == ast.KindHTMLBlock {
+				t.Errorf("%s has HTML in %q: write it as code", file, plain(n.Parent(), source))
 			}
-			err = ast.Walk(parse(source), func(n ast.Node, _ bool) (ast.WalkStatus, error) {
-				if k := n.Kind(); k == ast.KindRawHTML || k == ast.KindHTMLBlock {
-					t.Errorf("%s/%s.md has HTML in %q: write it as code", l, topic, plain(n.Parent(), source))
-				}
-				return ast.WalkContinue, nil
-			})
-			if err != nil {
-				t.Error(err)
-			}
+			return ast.WalkContinue, nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	}
 }
@@ -240,7 +261,7 @@ func TestHelpLeadsSomewhere(t *testing.T) {
 			return err
 		}
 		source, err := os.ReadFile(name)
-		for _, m := range regexp.MustCompile(`\bhelp(?:=|: )"([a-z][^" ]*)"`).FindAllSubmatch(source, -1) {
+		for _, m := range regexp.MustCompile(`(?:\bhelp(?:=|: )"|"/help/)([a-z][^" ]*)"`).FindAllSubmatch(source, -1) {
 			places[string(m[1])] = name
 		}
 		return err

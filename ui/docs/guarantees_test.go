@@ -6,32 +6,20 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-
-	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Each guarantee in the manual names a test that "go test PACKAGE -run TEST" finds. Both languages
-// name the same tests.
+// Each guarantee names a test that "go test PACKAGE -run TEST" finds.
 func TestEveryPromiseHasItsTest(t *testing.T) {
 	row := regexp.MustCompile("(?m)^\\|.*\\| `(Test\\w+)` \\| `\\./([\\w/]+)` \\|$")
-	held := map[message.Language][]string{}
-	for _, l := range []message.Language{message.English, message.Korean} {
-		source, _, err := Source(l, "guarantees")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, found := range row.FindAllStringSubmatch(source, -1) {
-			held[l] = append(held[l], found[1])
-			if !written(t, found[2], "*_test.go", "\nfunc "+found[1]+"(") {
-				t.Errorf("%s/guarantees.md: there is no %s in ./%s", l, found[1], found[2])
-			}
-		}
-		if all := regexp.MustCompile("(?m)^\\|.*`Test").FindAllString(source, -1); len(all) != len(held[l]) || len(all) < 30 {
-			t.Errorf("%s/guarantees.md: %d of %d promises name a test and its package", l, len(held[l]), len(all))
+	source := readPage(t, "dev/guarantees.md")
+	rows := row.FindAllStringSubmatch(source, -1)
+	for _, found := range rows {
+		if !written(t, found[2], "*_test.go", "\nfunc "+found[1]+"(") {
+			t.Errorf("dev/guarantees.md: there is no %s in ./%s", found[1], found[2])
 		}
 	}
-	if len(held[message.English]) != len(held[message.Korean]) {
-		t.Errorf("%d promises in English, %d in Korean", len(held[message.English]), len(held[message.Korean]))
+	if all := regexp.MustCompile("(?m)^\\|.*`Test").FindAllString(source, -1); len(all) != len(rows) || len(all) < 30 {
+		t.Errorf("dev/guarantees.md: %d of %d promises name a test and its package", len(rows), len(all))
 	}
 }
 

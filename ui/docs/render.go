@@ -35,6 +35,8 @@ type Page struct {
 	Title    string           `json:"title"`
 	Language message.Language `json:"language"`
 	Body     []Node           `json:"body"`
+	// Aliases maps former places to the places of this page. Only Manual sets it.
+	Aliases map[string]string `json:"aliases"`
 }
 
 // Node is a text node, or an element with its children.
@@ -46,7 +48,7 @@ type Node struct {
 }
 
 // MarshalJSON encodes text as a string, and an element as its name, attributes and children: ["a",
-// {"href": "/help/gpus"}, "GPUs"]. The web UI builds elements only from this structure, so page
+// {"href": "/help/runs"}, "Runs"]. The web UI builds elements only from this structure, so page
 // content cannot become a script.
 func (n Node) MarshalJSON() ([]byte, error) {
 	if n.Name == "" {
@@ -65,6 +67,10 @@ func Manual(l message.Language) ([]Chapter, error) {
 	if err != nil {
 		return nil, err
 	}
+	former, err := readAliases()
+	if err != nil {
+		return nil, err
+	}
 	known := outlines{}
 	all := make([]Chapter, len(sections))
 	for i, s := range sections {
@@ -77,15 +83,21 @@ func Manual(l message.Language) ([]Chapter, error) {
 			if err != nil {
 				return nil, err
 			}
+			p.Aliases = former.into(topic)
 			all[i].Pages = append(all[i].Pages, p)
 		}
 	}
 	return all, nil
 }
 
-// Read returns one page, or one section for a place such as "network#firewall".
+// Read returns one page, or one section for a place such as "cluster#firewall" or an alias of it.
+// For an unknown topic, the error wraps fs.ErrNotExist.
 func Read(l message.Language, place string) (Page, error) {
-	topic, heading, _ := strings.Cut(place, "#")
+	former, err := readAliases()
+	if err != nil {
+		return Page{}, err
+	}
+	topic, heading, _ := strings.Cut(former.resolve(place), "#")
 	p, err := outlines{}.page(l, topic)
 	if err != nil || heading == "" {
 		return p, err
@@ -102,7 +114,7 @@ func Read(l message.Language, place string) (Page, error) {
 	return p, nil
 }
 
-// outlines caches the headings of pages by file name, such as "en/gpus.md".
+// outlines caches the headings of pages by file name, such as "en/runs.md".
 type outlines map[string][]heading
 
 func (o outlines) page(l message.Language, topic string) (Page, error) {

@@ -1,8 +1,10 @@
 package root
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -34,11 +36,12 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 			about, rest, err := root.Find(args)
 			isCommand := err == nil && len(rest) == 0
 			if len(args) == 1 || !isCommand && len(args) > 0 { // one word may be both, such as cluster
-				topic, _, _ := strings.Cut(args[0], "#")
-				if sections, err := docs.Contents(); err != nil {
-					return err
-				} else if slices.ContainsFunc(sections, func(s docs.Section) bool { return slices.Contains(s.Topics, topic) }) {
-					return printPage(ios, args[0])
+				page, err := docs.Read(cli.Language(), args[0])
+				if err == nil {
+					return printPage(ios, page)
+				}
+				if !errors.Is(err, fs.ErrNotExist) {
+					return exitcode.Usagef("%w", err)
 				}
 			}
 			if !isCommand {
@@ -68,11 +71,7 @@ func printContents(ios *term.IO) error {
 	return t.Flush()
 }
 
-func printPage(ios *term.IO, place string) error {
-	page, err := docs.Read(cli.Language(), place)
-	if err != nil {
-		return exitcode.Usagef("%w", err)
-	}
+func printPage(ios *term.IO, page docs.Page) error {
 	w := manualWriter{to: ios.Stdout, width: min(term.Width(ios.Stdout), 100)}
 	if w.width == 0 {
 		w.width = 100
