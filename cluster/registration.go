@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/cluster/internal/discovery"
 	"github.com/deveronica/cvlab/cluster/membership"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -78,10 +78,8 @@ func (r *registration) announceSelf(ctx context.Context) error {
 			return nil
 		}
 		r.log.Debug("could not announce this node", "error", err)
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, r.tuning.Heartbeat) != nil {
 			return nil
-		case <-time.After(r.tuning.Heartbeat):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -95,10 +96,8 @@ func (r *registration) keepName(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, r.tuning.Balance) != nil {
 			return nil
-		case <-time.After(r.tuning.Balance):
 		}
 	}
 }

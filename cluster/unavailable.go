@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/internal/voters"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -149,10 +150,8 @@ func (re *reachability) tryPorts(ctx context.Context) error {
 			}
 		}
 		re.doubts.tried(re.closedPorts(ctx, unreached))
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, retryPorts) != nil {
 			return nil
-		case <-time.After(retryPorts):
 		}
 	}
 }

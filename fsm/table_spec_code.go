@@ -3,6 +3,8 @@ package fsm
 import (
 	"path"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Reserved names in a tree of shipped code. The CLI adds them, and each machine turns them into the
@@ -24,7 +26,7 @@ const (
 // LeadsOut reports whether a symlink points outside its tree. Both paths are slash-separated.
 func LeadsOut(file, link string) bool {
 	to := path.Join(path.Dir(file), link)
-	return path.IsAbs(link) || to == ".." || strings.HasPrefix(to, "../")
+	return path.IsAbs(link) || subpath.Within(to, "..")
 }
 
 // IsDataName reports whether name is a conventional name for a data directory.

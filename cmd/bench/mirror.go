@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -146,7 +146,7 @@ func (m *mirrored) processors() float64 {
 // copyOnce puts a copy of a file into the run and waits until the other machine has all of it.
 func (m *mirrored) copyOnce(ctx context.Context, file, name string) (ms float64, err error) {
 	ready := filepath.Join(m.host.Dir, "ready")
-	if err := copyFile(file, ready); err != nil {
+	if err := fsutil.CopyFile(file, ready, 0o644, nil); err != nil {
 		return 0, err
 	}
 	past := time.Now().Add(-time.Minute) // nobody writes to it any more
@@ -248,23 +248,6 @@ func writeNoise(path string, seed uint64, n int) error {
 	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}), int64(n))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("create a file: %w", err)
-	}
-	return nil
-}
-
-func copyFile(from, to string) error {
-	src, err := os.Open(from)
-	if err != nil {
-		return fmt.Errorf("copy a file: %w", err)
-	}
-	defer src.Close()
-	dst, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, fs.FileMode(0o644))
-	if err != nil {
-		return fmt.Errorf("copy a file: %w", err)
-	}
-	_, err = io.Copy(dst, src)
-	if err = errors.Join(err, dst.Close()); err != nil {
-		return fmt.Errorf("copy a file: %w", err)
 	}
 	return nil
 }

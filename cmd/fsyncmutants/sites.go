@@ -116,7 +116,7 @@ func (f sourceFile) sitesIn(fset *token.FileSet, d ast.Decl, wrappers map[string
 		}[name]; ok {
 			return plain + text(c.Lparen, c.End()), true
 		}
-		primitives := []string{"Sync", "SyncDir", "SyncParents", "Fsync", "Fdatasync", "Syncfs", "SyncFileRange", "Msync"}
+		primitives := []string{"Sync", "SyncDir", "SyncDisk", "SyncParents", "Fsync", "Fdatasync", "Syncfs", "SyncFileRange", "Msync"}
 		return "nil", slices.Contains(primitives, last) || wrappers[path.Dir(f.name)+" "+last]
 	}
 	ast.Inspect(d, func(n ast.Node) bool {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Passage lets an account reach a directory below directories that it cannot enter, such as a
@@ -97,7 +98,7 @@ func (a *Account) Direct() *Account {
 
 // Hides reports whether path is a closed directory or lies below one. A nil Passage hides nothing.
 func (p *Passage) Hides(path string) bool {
-	return p != nil && slices.ContainsFunc(p.Closed, func(dir string) bool { return strings.HasPrefix(path+"/", dir+"/") })
+	return p != nil && slices.ContainsFunc(p.Closed, func(dir string) bool { return subpath.Within(path, dir) })
 }
 
 // enterPassage moves the calling thread to a new mount namespace with the account's passage, if it

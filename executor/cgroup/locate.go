@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/cgroups/fscommon"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Paths holds the directories of one group. The key is Unified or the name of a v1 controller.
@@ -53,11 +54,10 @@ func resolve(member map[string]string, mounts []proc.Mount) Paths {
 		for _, key := range keys {
 			// A group outside the caller's cgroup namespace begins with "/..".
 			group := member[key]
-			if paths[key] != "" || group == "" || strings.HasPrefix(group+"/", "/../") {
+			if paths[key] != "" || group == "" || subpath.Within(group, "/..") {
 				continue
 			}
-			rest, ok := strings.CutPrefix(group, strings.TrimSuffix(m.Root, "/"))
-			if ok && (rest == "" || rest[0] == '/') {
+			if rest, ok := subpath.Rel(group, m.Root); ok {
 				paths[key] = filepath.Join(m.Point, rest)
 			}
 		}

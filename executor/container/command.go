@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // defaultPath is the PATH of an image that sets none.
@@ -46,7 +48,7 @@ func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
 	// Without --quiet, a notice would follow the program's last line, which explains a failure.
 	argv := []string{l.Runtime.Program, "--quiet", "exec", "--pwd", l.Dir}
 	if home, ok := values["HOME"]; ok { // Apptainer refuses to set it like other variables
-		if isDir(home) {
+		if fsutil.IsDir(home) {
 			argv = append(argv, "--home", home)
 		}
 		delete(values, "HOME")
@@ -133,7 +135,7 @@ func (p *Plan) limitOptions() (args []string) {
 // podmanOptions uses the host's PID namespace, because a program with PID 1 would ignore SIGTERM.
 func podmanOptions() []string {
 	args := []string{"--pid", "host"}
-	if isDir("/dev/mqueue") {
+	if fsutil.IsDir("/dev/mqueue") {
 		args = append(args, "--ipc", "host")
 	} else { // which Podman requires for that; data loaders need only the shared memory
 		args = append(args, "--volume", "/dev/shm:/dev/shm")

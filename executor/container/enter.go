@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"slices"
+
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Planned reports whether this process has the Plan of a container in its environment.
@@ -38,7 +40,7 @@ func (l *launcher) enter(args, variables []string) ([]string, error) {
 	}
 	// Apptainer cannot join a container, so this starts a second one with the same image and mounts.
 	// It inherits all variables. Only the job may create the scratch directory.
-	if !isDir(l.setUpApptainer()) {
+	if !fsutil.IsDir(l.setUpApptainer()) {
 		return nil, errors.New("it has not started yet")
 	}
 	mounts, _, err := planMounts("/", l.Mounts, l.probe)

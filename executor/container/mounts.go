@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 const (
@@ -34,9 +36,6 @@ func (m Mount) String() string {
 	return m.Source + ":" + m.Target
 }
 
-// within reports whether name is dir or lies below it.
-func within(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
-
 // lister returns the entries that the image has in each of the directories.
 type lister func(dirs []string) (map[string][]string, error)
 
@@ -55,7 +54,7 @@ type mounter struct {
 func planMounts(root string, required []Mount, list lister) ([]Mount, []message.Message, error) {
 	m := &mounter{root: strings.TrimSuffix(root, "/"), required: required}
 	shared := slices.DeleteFunc(m.entries("/", maxScanned), func(dir string) bool {
-		return slices.Contains(systemDirs, dir[1:]) || slices.Contains(mixedDirs, dir[1:]) || !isDir(m.root+dir)
+		return slices.Contains(systemDirs, dir[1:]) || slices.Contains(mixedDirs, dir[1:]) || !fsutil.IsDir(m.root+dir)
 	})
 	scanned := slices.Concat([]string{"/"}, shared)
 	for _, r := range required {
@@ -92,7 +91,7 @@ func planMounts(root string, required []Mount, list lister) ([]Mount, []message.
 // merge mounts a host directory around the entries that the image has there. It returns the
 // subdirectories that both have.
 func (m *mounter) merge(dir string, inImage []string, depth int) (both []string) {
-	if slices.ContainsFunc(m.required, func(r Mount) bool { return within(dir, r.Target) }) {
+	if slices.ContainsFunc(m.required, func(r Mount) bool { return subpath.Within(dir, r.Target) }) {
 		return nil
 	}
 	if len(inImage) == 0 {
@@ -116,7 +115,7 @@ func (m *mounter) merge(dir string, inImage []string, depth int) (both []string)
 		switch {
 		case !slices.Contains(inImage, filepath.Base(entry)):
 			m.add(entry, false)
-		case depth < maxDepth && isDir(m.root+entry):
+		case depth < maxDepth && fsutil.IsDir(m.root+entry):
 			both = append(both, entry)
 		default:
 			hidden = append(hidden, entry)
@@ -171,7 +170,7 @@ func (m *mounter) linkTargets(dirs []string) (targets []string) {
 			}
 			target = filepath.Clean(target)
 			top, below, _ := strings.Cut(target[1:], "/")
-			if below != "" && slices.Contains(mixedDirs, top) && isDir(m.root+entry) {
+			if below != "" && slices.Contains(mixedDirs, top) && fsutil.IsDir(m.root+entry) {
 				targets = append(targets, target)
 			}
 		}
@@ -191,7 +190,7 @@ func (m *mounter) makeRoom() {
 		if _, err := os.Stat(m.root + r.Target); err == nil || r.Source == r.Target || slices.ContainsFunc(m.required, inMoved) {
 			continue
 		}
-		inWay := func(parent Mount) bool { return parent != r && within(r.Target, parent.Target) }
+		inWay := func(parent Mount) bool { return parent != r && subpath.Within(r.Target, parent.Target) }
 		keep := slices.ContainsFunc(m.required, inWay) // a home must stay writable
 		for i := slices.IndexFunc(m.mounts, inWay); i >= 0 && !keep; i = slices.IndexFunc(m.mounts, inWay) {
 			entries := m.entries(m.mounts[i].Target, maxMerged+1)
@@ -216,7 +215,7 @@ func (m *mounter) result() []Mount {
 	for _, mount := range all {
 		parent := Mount{}
 		for _, k := range kept {
-			if within(mount.Target, k.Target) {
+			if subpath.Within(mount.Target, k.Target) {
 				parent = k
 			}
 		}
@@ -228,9 +227,4 @@ func (m *mounter) result() []Mount {
 		}
 	}
 	return kept
-}
-
-func isDir(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.IsDir()
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -17,7 +18,7 @@ import (
 // Missing returns why a node must not start on dataDir yet, or the zero message if it may. mount is
 // the expected mount point, if one is configured; an empty fstab means /etc/fstab.
 func Missing(dataDir, mount, fstab string) (message.Message, error) {
-	dir, err := resolve(dataDir)
+	dir, err := fsutil.Resolve(dataDir)
 	if err != nil {
 		return message.Message{}, err
 	}
@@ -56,7 +57,7 @@ func Begun(dataDir string) bool {
 
 // MountOf returns the mount point of the file system that holds, or will hold, a data directory.
 func MountOf(dataDir string) (string, error) {
-	dir, err := resolve(dataDir)
+	dir, err := fsutil.Resolve(dataDir)
 	if err != nil {
 		return "", err
 	}
@@ -65,23 +66,6 @@ func MountOf(dataDir string) (string, error) {
 		return "", err
 	}
 	return cmp.Or(above(dir, mounted), "/"), nil
-}
-
-// resolve resolves symbolic links in the part of the path that exists.
-func resolve(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", fmt.Errorf("data directory: %w", err)
-	}
-	for there, rest := path, ""; ; there, rest = filepath.Dir(there), filepath.Join(filepath.Base(there), rest) {
-		real, err := filepath.EvalSymlinks(there)
-		if err == nil {
-			return filepath.Join(real, rest), nil
-		}
-		if there == "/" {
-			return path, nil
-		}
-	}
 }
 
 // above returns the longest of dirs that contains path, or "" if none does.

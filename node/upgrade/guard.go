@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
@@ -170,11 +170,6 @@ func (g *guard) putBack() error {
 
 // copyProgram copies a binary, with the permissions of the file like, and syncs the copy.
 func copyProgram(from, to, like string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return fmt.Errorf("copy binary: %w", err)
-	}
-	defer in.Close()
 	info, err := os.Stat(like)
 	if err != nil {
 		return fmt.Errorf("copy binary: %w", err)
@@ -182,13 +177,9 @@ func copyProgram(from, to, like string) error {
 	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("copy binary: %w", err) // a leftover copy may be running
 	}
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
-	if err != nil {
+	finish := func(out *os.File) error { return errors.Join(out.Chmod(info.Mode().Perm()), out.Sync()) }
+	if err := fsutil.CopyFile(from, to, 0o700, finish); err != nil {
 		return fmt.Errorf("copy binary: %w", err)
-	}
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Chmod(info.Mode().Perm()), out.Sync(), out.Close()); err != nil {
-		return errors.Join(fmt.Errorf("copy binary: %w", err), os.Remove(to))
 	}
 	return nil
 }

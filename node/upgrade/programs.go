@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -284,14 +285,9 @@ func (p *Programs) sendProgram(w http.ResponseWriter, r *http.Request) {
 }
 
 func programSum(file string) (string, error) {
-	f, err := os.Open(file)
+	sum, _, err := fsutil.SHA256(file)
 	if err != nil {
 		return "", fmt.Errorf("compute the checksum of a binary: %w", err)
 	}
-	defer f.Close()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, f); err != nil {
-		return "", fmt.Errorf("compute the checksum of a binary: %w", err)
-	}
-	return hex.EncodeToString(hash.Sum(nil)), nil
+	return sum, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -113,18 +114,7 @@ func (n Number) Append(b []byte) []byte {
 }
 
 // UnmarshalJSON decodes a number. null becomes NaN.
-func (n *Number) UnmarshalJSON(data []byte) error {
-	if string(data) == "null" {
-		*n = Number(math.NaN())
-		return nil
-	}
-	v, err := strconv.ParseFloat(string(data), 64)
-	if err != nil {
-		return fmt.Errorf("read number: %w", err)
-	}
-	*n = Number(v)
-	return nil
-}
+func (n *Number) UnmarshalJSON(data []byte) error { return (*fsm.Real)(n).UnmarshalJSON(data) }
 
 // TimeOrNull returns a pointer to t, or nil (null in JSON) if t is zero.
 func TimeOrNull(t time.Time) *time.Time {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 )
 
 // Resources is what an attempt's own processes have used of their machine, and their share of it.
@@ -50,31 +51,20 @@ func (r *Resources) CPUText() string {
 
 // MemoryText describes the memory use, as in "5.0 GiB now, peak 6.1 GiB; share 30.0 GiB".
 func (r *Resources) MemoryText() string {
-	text := "peak " + sizeText(r.PeakMemory)
+	text := "peak " + bytesize.Fixed(r.PeakMemory)
 	if r.Memory != nil {
-		text = sizeText(*r.Memory) + " now, " + text
+		text = bytesize.Fixed(*r.Memory) + " now, " + text
 	}
 	if r.PeakShm >= 1<<20 {
-		text += " (shared memory " + sizeText(r.PeakShm) + ")"
+		text += " (shared memory " + bytesize.Fixed(r.PeakShm) + ")"
 	}
 	if r.MemoryShare > 0 {
-		text += "; share " + sizeText(r.MemoryShare)
+		text += "; share " + bytesize.Fixed(r.MemoryShare)
 	}
 	return text
 }
 
 // IOText describes the storage I/O, as in "1.5 GiB read, 200.0 MiB written".
 func (r *Resources) IOText() string {
-	return sizeText(r.ReadBytes) + " read, " + sizeText(r.WrittenBytes) + " written"
-}
-
-func sizeText(bytes uint64) string {
-	if bytes < 1<<10 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	size, unit := float64(bytes)/1024, 0
-	for ; size >= 1024; size /= 1024 {
-		unit++
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
+	return bytesize.Fixed(r.ReadBytes) + " read, " + bytesize.Fixed(r.WrittenBytes) + " written"
 }

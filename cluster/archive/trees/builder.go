@@ -10,6 +10,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 const (
@@ -115,7 +117,7 @@ func (b *builder) startPart(top *entry, dir string) {
 
 // pathOf returns where a path of the tree is in the patch of a part that contains it.
 func (b *builder) pathOf(part int, path string) string {
-	rest, _ := below(path, b.parts[part].Path)
+	rest, _ := subpath.Rel(path, b.parts[part].Path)
 	return filepath.Join(b.dir, strconv.Itoa(part), rest)
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -223,17 +224,12 @@ func (t *tree) load() error {
 	if err != nil {
 		return err
 	}
-	t.lastUsed, t.hasCopy, t.hasPartial = info.ModTime(), exists(t.path(copyDir)), exists(t.path(partialDir))
+	t.lastUsed, t.hasCopy, t.hasPartial = info.ModTime(), fsutil.Lexists(t.path(copyDir)), fsutil.Lexists(t.path(partialDir))
 	d, h, err := newDecoder(manifest)
 	if err == nil {
 		t.Header, t.format = h, format{d.modern, d.root}
 	}
 	return err
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }
 
 func (t *tree) info() Info {
@@ -312,7 +308,7 @@ func (c *Cache) accountOf(ctx context.Context, owner string) (*account.Account, 
 
 func (c *Cache) tempFile() (*os.File, error) {
 	dir := filepath.Join(c.dir, tempDir)
-	if !exists(dir) {
+	if !fsutil.Lexists(dir) {
 		if err := c.makeDirs(); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // link decides whether a symbolic link stays a link or is replaced by its target's content.
@@ -51,7 +53,7 @@ func (w *walker) link(in place, name, path string, st *unix.Stat_t) error {
 		return &Error{Err: ErrUnreadable, Path: join(w.dir, path), Cause: err}
 	}
 	defer closeFD(to.fd)
-	rel, inside := below(to.path, w.root.path)
+	rel, inside := subpath.Rel(to.path, w.root.path)
 	switch {
 	case to.refused != "" && !wanted:
 		return &Error{Err: ErrForbidden, Path: join(w.dir, path)}
@@ -86,7 +88,7 @@ func (w *walker) pointsInside(in place, text string) bool {
 	if !filepath.IsAbs(text) {
 		text = filepath.Join(in.real, text)
 	}
-	rel, inside := below(text, w.root.path)
+	rel, inside := subpath.Rel(text, w.root.path)
 	return inside && w.header.selects(rel)
 }
 

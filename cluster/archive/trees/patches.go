@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // This file caches the patches of views. They are not synced, so each boot has its own directory.
@@ -63,7 +64,7 @@ func (l *Lease) patched(ctx context.Context, b *builder) (*View, error) {
 		return &View{Parts: []Part{newPart(&b.tree.root, s.dir)}}, nil
 	}
 	dir := filepath.Join(l.cache.viewsOf(b.tree), name)
-	if !exists(dir) {
+	if !fsutil.Lexists(dir) {
 		if err := b.build(ctx, dir); err != nil {
 			return nil, err
 		}

@@ -3,6 +3,8 @@ package trees
 import (
 	"cmp"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Paths in a tree are relative and slash-separated, and the root is "". They are bytes, not text.
@@ -46,18 +48,8 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
-// below returns path relative to dir, if it is dir or lies below it. Both are clean, and either
-// absolute or relative.
-func below(path, dir string) (rest string, ok bool) {
-	rest, ok = strings.CutPrefix(path, dir)
-	if !ok || rest == "" || dir == "" || dir == "/" {
-		return rest, ok
-	}
-	return strings.CutPrefix(rest, "/")
-}
-
 func within(path, dir string) bool {
-	_, ok := below(path, dir)
+	_, ok := subpath.Rel(path, dir)
 	return ok
 }
 

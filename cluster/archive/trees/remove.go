@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 type removal int
@@ -75,9 +76,9 @@ func (c *Cache) detach(id ID, choose func(*tree) removal) error {
 			// What is still on disk stays known, so that the removal can be repeated.
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if exists(t.dir) {
+			if fsutil.Lexists(t.dir) {
 				c.trees[id] = t
-				t.hasCopy, t.hasPartial = exists(t.path(copyDir)), exists(t.path(partialDir))
+				t.hasCopy, t.hasPartial = fsutil.Lexists(t.path(copyDir)), fsutil.Lexists(t.path(partialDir))
 			}
 			return err
 		}
@@ -95,7 +96,7 @@ func (c *Cache) moveToTrash(path string) error {
 		// Moving a directory to another parent requires permission to write to it.
 		err = os.Chmod(path, info.Mode()|0o200)
 	}
-	if err == nil && !exists(filepath.Join(c.dir, trashDir)) {
+	if err == nil && !fsutil.Lexists(filepath.Join(c.dir, trashDir)) {
 		err = c.makeDirs()
 	}
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -115,7 +116,7 @@ func (s *survey) notes() *decoder {
 
 // surveyCopy returns the survey of t's copy, whose differences the builder finds by itself.
 func surveyCopy(t *tree, o ViewOptions) (*survey, error) {
-	s := &survey{dir: t.path(copyDir), uid: uint32(os.Geteuid()), differs: t.unusual || exists(t.path(retimedFile))}
+	s := &survey{dir: t.path(copyDir), uid: uint32(os.Geteuid()), differs: t.unusual || fsutil.Lexists(t.path(retimedFile))}
 	if o.Mapped {
 		s.uid = o.UID
 	}

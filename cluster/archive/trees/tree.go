@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // ID identifies a tree. It covers the header, and the names, types and content of the entries.
@@ -57,7 +58,7 @@ func (h *Header) selects(path string) bool {
 func (h *Header) includedIn(dir string) []string {
 	var names []string
 	for _, path := range h.Include {
-		if rest, ok := below(path, dir); ok && rest != "" {
+		if rest, ok := subpath.Rel(path, dir); ok && rest != "" {
 			name, _, _ := strings.Cut(rest, "/")
 			names = append(names, name)
 		}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // ProtocolLiveness is a connection that carries no data. It closes when the peer's process exits.
@@ -127,9 +129,7 @@ func (d *FailureDetector) succeed(ctx context.Context, gone string, term uint64)
 	if !ok {
 		return
 	}
-	select {
-	case <-time.After(time.Duration(turn) * d.Node.timing.SuccessionStep):
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, time.Duration(turn)*d.Node.timing.SuccessionStep) != nil {
 		return
 	}
 	if now, known := d.Leader.Leader(); known && now != gone || d.Node.Log.Entries.VotedAfter(term) {

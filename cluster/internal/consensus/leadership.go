@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // barrierPause is the delay before a new leader retries its first barrier.
@@ -49,10 +51,8 @@ func (l *Leadership) serveTerm(ctx context.Context, r *ledTerm, fn func(ctx cont
 	defer watch.Wait()
 	defer cancel(nil)
 	for l.barrier(ctx) != nil {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, barrierPause) != nil {
 			return nil
-		case <-time.After(barrierPause):
 		}
 	}
 	if ctx.Err() != nil {

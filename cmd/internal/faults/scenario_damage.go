@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 
@@ -171,26 +172,12 @@ func live(name string) bool {
 
 // copyFiles copies what can be damaged.
 func copyFiles(from, to string) error {
-	names, err := filesOf(from)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if live(name) {
-			continue
+	return fsutil.CopyTree(from, to, 0o700, func(from, to string, _ fs.FileInfo) error {
+		if live(from) {
+			return nil
 		}
-		text, err := os.ReadFile(filepath.Join(from, name))
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700)
-		}
-		if err == nil {
-			err = os.WriteFile(filepath.Join(to, name), text, 0o600)
-		}
-		if err != nil {
-			return fmt.Errorf("copy the files of a node: %w", err)
-		}
-	}
-	return nil
+		return fsutil.CopyFile(from, to, 0o600, nil)
+	})
 }
 
 // restoreFiles gives every file its old content and removes what the node has added to its log meanwhile. Files are

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Name is the name of the shared path in an experiment's directory.
@@ -49,7 +50,7 @@ func State(dir string) string { return filepath.Join(filepath.Dir(dir), "state-"
 
 // Resolve returns the current real name of the attempt directory dir. It follows no other symlink.
 func Resolve(dir string) string {
-	if isClaim(dir) || !exists(dir) && isClaim(dir+swapSuffix) {
+	if isClaim(dir) || !fsutil.Lexists(dir) && isClaim(dir+swapSuffix) {
 		return Of(dir)
 	}
 	return dir
@@ -107,7 +108,7 @@ func release(dir string) error {
 	var err error
 	switch {
 	case isClaim(spare):
-		if !exists(dir) && isDir(work) {
+		if !fsutil.Lexists(dir) && isDir(work) {
 			err = atomicfile.Rename(work, dir)
 		}
 		if err == nil {
@@ -166,9 +167,4 @@ func isClaim(path string) bool {
 func isDir(path string) bool {
 	info, err := os.Lstat(path)
 	return err == nil && info.IsDir()
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

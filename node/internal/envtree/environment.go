@@ -194,12 +194,6 @@ func IsSystem(dir string) bool {
 	}
 }
 
-// within reports whether name is dir or a path below it.
-func within(dir, name string) bool {
-	rest, ok := strings.CutPrefix(name, dir)
-	return ok && (rest == "" || rest[0] == '/')
-}
-
 // Has reports whether the environment's file system has a file or directory.
 func (e *Environment) Has(name string) bool { return e.root.exists(name) }
 

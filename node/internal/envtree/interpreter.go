@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Interpreter is the Python installation that a venv was created from. One that is installed among
@@ -98,7 +99,7 @@ func (in *inspection) addBase(venv string) error {
 // of, or "".
 func (in *inspection) baseExecutable(venv, home, version string) string {
 	for _, name := range []string{venv + "/bin/python", home + "/" + version, home + "/python3", home + "/python"} {
-		if real, err := in.root.resolve(name, nil); path.IsAbs(name) && err == nil && !within(venv, real) && in.root.isFile(real) {
+		if real, err := in.root.resolve(name, nil); path.IsAbs(name) && err == nil && !subpath.Within(real, venv) && in.root.isFile(real) {
 			return real
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Relocation moves a copy of an environment, or only its base interpreter, below another directory.
@@ -55,7 +57,7 @@ func (r *Relocation) Path(name string) string {
 }
 
 func (e *Environment) inPrefix(name string) bool {
-	return slices.ContainsFunc(e.Prefixes, func(p Prefix) bool { return within(p.Dir, name) })
+	return slices.ContainsFunc(e.Prefixes, func(p Prefix) bool { return subpath.Within(name, p.Dir) })
 }
 
 // Text replaces the moved prefixes in a command-line argument or the value of a variable.
@@ -165,8 +167,8 @@ func makeDir(dir string) error { return cmp.Or(os.Mkdir(dir, 0o755), os.Chmod(di
 // needs reports whether a path of the copy is part of the result.
 func (r *Relocation) needs(name string) bool {
 	venv := r.env.Prefixes[0].Dir
-	return r.whole || !r.env.inPrefix(name) || within(name, venv) ||
-		slices.ContainsFunc(Redirected(), func(entry string) bool { return within(venv+"/"+entry, name) })
+	return r.whole || !r.env.inPrefix(name) || subpath.Within(venv, name) ||
+		slices.ContainsFunc(Redirected(), func(entry string) bool { return subpath.Within(name, venv+"/"+entry) })
 }
 
 // linkTarget returns the new target of a symlink. A link that leaves its prefix is made to point
@@ -178,7 +180,7 @@ func (r *Relocation) linkTarget(name string) string {
 		return target // such as a file in /etc, which the machine provides
 	}
 	next := path.Join(path.Dir(name), target)
-	if !path.IsAbs(target) && slices.ContainsFunc(r.env.Prefixes, func(p Prefix) bool { return within(p.Dir, name) && within(p.Dir, next) }) {
+	if !path.IsAbs(target) && slices.ContainsFunc(r.env.Prefixes, func(p Prefix) bool { return subpath.Within(name, p.Dir) && subpath.Within(next, p.Dir) }) {
 		return target
 	}
 	return r.Path(real)
@@ -243,7 +245,7 @@ func (w *writer) changes(name string, f io.ReaderAt, size int64) (text []byte, p
 		return nil, nil, err
 	}
 	if bytes.IndexByte(start, 0) >= 0 || size > maxText {
-		if slices.ContainsFunc(w.env.Prefixes, func(p Prefix) bool { return p.Conda && within(p.Dir, name) }) {
+		if slices.ContainsFunc(w.env.Prefixes, func(p Prefix) bool { return p.Conda && subpath.Within(name, p.Dir) }) {
 			patches, err = w.binaryPatches(f, size)
 		}
 		return nil, patches, err

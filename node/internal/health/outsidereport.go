@@ -7,11 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/gpu"
-	"github.com/deveronica/cvlab/node/internal/shortage"
 )
 
 // outsideReport is the short form of sched.OutsideUse.
@@ -90,7 +91,7 @@ func (o *Outside) Crowding(r gpu.Reading, uuids []string, start, end time.Time) 
 			who = message.New("outside.process", "user", p.User, "pid", p.PID)
 		}
 		if p.MemoryUsed > 0 {
-			who = message.New("outside.process_using", "process", who, "used", shortage.Size(p.MemoryUsed))
+			who = message.New("outside.process_using", "process", who, "used", bytesize.Memory(p.MemoryUsed))
 		}
 		return message.New("outside.out_of_memory", "gpu", g.Index, "process", who)
 	}
@@ -128,10 +129,8 @@ const (
 // Run reports until ctx is done.
 func (u *OutsideUsage) Run(ctx context.Context) error {
 	for wait := firstOutsideReport; ; {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, wait) != nil {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
 		used := u.Outside.takeUsed()
 		if len(used) == 0 || u.View().Version() < fsm.Version18 {

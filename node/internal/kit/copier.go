@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -130,7 +131,7 @@ func sources(checkout fs.FS) (files []string, err error) {
 			return err
 		}
 		info, err := d.Info()
-		inKit := spec.Within(name, "cvlabkit") && d.Name() != "__pycache__" && d.Name()[0] != '.'
+		inKit := subpath.Within(name, "cvlabkit") && d.Name() != "__pycache__" && d.Name()[0] != '.'
 		switch {
 		case err != nil:
 			return err

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -236,7 +237,7 @@ func (m *importing) take(ctx context.Context, batch []*arrival) error {
 	if err := each(ctx, coming, m.copy); err != nil {
 		return err
 	}
-	if err := syncDisk(m.stage); err != nil {
+	if err := atomicfile.SyncDisk(m.stage); err != nil {
 		return err
 	}
 	return each(ctx, coming, m.settle)
@@ -375,19 +376,6 @@ func (m *importing) copy(ctx context.Context, a *arrival) error {
 		if err != nil {
 			return errors.Join(fmt.Errorf("copy its files: %w", err), os.RemoveAll(a.files))
 		}
-	}
-	return nil
-}
-
-// syncDisk makes all that was written to a directory's disk durable.
-func syncDisk(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("sync the copies: %w", err)
-	}
-	defer f.Close()
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		return fmt.Errorf("sync the copies: %w", err)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -116,8 +117,8 @@ func (x *observation) outside(v fsm.View, a *fsm.Attempt, final bool) (paths []s
 	}
 	declared := x.declared
 	for i, name := range slices.Concat(declared, x.facts.Outputs()) {
-		known := slices.ContainsFunc(slices.Concat(a.Outside, paths), func(dir string) bool { return spec.Within(name, dir) })
-		if !known && path.IsAbs(name) && !spec.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (i >= len(declared) || changedSince(name, a.StartedAt)) {
+		known := slices.ContainsFunc(slices.Concat(a.Outside, paths), func(dir string) bool { return subpath.Within(name, dir) })
+		if !known && path.IsAbs(name) && !subpath.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (i >= len(declared) || changedSince(name, a.StartedAt)) {
 			paths = append(paths, message.Clip(name, 1000))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/saves"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // File is a file of an earlier attempt.
@@ -205,7 +205,7 @@ func (c *Checkpoints) Newest(glob string) string {
 // candidates returns the restored files, and those that an absolute glob names elsewhere.
 func (c *Checkpoints) candidates(glob string) []File {
 	files := slices.Clone(c.files)
-	if !path.IsAbs(glob) || spec.Within(glob, c.root) {
+	if !path.IsAbs(glob) || subpath.Within(glob, c.root) {
 		return files
 	}
 	for _, pattern := range []string{glob, glob + "/*"} {

@@ -2,10 +2,9 @@ package shortage
 
 import (
 	"encoding/json"
-	"fmt"
-	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -41,9 +40,9 @@ func (s Shortage) Class() fsm.Class {
 func (s Shortage) ForCulprit() message.Message {
 	switch s.Kind {
 	case Memory:
-		return message.New("shortage.own_memory", "used", Size(s.Bytes), "share", Size(s.Share))
+		return message.New("shortage.own_memory", "used", bytesize.Memory(s.Bytes), "share", bytesize.Memory(s.Share))
 	case Shm:
-		return message.New("shortage.own_shm", "used", Size(s.Bytes), "share", Size(s.Share))
+		return message.New("shortage.own_shm", "used", bytesize.Memory(s.Bytes), "share", bytesize.Memory(s.Share))
 	}
 	return message.New("shortage.own_disk", "used", s.used())
 }
@@ -68,18 +67,10 @@ func (s Shortage) used() any {
 	if s.Files > 0 {
 		return message.New("shortage.files", "count", s.Files)
 	}
-	return Size(s.Bytes)
+	return bytesize.Memory(s.Bytes)
 }
 
 // OverLimit explains the end of a run that needed more than the memory it had reserved.
 func OverLimit(limit uint64) message.Message {
-	return message.New("shortage.over_limit", "limit", Size(limit))
-}
-
-// Size formats a number of bytes for a message.
-func Size(bytes uint64) string {
-	if bytes < 1<<30 {
-		return fmt.Sprintf("%.0f MiB", float64(bytes)/(1<<20))
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(bytes)/(1<<30)), ".0") + " GiB"
+	return message.New("shortage.over_limit", "limit", bytesize.Memory(limit))
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -18,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 const (
@@ -126,7 +126,7 @@ func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error
 
 // isLeftover reports whether a path is in the earlier attempt's own copy for CVLAB_PREVIOUS_DIR,
 // which is large and never inherited.
-func isLeftover(path string) bool { return strings.HasPrefix(path+"/", ".cvlab-previous/") }
+func isLeftover(path string) bool { return subpath.Within(path, ".cvlab-previous") }
 
 func (j *job) copy(ctx context.Context, name string, size int64, write func(into string) (archive.Restored, error)) error {
 	defer j.area.writing.Add(-size)

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -41,7 +42,7 @@ func (s *Service) watch(ctx context.Context) error {
 		}
 		var short message.Message
 		if d, err := s.Budget.Disk(); err == nil && s.Member.Disk().Short() {
-			short = message.New("storage.short", "free", size(d.Free), "total", size(d.Total), "floor", size(d.Floor))
+			short = message.New("storage.short", "free", bytesize.Short(d.Free), "total", bytesize.Short(d.Total), "floor", bytesize.Short(d.Floor))
 		}
 		pause = min(max(watchEvery, 100*time.Since(began)), time.Minute)
 		for _, c := range w.look(v, s.self, short, x, time.Now()) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -150,14 +151,12 @@ func describe(v fsm.View, node string, x exposure) api.AtRisk {
 		}
 	}
 	if len(parts) > 0 {
-		out.Summary = out.Codes.Say("summary", message.New("storage.at_risk", "parts", parts, "size", size(out.Bytes)))
+		out.Summary = out.Codes.Say("summary", message.New("storage.at_risk", "parts", parts, "size", bytesize.Short(out.Bytes)))
 	}
 	return out
 }
 
 func summary(x api.AtRisk) message.Message { return x.Codes.Of("summary", x.Summary) }
-
-func size(bytes int64) string { return present.SizeWords(uint64(max(0, bytes))) }
 
 // largestOwners returns the largest users and projects of the cluster, or of one machine.
 func largestOwners(v fsm.View, node string) (users, projects []api.DiskOwner) {

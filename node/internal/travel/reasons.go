@@ -9,13 +9,10 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/treesync"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/ui/present"
 )
 
 // maxDetail limits the paths and error texts in a message, which the state may store.
 const maxDetail = 400
-
-func size(bytes int64) string { return present.SizeWords(uint64(max(bytes, 0))) }
 
 func (m *machine) name() string { return m.nameOf(m.self) }
 

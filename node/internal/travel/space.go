@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -160,9 +161,9 @@ func (s *Space) makeRoom(ctx context.Context, tree trees.Summary, need int64) er
 			s.incoming.Set(m.pending + need)
 			return nil
 		}
-		refusal := message.Err("cache.disk_full", "node", s.name(), "needed", size(need), "missing", size(lack))
+		refusal := message.Err("cache.disk_full", "node", s.name(), "needed", bytesize.Short(need), "missing", bytesize.Short(lack))
 		if s.limit-m.used < m.room {
-			refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", size(need), "limit", size(s.limit))
+			refusal = message.Err("cache.limit_reached", "node", s.name(), "needed", bytesize.Short(need), "limit", bytesize.Short(s.limit))
 		}
 		return refusal.Because(trees.ErrNoSpace)
 	}

@@ -1,9 +1,7 @@
 package signin
 
 import (
-	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -64,8 +62,8 @@ func (s *Users) RemoveUser(w http.ResponseWriter, r *http.Request) error {
 func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
 	activity, held := v.ActivityOf(name, now), credentialsByUser(v, now)[name]
 	x := &api.UserRemoval{
-		Shells: orEmpty(activity.Shells), Held: orEmpty(activity.Pending), Running: orEmpty(activity.Running),
-		Subscriptions: len(activity.Subscriptions), Reservations: orEmpty(activity.Reservations),
+		Shells: api.NonNil(activity.Shells), Held: api.NonNil(activity.Pending), Running: api.NonNil(activity.Running),
+		Subscriptions: len(activity.Subscriptions), Reservations: api.NonNil(activity.Reservations),
 		Tokens: held.tokens + len(held.invitations), Sessions: held.sessions, Blocked: hasIdentity(v.Person(name)), Machines: held.machines,
 		Owned: ownedBy(v, name),
 	}
@@ -75,7 +73,7 @@ func removalOf(v fsm.View, name string, now time.Time) *api.UserRemoval {
 		}
 	}
 	if len(x.Running) > 0 {
-		x.CancelCommand = "cvlab cancel " + ranges(x.Running)
+		x.CancelCommand = "cvlab cancel " + handler.FormatIDs(x.Running)
 	}
 	return x
 }
@@ -99,7 +97,7 @@ func (s *Users) stopStepwise(w http.ResponseWriter, r *http.Request, name string
 func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient string) message.Message {
 	said := []message.Message{message.New("api.user_removed", "user", name)}
 	if len(x.Shells) > 0 {
-		said = append(said, message.New("api.removal_shells", "experiments", ranges(x.Shells)))
+		said = append(said, message.New("api.removal_shells", "experiments", handler.FormatIDs(x.Shells)))
 	}
 	if x.Subscriptions > 0 {
 		said = append(said, message.New("api.removal_subscriptions", "count", x.Subscriptions))
@@ -108,7 +106,7 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient s
 		said = append(said, message.New("api.removal_reservations", "reservations", x.Reservations))
 	}
 	if len(x.Held) > 0 {
-		said = append(said, message.New("api.removal_held", "experiments", ranges(x.Held)))
+		said = append(said, message.New("api.removal_held", "experiments", handler.FormatIDs(x.Held)))
 	}
 	if len(x.Machines) > 0 {
 		said = append(said, message.New("api.removal_machines", "user", name, "machines", x.Machines))
@@ -120,32 +118,7 @@ func describeRemoval(name string, x *api.UserRemoval, stepwise bool, recipient s
 		said = append(said, message.New("api.removal_before_upgrade"))
 	}
 	if len(x.Running) > 0 {
-		said = append(said, message.New("api.removal_running", "experiments", ranges(x.Running), "command", x.CancelCommand))
+		said = append(said, message.New("api.removal_running", "experiments", handler.FormatIDs(x.Running), "command", x.CancelCommand))
 	}
 	return message.All(said)
-}
-
-// ranges formats sorted experiment IDs in the CLI's syntax, such as "3 5-9".
-func ranges(ids []uint64) string {
-	var words []string
-	for len(ids) > 0 {
-		n := 1
-		for n < min(len(ids), fsm.MaxBatch) && ids[n] == ids[n-1]+1 {
-			n++
-		}
-		word := fmt.Sprint(ids[0])
-		if n > 1 {
-			word += fmt.Sprint("-", ids[n-1])
-		}
-		words, ids = append(words, word), ids[n:]
-	}
-	return strings.Join(words, " ")
-}
-
-// orEmpty keeps an empty list from being encoded as null.
-func orEmpty(ids []uint64) []uint64 {
-	if ids == nil {
-		return []uint64{}
-	}
-	return ids
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Manifest lists what a checkpoint consists of. It holds nothing else, so that the same files give the same digest.
@@ -124,7 +125,7 @@ func (m Manifest) validate() error {
 		switch {
 		case !f.summed(m.Version):
 			return fmt.Errorf("%q has no digest of version %d", f.Path, m.Version)
-		case !validPath(f.Path) || f.Path != m.Path && !strings.HasPrefix(f.Path, m.Path+"/"):
+		case !validPath(f.Path) || !subpath.Within(f.Path, m.Path):
 			return fmt.Errorf("%q is not inside %q", f.Path, m.Path)
 		case i > 0 && m.Files[i-1].Path >= f.Path:
 			return fmt.Errorf("%q is out of order", f.Path)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // maxLinks is how many symbolic links one path may lead through.
@@ -44,7 +45,7 @@ func Resolve(run runs.Ref, name string, readlink func(string) string) (string, e
 			return name, nil
 		}
 		to, inside := linkTarget(run, link, target)
-		if !inside || strings.HasPrefix(to+"/", runs.Records+"/") {
+		if !inside || subpath.Within(to, runs.Records) {
 			break
 		}
 		name = to + name[len(link):]
@@ -79,7 +80,7 @@ func (s Shape) Without(drop func(name string) bool) Shape {
 // InEnvironment reports whether restoring a path would leave a part of an environment.
 func (s Shape) InEnvironment(name string) bool {
 	for root, own := range s.Environments {
-		if own && strings.HasPrefix(name+"/", root+"/") {
+		if own && subpath.Within(name, root) {
 			return true
 		}
 	}

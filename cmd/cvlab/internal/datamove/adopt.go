@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -36,7 +37,7 @@ func (m *Move) Adopt(ctx context.Context) error {
 	if err := a.run(ctx); err != nil {
 		return fmt.Errorf("take over %s: %w", m.To, err)
 	}
-	if err := syncDisk(m.To); err != nil {
+	if err := atomicfile.SyncDisk(m.To); err != nil {
 		return err
 	}
 	m.Adopted = true

@@ -157,7 +157,7 @@ func (m *Move) Commit(ctx context.Context, copying func(size uint64)) error {
 		first, _, _ := strings.Cut(string(out), "\n")
 		return fmt.Errorf("copy %s: %w: %s", m.From, err, first)
 	}
-	if err := syncDisk(m.staging()); err != nil {
+	if err := atomicfile.SyncDisk(m.staging()); err != nil {
 		return err
 	}
 	return m.place(m.staging())
@@ -259,18 +259,6 @@ func (m *Move) emptySource() error {
 		}
 	}
 	return root.Remove(m.marker())
-}
-
-// syncDisk makes everything on the file system of dir durable.
-func syncDisk(dir string) error {
-	d, err := os.Open(dir)
-	if err == nil {
-		err = errors.Join(unix.Syncfs(int(d.Fd())), d.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("write %s to disk: %w", dir, err)
-	}
-	return nil
 }
 
 func remove(path string) error {

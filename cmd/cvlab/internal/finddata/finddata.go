@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Submission is what is known about a run before it is submitted.
@@ -100,7 +101,7 @@ func (f *finder) datasetOf(local string) (*Dataset, string) {
 	for _, name := range spellings(local) {
 		for i, d := range f.registered {
 			for _, dir := range d.Dirs {
-				if spec.Within(name, dir) {
+				if subpath.Within(name, dir) {
 					return &f.registered[i], strings.TrimPrefix(name[len(dir):], "/")
 				}
 			}
@@ -168,7 +169,7 @@ func (f *finder) allSources() []ship.Source {
 // place examines a directory that runs reach by a relative path.
 func (f *finder) place(p ship.Place) {
 	name := path.Base(p.Path)
-	if f.Spec.NeedsKit() && !spec.Within(p.Path, "data") || isSoftware(p.Local) {
+	if f.Spec.NeedsKit() && !subpath.Within(p.Path, "data") || isSoftware(p.Local) {
 		return // the kit runs beside its code, and has only data linked there
 	}
 	var below []string
@@ -233,7 +234,7 @@ func (f *finder) visit(d directory) {
 			local = target
 		}
 		name := path.Clean(ship.OnMachines(local))
-		covers := func(dir string) bool { return spec.Within(name, dir) }
+		covers := func(dir string) bool { return subpath.Within(name, dir) }
 		if !d.optional && !slices.ContainsFunc(f.LocalData, covers) && !slices.ContainsFunc(f.Spec.LocalData, covers) {
 			f.LocalData = append(f.LocalData, name)
 		}
@@ -243,8 +244,8 @@ func (f *finder) visit(d directory) {
 // unprovided adds the datasets in a directory, and returns the directories with other data.
 func (f *finder) unprovided(d directory) []string {
 	other := spec.Overlapping(f.inputs, d.reached)
-	inPlace := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return spec.Within(ship.OnMachines(d.local), dir) })
-	if inPlace || other != nil && spec.Within(d.reached, other.Path) {
+	inPlace := slices.ContainsFunc(f.Spec.LocalData, func(dir string) bool { return subpath.Within(ship.OnMachines(d.local), dir) })
+	if inPlace || other != nil && subpath.Within(d.reached, other.Path) {
 		return nil
 	}
 	target, isShipped := f.shipped[d.local]
@@ -254,7 +255,7 @@ func (f *finder) unprovided(d directory) []string {
 		return nil
 	}
 	for _, name := range spellings(d.local) { // the user has put a dataset where the path leads
-		if in := spec.Overlapping(f.Spec.Inputs, name); in != nil && other == nil && spec.Within(name, in.Path) {
+		if in := spec.Overlapping(f.Spec.Inputs, name); in != nil && other == nil && subpath.Within(name, in.Path) {
 			i := slices.IndexFunc(f.registered, func(x Dataset) bool { return x.Name == in.Dataset.Name && cmp.Or(in.Dataset.Owner, x.Owner) == x.Owner })
 			if i >= 0 && f.provide(&f.registered[i], strings.TrimPrefix(in.Sub+name[len(in.Path):], "/"), d.reached) {
 				return nil
@@ -279,7 +280,7 @@ func (f *finder) unprovided(d directory) []string {
 // command's output or hide newer code, and another user's version must not hide any change.
 func (f *finder) standsFor(d *Dataset, local string) bool {
 	for name := range f.shipped {
-		if !spec.Within(filepath.ToSlash(name), filepath.ToSlash(local)) {
+		if !subpath.Within(filepath.ToSlash(name), filepath.ToSlash(local)) {
 			continue
 		}
 		if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() && info.ModTime().After(d.Versions[0].CreatedAt) {
@@ -361,7 +362,7 @@ func (f *finder) provide(d *Dataset, sub, at string) bool {
 // isSoftware reports whether a directory belongs to a Python environment or to the system.
 func isSoftware(local string) bool {
 	for _, dir := range []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr"} {
-		if spec.Within(local, dir) && !spec.Within(local, "/dev/shm") && !spec.Within(local, "/run/media") {
+		if subpath.Within(local, dir) && !subpath.Within(local, "/dev/shm") && !subpath.Within(local, "/run/media") {
 			return true
 		}
 	}
@@ -376,7 +377,7 @@ func isSoftware(local string) bool {
 // isGeneral reports whether a directory is a home, a temporary directory or a project rather than
 // data.
 func isGeneral(local, home string) bool {
-	if slices.Contains([]string{"/dev/shm", "/var/tmp", "/opt", "/var"}, local) || spec.Within(home, local) || spec.Within(os.TempDir(), local) {
+	if slices.Contains([]string{"/dev/shm", "/var/tmp", "/opt", "/var"}, local) || subpath.Within(home, local) || subpath.Within(os.TempDir(), local) {
 		return true
 	}
 	return exists(local, "pyproject.toml") || exists(local, "setup.py") || exists(local, "__init__.py") ||

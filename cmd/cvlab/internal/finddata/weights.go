@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // weightsDir is where a run has the caches that it did not request. The libraries find them through
@@ -38,7 +38,7 @@ func (f *finder) weights() {
 			continue
 		}
 		inCache := slices.ContainsFunc(spellings(localdata.CacheOf(d.Hub, getenv)), func(cache string) bool {
-			return slices.ContainsFunc(d.Dirs, func(dir string) bool { return spec.Within(dir, cache) || path.Dir(cache) == dir })
+			return slices.ContainsFunc(d.Dirs, func(dir string) bool { return subpath.Within(dir, cache) || path.Dir(cache) == dir })
 		})
 		signs := signsOf(d.Hub)
 		if id := localdata.RepoID(path.Base(d.Path)); id != "" {

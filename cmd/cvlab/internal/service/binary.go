@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // systemBinary is where install puts a binary that root must not run from its current location.
@@ -20,8 +21,7 @@ const systemBinary = "/usr/local/bin/cvlab"
 
 // temporary reports whether the binary is one that "go run" has built and will remove.
 func temporary(program string) bool {
-	inside, err := filepath.Rel(os.TempDir(), program)
-	return err == nil && !strings.HasPrefix(inside, "..") || strings.Contains(program, "/go-build")
+	return subpath.Within(program, filepath.Clean(os.TempDir())) || strings.Contains(program, "/go-build")
 }
 
 // foreignPart returns the first of path and its parents that an account other than root can replace,

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -55,7 +56,7 @@ func (s *Snapshot) buildProducts(ctx context.Context, editable, named []string) 
 					return err
 				}
 			case isLitter(name):
-			case built, !e.IsDir() && path.Ext(name) == ".py", isPackage && exists(s.local(name+"/__init__.py")), isInstalled && !isEmpty(s.local(name)):
+			case built, !e.IsDir() && path.Ext(name) == ".py", isPackage && fsutil.Exists(s.local(name+"/__init__.py")), isInstalled && !isEmpty(s.local(name)):
 				s.linkInside(name)
 				linked = append(linked, name)
 			}
@@ -81,11 +82,6 @@ func (s *Snapshot) pythonDirectories() []string {
 
 func isExtension(name string) bool {
 	return strings.HasSuffix(name, ".so") || strings.Contains(name, ".so.")
-}
-
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
 }
 
 func isEmpty(dir string) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -22,7 +23,7 @@ func (s *Snapshot) withoutDatasets(files, datasets, with []string) []string {
 	root := filepath.ToSlash(Resolve(s.dir))
 	for _, dir := range slices.Sorted(slices.Values(datasets)) { // outermost first
 		name, ok := strings.CutPrefix(dir, root+"/")
-		inside := func(file string) bool { return spec.Within(file, name) }
+		inside := func(file string) bool { return subpath.Within(file, name) }
 		if !ok || s.inDataset(name) || inside(s.start) || names(with, name) ||
 			slices.ContainsFunc(files, func(file string) bool { return inside(file) && path.Ext(file) == ".py" }) {
 			continue
@@ -74,7 +75,9 @@ func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 	}
 	found := map[string]bool{}
 	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
-		inside := func(f api.CodeFile) bool { return spec.Within(strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/"), dir) }
+		inside := func(f api.CodeFile) bool {
+			return subpath.Within(strings.TrimPrefix(f.Path, fsm.CodeInsideDir+"/"), dir)
+		}
 		if len(byDir[dir]) > maxDataLinks { // link all of it instead
 			s.remove(inside)
 			s.linkInside(dir)
@@ -92,7 +95,7 @@ func (s *Snapshot) ignoredData(entries []string) map[string]bool {
 // dataAbove returns the outermost data directory above a path of the tree that does not contain the
 // start directory, or "".
 func (s *Snapshot) dataAbove(name string) (dir string) {
-	for at := path.Dir(name); at != "." && !spec.Within(s.start, at) && path.Base(at) != ".."; at = path.Dir(at) {
+	for at := path.Dir(name); at != "." && !subpath.Within(s.start, at) && path.Base(at) != ".."; at = path.Dir(at) {
 		if fsm.IsDataName(path.Base(at)) {
 			dir = at
 		}

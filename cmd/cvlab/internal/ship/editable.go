@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/pypackages"
 )
 
@@ -38,7 +39,7 @@ func EditableIn(dir string) Editable {
 	}
 	e.Paths = slices.DeleteFunc(e.Paths, func(name string) bool {
 		return !filepath.IsAbs(name) || strings.Contains(name, "site-packages") || strings.Contains(name, "dist-packages") ||
-			!exists(name) && !exists(name+".py")
+			!fsutil.Exists(name) && !fsutil.Exists(name+".py")
 	})
 	slices.Sort(e.Paths)
 	e.Paths = slices.Compact(e.Paths)
@@ -54,7 +55,7 @@ func userSites(dir string) []string {
 	}
 	sites := glob(cmp.Or(os.Getenv("PYTHONUSERBASE"), filepath.Join(home, ".local")), "lib/python*/site-packages")
 	return slices.DeleteFunc(sites, func(site string) bool {
-		return dir != "" && !exists(filepath.Join(dir, "lib", filepath.Base(filepath.Dir(site))))
+		return dir != "" && !fsutil.Exists(filepath.Join(dir, "lib", filepath.Base(filepath.Dir(site))))
 	})
 }
 

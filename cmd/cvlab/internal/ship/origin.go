@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
@@ -45,17 +46,8 @@ func TooBroad(dir string) bool {
 
 // Resolve returns the absolute path of name without symlinks, as far as it exists.
 func Resolve(name string) string {
-	whole, err := filepath.Abs(name)
-	if err != nil {
-		return name
-	}
-	if resolved, err := filepath.EvalSymlinks(whole); err == nil {
-		return resolved
-	}
-	if dir := filepath.Dir(whole); dir != whole {
-		return filepath.Join(Resolve(dir), filepath.Base(whole))
-	}
-	return whole
+	resolved, _ := fsutil.Resolve(name) // name itself if there is no working directory
+	return resolved
 }
 
 // Below returns the slash-separated path of name relative to dir, or "" for dir itself. It returns

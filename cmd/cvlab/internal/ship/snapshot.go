@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -319,7 +320,7 @@ func (s *Snapshot) add(ctx context.Context, root, name string) error {
 func names(words []string, name string) bool {
 	return slices.ContainsFunc(words, func(w string) bool {
 		w = path.Clean(filepath.ToSlash(w))
-		return w == name || strings.HasPrefix(w, name+"/")
+		return subpath.Within(w, name)
 	})
 }
 

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -134,15 +133,12 @@ func sumFile(ctx context.Context, dir string, f *api.CodeFile) error {
 	if f.Link != "" {
 		return nil
 	}
-	file, err := os.Open(filepath.Join(dir, filepath.FromSlash(f.Path)))
+	digest, size, err := fsutil.SHA256(filepath.Join(dir, filepath.FromSlash(f.Path)))
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	sum := sha256.New()
-	n, err := io.Copy(sum, file)
-	f.Size, f.SHA256 = n, hex.EncodeToString(sum.Sum(nil))
-	return errors.Join(err, ctx.Err())
+	f.Size, f.SHA256 = size, digest
+	return ctx.Err()
 }
 
 // listWorktree gives the files of a directory with slashes, sorted, those of repositories within it included.

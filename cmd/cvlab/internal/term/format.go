@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/deveronica/cvlab/fsm/bytesize"
 )
 
 // Ago formats t relative to now, such as "5s ago".
@@ -36,17 +38,7 @@ func Duration(d time.Duration) string {
 var sizeUnits = []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 
 // Size formats a byte count in binary units.
-func Size(n uint64) string {
-	v, i := float64(n), 0
-	for v >= 1024 && i < len(sizeUnits)-1 {
-		v /= 1024
-		i++
-	}
-	if i == 0 {
-		return strconv.FormatUint(n, 10) + " B"
-	}
-	return fmt.Sprintf("%.1f %s", v, sizeUnits[i])
-}
+func Size(n uint64) string { return bytesize.Fixed(n) }
 
 // Count formats n with the singular or plural of thing.
 func Count(n int, thing string) string {

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/shortage"
 )
@@ -88,7 +89,7 @@ func (o Outcome) WithMemoryAdvice(x executor.Exit, u *fsm.ResourceUsage, limit u
 	case limit > 0 && x.OOMKills > 0:
 		o.Message = shortage.OverLimit(limit)
 	case u != nil && u.ShareMemory > 0:
-		o.Message = message.New("shortage.killed", "reason", o.Message, "used", shortage.Size(peakMemory(x, u)), "share", shortage.Size(u.ShareMemory))
+		o.Message = message.New("shortage.killed", "reason", o.Message, "used", bytesize.Memory(peakMemory(x, u)), "share", bytesize.Memory(u.ShareMemory))
 	}
 	return o
 }

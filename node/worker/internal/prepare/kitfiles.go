@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // Limits on how much of a checkout is read for its inventory.
@@ -55,7 +55,7 @@ func (k Kit) Portable() (dir string, ok bool) {
 	if !environment.Exists(dir) || !filepath.IsAbs(dir) {
 		dir = ""
 	}
-	return dir, k.Dir != "" && layout.IsDir(filepath.Join(k.Dir, "cvlabkit"))
+	return dir, k.Dir != "" && fsutil.IsDir(filepath.Join(k.Dir, "cvlabkit"))
 }
 
 // looseFiles returns the checkout's files other than code and data, as relative paths. A config

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -84,7 +85,7 @@ func foreignDir(work string) string {
 		return experiment
 	}
 	info, err := os.Stat(data)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || layout.IsDir(filepath.Join(data, "attempts")) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || fsutil.IsDir(filepath.Join(data, "attempts")) {
 		return data
 	}
 	// An earlier mount may have created it.

@@ -11,7 +11,6 @@ import (
 	_ "embed"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -22,8 +21,10 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -85,16 +86,7 @@ func (h *Handlers) Command(token string) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf("curl -fsSk --pinnedpubkey %s %s | CVLAB_JOIN_TOKEN=%s sh", e.pin, quote(e.url+"/join.sh"), token)
-}
-
-// quote returns word as one shell word.
-func quote(word string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-./:=_"
-	if word != "" && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return fmt.Sprintf("curl -fsSk --pinnedpubkey %s %s | CVLAB_JOIN_TOKEN=%s sh", e.pin, spec.ShellWord(e.url+"/join.sh"), token)
 }
 
 // Script serves the script that Command runs.
@@ -108,7 +100,7 @@ func (h *Handlers) Script(w http.ResponseWriter, _ *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	values := strings.NewReplacer("@URL@", quote(e.url), "@PIN@", e.pin, "@PEER@", quote(e.peer), "@ARCH@", runtime.GOARCH, "@SHA256@", digest)
+	values := strings.NewReplacer("@URL@", spec.ShellWord(e.url), "@PIN@", e.pin, "@PEER@", spec.ShellWord(e.peer), "@ARCH@", runtime.GOARCH, "@SHA256@", digest)
 	_, _ = values.WriteString(w, script) // a truncated script runs nothing
 	return nil
 }
@@ -119,16 +111,11 @@ func (h *Handlers) binaryDigest() (string, error) {
 	if h.digest != "" {
 		return h.digest, nil
 	}
-	f, err := os.Open(h.source.Binary)
+	digest, _, err := fsutil.SHA256(h.source.Binary)
 	if err != nil {
 		return "", fmt.Errorf("read the node's binary: %w", err)
 	}
-	defer func() { _ = f.Close() }()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, f); err != nil {
-		return "", fmt.Errorf("read the node's binary: %w", err)
-	}
-	h.digest = fmt.Sprintf("%x", hash.Sum(nil))
+	h.digest = digest
 	return h.digest, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -29,7 +30,7 @@ func (s *Service) LocatePlaces(ctx context.Context, asked *fsm.Spec) {
 	for dir := range asked.Places {
 		for _, f := range code.Files {
 			name := nameInTree(f, dir)
-			if name == "" || spec.Within(start, name) {
+			if name == "" || subpath.Within(start, name) {
 				continue
 			}
 			if at, err := filepath.Rel(path.Clean(start), name); err == nil {
@@ -47,10 +48,10 @@ func nameInTree(f api.CodeFile, dir string) string {
 		name = "../" + beside
 	}
 	switch {
-	case !path.IsAbs(f.Link) || spec.Within(name, fsm.CodeOriginDir):
-	case spec.Within(dir, f.Link):
+	case !path.IsAbs(f.Link) || subpath.Within(name, fsm.CodeOriginDir):
+	case subpath.Within(dir, f.Link):
 		return name + dir[len(f.Link):]
-	case inside && spec.Within(f.Link, dir) && strings.HasSuffix(name, f.Link[len(dir):]): // dir is partly shipped
+	case inside && subpath.Within(f.Link, dir) && strings.HasSuffix(name, f.Link[len(dir):]): // dir is partly shipped
 		return strings.TrimSuffix(name, f.Link[len(dir):])
 	}
 	return ""

@@ -1,12 +1,10 @@
 package datasets
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -78,7 +76,7 @@ func affectedRuns(v fsm.View, d *fsm.Dataset, outdated bool) (list []message.Mes
 		runs[g] = append(runs[g], use.ID)
 	}
 	for _, g := range groups {
-		switch ids := ranges(runs[g]); {
+		switch ids := handler.FormatIDs(runs[g]); {
 		case !v.MayUseDataset(g.user, d):
 			list = append(list, message.New("data.runs_denied", "user", g.user, "ids", ids))
 		case g.tree == d.Current().Tree:
@@ -111,24 +109,10 @@ func (s *Handlers) warnOfRuns(r *http.Request, scan *api.Scan) {
 		}
 	}
 	if len(provided) > 0 {
-		list = append(list, message.New("data.runs_provided", "ids", ranges(provided)))
+		list = append(list, message.New("data.runs_provided", "ids", handler.FormatIDs(provided)))
 	}
 	scan.Warnings, scan.Codes = slices.Clip(scan.Warnings), maps.Clone(scan.Codes) // the machine keeps the scan
 	for _, m := range list {
 		scan.Warnings = append(scan.Warnings, scan.Codes.Say("warnings."+strconv.Itoa(len(scan.Warnings)), m))
 	}
-}
-
-// ranges returns sorted IDs as the arguments of a command, such as "3 5-9".
-func ranges(ids []uint64) string {
-	var text strings.Builder
-	for i, id := range ids {
-		switch {
-		case i == 0 || ids[i-1] != id-1:
-			fmt.Fprintf(&text, " %d", id)
-		case i == len(ids)-1 || ids[i+1] != id+1:
-			fmt.Fprintf(&text, "-%d", id)
-		}
-	}
-	return strings.TrimSpace(text.String())
 }

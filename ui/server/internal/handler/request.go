@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -192,6 +193,23 @@ func ParseIDs(words []string, most int) ([]uint64, error) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.comparison_size", "limit", most, "experiments", len(ids)), message.New("api.ids_example"))
 	}
 	return ids, nil
+}
+
+// FormatIDs formats sorted experiment IDs in the CLI's syntax, such as "3 5-9".
+func FormatIDs(ids []uint64) string {
+	var words []string
+	for len(ids) > 0 {
+		n := 1
+		for n < min(len(ids), fsm.MaxBatch) && ids[n] == ids[n-1]+1 {
+			n++
+		}
+		word := fmt.Sprint(ids[0])
+		if n > 1 {
+			word += fmt.Sprint("-", ids[n-1])
+		}
+		words, ids = append(words, word), ids[n:]
+	}
+	return strings.Join(words, " ")
 }
 
 // NoProject returns the error for a project that no experiment belongs to.

@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -200,7 +201,7 @@ func deleted(v fsm.View, a *fsm.Attempt) message.Message {
 // kindOf guesses the purpose of a file.
 func kindOf(file string, published []*fsm.Checkpoint) string {
 	for _, k := range published {
-		if file == k.Path || strings.HasPrefix(file, k.Path+"/") {
+		if subpath.Within(file, k.Path) {
 			return "checkpoint"
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // checkpoint is a saved model, with what its name says about it. Unknown numbers are NaN.
@@ -42,7 +43,7 @@ func newCheckpointNames() checkpointNames {
 func (n checkpointNames) checkpoints(l listing, published []string) []checkpoint {
 	found := map[string]bool{}
 	for name := range l {
-		if i := slices.IndexFunc(published, func(p string) bool { return name == p || strings.HasPrefix(name, p+"/") }); i >= 0 {
+		if i := slices.IndexFunc(published, func(p string) bool { return subpath.Within(name, p) }); i >= 0 {
 			found[published[i]] = true
 		} else if l[name] != "" && saves.IsModelDir(name) {
 			found[name] = true

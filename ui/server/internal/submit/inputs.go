@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
 )
@@ -123,7 +124,7 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 	for _, d := range usable {
 		read, written := false, false
 		for _, m := range mentions {
-			switch inside := spec.Within(m.Path, d.Path); {
+			switch inside := subpath.Within(m.Path, d.Path); {
 			case !inside && (m.Path != path.Dir(d.Path) || d.Owner != user):
 			case m.Output():
 				written = written || inside
@@ -131,7 +132,7 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 				read = true
 			}
 		}
-		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return spec.Within(dir, d.Path) || spec.Within(d.Path, dir) })
+		inPlace := slices.ContainsFunc(s.LocalData, func(dir string) bool { return subpath.Within(dir, d.Path) || subpath.Within(d.Path, dir) })
 		if read && !written && !inPlace && spec.Overlapping(s.Inputs, d.Path) == nil {
 			in := d.Input(d.Path)
 			in.Guessed = true
@@ -241,5 +242,5 @@ func writesTo(s *fsm.Spec, dir string) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(spec.PathsOf(s), func(m spec.PathMention) bool { return m.Output() && spec.Within(m.Path, dir) })
+	return slices.ContainsFunc(spec.PathsOf(s), func(m spec.PathMention) bool { return m.Output() && subpath.Within(m.Path, dir) })
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -92,7 +93,7 @@ func (d *dataSearch) search(code *ship.Snapshot, h submittedCommand) {
 // explains reports whether an absolute path is in a directory that the search has found.
 func (d *dataSearch) explains(name string) bool {
 	name = filepath.ToSlash(filepath.Clean(name))
-	return d != nil && slices.ContainsFunc(d.found.Datasets, func(f finddata.Found) bool { return spec.Within(name, f.Input.Path) })
+	return d != nil && slices.ContainsFunc(d.found.Datasets, func(f finddata.Found) bool { return subpath.Within(name, f.Input.Path) })
 }
 
 // complete adds what was found to a request, and prints what the server cannot know about it.

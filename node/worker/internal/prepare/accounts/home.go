@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -29,7 +30,7 @@ func (a *Hook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, _ er
 	mount := executor.Mount{Source: own, NoFollow: true}
 	writable := false
 	err := user.Try(func() error {
-		writable = layout.IsDir(user.Home) && unix.Faccessat(unix.AT_FDCWD, user.Home, unix.W_OK|unix.X_OK, unix.AT_EACCESS) == nil
+		writable = fsutil.IsDir(user.Home) && unix.Faccessat(unix.AT_FDCWD, user.Home, unix.W_OK|unix.X_OK, unix.AT_EACCESS) == nil
 		if writable {
 			return nil
 		}

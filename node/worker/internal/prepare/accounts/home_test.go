@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -45,7 +46,7 @@ func TestUnusableHomeIsReplaced(t *testing.T) {
 	if res := fetch(dir + "/missing"); len(res.Notes) != 1 || len(res.Mounts) != 1 || res.Mounts[0].Target != dir+"/missing" {
 		t.Errorf("missing: %+v", res)
 	}
-	if res := fetch(dir + "/readonly"); len(res.Notes) != 1 || len(res.Mounts) != 0 || res.Env["HOME"] == "" || !layout.IsDir(res.Env["HOME"]+"/data") {
+	if res := fetch(dir + "/readonly"); len(res.Notes) != 1 || len(res.Mounts) != 0 || res.Env["HOME"] == "" || !fsutil.IsDir(res.Env["HOME"]+"/data") {
 		t.Errorf("read-only: %+v", res)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -64,45 +64,16 @@ func (s *codeStore) checkOut(ctx context.Context, from Code, digest, into string
 }
 
 func copyTree(ctx context.Context, from, to string) error {
-	err := filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
-		if err = errors.Join(err, ctx.Err()); err != nil {
+	return fsutil.CopyTree(from, to, 0o755, func(from, to string, info fs.FileInfo) error {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		into := filepath.Join(to, strings.TrimPrefix(name, from))
-		switch {
-		case d.IsDir():
-			return os.MkdirAll(into, 0o755)
-		case d.Type() == fs.ModeSymlink:
-			link, err := os.Readlink(name)
-			return errors.Join(err, os.Symlink(link, into))
+		archive.Progress(ctx, archive.ReadingTime(info.Size()))
+		if err := fsutil.CopyFile(from, to, info.Mode().Perm(), nil); err != nil {
+			return err
 		}
-		if info, err := d.Info(); err == nil {
-			archive.Progress(ctx, archive.ReadingTime(info.Size()))
-		}
-		return copyFile(name, into)
+		return os.Chtimes(to, fsm.CodeTime(), fsm.CodeTime())
 	})
-	if err != nil {
-		return err
-	}
-	return nil
-}
-
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	info, err := in.Stat()
-	if err != nil {
-		return err
-	}
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, info.Mode().Perm())
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in) // by copy_file_range, which shares blocks where that is possible
-	return errors.Join(err, out.Close(), os.Chtimes(to, fsm.CodeTime(), fsm.CodeTime()))
 }
 
 // Hook provides runs with the code that was shipped with their submission.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // Hook wraps jobs in their containers. It must follow the hooks that add variables or mounts.
@@ -99,7 +99,7 @@ func (h *Hook) addMounts(plan *container.Plan, job *executor.Job, homes ...strin
 		dirs = []string{filepath.Dir(h.Dirs.RunDir(job.Experiment, job.Attempt)), h.Dirs.OwnDir(as.UID), h.Dirs.PythonDir(), h.Dirs.DataDir()}
 	}
 	for _, dir := range append(dirs, homes...) {
-		if dir = filepath.Clean(dir); filepath.IsAbs(dir) && dir != "/" && layout.IsDir(dir) {
+		if dir = filepath.Clean(dir); filepath.IsAbs(dir) && dir != "/" && fsutil.IsDir(dir) {
 			plan.Mounts = append(plan.Mounts, container.Mount{Source: dir, Target: dir})
 		}
 	}
@@ -121,7 +121,7 @@ func (h *Hook) openContainer(job *executor.Job) error {
 			targets = append(targets, real) // it is mounted under both names
 		}
 		for _, target := range targets {
-			if passage.Hides(target) && layout.IsDir(m.Source) {
+			if passage.Hides(target) && fsutil.IsDir(m.Source) {
 				dirs = append(dirs, target)
 			}
 		}

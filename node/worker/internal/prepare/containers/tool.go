@@ -4,7 +4,6 @@ import (
 	"debug/elf"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -110,18 +110,10 @@ func ownLibraries() (loader string, libraries []string, err error) {
 
 // copyProgram replaces a file atomically, because containers may be running it.
 func copyProgram(from, to string) error {
-	in, err := os.Open(from)
+	_ = os.Remove(to + ".new") // left by a crash; the copy fails if it remains
+	err := fsutil.CopyFile(from, to+".new", 0o700, func(out *os.File) error { return out.Chmod(0o755) })
 	if err != nil {
 		return err
 	}
-	defer in.Close()
-	out, err := os.Create(to + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Chmod(0o755), out.Close()); err != nil {
-		return errors.Join(err, os.Remove(out.Name()))
-	}
-	return os.Rename(out.Name(), to)
+	return os.Rename(to+".new", to)
 }

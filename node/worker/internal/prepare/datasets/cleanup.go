@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -78,7 +79,7 @@ func (h *Hook) reviewLayers(e hook.Ended) (err error) {
 			}
 			return nil
 		}))
-		if layout.IsDir(filepath.Join(e.StateDir, kept)) {
+		if fsutil.IsDir(filepath.Join(e.StateDir, kept)) {
 			changes = append(changes, message.New("layer.kept", "dataset", in.Dataset, "path", kept))
 		}
 		if discarded != "" {
@@ -92,7 +93,7 @@ func (h *Hook) reviewLayers(e hook.Ended) (err error) {
 		err = errors.Join(err, h.Remark(e.Attempt, func(r *outcome.Remarks) { r.Changes = changes }))
 	}
 	var run unix.Stat_t
-	if layout.IsDir(staging) && unix.Stat(e.RunDir, &run) == nil {
+	if fsutil.IsDir(staging) && unix.Stat(e.RunDir, &run) == nil {
 		// One rename at the top follows no link that the job has made.
 		err = errors.Join(err, layout.HandOver(staging, &account.Account{UID: run.Uid, GID: run.Gid}), os.Rename(staging, filepath.Join(e.RunDir, keptDir)))
 	}

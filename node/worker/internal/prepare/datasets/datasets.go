@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
@@ -135,7 +136,7 @@ func (v *provision) provide(ctx context.Context) error {
 // try returns an error if the job cannot have some mounts of a dataset.
 func (v *provision) try(ctx context.Context, d *dataset, mounts []executor.Mount) error {
 	for _, m := range mounts {
-		if spec.Within(v.h.Dirs.RealRuns(), m.Target) {
+		if subpath.Within(v.h.Dirs.RealRuns(), m.Target) {
 			return fmt.Errorf("%s contains the run's own directory", m.Target)
 		}
 	}

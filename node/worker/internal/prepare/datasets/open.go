@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -43,7 +43,7 @@ func (v *provision) open(ctx context.Context, in fsm.Input, earlier []*dataset) 
 			d.source = filepath.Join(d.root, name)
 			return d, nil
 		}
-	case d.reachable || spec.Within(d.source, d.root) && v.mayRead(d.source):
+	case d.reachable || subpath.Within(d.source, d.root) && v.mayRead(d.source):
 		return d, nil
 	default:
 		return nil, d.unreadable(d.root)
@@ -127,7 +127,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 		return nil
 	})
 	overlaps := func(dir string) bool {
-		return spec.Within(dir, target) || spec.Within(target, dir) || spec.Within(dir, d.original) || spec.Within(d.original, dir)
+		return subpath.Within(dir, target) || subpath.Within(target, dir) || subpath.Within(dir, d.original) || subpath.Within(d.original, dir)
 	}
 	// What the user has placed explicitly comes first.
 	claims := func(in fsm.Input) bool {
@@ -182,7 +182,7 @@ func (t *tree) mounts(source, target string) []executor.Mount {
 	}
 	mounts := []executor.Mount{{Source: source, Target: target, ReadOnly: true, NoFollow: true}}
 	for _, cover := range t.covers {
-		if spec.Within(cover.Target, source) {
+		if subpath.Within(cover.Target, source) {
 			cover.Target = target + cover.Target[len(source):]
 			mounts = append(mounts, cover)
 		}

@@ -13,8 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -50,7 +51,7 @@ func (v *provision) placeRelative(all []*dataset) error {
 	var points []point
 	for _, d := range all {
 		below := path.Join(start, d.Path)
-		if !filepath.IsLocal(below) || spec.Within(start, below) || below == "." {
+		if !filepath.IsLocal(below) || subpath.Within(start, below) || below == "." {
 			return message.Err("input.outside_run", "path", d.Path)
 		}
 		points = append(points, point{d, below})
@@ -77,7 +78,7 @@ func (v *provision) placeIn(run, dir string, points []point) error {
 			if err == nil {
 				err = v.attach(group[0].dataset, at, v.o.Place.Visible+at[len(run):])
 			}
-		case spec.Within(real, run):
+		case subpath.Within(real, run):
 			if err = os.MkdirAll(real, 0o755); err == nil {
 				err = v.placeIn(run, real, group)
 			}
@@ -111,7 +112,7 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 func (v *provision) placeBehind(link, dir string, points []point) error {
 	there := func(pt point) string { return layout.RealPath(filepath.Join(dir, pt.below)) }
 	present := func(pt point) bool { return pt.isAt(there(pt)) }
-	lacksRoom := func(pt point) bool { return !present(pt) && (!pt.mounted() || !layout.IsDir(there(pt))) }
+	lacksRoom := func(pt point) bool { return !present(pt) && (!pt.mounted() || !fsutil.IsDir(there(pt))) }
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {

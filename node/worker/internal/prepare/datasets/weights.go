@@ -13,7 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -59,7 +59,7 @@ func (v *provision) provideWeights(all []*dataset) error {
 		}
 		v.job.Env = hook.EnvList(env)
 		err := v.job.Account.Try(func() error {
-			if slices.ContainsFunc(caches, func(d *dataset) bool { return d.layer != nil && spec.Within(layout.RealPath(own), d.anchor) }) {
+			if slices.ContainsFunc(caches, func(d *dataset) bool { return d.layer != nil && subpath.Within(layout.RealPath(own), d.anchor) }) {
 				return nil // the job sees the dataset there
 			}
 			return linkOwnCache(view, own, levels)

@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // DefaultEnvironment is the name of the environment that a machine uses for commands that specify
@@ -115,8 +116,8 @@ func (h *Hook) findEnvironment(named string, env map[string]string, copies snaps
 }
 
 func expandHome(dir, home string) string {
-	if rest, is := strings.CutPrefix(dir, "~"); is && (rest == "" || rest[0] == '/') {
-		return home + rest
+	if subpath.Within(dir, "~") {
+		return home + dir[1:]
 	}
 	return dir
 }
@@ -124,10 +125,10 @@ func expandHome(dir, home string) string {
 // condaNamed finds a conda environment by name, as "conda activate NAME" does.
 func condaNamed(name string, env map[string]string) string {
 	for _, root := range condaRoots(env) {
-		if dir := filepath.Join(root, "envs", name); layout.IsDir(filepath.Join(dir, "conda-meta")) {
+		if dir := filepath.Join(root, "envs", name); fsutil.IsDir(filepath.Join(dir, "conda-meta")) {
 			return dir
 		}
-		if name == "base" && layout.IsDir(filepath.Join(root, "conda-meta")) {
+		if name == "base" && fsutil.IsDir(filepath.Join(root, "conda-meta")) {
 			return root
 		}
 	}
@@ -147,7 +148,7 @@ type pythonEnvironment struct {
 
 // openEnvironment opens a directory that is either an environment or a project with one in .venv.
 func openEnvironment(dir string) (pythonEnvironment, error) {
-	if layout.IsDir(filepath.Join(dir, "conda-meta")) {
+	if fsutil.IsDir(filepath.Join(dir, "conda-meta")) {
 		return inspect(envtree.Machine(), dir, true, strings.Clone), nil
 	}
 	for _, at := range []string{dir, filepath.Join(dir, ".venv")} {

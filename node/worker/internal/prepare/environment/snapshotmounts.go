@@ -7,12 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -149,7 +150,7 @@ func (h *Hook) targetsOf(o hook.Request, prefix envtree.Prefix) ([]mountTarget, 
 		if slices.ContainsFunc(targets, func(t mountTarget) bool { return t.dir == dir }) {
 			continue
 		}
-		needed := func(path string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+		needed := func(path string) bool { return subpath.Within(path, dir) }
 		if envtree.IsSystem(dir) || needed(h.Dirs.RealRuns()) || needed(o.Place.Visible) || !mayHide(dir, o) {
 			return nil, fmt.Errorf("%s has other content on this machine", dir)
 		}
@@ -165,7 +166,7 @@ func (h *Hook) targetsOf(o hook.Request, prefix envtree.Prefix) ([]mountTarget, 
 // mayHide reports whether a job may see a snapshot in place of what this machine has at dir.
 func mayHide(dir string, o hook.Request) bool {
 	entries, _ := os.ReadDir(dir) // the job does not miss what it cannot read
-	if len(entries) == 0 || layout.IsDir(filepath.Join(dir, "conda-meta")) {
+	if len(entries) == 0 || fsutil.IsDir(filepath.Join(dir, "conda-meta")) {
 		return true
 	}
 	uid := uint32(os.Geteuid())

@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -30,7 +30,7 @@ func propagates(dir string) bool {
 	mounts, err := proc.Thread.Mounts()
 	var parent proc.Mount
 	for _, m := range mounts {
-		if (m.Point == "/" || spec.Within(dir, m.Point)) && len(m.Point) >= len(parent.Point) {
+		if (m.Point == "/" || subpath.Within(dir, m.Point)) && len(m.Point) >= len(parent.Point) {
 			parent = m
 		}
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -149,7 +149,7 @@ func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *tree
 // Locate returns the path in the tree of a directory, given by its real path on this machine.
 func (l *Layer) Locate(dir string) (name string, found bool) {
 	for _, part := range l.Parts {
-		if root := layout.RealPath(part.Dir); spec.Within(dir, root) {
+		if root := layout.RealPath(part.Dir); subpath.Within(dir, root) {
 			name = path.Join(part.Path, "."+dir[len(root):])
 			return name, !l.Hides(name)
 		}

@@ -21,12 +21,6 @@ func (a AnyNames) Open(name string) (fs.File, error) {
 	return a.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
-// IsDir reports whether name leads to a directory.
-func IsDir(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.IsDir()
-}
-
 // Enterable returns an error if a directory cannot be entered.
 func Enterable(dir string) error {
 	if dir == "" {

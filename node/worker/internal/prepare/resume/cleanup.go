@@ -15,7 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
@@ -68,7 +68,7 @@ func (r runRoot) removeSupplied(in *runs.Inputs, origin runs.Origin) error {
 		err = r.RemoveAll(in.Git)
 	}
 	for _, dir := range slices.Backward(in.Dirs) {
-		if info, absent := r.entry(dir); absent == nil && info.IsDir() && spec.Within(dir, layout.ResumeDir) == (origin == runs.FromCheckpoint) {
+		if info, absent := r.entry(dir); absent == nil && info.IsDir() && subpath.Within(dir, layout.ResumeDir) == (origin == runs.FromCheckpoint) {
 			err = errors.Join(err, r.RemoveAll(path.Join(dir, "__pycache__")))
 			r.prune(dir, emptied)
 		}
@@ -98,7 +98,7 @@ func (r runRoot) keepChangedCheckpoint(in *runs.Inputs) {
 	})
 	if err != nil {
 		maps.DeleteFunc(in.Files, func(_ string, f runs.Input) bool { return f.Origin == runs.FromCheckpoint })
-		in.Dirs = slices.DeleteFunc(in.Dirs, func(dir string) bool { return spec.Within(dir, in.Checkpoint) })
+		in.Dirs = slices.DeleteFunc(in.Dirs, func(dir string) bool { return subpath.Within(dir, in.Checkpoint) })
 	}
 }
 
@@ -117,7 +117,7 @@ func (h *Hook) inferInputs(run runRoot, a *fsm.Attempt, s *fsm.Spec) (*runs.Inpu
 				return true
 			}
 		}
-		return slices.ContainsFunc(s.Files, func(f fsm.EarlierFile) bool { return spec.Within(name, path.Join(start, f.Name)) })
+		return slices.ContainsFunc(s.Files, func(f fsm.EarlierFile) bool { return subpath.Within(name, path.Join(start, f.Name)) })
 	}
 	in, err := h.findSupplied(run, s, func(name string, info fs.FileInfo) runs.Origin {
 		_, changed := runs.Identity(info)

@@ -14,9 +14,10 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -197,7 +198,7 @@ func isOwn(path string, s *fsm.Spec) bool {
 	switch {
 	case path == runs.InputsFile, path == runs.InheritedFile, path == runs.FactsFile: // read and removed
 		return false
-	case s.Code != "" && spec.Within(path, layout.CodeDir+"/.git"):
+	case s.Code != "" && subpath.Within(path, layout.CodeDir+"/.git"):
 		return true
 	}
 	return runs.Bookkeeping(path) || slices.Contains(strings.Split(path, "/"), "__pycache__")
@@ -288,7 +289,7 @@ func (h *Hook) previous(ctx context.Context, o hook.Request, res *start) (string
 	switch local := h.Dirs.RunDir(last.Experiment, last.Number); {
 	case x.inPlace && x.from == nil:
 		return "", nil
-	case usable && layout.IsDir(local) && layout.OwnedBy(local, res.Job.Account):
+	case usable && fsutil.IsDir(local) && layout.OwnedBy(local, res.Job.Account):
 		return local, nil
 	case h.source == nil:
 		return "", nil

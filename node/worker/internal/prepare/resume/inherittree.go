@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // The functions in this file work on directories that only the node can modify. They contain links
@@ -22,7 +22,7 @@ import (
 
 // walkFiles visits everything but the directories below dir, which may be missing.
 func walkFiles(dir string, visit func(name string, info fs.FileInfo) error) error {
-	if !layout.IsDir(dir) {
+	if !fsutil.IsDir(dir) {
 		return nil
 	}
 	run, err := openRun(dir)
@@ -88,7 +88,7 @@ func dropShared(dir string) error {
 // newest file was written, or zero if there is none.
 func install(dir string, res *start, deleted []string, originOf func(name string) runs.Origin) (newest time.Time, err error) {
 	gathered, in := filepath.Join(dir, gatheredDir), res.inputs
-	if !layout.IsDir(gathered) {
+	if !fsutil.IsDir(gathered) {
 		return newest, nil
 	}
 	run, err := openRun(dir)

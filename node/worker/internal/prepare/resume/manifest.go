@@ -14,8 +14,9 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -34,9 +35,9 @@ func (h *Hook) listSupplied(_ context.Context, o hook.Request, res *start) error
 	defer run.Close()
 	res.inputs, err = h.findSupplied(run, &o.Spec, func(name string, info fs.FileInfo) runs.Origin {
 		switch {
-		case res.resumeCopy != "" && spec.Within(name, res.resumeCopy):
+		case res.resumeCopy != "" && subpath.Within(name, res.resumeCopy):
 			return runs.FromCheckpoint
-		case o.Spec.Code != "" && (spec.Within(name, layout.CodeDir) || isLink(info)), info.ModTime().Equal(fsm.CodeTime()):
+		case o.Spec.Code != "" && (subpath.Within(name, layout.CodeDir) || isLink(info)), info.ModTime().Equal(fsm.CodeTime()):
 			return runs.FromSubmission
 		}
 		return ""
@@ -54,7 +55,7 @@ func (h *Hook) listSupplied(_ context.Context, o hook.Request, res *start) error
 // findSupplied returns a manifest of the entries of a run directory that have an origin.
 func (h *Hook) findSupplied(run runRoot, s *fsm.Spec, originOf func(string, fs.FileInfo) runs.Origin) (*runs.Inputs, error) {
 	in := &runs.Inputs{Files: map[string]runs.Input{}}
-	if s.Code != "" && layout.IsDir(filepath.Join(h.code.Unpacked(s.Code), fsm.CodeGitDir)) {
+	if s.Code != "" && fsutil.IsDir(filepath.Join(h.code.Unpacked(s.Code), fsm.CodeGitDir)) {
 		in.Git = layout.CodeDir + "/.git"
 	}
 	return in, run.walk(".", func(name string, d fs.DirEntry, err error) error {

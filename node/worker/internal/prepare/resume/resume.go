@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -150,6 +150,6 @@ func (h *Hook) unneededCopy(v fsm.View, a *fsm.Attempt) bool {
 		return false
 	}
 	return !slices.ContainsFunc(v.Checkpoints(a.Experiment), func(k *fsm.Checkpoint) bool {
-		return k.Token == a.Token && spec.Within(k.Path, layout.ResumeDir)
+		return k.Token == a.Token && subpath.Within(k.Path, layout.ResumeDir)
 	})
 }

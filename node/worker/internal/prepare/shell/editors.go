@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -66,7 +67,7 @@ func (h *Hook) leaseEditorDir(o hook.Request) (string, error) {
 	}
 	for n := 0; ; n++ {
 		name := fmt.Sprintf("editor-%s-%d", kind, n)
-		if lease := own + "." + name; !layout.IsDir(lease) {
+		if lease := own + "." + name; !fsutil.IsDir(lease) {
 			return filepath.Join(own, name), errors.Join(os.RemoveAll(lease), os.Symlink(o.StateDir, lease))
 		}
 	}

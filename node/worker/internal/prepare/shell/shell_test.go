@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
@@ -55,7 +56,7 @@ func prepared(t *testing.T, rc string) executor.Job {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := h.Cleanup(t.Context(), hook.Ended{StateDir: o.StateDir}); err != nil || layout.IsDir(res.Env["TMUX_TMPDIR"]) {
+		if err := h.Cleanup(t.Context(), hook.Ended{StateDir: o.StateDir}); err != nil || fsutil.IsDir(res.Env["TMUX_TMPDIR"]) {
 			t.Errorf("the socket directory remains: %v", err)
 		}
 	})
