@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Data replaces the datasets and the local data of a single experiment.
@@ -28,9 +29,6 @@ type DatasetChoice struct {
 }
 
 func isDataset(in Input) bool { return in.Kind == TreeDataset }
-
-// within reports whether the clean path name is dir or lies below it.
-func within(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/") }
 
 // Stranded returns the reason why an experiment's datasets allow it no further attempt, with the
 // remedy, or the zero message.
@@ -69,14 +67,16 @@ func (v View) Denied(user string, s *Spec) message.Message {
 func (v View) ReplaceLocalData(s *Spec, version Input, root string) (replaced []string) {
 	for _, dir := range s.LocalData {
 		at := s.Places[dir]
-		if at == "" || !within(dir, root) {
+		if at == "" || !subpath.Within(dir, root) {
 			continue
 		}
 		others := slices.DeleteFunc(slices.Clone(s.Inputs), func(in Input) bool { // the version includes these
 			inner := v.datasetNamed(in.Dataset)
-			return inner != nil && within(in.Path, at) && path.Join(inner.Path, in.Sub) == dir+in.Path[len(at):]
+			return inner != nil && subpath.Within(in.Path, at) && path.Join(inner.Path, in.Sub) == dir+in.Path[len(at):]
 		})
-		if slices.ContainsFunc(others, func(in Input) bool { return isDataset(in) && (within(at, in.Path) || within(in.Path, at)) }) {
+		if slices.ContainsFunc(others, func(in Input) bool {
+			return isDataset(in) && (subpath.Within(at, in.Path) || subpath.Within(in.Path, at))
+		}) {
 			continue
 		}
 		version.Path, version.Sub = at, strings.TrimPrefix(dir[len(root):], "/")
@@ -185,7 +185,7 @@ func (v View) DatasetUses(name DatasetName) (uses []DatasetUse) {
 // preferably their own, or nil.
 func (v View) DatasetAt(user, dir string) (found *Dataset) {
 	for d := range v.Datasets() {
-		if within(dir, d.Path) && v.MayUseDataset(user, d) && (found == nil || d.Owner == user) {
+		if subpath.Within(dir, d.Path) && v.MayUseDataset(user, d) && (found == nil || d.Owner == user) {
 			found = d
 		}
 	}

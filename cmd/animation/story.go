@@ -95,9 +95,7 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 // kill ends a node and its jobs without notice, as a power cut does.
 func kill(l *lab.Cluster, n *lab.Node) {
 	l.Must(n.Kill())
-	pids, err := processes.Supervisors(n.Dir)
-	l.Must(err)
-	for _, pid := range pids {
+	for _, pid := range processes.Supervisors(n.Dir) {
 		l.Must(processes.SignalSupervisor(pid, n.Dir, syscall.SIGKILL))
 	}
 }

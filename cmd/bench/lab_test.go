@@ -34,8 +34,8 @@ func TestNothingIsLeftRunning(t *testing.T) {
 		_, err := l.Client(l.Nodes[0]).Add(ctx, api.AddRequest{Command: []string{b.Self, "stamp", file, "10m"}})
 		l.Must(err)
 		l.Until(ctx, workload.StartTimeout, "the job to run", func() bool { return len(labtest.Processes(t, file)) > 0 })
-		if pids, err := processes.Supervisors(b.Dir); err != nil || len(pids) != 1 {
-			l.Must(fmt.Errorf("want one supervisor, have %v (%w)", pids, err))
+		if pids := processes.Supervisors(b.Dir); len(pids) != 1 {
+			l.Must(fmt.Errorf("want one supervisor, have %v", pids))
 		}
 		interrupt()
 		l.Must(backoff.Sleep(ctx, time.Minute))

@@ -60,7 +60,7 @@ func (l *lab) published(m *machine, id uint64, attempt int) api.Checkpoint {
 
 // killSupervisorsAtOnce ends the supervisors of a data directory as a crash would; the kernel ends their jobs.
 func killSupervisorsAtOnce(dir string) (killed int) {
-	pids, _ := processes.Supervisors(dir)
+	pids := processes.Supervisors(dir)
 	for _, pid := range pids {
 		if processes.SignalSupervisor(pid, dir, syscall.SIGKILL) == nil {
 			killed++

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -64,7 +65,7 @@ func (n *need) cardWords(c *card, v match) (code string, experiment uint64, sent
 	case n.alone(c):
 		return "name", 0, message.New("plan.gpu_instance")
 	case n.small(c):
-		return "memory", 0, message.New("plan.gpu_too_small", "memory", bytes(c.total), "missing", bytes(max(n.memory, n.leastMemory)-c.total))
+		return "memory", 0, message.New("plan.gpu_too_small", "memory", bytesize.GiB(c.total), "missing", bytesize.GiB(max(n.memory, n.leastMemory)-c.total))
 	}
 	switch n.standing(c) {
 	case unwell:
@@ -74,7 +75,7 @@ func (n *need) cardWords(c *card, v match) (code string, experiment uint64, sent
 	case foreign:
 		return "foreign", c.astray, c.outsideSentence()
 	case short:
-		return "memory", 0, message.New("plan.gpu_low_on_memory", "free", bytes(c.free), "missing", bytes(n.room(c)-c.free))
+		return "memory", 0, message.New("plan.gpu_low_on_memory", "free", bytesize.GiB(c.free), "missing", bytesize.GiB(n.room(c)-c.free))
 	case kept:
 		id := n.withholds(c).experiment.ID
 		return "kept", id, message.New("plan.gpu_reserved", "experiment", id)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -80,7 +81,7 @@ func (c *Copying) progress() message.Message {
 	if c.Total > 0 {
 		percent = part(100, c.Done, c.Total)
 	}
-	return message.New("plan.copy_progress", "percent", percent, "size", bytes(uint64(c.Total)), "left", c.Left)
+	return message.New("plan.copy_progress", "percent", percent, "size", bytesize.GiB(uint64(c.Total)), "left", c.Left)
 }
 
 // withCopies adds the effect of copies to the reason why a watched experiment has no slot.

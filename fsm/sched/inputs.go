@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -180,7 +181,7 @@ func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 	}
 	space, room := ct.spaceOn(m, missing), m.cacheRoom()
 	if space > room {
-		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytes(uint64(space)), "room", bytes(uint64(room)))
+		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytesize.GiB(uint64(space)), "room", bytesize.GiB(uint64(room)))
 	}
 	return message.Message{}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -87,13 +88,13 @@ func (c *card) outsideSentence() message.Message {
 	var use message.Message
 	switch users := someUsers(c.outsiders()); {
 	case c.astray != 0:
-		return message.New("plan.gpu_used_astray", "experiment", c.astray, "free", bytes(c.free))
+		return message.New("plan.gpu_used_astray", "experiment", c.astray, "free", bytesize.GiB(c.free))
 	case c.vacated():
 		use = message.New("plan.gpu_kept_outside", "user", users, "left", coarse(c.outside.Left))
 	case len(c.runs) > 0:
 		use = message.New("plan.gpu_held_and_outside", "experiment", c.runs[0].experiment, "user", users)
 	default:
-		use = message.New("plan.gpu_used_outside", "user", users, "free", bytes(c.free))
+		use = message.New("plan.gpu_used_outside", "user", users, "free", bytesize.GiB(c.free))
 	}
 	if c.guessed() {
 		return message.New("plan.gpu_outside_guessed", "use", use)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -65,7 +66,7 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 		return message.New("plan.awaits_pause", "experiments", numbered(awaited))
 	}
 	if c := ex.reserver.stager.waits[id]; c != nil {
-		return message.New("plan.staging", "attempt", c.from.Number, "node", c.to, "size", bytes(c.from.DiskBytes))
+		return message.New("plan.staging", "attempt", c.from.Number, "node", c.to, "size", bytesize.GiB(c.from.DiskBytes))
 	}
 	o := ex.outcomes[id]
 	switch o.cause {

@@ -1,6 +1,9 @@
 package sched
 
-import "github.com/deveronica/cvlab/fsm/message"
+import (
+	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/message"
+)
 
 // request describes a need, such as "2 GPUs of one node with 20 GiB free each, where zone=b".
 func (n *need) request(s *survey) message.Message {
@@ -9,7 +12,7 @@ func (n *need) request(s *survey) message.Message {
 		request = n.requestOfGang()
 	}
 	if n.leastMemory > 0 {
-		request = message.New("plan.larger_after_oom", "slots", request, "memory", bytes(n.leastMemory))
+		request = message.New("plan.larger_after_oom", "slots", request, "memory", bytesize.GiB(n.leastMemory))
 	}
 	if !n.resources.IsZero() {
 		amount := amountOf(n.resources, n.resources, true)
@@ -42,9 +45,9 @@ func (n *need) requestOfNode(s *survey) message.Message {
 	}
 	switch {
 	case n.memory > 0 && n.gpus > 1:
-		return message.New("plan.with_memory_each", "slots", request, "memory", bytes(n.memory))
+		return message.New("plan.with_memory_each", "slots", request, "memory", bytesize.GiB(n.memory))
 	case n.memory > 0:
-		return message.New("plan.with_memory", "slots", request, "memory", bytes(n.memory))
+		return message.New("plan.with_memory", "slots", request, "memory", bytesize.GiB(n.memory))
 	}
 	return request
 }
@@ -55,7 +58,7 @@ func (n *need) requestOfGang() message.Message {
 	}
 	request := message.New("plan.gang_of_gpus", "nodes", n.nodes, "gpus", n.gpus)
 	if n.memory > 0 {
-		return message.New("plan.gang_with_memory", "slots", request, "memory", bytes(n.memory))
+		return message.New("plan.gang_with_memory", "slots", request, "memory", bytesize.GiB(n.memory))
 	}
 	return request
 }

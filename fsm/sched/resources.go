@@ -3,9 +3,9 @@ package sched
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -244,7 +244,7 @@ func (n *need) shortage(v match) message.Message {
 // down, so that an insufficient offer never reads like the request.
 func amountOf(r, which fsm.Resources, up bool) message.Message {
 	cores := message.New("plan.cores", "count", r.CPUs)
-	memory := message.New("plan.host_memory", "size", memorySize(r.Memory, up))
+	memory := message.New("plan.host_memory", "size", bytesize.MemoryBound(r.Memory, up))
 	switch {
 	case which.Memory == 0:
 		return cores
@@ -252,17 +252,4 @@ func amountOf(r, which fsm.Resources, up bool) message.Message {
 		return memory
 	}
 	return message.New("plan.cores_and_memory", "cores", cores, "memory", memory)
-}
-
-// memorySize formats a size in whole MiB below 1 GiB, and in tenths of a GiB from there.
-func memorySize(n uint64, up bool) string {
-	steps, unit, perUnit := n*10, uint64(gib), 10.0
-	name := " GiB"
-	if n < gib {
-		steps, unit, perUnit, name = n, 1<<20, 1, " MiB"
-	}
-	if up {
-		steps += unit - 1
-	}
-	return strconv.FormatFloat(float64(steps/unit)/perUnit, 'f', -1, 64) + name
 }

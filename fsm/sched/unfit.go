@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -117,12 +118,12 @@ func (n *need) tooFew(v match) message.Message {
 	case len(n.indexes) > 0:
 		return message.New("plan.node_no_such_index", "gpus", len(v.cards))
 	case n.leastMemory > n.memory && len(v.cards) >= n.gpus:
-		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytes(n.leastMemory))
+		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytesize.GiB(n.leastMemory))
 	case n.memory > 0 && len(v.cards) >= n.gpus:
 		if asked == 0 {
-			return message.New("plan.node_no_gpu_of_size", "memory", bytes(n.memory))
+			return message.New("plan.node_no_gpu_of_size", "memory", bytesize.GiB(n.memory))
 		}
-		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytes(n.memory))
+		return message.New("plan.node_few_gpus_of_size", "gpus", asked, "memory", bytesize.GiB(n.memory))
 	case n.where[fsm.WhereGPU] != "" && len(v.cards) >= n.gpus:
 		if asked == 0 {
 			return message.New("plan.node_no_gpu_of_model", "model", n.where[fsm.WhereGPU])

@@ -2,7 +2,6 @@ package sched
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -31,14 +30,6 @@ func coarse(d time.Duration) time.Duration {
 		return d.Round(time.Minute)
 	}
 	return max(time.Second, d.Round(time.Second))
-}
-
-// bytes writes a size in GiB with at most one digit after the point, and one that would be nothing then in MiB.
-func bytes(n uint64) string {
-	if n > 0 && n < gib/10 {
-		return strconv.FormatUint(max(1, n>>20), 10) + " MiB"
-	}
-	return strings.TrimSuffix(strconv.FormatFloat(float64(n)/(1<<30), 'f', 1, 64), ".0") + " GiB"
 }
 
 // rounded writes a duration as people say it, rounded down: 45s, 12m, 3h20m.

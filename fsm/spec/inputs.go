@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // NoLocalData as the value of local_data turns off the search for data directories. The API removes
@@ -114,7 +115,7 @@ func DefaultDatasetPath(name string) string { return "data/" + name }
 func validDatasetPath(name string) bool {
 	if path.IsAbs(name) {
 		return name != "/" && !slices.Contains([]string{"/usr", "/etc", "/tmp", "/var", "/home"}, name) &&
-			!slices.ContainsFunc([]string{"/proc", "/sys", "/bin", "/lib", "/lib64"}, func(dir string) bool { return Within(name, dir) }) && name != "/dev"
+			!slices.ContainsFunc([]string{"/proc", "/sys", "/bin", "/lib", "/lib64"}, func(dir string) bool { return subpath.Within(name, dir) }) && name != "/dev"
 	}
 	base := path.Base(name)
 	return base != "." && base != ".." && name[0] != '~' && name != ConfigFile && name != JSONFile
@@ -135,16 +136,10 @@ func FormatDataset(in fsm.Input) string {
 // DatasetRef returns OWNER/NAME, or NAME if the input has no owner yet.
 func DatasetRef(in fsm.Input) string { return strings.TrimPrefix(in.Dataset.String(), "/") }
 
-// Within reports whether the clean path name is dir or lies below it.
-func Within(name, dir string) bool {
-	rest, ok := strings.CutPrefix(name, dir)
-	return ok && (rest == "" || rest[0] == '/')
-}
-
 // Overlapping returns the dataset among inputs whose path is at, above or below name, or nil.
 func Overlapping(inputs []fsm.Input, name string) *fsm.Input {
 	for i, in := range inputs {
-		if in.Kind == fsm.TreeDataset && (Within(name, in.Path) || Within(in.Path, name)) {
+		if in.Kind == fsm.TreeDataset && (subpath.Within(name, in.Path) || subpath.Within(in.Path, name)) {
 			return &inputs[i]
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
+	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // PathsOf returns the absolute paths in a spec's command, script, config and variables.
@@ -54,7 +55,7 @@ func appendPaths(all []pathref.PathMention, key string, v *yamldoc.Value) []path
 func Outputs(s *fsm.Spec) (paths []string) {
 	for _, m := range PathsOf(s) {
 		longer := slices.ContainsFunc(paths, func(p string) bool { return m.Path == p || strings.HasPrefix(m.Path, p+" ") })
-		if m.Result() && !longer && !Within(m.Path, "/dev") && !Within(m.Path, "/proc") {
+		if m.Result() && !longer && !subpath.Within(m.Path, "/dev") && !subpath.Within(m.Path, "/proc") {
 			paths = append(paths, m.Path)
 		}
 	}

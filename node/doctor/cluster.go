@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Names of the checks that nodes perform.
@@ -146,7 +147,7 @@ func (c *Cluster) here(ctx context.Context) (r report) {
 		}
 	}
 	r.Findings = append(r.Findings, judgeCertificate(c.Certificates.Status(), time.Now())...)
-	if program, err := os.Readlink("/proc/self/exe"); err == nil && os.Getenv("INVOCATION_ID") != "" { // set by systemd
+	if program, err := os.Readlink(proc.Executable); err == nil && os.Getenv("INVOCATION_ID") != "" { // set by systemd
 		r.Findings = append(r.Findings, judgeBinary(strings.TrimSuffix(program, " (deleted)"), packagedBinary, packagedUnit)...)
 	}
 	return r
@@ -187,7 +188,7 @@ func judgeAccounts(machines map[string][]string) (found []Finding) {
 // judgeStorage reports the disks that are below their floor, and the results without a second copy.
 // The original of a dataset has none until something needs it.
 func judgeStorage(machines []api.MachineStorage) (found []Finding) {
-	size := func(bytes int64) string { return present.SizeWords(uint64(bytes)) }
+	size := func(bytes int64) string { return bytesize.Short(uint64(bytes)) }
 	for _, m := range machines {
 		add := func(f Finding) {
 			f.Machine = m.Node

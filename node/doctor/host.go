@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
-	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Host checks the GPUs and the system settings of a machine that runs experiments.
@@ -67,7 +67,7 @@ func (s hostSettings) judge() (found []Finding) {
 		if !s.root {
 			fix = message.New("doctor.memlock_user_fix")
 		}
-		found = append(found, warning(checkLockedMemory, message.New("doctor.memlock", "limit", present.SizeWords(s.memlock)), fix))
+		found = append(found, warning(checkLockedMemory, message.New("doctor.memlock", "limit", bytesize.Short(s.memlock)), fix))
 	}
 	return found
 }

@@ -2,9 +2,9 @@ package doctor
 
 import (
 	"os"
-	"strconv"
 
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -20,8 +20,8 @@ func examineResources(pid int) Finding {
 }
 
 func isRunning(pid int) bool {
-	_, err := os.Stat("/proc/" + strconv.Itoa(pid))
-	return err == nil
+	_, exists := proc.Of(pid).UID()
+	return exists
 }
 
 // judgeResources never reports a failure, because experiments run in every mode.

@@ -72,18 +72,3 @@ func ParseKeep(text string) (fsm.Keep, error) {
 
 // maxKeepDays is a hundred years. Use "forever" to retain files longer.
 const maxKeepDays = 36_500
-
-// SizeWords formats a number of bytes for users, such as 1.5 GiB.
-func SizeWords(n uint64) string {
-	if n < 1<<10 {
-		return strconv.FormatUint(n, 10) + " B"
-	}
-	v, unit := float64(n)/(1<<10), 0
-	for units := len(sizeUnits) - 1; v >= 1000 && unit < units; unit++ {
-		v /= 1 << 10
-	}
-	text := strconv.FormatFloat(v, 'f', 1, 64)
-	return strings.TrimSuffix(text, ".0") + " " + sizeUnits[unit:unit+1] + "iB"
-}
-
-const sizeUnits = "KMGTP"

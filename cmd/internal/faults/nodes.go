@@ -113,9 +113,7 @@ func (nf *nodeFaults) cutPower(ctx context.Context, loss powerloss.Loss, nodes .
 	nf.l.Until(ctx, workload.StartTimeout, "the machines' processes to exit", func() bool {
 		return !slices.ContainsFunc(nodes, func(m *lab.Node) bool {
 			nf.killSupervisors(m) // on every poll: one may have been starting
-			left, err := processes.Supervisors(m.Dir)
-			nf.l.Must(err)
-			return len(left) > 0
+			return len(processes.Supervisors(m.Dir)) > 0
 		})
 	})
 	for _, m := range nodes {
@@ -145,9 +143,7 @@ func (nf *nodeFaults) restartWith(m *lab.Node, setting string) {
 
 // killSupervisors kills all supervisors of a node.
 func (nf *nodeFaults) killSupervisors(m *lab.Node) {
-	pids, err := processes.Supervisors(m.Dir)
-	nf.l.Must(err)
-	for _, pid := range pids {
+	for _, pid := range processes.Supervisors(m.Dir) {
 		nf.l.Must(processes.SignalSupervisor(pid, m.Dir, unix.SIGKILL))
 	}
 }

@@ -24,7 +24,7 @@ func EndSupervisors(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	return Until(ctx, "jobs to end", func() (done bool, err error) {
-		pids, err := Supervisors(dir)
+		pids := Supervisors(dir)
 		signal := unix.SIGTERM
 		if time.Since(began) > 5*time.Second {
 			signal = unix.SIGKILL
@@ -37,8 +37,8 @@ func EndSupervisors(dir string) error {
 }
 
 // Supervisors finds the supervisors of attempts below dir by their command lines.
-func Supervisors(dir string) ([]int, error) {
-	return slices.DeleteFunc(proc.PIDs(), func(pid int) bool { return !supervises(pid, dir) }), nil
+func Supervisors(dir string) []int {
+	return slices.DeleteFunc(proc.PIDs(), func(pid int) bool { return !supervises(pid, dir) })
 }
 
 func supervises(pid int, dir string) bool {

@@ -26,10 +26,10 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Store takes people's working trees. What is uploaded lies in dir, file by file under its SHA-256, until room is needed: so the next
@@ -95,7 +95,7 @@ func (c *Store) Lacks(ctx context.Context, s api.CodeSnapshot) ([]api.CodeGap, e
 	}
 	// Each file is written twice: as an upload, and into the archive.
 	if lack := c.Budget.Claim(ctx, diskbudget.Upload, 2*missing); lack > 0 {
-		return nil, api.NewError(http.StatusInsufficientStorage, message.New("storage.no_room_for_code", "missing", present.SizeWords(uint64(lack))), message.New("api.disks_full"))
+		return nil, api.NewError(http.StatusInsufficientStorage, message.New("storage.no_room_for_code", "missing", bytesize.Short(uint64(lack))), message.New("api.disks_full"))
 	}
 	return gaps, nil
 }

@@ -12,11 +12,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
@@ -177,8 +179,7 @@ func (n *devNode) stopRestarted(ctx context.Context) error {
 		return fmt.Errorf("find %s: %w", n.name, err)
 	}
 	gone := func() bool {
-		args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", running.PID))
-		return err != nil || !bytes.Contains(args, []byte(n.dir+"\x00"))
+		return !strings.Contains(proc.Of(running.PID).Read("cmdline"), n.dir+"\x00")
 	}
 	if gone() {
 		return nil

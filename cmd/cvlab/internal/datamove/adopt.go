@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
@@ -138,9 +139,9 @@ func (a adoption) retarget(name string, owner Owner) error {
 		return err
 	}
 	switch before := filepath.Join(a.From, path.Dir(name), target); {
-	case Within(target, a.From):
+	case subpath.Within(target, a.From):
 		target = a.To + strings.TrimPrefix(target, a.From)
-	case !path.IsAbs(target) && !Within(before, a.From):
+	case !path.IsAbs(target) && !subpath.Within(before, a.From):
 		target = before
 	default:
 		return nil

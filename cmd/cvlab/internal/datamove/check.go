@@ -8,38 +8,21 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/datadir"
 )
-
-// Within reports whether path is dir or is below it. Both must be clean.
-func Within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
-
-// resolve returns the absolute path without symlinks. Its last elements need not exist.
-func resolve(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", fmt.Errorf("resolve a path: %w", err)
-	}
-	existing := datadir.Nearest(path)
-	resolved, err := filepath.EvalSymlinks(existing)
-	if err != nil {
-		return "", fmt.Errorf("resolve %s: %w", path, err)
-	}
-	return filepath.Join(resolved, strings.TrimPrefix(path, existing)), nil
-}
 
 // choose ends the errors about a destination.
 const choose = "\nChoose another directory with --move-to DIR"
 
 func (m *Move) checkDestination() error {
-	if Within(m.To, m.From) || Within(m.From, m.To) {
+	if subpath.Within(m.To, m.From) || subpath.Within(m.From, m.To) {
 		return fmt.Errorf("cannot move %s to %s, because one contains the other%s", m.From, m.To, choose)
 	}
 	entries, err := os.ReadDir(m.To)
@@ -59,7 +42,7 @@ func (m *Move) checkDestination() error {
 		return fmt.Errorf("%s is a mount point\nChoose a directory below it: --move-to %s", m.To, filepath.Join(m.To, "cvlab"))
 	}
 	for at := range mounts {
-		if at != m.From && Within(at, m.From) {
+		if at != m.From && subpath.Within(at, m.From) {
 			return fmt.Errorf("a file system is mounted on %s, inside the data directory\nUnmount it, or keep the data where it is: --move-to %s", at, m.From)
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Owner is a Unix account and its primary group.
@@ -57,10 +58,10 @@ type Move struct {
 func Plan(journal, from, to string, owner Owner) (*Move, error) {
 	m := &Move{ID: rand.Text(), New: owner, journal: journal}
 	var err error
-	if m.From, err = resolve(from); err != nil {
+	if m.From, err = fsutil.Resolve(from); err != nil {
 		return nil, err
 	}
-	if m.To, err = resolve(to); err != nil {
+	if m.To, err = fsutil.Resolve(to); err != nil {
 		return nil, err
 	}
 	info, err := os.Stat(m.From)

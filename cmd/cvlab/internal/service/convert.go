@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/procinfo"
 	"github.com/deveronica/cvlab/ui/api"
@@ -90,7 +91,7 @@ func (i *installation) planMove(f *installFlags) error {
 		// A directory outside the home was probably chosen for its disk.
 		to = i.dir
 		dir, _ := filepath.EvalSymlinks(i.dir) // Plan reports the error
-		if home, err := filepath.EvalSymlinks(i.owner.home); err == nil && i.owner.home != "" && datamove.Within(dir, home) {
+		if home, err := filepath.EvalSymlinks(i.owner.home); err == nil && i.owner.home != "" && subpath.Within(dir, home) {
 			to = systemData
 		}
 	}

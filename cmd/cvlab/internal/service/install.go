@@ -25,6 +25,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node"
 	"github.com/deveronica/cvlab/node/datadir"
@@ -397,8 +398,8 @@ func startInstalled(ctx context.Context, ios *term.IO, i *installation) (undo fu
 // writeFiles writes the unit, and the binary if it needs a copy. undo restores the previous files.
 func (i *installation) writeFiles(ios *term.IO) (undo func() error, err error) {
 	undoBinary := func() error { return nil }
-	if i.copyOf != "" && !isRootsCopy("/proc/self/exe", i.binary) {
-		if undoBinary, err = copyBinary("/proc/self/exe", i.binary); err != nil {
+	if i.copyOf != "" && !isRootsCopy(proc.Executable, i.binary) {
+		if undoBinary, err = copyBinary(proc.Executable, i.binary); err != nil {
 			return nil, err
 		}
 		_, _ = fmt.Fprintf(ios.Stderr, "Copied the binary to %s, where only root can change it\n", i.binary)

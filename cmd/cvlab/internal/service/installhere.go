@@ -20,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/systemd"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/procinfo"
 	"github.com/deveronica/cvlab/node/upgrade"
@@ -50,7 +51,7 @@ func nodeHere(env *cli.Env, f *installFlags, s config.Settings) (dir string, her
 			return theirs, nil, nil
 		}
 		return dir, nil, nil
-	case other.Dir != "" && (!named || sameFile(other.Dir, dir)):
+	case other.Dir != "" && (!named || fsutil.SameFile(other.Dir, dir)):
 		return other.Dir, other, nil
 	case f.print, other.Dir == "" && other.Unit == upgrade.Unit && other.UserUnit == f.user: // the service is starting
 		return dir, nil, nil
@@ -111,16 +112,10 @@ func (i *installation) chooseAccount(f *installFlags) (err error) {
 		}
 	}
 	i.Account = i.runsAs.name
-	if u, ok := i.owner.userUnit(); ok && sameFile(systemd.InstalledData(u.Path), i.dir) {
+	if u, ok := i.owner.userUnit(); ok && fsutil.SameFile(systemd.InstalledData(u.Path), i.dir) {
 		i.userUnit = &u
 	}
 	return nil
-}
-
-func sameFile(a, b string) bool {
-	x, xerr := os.Stat(a)
-	y, yerr := os.Stat(b)
-	return xerr == nil && yerr == nil && os.SameFile(x, y)
 }
 
 // mayKeep returns an error if another account or service already manages the running node.

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
@@ -53,7 +53,7 @@ func diskAllows(v fsm.View, user, project string) error {
 		if limit.Allows(int64(used)) {
 			continue
 		}
-		over := message.New("api.disk_limit", "used", present.SizeWords(used), "limit", present.SizeWords(uint64(limit.Most)), "whose", limit.Of.Whose())
+		over := message.New("api.disk_limit", "used", bytesize.Short(used), "limit", bytesize.Short(uint64(limit.Most)), "whose", limit.Of.Whose())
 		if used > disk.Runs {
 			over = over.Recode("state.disk_limit_shipped", "used", "limit", "whose")
 		}
@@ -65,7 +65,7 @@ func diskAllows(v fsm.View, user, project string) error {
 // diskHint says what to delete.
 func diskHint(v fsm.View, of fsm.Subject, disk fsm.Disk) message.Message {
 	if disk.Datasets > disk.Runs+disk.Code {
-		return message.New("state.disk_of_datasets", "size", present.SizeWords(disk.Datasets))
+		return message.New("state.disk_of_datasets", "size", bytesize.Short(disk.Datasets))
 	}
 	type run struct{ id, bytes uint64 }
 	var runs []run
@@ -83,7 +83,7 @@ func diskHint(v fsm.View, of fsm.Subject, disk fsm.Disk) message.Message {
 	slices.SortFunc(runs, func(a, b run) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.id, b.id)) })
 	var largest, ids []string
 	for _, x := range runs[:min(len(runs), largestNamed)] {
-		largest, ids = append(largest, fmt.Sprintf("%d (%s)", x.id, present.SizeWords(x.bytes))), append(ids, strconv.FormatUint(x.id, 10))
+		largest, ids = append(largest, fmt.Sprintf("%d (%s)", x.id, bytesize.Short(x.bytes))), append(ids, strconv.FormatUint(x.id, 10))
 	}
 	return message.New("api.delete_largest", "runs", largest, "ids", strings.Join(ids, " "))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -116,10 +117,8 @@ func scanResult(name string, scan api.Scan) string {
 }
 
 func contents(files, bytes int64) string {
-	return term.Count(int(files), "file") + ", " + size(bytes)
+	return term.Count(int(files), "file") + ", " + bytesize.Fixed(bytes)
 }
-
-func size(bytes int64) string { return term.Size(uint64(max(bytes, 0))) }
 
 // quoted returns words as the user would type them in a shell.
 func quoted(words ...string) string { return term.Plain(term.ShellLine(words)) }

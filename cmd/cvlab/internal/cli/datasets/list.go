@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -40,7 +41,7 @@ func printDatasets(ios *term.IO, datasets []api.Dataset) error {
 	t := term.NewTable(ios.Stdout, "NAME", "VERSION", "SIZE", "FILES", "SHARING", "MACHINES")
 	for _, d := range datasets {
 		v, _ := version(d, 0)
-		t.Row(d.Ref, strconv.Itoa(v.Version), size(v.Bytes), strconv.FormatInt(v.Files, 10), sharing(d), holders(v.Holders, v.Bytes))
+		t.Row(d.Ref, strconv.Itoa(v.Version), bytesize.Fixed(v.Bytes), strconv.FormatInt(v.Files, 10), sharing(d), holders(v.Holders, v.Bytes))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -59,7 +60,7 @@ func printCaches(ios *term.IO, found api.DatasetsAnswer) error {
 		fmt.Fprintln(ios.Stdout)
 		t := term.NewTable(ios.Stdout, "ENVIRONMENT", "OWNER", "CREATED", "SIZE", "MACHINES")
 		for _, e := range found.Environments {
-			t.Row(e.Path, e.Owner, term.Ago(e.CreatedAt, time.Now()), size(e.Bytes), holders(e.Holders, e.Bytes))
+			t.Row(e.Path, e.Owner, term.Ago(e.CreatedAt, time.Now()), bytesize.Fixed(e.Bytes), holders(e.Holders, e.Bytes))
 		}
 		if err := t.Flush(); err != nil {
 			return err
@@ -72,9 +73,9 @@ func printCaches(ios *term.IO, found api.DatasetsAnswer) error {
 		case !m.Online:
 			t.Row(m.Node, "offline")
 		case m.Limit > 0:
-			t.Row(m.Node, size(m.Used)+" of "+size(m.Limit))
+			t.Row(m.Node, bytesize.Fixed(m.Used)+" of "+bytesize.Fixed(m.Limit))
 		default:
-			t.Row(m.Node, size(m.Used))
+			t.Row(m.Node, bytesize.Fixed(m.Used))
 		}
 	}
 	return t.Flush()
@@ -183,9 +184,9 @@ func details(h api.TreeHolder, bytes int64) string {
 	case h.State != api.HolderCopying:
 		return h.Path
 	}
-	parts := []string{size(h.Received) + " of " + size(bytes)}
+	parts := []string{bytesize.Fixed(h.Received) + " of " + bytesize.Fixed(bytes)}
 	if h.Rate > 0 {
-		parts = append(parts, size(h.Rate)+"/s")
+		parts = append(parts, bytesize.Fixed(h.Rate)+"/s")
 	}
 	if h.Remaining > 0 {
 		parts = append(parts, term.Duration(remaining(h))+" left")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -176,7 +177,7 @@ func (c copies) tasks() []term.Task {
 	for _, h := range c.copying {
 		t := term.Task{Label: h.Node, Done: h.Received, Total: c.version.Bytes, Left: remaining(h), Note: note}
 		if h.Rate > 0 {
-			t.Note = size(h.Rate) + "/s"
+			t.Note = bytesize.Fixed(h.Rate) + "/s"
 		}
 		tasks = append(tasks, t)
 	}

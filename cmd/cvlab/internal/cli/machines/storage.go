@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -45,10 +46,10 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	for _, m := range s.Machines {
 		row := []string{m.Node, "-", "-", "-", "-", "-", "-", "offline", "-"}
 		if d := m.Disk; d != nil {
-			row = []string{m.Node, size(d.RunFiles), size(d.Copies), size(d.Datasets), size(d.Environments), size(d.Other), size(d.Free), d.State, "-"}
+			row = []string{m.Node, bytesize.Fixed(d.RunFiles), bytesize.Fixed(d.Copies), bytesize.Fixed(d.Datasets), bytesize.Fixed(d.Environments), bytesize.Fixed(d.Other), bytesize.Fixed(d.Free), d.State, "-"}
 		}
 		if m.AtRisk.Summary != "" {
-			row[8] = size(m.AtRisk.Bytes)
+			row[8] = bytesize.Fixed(m.AtRisk.Bytes)
 		}
 		t.Row(row...)
 	}
@@ -61,7 +62,7 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	safe := true
 	for _, m := range s.Machines {
 		if d := m.Disk; d != nil && d.State != "ok" {
-			term.PrintText(ios.Stdout, "", fmt.Sprintf("%s accepts no runs: its disk is below the floor of %s. Free space with: cvlab delete", m.Node, size(d.Floor)))
+			term.PrintText(ios.Stdout, "", fmt.Sprintf("%s accepts no runs: its disk is below the floor of %s. Free space with: cvlab delete", m.Node, bytesize.Fixed(d.Floor)))
 		}
 		x := m.AtRisk
 		if x.Summary != "" {
@@ -84,8 +85,6 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	return nil
 }
 
-func size(bytes int64) string { return term.Size(uint64(max(0, bytes))) }
-
 func printOwners(w io.Writer, what string, owners []api.DiskOwner) {
 	var words []string
 	for _, o := range owners {
@@ -104,10 +103,10 @@ func printAtRisk(ios *term.IO, x api.AtRisk, detailed bool) {
 	}
 	for i := 0; detailed && i < len(x.Largest); i++ {
 		run := x.Largest[i]
-		term.PrintText(w, "  ", fmt.Sprintf(ios.Reword("experiment %d %s (%s, project %s): %s"), run.ID, run.Name, run.User, run.Project, size(run.Bytes)))
+		term.PrintText(w, "  ", fmt.Sprintf(ios.Reword("experiment %d %s (%s, project %s): %s"), run.ID, run.Name, run.User, run.Project, bytesize.Fixed(run.Bytes)))
 	}
 	for _, t := range x.Trees {
-		text := fmt.Sprintf("%s %s (%s): %s", t.Kind, cmp.Or(t.Name, "of another user"), t.User, size(t.Bytes))
+		text := fmt.Sprintf("%s %s (%s): %s", t.Kind, cmp.Or(t.Name, "of another user"), t.User, bytesize.Fixed(t.Bytes))
 		if t.Original {
 			text += ", the user's own directory"
 		}

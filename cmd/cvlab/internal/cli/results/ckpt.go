@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -59,7 +59,7 @@ func findCheckpoints(ctx context.Context, c *client.Client, id uint64) (found ch
 			return found, err
 		}
 		for _, f := range page.Files {
-			published := slices.ContainsFunc(found.Checkpoints, func(k api.Checkpoint) bool { return strings.HasPrefix(f.Path+"/", k.Path+"/") })
+			published := slices.ContainsFunc(found.Checkpoints, func(k api.Checkpoint) bool { return subpath.Within(f.Path, k.Path) })
 			if f.Kind != "checkpoint" || f.Auxiliary || published {
 				continue
 			}

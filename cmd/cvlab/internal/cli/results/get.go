@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -112,7 +113,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 		g.passed += page.Passed
 		g.environments = union(g.environments, page.Environments)
 		for link, target := range page.DirLinks {
-			if strings.HasPrefix(wanted+"/", link+"/") && source == wanted {
+			if subpath.Within(wanted, link) && source == wanted {
 				linked = target + wanted[len(link):]
 			}
 		}
@@ -161,7 +162,7 @@ func placed(file, source, wanted string) (name string, ok bool) {
 	switch {
 	case wanted == "" || wanted == ".":
 		return file, true
-	case strings.HasPrefix(file+"/", source+"/"):
+	case subpath.Within(file, source):
 		return path.Base(wanted) + strings.TrimPrefix(file, source), true
 	}
 	return "", false

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/config"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/sshconfig"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -178,7 +179,7 @@ func proxyCommand(env *cli.Env) ([]string, error) {
 		return nil, fmt.Errorf("find the cvlab binary: %w", err)
 	}
 	// Prefer a link on the PATH, which a package manager keeps valid across upgrades.
-	if link, err := exec.LookPath("cvlab"); err == nil && sameFile(link, program) {
+	if link, err := exec.LookPath("cvlab"); err == nil && fsutil.SameFile(link, program) {
 		program = link
 	}
 	argv := []string{program, "ssh-proxy"}
@@ -193,12 +194,6 @@ func proxyCommand(env *cli.Env) ([]string, error) {
 		argv = append(argv, "--data", dir)
 	}
 	return argv, nil
-}
-
-func sameFile(a, b string) bool {
-	x, errX := os.Stat(a)
-	y, errY := os.Stat(b)
-	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 // sshHostsPath returns the file of the named hosts, which is next to the login.
