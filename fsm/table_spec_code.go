@@ -18,7 +18,7 @@ const (
 	CodeBesideDir = ".cvlab/beside"
 	// CodeInsideDir holds links to paths in the tree that are not shipped, such as its data.
 	CodeInsideDir = ".cvlab/inside"
-	// CodeOriginDir holds links that record where the tree was taken; see spec.Origin. They do not
+	// CodeOriginDir holds links that record where the tree was taken; see pathref.Origin. They do not
 	// appear in a run's copy.
 	CodeOriginDir = ".cvlab/origin"
 )

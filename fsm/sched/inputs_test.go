@@ -30,7 +30,7 @@ func drawRunsWithInputs(t *rapid.T, healthy bool) *world {
 		}
 		w.drawHealth(t, n)
 		h := w.health[n.ID]
-		h.Travel = scenarioInputs{
+		h.Inputs = scenarioInputs{
 			RoomGiB:     new(rapid.SampledFrom([]int64{0, 6, 60, 2000}).Draw(t, "room")),
 			Directories: rapid.MapOf(rapid.Just("/local"), rapid.Bool()).Draw(t, "directories"),
 		}.inputStatus()
@@ -94,7 +94,7 @@ func TestRunsStartOnlyWithTheirData(t *testing.T) {
 				if in := view.MissingInput(spec, s.Node); in != nil {
 					t.Fatalf("%+v starts without %s", a, in.Name())
 				}
-				if len(spec.LocalData) > 0 && !w.health[s.Node].Travel.Directories[sched.Directory{User: "ana", Path: "/local"}.Key()] {
+				if len(spec.LocalData) > 0 && !w.health[s.Node].Inputs.Directories[sched.Directory{User: "ana", Path: "/local"}.Key()] {
 					t.Fatalf("%+v starts without its directory", a)
 				}
 			}
@@ -130,8 +130,8 @@ func TestCopiesAreFeasibleAndStable(t *testing.T) {
 					t.Fatalf("%+v involves a machine that is offline", c)
 				case tree.Kind == fsm.TreeEnvironment && view.Node(c.Node).Platform.Arch == "arm64":
 					t.Fatalf("%+v goes to another architecture", c)
-				case tree.Bytes > 0 && space > h.Travel.Room:
-					t.Fatalf("%+v needs %d bytes of %d", c, space, h.Travel.Room)
+				case tree.Bytes > 0 && space > h.Inputs.Room:
+					t.Fatalf("%+v needs %d bytes of %d", c, space, h.Inputs.Room)
 				}
 				asked = append(asked, c)
 			}
@@ -298,12 +298,12 @@ func TestUnchangedNoticesInputs(t *testing.T) {
 	} {
 		w := holderAndIdle(t, 5)
 		h := w.health["gpu2"]
-		h.Travel = sched.InputStatus{Room: 100 * gib, RoomKnown: true}
+		h.Inputs = sched.InputStatus{Room: 100 * gib, RoomKnown: true}
 		w.health["gpu2"] = h
 		w.submit(w.using(gpus(1), "pets"), 3)
 		w.settle()
 		before, plan := w.input(), w.plan()
-		c.change(w, &h.Travel)
+		c.change(w, &h.Inputs)
 		w.health = map[string]sched.Health{"gpu1": w.health["gpu1"], "gpu2": h}
 		if got := sched.Unchanged(before, plan, w.input()); got != c.same {
 			t.Errorf("%s: Unchanged is %t", name, got)
@@ -314,7 +314,7 @@ func TestUnchangedNoticesInputs(t *testing.T) {
 func TestDirectoriesAreCheckedPerUser(t *testing.T) {
 	w := holderAndIdle(t, 1)
 	h := w.health["gpu2"]
-	h.Travel = scenarioInputs{Directories: map[string]bool{"/local": true}}.inputStatus()
+	h.Inputs = scenarioInputs{Directories: map[string]bool{"/local": true}}.inputStatus()
 	w.health["gpu2"] = h
 	s := gpus(1)
 	s.LocalData = []string{"/local"}

@@ -156,7 +156,7 @@ func (s scenario) join(t *testing.T, w *world, n scenarioNode) {
 	}
 	w.join(node)
 	h := w.health[node.ID]
-	h.CPU, h.Travel = n.CPU, n.inputStatus()
+	h.CPU, h.Inputs = n.CPU, n.inputStatus()
 	h.Unreached = n.Closed
 	switch n.Heard {
 	case "":

@@ -60,8 +60,8 @@ type Health struct {
 	Unable message.Message
 	// DiskShort is set while its disk is below the floor.
 	DiskShort bool
-	// Travel is the status of its datasets and environments.
-	Travel InputStatus
+	// Inputs is the status of its datasets and environments.
+	Inputs InputStatus
 	// Runs holds what it has measured of its running experiments, by ID. Only estimates use it.
 	Runs map[uint64]RunHealth
 	// Stalled lists its attempts that have stalled, with or without an entry in Runs.

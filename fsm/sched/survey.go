@@ -168,7 +168,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Travel}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Inputs}
 		m.avoidOutside = settings.AvoidOutside
 		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
 			m.quiet = in.Leading

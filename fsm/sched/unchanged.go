@@ -37,7 +37,7 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 	for n := range now.View.Nodes() {
 		a, was := before.Health[n.ID]
 		b, is := now.Health[n.ID]
-		if was != is || a.Unreached != b.Unreached || (a.Heard > limits.MaxHeard) != (b.Heard > limits.MaxHeard) || !slices.EqualFunc(a.GPUs, b.GPUs, same) || !a.Travel.like(b.Travel) {
+		if was != is || a.Unreached != b.Unreached || (a.Heard > limits.MaxHeard) != (b.Heard > limits.MaxHeard) || !slices.EqualFunc(a.GPUs, b.GPUs, same) || !a.Inputs.like(b.Inputs) {
 			return false
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // count is how many experiments there are.
@@ -189,7 +189,7 @@ func TestExecuteForm(t *testing.T) {
 
 func TestKeysAreCompleted(t *testing.T) {
 	l := newLab(t)
-	l.kit.Store(&spec.Inventory{Agents: map[string]spec.Agent{"supervised": {}}, Components: map[string][]string{"model": {"resnet18", "vit"}}})
+	l.kit.Store(&kitinfo.Inventory{Agents: map[string]kitinfo.Agent{"supervised": {}}, Components: map[string][]string{"model": {"resnet18", "vit"}}})
 	x := l.open("/execute")
 	x.clearConfig()
 	x.until(`performance.getEntriesByType("resource").some((e) => e.name.endsWith("/api/queue/keys"))`)

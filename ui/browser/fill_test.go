@@ -3,14 +3,14 @@ package browser
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // The plan lists the lines that will be added to a config, and one click puts them in the editor.
 func TestMissingLinesAreOneClickAway(t *testing.T) {
 	l := furnished(t)
-	l.kit.Store(&spec.Inventory{
-		Agents:     map[string]spec.Agent{"supervised": {Needs: []string{"metric", "model"}}},
+	l.kit.Store(&kitinfo.Inventory{
+		Agents:     map[string]kitinfo.Agent{"supervised": {Needs: []string{"metric", "model"}}},
 		Components: map[string][]string{"metric": {"accuracy"}, "model": {"resnet18"}},
 	})
 	x := l.open("/execute")

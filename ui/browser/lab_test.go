@@ -22,6 +22,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
@@ -51,7 +52,7 @@ type lab struct {
 	series   map[fsm.Token][]api.MetricSeries
 	runs     map[fsm.Token]*metrics.Run // read as a node does; they win over series
 	line     line
-	kit      atomic.Pointer[spec.Inventory] // nil while nobody knows it
+	kit      atomic.Pointer[kitinfo.Inventory] // nil while nobody knows it
 
 	scan      api.Scan                    // the latest
 	transfers map[string][]sched.Transfer // by receiving node
@@ -104,7 +105,7 @@ func labSince(t testing.TB, since time.Time, machines ...fsm.Node) *lab {
 	var err error
 	l.srv, err = server.New(server.Options{
 		Cluster: l, Machines: machinesOf{l}, Runs: runsOf{l}, Code: codeOf{}, Charts: chartsOf{l}, Joins: l, Check: simulatedCheck, Imports: importsOf{}, Storage: &storageOf{}, Version: "1.0.0", NodeName: machines[0].Name, NodeID: machines[0].ID,
-		Kit:     func(context.Context) *spec.Inventory { return l.kit.Load() },
+		Kit:     func(context.Context) *kitinfo.Inventory { return l.kit.Load() },
 		Secrets: servertest.Sealer(machines[0].ID), Trees: treesOf{l}, Environments: treesOf{l},
 		Bootstrap: &server.Bootstrap{Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Leaf: &x509.Certificate{}}, nil

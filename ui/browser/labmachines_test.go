@@ -29,7 +29,7 @@ func (m machinesOf) input() sched.Input {
 	}
 	for id, d := range m.l.devices {
 		h := sched.Health{Node: id, Heard: time.Duration(*d.LastHeard * float64(time.Second)), CPU: d.CPU.Utilization / 100, Runs: runs}
-		h.Travel.Transfers = m.l.transfers[id]
+		h.Inputs.Transfers = m.l.transfers[id]
 		for _, g := range d.GPUs {
 			x := sched.GPUHealth{UUID: g.UUID, State: sched.StateOK, MemoryUsed: g.MemoryUsed, MemoryTotal: g.MemoryTotal, Utilization: int(g.Utilization), Foreign: len(g.Processes) > 0}
 			if x.Foreign {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 )
 
 // tutorialConfig is the config from cvlab-kit's tutorial, as users copy it. It specifies no agent.
@@ -62,8 +62,8 @@ func TestTutorialSteps3And4(t *testing.T) {
 		for _, hand := range []string{"mouse", "keyboard"} {
 			t.Run(language+" by "+hand, func(t *testing.T) {
 				l := newLab(t, machine("main", "", 0, 0), machine("gpu-1", "NVIDIA GeForce RTX 4090", 2, 24*gib), machine("gpu-2", "NVIDIA GeForce RTX 4090", 4, 24*gib))
-				l.kit.Store(&spec.Inventory{
-					Agents:     map[string]spec.Agent{"supervised": {Needs: []string{"metric", "model"}, May: []string{"logger"}}},
+				l.kit.Store(&kitinfo.Inventory{
+					Agents:     map[string]kitinfo.Agent{"supervised": {Needs: []string{"metric", "model"}, May: []string{"logger"}}},
 					Components: map[string][]string{"metric": {"accuracy"}, "model": {"resnet18"}, "logger": {"csv"}},
 				})
 				x := l.openAs("minji", fsm.Member, "/settings")

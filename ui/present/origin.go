@@ -6,7 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -83,7 +83,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	}
 	if own := s.View.Spec(e); x.State == api.StartedOver && own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18 {
 		try := cmp.Or(cmp.Or(a.Addition, &fsm.Addition{}).Try, fsm.UsualOnResume)
-		parts = append(parts, message.New("resume.try_on_resume", "experiment", e.ID, "args", spec.ShellWord(try)))
+		parts = append(parts, message.New("resume.try_on_resume", "experiment", e.ID, "args", cmdline.ShellWord(try)))
 	}
 	x.Sentence = x.Codes.Say("sentence", message.All(parts))
 	return x

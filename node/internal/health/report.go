@@ -250,7 +250,7 @@ func Decode(data []byte) (Report, error) {
 // SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
 // registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
-	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), Travel: b.Travel.travel()}
+	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), Inputs: b.Travel.travel()}
 	h.Runs, h.Stalled = b.runHealth()
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}

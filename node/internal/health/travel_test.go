@@ -35,7 +35,7 @@ func TestTravelReachesThePlanner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got.Travel); diff != "" {
+		if diff := cmp.Diff(want, got.Inputs); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}

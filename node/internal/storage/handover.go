@@ -216,7 +216,7 @@ func (s *Service) handOverTree(ctx context.Context, id string, staying map[strin
 	if t == nil || len(candidates) == 0 {
 		return false
 	}
-	to := slices.MaxFunc(candidates, func(a, b string) int { return cmp.Compare(health[a].Travel.Room, health[b].Travel.Room) })
+	to := slices.MaxFunc(candidates, func(a, b string) int { return cmp.Compare(health[a].Inputs.Room, health[b].Inputs.Room) })
 	_, err := s.Member.Propose(ctx, fsm.Entry{By: s.self, Command: &fsm.WantTree{Tree: id, Nodes: []string{to}, Requested: true, Admin: true}})
 	tried[[2]string{id, to}] = err == nil
 	return true

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -136,7 +136,7 @@ func (s *Handlers) rejectToken(r *http.Request, text string, unknown message.Mes
 		return e
 	}
 	expired := message.New("api.token_expired_at", "user", a.User, "time", a.ExpiresAt.UTC().Format("2006-01-02 15:04"))
-	return api.NewError(http.StatusUnauthorized, expired, message.New("api.token_renew", "user", spec.ShellWord(a.User)))
+	return api.NewError(http.StatusUnauthorized, expired, message.New("api.token_renew", "user", cmdline.ShellWord(a.User)))
 }
 
 // credentials returns the token text and its expected kind. An Authorization header takes

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -121,12 +121,12 @@ func hasIdentity(p *fsm.Person) bool { return p != nil && (p.Subject != "" || p.
 
 // bindingHint returns the command with which an administrator binds the account to a user.
 func (k known) bindingHint(user string) message.Message {
-	command := "cvlab user bind " + spec.ShellWord(user) + " " + spec.ShellWord(k.subject)
+	command := "cvlab user bind " + cmdline.ShellWord(user) + " " + cmdline.ShellWord(k.subject)
 	if strings.HasPrefix(k.subject, "-") { // Entra ID's subjects are base64url
-		command = "cvlab user bind -- " + spec.ShellWord(user) + " " + spec.ShellWord(k.subject)
+		command = "cvlab user bind -- " + cmdline.ShellWord(user) + " " + cmdline.ShellWord(k.subject)
 	}
 	if k.email != "" {
-		command = "cvlab user sign-in " + spec.ShellWord(user) + " " + spec.ShellWord(k.email)
+		command = "cvlab user sign-in " + cmdline.ShellWord(user) + " " + cmdline.ShellWord(k.email)
 	}
 	return message.New("api.ask_binding", "command", command)
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -48,9 +48,9 @@ func (s *Users) InviteUser(w http.ResponseWriter, r *http.Request) error {
 	held := credentialsByUser(view, s.Cluster.Now())[name]
 	switch {
 	case !q.Again && view.Knows(name):
-		return api.NewError(http.StatusConflict, message.New("api.invite_user_exists", "user", name), message.New("api.invite_again", "user", spec.ShellWord(name)))
+		return api.NewError(http.StatusConflict, message.New("api.invite_user_exists", "user", name), message.New("api.invite_again", "user", cmdline.ShellWord(name)))
 	case held.role != "" && q.Role != "" && q.Role != held.role:
-		return api.NewError(http.StatusConflict, message.New("api.invite_other_role", "user", spec.ShellWord(name), "role", message.Word(held.role)))
+		return api.NewError(http.StatusConflict, message.New("api.invite_other_role", "user", cmdline.ShellWord(name), "role", message.Word(held.role)))
 	}
 	_, assigned, _ := standing(view, name, held)
 	code, a := newAccess(fsm.AccessLogin, loginPrefix, name, cmp.Or(q.Role, assigned, fsm.Member), s.Cluster.Ends(cmp.Or(time.Duration(q.TTL), maxLoginTTL)))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -45,7 +45,7 @@ func (s *Users) changeRole(w http.ResponseWriter, r *http.Request, name string, 
 	case result.Code == fsm.NotFound && pinned:
 		// The user is signed out, so there is only the rule.
 	case result.Code == fsm.NotFound && view.Knows(name):
-		return api.NewError(http.StatusNotFound, message.New("api.role_without_access", "user", name, "command", "cvlab user invite "+spec.ShellWord(name)+" --again --role "+string(role)))
+		return api.NewError(http.StatusNotFound, message.New("api.role_without_access", "user", name, "command", "cvlab user invite "+cmdline.ShellWord(name)+" --again --role "+string(role)))
 	case result.Code == fsm.NotFound:
 		return api.NewError(http.StatusNotFound, message.New("state.user_not_found", "user", name))
 	case err != nil:

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
@@ -57,7 +58,7 @@ type finder struct {
 	// command is the text of the submission itself, and sources adds that of all its code.
 	command, sources []ship.Source
 	shipped          map[string]string
-	origin           spec.Origin
+	origin           pathref.Origin
 	inputs           []fsm.Input // requested or found
 	Result
 }
@@ -79,7 +80,7 @@ func Find(s Submission, registered []Dataset) Result {
 		f.mention(m, true)
 	}
 	for _, source := range s.Named {
-		for _, m := range spec.AbsolutePaths("", spec.WithoutComments(source.Text)) {
+		for _, m := range pathref.AbsolutePaths("", pathref.WithoutComments(source.Text)) {
 			// A script has many paths that are only defaults.
 			f.mention(m, strings.Contains(strings.ToLower(m.Key[strings.LastIndexByte(m.Key, '\n')+1:]+m.Path), "data"))
 		}
@@ -127,7 +128,7 @@ func (f *finder) registeredBelow(local string) (entries []string) {
 }
 
 // noteOutputs finds the datasets to which the command writes.
-func (f *finder) noteOutputs(places []ship.Place, mentions []spec.PathMention) {
+func (f *finder) noteOutputs(places []ship.Place, mentions []pathref.PathMention) {
 	var outputs []string
 	for _, m := range mentions {
 		if m.Output() {
@@ -148,7 +149,7 @@ func (f *finder) noteOutputs(places []ship.Place, mentions []spec.PathMention) {
 	}
 }
 
-func (f *finder) localOf(m spec.PathMention) string {
+func (f *finder) localOf(m pathref.PathMention) string {
 	if rest, ok := strings.CutPrefix(m.Path, "~/"); ok {
 		return filepath.Join(f.Getenv("HOME"), rest)
 	}
@@ -185,7 +186,7 @@ func (f *finder) place(p ship.Place) {
 		return
 	}
 	before := len(f.Datasets)
-	f.visit(directory{reached: p.Path, local: p.Local, below: below, byEntry: fsm.IsDataName(name), optional: spec.IsOutput(name + "=")})
+	f.visit(directory{reached: p.Path, local: p.Local, below: below, byEntry: fsm.IsDataName(name), optional: pathref.IsOutput(name + "=")})
 	if len(f.Datasets) > before || spec.Overlapping(f.inputs, p.Path) != nil {
 		f.Code.Provided(p)
 	}
@@ -193,7 +194,7 @@ func (f *finder) place(p ship.Place) {
 
 // mention examines an absolute path. If it is not registered, it restricts the run only if likely is
 // set.
-func (f *finder) mention(m spec.PathMention, likely bool) {
+func (f *finder) mention(m pathref.PathMention, likely bool) {
 	local := f.localOf(m)
 	if m.Output() || !filepath.IsAbs(local) {
 		return

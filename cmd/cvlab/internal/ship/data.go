@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -166,7 +166,7 @@ func (s *Snapshot) Sources() []Source {
 	var all []Source
 	left := int64(readAllForParents)
 	for _, f := range s.Files {
-		readable := spec.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb" || spec.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
+		readable := cmdline.IsScript(f.Path) && path.Ext(f.Path) != ".ipynb" || cmdline.IsConfig(f.Path) || path.Ext(f.Path) == ".json" || path.Base(f.Path) == "Makefile"
 		switch {
 		case strings.HasPrefix(f.Path, ".cvlab/"):
 		case f.Link != "" && !fsm.LeadsOut(f.Path, f.Link):

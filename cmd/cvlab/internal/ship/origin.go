@@ -11,7 +11,8 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -64,16 +65,16 @@ func Below(dir, name string) (string, bool) {
 }
 
 // OriginOf returns the origin that a snapshot records.
-func OriginOf(s api.CodeSnapshot) spec.Origin {
-	return spec.ReadOrigin(s.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
+func OriginOf(s api.CodeSnapshot) pathref.Origin {
+	return pathref.ReadOrigin(s.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link })
 }
 
 // OriginOfExperiment returns the origin of an experiment's code. It is empty if the experiment has
 // no code, or if the code is no longer stored.
-func OriginOfExperiment(ctx context.Context, c *client.Client, id uint64) (spec.Origin, error) {
+func OriginOfExperiment(ctx context.Context, c *client.Client, id uint64) (pathref.Origin, error) {
 	e, err := c.Get(ctx, id)
 	if err != nil || e.Spec.Code == "" {
-		return spec.Origin{}, err
+		return pathref.Origin{}, err
 	}
 	code, _ := client.Get[api.CodeSnapshot](ctx, c, api.CodePath+"/"+e.Spec.Code, nil)
 	return OriginOf(code), nil
@@ -98,11 +99,11 @@ func (s *Snapshot) recordOrigin(t Tree) {
 			}
 		}
 	}
-	o := spec.Origin{Start: s.start}
+	o := pathref.Origin{Start: s.start}
 	home, _ := os.UserHomeDir()
 	for _, at := range roots {
 		at = filepath.ToSlash(at)
-		if at != "" && len(o.Roots) < spec.MaxRoots && !slices.Contains(o.Roots, at) {
+		if at != "" && len(o.Roots) < pathref.MaxRoots && !slices.Contains(o.Roots, at) {
 			o.Roots = append(o.Roots, at)
 		}
 		if home != "" && strings.HasPrefix(at, filepath.ToSlash(home)+"/") {
@@ -156,7 +157,7 @@ func (s *Snapshot) ignoredStart(ctx context.Context, mentioned []string) error {
 		info, err := e.Info()
 		switch named := names(mentioned, name); {
 		case err != nil:
-		case info.Mode().IsRegular() && info.Size() <= mostIgnored && (named || spec.IsScript(name)):
+		case info.Mode().IsRegular() && info.Size() <= mostIgnored && (named || cmdline.IsScript(name)):
 			if err := s.add(ctx, s.dir, name); err != nil {
 				return err
 			}

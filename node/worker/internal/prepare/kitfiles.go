@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/environment"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // Inventory reads the agents, components and files that the checkout offers to configs. It returns
 // nil if there is no checkout with agents.
-func (k Kit) Inventory() *spec.Inventory {
+func (k Kit) Inventory() *kitinfo.Inventory {
 	if k.Dir == "" {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (k Kit) Inventory() *spec.Inventory {
 		found, _ := fs.Glob(os.DirFS(k.Dir), "cvlabkit/"+pattern) // the pattern is valid
 		paths = append(paths, found[:min(len(found), maxKitFiles)]...)
 	}
-	i := spec.ReadInventory(paths, func(name string) string {
+	i := kitinfo.ReadInventory(paths, func(name string) string {
 		if info, err := os.Stat(filepath.Join(k.Dir, name)); err != nil || !info.Mode().IsRegular() || info.Size() > maxKitSource {
 			return ""
 		}

@@ -24,7 +24,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -86,7 +86,7 @@ func (h *Handlers) Command(token string) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf("curl -fsSk --pinnedpubkey %s %s | CVLAB_JOIN_TOKEN=%s sh", e.pin, spec.ShellWord(e.url+"/join.sh"), token)
+	return fmt.Sprintf("curl -fsSk --pinnedpubkey %s %s | CVLAB_JOIN_TOKEN=%s sh", e.pin, cmdline.ShellWord(e.url+"/join.sh"), token)
 }
 
 // Script serves the script that Command runs.
@@ -100,7 +100,7 @@ func (h *Handlers) Script(w http.ResponseWriter, _ *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	values := strings.NewReplacer("@URL@", spec.ShellWord(e.url), "@PIN@", e.pin, "@PEER@", spec.ShellWord(e.peer), "@ARCH@", runtime.GOARCH, "@SHA256@", digest)
+	values := strings.NewReplacer("@URL@", cmdline.ShellWord(e.url), "@PIN@", e.pin, "@PEER@", cmdline.ShellWord(e.peer), "@ARCH@", runtime.GOARCH, "@SHA256@", digest)
 	_, _ = values.WriteString(w, script) // a truncated script runs nothing
 	return nil
 }

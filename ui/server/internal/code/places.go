@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -25,7 +25,7 @@ func (s *Service) LocatePlaces(ctx context.Context, asked *fsm.Spec) {
 		asked.Places = nil // a dataset at the wrong path would leave the run without data
 		return
 	}
-	start := spec.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link }).Start
+	start := pathref.ReadOrigin(code.Files, func(f api.CodeFile) (string, string) { return f.Path, f.Link }).Start
 	asked.Places = maps.Clone(asked.Places)
 	for dir := range asked.Places {
 		for _, f := range code.Files {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -32,7 +32,7 @@ func (s *Handlers) CheckInputs(r *http.Request, asked *fsm.Spec) error {
 		}
 		if node := s.hiddenOn(r, in, asked.Device.Node); node != "" {
 			return api.NewError(http.StatusConflict, message.New("data.ambiguous", "path", in.Path, "node", nodeName(s.View(r), node),
-				"dataset", in.Dataset, "choice", spec.ShellWord(in.Dataset.String()+"="+in.Path), "quoted", spec.ShellWord(in.Path)))
+				"dataset", in.Dataset, "choice", cmdline.ShellWord(in.Dataset.String()+"="+in.Path), "quoted", cmdline.ShellWord(in.Path)))
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -46,7 +46,7 @@ type Files struct {
 }
 
 // OriginOf returns the origin of the shipped code with a digest.
-type OriginOf func(r *http.Request, digest string) spec.Origin
+type OriginOf func(r *http.Request, digest string) pathref.Origin
 
 // NewFiles returns a Files that reads through gate.
 func NewFiles(base *handler.Base, gate *runaccess.Gate, originOf OriginOf) *Files {

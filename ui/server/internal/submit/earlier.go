@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -74,7 +75,7 @@ type chooser struct {
 	// files has the caller's access, since errors list names. forJob has that of the new run.
 	files, forJob runaccess.Files
 	rankings      func(project string) *api.Ranking
-	origin        func(*fsm.Experiment) spec.Origin
+	origin        func(*fsm.Experiment) pathref.Origin
 	// soFar allows a choice among the files that an unfinished run has written so far.
 	soFar bool
 	// guesses names the guesses on which the choices rest.
@@ -86,7 +87,7 @@ func (s *Handlers) chooser(r *http.Request) *chooser {
 	return &chooser{
 		view: v, charts: s.Charts, log: s.Log, rankings: analysis.ProjectRankings(v),
 		files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)), forJob: s.Gate.ForJob(caller.User),
-		origin: func(e *fsm.Experiment) spec.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
+		origin: func(e *fsm.Experiment) pathref.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
 	}
 }
 

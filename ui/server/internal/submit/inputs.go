@@ -12,6 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"
@@ -182,7 +184,7 @@ func inheritSnapshots(v fsm.View, user string, s, old *fsm.Spec, q spec.Request,
 		case why.IsZero() && v.MayUse(user, in.Tree):
 			s.Inputs = append(s.Inputs, in)
 		case exact && !why.IsZero():
-			return nil, api.NewError(http.StatusConflict, why, message.New("input.hint_in_place", "path", spec.ShellWord(in.Path)))
+			return nil, api.NewError(http.StatusConflict, why, message.New("input.hint_in_place", "path", cmdline.ShellWord(in.Path)))
 		default:
 			warnings = append(warnings, api.NewProblem("", message.New("input.snapshot_dropped", "path", in.Path)))
 		}
@@ -213,13 +215,13 @@ func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Proble
 		}
 		if d != nil {
 			choice := spec.FormatDataset(fsm.Input{Dataset: d.DatasetName, Sub: strings.TrimPrefix(dir[len(d.Path):], "/"), Path: dir})
-			hint := message.New("data.hint_same_path", "node", present.New(v).NodeName(d.Node), "dataset", d.DatasetName, "choice", spec.ShellWord(choice))
+			hint := message.New("data.hint_same_path", "node", present.New(v).NodeName(d.Node), "dataset", d.DatasetName, "choice", cmdline.ShellWord(choice))
 			warnings = append(warnings, api.NewProblem("", inPlace, hint))
 			continue
 		}
 		name := spec.DatasetNameFor(dir, taken)
 		taken[name] = true
-		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", spec.ShellWord(dir))))
+		warnings = append(warnings, api.NewProblem("", message.New("input.local", "path", dir), message.New("input.hint_register", "name", name, "path", cmdline.ShellWord(dir))))
 	}
 	if v.Version() >= fsm.Version18 && len(places) > 0 {
 		s.Places = places
@@ -232,15 +234,15 @@ var pathWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 
 // writesTo reports whether a spec probably names an output in dir, by an absolute or relative path.
 func writesTo(s *fsm.Spec, dir string) bool {
-	text := strings.Join(s.Command, " ") + "\n" + spec.WithoutComments(s.Script+"\n"+s.Config)
+	text := strings.Join(s.Command, " ") + "\n" + pathref.WithoutComments(s.Script+"\n"+s.Config)
 	for _, at := range pathWord().FindAllStringIndex(text, -1) {
 		// A bare word, as in "project: pets", is rarely a path.
 		word := text[at[0]:at[1]]
 		for name := path.Clean("/" + word); name != "/" && strings.Contains(word, "/"); name = path.Dir(name) {
-			if strings.HasSuffix(dir, name) && spec.IsOutput(text[:at[0]]) {
+			if strings.HasSuffix(dir, name) && pathref.IsOutput(text[:at[0]]) {
 				return true
 			}
 		}
 	}
-	return slices.ContainsFunc(spec.PathsOf(s), func(m spec.PathMention) bool { return m.Output() && subpath.Within(m.Path, dir) })
+	return slices.ContainsFunc(spec.PathsOf(s), func(m pathref.PathMention) bool { return m.Output() && subpath.Within(m.Path, dir) })
 }

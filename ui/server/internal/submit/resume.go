@@ -9,6 +9,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -45,7 +47,7 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 	made.Fingerprint = spec.Fingerprint(made, files)
 	for _, name := range spec.Outputs(made) {
 		if !localdata.Shared(strings.Replace(name, "~", "/home/"+user, 1)) && len(warnings) < fsm.MaxOutside {
-			warnings = append(warnings, api.NewProblem("", message.New("resume.outside", "path", name), message.New("resume.hint_outside", "path", spec.ShellWord(path.Base(name)))))
+			warnings = append(warnings, api.NewProblem("", message.New("resume.outside", "path", name), message.New("resume.hint_outside", "path", cmdline.ShellWord(path.Base(name)))))
 		}
 	}
 	return append(warnings, warnPauses(v, user, made)...), nil
@@ -76,7 +78,7 @@ func warnPauses(v fsm.View, user string, s *fsm.Spec) []api.Problem {
 // warnRestarting warns about the agents of a config that do not resume.
 func warnRestarting(made *spec.Result) (warnings []api.Problem) {
 	for _, agent := range made.Restarting {
-		warnings = append(warnings, api.NewProblem("agent", message.New("kit.restarts", "agent", agent, "resuming", spec.ResumingAgents())))
+		warnings = append(warnings, api.NewProblem("agent", message.New("kit.restarts", "agent", agent, "resuming", kitinfo.ResumingAgents())))
 	}
 	return warnings
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -73,7 +73,7 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 				return errMayStart
 			}
 			if found.Path != "" && q.Program == "" {
-				sources[i] = spec.ShellWord(n.Name + ":" + found.Path)
+				sources[i] = cmdline.ShellWord(n.Name + ":" + found.Path)
 			}
 			return nil
 		})
@@ -89,7 +89,7 @@ func (s *Handlers) warnUnstartable(r *http.Request, made *fsm.Spec) []api.Proble
 		}
 	}
 	if t := s.latestSnapshot(v, q.User, func(*fsm.Tree) bool { return true }); t != nil {
-		sources = append(sources, spec.ShellWord(v.EnvironmentSource(t)))
+		sources = append(sources, cmdline.ShellWord(v.EnvironmentSource(t)))
 	}
 	return []api.Problem{api.NewProblem("", absent, message.New("source.hint_name_machine", "source", cmp.Or(append(sources, "MACHINE:DIRECTORY")...)))}
 }

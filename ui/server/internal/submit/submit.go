@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
@@ -36,7 +37,7 @@ type Handlers struct {
 	}
 	Environments Environments // may be nil
 	// Kit returns the inventory of the installed cvlab-kit. It may be nil, or return nil.
-	Kit func(ctx context.Context) *spec.Inventory
+	Kit func(ctx context.Context) *kitinfo.Inventory
 }
 
 // MaxConfig is the size limit of a config, in bytes.
@@ -193,7 +194,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 }
 
 // preview responds with what made would create. blocked says why no machine could start it.
-func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequest, kit *spec.Inventory, made *spec.Result, restricted, blocked []api.Problem) error {
+func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequest, kit *kitinfo.Inventory, made *spec.Result, restricted, blocked []api.Problem) error {
 	later, err := s.prepareResume(r, &made.Spec)
 	if err != nil {
 		return err
@@ -242,7 +243,7 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 
 // kitFor returns the inventory of the kit that will read a config: the shipped one, or else that of
 // the machines. It returns nil for a command, and if the kit is unknown.
-func (s *Handlers) kitFor(r *http.Request, q api.AddRequest) *spec.Inventory {
+func (s *Handlers) kitFor(r *http.Request, q api.AddRequest) *kitinfo.Inventory {
 	switch {
 	case q.Config != "" && q.Code != "":
 		return s.Code.Inventory(r, q.Code)
@@ -297,7 +298,7 @@ func keyOf(r *http.Request, inBody string) (string, error) {
 }
 
 // parseAdd converts a submission to a spec, or returns its problems with their positions.
-func parseAdd(v fsm.View, q api.AddRequest, kit *spec.Inventory) (*spec.Result, error) {
+func parseAdd(v fsm.View, q api.AddRequest, kit *kitinfo.Inventory) (*spec.Result, error) {
 	r := spec.Request(q)
 	switch {
 	case len(q.Config) > MaxConfig:

@@ -12,7 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/units"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -162,7 +162,7 @@ func readLimit(change *api.LimitPatch, name, value string) error {
 	switch {
 	case value == "unlimited":
 	case name == fsm.LimitDisk:
-		if amount, err = spec.Size(value); err != nil {
+		if amount, err = units.ParseSize(value); err != nil {
 			return exitcode.Usagef("Invalid --disk: expected a size such as 500GB, unlimited or default")
 		}
 	default:

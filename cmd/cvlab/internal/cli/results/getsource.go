@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -36,7 +37,7 @@ func (d download) run(ctx context.Context, env *cli.Env, args []string) error {
 	var wanted string
 	switch run := strings.TrimPrefix(source, spec.BestRun); {
 	case len(args) == 2 && strings.ContainsAny(run, ":/"):
-		return exitcode.Usagef("%s already names a file. For a destination, use: -o %s", args[0], spec.ShellWord(args[1]))
+		return exitcode.Usagef("%s already names a file. For a destination, use: -o %s", args[0], cmdline.ShellWord(args[1]))
 	case len(args) == 2 && (args[1] == ":best" || args[1] == ":last"):
 		source += args[1]
 	case len(args) == 2 && run != source:

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -155,7 +155,7 @@ func (o *original) replaceSetting(ctx context.Context, p *report, q *api.AddRequ
 		o.noteReuse(ctx, shipped == nil, keeps, "add --current")
 	case keeps && len(o.snapshots()) > 0:
 		fmt.Fprintf(o.env.Stderr, "warning: using the environment of run %d, because this computer cannot take a new snapshot of it; to take one on a machine: --python MACHINE:%s\n",
-			o.ID, term.Plain(spec.ShellWord(o.snapshots()[0])))
+			o.ID, term.Plain(cmdline.ShellWord(o.snapshots()[0])))
 	}
 	return nil
 }

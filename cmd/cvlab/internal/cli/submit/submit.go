@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -210,12 +211,12 @@ func missingDashes(args []string) error {
 		return nil
 	}
 	_, err := exec.LookPath(args[0])
-	if err != nil && !spec.IsScript(args[0]) && !slices.ContainsFunc(args[1:], spec.IsScript) || spec.IsConfig(args[0]) {
+	if err != nil && !cmdline.IsScript(args[0]) && !slices.ContainsFunc(args[1:], cmdline.IsScript) || cmdline.IsConfig(args[0]) {
 		return nil
 	}
 	words := []string{"cvlab"}
 	for _, word := range slices.Insert(slices.Clone(os.Args), slices.Index(os.Args, args[0]), "--")[1:] {
-		words = append(words, spec.ShellWord(word))
+		words = append(words, cmdline.ShellWord(word))
 	}
 	return exitcode.Usagef("Put -- before the command, and cvlab's own flags before that: %s", term.Plain(strings.Join(words, " ")))
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -29,7 +30,7 @@ type upload struct {
 	// editable describes the run's Python environment, as far as it exists on this machine.
 	editable ship.Editable
 	// former is the origin of the code that a rerun replaces, and formerFiles are its files.
-	former      spec.Origin
+	former      pathref.Origin
 	formerFiles []api.CodeFile
 	// current reports whether all nodes honor a snapshot's origin. Older ones would start in the
 	// root of the tree.
@@ -153,7 +154,7 @@ func (u upload) widest(ctx context.Context) (ship.Tree, bool) {
 		return u.tree(root, start), true
 	}
 	for _, file := range scripts {
-		if root := projectOf(ctx, file); root != "" && filepath.IsAbs(file) && spec.IsScript(file) {
+		if root := projectOf(ctx, file); root != "" && filepath.IsAbs(file) && cmdline.IsScript(file) {
 			return u.tree(root, ""), true
 		}
 	}
@@ -209,7 +210,7 @@ func (h submittedCommand) scripts() []string {
 		if !isFile(file) || slices.Contains(found, file) || environmentOf(file) != "" || strings.Contains(file, "-packages/") {
 			continue
 		}
-		if spec.IsScript(file) || spec.IsConfig(file) || filepath.Ext(file) == "" && strings.Contains(file, "/") && strings.HasPrefix(head(file, 2), "#!") {
+		if cmdline.IsScript(file) || cmdline.IsConfig(file) || filepath.Ext(file) == "" && strings.Contains(file, "/") && strings.HasPrefix(head(file, 2), "#!") {
 			found = append(found, file)
 		}
 	}

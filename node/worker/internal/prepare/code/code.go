@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -96,7 +96,7 @@ func (*Hook) Name() string { return "code" }
 func (c *Hook) Unpacked(digest string) string { return c.store.path(digest) }
 
 // Origin returns where an unpacked tree was submitted from.
-func (c *Hook) Origin(digest string) (spec.Origin, error) {
+func (c *Hook) Origin(digest string) (pathref.Origin, error) {
 	list, err := readCodeList(c.store.path(digest))
 	return list.origin(), err
 }

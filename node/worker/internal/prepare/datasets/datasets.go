@@ -19,6 +19,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -80,7 +82,7 @@ func CheckLocalData(o hook.Request) error {
 	return o.Person.Rights().Try(func() error {
 		for _, dir := range o.Spec.LocalData {
 			if !localdata.Holds(dir) {
-				return hook.NotHere(message.Err("input.local_missing", "path", dir, "name", spec.DatasetNameFor(dir, nil), "quoted", spec.ShellWord(dir)))
+				return hook.NotHere(message.Err("input.local_missing", "path", dir, "name", spec.DatasetNameFor(dir, nil), "quoted", cmdline.ShellWord(dir)))
 			}
 		}
 		return nil
@@ -198,7 +200,7 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 // occurred.
 func (v *provision) rewrite(from, to string) (found bool, _ error) {
 	replace := func(text string) string {
-		moved := spec.ReplaceDirectory(text, from, to)
+		moved := pathref.ReplaceDirectory(text, from, to)
 		found = found || moved != text
 		return moved
 	}

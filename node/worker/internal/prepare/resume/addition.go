@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -54,7 +55,7 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 			return nil
 		}
 		if x.Via == fsm.ViaCommand && !appendArguments(job, x.Args) && x.Program == "" && !readsArguments(&o.Spec) {
-			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", spec.QuoteWords(x.Args))}
+			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
 		}
 		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
 		plan, err := json.Marshal(fsm.Addition{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program})
@@ -140,7 +141,7 @@ func appendArguments(job *executor.Job, words []string) bool {
 	case strings.ContainsAny(script, ";&|#\n") && !leadsToOneCommand().MatchString(script):
 		return false
 	default:
-		argv[at] = script + " " + spec.QuoteWords(words)
+		argv[at] = script + " " + cmdline.QuoteWords(words)
 	}
 	job.Argv = argv
 	return true

@@ -1,4 +1,0 @@
-package sched
-
-// Travel is the former name of InputStatus.
-type Travel = InputStatus
