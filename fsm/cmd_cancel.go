@@ -127,7 +127,7 @@ func (c *Retry) apply(t *tx) Result {
 				return why
 			}
 		}
-		if why := t.view().Stranded(e); !why.IsZero() && !waits && t.meta.version() >= Version18 {
+		if why := t.view().BlockedByData(e); !why.IsZero() && !waits && t.meta.version() >= Version18 {
 			return why
 		}
 		if why := t.view().cannotRunAgain(e.User, e.ID, t.view().Spec(e)); !why.IsZero() {

@@ -89,7 +89,7 @@ func (v View) Pausable(a *Attempt) bool {
 	}
 	e := v.Experiment(a.Experiment)
 	_, stops := e.Stop(a)
-	return stops == "" && v.Resumable(e).OK() && (v.Version() < Version18 || v.Stranded(e).IsZero())
+	return stops == "" && v.Resumable(e).OK() && (v.Version() < Version18 || v.BlockedByData(e).IsZero())
 }
 
 // PausesFor reports whether the priorities allow pausing attempt a of e for an experiment with

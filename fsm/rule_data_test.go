@@ -7,9 +7,9 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-func (l *lab) wantStranded(id uint64, code string) {
+func (l *lab) wantBlockedByData(id uint64, code string) {
 	l.t.Helper()
-	if got := l.state.View().Stranded(l.experiment(id)); got.Code() != code {
+	if got := l.state.View().BlockedByData(l.experiment(id)); got.Code() != code {
 		l.t.Fatalf("experiment %d is stranded by %q, want %q", id, got, code)
 	}
 }
@@ -22,7 +22,7 @@ func retryWithPets(id uint64, replaces string) *fsm.Retry {
 	return &fsm.Retry{Experiments: []uint64{id}, Datasets: []fsm.DatasetChoice{{Dataset: fsm.DatasetName{Name: "pets"}, Replaces: replaces}}}
 }
 
-func TestAStrandedRunIsNotPausedAndCanMove(t *testing.T) {
+func TestARunBlockedByDataIsNotPausedAndCanMove(t *testing.T) {
 	l := slicingLab(t)
 	l.ok(&fsm.AddDataset{Name: "pets", Node: "a", Path: "/data", Tree: datasetTree("v1")})
 	s := sweep(2)
@@ -43,8 +43,8 @@ func TestAStrandedRunIsNotPausedAndCanMove(t *testing.T) {
 	l.ok(retryWithPets(ids[0], ""))
 	l.ok(updatePets("v4"))
 	l.ok(retryWithPets(ids[0], ""))
-	l.wantStranded(ids[0], "")
-	l.wantStranded(ids[1], "data.version_gone")
+	l.wantBlockedByData(ids[0], "")
+	l.wantBlockedByData(ids[1], "data.version_gone")
 	if got := l.experiment(ids[0]).Data.History; len(got) != 1 || got[0].String() != "up to attempt 1: ana/pets, version 1" {
 		t.Errorf("history: %v", got)
 	}
@@ -61,12 +61,12 @@ func TestUnsharingAppliesToWaitingRuns(t *testing.T) {
 	id := l.as("bob", withInputs(l.petsInput()), "").Experiments[0]
 	l.refuses(&fsm.RemoveDataset{Dataset: pets}, "state.dataset_needed")
 	l.ok(&fsm.ShareDataset{Dataset: pets, Private: true})
-	l.wantStranded(id, "data.unshared")
+	l.wantBlockedByData(id, "data.unshared")
 	l.refuses(&fsm.Assign{Experiment: id, Node: "a", GPUs: []string{"a-0"}}, "data.unshared")
 	l.refuses(retryWithPets(id, ""), "state.dataset_not_found")
 	l.ok(&fsm.RemoveDataset{Dataset: pets})
 	l.wantHolders("v1", "")
-	l.wantStranded(id, "data.removed")
+	l.wantBlockedByData(id, "data.removed")
 }
 
 func TestANewDatasetReplacesLocalData(t *testing.T) {

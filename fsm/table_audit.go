@@ -45,7 +45,7 @@ const (
 
 // audit notes what a person has done, and forgets the oldest line.
 func (t *tx) audit(e Entry, r Result, position int) {
-	sentence := t.describe(e.Command, r)
+	sentence := t.deed(e.Command, r)
 	if c, is := e.Command.(*RecordAccess); is {
 		sentence = t.describeAccess(e, c)
 	}
@@ -60,8 +60,8 @@ func (t *tx) audit(e Entry, r Result, position int) {
 	}
 }
 
-// describe returns the audit message of a command, or the zero message for an internal one.
-func (t *tx) describe(c Command, r Result) message.Message {
+// deed says what a command has done, for people; nothing for the machinery's.
+func (t *tx) deed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Submit:
 		return message.New("state.audit_submit", "experiments", numbers(r.Experiments), "project", t.view().Experiment(r.Experiments[0]).Project)
@@ -120,10 +120,10 @@ func (t *tx) describe(c Command, r Result) message.Message {
 	case *SetKeep:
 		return message.New("state.audit_keep", "keep", string(cmp.Or(c.Keep, KeepForever)))
 	}
-	return t.describeMember(c, r)
+	return t.memberDeed(c, r)
 }
 
-func (t *tx) describeMember(c Command, r Result) message.Message {
+func (t *tx) memberDeed(c Command, r Result) message.Message {
 	switch c := c.(type) {
 	case *Admit:
 		return message.New("state.audit_join", "node", r.Node)

@@ -333,7 +333,7 @@ func TestOmittingTheTimeLimitNeverRanksBetter(t *testing.T) {
 			}
 			for id, now := uint64(2), epoch.Add(service); id <= 4; id++ {
 				with, without := contender(id), contender(1)
-				if ranker.Rank(with, now) > ranker.Rank(without, now) || ranker.Hopeful(with, now) > ranker.Hopeful(without, now) {
+				if ranker.Rank(with, now) > ranker.Rank(without, now) || ranker.RankIfResumable(with, now) > ranker.RankIfResumable(without, now) {
 					t.Errorf("after %s, experiment %d ranks worse for having a limit", service, id)
 				}
 			}

@@ -16,7 +16,7 @@ const settleTime = 30 * time.Second
 // again yields only to an urgent one.
 func (rs *reserver) yields(r *run, q *fsm.Queued) bool {
 	e := rs.s.view.Experiment(r.experiment)
-	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority) && (q.Priority == fsm.Urgent || rs.s.view.Stranded(e).IsZero())
+	return e != nil && rs.s.view.YieldsTo(e, &r.batch.Spec, r.backfill, q.Priority) && (q.Priority == fsm.Urgent || rs.s.view.BlockedByData(e).IsZero())
 }
 
 // makeRoom preempts runs for an urgent experiment, where the least work is lost. It preempts
@@ -85,7 +85,7 @@ func (rs *reserver) loss(slots ...slot) (lost time.Duration) {
 			}
 			gpus := time.Duration(max(1, r.gpus))
 			lost = min(never, lost+min(lastChoice/gpus, since+StopTime)*gpus)
-			if e := rs.s.view.Experiment(r.experiment); !rs.s.view.Stoppable(e, &r.batch.Spec) || !rs.s.view.Stranded(e).IsZero() {
+			if e := rs.s.view.Experiment(r.experiment); !rs.s.view.Stoppable(e, &r.batch.Spec) || !rs.s.view.BlockedByData(e).IsZero() {
 				lost += lastChoice
 			}
 		}

@@ -56,7 +56,7 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	if e.Status != fsm.Pending {
 		return ex.notWaiting(e)
 	}
-	if why := ex.s.view.Stranded(e); !why.IsZero() {
+	if why := ex.s.view.BlockedByData(e); !why.IsZero() {
 		return why
 	}
 	if victims := ex.reserver.victims[id]; len(victims) > 0 {

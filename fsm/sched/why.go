@@ -60,10 +60,10 @@ func Why(in Input, id uint64) Explanation {
 	switch o := p.outcomes[id]; {
 	case e.Status == fsm.Held:
 		x.Start = message.New("plan.release")
-		if why := in.View.Stranded(e); !why.IsZero() {
+		if why := in.View.BlockedByData(e); !why.IsZero() {
 			x.Hints = append(x.Hints, why)
 		}
-	case e.Status == fsm.Pending && !in.View.Stranded(e).IsZero(): // the machines make no difference
+	case e.Status == fsm.Pending && !in.View.BlockedByData(e).IsZero(): // the machines make no difference
 	case e.Status == fsm.Pending:
 		start, planned := newEstimator(in).start(queue, id)
 		if len(planned) == 0 {

@@ -18,7 +18,7 @@ func (s *Presenter) Pauses(e *fsm.Experiment) (paused, pausing *api.Pause) {
 			reason = message.New("api.paused_for", "experiment", other.ID, "user", other.User)
 		}
 		paused = &api.Pause{Since: e.Paused.Since, For: e.Paused.For}
-		paused.Reason = paused.Codes.Say("reason", cmp.Or(s.View.Stranded(e), reason))
+		paused.Reason = paused.Codes.Say("reason", cmp.Or(s.View.BlockedByData(e), reason))
 	case e.Status == fsm.Running && !e.Cancelling:
 		if a := s.View.Attempt(e.Token); a != nil && a.Pause != nil {
 			pausing = &api.Pause{Since: a.Pause.At, For: a.Pause.For}

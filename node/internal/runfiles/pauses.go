@@ -112,7 +112,7 @@ func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 	if !superseded {
 		return false
 	}
-	removed, err := d.Archive.Shed(ctx, run, next)
+	removed, err := d.Archive.ReleaseInherited(ctx, run, next)
 	if d.lean[a.Token] = err == nil; err != nil && ctx.Err() == nil {
 		d.Logger.WarnContext(ctx, "could not release the superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
 	}

@@ -118,13 +118,13 @@ func (l *lab) end(a *attempt, how outcome) {
 	synctest.Wait()
 }
 
-// shed calls Shed for the pauses that were passed, as the node does.
-func (l *lab) shed() {
+// releaseInherited calls ReleaseInherited for the pauses that were passed, as the node does.
+func (l *lab) releaseInherited() {
 	for _, a := range filter(l.attempts, (*attempt).retained) {
-		if m := l.home(a); m != nil && m.id == a.run.Node && a.passed() && !a.shed {
-			a.shed = true
-			n, err := m.archive.Shed(l.t.Context(), a.run, a.later()[0].run)
-			l.logf("%v sheds %d files (error: %v)", a, n, err)
+		if m := l.home(a); m != nil && m.id == a.run.Node && a.passed() && !a.released {
+			a.released = true
+			n, err := m.archive.ReleaseInherited(l.t.Context(), a.run, a.later()[0].run)
+			l.logf("%v releases %d files (error: %v)", a, n, err)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (l *lab) run() {
 			l.advanceUpTo(pick(l, 10*maxLatency, 3*time.Second)) // possibly into a transfer
 			pick(l, faults...)()
 		}
-		l.shed()
+		l.releaseInherited()
 		l.check()
 	}
 	l.settle()

@@ -136,7 +136,7 @@ func (l *lab) unknownSuccessor() {
 	l.end(a, paused)
 	next := l.launch(a.experiment, l.machines[1])
 	l.end(next, succeeded)
-	l.shed()
+	l.releaseInherited()
 	l.lose(l.machines[1])
 	clear(a.excused) // its own machine has survived
 	l.advance(copiedAfter)

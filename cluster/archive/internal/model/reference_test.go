@@ -112,7 +112,7 @@ type attempt struct {
 	degraded bool
 	// replicated is set once Copies has reported a second copy of the ended run.
 	replicated bool
-	shed       bool
+	released   bool
 	// excused has the files that a fault may have destroyed, until they are read again.
 	excused map[string]bool
 
@@ -169,7 +169,7 @@ func (a *attempt) results() tree {
 		replaced := func(b *attempt) bool {
 			return f.equal(b.states[0].tree[name]) && !f.equal(b.last().tree[name])
 		}
-		if !a.shed || !isLarge(name, f) || !slices.ContainsFunc(a.later(), replaced) {
+		if !a.released || !isLarge(name, f) || !slices.ContainsFunc(a.later(), replaced) {
 			t[name] = f
 		}
 	}

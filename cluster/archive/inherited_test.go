@@ -12,7 +12,7 @@ import (
 )
 
 // Machine a has a paused attempt, and b its only copy and the next attempt.
-func TestOnlyReceivedCheckpointsAreShed(t *testing.T) {
+func TestOnlyReceivedCheckpointsAreReleased(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2, func(o *Options) {
 		o.Retired = func(run runs.Ref) bool { return run.Attempt == 1 }
@@ -48,11 +48,11 @@ func TestOnlyReceivedCheckpointsAreShed(t *testing.T) {
 		}
 		return nil
 	})
-	if n, err := a.Shed(t.Context(), a.run, b.run); n != 0 || err != nil {
+	if n, err := a.ReleaseInherited(t.Context(), a.run, b.run); n != 0 || err != nil {
 		t.Errorf("without a list: marked %d files, %v", n, err)
 	}
 	b.write(t, runs.InputsFile, `[{"path": "out/last.pt"`)
-	if n, err := a.Shed(t.Context(), a.run, b.run); n != 0 || err == nil {
+	if n, err := a.ReleaseInherited(t.Context(), a.run, b.run); n != 0 || err == nil {
 		t.Errorf("with a damaged list: marked %d files, %v", n, err)
 	}
 	var manifest strings.Builder
@@ -60,7 +60,7 @@ func TestOnlyReceivedCheckpointsAreShed(t *testing.T) {
 	b.write(t, runs.InputsFile, manifest.String())
 	b.write(t, "video.mp4", files["video.mp4"])
 	b.write(t, "out/last.pt", large(6))
-	if n, err := a.Shed(t.Context(), a.run, b.run); n != 2 || err != nil {
+	if n, err := a.ReleaseInherited(t.Context(), a.run, b.run); n != 2 || err != nil {
 		t.Errorf("marked %d files, %v; want 2", n, err)
 	}
 	must(t, a.copied(a.run, "out/last.pt", large(1)))
