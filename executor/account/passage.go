@@ -56,7 +56,8 @@ func (a *Account) FindPassage(dir string) (*Passage, error) {
 	p, links := &Passage{Dir: "/"}, 0
 	for rest := strings.Split(dir, "/"); len(rest) > 0; {
 		at, name := p.Dir, rest[0]
-		if rest, p.Dir = rest[1:], filepath.Join(at, name); name == "" || name == "." {
+		rest, p.Dir = rest[1:], filepath.Join(at, name)
+		if name == "" || name == "." {
 			continue
 		}
 		if !p.Hides(at) {
@@ -68,10 +69,12 @@ func (a *Account) FindPassage(dir string) (*Passage, error) {
 		}
 		entry := Entry{Path: p.Dir}
 		if link, err := os.Readlink(entry.Path); err == nil {
-			if links++; links > maxLinks {
+			links++
+			if links > maxLinks {
 				return nil, &fs.PathError{Op: "resolve", Path: dir, Err: unix.ELOOP}
 			}
-			if entry.Link, p.Dir = link, at; filepath.IsAbs(link) {
+			entry.Link, p.Dir = link, at
+			if filepath.IsAbs(link) {
 				p.Dir = "/"
 			}
 			rest = append(strings.Split(link, "/"), rest...)

@@ -78,7 +78,8 @@ func planMounts(root string, required []Mount, list lister) ([]Mount, []message.
 		for _, dir := range shared {
 			both = append(both, m.merge(dir, inImage[dir], depth)...)
 		}
-		if shared = both; len(shared) == 0 {
+		shared = both
+		if len(shared) == 0 {
 			m.makeRoom()
 			return m.result(), m.notes, nil
 		}
@@ -194,7 +195,8 @@ func (m *mounter) makeRoom() {
 		keep := slices.ContainsFunc(m.required, inWay) // a home must stay writable
 		for i := slices.IndexFunc(m.mounts, inWay); i >= 0 && !keep; i = slices.IndexFunc(m.mounts, inWay) {
 			entries := m.entries(m.mounts[i].Target, maxMerged+1)
-			if keep = len(entries) > maxMerged; !keep {
+			keep = len(entries) > maxMerged
+			if !keep {
 				m.mounts = slices.Delete(m.mounts, i, i+1)
 				for _, entry := range entries {
 					m.add(entry, false)

@@ -57,7 +57,8 @@ func (j *job) opLimit(c *LimitChange) Answer {
 		return Answer{OK: true}
 	}
 	old := j.limit.Limit
-	if j.limit = *c; c.Limit == old {
+	j.limit = *c
+	if c.Limit == old {
 		return Answer{OK: true}
 	}
 	j.log.Info("time limit changed", "from", old, "to", c.Limit)

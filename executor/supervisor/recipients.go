@@ -71,7 +71,8 @@ func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) 
 			// Skip a data loader that inherited the handler.
 		case p.caught.Has(sig) && !p.diesInOrder() && !p.startsElsewhere():
 			if atRisk := mortal(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
-				if found = append(found, p); !t.startedRanks(p) {
+				found = append(found, p)
+				if !t.startedRanks(p) {
 					continue
 				}
 			}
@@ -104,7 +105,8 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 		case p.isShell():
 		case t.startedRanks(p) && len(inner) > 0:
 			// It may be rank 0 itself. Launchers also handle SIGHUP.
-			if hold = append(hold, held...); p.caught.Has(unix.SIGTERM) && !p.caught.Has(unix.SIGHUP) {
+			hold = append(hold, held...)
+			if p.caught.Has(unix.SIGTERM) && !p.caught.Has(unix.SIGHUP) {
 				inner = append(inner, p)
 			}
 		case p.caught.Has(unix.SIGTERM) && (len(inner) == 0 || !p.onlyLaunched(below)):

@@ -215,11 +215,13 @@ func (j *job) split(all []proc.Stat) (own, guests []proc.Stat) {
 			// a Docker container.
 			guest = j.sessions.roots[s.PID] || hasEnv(s.PID, sessionMark(j.rec.Nonce))
 		}
-		if inSession[s.PID] = guest; !guest {
+		inSession[s.PID] = guest
+		if !guest {
 			own = append(own, s)
 			continue
 		}
-		if guests = append(guests, s); s.Parent == self {
+		guests = append(guests, s)
+		if s.Parent == self {
 			j.sessions.roots[s.PID] = true
 		}
 	}

@@ -65,7 +65,8 @@ func examineRoom(dataDir string) Finding {
 		f.Detail, f.Fix = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault), "choose a directory on a local disk with --data"
 		return f
 	}
-	if f.OK = free >= littleRoom; !f.OK {
+	f.OK = free >= littleRoom
+	if !f.OK {
 		f.Fix = "free up disk space, or choose another disk with --data"
 	}
 	return f

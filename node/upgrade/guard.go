@@ -69,7 +69,8 @@ func (g *guard) run(ctx context.Context) (state string, why message.Message) {
 	}
 	err := g.Service.restart(ctx)
 	if err == nil {
-		if why = g.awaitNode(ctx, g.PID); why.IsZero() {
+		why = g.awaitNode(ctx, g.PID)
+		if why.IsZero() {
 			_ = os.Remove(g.older()) // otherwise the next upgrade replaces it
 			return api.UpgradeDone, why
 		}
@@ -203,7 +204,8 @@ func (g *guard) awaitNode(ctx context.Context, before int) message.Message {
 	began, fewest := time.Now(), math.MaxInt
 	for !g.ready(limit, before) {
 		if n, known := g.Service.restarts(limit); known {
-			if fewest = min(fewest, n); n-fewest >= maxExits {
+			fewest = min(fewest, n)
+			if n-fewest >= maxExits {
 				why := ExitReason(ctx, cmp.Or(g.Service.Name, Unit), g.Service.User, began)
 				return message.New("upgrade.exits", "why", message.Clip(cmp.Or(why, "?"), 300))
 			}

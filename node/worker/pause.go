@@ -98,7 +98,8 @@ func (p *pauser) serve(ctx context.Context, a *fsm.Attempt, t *task, w *pauseWai
 			p.logger.InfoContext(ctx, "supervisor unreachable; retrying", "token", a.Token.String(), "error", err)
 			return time.Second
 		}
-		if w.signaled = true; reached > 0 {
+		w.signaled = true
+		if reached > 0 {
 			t.asked = asked
 		}
 	}

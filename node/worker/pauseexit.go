@@ -67,7 +67,8 @@ func (w *Worker) wentOn(ctx context.Context, a *fsm.Attempt, signal asked, x exe
 		}
 	}
 	if signal.at.IsZero() { // the daemon has restarted
-		if signal.at = a.PauseWithdrawnAt; a.Pause != nil {
+		signal.at = a.PauseWithdrawnAt
+		if a.Pause != nil {
 			return false
 		}
 	}

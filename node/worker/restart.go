@@ -44,7 +44,8 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		}
 		facts := resumehook.Facts(w.preparer.Dirs.RunDir(a.Experiment, a.Number))
 		rejected, warning := facts.JudgeExit(w.replica.View().Attempt(token), x)
-		if seen.Rejected = rejected; !rejected.IsZero() && x.Failed && !o.Message.IsZero() {
+		seen.Rejected = rejected
+		if !rejected.IsZero() && x.Failed && !o.Message.IsZero() {
 			seen.Rejected = message.New("api.ended_because", "outcome", rejected, "reason", o.Message)
 		}
 		if !warning.IsZero() && !fsm.IsWarning(o.Message) {

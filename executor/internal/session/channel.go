@@ -104,7 +104,8 @@ func (c *channel) handle(ctx context.Context, r *ssh.Request) (run func() int, o
 			return nil, false
 		}
 		argv, exact := sshclient.Argv(word.Value)
-		if c.tethered = exact && c.terminal == nil; !exact {
+		c.tethered = exact && c.terminal == nil
+		if !exact {
 			argv = []string{c.server.env.get("SHELL"), "-c", word.Value}
 		}
 		run = c.start(argv)

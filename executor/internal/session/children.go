@@ -52,7 +52,8 @@ func (c *children) collect() {
 			return
 		}
 		if p := c.running[pid]; p != nil {
-			if p.code = status.ExitStatus(); status.Signaled() {
+			p.code = status.ExitStatus()
+			if status.Signaled() {
 				p.code = 128 + int(status.Signal())
 			}
 			delete(c.running, pid)

@@ -124,12 +124,14 @@ func applyModes(t *unix.Termios, modes []byte) {
 	for ; len(modes) >= size && modes[0] != 0 && modes[0] < undefined; modes = modes[size:] {
 		opcode, value := modes[0], binary.BigEndian.Uint32(modes[1:])
 		if i, ok := characters[opcode]; ok {
-			if t.Cc[i] = uint8(value); value == disabled {
+			t.Cc[i] = uint8(value)
+			if value == disabled {
 				t.Cc[i] = 0
 			}
 		}
 		if f, ok := flags[opcode]; ok {
-			if *f.field &^= f.bit; value != 0 {
+			*f.field &^= f.bit
+			if value != 0 {
 				*f.field |= f.bit
 			}
 		}

@@ -152,7 +152,8 @@ func (d *Demand) Set(bytes int64) {
 		close(b.raised)
 		b.raised = make(chan struct{})
 	}
-	if b.demands[d] = bytes; bytes <= 0 {
+	b.demands[d] = bytes
+	if bytes <= 0 {
 		delete(b.demands, d)
 	}
 }
@@ -179,7 +180,8 @@ const (
 // Claim makes copies yield until a use has room for some bytes, and returns how many are still
 // lacking. Nothing yields for a claim that cannot succeed.
 func (b *Budget) Claim(ctx context.Context, u Use, bytes int64) (lack int64) {
-	if lack = bytes - b.Room(u); lack <= 0 || lack > b.Reclaimable() {
+	lack = bytes - b.Room(u)
+	if lack <= 0 || lack > b.Reclaimable() {
 		return max(0, lack)
 	}
 	demand := b.Demand(u)
@@ -187,7 +189,8 @@ func (b *Budget) Claim(ctx context.Context, u Use, bytes int64) (lack int64) {
 	defer demand.Set(0)
 	least, freed, offered := lack, time.Now(), time.Now()
 	for lack > 0 && time.Since(freed) < yieldTime && time.Since(offered) < pruneTime && backoff.Sleep(ctx, 100*time.Millisecond) == nil {
-		if lack = bytes - b.Room(u); lack < least {
+		lack = bytes - b.Room(u)
+		if lack < least {
 			least, freed = lack, time.Now()
 		}
 		if b.Reclaimable() > 0 {

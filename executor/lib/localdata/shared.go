@@ -28,7 +28,8 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 			return false
 		}
 		next := path.Join(at, rest[0])
-		if rest = rest[1:]; isNetwork(kinds[next]) {
+		rest = rest[1:]
+		if isNetwork(kinds[next]) {
 			break
 		}
 		target, err := os.Readlink(next)
@@ -36,7 +37,8 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 			at = next
 			continue
 		}
-		if links++; path.IsAbs(target) {
+		links++
+		if path.IsAbs(target) {
 			at = "/"
 		}
 		rest = append(strings.Split(target, "/"), rest...)

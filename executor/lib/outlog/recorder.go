@@ -50,7 +50,8 @@ func (r *Recorder) Run(ctx context.Context) (first error) {
 // Sample adds a mark if the output has grown.
 func (r *Recorder) Sample() error {
 	err := r.sample()
-	if r.missed = err != nil; r.missed {
+	r.missed = err != nil
+	if r.missed {
 		return fmt.Errorf("record the time of the output: %w", err)
 	}
 	return nil

@@ -76,7 +76,8 @@ func (f *file) after(loss Loss) (*content, map[string]*file) {
 		names := map[string]*file{}
 		maps.Copy(names, f.syncedNames)
 		for _, name := range f.lastNames {
-			if names[name] = f.names[name]; names[name] == nil {
+			names[name] = f.names[name]
+			if names[name] == nil {
 				delete(names, name)
 			}
 		}

@@ -29,7 +29,8 @@ func (c *Store) Purge(ctx context.Context) (int, error) {
 			continue
 		}
 		gone, perr := c.purge(ctx, d)
-		if err = errors.Join(err, perr); gone {
+		err = errors.Join(err, perr)
+		if gone {
 			removed++
 		}
 	}

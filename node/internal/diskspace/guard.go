@@ -211,7 +211,8 @@ func (g *Guard) decide(ctx context.Context, free amount) (stopped bool) {
 		}
 		l := &g.ledgers[r]
 		l.update(free[r], readings)
-		if g.causes[r] = (shortage.Shortage{}); !l.short(free[r]) {
+		g.causes[r] = (shortage.Shortage{})
+		if !l.short(free[r]) {
 			continue
 		}
 		token, cause := l.decide()

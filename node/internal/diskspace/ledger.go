@@ -70,7 +70,8 @@ func (l *ledger) update(free int64, readings map[fsm.Token]reading) {
 		a := l.runs[token]
 		if a == nil {
 			a = &account{origin: l.clock, freeBefore: l.free, usedBefore: before}
-			if l.runs[token] = a; r.adopted {
+			l.runs[token] = a
+			if r.adopted {
 				a.base = r.used
 			}
 		}

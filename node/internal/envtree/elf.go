@@ -72,7 +72,8 @@ func parseObject(r io.ReaderAt) (object, bool) {
 			o.loader = f.text(s.Off) // f.strings is still 0
 		}
 		if elf.ProgType(s.Type) == elf.PT_DYNAMIC && entries == nil {
-			if entries = make([]elf.Dyn64, min(s.Filesz/16, maxDynamic)); !f.read(s.Off, entries) {
+			entries = make([]elf.Dyn64, min(s.Filesz/16, maxDynamic))
+			if !f.read(s.Off, entries) {
 				return object{}, false
 			}
 		}

@@ -39,8 +39,10 @@ func (in *inspection) addBase(venv string) error {
 	home := path.Clean(config["home"])
 	var executable, prefix, stdlib string
 	for _, lib := range in.root.glob(venv+"/lib", "py*[0-9]*") { // such as python3.11
-		if executable = in.baseExecutable(venv, home, path.Base(lib)); executable != "" {
-			if prefix, stdlib = in.findStdlib(executable, path.Base(lib)); stdlib != "" {
+		executable = in.baseExecutable(venv, home, path.Base(lib))
+		if executable != "" {
+			prefix, stdlib = in.findStdlib(executable, path.Base(lib))
+			if stdlib != "" {
 				break
 			}
 		}
@@ -110,7 +112,8 @@ func (in *inspection) baseExecutable(venv, home, version string) string {
 func (in *inspection) findStdlib(executable, version string) (prefix, stdlib string) {
 	for prefix = path.Dir(executable); prefix != "/"; prefix = path.Dir(prefix) {
 		for _, lib := range []string{"lib", "lib64"} {
-			if stdlib = path.Join(prefix, lib, version); in.root.isFile(stdlib + "/os.py") {
+			stdlib = path.Join(prefix, lib, version)
+			if in.root.isFile(stdlib + "/os.py") {
 				return prefix, stdlib
 			}
 		}

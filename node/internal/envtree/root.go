@@ -23,7 +23,8 @@ func (r root) resolve(name string, visit func(link string)) (string, error) {
 	at, rest := "/", strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
 		next := path.Join(at, rest[0])
-		if rest = rest[1:]; next == at {
+		rest = rest[1:]
+		if next == at {
 			continue
 		}
 		info, err := os.Lstat(string(r) + next)
@@ -34,7 +35,8 @@ func (r root) resolve(name string, visit func(link string)) (string, error) {
 			at = next
 			continue
 		}
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			return "", &fs.PathError{Op: "resolve", Path: name, Err: syscall.ELOOP}
 		}
 		target, err := os.Readlink(string(r) + next)

@@ -103,7 +103,8 @@ func (s *nvmlSource) instances(c *nvmlCard) []*nvmlCard {
 		return nil // MIG is not supported
 	}
 	s.mayMove = true
-	if c.whole.divided = mode == nvml.DEVICE_MIG_ENABLE; !c.whole.divided {
+	c.whole.divided = mode == nvml.DEVICE_MIG_ENABLE
+	if !c.whole.divided {
 		return nil
 	}
 	most, _ := c.device.GetMaxMigDeviceCount() // 0 on error

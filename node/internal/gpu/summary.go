@@ -27,7 +27,8 @@ func Summary(gpus []GPU) string {
 	counts := map[string]int{}
 	var order []string
 	for _, g := range gpus {
-		if counts[g.Name]++; counts[g.Name] == 1 {
+		counts[g.Name]++
+		if counts[g.Name] == 1 {
 			order = append(order, g.Name)
 		}
 	}

@@ -123,7 +123,8 @@ func (w *watchedGPU) classify(g gpu.GPU, holders []fsm.Token, owners func() Owne
 			own[p.PID] = true
 		case visible, known != nil, p.Simulated, p.Name == "" && len(holders) == 0:
 			f := cmp.Or(known, &foreignProcess{})
-			if f.Process = p; visible {
+			f.Process = p
+			if visible {
 				f.experiment = ExperimentOf(p.PID)
 			}
 			f.small = cmp.Or(p.MemoryUsed, g.MemoryUsed) < smallProcess
@@ -191,7 +192,8 @@ func (w *watchedGPU) remember(now time.Time) (accounts []string) {
 		if !p.active || p.experiment != 0 {
 			continue
 		}
-		if memory += p.MemoryUsed; p.computedAt.After(w.computedAt[p.User]) {
+		memory += p.MemoryUsed
+		if p.computedAt.After(w.computedAt[p.User]) {
 			w.computedAt[p.User] = p.computedAt
 		}
 		if !slices.Contains(accounts, p.User) {

@@ -53,7 +53,8 @@ func (w *watchedGPU) describe(b *GPUReport, now time.Time) {
 		left = max(left, outsideGrace-now.Sub(at), time.Second)
 	}
 	for _, p := range w.sorted() {
-		if b.ForeignUsed += p.MemoryUsed / mib; p.active {
+		b.ForeignUsed += p.MemoryUsed / mib
+		if p.active {
 			accounts, left = append(accounts, p.User), 0
 		}
 		if len(b.Foreign) < maxForeign {
@@ -63,7 +64,8 @@ func (w *watchedGPU) describe(b *GPUReport, now time.Time) {
 			})
 		}
 	}
-	if slices.Sort(accounts); len(accounts) > 0 {
+	slices.Sort(accounts)
+	if len(accounts) > 0 {
 		b.Outside = &outsideReport{Accounts: slices.Compact(accounts), Used: w.peak / mib, Left: int64(left.Seconds()), Guessed: w.guessed}
 	}
 }

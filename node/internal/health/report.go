@@ -192,7 +192,8 @@ func ExperimentOf(pid int) uint64 {
 
 // WithDisk adds the disk state that the cluster member reports.
 func (b Report) WithDisk(d disk) Report {
-	if b.Room = d.Disk(); b.Room == raftlog.DiskOK {
+	b.Room = d.Disk()
+	if b.Room == raftlog.DiskOK {
 		b.Room = ""
 	}
 	b.Sync = d.SyncTime().Milliseconds()

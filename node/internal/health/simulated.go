@@ -25,7 +25,8 @@ func SimulatedProcesses(runsDir string, open []*fsm.Attempt, owners func() Owner
 	running := sync.OnceValue(owners) // the executor is nil at the first measurement
 	for _, a := range open {
 		used := pretendedIn(filepath.Join(runsDir, strconv.FormatUint(a.Experiment, 10), strconv.Itoa(a.Number)))
-		if used = cmp.Or(used, a.Share/4*3); used == 0 {
+		used = cmp.Or(used, a.Share/4*3)
+		if used == 0 {
 			continue
 		}
 		var processes []gpu.Process

@@ -42,7 +42,8 @@ func New(hostname string, given ...string) *Names {
 	n := &Names{hostname: normal(hostname), lookup: canonical(net.DefaultResolver)}
 	short, _, _ := strings.Cut(n.hostname, ".")
 	for _, name := range append(slices.Clone(given), hostname, short, canonical(offline)(hostname)) {
-		if name = normal(name); name != "" && !slices.Contains(n.known, name) {
+		name = normal(name)
+		if name != "" && !slices.Contains(n.known, name) {
 			n.known = append(n.known, name)
 		}
 	}
@@ -67,7 +68,8 @@ func (n *Names) List() []string { return slices.Clone(n.known) }
 // Has reports whether host is a name of this machine. For a name that extends the host name by a
 // domain, it may query DNS for the machine's own host name.
 func (n *Names) Has(host string) bool {
-	if host = normal(host); slices.Contains(n.known, host) {
+	host = normal(host)
+	if slices.Contains(n.known, host) {
 		return true
 	}
 	if !strings.HasPrefix(host, n.hostname+".") {

@@ -51,7 +51,8 @@ func (k *Inventory) Get(ctx context.Context) *kitinfo.Inventory {
 			k.last = nil
 			return nil // the first machine with a kit may join at any moment
 		}
-		if found = k.elsewhere(ctx, nodes); found == nil {
+		found = k.elsewhere(ctx, nodes)
+		if found == nil {
 			found, good = k.last, unansweredFor
 		}
 	}

@@ -59,7 +59,8 @@ func (k *Watcher) Run(ctx context.Context) error {
 			k.last.Store(&kitState{code: now.code, read: true})
 			fill(k.Changed)
 		}
-		if now.problem = was.problem; asked || !was.tried || !was.problem.IsZero() || was.code != now.code {
+		now.problem = was.problem
+		if asked || !was.tried || !was.problem.IsZero() || was.code != now.code {
 			now.problem = k.Try(ctx)
 		}
 		if ctx.Err() != nil {

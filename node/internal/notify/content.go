@@ -356,7 +356,8 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		case fsm.Completed:
 			s.Completed++
 			if one.Warned() {
-				if s.Warned++; s.Warned == 1 {
+				s.Warned++
+				if s.Warned == 1 {
 					x.Warning = one.Message.In(w.language)
 				}
 			}
@@ -367,7 +368,8 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 				s.Cancelled++
 			}
 		case fsm.Failed, fsm.Held:
-			if s.Failed++; s.Failed == 1 {
+			s.Failed++
+			if s.Failed == 1 {
 				x.Reason = one.Message.In(w.language)
 				lines = append(lines, w.say("notify.first_reason", "experiment", one.ID, "reason", cmp.Or(x.Reason, string(one.Class))))
 			}
@@ -390,7 +392,8 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	x.Status = string(fsm.Running)
 	code := "notify.title_sweep_failing"
 	if ended {
-		if x.Status, code = string(fsm.Completed), "notify.title_sweep_completed"; s.Failed > 0 {
+		x.Status, code = string(fsm.Completed), "notify.title_sweep_completed"
+		if s.Failed > 0 {
 			x.Status, code = string(fsm.Failed), "notify.title_sweep_failed"
 		}
 	}

@@ -30,7 +30,8 @@ func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, cont
 	}
 	all := make([]outcome, len(to.To))
 	for i, recipient := range to.To {
-		if all[i].err = err; err == nil {
+		all[i].err = err
+		if err == nil {
 			all[i] = sendLetter(client, from, recipient, content)
 		}
 		all[i].receiver = recipient

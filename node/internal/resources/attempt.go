@@ -123,7 +123,8 @@ func (a *attempt) prefer(on bool) {
 			_ = proc.Of(pid).SetOOMScore(preferredScore)
 		}
 	}
-	if a.oomScores = original; !on {
+	a.oomScores = original
+	if !on {
 		a.oomScores = nil
 	}
 }

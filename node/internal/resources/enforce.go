@@ -76,7 +76,8 @@ func (g *Guard) enforce(v fsm.View, running []*attempt) (stops []stop, headroom 
 		if a.limit == 0 || a.stopped || a.meter.Accounted() && a.unified == 0 { // or the kernel enforces it
 			continue
 		}
-		if own = min(own, a.limit-a.used()); a.used() > a.limit {
+		own = min(own, a.limit-a.used())
+		if a.used() > a.limit {
 			add(a, shortage.OverLimit(uint64(a.limit)))
 		}
 	}

@@ -65,12 +65,14 @@ func divide(total, floor float64, claims []Claim, reserved func(fsm.Resources) f
 		}
 	}
 	scale := 1.0
-	if left = max(0, left); wanted > left {
+	left = max(0, left)
+	if wanted > left {
 		scale = left / wanted
 	}
 	parts := make([]float64, len(claims))
 	for i, c := range claims {
-		if parts[i] = reserved(c.Reserved); parts[i] == 0 {
+		parts[i] = reserved(c.Reserved)
+		if parts[i] == 0 {
 			full := c.Fraction * total
 			parts[i] = max(full*scale, min(full, floor))
 		}

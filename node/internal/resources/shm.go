@@ -61,7 +61,8 @@ func (s *shmFiles) measure(dir string, pids []int) int64 {
 	for top := range s.entries {
 		// The callback returns no error.
 		_ = filepath.WalkDir(filepath.Join(dir, top), func(path string, d fs.DirEntry, err error) error {
-			if visited++; visited > maxShmFiles {
+			visited++
+			if visited > maxShmFiles {
 				return fs.SkipAll
 			}
 			if d == nil {

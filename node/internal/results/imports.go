@@ -151,7 +151,8 @@ func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.Import
 		r := found[0]
 		a := &arrival{run: r}
 		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: r.count(), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
-		if a.known, a.parts = r.match(v, q.Project != ""); a.known == nil {
+		a.known, a.parts = r.match(v, q.Project != "")
+		if a.known == nil {
 			a.err = refused[r]
 		} else {
 			a.line.Experiment = a.known.ID

@@ -50,11 +50,13 @@ type pastFile struct{ from, to string }
 // non-empty project replaces the runs' own. Unless it is an export, the directory is W&B's if W&B
 // runs are at its top, or if it has no runs of cvlab-kit, whose runs may contain wandb directories.
 func findPastRuns(ctx context.Context, root *os.Root, project string, now time.Time) (runs []*pastRun, problems []string, err error) {
-	if runs, problems = findExports(ctx, root, project); len(runs)+len(problems) > 0 {
+	runs, problems = findExports(ctx, root, project)
+	if len(runs)+len(problems) > 0 {
 		return runs, problems, context.Cause(ctx)
 	}
 	w := &wandbTree{root: root, project: project, now: now}
-	if w.find(ctx, ".", 1); len(w.files) > 0 {
+	w.find(ctx, ".", 1)
+	if len(w.files) > 0 {
 		return w.runs(ctx)
 	}
 	tree, err := kit.ReadTree(root, now)
@@ -63,7 +65,8 @@ func findPastRuns(ctx context.Context, root *os.Root, project string, now time.T
 	}
 	if len(tree.Runs) == 0 {
 		w.problems = nil
-		if w.find(ctx, ".", maxWandbDepth); len(w.files) > 0 {
+		w.find(ctx, ".", maxWandbDepth)
+		if len(w.files) > 0 {
 			return w.runs(ctx)
 		}
 	}

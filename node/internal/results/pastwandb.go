@@ -68,7 +68,8 @@ func (w *wandbTree) find(ctx context.Context, dir string, depth int) {
 		w.problem(dir, err)
 		return
 	}
-	if w.entries += len(entries); w.entries > maxWandbEntries {
+	w.entries += len(entries)
+	if w.entries > maxWandbEntries {
 		w.problem(dir, "too many files to search from here on; import each wandb directory separately")
 	}
 	for _, e := range entries {

@@ -78,7 +78,8 @@ func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api
 func (m *importing) restoreCode(ctx context.Context, x *exportedRun) (digest string, err error) {
 	m.codeMu.Lock()
 	defer m.codeMu.Unlock()
-	if digest = m.code[x.Run.Spec.Code]; digest != "" || x.Run.Spec.Code == "" {
+	digest = m.code[x.Run.Spec.Code]
+	if digest != "" || x.Run.Spec.Code == "" {
 		return digest, nil
 	}
 	var s api.CodeSnapshot

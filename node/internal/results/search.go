@@ -134,7 +134,8 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	if err != nil || len(got.Series) == 0 {
 		return nil, err
 	}
-	if curves.WithoutGaps(&got.Series[0]); len(got.Series[0].Steps) == 0 {
+	curves.WithoutGaps(&got.Series[0])
+	if len(got.Series[0].Steps) == 0 {
 		return nil, nil
 	}
 	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
@@ -212,7 +213,8 @@ func checkOf(s *api.MetricSeries, goal fsm.Goal, values float64) fsm.Check {
 	}
 	list := s.Values
 	if len(s.Min) > 0 {
-		if list = s.Max; goal == fsm.Min {
+		list = s.Max
+		if goal == fsm.Min {
 			list = s.Min
 		}
 	}

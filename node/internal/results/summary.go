@@ -43,7 +43,8 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	byName, direction := fsm.GuessMetric(names)
 	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: direction}}
 	for _, g := range slices.Concat(goals, guesses) {
-		if g.Metric = fsm.MatchMetric(g.Metric, names); g.Metric != "" {
+		g.Metric = fsm.MatchMetric(g.Metric, names)
+		if g.Metric != "" {
 			keys = append(keys, g.Metric)
 			if (g.Goal == fsm.Min || g.Goal == fsm.Max) && !slices.Contains(own, g) {
 				own = append(own, g)

@@ -55,7 +55,8 @@ func Find(facts *Facts, root string, restored []File) *Checkpoints {
 		}
 	}
 	for i, f := range all {
-		if f.info = regular(f.Real); f.info == nil || !utf8.ValidString(f.Path) {
+		f.info = regular(f.Real)
+		if f.info == nil || !utf8.ValidString(f.Path) {
 			continue
 		}
 		if i < len(restored) {
@@ -195,7 +196,8 @@ func (c *Checkpoints) Newest(glob string) string {
 	})
 	torn := map[string]bool{}
 	for _, x := range all {
-		if torn[x.result] = torn[x.result] || isTorn(x.File); !torn[x.result] {
+		torn[x.result] = torn[x.result] || isTorn(x.File)
+		if !torn[x.result] {
 			return x.result
 		}
 	}

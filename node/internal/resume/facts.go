@@ -207,13 +207,15 @@ func (f *Facts) Carry(found *Checkpoints) []byte {
 		list = append(list, Fact{Kind: kindOutput, Dir: dir})
 	}
 	for i, save := range f.saves {
-		if save.Present = len(found.byDigest[save.Digest]) > 0; save.Present || i >= len(f.saves)-carriedSaves {
+		save.Present = len(found.byDigest[save.Digest]) > 0
+		if save.Present || i >= len(f.saves)-carriedSaves {
 			list = append(list, save)
 		}
 	}
 	var out bytes.Buffer
 	for _, fact := range list {
-		if fact.Earlier = true; fact.Kind != "" {
+		fact.Earlier = true
+		if fact.Kind != "" {
 			_ = json.NewEncoder(&out).Encode(fact) // a Fact can always be encoded
 		}
 	}

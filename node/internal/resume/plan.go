@@ -19,7 +19,8 @@ func Declared(words []string, facts *Facts, found *Checkpoints) *fsm.Addition {
 		x.Args = append(x.Args, placeholder.ReplaceAllStringFunc(word, func(text string) string {
 			glob := placeholder.FindStringSubmatch(text)[1]
 			name := found.Newest(glob)
-			if named = true; name == "" {
+			named = true
+			if name == "" {
 				x.Note = message.New("resume.no_match", "placeholder", strings.Replace(text, ":}", "}", 1))
 			}
 			return name

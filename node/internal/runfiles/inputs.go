@@ -66,7 +66,8 @@ func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, r
 			if !below {
 				continue
 			}
-			if room -= x.Size; from == "." && room < 0 {
+			room -= x.Size
+			if from == "." && room < 0 {
 				return fmt.Errorf("copy the files of an attempt: they exceed %d GiB", mostOfARun>>30)
 			}
 			found = true

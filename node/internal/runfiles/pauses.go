@@ -113,7 +113,8 @@ func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 		return false
 	}
 	removed, err := d.Archive.ReleaseInherited(ctx, run, next)
-	if d.lean[a.Token] = err == nil; err != nil && ctx.Err() == nil {
+	d.lean[a.Token] = err == nil
+	if err != nil && ctx.Err() == nil {
 		d.Logger.WarnContext(ctx, "could not release the superseded checkpoints of a paused attempt", "experiment", a.Experiment, "attempt", a.Number, "error", err)
 	}
 	return removed > 0

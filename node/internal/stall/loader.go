@@ -77,7 +77,8 @@ func waitBetween(old, now loaderSample, process uint64) waiting {
 	longest := 0.0
 	for workers := range b.Waited {
 		if seconds := b.Waited[workers] - a.Waited[workers]; seconds > 0 {
-			if x.seconds += seconds; seconds > longest {
+			x.seconds += seconds
+			if seconds > longest {
 				longest, x.workers = seconds, workers
 			}
 		}

@@ -88,7 +88,8 @@ func (m *machine) sample(ctx context.Context, token fsm.Token, old activity) (ac
 		return state == api.ProcessWaitsForFile
 	})
 	if info, err := os.Lstat(m.runner.LogPath(token.String())); err == nil {
-		if now.Output = stampOf(info); now.Output != old.Output {
+		now.Output = stampOf(info)
+		if now.Output != old.Output {
 			now.Redraw = readRedraw(m.runner.LogPath(token.String()), info.Size())
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {

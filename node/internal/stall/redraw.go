@@ -54,7 +54,8 @@ func readRedraw(name string, size int64) (r redraw) {
 	}
 	h := fnv.New64a()
 	for _, frame := range slices.Backward(bytes.FieldsFunc(line, func(c rune) bool { return c == '\r' || c == '\b' })) {
-		if frame = bytes.TrimSpace(decoration().ReplaceAll(frame, nil)); len(frame) > 0 {
+		frame = bytes.TrimSpace(decoration().ReplaceAll(frame, nil))
+		if len(frame) > 0 {
 			_, _ = h.Write(bytes.Join(content().FindAll(frame, -1), []byte(" "))) // a hash does not fail
 			break
 		}

@@ -52,7 +52,8 @@ func (w *Watcher) capture(ctx context.Context, a *fsm.Attempt, path string) api.
 		}
 		for _, g := range captures[i].Groups {
 			for _, p := range g.Processes {
-				if p.Node = name; p.Rank == nil && len(a.Gang) > 0 {
+				p.Node = name
+				if p.Rank == nil && len(a.Gang) > 0 {
 					p.Rank = new(a.Rank(node))
 				}
 				g.Processes = []api.StackProcess{p}
@@ -97,7 +98,8 @@ func (w *Watcher) keepEarlyStacks(ctx context.Context, a *fsm.Attempt, p policy,
 	var err error
 	switch distributed := len(a.GPUs) > 1 || len(a.Gang) > 1; {
 	case progressed && r.EarlyFor > 0:
-		if r.EarlyFor--; r.EarlyFor == 0 {
+		r.EarlyFor--
+		if r.EarlyFor == 0 {
 			err = os.Remove(filepath.Join(w.machine.dir(a.Token), earlyStacksFile))
 		}
 	case distributed && r.EarlyFor < historySamples && r.Detector.suspect(p):

@@ -148,7 +148,8 @@ func (w *Watcher) Statuses() (list []Status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for token, v := range w.watched {
-		if v.Loader = w.loaders[token]; v.Since != 0 || v.WaitsForFiles {
+		v.Loader = w.loaders[token]
+		if v.Since != 0 || v.WaitsForFiles {
 			list = append(list, v.Status)
 		}
 	}
@@ -250,7 +251,8 @@ func (w *Watcher) sample(ctx context.Context, a *fsm.Attempt, seen map[string]ac
 		if s.frozen {
 			break // its last writes are noticed after the thaw
 		}
-		if seen[node] = now; s.progressed {
+		seen[node] = now
+		if s.progressed {
 			break
 		}
 	}
@@ -279,7 +281,8 @@ func (w *Watcher) handleStall(ctx context.Context, a *fsm.Attempt, e *fsm.Experi
 	case !r.Reported:
 		report := &fsm.ReportStall{Token: a.Token, Quiet: fsm.Duration(quiet), LongestPause: fsm.Duration(r.longestPause())}
 		_, err := w.o.Commit(ctx, fsm.Entry{By: w.o.Self, At: time.Now().UTC(), Command: report})
-		if r.Reported = err == nil || errors.Is(err, fsm.ErrNotYet); !r.Reported {
+		r.Reported = err == nil || errors.Is(err, fsm.ErrNotYet)
+		if !r.Reported {
 			logger.InfoContext(ctx, "could not report a stall; retrying", "error", err)
 		}
 	case w.o.View().Spec(e).OnStall == fsm.StallRestart:

@@ -61,7 +61,8 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 		ID: c.ClusterID(), Name: c.Name(), Epoch: epoch, Term: stats.Term, Index: v.Index(),
 		Answered: api.NodeRef{ID: c.ID(), Name: c.NodeName}, Nodes: []api.ClusterNode{}, URL: c.URL(),
 	}
-	if s.StateVersion = v.Version(); s.StateVersion < fsm.Newest {
+	s.StateVersion = v.Version()
+	if s.StateVersion < fsm.Newest {
 		s.NextStateVersion = fsm.Newest
 	}
 	s.Trouble, s.NoRoom = s.Codes.Say("trouble", c.Trouble()), s.Codes.Say("no_room", c.OutOfSpace())

@@ -149,7 +149,8 @@ func (s *Service) runHandovers(ctx context.Context) error {
 			began := time.Now()
 			left, busy := s.handOverOnce(ctx, tried)
 			if retry := s.takeRetry(); retry || busy || left != items || s.copies.Sent() != sent {
-				if items, sent, advanced = left, s.copies.Sent(), time.Now(); retry {
+				items, sent, advanced = left, s.copies.Sent(), time.Now()
+				if retry {
 					clear(tried)
 				}
 			}
@@ -174,7 +175,8 @@ func (s *Service) note(left int, idle bool) (ended bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stuck = idle && left > 0 && !h.retry
-	if ended = !s.draining() || idle && time.Since(h.asked) > abandonAfter; ended {
+	ended = !s.draining() || idle && time.Since(h.asked) > abandonAfter
+	if ended {
 		h.asked = time.Time{}
 		s.copies.SetLeaving(false)
 	}

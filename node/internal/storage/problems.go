@@ -72,7 +72,8 @@ func (w *watcher) look(v fsm.View, self string, short message.Message, x exposur
 	before := w.since
 	w.since = map[string]time.Time{}
 	lasted := func(key string, limit time.Duration) bool {
-		if w.since[key] = before[key]; before[key].IsZero() {
+		w.since[key] = before[key]
+		if before[key].IsZero() {
 			w.since[key] = now
 		}
 		return now.Sub(w.since[key]) >= limit

@@ -124,7 +124,8 @@ func (s *Service) onlyOn(ctx context.Context, node string, safe map[string]bool,
 		s.copies.Check(limited, exposure{Runs: s.copies.OnlyOn(node, safe)}.experiments())
 	}
 	x.Unchecked = len(s.copies.Unchecked()) // first, so that nothing is missing from both
-	if x.Runs = s.copies.OnlyOn(node, safe); node == s.self {
+	x.Runs = s.copies.OnlyOn(node, safe)
+	if node == s.self {
 		x.Code, err = s.copies.CodeOnlyHere(ctx, safe)
 	}
 	return x.settled(v, node), err

@@ -69,7 +69,8 @@ func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir s
 	}
 	root := dir
 	if t.Kind == fsm.TreeEnvironment {
-		if root = "/"; !known {
+		root = "/"
+		if !known {
 			return false, errSourcesOffline
 		}
 	}

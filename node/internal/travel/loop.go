@@ -94,7 +94,8 @@ func (l *loop) follow(ctx context.Context) error {
 				if !l.opts.NoExec {
 					l.directories.refresh(now.directories, &next)
 				}
-				if timer.Stop(); !next.IsZero() {
+				timer.Stop()
+				if !next.IsZero() {
 					timer.Reset(time.Until(next.Time))
 				}
 				if len(l.cache.List()) > 0 || l.space.measured().used > 0 {
@@ -169,7 +170,8 @@ func (l *loop) pass(v fsm.View, now, before needs, next *earliest) {
 		case time.Now().Before(r.retryAt):
 			next.add(r.retryAt)
 		default:
-			if r.cancel = l.background.start(func(ctx context.Context) { l.finish(ctx, id, act, l.perform(ctx, id, act)) }); r.cancel != nil {
+			r.cancel = l.background.start(func(ctx context.Context) { l.finish(ctx, id, act, l.perform(ctx, id, act)) })
+			if r.cancel != nil {
 				r.doing = act
 			}
 		}
@@ -192,7 +194,8 @@ func (l *loop) factsOf(v fsm.View, id trees.ID, r *record) facts {
 
 // whenIdle schedules the next pass for a tree that needs no action now, or returns backUp.
 func (l *loop) whenIdle(v fsm.View, f facts, r *record, candidates func() []string, next *earliest) action {
-	if f.due = true; f.decide() != idle {
+	f.due = true
+	if f.decide() != idle {
 		next.add(r.nextLook)
 	}
 	if f.here != nil || !needsBackup(v, f.tree, "") {
@@ -236,7 +239,8 @@ func (l *loop) finish(ctx context.Context, id trees.ID, act action, err error) {
 		l.fetcher.reset(id)
 		return
 	}
-	if r.failures++; r.failures == 1 {
+	r.failures++
+	if r.failures == 1 {
 		l.opts.Logger.InfoContext(ctx, "a step failed and will be retried", "tree", id, "step", act, "error", err)
 	}
 	r.retryAt = time.Now().Add(min(250*time.Millisecond<<min(r.failures, 8), 15*time.Second))

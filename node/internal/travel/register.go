@@ -94,7 +94,8 @@ func (s *Scans) registerDataset(ctx context.Context, order server.ScanOrder, hea
 		share.Lab = &order.Lab
 	}
 	index, err := s.persist(ctx, order.User, share)
-	if r.index = max(r.index, index); err != nil {
+	r.index = max(r.index, index)
+	if err != nil {
 		r.warnings = append(r.warnings, message.New("scan.not_shared", "error", plain(err), "dataset", order.Dataset))
 	}
 	return r, nil

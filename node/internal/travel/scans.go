@@ -118,7 +118,8 @@ func (s *Scans) findOrStart(order server.ScanOrder) (*scan, error) {
 	c := &scan{user: order.User, done: make(chan struct{}), status: api.Scan{
 		ID: id, Node: s.name(), Path: order.Path, State: api.ScanRunning, Trees: []api.ScannedTree{}, Warnings: []string{},
 	}}
-	if c.cancel = s.background.start(func(ctx context.Context) { s.runScan(ctx, c, order) }); c.cancel == nil {
+	c.cancel = s.background.start(func(ctx context.Context) { s.runScan(ctx, c, order) })
+	if c.cancel == nil {
 		return nil, context.Canceled
 	}
 	if s.byID == nil {

@@ -186,7 +186,8 @@ func (s *Space) measure(ctx context.Context, asking trees.ID) (m measurement, vi
 	m.used, m.room, victims = usage.Total, s.budget.Room(diskbudget.Input)-m.pending, s.victims()
 	var idle int64
 	for _, id := range victims {
-		if m.evictable += usage.Trees[id].Share; !s.isBackup(id) {
+		m.evictable += usage.Trees[id].Share
+		if !s.isBackup(id) {
 			idle += usage.Trees[id].Share
 		}
 	}

@@ -110,7 +110,8 @@ func (d *directories) refresh(needed map[sched.Directory]uint64, next *earliest)
 	for name, batch := range needed {
 		dir := d.all[name]
 		if dir == nil {
-			if dir = (&directory{key: name.Key()}); d.all == nil {
+			dir = (&directory{key: name.Key()})
+			if d.all == nil {
 				d.all = map[sched.Directory]*directory{}
 			}
 			d.all[name] = dir

@@ -43,7 +43,8 @@ func (w *watchdog) run(ctx context.Context, dir string, patience time.Duration, 
 		result = f(ctx, func() { progressed.Store(true) })
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if close(done); counted {
+		close(done)
+		if counted {
 			w.count(dir, -1)
 		}
 	}()
@@ -66,7 +67,8 @@ func (w *watchdog) run(ctx context.Context, dir string, patience time.Duration, 
 	select {
 	case <-done:
 	default:
-		if counted = errors.Is(context.Cause(ctx), errStalled); counted {
+		counted = errors.Is(context.Cause(ctx), errStalled)
+		if counted {
 			w.count(dir, 1)
 		}
 	}
@@ -96,7 +98,8 @@ func (w *watchdog) count(dir string, by int) {
 	if w.stalled == nil {
 		w.stalled = map[string]int{}
 	}
-	if w.stalled[dir] += by; w.stalled[dir] == 0 {
+	w.stalled[dir] += by
+	if w.stalled[dir] == 0 {
 		delete(w.stalled, dir)
 	}
 }

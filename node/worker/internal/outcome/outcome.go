@@ -145,7 +145,8 @@ const TailLines = 50
 func LastLines(tail []byte, lines, most int) string {
 	var kept []string
 	for _, line := range slices.Backward(terminalLines(bytes.TrimRight(tail, "\r\n"))) {
-		if most -= len(line) + 1; most < 0 || len(kept) == lines {
+		most -= len(line) + 1
+		if most < 0 || len(kept) == lines {
 			break
 		}
 		kept = append(kept, line)

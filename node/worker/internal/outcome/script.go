@@ -127,7 +127,8 @@ func search(output io.ReaderAt, offset, n int64) (Problem, bool) {
 		p, text := Problem{Offset: offset + int64(skip)}, line[skip:]
 		switch {
 		case bytes.Contains(text, []byte(tracebackHeader)):
-			if p.traceback = true; !harmless {
+			p.traceback = true
+			if !harmless {
 				return p, true
 			}
 		case bytes.Contains(text, []byte("Error")) && syntaxError().MatchString(shownLines(text)[0]):

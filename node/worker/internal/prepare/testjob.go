@@ -58,7 +58,8 @@ func (p *Preparer) test(ctx context.Context, run RunFunc, asNobody bool, gpus, a
 		HoldLease: func() {},
 	}
 	var person *account.Person
-	if user = p.cfg.NodeUser; os.Geteuid() == 0 && asNobody {
+	user = p.cfg.NodeUser
+	if os.Geteuid() == 0 && asNobody {
 		person = p.accounts.Generated("nobody", account.Nobody)
 		user = person.Name
 	}

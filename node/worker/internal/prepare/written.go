@@ -46,7 +46,8 @@ func (p *Preparer) WrittenSince(experiment uint64, attempt int, start time.Time)
 			return nil
 		}
 		if info, err := d.Info(); err == nil && info.ModTime().After(start.Add(-clockTick)) {
-			if wrote = WroteFiles; saves.MayHoldProgress(name) {
+			wrote = WroteFiles
+			if saves.MayHoldProgress(name) {
 				wrote = WroteState
 				return fs.SkipAll
 			}

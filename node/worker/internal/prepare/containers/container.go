@@ -99,7 +99,8 @@ func (h *Hook) addMounts(plan *container.Plan, job *executor.Job, homes ...strin
 		dirs = []string{filepath.Dir(h.Dirs.RunDir(job.Experiment, job.Attempt)), h.Dirs.OwnDir(as.UID), h.Dirs.PythonDir(), h.Dirs.DataDir()}
 	}
 	for _, dir := range append(dirs, homes...) {
-		if dir = filepath.Clean(dir); filepath.IsAbs(dir) && dir != "/" && fsutil.IsDir(dir) {
+		dir = filepath.Clean(dir)
+		if filepath.IsAbs(dir) && dir != "/" && fsutil.IsDir(dir) {
 			plan.Mounts = append(plan.Mounts, container.Mount{Source: dir, Target: dir})
 		}
 	}
@@ -161,7 +162,8 @@ func splitEnvironment(plan *container.Plan, env, login, asked map[string]string)
 			plan.Inherit = append(plan.Inherit, name)
 		}
 		if affectsRuntime(name) {
-			if host[name] = usual; !inLogin {
+			host[name] = usual
+			if !inLogin {
 				delete(host, name)
 			}
 		}

@@ -123,7 +123,8 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	}
 	key := []string{dir}
 	for _, pt := range points {
-		if key = append(key, pt.below); !pt.mounted() {
+		key = append(key, pt.below)
+		if !pt.mounted() {
 			key = append(key, pt.linkTarget())
 		}
 	}

@@ -159,7 +159,8 @@ func (v *provision) listCached(d *dataset) (entries []cached, _ error) {
 		case d.reachable:
 			err = canOpen(root, name)
 		}
-		if entries = append(entries, c); err != nil {
+		entries = append(entries, c)
+		if err != nil {
 			return d.unreadable(filepath.Join(d.root, name))
 		}
 		return nil

@@ -104,7 +104,8 @@ func (h *Hook) findEnvironment(named string, env map[string]string, copies snaps
 	case strings.Contains(named, "/") || named[0] == '~':
 		dir = named
 	default:
-		if dir = condaNamed(named, env); dir == "" {
+		dir = condaNamed(named, env)
+		if dir == "" {
 			return pythonEnvironment{}, message.Err("job.environment_unknown", "name", named)
 		}
 	}

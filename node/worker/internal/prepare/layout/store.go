@@ -48,7 +48,8 @@ func (s *Store) Together(ctx context.Context, digest string) (shared context.Con
 	return shared, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if delete(s.needs[digest], own); len(s.needs[digest]) == 0 {
+		delete(s.needs[digest], own)
+		if len(s.needs[digest]) == 0 {
 			delete(s.needs, digest)
 		}
 	}

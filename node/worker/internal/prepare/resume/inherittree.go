@@ -131,7 +131,8 @@ func (r runRoot) applyDeletions(in *runs.Inputs, deleted []string, workDir strin
 		absent[name] = !runs.Bookkeeping(name)
 		if absent[name] && in.Files[name].Origin == runs.FromSubmission && r.prune(name, keep) {
 			delete(in.Files, name)
-			if in.Gone = append(in.Gone, name); !r.mayExist(path.Join(gatheredDir, name)) {
+			in.Gone = append(in.Gone, name)
+			if !r.mayExist(path.Join(gatheredDir, name)) {
 				gone = append(gone, name)
 			}
 		}

@@ -93,7 +93,8 @@ func (h *Hook) origins(ctx context.Context, o hook.Request) (list []*fsm.Checkpo
 	}
 	token := a.Token
 	if a.Rank(h.Replica.ID()) > 0 {
-		if must = a.Resumed; must == nil {
+		must = a.Resumed
+		if must == nil {
 			return nil, nil, nil
 		}
 	}

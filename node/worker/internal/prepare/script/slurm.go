@@ -163,7 +163,8 @@ func (a allocation) variables() map[string]string {
 		env["SLURM_GPU_BIND"] = "none"
 	}
 	for name, n := range map[string]int{"SLURM_TASKS_PER_NODE": perNode, "SLURM_JOB_CPUS_PER_NODE": perNode * max(1, a.job.CPUsPerTask)} {
-		if set(n, name); nodes > 1 {
+		set(n, name)
+		if nodes > 1 {
 			env[name] += fmt.Sprintf("(x%d)", nodes)
 		}
 	}
