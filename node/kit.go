@@ -30,7 +30,7 @@ func (n *Node) watchKit(ctx context.Context) error {
 // runKit keeps the state of this machine's kit current, and copies the kit for the other machines.
 func (n *Node) runKit(ctx context.Context) error {
 	copier := &kit.Copier{
-		Kit: n.o.Kit, Self: n.member.ID(), State: n.member.State(), Code: n.code.KeepFiles, Environment: n.travel.Scans.SnapshotFor,
+		Kit: n.o.Kit, Self: n.member.ID(), State: n.member.State(), Code: n.code.KeepFiles, Environment: n.inputs.Scans.SnapshotFor,
 		Commit: n.member.Commit, Logger: n.o.Logger.With("component", "kit"),
 	}
 	g, ctx := errgroup.WithContext(ctx)

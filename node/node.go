@@ -42,6 +42,7 @@ import (
 	"github.com/deveronica/cvlab/node/internal/health"
 	"github.com/deveronica/cvlab/node/internal/hostnames"
 	"github.com/deveronica/cvlab/node/internal/httpserver"
+	"github.com/deveronica/cvlab/node/internal/inputs"
 	"github.com/deveronica/cvlab/node/internal/kit"
 	"github.com/deveronica/cvlab/node/internal/localtoken"
 	"github.com/deveronica/cvlab/node/internal/notify"
@@ -52,7 +53,6 @@ import (
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/node/internal/status"
 	"github.com/deveronica/cvlab/node/internal/storage"
-	"github.com/deveronica/cvlab/node/internal/travel"
 	"github.com/deveronica/cvlab/node/internal/vault"
 	"github.com/deveronica/cvlab/node/tlscert"
 	"github.com/deveronica/cvlab/node/upgrade"
@@ -105,7 +105,7 @@ type Node struct {
 	stalls   *stall.Watcher
 	notifier *notify.Notifier
 	attach   *attach.Proxy
-	travel   *travel.Service
+	inputs   *inputs.Service
 	doctor   *doctor.Cluster
 	storage  *storage.Service
 	budget   *diskbudget.Budget
@@ -213,7 +213,7 @@ func (n *Node) openMachine(ctx context.Context) error {
 	}
 	n.closers.add("GPU monitor", n.monitor.Close)
 	n.outside = &health.Outside{Open: n.openHere, Owners: n.owners}
-	n.glibc = travel.Glibc(ctx)
+	n.glibc = inputs.Glibc(ctx)
 	if !n.o.Kit.UV {
 		_, lookErr := exec.LookPath("uv")
 		n.o.Kit.UV = lookErr == nil
@@ -337,12 +337,12 @@ func (n *Node) openHandlers(context.Context) error {
 		Self: n.member.ID(), View: n.member.State().View, Peers: n.peers, NoExec: n.o.NoExec, Unable: n.cannotRun, Certificates: n.certs,
 		Logger: logger.With("component", "doctor"),
 	}
-	err := n.openTravel()
+	err := n.openInputs()
 	if err != nil {
 		return err
 	}
 	n.storage = storage.New(storage.Options{
-		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.travel.API, Cache: n.travel.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
+		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
 	})
 	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {
 		return n.storage.Report(ctx, n.member.State().View(), "").Machines
@@ -352,11 +352,11 @@ func (n *Node) openHandlers(context.Context) error {
 		Budget: n.budget.For(filepath.Join(n.o.DataDir, worker.RunsDir)), Logger: logger.With("component", "import"),
 	}
 	n.api, err = server.New(server.Options{
-		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.travel.API, Stacks: n.stalls,
+		Storage: n.storage, Imports: importer, Secrets: n.vault, Runs: n.archive, Code: n.code, Programs: n.programs, Kit: n.kitInventory.Get, Trees: n.inputs.API, Stacks: n.stalls,
 		Cluster: &status.Cluster{Member: n.member, NodeName: n.o.Name, URL: n.publicURL}, Machines: n.machines, Charts: n.charts, Joins: &joins{node: n}, Notifier: n.notifier, Attachments: n.attach,
 		Bootstrap: &server.Bootstrap{Binary: proc.Executable, Certificate: n.certs.Get},
 		Version:   n.o.Version, NodeName: n.o.Name, NodeID: n.member.ID(), Logger: logger,
-		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(), Environments: n.travel.API,
+		Local: &own, KnownHost: n.knownHost, Check: n.doctor.Check, NoUI: n.o.NoUI, Pages: ui.Handler(), Environments: n.inputs.API,
 	})
 	if err != nil {
 		return fmt.Errorf("open the API: %w", err)

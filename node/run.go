@@ -34,7 +34,7 @@ func (n *Node) Run(ctx context.Context) error {
 	orders := make(chan worker.Order, 64)
 	l := leader.New(leader.Options{
 		Cluster: n.member, Health: &leaderHealth{machines: n.machines, member: n.member}, Logger: n.o.Logger.With("component", "leader"),
-		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease), Confirmed: n.travel.API.Confirmed,
+		Self: n.member.ID(), Voters: roster{n.member}.voters, Lease: leader.LeaseTimes(n.o.Lease), Confirmed: n.inputs.API.Confirmed,
 	})
 	renew := &dispatch.Renewals{Member: n.member, Peers: n.peers, Leader: l, Others: roster{n.member}.members}
 	diskGuard := n.newDiskGuard()
@@ -54,7 +54,7 @@ func (n *Node) Run(ctx context.Context) error {
 		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.travel.Originals,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.inputs.Originals,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
@@ -63,7 +63,7 @@ func (n *Node) Run(ctx context.Context) error {
 			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},
 	})
-	n.travel.API.Locate = w.Locate
+	n.inputs.API.Locate = w.Locate
 	n.kit.Code, n.kit.Try = w.KitCode, w.TryKit
 	n.doctor.TestJob = func(ctx context.Context) (string, error) { return w.TestJob(ctx, n.runner.RunOnce) }
 	n.doctor.Host = &doctor.Host{GPUs: n.monitor.Reading, Held: n.holds, NoAccess: n.noAccess}
@@ -74,7 +74,7 @@ func (n *Node) Run(ctx context.Context) error {
 	aside := health.Quarantined(n.found, n.runner.QuarantineDir())
 	stream := &dispatch.Orders{State: n.member.State(), Member: n.member, Peers: n.peers, Logger: n.o.Logger.With("component", "peers")}
 	mux := http.NewServeMux()
-	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.travel.API, n.stalls, n.doctor, n.storage} {
+	for _, c := range []interface{ Mount(*http.ServeMux) }{stream, renew, n.machines, n.charts, n.kitInventory, n.programs, n.attach, n.inputs.API, n.stalls, n.doctor, n.storage} {
 		c.Mount(mux)
 	}
 	peers := &peer.Server{Handler: mux, Identify: mesh.PeerID, Logger: n.o.Logger.With("component", "peers")}
@@ -82,7 +82,7 @@ func (n *Node) Run(ctx context.Context) error {
 	keys := &localtoken.Granter{Member: n.member, Own: localtoken.Access(n.id.ID(), n.token)}
 	watchdog := &systemd.Notifier{Ready: n.ready, Alive: func(ctx context.Context) error { return httpserver.Probe(ctx, n.URL()) }, Exiting: func() bool { return ctx.Err() != nil }, Logger: n.o.Logger}
 	wake := &systemd.Awake{Busy: func() bool { return len(n.runner.Running()) > 0 }, Hold: systemd.HoldAwake, Every: 10 * time.Second, Logger: n.o.Logger}
-	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Outside: n.outside, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Travel: n.travel.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
+	reports := &health.Reporter{Member: n.member, Monitor: n.monitor, Disk: n.member, Outside: n.outside, Progress: n.charts.Here, Starting: w.Begins, Usage: guard.Usage, Inputs: n.inputs.Reporter, Alerts: func() health.NodeAlerts { return n.alerts(w, aside) }, Logger: n.o.Logger}
 	outside := &health.OutsideUsage{Self: n.member.ID(), Outside: n.outside, View: n.member.State().View, Commit: n.member.Commit, Logger: n.o.Logger.With("component", "GPU load")}
 	was := &former{dataDir: n.o.DataDir, member: n.member, renamed: n.member.Reannounce, logger: n.o.Logger.With("component", "node")}
 	disk := &runfiles.Cleaner{Member: n.member, Archive: n.archive, Purge: n.code.Purge, Forget: n.charts.Forget, Running: n.runner.Running, Logger: n.o.Logger.With("component", "files")}
@@ -96,7 +96,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"old records", n.runner.Tidy},
 			{"peer server", func(ctx context.Context) error { return peers.Run(ctx, n.member.PeerListener()) }},
 			{"archive", func(ctx context.Context) error { return n.archive.Run(ctx, n.mesh.Accept(archive.Protocol)) }},
-			{"datasets and environments", func(ctx context.Context) error { return n.travel.Run(ctx, n.mesh.Accept(treesync.Protocol)) }},
+			{"datasets and environments", func(ctx context.Context) error { return n.inputs.Run(ctx, n.mesh.Accept(treesync.Protocol)) }},
 		},
 		[]loop{
 			{"HTTP server", n.front.Run},

@@ -34,14 +34,14 @@ const (
 // leftover is a process that outlives the main process.
 type leftover struct {
 	Proc
-	name    string
-	state   byte
-	total   uint64        // CPU ticks (100/s), including exited children
-	written uint64        // bytes, including exited children
-	born    time.Duration // on CLOCK_BOOTTIME
-	gpu     bool
-	serves  bool // it listens for connections
-	pause   bool // see isPause
+	name      string
+	state     byte
+	total     uint64        // CPU ticks (100/s), including exited children
+	written   uint64        // bytes, including exited children
+	startedAt time.Duration // on CLOCK_BOOTTIME
+	gpu       bool
+	serves    bool // it listens for connections
+	pause     bool // see isPause
 }
 
 // mainRun summarizes the main process, including the children that it waited for.
@@ -124,7 +124,7 @@ func (b *background) working(left []leftover, now time.Time) (working, wrote boo
 // accompanied reports whether a process existed for most of a run in which others did the work.
 // Such a process is a background monitor, which would write an occasional line forever.
 func (b *background) accompanied(p leftover) bool {
-	return b.helped(p) && p.born <= b.main.ended-b.main.lived/2
+	return b.helped(p) && p.startedAt <= b.main.ended-b.main.lived/2
 }
 
 // helped reports whether a process used little CPU time compared with a main process that did real
@@ -167,7 +167,7 @@ func (j *job) leftBehind() []leftover {
 	for _, s := range j.own() {
 		all = append(all, leftover{
 			Proc: s.ID, name: called(s), state: s.State, total: s.TotalTicks, written: written(s.PID),
-			born: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
+			startedAt: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
 			pause: isPause(s),
 		})
 	}

@@ -22,23 +22,23 @@ func TestWhenWhatIsLeftIsStopped(t *testing.T) {
 		rate  rate
 		stops time.Duration // 0: never
 	}{
-		{"a training in the background", launcher, leftover{born: hour}, rate{ticks: 1000, bytes: 50}, 0},
-		{"one that only computes", launcher, leftover{born: hour}, rate{ticks: 1000}, 0},
-		{"one that waits for its GPU", launcher, leftover{born: hour, gpu: true}, rate{}, 0},
-		{"a loop that writes a line now and then", launcher, leftover{born: hour}, rate{bytes: 3}, 0},
-		{"a disk that hangs", launcher, leftover{born: hour, state: 'D'}, rate{}, 0},
-		{"sleep", launcher, leftover{born: hour}, rate{}, idleLimit},
-		{"a server that waits", launcher, leftover{born: hour, serves: true}, rate{ticks: 10, bytes: 300}, idleLimit},
-		{"a server that works", launcher, leftover{born: hour, serves: true}, rate{ticks: 400}, 0},
-		{"a server that keeps a GPU", launcher, leftover{born: hour, serves: true, gpu: true}, rate{ticks: 10}, idleLimit},
-		{"a monitor beside the training", training, leftover{born: hour / 2}, rate{ticks: 10, bytes: 300}, idleLimit},
-		{"a slow loop that the training started last", training, leftover{born: hour - time.Second}, rate{ticks: 1, bytes: 3}, 0},
-		{"a second training that goes on", training, leftover{born: hour / 2}, rate{ticks: 900, bytes: 3}, 0},
+		{"a training in the background", launcher, leftover{startedAt: hour}, rate{ticks: 1000, bytes: 50}, 0},
+		{"one that only computes", launcher, leftover{startedAt: hour}, rate{ticks: 1000}, 0},
+		{"one that waits for its GPU", launcher, leftover{startedAt: hour, gpu: true}, rate{}, 0},
+		{"a loop that writes a line now and then", launcher, leftover{startedAt: hour}, rate{bytes: 3}, 0},
+		{"a disk that hangs", launcher, leftover{startedAt: hour, state: 'D'}, rate{}, 0},
+		{"sleep", launcher, leftover{startedAt: hour}, rate{}, idleLimit},
+		{"a server that waits", launcher, leftover{startedAt: hour, serves: true}, rate{ticks: 10, bytes: 300}, idleLimit},
+		{"a server that works", launcher, leftover{startedAt: hour, serves: true}, rate{ticks: 400}, 0},
+		{"a server that keeps a GPU", launcher, leftover{startedAt: hour, serves: true, gpu: true}, rate{ticks: 10}, idleLimit},
+		{"a monitor beside the training", training, leftover{startedAt: hour / 2}, rate{ticks: 10, bytes: 300}, idleLimit},
+		{"a slow loop that the training started last", training, leftover{startedAt: hour - time.Second}, rate{ticks: 1, bytes: 3}, 0},
+		{"a second training that goes on", training, leftover{startedAt: hour / 2}, rate{ticks: 900, bytes: 3}, 0},
 
-		{"after a failure, a monitor", failed, leftover{born: hour / 2}, rate{ticks: 10, bytes: 300}, firstLook},
+		{"after a failure, a monitor", failed, leftover{startedAt: hour / 2}, rate{ticks: 10, bytes: 300}, firstLook},
 		{"after a failure, a server", failed, leftover{serves: true}, rate{}, firstLook},
-		{"after a failure, a second training", failed, leftover{born: hour / 2}, rate{ticks: 900, bytes: 3}, 0},
-		{"after a failure, a rank that waits for the dead one for ever", failed, leftover{born: hour / 2, gpu: true}, rate{ticks: 1000}, idleLimit},
+		{"after a failure, a second training", failed, leftover{startedAt: hour / 2}, rate{ticks: 900, bytes: 3}, 0},
+		{"after a failure, a rank that waits for the dead one for ever", failed, leftover{startedAt: hour / 2, gpu: true}, rate{ticks: 1000}, idleLimit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			start := time.Unix(0, 0)

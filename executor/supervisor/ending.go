@@ -44,7 +44,7 @@ func (j *job) stop(reason, message string, grace time.Duration) {
 	case grace == 0 || j.ice != nil: // a frozen job may not run, even to exit cleanly
 		j.kill()
 	case j.phase == stopping, j.phase == lingering:
-		j.hasten(grace)
+		j.shortenGrace(grace)
 		j.phase = stopping
 	default:
 		if !unfinished {
@@ -167,7 +167,7 @@ func (j *job) mainEnded(d death) {
 		j.phase, j.rest = draining, newBackground(main, j.leftBehind(), now)
 		j.set(firstLook)
 	case j.phase == stopping && !j.saving():
-		j.hasten(j.rec.Limits.Linger)
+		j.shortenGrace(j.rec.Limits.Linger)
 	}
 }
 
@@ -336,7 +336,7 @@ func (j *job) set(d time.Duration) {
 	j.due = time.Now().Add(d)
 }
 
-func (j *job) hasten(d time.Duration) {
+func (j *job) shortenGrace(d time.Duration) {
 	if j.due.After(time.Now().Add(d)) {
 		j.set(d)
 	}

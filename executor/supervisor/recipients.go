@@ -70,7 +70,7 @@ func (t tree) ask(pid int, parent *process, sig unix.Signal) (found []*process) 
 		case p.forkedBy(parent) && parent.caught.Has(sig):
 			// Skip a data loader that inherited the handler.
 		case p.caught.Has(sig) && !p.diesInOrder() && !p.startsElsewhere():
-			if atRisk := mortal(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
+			if atRisk := killedBy(below, sig); len(atRisk) == 0 || p.answersFor(atRisk) {
 				found = append(found, p)
 				if !t.startedRanks(p) {
 					continue
@@ -139,7 +139,7 @@ func (p *process) forkedBy(parent *process) bool {
 	return parent != nil && p.Stack != 0 && p.Stack == parent.Stack
 }
 
-func mortal(all []*process, sig unix.Signal) (some []*process) {
+func killedBy(all []*process, sig unix.Signal) (some []*process) {
 	for _, p := range all {
 		if !p.immune.Has(sig) {
 			some = append(some, p)

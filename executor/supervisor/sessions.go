@@ -270,7 +270,7 @@ func (j *job) awaitDisconnect() {
 		j.phase = lingering
 		j.set(j.rec.Limits.Linger)
 	} else {
-		j.hasten(j.rec.Limits.Linger)
+		j.shortenGrace(j.rec.Limits.Linger)
 	}
 }
 

@@ -237,7 +237,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 		if term, err = openTerminal(out, s.path, s.rec.Account, s.log); err != nil {
 			return s.startFailed(ctx, ready, out, begun, err)
 		}
-		defer term.farewell()
+		defer term.closeAndWait()
 		stdio = term.slave
 		term.start()
 		if s.rec.Terminal.Interactive() {

@@ -196,11 +196,11 @@ func (t *terminal) end() {
 	})
 }
 
-// farewell ends the terminal and waits briefly until the viewers have been notified.
-func (t *terminal) farewell() {
+// closeAndWait ends the terminal and waits briefly until the viewers have been notified.
+func (t *terminal) closeAndWait() {
 	t.end()
 	defer t.master.Close()
-	limit := time.After(farewellTime)
+	limit := time.After(closeTimeout)
 	for {
 		t.mu.Lock()
 		left, changed := len(t.viewers), t.changed

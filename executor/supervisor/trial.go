@@ -111,8 +111,8 @@ func playJob(sig os.Signal, letter byte, begin func() error) {
 	}
 }
 
-// rehearsal is the supervisor's side of a trial.
-type rehearsal struct {
+// trialRun is the supervisor's side of a trial.
+type trialRun struct {
 	*job
 	out    *os.File
 	deaths chan death
@@ -146,7 +146,7 @@ func try(log *slog.Logger) (string, error) {
 		work.Wait()
 		return "", message.Err("trial.start", "error", b.err)
 	}
-	r := &rehearsal{job: newJob(rec, b.main, group, nil, log), out: out, deaths: deaths}
+	r := &trialRun{job: newJob(rec, b.main, group, nil, log), out: out, deaths: deaths}
 	err = r.perform()
 	if left := r.end(); left != nil { // clean up even after a failure
 		return "", left // do not wait for an unkillable process
@@ -160,7 +160,7 @@ func try(log *slog.Logger) (string, error) {
 }
 
 // perform applies the operations used on jobs to the trial's processes.
-func (r *rehearsal) perform() error {
+func (r *trialRun) perform() error {
 	if !r.until(func() bool { return r.writes("ab") && len(proc.Descendants(os.Getpid())) == 2 }) {
 		return message.Err("trial.find")
 	}
@@ -179,7 +179,7 @@ func (r *rehearsal) perform() error {
 }
 
 // end kills the trial's processes and waits until all have exited.
-func (r *rehearsal) end() error {
+func (r *trialRun) end() error {
 	limit := time.After(freezeLimit + freezeLimit)
 	for {
 		r.kill()
@@ -195,7 +195,7 @@ func (r *rehearsal) end() error {
 	}
 }
 
-func (r *rehearsal) until(ok func() bool) bool {
+func (r *trialRun) until(ok func() bool) bool {
 	for end := time.Now().Add(trialLimit / 4); time.Now().Before(end); time.Sleep(trialPause) {
 		if ok() {
 			return true
@@ -204,7 +204,7 @@ func (r *rehearsal) until(ok func() bool) bool {
 	return false
 }
 
-func (r *rehearsal) text() []byte {
+func (r *trialRun) text() []byte {
 	info, err := r.out.Stat()
 	if err != nil {
 		return nil
@@ -214,10 +214,10 @@ func (r *rehearsal) text() []byte {
 	return text[:n]
 }
 
-func (r *rehearsal) said(what string) bool { return bytes.ContainsAny(r.text(), what) }
+func (r *trialRun) said(what string) bool { return bytes.ContainsAny(r.text(), what) }
 
 // writes reports whether each of the letters is written after the call starts.
-func (r *rehearsal) writes(letters string) bool {
+func (r *trialRun) writes(letters string) bool {
 	before := len(r.text())
 	return r.until(func() bool {
 		for _, letter := range []byte(letters) {
@@ -230,7 +230,7 @@ func (r *rehearsal) writes(letters string) bool {
 }
 
 // moves reports whether anything is written within a few write intervals.
-func (r *rehearsal) moves() bool {
+func (r *trialRun) moves() bool {
 	before := len(r.text())
 	time.Sleep(10 * trialPause)
 	return len(r.text()) != before

@@ -28,8 +28,8 @@ import (
 const (
 	// lookBack is how much recent output a new viewer receives.
 	lookBack = 16 << 10
-	// farewellTime is how long the peer may take to close the connection after the program exits.
-	farewellTime = 2 * time.Second
+	// closeTimeout is how long the peer may take to close the connection after the program exits.
+	closeTimeout = 2 * time.Second
 	// settle is how long the output must be quiet after the program exits, before the exit is
 	// reported.
 	settle = 30 * time.Millisecond
@@ -241,7 +241,7 @@ func (v *view) tell(ctx context.Context) error {
 			}
 			// Let the peer close the connection. Closing it here could drop data that is still in
 			// transit.
-			_ = backoff.Sleep(ctx, farewellTime)
+			_ = backoff.Sleep(ctx, closeTimeout)
 			return errExited
 		}
 		select {

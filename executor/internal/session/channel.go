@@ -32,13 +32,13 @@ const maxSFTPRead = 255 << 10
 // Only the goroutine in serve changes its fields.
 type channel struct {
 	ssh.Channel
-	server   *server
-	env      environment
-	terminal *terminal // nil if the client requested none
-	started  bool
-	child    *child
-	pipes    [3]*os.File // this process's ends of the child's streams, if it has no terminal
-	tethered bool        // the child is killed when the channel closes
+	server      *server
+	env         environment
+	terminal    *terminal // nil if the client requested none
+	started     bool
+	child       *child
+	pipes       [3]*os.File // this process's ends of the child's streams, if it has no terminal
+	killOnClose bool        // the child is killed when the channel closes
 }
 
 // serve handles requests until the channel is closed.
@@ -104,7 +104,7 @@ func (c *channel) handle(ctx context.Context, r *ssh.Request) (run func() int, o
 			return nil, false
 		}
 		argv, exact := sshclient.Argv(word.Value)
-		c.tethered = exact && c.terminal == nil
+		c.killOnClose = exact && c.terminal == nil
 		if !exact {
 			argv = []string{c.server.env.get("SHELL"), "-c", word.Value}
 		}
@@ -247,7 +247,7 @@ func (c *channel) exit(code int) {
 // hangUp releases a closed channel. A program with a terminal gets SIGHUP. Others continue, as with
 // sshd, because editors start their servers that way.
 func (c *channel) hangUp() {
-	if c.tethered && c.child != nil {
+	if c.killOnClose && c.child != nil {
 		c.server.children.signal(c.child, unix.SIGKILL)
 	}
 	if t := c.terminal; t != nil {

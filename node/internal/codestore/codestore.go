@@ -47,7 +47,7 @@ type Store struct {
 	mu       sync.Mutex
 	taking   map[string]bool      // by SHA-256: two who send the same must not write into one file
 	expected map[string]time.Time // by SHA-256, the files of snapshots that are being sent
-	shipped  map[archive.Digest]shipment
+	shipped  map[archive.Digest]lastUpload
 }
 
 // trees is what code needs of the archive.

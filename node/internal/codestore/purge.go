@@ -70,8 +70,8 @@ func (c *Store) purge(ctx context.Context, d archive.Digest) (gone bool, err err
 	return err == nil, err
 }
 
-// shipment is when a snapshot was last stored, as a log index and as a time.
-type shipment struct {
+// lastUpload is when a snapshot was last stored, as a log index and as a time.
+type lastUpload struct {
 	index uint64
 	at    time.Time
 }
@@ -109,14 +109,14 @@ func (c *Store) save(ctx context.Context, s api.CodeSnapshot, list []byte) (arch
 		c.expected = nil // a map never shrinks
 	}
 	if c.shipped == nil {
-		c.shipped = map[archive.Digest]shipment{}
+		c.shipped = map[archive.Digest]lastUpload{}
 	}
-	c.shipped[d] = shipment{index: c.View().Index(), at: time.Now()}
+	c.shipped[d] = lastUpload{index: c.View().Index(), at: time.Now()}
 	return d, nil
 }
 
 // forgetOld ends the protection of submissions that were abandoned. The caller holds mu.
 func (c *Store) forgetOld() {
 	maps.DeleteFunc(c.expected, func(_ string, at time.Time) bool { return time.Since(at) > keepUpload })
-	maps.DeleteFunc(c.shipped, func(_ archive.Digest, s shipment) bool { return time.Since(s.at) > keepUpload })
+	maps.DeleteFunc(c.shipped, func(_ archive.Digest, s lastUpload) bool { return time.Since(s.at) > keepUpload })
 }

@@ -170,7 +170,7 @@ func (l *ledger) causeFor(token fsm.Token) blame {
 	if own == nil {
 		return blame{}
 	}
-	mine, guilty := l.growth(token, own), l.matters(token)
+	mine, contributed := l.growth(token, own), l.matters(token)
 	var worst blame
 	outside := own.freeBefore - l.free - mine
 	for _, other := range l.tokens() {
@@ -183,14 +183,14 @@ func (l *ledger) causeFor(token fsm.Token) blame {
 			shared = l.runs[other]
 		}
 		taken := l.growth(other, shared)
-		if taken >= l.floor/4 && taken > worst.taken && (!guilty || taken > 2*l.growth(token, shared)) {
+		if taken >= l.floor/4 && taken > worst.taken && (!contributed || taken > 2*l.growth(token, shared)) {
 			worst = blame{other, taken}
 		}
 	}
 	switch {
 	case outside > 2*max(mine, worst.taken):
 		return blame{taken: outside}
-	case worst.taken == 0 && guilty:
+	case worst.taken == 0 && contributed:
 		return blame{token, mine}
 	}
 	return worst

@@ -39,7 +39,7 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 		d.GPUs = append(d.GPUs, card(v, g, b))
 	}
 	if d.State == "active" {
-		d.Incoming = b.Travel.incoming()
+		d.Incoming = b.Inputs.incoming()
 	}
 	if d.State != "lost" {
 		d.Usage = b.usage(v)
@@ -50,7 +50,7 @@ func Device(v fsm.View, n *fsm.Node, h membership.Health, heard bool) api.Device
 
 // card combines a GPU from the registry with its machine's last health report.
 func card(v fsm.View, g fsm.GPU, b Report) api.GPU {
-	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, Capability: g.Capability, MemoryTotal: g.Memory, State: string(b.unsaid()), Processes: []api.GPUProcess{}}
+	c := api.GPU{UUID: g.UUID, Index: g.Index, Name: g.Name, Capability: g.Capability, MemoryTotal: g.Memory, State: string(b.defaultState()), Processes: []api.GPUProcess{}}
 	gb, ok := b.gpu(g.Index)
 	if !ok {
 		return c

@@ -112,8 +112,8 @@ func TestSharesAreEnforced(t *testing.T) {
 	look("alone above its share", gpu.OK, []uint64{20})
 	second := join()
 	r := look("both at their shares", gpu.OK, []uint64{4, 4})
-	if astray := OnWrongGPU(r, open, func(pid int) uint64 { return open[slices.Index(pids, pid)].Experiment }); astray != nil {
-		t.Errorf("neighbours are astray: %v", astray)
+	if unassigned := OnWrongGPU(r, open, func(pid int) uint64 { return open[slices.Index(pids, pid)].Experiment }); unassigned != nil {
+		t.Errorf("neighbors use the wrong GPU: %v", unassigned)
 	}
 	pids = append(pids, child(t))
 	r = look("a foreign process", gpu.OK, []uint64{4, 4, 15})

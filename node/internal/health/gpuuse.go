@@ -17,20 +17,20 @@ type GPUUse struct {
 // useOf divides a GPU's memory among the attempts that hold it. owner behaves like owners.of.
 func useOf(g gpu.GPU, holders []*fsm.Attempt, owner func(pid int) (fsm.Token, bool)) GPUUse {
 	u := GPUUse{bytes: map[fsm.Token]uint64{}}
-	untold, foreign := false, false
+	unattributed, foreign := false, false
 	for _, p := range g.Processes {
 		switch token, visible := owner(p.PID); {
 		case !visible:
-			untold = untold || p.Name == "" // a named process was visible and has exited
+			unattributed = unattributed || p.Name == "" // a named process was visible and has exited
 		case !slices.ContainsFunc(holders, func(a *fsm.Attempt) bool { return a.Token == token }):
 			foreign = true
 		case p.MemoryUsed == 0:
-			untold = true
+			unattributed = true
 		default:
 			u.bytes[token] += p.MemoryUsed
 		}
 	}
-	if untold && len(holders) == 1 && len(u.bytes) == 0 && !foreign && !g.SharedMemory {
+	if unattributed && len(holders) == 1 && len(u.bytes) == 0 && !foreign && !g.SharedMemory {
 		u.bytes[holders[0].Token] = g.MemoryUsed
 	}
 	return u

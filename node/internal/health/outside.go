@@ -48,9 +48,9 @@ type watchedGPU struct {
 	peak       uint64
 	// guessed is set if the latest computation could have been that of another process.
 	guessed bool
-	// rival is the largest foreign process that mattered when one was last seen, at rivalAt.
-	rival   foreignProcess
-	rivalAt time.Time
+	// largest is the largest foreign process that mattered when one was last seen, at largestAt.
+	largest   foreignProcess
+	largestAt time.Time
 }
 
 // foreignProcess is a process that belongs to no holder of its GPU.
@@ -202,7 +202,7 @@ func (w *watchedGPU) remember(now time.Time) (accounts []string) {
 	}
 	w.peak = max(w.peak, memory)
 	if len(processes) > 0 && processes[0].matters() {
-		w.rival, w.rivalAt = *processes[0], now
+		w.largest, w.largestAt = *processes[0], now
 	}
 	return accounts
 }

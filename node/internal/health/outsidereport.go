@@ -81,10 +81,10 @@ func (o *Outside) Crowding(r gpu.Reading, uuids []string, start, end time.Time) 
 	o.update(r)
 	for _, g := range r.GPUs {
 		w := o.gpus[g.UUID]
-		if w == nil || !slices.Contains(uuids, g.UUID) || w.rivalAt.Before(start) || end.Sub(w.rivalAt) > exitLag {
+		if w == nil || !slices.Contains(uuids, g.UUID) || w.largestAt.Before(start) || end.Sub(w.largestAt) > exitLag {
 			continue
 		}
-		p := w.rival
+		p := w.largest
 		who := message.New("outside.process_of_unknown", "pid", p.PID)
 		switch {
 		case p.experiment != 0:

@@ -43,8 +43,8 @@ type Report struct {
 	// Begins lists the accepted attempts that have not started, with the seconds since each last
 	// made progress. If it is absent, their state is unknown.
 	Begins []startReport `json:"b,omitzero"`
-	// Travel is the status of datasets and environments.
-	Travel travelReport `json:"t,omitzero"`
+	// Inputs is the status of datasets and environments.
+	Inputs inputReport `json:"t,omitzero"`
 	// Usage is what the running attempts use. On a busy machine the report then exceeds a packet.
 	Usage []usageReport `json:"usage,omitempty"`
 	NodeAlerts
@@ -251,7 +251,7 @@ func Decode(data []byte) (Report, error) {
 // SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
 // registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
-	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), Inputs: b.Travel.travel()}
+	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), Inputs: b.Inputs.status()}
 	h.Runs, h.Stalled = b.runHealth()
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}
@@ -261,7 +261,7 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 	}
 	for _, g := range n.GPUs {
 		// A registered GPU that is missing from the report must not be used.
-		gh := sched.GPUHealth{UUID: g.UUID, State: string(b.unsaid()), MemoryTotal: g.Memory}
+		gh := sched.GPUHealth{UUID: g.UUID, State: string(b.defaultState()), MemoryTotal: g.Memory}
 		if gb, ok := b.gpu(g.Index); ok {
 			gh = sched.GPUHealth{
 				UUID: g.UUID, State: string(gb.state()), MemoryUsed: gb.Used * mib, MemoryTotal: gb.Total * mib,
@@ -277,9 +277,9 @@ func (b Report) SchedHealth(n *fsm.Node) sched.Health {
 	return h
 }
 
-// unsaid returns the state of a GPU that is missing from the report. If the machine sends a report
-// without any GPUs, its driver has not responded yet.
-func (b Report) unsaid() gpu.State {
+// defaultState returns the state of a GPU that is missing from the report. If the machine sends a
+// report without any GPUs, its driver has not responded yet.
+func (b Report) defaultState() gpu.State {
 	if b.Cores > 0 && len(b.GPUs) == 0 {
 		return gpu.Suspect
 	}

@@ -16,19 +16,19 @@ import (
 // Reporter tells the others how this machine feels: the leader once a second and at once when something changed, all
 // others by gossip when something changed.
 type Reporter struct {
-	Member   teller
+	Member   publisher
 	Monitor  measurer
 	Disk     disk
 	Outside  *Outside
 	Progress func() map[uint64]metrics.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts
-	Travel   Traveler                 // may be nil
+	Inputs   InputSource              // may be nil
 	Usage    func() []resources.Usage // may be nil
 	Logger   *slog.Logger
 }
 
-type teller interface {
+type publisher interface {
 	SendHealth(payload []byte)
 	PublishHealth(payload []byte)
 	LeaderChanged() <-chan struct{}
@@ -57,9 +57,9 @@ func (b *Reporter) Run(ctx context.Context) error {
 		reading := b.Monitor.Reading()
 		word := NewReport(reading, b.Outside).WithDisk(b.Disk)
 		var checked <-chan struct{}
-		if b.Travel != nil {
-			checked = b.Travel.TravelChanged()
-			word.Travel = newTravelReport(b.Travel.Travel())
+		if b.Inputs != nil {
+			checked = b.Inputs.InputsChanged()
+			word.Inputs = newInputReport(b.Inputs.InputStatus())
 		}
 		if b.Usage != nil {
 			word.Usage = usageReports(b.Usage())

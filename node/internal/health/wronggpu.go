@@ -34,8 +34,8 @@ func OnWrongGPU(r gpu.Reading, open []*fsm.Attempt, of func(pid int) uint64) []W
 		for _, p := range g.Processes {
 			id := of(p.PID)
 			// A process without an open attempt is exiting or was left behind.
-			astray := slices.ContainsFunc(open, func(a *fsm.Attempt) bool { return a.Experiment == id && !slices.Contains(a.GPUs, g.UUID) })
-			if found := (WrongGPU{Experiment: id, GPU: g.Index, Holder: holder}); astray && !slices.Contains(list, found) {
+			unassigned := slices.ContainsFunc(open, func(a *fsm.Attempt) bool { return a.Experiment == id && !slices.Contains(a.GPUs, g.UUID) })
+			if found := (WrongGPU{Experiment: id, GPU: g.Index, Holder: holder}); unassigned && !slices.Contains(list, found) {
 				list = append(list, found)
 			}
 		}

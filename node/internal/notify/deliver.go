@@ -21,8 +21,8 @@ import (
 // tryFor is the timeout of one request, or of one session with a mail server.
 const tryFor = 20 * time.Second
 
-// courier delivers notifications. All its connections go through one dialer.
-type courier struct {
+// deliverer delivers notifications. All its connections go through one dialer.
+type deliverer struct {
 	client *http.Client
 	dialer *dialer
 	open   func(*fsm.Secret) (string, error)
@@ -30,9 +30,9 @@ type courier struct {
 	mailRoots *x509.CertPool
 }
 
-func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, error)) *courier {
+func newDeliverer(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, error)) *deliverer {
 	d := newDialer(allow)
-	return &courier{dialer: d, open: open, client: &http.Client{
+	return &deliverer{dialer: d, open: open, client: &http.Client{
 		// No proxy is used: it would resolve names itself, so the destination could not be checked.
 		Transport: &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true, TLSHandshakeTimeout: 10 * time.Second, MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
@@ -46,13 +46,13 @@ func newCourier(allow func(netip.Addr) bool, open func(*fsm.Secret) (string, err
 
 // send delivers a notification to all receivers of a channel. Its error omits the secrets in the
 // address.
-func (c *courier) send(ctx context.Context, address string, v fsm.View, content Content) error {
+func (c *deliverer) send(ctx context.Context, address string, v fsm.View, content Content) error {
 	return failure(c.sendEach(ctx, address, v, content, func(string) bool { return false }))
 }
 
 // sendEach delivers a notification to each receiver that is not skipped, regardless of how the others
 // fare.
-func (c *courier) sendEach(ctx context.Context, address string, v fsm.View, content Content, skip func(receiver string) bool) []outcome {
+func (c *deliverer) sendEach(ctx context.Context, address string, v fsm.View, content Content, skip func(receiver string) bool) []outcome {
 	to, err := channel.Parse(address)
 	if err != nil {
 		return []outcome{{err: err, permanent: true}}
@@ -70,7 +70,7 @@ func (c *courier) sendEach(ctx context.Context, address string, v fsm.View, cont
 	return all
 }
 
-func (c *courier) post(ctx context.Context, p post, kind channel.Kind) outcome {
+func (c *deliverer) post(ctx context.Context, p post, kind channel.Kind) outcome {
 	ctx, cancel := context.WithTimeout(ctx, tryFor)
 	defer cancel()
 	r, err := p.request(ctx)

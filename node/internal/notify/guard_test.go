@@ -78,10 +78,10 @@ func TestDialerConnectsToWhatItHasChecked(t *testing.T) {
 	}
 }
 
-// confine restricts a courier to a fake network that contains only the test's server, as
+// confine restricts a deliverer to a fake network that contains only the test's server, as
 // example.com in the lab's network. No DNS lookup is made and no other address is dialed, even if
 // the guard allows it.
-func confine(t *testing.T, c *courier, server net.Addr) {
+func confine(t *testing.T, c *deliverer, server net.Addr) {
 	const lab = "192.168.1.20"
 	c.dialer.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		ip, err := netip.ParseAddr(strings.NewReplacer("example.com", lab, "inside.example", "127.0.0.1").Replace(host))
@@ -111,7 +111,7 @@ func TestRedirectsPassTheGuard(t *testing.T) {
 		}
 	}))
 	defer hook.Close()
-	c := newCourier(nil, nil)
+	c := newDeliverer(nil, nil)
 	confine(t, c, hook.Listener.Addr())
 	for path, problem := range map[string]string{
 		"/post?to=http://example.com:81/end": "",

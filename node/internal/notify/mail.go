@@ -20,7 +20,7 @@ import (
 
 // mail sends a separate email to each recipient, because a mail server's rejection of one recipient
 // would cancel a common one.
-func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, content Content) []outcome {
+func (c *deliverer) mail(ctx context.Context, to channel.Channel, v fsm.View, content Content) []outcome {
 	ctx, cancel := context.WithTimeout(ctx, tryFor)
 	defer cancel()
 	from := cmp.Or(to.From, v.Delivery().MailFrom)
@@ -40,7 +40,7 @@ func (c *courier) mail(ctx context.Context, to channel.Channel, v fsm.View, cont
 }
 
 // dialMail connects to a user's mail server or, if own is empty, to the cluster's.
-func (c *courier) dialMail(ctx context.Context, own, from string, v fsm.View) (*mail.Client, error) {
+func (c *deliverer) dialMail(ctx context.Context, own, from string, v fsm.View) (*mail.Client, error) {
 	server := cmp.Or(own, v.Delivery().MailServer)
 	if server == "" || from == "" {
 		return nil, message.Err("notify.no_mail_server")
@@ -87,7 +87,7 @@ func sendLetter(client *mail.Client, from, to string, content Content) outcome {
 
 // mailOptions returns the client options for a mail server. The connection is closed when ctx is
 // done, because go-mail leaves it open after a failed login and ignores the context once connected.
-func (c *courier) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
+func (c *deliverer) mailOptions(ctx context.Context, u *url.URL) []mail.Option {
 	secure := &tls.Config{ServerName: u.Hostname(), RootCAs: c.mailRoots, MinVersion: tls.VersionTLS12}
 	dial := func(dialing context.Context, network, address string) (net.Conn, error) {
 		conn, err := c.dialer.DialContext(dialing, network, address)

@@ -78,9 +78,9 @@ func (s mailSession) Data(r io.Reader) error {
 	return errors.Join(err, readErr, s.note(m.Header.Get("Message-ID"), subject, strings.TrimSpace(string(body))))
 }
 
-// serveMail starts the only server that a courier can reach. It offers "plain", "starttls", "tls",
+// serveMail starts the only server that a deliverer can reach. It offers "plain", "starttls", "tls",
 // or STARTTLS with an "untrusted" certificate.
-func serveMail(t *testing.T, c *courier, offers string) *mailbox {
+func serveMail(t *testing.T, c *deliverer, offers string) *mailbox {
 	web := httptest.NewTLSServer(nil) // for its certificate, which names example.com
 	web.Close()
 	secure := &tls.Config{Certificates: web.TLS.Certificates}
@@ -132,9 +132,9 @@ func TestMail(t *testing.T) {
 				set.MailPassword = []fsm.SealedCopy{{Node: "n1", Data: []byte(c.sealed)}}
 			}
 			r.do("root", set)
-			courier := newCourier(nil, func(s *fsm.Secret) (string, error) { return string(s.Copies[0].Data), nil })
-			box := serveMail(t, courier, c.offers)
-			err := courier.send(t.Context(), c.to, r.state.View(), Content{ID: "n1", Title: "실행 7\r\nfailed", Text: "ValueError"})
+			deliverer := newDeliverer(nil, func(s *fsm.Secret) (string, error) { return string(s.Copies[0].Data), nil })
+			box := serveMail(t, deliverer, c.offers)
+			err := deliverer.send(t.Context(), c.to, r.state.View(), Content{ID: "n1", Title: "실행 7\r\nfailed", Text: "ValueError"})
 			if said := fmt.Sprint(err); (err == nil) != (c.problem == "") || !strings.Contains(said, c.problem) || strings.Contains(said, "s3cret") {
 				t.Errorf("the error is %v, want %q", err, c.problem)
 			}
@@ -148,11 +148,11 @@ func TestMail(t *testing.T) {
 }
 
 func TestARejectedRecipientAffectsNoOther(t *testing.T) {
-	courier := newCourier(nil, nil)
-	box := serveMail(t, courier, "plain")
+	deliverer := newDeliverer(nil, nil)
+	box := serveMail(t, deliverer, "plain")
 	const address = "smtp://example.com/?from=cvlab@lab.example&to=unknown@lab.example,full@lab.example,done@lab.example,ana@lab.example"
 	var got []string
-	for _, o := range courier.sendEach(t.Context(), address, fsm.New().View(), Content{ID: "n1", Title: "title"}, func(to string) bool { return to == "done@lab.example" }) {
+	for _, o := range deliverer.sendEach(t.Context(), address, fsm.New().View(), Content{ID: "n1", Title: "title"}, func(to string) bool { return to == "done@lab.example" }) {
 		got = append(got, fmt.Sprint(o.receiver, " failed=", o.err != nil, " permanent=", o.permanent))
 	}
 	const want = "unknown@lab.example failed=true permanent=true, full@lab.example failed=true permanent=false, ana@lab.example failed=false permanent=false"

@@ -49,13 +49,13 @@ type Options struct {
 
 // Notifier sends notifications while its machine is the leader.
 type Notifier struct {
-	o       Options
-	courier *courier
+	o         Options
+	deliverer *deliverer
 }
 
 // New returns a Notifier. It sends nothing until Run is called.
 func New(o Options) *Notifier {
-	return &Notifier{o: o, courier: newCourier(o.Allow, o.Open)}
+	return &Notifier{o: o, deliverer: newDeliverer(o.Allow, o.Open)}
 }
 
 // Run blocks until ctx is done.
@@ -184,7 +184,7 @@ func (n *Notifier) send(ctx context.Context, v fsm.View, x *fsm.Notification, sk
 		}
 	}
 	w := writer{view: v, language: languageFor(address, language), address: n.address(v)}
-	return n.courier.sendEach(ctx, address, v, w.compose(x), skip)
+	return n.deliverer.sendEach(ctx, address, v, w.compose(x), skip)
 }
 
 // languageFor returns the language in which to write to an address. Programs read webhooks, so
@@ -210,7 +210,7 @@ func (n *Notifier) Test(ctx context.Context, address, user string, language mess
 	c := Content{ID: "test-" + time.Now().UTC().Format("20060102T150405.000000000"), Cluster: name, URL: w.address}
 	c.Title, c.Text = w.say("notify.title_test", "cluster", name), w.say("notify.test", "user", user)
 	c.Events = []Event{{Event: "test", Title: c.Title, Text: c.Text, User: user}}
-	return n.courier.send(ctx, address, v, c)
+	return n.deliverer.send(ctx, address, v, c)
 }
 
 // address returns the URL of the cluster's web UI: the one that an administrator has set, or else

@@ -73,7 +73,7 @@ func (s *station) RoundTrip(r *http.Request) (*http.Response, error) {
 // lead lets a new leader deliver notifications for some time, while it runs the steps.
 func (s *station) lead(total time.Duration, steps ...func()) {
 	n := New(Options{Cluster: s, Self: "n1", Logger: slog.New(slog.DiscardHandler)})
-	n.courier.client.Transport = s
+	n.deliverer.client.Transport = s
 	ctx, cancel := context.WithTimeout(s.t.Context(), total)
 	defer cancel()
 	var running sync.WaitGroup

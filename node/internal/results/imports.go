@@ -74,8 +74,8 @@ type importing struct {
 	code   map[string]string // the digests of restored code, by those in the export
 }
 
-// arrival is one run of a batch and what becomes of it.
-type arrival struct {
+// importItem is one run of a batch and what becomes of it.
+type importItem struct {
 	run   *pastRun
 	known *fsm.Experiment // nil if nobody has imported it
 	parts []pastPart      // those that the cluster lacks
@@ -109,7 +109,7 @@ func (m *Importer) Import(ctx context.Context, q api.ImportRequest, by string, t
 	}
 	refused := now.prepareProjects(ctx, found, q)
 	for left := found; len(left) > 0; {
-		var batch []*arrival
+		var batch []*importItem
 		batch, left = m.nextBatch(ctx, left, q, refused)
 		if !q.DryRun {
 			err = now.take(ctx, batch)
@@ -145,11 +145,11 @@ func (m *Importer) newStage() (string, error) {
 
 // nextBatch takes the first runs and says of each what there is to do. refused holds the reasons
 // why runs cannot be added.
-func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.ImportRequest, refused map[*pastRun]error) (batch []*arrival, left []*pastRun) {
+func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.ImportRequest, refused map[*pastRun]error) (batch []*importItem, left []*pastRun) {
 	v := m.Member.State().View()
 	for size := int64(0); len(found) > 0 && len(batch) < batchRuns && size < batchBytes; found = found[1:] {
 		r := found[0]
-		a := &arrival{run: r}
+		a := &importItem{run: r}
 		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: r.count(), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
 		a.known, a.parts = r.match(v, q.Project != "")
 		if a.known == nil {
@@ -217,8 +217,8 @@ func (m *Importer) has(run runs.Ref) bool {
 }
 
 // take brings the files of a batch, makes them durable, commits the experiments and puts the files in their place, in this order.
-func (m *importing) take(ctx context.Context, batch []*arrival) error {
-	var coming []*arrival
+func (m *importing) take(ctx context.Context, batch []*importItem) error {
+	var coming []*importItem
 	var claimed int64
 	for i, a := range batch {
 		if a.line.State != api.ImportNew || a.err != nil {
@@ -245,7 +245,7 @@ func (m *importing) take(ctx context.Context, batch []*arrival) error {
 }
 
 // each does a step for the runs to which nothing has happened yet; its error is the context's.
-func each(ctx context.Context, batch []*arrival, step func(context.Context, *arrival) error) error {
+func each(ctx context.Context, batch []*importItem, step func(context.Context, *importItem) error) error {
 	var g errgroup.Group
 	g.SetLimit(importedAtOnce)
 	for _, a := range batch {
@@ -260,7 +260,7 @@ func each(ctx context.Context, batch []*arrival, step func(context.Context, *arr
 }
 
 // settle stores a run whose copy is complete, and gives the copy the number of its experiment.
-func (m *importing) settle(ctx context.Context, a *arrival) (err error) {
+func (m *importing) settle(ctx context.Context, a *importItem) (err error) {
 	c := m.command(ctx, a)
 	if a.known == nil {
 		res, err := m.commit(ctx, c)
@@ -312,10 +312,12 @@ func (m *importing) placeRecords(ctx context.Context, records []pastFile, run ru
 	return errors.Join(err, supervisor.Bury(dir))
 }
 
-func (a *arrival) staged(p pastPart) string { return filepath.Join(a.files, strconv.Itoa(p.attempt)) }
+func (a *importItem) staged(p pastPart) string {
+	return filepath.Join(a.files, strconv.Itoa(p.attempt))
+}
 
 // told is the line about a run.
-func (a *arrival) told() api.Imported {
+func (a *importItem) told() api.Imported {
 	if a.err != nil {
 		a.line.State, a.line.Message = api.ImportLeftOut, a.err.Error()
 	}
@@ -323,7 +325,7 @@ func (a *arrival) told() api.Imported {
 }
 
 // command returns the command that stores a run, after restoring its code if it has any.
-func (m *importing) command(ctx context.Context, a *arrival) *fsm.Import {
+func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 	r := a.run
 	c := &fsm.Import{Node: m.Member.ID(), Origin: r.origin, Spec: r.spec(), StartedAt: r.started.UTC(), EndedAt: r.ended.UTC(), Class: r.class, Message: message.Plain(r.message)}
 	var err error
@@ -358,7 +360,7 @@ func (m *importing) commit(ctx context.Context, c fsm.Command) (fsm.Result, erro
 }
 
 // copy brings a run's files to its place in the stage, as the run itself would have left them.
-func (m *importing) copy(ctx context.Context, a *arrival) error {
+func (m *importing) copy(ctx context.Context, a *importItem) error {
 	for _, p := range a.parts {
 		dir, mode := a.staged(p), fs.FileMode(0o755)
 		if a.run.export != nil { // it may be of a private project, and its files are not masked

@@ -54,9 +54,9 @@ type Shortage struct {
 }
 
 const (
-	// aftermath is how long after a shortage a failure is still attributed to it. A program with
-	// several processes can take that long to notice an error and exit.
-	aftermath = 2 * time.Minute
+	// attributionWindow is how long after a shortage a failure is still attributed to it. A program
+	// with several processes can take that long to notice an error and exit.
+	attributionWindow = 2 * time.Minute
 	// maxSpans bounds the log.
 	maxSpans = 64
 )
@@ -82,7 +82,7 @@ func (l *Log) record(s Shortage, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.spans {
-		if old := &l.spans[i]; old.Kind == s.Kind && old.Culprit == s.Culprit && now.Sub(old.last) < aftermath {
+		if old := &l.spans[i]; old.Kind == s.Kind && old.Culprit == s.Culprit && now.Sub(old.last) < attributionWindow {
 			old.Bytes, old.Files, old.Share, old.last = max(old.Bytes, s.Bytes), max(old.Files, s.Files), s.Share, now
 			return
 		}
@@ -116,7 +116,7 @@ func (l *Log) Explain(ctx context.Context, kind Kind, token fsm.Token, started, 
 	for i := range l.spans {
 		s := &l.spans[i]
 		switch {
-		case s.Kind != kind, s.last.Before(started), ended.Sub(s.last) > aftermath, s.first.Sub(ended) > aftermath:
+		case s.Kind != kind, s.last.Before(started), ended.Sub(s.last) > attributionWindow, s.first.Sub(ended) > attributionWindow:
 		case s.Culprit.Token == token:
 			return s.Shortage, true
 		case best == nil, best.Culprit == Culprit{}, s.Culprit != Culprit{} && s.last.After(best.last):

@@ -76,7 +76,7 @@ type fileWait struct {
 	waits bool
 }
 
-// observe records a sample. The two thresholds keep the verdict from flapping.
+// observe records a sample. The two thresholds keep the assessment from flapping.
 func (f *fileWait) observe(blocked bool) {
 	const weight = 0.1
 	f.share *= 1 - weight

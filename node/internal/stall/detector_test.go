@@ -123,7 +123,7 @@ func TestSlowdown(t *testing.T) {
 		t.Errorf("below the factor: %+v", s)
 	}
 	if s := slowdown(60, []float64{10}, false); s != nil {
-		t.Errorf("one twin: %+v", s)
+		t.Errorf("one sibling: %+v", s)
 	}
 }
 

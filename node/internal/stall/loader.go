@@ -21,7 +21,8 @@ const (
 	contended = 0.2
 )
 
-// LoaderWait is the verdict on an attempt whose GPU waits for data, as it appears in health reports.
+// LoaderWait is the assessment of an attempt whose GPU waits for data, as it appears in health
+// reports.
 type LoaderWait struct {
 	// Percent and Utilization are multiples of 5, because each change is gossiped at once.
 	Percent     int    `json:"p"`
@@ -35,19 +36,19 @@ type loaderSample map[uint64]*stack.LoaderCounters
 
 // loaderWindow judges an attempt's recent samples. It reads no clock and does no I/O.
 type loaderWindow struct {
-	samples []loaderSample
-	verdict LoaderWait
+	samples    []loaderSample
+	assessment LoaderWait
 }
 
-// observe adds a sample and updates the verdict. utilization holds the mean of each of the
+// observe adds a sample and updates the assessment. utilization holds the mean of each of the
 // attempt's GPUs during the window, between 0 and 1.
 func (w *loaderWindow) observe(s loaderSample, utilization []float64) {
 	w.samples = append(w.samples[max(0, len(w.samples)-windowSamples):], s)
 	margin := 0.0
-	if w.verdict.Percent > 0 {
+	if w.assessment.Percent > 0 {
 		margin = hysteresis
 	}
-	w.verdict = LoaderWait{}
+	w.assessment = LoaderWait{}
 	worst, trainings := w.worst(highWait - margin)
 	if worst.share == 0 || len(utilization) == 0 {
 		return
@@ -56,7 +57,7 @@ func (w *loaderWindow) observe(s loaderSample, utilization []float64) {
 	// the number of ranks may be unused.
 	used := slices.Sorted(slices.Values(utilization))[max(0, len(utilization)-trainings)]
 	if used < lowUtilization+margin {
-		w.verdict = LoaderWait{Percent: percent(worst.share), Utilization: percent(used), Workers: worst.workers, Limit: w.limit(worst)}
+		w.assessment = LoaderWait{Percent: percent(worst.share), Utilization: percent(used), Workers: worst.workers, Limit: w.limit(worst)}
 	}
 }
 
@@ -136,7 +137,7 @@ func (w *loaderWindow) limit(x waiting) string {
 	return api.LoaderWorkers
 }
 
-// show converts a verdict to its API form. It returns nil for the zero value.
+// show converts an assessment to its API form. It returns nil for the zero value.
 func (l LoaderWait) show() *api.LoaderWait {
 	if l.Percent == 0 {
 		return nil

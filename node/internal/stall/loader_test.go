@@ -73,12 +73,12 @@ func TestLoaderAdvice(t *testing.T) {
 	} {
 		var w loaderWindow
 		for i := range windowSamples + 1 {
-			if w.verdict != (LoaderWait{}) {
+			if w.assessment != (LoaderWait{}) {
 				t.Errorf("%s: advice after %d samples", name, i)
 			}
 			w.observe(sampleAt(float64(10*i+5), c.ranks...), c.utilization)
 		}
-		if got := w.verdict.show(); (got == nil) != (c.limit == "") || got != nil && (got.Limit != c.limit || !strings.Contains(got.Sentence, c.text)) {
+		if got := w.assessment.show(); (got == nil) != (c.limit == "") || got != nil && (got.Limit != c.limit || !strings.Contains(got.Sentence, c.text)) {
 			t.Errorf("%s: got %+v, want %q with %q", name, got, c.limit, c.text)
 		}
 	}
@@ -92,7 +92,7 @@ func TestLoaderAdviceFollowsRecentWaits(t *testing.T) {
 		for range samples {
 			total.Elapsed += elapsed
 			total.Waited[0] += waited
-			if w.observe(loaderSample{1: new(total)}, []float64{0.3}); w.verdict.Percent > 0 {
+			if w.observe(loaderSample{1: new(total)}, []float64{0.3}); w.assessment.Percent > 0 {
 				advised++
 			}
 		}
@@ -107,7 +107,7 @@ func TestLoaderAdviceFollowsRecentWaits(t *testing.T) {
 	if run(windowSamples, 10, 4); run(20, 10, 2.2) != 20 {
 		t.Error("the advice did not stay just below the threshold")
 	}
-	if run(windowSamples/2, 0, 0); w.verdict.Percent > 0 {
+	if run(windowSamples/2, 0, 0); w.assessment.Percent > 0 {
 		t.Error("the advice outlasts the use of the loader")
 	}
 }

@@ -36,7 +36,7 @@ func (w *Watcher) watchLoaders(ctx context.Context, token fsm.Token) {
 		}
 		window.observe(sample, w.o.Utilization(gpus, windowSamples*w.every))
 		w.mu.Lock()
-		w.loaders[token] = window.verdict
+		w.loaders[token] = window.assessment
 		w.mu.Unlock()
 	}
 }

@@ -94,14 +94,14 @@ func twinEpochs(v fsm.View, e *fsm.Experiment, all map[uint64]Measured) (times [
 		return nil
 	}
 	for i := max(0, e.Ordinal-twinWindow); i < min(b.Count, e.Ordinal+twinWindow+1); i++ {
-		switch twin := v.Experiment(b.Member(i)); {
-		case twin == nil || twin.ID == e.ID:
-		case twin.Status == fsm.Running:
-			if seconds, ok := epochTime(all[twin.ID]); ok {
+		switch sibling := v.Experiment(b.Member(i)); {
+		case sibling == nil || sibling.ID == e.ID:
+		case sibling.Status == fsm.Running:
+			if seconds, ok := epochTime(all[sibling.ID]); ok {
 				times = append(times, seconds)
 			}
-		case twin.Status == fsm.Completed && twin.Attempts == 1 && twin.Results != nil && twin.Results.Epoch > 0:
-			times = append(times, twin.EndedAt.Sub(twin.StartedAt).Seconds()/float64(twin.Results.Epoch))
+		case sibling.Status == fsm.Completed && sibling.Attempts == 1 && sibling.Results != nil && sibling.Results.Epoch > 0:
+			times = append(times, sibling.EndedAt.Sub(sibling.StartedAt).Seconds()/float64(sibling.Results.Epoch))
 		}
 	}
 	return times

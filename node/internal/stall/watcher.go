@@ -32,7 +32,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Status is the verdict on an attempt, as it appears in health reports.
+// Status is the assessment of an attempt, as it appears in health reports.
 type Status struct {
 	Token fsm.Token `json:"t"`
 	// Since is the Unix time of the last progress of a stalled attempt, and otherwise 0.
@@ -45,8 +45,8 @@ type Status struct {
 	Loader LoaderWait `json:"d,omitzero"`
 }
 
-// verdict is the published state of a watched attempt.
-type verdict struct {
+// assessment is the published state of a watched attempt.
+type assessment struct {
 	Status
 	overdue bool
 }
@@ -58,7 +58,7 @@ type Watcher struct {
 	machine *machine
 
 	mu      sync.Mutex
-	watched map[fsm.Token]verdict
+	watched map[fsm.Token]assessment
 	loaders map[fsm.Token]LoaderWait
 }
 
@@ -76,7 +76,7 @@ func New(o Options) *Watcher {
 	o.Floor = cmp.Or(o.Floor, DefaultFloor)
 	every := min(max(o.Floor/samplesPerFloor, 50*time.Millisecond), DefaultFloor/samplesPerFloor)
 	return &Watcher{
-		o: o, every: every, watched: map[fsm.Token]verdict{}, loaders: map[fsm.Token]LoaderWait{},
+		o: o, every: every, watched: map[fsm.Token]assessment{}, loaders: map[fsm.Token]LoaderWait{},
 		machine: &machine{runner: o.Runner, runsDir: o.RunsDir, maxAge: every},
 	}
 }
@@ -129,18 +129,18 @@ func running(a *fsm.Attempt) (nodes []string) {
 }
 
 // claim reports whether an attempt was not in one of w's maps yet, and adds it.
-func claim[V any](w *Watcher, verdicts map[fsm.Token]V, token fsm.Token) bool {
+func claim[V any](w *Watcher, assessments map[fsm.Token]V, token fsm.Token) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	v, watched := verdicts[token]
-	verdicts[token] = v
+	v, watched := assessments[token]
+	assessments[token] = v
 	return !watched
 }
 
-func release[V any](w *Watcher, verdicts map[fsm.Token]V, token fsm.Token) {
+func release[V any](w *Watcher, assessments map[fsm.Token]V, token fsm.Token) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(verdicts, token)
+	delete(assessments, token)
 }
 
 // Statuses returns the attempts that are stalled or wait for files or data, ordered by token.
@@ -302,7 +302,7 @@ func (r record) longestPause() time.Duration {
 }
 
 func (w *Watcher) publish(token fsm.Token, r record, p policy, waitsForFiles bool) {
-	v := verdict{Status: Status{Token: token, WaitsForFiles: waitsForFiles}, overdue: r.Detector.overdue(p)}
+	v := assessment{Status: Status{Token: token, WaitsForFiles: waitsForFiles}, overdue: r.Detector.overdue(p)}
 	if r.Detector.stalled(p) {
 		v.Since, v.Longest = r.Since.Unix(), int64(r.longestPause().Seconds())
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
+	"github.com/deveronica/cvlab/node/internal/inputs"
 	"github.com/deveronica/cvlab/node/internal/peer"
-	"github.com/deveronica/cvlab/node/internal/travel"
 )
 
 // Options holds the dependencies of a Service.
@@ -23,8 +23,8 @@ type Options struct {
 	Member  *cluster.Member
 	Peers   *peer.Client
 	Archive *archive.Archive
-	Trees   *travel.API
-	Cache   *travel.Space
+	Trees   *inputs.API
+	Cache   *inputs.Space
 	Budget  *diskbudget.Budget
 	// Health returns the machines' last reports.
 	Health func() map[string]sched.Health

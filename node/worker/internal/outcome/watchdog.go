@@ -17,8 +17,8 @@ var (
 		// Gloo.
 		`Timed out waiting (?P<ms>\d+)ms for (?:send|recv) operation`,
 	}, "|"))
-	// aftermath matches exceptions that are no cause of a timeout, besides those of consequence.
-	aftermath = pattern(`NCCL communicator was aborted|^[\w.]*Warning\b`)
+	// afterTimeout matches exceptions that are no cause of a timeout, besides those of consequence.
+	afterTimeout = pattern(`NCCL communicator was aborted|^[\w.]*Warning\b`)
 	// crash matches failures of a rank that leave no Python traceback.
 	crash = pattern(`CUDA error: |Segmentation fault|Signal (?:7|11) \(SIG`)
 )
@@ -29,7 +29,7 @@ var (
 func CollectiveTimeout(tail []byte) (waited time.Duration, found bool) {
 	matches := collectiveTimeout().FindAllSubmatch(tail, -1)
 	own := func(r raised) bool {
-		return !consequence().MatchString(r.text) && !collectiveTimeout().MatchString(r.text) && !aftermath().MatchString(r.text)
+		return !consequence().MatchString(r.text) && !collectiveTimeout().MatchString(r.text) && !afterTimeout().MatchString(r.text)
 	}
 	if matches == nil || crash().Match(tail) || slices.ContainsFunc(exceptions(shownLines(tail)), own) {
 		return 0, false

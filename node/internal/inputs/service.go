@@ -1,9 +1,9 @@
-// Package travel makes a machine's datasets and environments match the replicated state.
+// Package inputs makes a machine's datasets and environments match the replicated state.
 //
 // It scans directories for users, adopts identical originals, fetches the trees that the state
 // wants here, evicts copies, and reports to the planner. Package trees owns the disk, and package
 // treesync the network. See DESIGN.md.
-package travel
+package inputs
 
 import (
 	"context"

@@ -8,17 +8,17 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// Traveler is the component that receives this machine's datasets and environments.
-type Traveler interface {
-	// Travel returns the current status. It is called every second and must not block.
-	Travel() sched.InputStatus
-	// TravelChanged returns a channel that is closed when a directory check has a new result, so
-	// that the leader learns of it at once. It is called before Travel.
-	TravelChanged() <-chan struct{}
+// InputSource is the component that receives this machine's datasets and environments.
+type InputSource interface {
+	// InputStatus returns the current status. It is called every second and must not block.
+	InputStatus() sched.InputStatus
+	// InputsChanged returns a channel that is closed when a directory check has a new result, so
+	// that the leader learns of it at once. It is called before InputStatus.
+	InputsChanged() <-chan struct{}
 }
 
-// travelReport is sched.InputStatus in a Report. Older versions ignore it.
-type travelReport struct {
+// inputReport is sched.InputStatus in a Report. Older versions ignore it.
+type inputReport struct {
 	Transfers []transferReport `json:"t,omitempty"`
 	Room      *int64           `json:"o,omitempty"` // bytes
 	Rate      int64            `json:"r,omitempty"` // bytes per second
@@ -40,8 +40,8 @@ const (
 	maxDirectories = 1000 // each of Has and Lacks
 )
 
-func newTravelReport(t sched.InputStatus) travelReport {
-	r := travelReport{Rate: t.Rate}
+func newInputReport(t sched.InputStatus) inputReport {
+	r := inputReport{Rate: t.Rate}
 	if t.RoomKnown {
 		r.Room = &t.Room
 	}
@@ -59,7 +59,7 @@ func newTravelReport(t sched.InputStatus) travelReport {
 	return r
 }
 
-func (r travelReport) travel() sched.InputStatus {
+func (r inputReport) status() sched.InputStatus {
 	t := sched.InputStatus{Rate: r.Rate}
 	if r.Room != nil {
 		t.Room, t.RoomKnown = *r.Room, true
@@ -80,7 +80,7 @@ func (r travelReport) travel() sched.InputStatus {
 }
 
 // incoming returns the transfers in their API form.
-func (r travelReport) incoming() (list []api.Incoming) {
+func (r inputReport) incoming() (list []api.Incoming) {
 	for _, x := range r.Transfers {
 		list = append(list, api.Incoming{Tree: x.Tree, TransferProgress: api.NewTransferProgress(x.Done, x.Total, x.Rate)})
 	}

@@ -1,4 +1,4 @@
-package travel
+package inputs
 
 import (
 	"context"
@@ -33,8 +33,8 @@ type Reporter struct {
 	rate        atomic.Int64 // of the last sizable transfer
 }
 
-// Travel implements health.Traveler.
-func (r *Reporter) Travel() sched.InputStatus {
+// InputStatus implements health.InputSource.
+func (r *Reporter) InputStatus() sched.InputStatus {
 	t := sched.InputStatus{Directories: r.directories.results()}
 	if m := r.space.last.Load(); m != nil {
 		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
@@ -57,8 +57,8 @@ func (r *Reporter) Travel() sched.InputStatus {
 	return t
 }
 
-// TravelChanged implements health.Traveler.
-func (r *Reporter) TravelChanged() <-chan struct{} {
+// InputsChanged implements health.InputSource.
+func (r *Reporter) InputsChanged() <-chan struct{} {
 	d := r.directories
 	d.mu.Lock()
 	defer d.mu.Unlock()

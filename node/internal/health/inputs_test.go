@@ -13,16 +13,16 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func encodeTravel(t *testing.T, travel sched.InputStatus) []byte {
+func encodeInputs(t *testing.T, inputs sched.InputStatus) []byte {
 	t.Helper()
-	payload, err := Report{Travel: newTravelReport(travel)}.Encode()
+	payload, err := Report{Inputs: newInputReport(inputs)}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return payload
 }
 
-func TestTravelReachesThePlanner(t *testing.T) {
+func TestInputStatusReachesThePlanner(t *testing.T) {
 	for name, want := range map[string]sched.InputStatus{
 		"nothing":    {},
 		"full cache": {RoomKnown: true},
@@ -31,7 +31,7 @@ func TestTravelReachesThePlanner(t *testing.T) {
 			Room:      7 << 30, RoomKnown: true, Rate: 9, Directories: map[string]bool{"here": true, "missing": false},
 		},
 	} {
-		got, err := new(Cache).Get(&fsm.Node{ID: "n"}, encodeTravel(t, want))
+		got, err := new(Cache).Get(&fsm.Node{ID: "n"}, encodeInputs(t, want))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,20 +41,20 @@ func TestTravelReachesThePlanner(t *testing.T) {
 	}
 }
 
-func TestTravelNeverOverflowsAReport(t *testing.T) {
-	travel := sched.InputStatus{Directories: map[string]bool{}}
+func TestInputStatusNeverOverflowsAReport(t *testing.T) {
+	inputs := sched.InputStatus{Directories: map[string]bool{}}
 	for i := range 10_000 {
-		travel.Directories[sched.Directory{User: "ana", Path: strconv.Itoa(i)}.Key()] = i%2 == 0
-		travel.Transfers = append(travel.Transfers, sched.Transfer{Tree: strings.Repeat("f", 64), Done: 1 << 40, Total: 1 << 41, Rate: 1 << 30})
+		inputs.Directories[sched.Directory{User: "ana", Path: strconv.Itoa(i)}.Key()] = i%2 == 0
+		inputs.Transfers = append(inputs.Transfers, sched.Transfer{Tree: strings.Repeat("f", 64), Done: 1 << 40, Total: 1 << 41, Rate: 1 << 30})
 	}
-	if size := len(encodeTravel(t, travel)); size > membership.MaxPayload/2 {
+	if size := len(encodeInputs(t, inputs)); size > membership.MaxPayload/2 {
 		t.Errorf("the report has %d bytes", size)
 	}
 }
 
 func TestDeviceShowsTransfersWhileItIsHeard(t *testing.T) {
 	v, n := fsm.New().View(), &fsm.Node{ID: "n"}
-	h := membership.Health{Payload: encodeTravel(t, sched.InputStatus{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
+	h := membership.Health{Payload: encodeInputs(t, sched.InputStatus{Transfers: []sched.Transfer{{Tree: "a", Done: 25, Total: 100, Rate: 10}}})}
 	want := []api.Incoming{{Tree: "a", TransferProgress: api.TransferProgress{Done: 25, Total: 100, Fraction: 0.25, Rate: 10, Left: new(8.0)}}}
 	if diff := cmp.Diff(want, Device(v, n, h, true).Incoming); diff != "" {
 		t.Error(diff)

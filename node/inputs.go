@@ -8,15 +8,15 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
+	"github.com/deveronica/cvlab/node/internal/inputs"
 	"github.com/deveronica/cvlab/node/internal/localtoken"
-	"github.com/deveronica/cvlab/node/internal/travel"
 	"github.com/deveronica/cvlab/node/worker"
 )
 
-// openTravel opens the cache of datasets and environments. It needs the archive and n.peers.
-func (n *Node) openTravel() (err error) {
+// openInputs opens the cache of datasets and environments. It needs the archive and n.peers.
+func (n *Node) openInputs() (err error) {
 	logger := n.o.Logger.With("component", "travel")
-	n.travel, err = travel.Open(travel.Options{
+	n.inputs, err = inputs.Open(inputs.Options{
 		DataDir: n.o.DataDir, Member: n.member, Peers: n.peers, Who: mesh.PeerID, Logger: logger,
 		Accounts: worker.NewAccountFinder(filepath.Join(n.o.DataDir, worker.RunsDir), logger), NodeUser: localtoken.Account(),
 		NoExec: n.o.NoExec || !n.unable.IsZero(), Glibc: n.glibc,

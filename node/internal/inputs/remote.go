@@ -1,4 +1,4 @@
-package travel
+package inputs
 
 import (
 	"cmp"
@@ -154,7 +154,7 @@ func (a *API) Caches(ctx context.Context, nodes []string) map[string]server.Cach
 func (a *API) status(context.Context, struct{}) (server.CacheStatus, error) {
 	m := a.space.measured()
 	status := server.CacheStatus{Used: m.used, Limit: cmp.Or(a.opts.Size, m.used+max(0, a.space.available(m, 0, a.space.yieldable())))}
-	for _, t := range a.reporter.Travel().Transfers {
+	for _, t := range a.reporter.InputStatus().Transfers {
 		status.Incoming = append(status.Incoming, api.Incoming{Tree: t.Tree, TransferProgress: api.NewTransferProgress(t.Done, t.Total, t.Rate)})
 	}
 	status.Added = map[string]int{}
