@@ -164,7 +164,8 @@ func (d *duplicates) proveDuplicate(ctx context.Context, c membership.Conflict) 
 			who[i] = d.instance
 			continue
 		}
-		if who[i] = d.askWho(ctx, c.Node, addr, ""); who[i] == "" {
+		who[i] = d.askWho(ctx, c.Node, addr, "")
+		if who[i] == "" {
 			return
 		}
 	}

@@ -114,7 +114,8 @@ func (f *freshnessTracker) keepFresh(ctx context.Context) error {
 		var again <-chan time.Time
 		if _, led := f.leader.Leader(); !led {
 			left := max(f.leader.WithoutLeader()-f.leader.Missing(time.Now()), time.Until(patience))
-			if again = time.After(left); left <= 0 {
+			again = time.After(left)
+			if left <= 0 {
 				if now == Fresh {
 					f.fresh.since(f.clock.Now().Add(-f.leader.Missing(time.Now())))
 				}
@@ -132,7 +133,8 @@ func (f *freshnessTracker) keepFresh(ctx context.Context) error {
 				f.fresh.set(Fresh)
 				continue
 			}
-			if stalled = errors.Is(err, ErrStalled); stalled {
+			stalled = errors.Is(err, ErrStalled)
+			if stalled {
 				f.fresh.set(f.lastKnown()) // even the leader cannot confirm the latest state
 			}
 			again = time.After(retryFresh)

@@ -108,7 +108,8 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	}
 	all, err := g.commit(context.WithoutCancel(ctx), fsm.Entry{Command: c})
 	// The entire group, e.g. after a state rollback.
-	if group.results, group.err = all.Group, err; err == nil && all.Refused() {
+	group.results, group.err = all.Group, err
+	if err == nil && all.Refused() {
 		group.results = slices.Repeat([]fsm.Result{all}, len(group.entries))
 	}
 }

@@ -116,7 +116,8 @@ func (c *Clocks) agreed(moment, own time.Time, members int, dated time.Time) (no
 		dated = c.certain.now(moment)
 	}
 	now, certain = agree(own, all, dated)
-	if certain = certain && 2*len(all) > members; certain {
+	certain = certain && 2*len(all) > members
+	if certain {
 		c.certain = sighting{now, moment}
 	}
 	return now, certain

@@ -66,7 +66,8 @@ func tracksBest(series, other []Bucket, goal fsm.Goal) bool {
 			break
 		}
 		for ; len(other) > 0 && other[0].To <= p.To; other = other[1:] {
-			if latest = other[0].Last; goal.Better(latest, best) {
+			latest = other[0].Last
+			if goal.Better(latest, best) {
 				best = latest
 			}
 		}

@@ -59,7 +59,8 @@ func (c *Course) add(at float64) {
 	case at < c.lowest[0]:
 		c.lowest = [2]float64{at, c.lowest[0]}
 	case at > c.lowest[0]:
-		if c.lowest[1] = min(c.lowest[1], at); at > c.last {
+		c.lowest[1] = min(c.lowest[1], at)
+		if at > c.last {
 			c.reached = max(c.reached, at)
 		}
 	}

@@ -199,7 +199,8 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 		}
 		first, known := cut.Steps[s.Key]
 		c.again = !known || first <= s.All.From
-		if again = again || known && c.again; c.n > 0 {
+		again = again || known && c.again
+		if c.n > 0 {
 			list = append(list, c)
 		}
 	}

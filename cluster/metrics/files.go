@@ -45,7 +45,8 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			}
 			return fs.SkipDir // removed or unreadable
 		}
-		if seen++; seen > maxEntries {
+		seen++
+		if seen > maxEntries {
 			return fs.SkipAll
 		}
 		if e.IsDir() {

@@ -75,7 +75,8 @@ func (r *textReader) Feed(data []byte, sink Sink) {
 		return
 	}
 	r.start = append(r.start, data...)
-	if r.some = r.some || len(bytes.TrimLeft(data, blank)) > 0; r.some && len(r.start) > startBytes {
+	r.some = r.some || len(bytes.TrimLeft(data, blank)) > 0
+	if r.some && len(r.start) > startBytes {
 		r.choose(sink)
 	}
 }
@@ -143,7 +144,8 @@ func mostLikely(files []runs.File) (found []string, left int) {
 	if state.Path != "" {
 		found = append(found, state.Path)
 	}
-	if found = withoutJournaled(found); len(found) > MaxFiles {
+	found = withoutJournaled(found)
+	if len(found) > MaxFiles {
 		slices.SortStableFunc(found, func(a, b string) int { return cmp.Compare(likely(a), likely(b)) })
 		found, left = found[:MaxFiles], len(found)-MaxFiles
 	}

@@ -47,7 +47,8 @@ func prefixes(name string, f io.ReaderAt, size int64, like map[string]runs.Prefi
 		for name, points := range s.pending {
 			sum := found[name]
 			for _, p := range points {
-				if values++; like == nil || sum.Values < like[name].Values {
+				values++
+				if like == nil || sum.Values < like[name].Values {
 					sum = runs.Prefix{Values: sum.Values + 1, Sum: (sum.Sum ^ math.Float32bits(float32(p.Value))) * 16777619}
 					found[name] = sum
 				}

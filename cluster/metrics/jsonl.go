@@ -73,7 +73,8 @@ func (r *jsonReader) object(object map[string]any, sink Sink) {
 			}
 		}
 		if kindOf(names) != curves {
-			if r.odd++; r.odd > maxHeld { // the first rows may describe the machine
+			r.odd++
+			if r.odd > maxHeld { // the first rows may describe the machine
 				r.kind = things
 			}
 			n.discard()

@@ -52,7 +52,8 @@ func (r *Run) lookAtStores(ctx context.Context, files []runs.File, now time.Time
 	deadline := time.Now().Add(limit)
 	for _, store := range stores[:min(len(stores), maxStores)] {
 		news, failure := r.lookAtStore(ctx, deadline, store, now, complete)
-		if changed = changed || news; !errors.Is(failure, fs.ErrNotExist) {
+		changed = changed || news
+		if !errors.Is(failure, fs.ErrNotExist) {
 			err = errors.Join(err, failure)
 		}
 	}
@@ -150,7 +151,8 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 		}
 		s.pending[v.Name] = append(s.pending[v.Name], p)
 		values++
-		if s.waiting++; s.waiting < maxWaiting {
+		s.waiting++
+		if s.waiting < maxWaiting {
 			return nil
 		}
 		setEpochs()

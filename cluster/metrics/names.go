@@ -97,7 +97,8 @@ func (r *Run) seriesLocked() []Series {
 		kept = append(kept, e)
 	}
 	for _, list := range byName {
-		if list = distinguishWandb(list); len(list) > 1 {
+		list = distinguishWandb(list)
+		if len(list) > 1 {
 			distinguish(list)
 		}
 	}

@@ -83,7 +83,8 @@ func newLabel(name string) *label {
 func (n *normalizer) label(name string) *label {
 	l := n.labels[name]
 	if l == nil {
-		if l = newLabel(name); n.labels == nil {
+		l = newLabel(name)
+		if n.labels == nil {
 			n.labels = map[string]*label{}
 		}
 		if len(n.labels) < 4*MaxKeys && len(name) <= MaxKey {
@@ -105,7 +106,8 @@ func (n *normalizer) number(l *label, v float64) {
 // text adds a cell to the current record and reports whether it was understood. If comma is set, a
 // comma is the decimal separator.
 func (n *normalizer) text(l *label, cell []byte, comma bool) bool {
-	if cell = bytes.TrimSpace(cell); len(cell) == 0 {
+	cell = bytes.TrimSpace(cell)
+	if len(cell) == 0 {
 		n.data = append(n.data, datum{label: l, blank: true})
 		return true
 	}
@@ -117,7 +119,8 @@ func (n *normalizer) text(l *label, cell []byte, comma bool) bool {
 	case ok:
 		n.number(l, v)
 	case l.wall:
-		if v = wallTime(cell); v > 0 {
+		v = wallTime(cell)
+		if v > 0 {
 			n.wall = v
 		}
 		l.wall = v > 0 || n.rows > 0 && n.at.Wall > 0 // trying each layout for each row is slow
@@ -179,7 +182,8 @@ func (n *normalizer) place(by *datum, row int) Point {
 		}
 		skipped = skipped || d.blank && d.rank > 0 && d.rank < by.rank
 	}
-	switch p.Step = by.value; {
+	p.Step = by.value
+	switch {
 	case skipped && n.counted:
 		p.Step = n.at.Step
 	case !by.local:
@@ -203,7 +207,8 @@ func (n *normalizer) place(by *datum, row int) Point {
 func (n *normalizer) emit(sink Sink) {
 	s := n.streams[n.split]
 	if s == nil {
-		if s = (&stream{tracks: map[*label]*track{}}); n.streams == nil {
+		s = (&stream{tracks: map[*label]*track{}})
+		if n.streams == nil {
 			n.streams = map[string]*stream{}
 		}
 		if len(n.streams) < MaxKeys {
@@ -227,13 +232,15 @@ func (n *normalizer) emit(sink Sink) {
 		case t == nil && (d.blank || d.null):
 			continue
 		case t == nil:
-			if t = (&track{key: d.name}); !d.shared {
+			t = (&track{key: d.name})
+			if !d.shared {
 				t.key = n.key(n.split, d.name)
 			}
 			if !n.keys.allows(t.key) {
 				continue
 			}
-			if s.begun, d.track = s.rows, t; len(s.tracks) < 4*MaxKeys {
+			s.begun, d.track = s.rows, t
+			if len(s.tracks) < 4*MaxKeys {
 				s.tracks[d.label] = t
 			}
 		case d.blank:
@@ -280,7 +287,8 @@ func (c *stepCount) train(step, epoch float64) float64 {
 		c.offset, c.first = c.offsets[epoch], step
 	case epoch > c.epoch:
 		if epoch == math.Trunc(epoch) && c.epoch == math.Trunc(c.epoch) && (step < c.last || step == c.first && step > 0) {
-			if c.offset += c.last; step == 0 {
+			c.offset += c.last
+			if step == 0 {
 				c.offset += c.interval
 			}
 			c.offsets[epoch] = c.offset
@@ -314,7 +322,8 @@ func splitNames() []string {
 
 // splitWord returns the name prefix for a word that names a split, or "".
 func splitWord(word string) string {
-	switch word = strings.ToLower(word); word {
+	word = strings.ToLower(word)
+	switch word {
 	case "train", "training", "val", "valid", "validation", "test", "testing", "eval", "dev":
 		return word
 	case "trn", "학습", "훈련":

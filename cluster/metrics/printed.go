@@ -78,7 +78,8 @@ func (r *printedReader) Feed(data []byte, sink Sink) {
 }
 
 func (r *printedReader) keep(data []byte) {
-	if r.skips = r.skips || len(r.rest)+len(data) > maxRest; r.skips {
+	r.skips = r.skips || len(r.rest)+len(data) > maxRest
+	if r.skips {
 		r.rest = r.rest[:0]
 		return
 	}
@@ -133,7 +134,8 @@ func (r *printedReader) line(text []byte, sink Sink) {
 		text = escapes().ReplaceAll(text, nil)
 	}
 	trimmed, source := bytes.TrimSpace(text), r.source
-	if r.source = bytes.HasPrefix(trimmed, []byte(`File "`)); len(trimmed) == 0 || source || r.source {
+	r.source = bytes.HasPrefix(trimmed, []byte(`File "`))
+	if len(trimmed) == 0 || source || r.source {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
@@ -305,7 +307,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) 
 	if len(n.data) == 0 {
 		return
 	}
-	if n.split = l.tag; !math.IsNaN(r.step) {
+	n.split = l.tag
+	if !math.IsNaN(r.step) {
 		n.number(n.label("step"), r.step)
 	} else if r.placed {
 		n.number(n.label("global_step"), at)
@@ -318,7 +321,8 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) 
 // is fractional within an epoch, and reports whether the line has a position of its own.
 func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
 	s, is := readSign(text)
-	if is = is && s.epoch >= 0 && !s.planned; is {
+	is = is && s.epoch >= 0 && !s.planned
+	if is {
 		heading := epochHeading().Match(text) || r.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`))
 		if !heading && len(l.values) == 0 {
 			return r.end, false
@@ -341,7 +345,8 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 			return r.end, is
 		}
 		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || l.has(func(v printedValue) bool { return v.decimal })) {
-			if r.placed, r.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil))); !is && !r.ahead {
+			r.placed, r.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil)))
+			if !is && !r.ahead {
 				r.epoch = math.NaN()
 			}
 			return r.end, true
@@ -366,7 +371,8 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 		}
 	}
 	r.fromZero = r.fromZero || s.fromZero || r.epoch == 0
-	if r.end, r.step = r.epoch, math.NaN(); r.fromZero {
+	r.end, r.step = r.epoch, math.NaN()
+	if r.fromZero {
 		r.end++
 	}
 	return r.end - 1 + c.part(), true

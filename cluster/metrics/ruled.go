@@ -136,7 +136,8 @@ func (r *ruledReader) locate(m RuleMatch) Point {
 		p.Epoch = epoch
 	}
 	if step, has := m.Values[stepName]; has && finite(step) {
-		if p.Step = step; finite(p.Epoch) {
+		p.Step = step
+		if finite(p.Epoch) {
 			p.Step = r.steps[m.Rule].train(step, p.Epoch)
 		}
 	}
@@ -177,7 +178,8 @@ func (r *ruledReader) notePosition(_ string, p Point) {
 func (r *ruledReader) guessed(name string, p Point) {
 	r.notePosition(name, p)
 	if finite(r.declared.Epoch) {
-		if p.Epoch = r.declared.Epoch; !finite(r.guessedAt) {
+		p.Epoch = r.declared.Epoch
+		if !finite(r.guessedAt) {
 			p.Step = p.Epoch
 		}
 	}

@@ -152,7 +152,8 @@ func (s *lineScanner) word(w *word, start, end int) {
 			s.best = false
 		}
 		s.trailing = s.split == "" && s.latest == "" && start > 0 && bytes.ContainsAny(s.text[start-1:start], `=(['"`)
-		if s.split = w.split; len(s.values) == 0 {
+		s.split = w.split
+		if len(s.values) == 0 {
 			s.tag, s.tagEnd = w.split, end
 		}
 	case s.previous != nil && s.previous.lower == "class" && !w.result && !w.summarizes():
@@ -205,7 +206,8 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 		return len(m[0])
 	}
 	v.value, _ = value(bytes.ReplaceAll(number, []byte(","), nil), false)
-	if v.average = v.value; m[5] != nil {
+	v.average = v.value
+	if m[5] != nil {
 		v.average, _ = value(m[5], false)
 		v.running = true
 	}
@@ -220,7 +222,8 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 // regular expression.
 func mayAssign(rest []byte) bool {
 	next := bytes.TrimPrefix(bytes.TrimLeft(rest, " \t'\")=:"), []byte("："))
-	if next = bytes.TrimLeft(next, " "); len(next) == 0 {
+	next = bytes.TrimLeft(next, " ")
+	if len(next) == 0 {
 		return false
 	}
 	if strings.IndexByte("0123456789+-(", next[0]) >= 0 {
@@ -276,7 +279,8 @@ func (s *lineScanner) name(v *printedValue, w *word, before []*word, remark stri
 	}
 	previous := s.previous
 	if first < len(before) || previous == nil {
-		if previous = nil; first > 0 {
+		previous = nil
+		if first > 0 {
 			previous = before[first-1]
 		}
 	}
@@ -309,7 +313,8 @@ func (s *lineScanner) add(v printedValue, adjacent bool) {
 	s.trailing = false
 	switch {
 	case adjacent:
-		if v.name = qualified(s.split, "_", name); len(s.values) == 0 {
+		v.name = qualified(s.split, "_", name)
+		if len(s.values) == 0 {
 			s.tag, s.tagEnd = "", 0
 		}
 	case s.split != s.tag && (worth(name) <= worthless || s.tag != ""): // not a trailing learning rate

@@ -36,7 +36,8 @@ var barAfterCells = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCom
 
 // cellSeparator returns the separator of a line that may be a header: '|', ',', ' ', or 0.
 func cellSeparator(text []byte) byte {
-	switch text = bytes.TrimSpace(withoutBar(text)); {
+	text = bytes.TrimSpace(withoutBar(text))
+	switch {
 	case bytes.HasSuffix(text, []byte("|")) || bytes.HasSuffix(text, []byte("│")):
 		return '|'
 	case bytes.Contains(text, []byte("  ")) || bytes.Contains(text, []byte("\t")):
@@ -57,7 +58,8 @@ func withoutBar(text []byte) []byte {
 }
 
 func tableCells(text []byte, separator byte) [][]byte {
-	switch text = withoutBar(text); separator {
+	text = withoutBar(text)
+	switch separator {
 	case ' ':
 		return bytes.Fields(text)
 	case '|':
@@ -86,7 +88,8 @@ func (t *printedTable) head(text []byte, words lexicon) bool {
 	var group string // Ultralytics: Box(P R mAP50) Mask(P R mAP50)
 	for _, cell := range tableCells(text, next.separator) {
 		if name, rest, opens := bytes.Cut(cell, []byte("(")); opens && !bytes.HasSuffix(cell, []byte(")")) {
-			if cell = rest; results > 0 {
+			cell = rest
+			if results > 0 {
 				group = string(name) + "_"
 			}
 		} else if !opens {

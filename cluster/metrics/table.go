@@ -184,7 +184,8 @@ func (r *tableReader) begin(line []byte) bool {
 				named = true
 			}
 		}
-		if r.kind = kindOf(names); named && r.kind == curves {
+		r.kind = kindOf(names)
+		if named && r.kind == curves {
 			r.kind = maybe
 		}
 		if r.strict && (r.kind != curves || !slices.ContainsFunc(names, fsm.IsLoss)) {
@@ -282,7 +283,8 @@ func (r *tableReader) head(names []string) {
 		}
 		l := r.norm.label(name)
 		l.shared = l.epoch // charts use it as the x-axis of every split
-		if r.labels[i] = l; l.rank > 0 && (r.step < 0 || l.rank < r.labels[r.step].rank) {
+		r.labels[i] = l
+		if l.rank > 0 && (r.step < 0 || l.rank < r.labels[r.step].rank) {
 			r.step = i
 		}
 	}

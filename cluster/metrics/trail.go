@@ -35,7 +35,8 @@ func (t *trail) see(p Point) {
 // add appends the trail of the points that follow.
 func (t *trail) add(o trail) {
 	if o.Finite {
-		if o.Widest = max(o.Widest, t.Widest, t.Tail); t.Finite {
+		o.Widest = max(o.Widest, t.Widest, t.Tail)
+		if t.Finite {
 			o.First = t.First
 		}
 		*t = o

@@ -81,7 +81,8 @@ func (h *wandbHistory) inSplit(row, values map[string]float64, split string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		key := name
 		if _, isAxis := h.latest[name]; split != "" && !isAxis && !wandbInternal(name) && !isWandbEpoch(name) {
-			if key = new(normalizer).key(split, name); h.axis(key) == "" {
+			key = new(normalizer).key(split, name)
+			if h.axis(key) == "" {
 				h.define(key, h.axis(name))
 			}
 		}
@@ -118,7 +119,8 @@ func (h *wandbHistory) point(name string, v float64) Point {
 	p := h.last
 	axis := h.axis(name)
 	if step, ok := h.latest[axis]; ok && finite(step) {
-		if p.Step = step; isWandbEpoch(axis) {
+		p.Step = step
+		if isWandbEpoch(axis) {
 			p.Epoch = step
 		}
 	}

@@ -111,7 +111,8 @@ func (w *wandbRecords) chunk(kind byte, body []byte, each func(record []byte)) {
 		w.joining, w.damaged = false, true
 	default:
 		w.record = append(w.record, body...)
-		if w.joining = kind == chunkMiddle; !w.joining {
+		w.joining = kind == chunkMiddle
+		if !w.joining {
 			each(w.record)
 		}
 	}
@@ -283,7 +284,8 @@ func ReadWandbRun(ctx context.Context, file io.Reader) (*WandbRun, error) {
 			return
 		}
 		var v any
-		if size += len(value) + len(strings.Join(key, ".")) + 64; size <= maxWandbConfig && len(key) <= maxDepth && parse(value, &v) {
+		size += len(value) + len(strings.Join(key, ".")) + 64
+		if size <= maxWandbConfig && len(key) <= maxDepth && parse(value, &v) {
 			run.Config = append(run.Config, WandbSetting{key, v})
 		}
 	}

@@ -97,7 +97,8 @@ func distinguishWandb(list []*entry) (others []*entry) {
 		if lowest < 0 {
 			lowest = rank
 		}
-		if runs[rank]++; runs[rank] > 1 {
+		runs[rank]++
+		if runs[rank] > 1 {
 			e.Key = fmt.Sprintf("run%d/%s", runs[rank], e.Key)
 		}
 		if rank != lowest {

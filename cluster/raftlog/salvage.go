@@ -58,7 +58,8 @@ func Salvage(ctx context.Context, dir string) (*Salvaged, error) {
 			s.Lost = append(s.Lost, why.Error())
 		}
 	}
-	if s.Snapshot = snapshots.best; s.Snapshot != nil {
+	s.Snapshot = snapshots.best
+	if s.Snapshot != nil {
 		s.Term = max(s.Term, s.Snapshot.Term)
 	}
 	if last, found, err := readLastIndex(dir); err == nil && found {

@@ -96,7 +96,8 @@ func (e *Epochs) note(node string, lacks int) {
 	if e.refused == nil {
 		e.refused = map[string]int{}
 	}
-	if e.refused[node] = lacks; lacks == 0 {
+	e.refused[node] = lacks
+	if lacks == 0 {
 		delete(e.refused, node)
 	}
 }
@@ -217,7 +218,8 @@ func deeds(v fsm.View) []joinproto.Deed {
 		if line.Refused || line.By == "leader" || v.Node(line.By) != nil {
 			continue
 		}
-		if all = append(all, joinproto.Deed{Index: line.Index, At: line.At, Kind: line.Kind}); len(all) == maxDeeds {
+		all = append(all, joinproto.Deed{Index: line.Index, At: line.At, Kind: line.Kind})
+		if len(all) == maxDeeds {
 			break
 		}
 	}

@@ -103,7 +103,8 @@ func walkPickle(f *io.SectionReader, storage func(key string)) Format {
 			if text, _ := in.Peek(int(min(size, 20))); len(text) > 0 && strings.Trim(string(text), "0123456789") == "" {
 				key = string(text)
 			}
-			if at += int64(size); size <= uint64(in.Buffered()) {
+			at += int64(size)
+			if size <= uint64(in.Buffered()) {
 				_, _ = in.Discard(int(size)) // buffered
 			} else {
 				in.Reset(io.NewSectionReader(f, at, f.Size()-at))

@@ -101,7 +101,8 @@ func endOfValue(text string) int {
 			if depth == 0 {
 				return i
 			}
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		case c == ',' && depth == 0:

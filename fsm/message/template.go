@@ -113,7 +113,8 @@ func (c *Catalogue) text(v any, between string) string {
 	case Message:
 		text, known := c.inner[v]
 		if !known {
-			if text = c.Text(v); c.inner != nil {
+			text = c.Text(v)
+			if c.inner != nil {
 				c.inner[v] = text
 			}
 		}

@@ -148,7 +148,8 @@ func factorOf(c *column, ranked []int) *factor {
 	counts := make([]int, len(c.values)+1)
 	distinct := 0
 	for _, i := range ranked {
-		if counts[c.at[i]+1]++; counts[c.at[i]+1] == 1 && c.at[i] != absent {
+		counts[c.at[i]+1]++
+		if counts[c.at[i]+1] == 1 && c.at[i] != absent {
 			distinct++
 		}
 	}
@@ -163,7 +164,8 @@ func factorOf(c *column, ranked []int) *factor {
 		}
 		if f.binned && v > 0 {
 			bin := seen * bins / present
-			if seen += n; bin != lastBin {
+			seen += n
+			if bin != lastBin {
 				f.levels++
 			}
 			lastBin = bin

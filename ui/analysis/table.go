@@ -172,7 +172,8 @@ func (t *Table) withRole(role string) []*column {
 func (c *column) numbers() []float64 {
 	out := make([]float64, len(c.values))
 	for i, v := range c.values {
-		if out[i] = v.number; math.IsNaN(v.number) {
+		out[i] = v.number
+		if math.IsNaN(v.number) {
 			return nil
 		}
 	}

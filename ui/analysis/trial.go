@@ -69,7 +69,8 @@ func spreadOf(trials []Trial, members []int) api.Spread {
 		case Open:
 			s.Outcomes.Open++
 		case LeftOut:
-			if s.Outcomes.LeftOut++; !math.IsNaN(trials[i].Value) {
+			s.Outcomes.LeftOut++
+			if !math.IsNaN(trials[i].Value) {
 				s.Outcomes.Interrupted++
 			}
 		}

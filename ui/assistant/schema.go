@@ -39,7 +39,8 @@ func portableSchemas(next mcp.MethodHandler) mcp.MethodHandler {
 // OpenAI does.
 func simplify(schema map[string]any) {
 	if types, ok := schema["type"].([]any); ok {
-		if types = slices.DeleteFunc(types, func(t any) bool { return t == "null" }); len(types) == 1 {
+		types = slices.DeleteFunc(types, func(t any) bool { return t == "null" })
+		if len(types) == 1 {
 			schema["type"] = types[0]
 		}
 	}

@@ -84,7 +84,8 @@ func (m *matcher) locate(goal fsm.Goal) bool {
 	}
 	found := false
 	count := func(at *place, p metrics.Point) {
-		if at.count++; !found && p.Step == step && p.Value == value {
+		at.count++
+		if !found && p.Step == step && p.Value == value {
 			m.best, at.index, found = p, at.count-1, true
 		}
 	}

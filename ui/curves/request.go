@@ -32,7 +32,8 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 	names, own := Keys(all.Series), map[string]string{}
 	q.Keys = nil
 	for _, key := range missing {
-		if own[key] = fsm.MatchMetric(key, names); own[key] != "" {
+		own[key] = fsm.MatchMetric(key, names)
+		if own[key] != "" {
 			q.Keys = append(q.Keys, own[key])
 		}
 	}

@@ -192,7 +192,8 @@ func (r *ResultRow) Compact(list []fsm.Metric) fsm.Row {
 		if !has {
 			v = math.NaN()
 		}
-		if row.Values[i] = fsm.Real(v); slices.Contains(r.Final, m.Name) {
+		row.Values[i] = fsm.Real(v)
+		if slices.Contains(r.Final, m.Name) {
 			row.Final |= 1 << i
 		}
 	}
@@ -207,7 +208,8 @@ func Expand(row *fsm.Row, list []fsm.Metric) *ResultRow {
 		if !finite(float64(v)) {
 			continue
 		}
-		if r.Values[list[i].Name] = float64(v); row.Final&(1<<i) != 0 {
+		r.Values[list[i].Name] = float64(v)
+		if row.Final&(1<<i) != 0 {
 			r.Final = append(r.Final, list[i].Name)
 		}
 	}
@@ -261,10 +263,12 @@ func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.
 	g.SetLimit(filledAtOnce)
 	for i, e := range list {
 		key, known := rowKey{e.Token, Goal{metric, goal}}, false
-		if found[i] = Stored(e, metric, goal); found[i] != nil {
+		found[i] = Stored(e, metric, goal)
+		if found[i] != nil {
 			continue
 		}
-		if found[i], known = c.get(key, e.Results); known || ctx.Err() != nil {
+		found[i], known = c.get(key, e.Results)
+		if known || ctx.Err() != nil {
 			continue
 		}
 		g.Go(func() error {
@@ -301,7 +305,8 @@ func (c *Rows) put(key rowKey, x cachedRow) {
 		c.known, c.values = map[rowKey]cachedRow{}, 0
 	}
 	c.known[key] = x
-	if c.values++; x.row != nil {
+	c.values++
+	if x.row != nil {
 		c.values += len(x.row.Values)
 	}
 }

@@ -260,7 +260,8 @@ func headingsOf(doc ast.Node, source string) []heading {
 			}
 			return -1
 		}, said)
-		if seen[id]++; seen[id] > 1 {
+		seen[id]++
+		if seen[id] > 1 {
 			id = fmt.Sprintf("%s-%d", id, seen[id]-1)
 		}
 		all = append(all, heading{id, said, h})

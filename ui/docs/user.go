@@ -115,10 +115,12 @@ func costlyLine(source string) int {
 			columns = max(columns, strings.Count(line, "|")+1)
 			count(previous) // the header
 		}
-		if previous = line; columns > 0 {
+		previous = line
+		if columns > 0 {
 			count(line)
 		}
-		if cells += columns; cells > maxCells || pipes*ticks > 2*maxEscapedPipes*maxEscapedPipes {
+		cells += columns
+		if cells > maxCells || pipes*ticks > 2*maxEscapedPipes*maxEscapedPipes {
 			return number
 		}
 	}

@@ -186,7 +186,8 @@ func smallest(rows []row, n int, order func(a, b row) int) []row {
 		if cut && order(r, kept[n-1]) > 0 {
 			continue
 		}
-		if kept = append(kept, r); len(kept) == 2*n {
+		kept = append(kept, r)
+		if len(kept) == 2*n {
 			slices.SortFunc(kept, order)
 			kept, cut = kept[:n], true
 		}

@@ -140,7 +140,8 @@ func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment)
 	}
 	goal, sign := fsm.Goal(of), 1.0
 	if of == "best" {
-		if goal = fsm.GuessGoal(name); goal == fsm.Max {
+		goal = fsm.GuessGoal(name)
+		if goal == fsm.Max {
 			sign = -1
 		}
 	}

@@ -78,7 +78,8 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	default:
 		parts = append(parts, message.New("resume.state_restarted", "attempt", earlier.Number))
 	}
-	if parts = append(parts, a.Caveats...); x.Fetch != "" {
+	parts = append(parts, a.Caveats...)
+	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}
 	if own := s.View.Spec(e); x.State == api.StartedOver && own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18 {

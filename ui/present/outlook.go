@@ -126,7 +126,8 @@ func (s *Presenter) PastSpans(since time.Time) map[string][]api.Span {
 
 // SpanAsOf returns an earlier span without a predicted time before now.
 func SpanAsOf(s api.Span, now time.Time) api.Span {
-	if s.To = notBefore(s.To, now); !s.Running {
+	s.To = notBefore(s.To, now)
+	if !s.Running {
 		s.From = *notBefore(&s.From, now)
 	}
 	return s

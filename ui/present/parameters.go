@@ -113,7 +113,8 @@ func (c *columns) of(p spec.Parameter) string {
 		return key
 	}
 	for _, name := range append([]string{p.Key}, strings.Fields(p.Options)...) {
-		if name = cmdline.CanonicalKey(name); key == "" && p.HasName(name) && !slices.Contains([]string{"command", "project", "run_name"}, name) {
+		name = cmdline.CanonicalKey(name)
+		if key == "" && p.HasName(name) && !slices.Contains([]string{"command", "project", "run_name"}, name) {
 			key = c.spellings[name]
 		}
 	}

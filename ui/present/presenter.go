@@ -101,7 +101,8 @@ func (s *Presenter) Spec(e *fsm.Experiment) *fsm.Spec {
 	}
 	own := *shown
 	e.Apply(&own)
-	if own.Resumable = nil; e.ResumableOption(shown) != fsm.ResumableAuto {
+	own.Resumable = nil
+	if e.ResumableOption(shown) != fsm.ResumableAuto {
 		own.Resumable = new(e.ResumableOption(shown) == fsm.ResumableYes)
 	}
 	return &own

@@ -74,7 +74,8 @@ func (s *Presenter) SearchOf(trial *fsm.Experiment) *api.Search {
 
 func countTrial(x *api.Search, s *fsm.Search, e *fsm.Experiment) {
 	for i := range e.Checks() {
-		if x.Checks[i].Reached++; i+1 == len(x.Checks) && i+1 < fsm.MaxChecks {
+		x.Checks[i].Reached++
+		if i+1 == len(x.Checks) && i+1 < fsm.MaxChecks {
 			x.Checks = append(x.Checks, api.SearchCheck{Values: search.CheckAt(s, i+1)})
 		}
 	}

@@ -152,7 +152,8 @@ func UsageSum(u fsm.Used) api.UsageSum {
 // time.
 func (s *Presenter) used(e *fsm.Experiment) (gpus api.Number, idleGPUs *api.Number, waited api.Number) {
 	if s.until.IsZero() {
-		if s.until = time.Now(); s.View.Time().After(s.until) { // this machine's clock is behind
+		s.until = time.Now()
+		if s.View.Time().After(s.until) { // this machine's clock is behind
 			s.until = s.View.Time()
 		}
 	}

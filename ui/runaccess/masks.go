@@ -85,7 +85,8 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 		if project := queue[0].Project; c.secrets != nil && !projects[project] {
 			projects[project] = true
 			stored, failed := c.secrets(e.User, project)
-			if credentials = slices.AppendSeq(credentials, maps.Values(stored)); failed != nil {
+			credentials = slices.AppendSeq(credentials, maps.Values(stored))
+			if failed != nil {
 				err = failed
 			}
 		}

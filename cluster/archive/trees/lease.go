@@ -87,7 +87,8 @@ func (l *Lease) Release() {
 	t := l.tree
 	l.tree = nil
 	for _, uid := range l.granted {
-		if t.grants[uid]--; t.grants[uid] == 0 {
+		t.grants[uid]--
+		if t.grants[uid] == 0 {
 			if err := setAccess(t.dir, uid, false); err != nil {
 				c.logger.Warn("failed to revoke access to a copy", "directory", t.dir, "uid", uid, "error", err)
 			}

@@ -345,7 +345,8 @@ func (d *decoder) next(e *entry) bool {
 	if e.typ > typeLink {
 		d.fail(invalid("unknown type of entry %d", e.typ))
 	}
-	if d.done = e.typ == typeEnd || d.err != nil; d.done {
+	d.done = e.typ == typeEnd || d.err != nil
+	if d.done {
 		return false
 	}
 	shared := d.number(uint64(len(d.last)))

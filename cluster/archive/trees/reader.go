@@ -135,7 +135,8 @@ func (r *Reader) stampsOf(h *Header, original string) *statCache {
 	defer r.mu.Unlock()
 	s, ok := r.stamps[original]
 	if !ok {
-		if s = openStatCache(r.cache.statCachePath(original, h)); s != nil && s.id != r.id {
+		s = openStatCache(r.cache.statCachePath(original, h))
+		if s != nil && s.id != r.id {
 			s.close()
 			s = nil
 		}

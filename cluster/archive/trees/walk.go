@@ -115,7 +115,8 @@ func (w *walker) recall(e *entry, now stamp) bool {
 }
 
 func (w *walker) omit(path string, why Reason) {
-	if w.omittedCount++; len(w.omitted) < maxOmissions {
+	w.omittedCount++
+	if len(w.omitted) < maxOmissions {
 		w.omitted = append(w.omitted, Omission{path, why})
 	}
 }

@@ -53,7 +53,8 @@ func splitChunks(p []byte, atEOF bool) (int, []byte, error) {
 	p = p[:min(len(p), maxChunk)]
 	var hash uint64
 	for i := minChunk - 64; i < len(p); i++ {
-		if hash = hash<<1 + gear[p[i]]; i >= minChunk && hash>>(64-cutBits) == 0 {
+		hash = hash<<1 + gear[p[i]]
+		if i >= minChunk && hash>>(64-cutBits) == 0 {
 			return i + 1, p[:i+1], nil
 		}
 	}
@@ -179,7 +180,8 @@ func (p *patcher) Read(buf []byte) (int, error) {
 		if err == io.EOF { // a wrapped EOF is a lost connection
 			return 0, io.EOF
 		}
-		if p.err = err; err == nil {
+		p.err = err
+		if err == nil {
 			p.err = p.begin(op)
 		}
 	}
@@ -188,7 +190,8 @@ func (p *patcher) Read(buf []byte) (int, error) {
 	}
 	n, err := p.current.Read(buf)
 	if err != nil && p.current.N > 0 {
-		if p.err = err; errors.Is(err, io.EOF) {
+		p.err = err
+		if errors.Is(err, io.EOF) {
 			p.err = io.ErrUnexpectedEOF
 		}
 	}

@@ -240,7 +240,8 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 			d.update(func(now time.Time) { d.plan.offer(s, has, now) })
 		case frameReferral:
 			d.update(func(now time.Time) {
-				if ok = len(s.queue) > 0 && !s.queue[0].insist; ok {
+				ok = len(s.queue) > 0 && !s.queue[0].insist
+				if ok {
 					d.plan.refer(s, string(payload), now)
 				}
 			})
@@ -257,7 +258,8 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 func (d *download) deliver(ctx context.Context, p *peer, s *source, content *[]byte) (requested bool) {
 	piece, needed := delivery{from: p, content: content}, false
 	d.update(func(now time.Time) {
-		if requested = len(s.queue) > 0; !requested {
+		requested = len(s.queue) > 0
+		if !requested {
 			return
 		}
 		if piece.want, needed = d.plan.received(s, now); needed {

@@ -89,7 +89,8 @@ func (f *fetch) refreshPeers() []*peer {
 		if p.Complete != listed[i].Complete {
 			p.Complete, p.retryAt = listed[i].Complete, time.Time{}
 		}
-		if p.listed = true; f.peers[listed[i].ID] == nil {
+		p.listed = true
+		if f.peers[listed[i].ID] == nil {
 			p.ID, f.peers[listed[i].ID] = listed[i].ID, p
 		}
 		if p.Complete {

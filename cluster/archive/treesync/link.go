@@ -89,7 +89,8 @@ func (l *link) writeContent(ctx context.Context, content []byte) error {
 	for part := range slices.Chunk(content, frameSize) {
 		kind := frameData
 		// S2 skips incompressible content at several GB/s, so no sample is needed.
-		if l.out = s2.Encode(l.out[:cap(l.out)], part); len(l.out) < len(part)-len(part)/16 {
+		l.out = s2.Encode(l.out[:cap(l.out)], part)
+		if len(l.out) < len(part)-len(part)/16 {
 			kind, part = frameS2, l.out
 		}
 		if err := l.s.limit.Wait(ctx, len(part)); err != nil {

@@ -120,7 +120,8 @@ func (f *fetch) manifestFrom(ctx context.Context, node string, delta bool) (summ
 		}
 		ops := l.stream(ctx)
 		content := b.patch(ops)
-		switch summary, err = f.s.o.Cache.AddManifest(f.Tree, content); {
+		summary, err = f.s.o.Cache.AddManifest(f.Tree, content)
+		switch {
 		case err == nil:
 			return nil
 		case ops.err != nil && ops.err != io.EOF: // a wrapped EOF is a lost connection

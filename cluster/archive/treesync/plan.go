@@ -114,7 +114,8 @@ func (p *plan) remove(s *source) {
 	p.sources = slices.DeleteFunc(p.sources, func(other *source) bool { return other == s })
 	for i, has := range s.has {
 		if has {
-			if p.pieces[i].holders--; p.pieces[i].holders == 0 && p.free(i) {
+			p.pieces[i].holders--
+			if p.pieces[i].holders == 0 && p.free(i) {
 				p.rare = append(p.rare, i)
 			}
 		}
@@ -223,7 +224,8 @@ func (p *plan) pick(s *source, now time.Time) (i int, insist, ok bool) {
 		// A random choice keeps receivers from all asking for the same piece.
 		at, last := p.random.IntN(len(s.offered)), len(s.offered)-1
 		i, s.offered[at] = s.offered[at], s.offered[last]
-		if s.offered = s.offered[:last]; p.free(i) {
+		s.offered = s.offered[:last]
+		if p.free(i) {
 			return i, true, true
 		}
 	}
@@ -238,7 +240,8 @@ func (p *plan) pick(s *source, now time.Time) (i int, insist, ok bool) {
 		if p.free(d.piece) && now.Before(d.until) {
 			break
 		}
-		if p.common = p.common[1:]; p.free(d.piece) {
+		p.common = p.common[1:]
+		if p.free(d.piece) {
 			return d.piece, true, true
 		}
 	}

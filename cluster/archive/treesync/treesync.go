@@ -135,7 +135,8 @@ func (s *Syncer) Totals() (sent, received int64) {
 func (s *Syncer) acquire(id trees.ID) (t *transfer, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t = s.transfers[id]; t == nil {
+	t = s.transfers[id]
+	if t == nil {
 		for other, o := range s.transfers {
 			if _, known := s.o.Cache.Info(other); !known && o.users.Load() == 0 {
 				delete(s.transfers, other)

@@ -208,7 +208,8 @@ func (w *waits) start(f func()) bool {
 func (w *waits) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.n--; w.n == 0 && w.closed {
+	w.n--
+	if w.n == 0 && w.closed {
 		close(w.idle)
 	}
 }

@@ -59,7 +59,8 @@ func (f *followers) sending(id raft.ServerID, m *raft.AppendEntriesRequest, now 
 	return func(answer *raft.AppendEntriesResponse, err error, now time.Time) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if one.failed = err != nil; one.failed {
+		one.failed = err != nil
+		if one.failed {
 			return
 		}
 		if now.Sub(one.answered) > f.silence && !one.answered.IsZero() {

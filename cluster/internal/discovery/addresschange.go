@@ -47,7 +47,8 @@ func (w *AddressWatcher) Run(ctx context.Context) error {
 		}
 		pause := addressTick
 		if !told {
-			if told = w.tellAddress(ctx); !told {
+			told = w.tellAddress(ctx)
+			if !told {
 				pause = time.Second
 			}
 		}

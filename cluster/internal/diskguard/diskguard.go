@@ -69,7 +69,8 @@ func (g *Guard) WatchDisk(ctx context.Context) error {
 			led = g.Leader.IsLeader()
 			op, any := g.Raft.Log.Watch.Oldest(min(now.Sub(last), longest))
 			last = now
-			if next, longest = time.After(watchTick), longestTick; !any {
+			next, longest = time.After(watchTick), longestTick
+			if !any {
 				next, longest = time.After(restTick), watchTick // what is found then may have begun just now
 			}
 			switch {

@@ -202,7 +202,8 @@ func (s *Syncer) poll(ctx context.Context, m *consensus.Mark) digestPoll {
 		case r.digest != "":
 			p.digests[r.id] = r.digest
 		}
-		if p.verdict, p.majority = judge(m.Digest(), p.digests, len(all)); p.verdict == agrees || p.verdict == outvoted {
+		p.verdict, p.majority = judge(m.Digest(), p.digests, len(all))
+		if p.verdict == agrees || p.verdict == outvoted {
 			break
 		}
 	}

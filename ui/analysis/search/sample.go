@@ -97,7 +97,8 @@ func (s *Sampler) nextFree(p fsm.Point, dice *rand.Rand) fsm.Point {
 		if r := &s.search.Ranges[i]; math.IsInf(r.Size(), 1) {
 			// A long search uses up the rounded values of a continuous range, so use all digits.
 			low, high := ends(r)
-			if p[i] = low + dice.Float64()*(high-low); r.Log {
+			p[i] = low + dice.Float64()*(high-low)
+			if r.Log {
 				p[i] = math.Exp(p[i])
 			}
 			p[i] = min(max(r.Min, p[i]), r.Max)
@@ -112,7 +113,8 @@ func (s *Sampler) nextFree(p fsm.Point, dice *rand.Rand) fsm.Point {
 		for i := range p {
 			r := &s.search.Ranges[i]
 			index := math.Mod(indexOf(r, p[i])+1, r.Size())
-			if p[i] = valueAt(r, index); index > 0 {
+			p[i] = valueAt(r, index)
+			if index > 0 {
 				break
 			}
 		}

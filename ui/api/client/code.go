@@ -65,7 +65,8 @@ func (c *Client) ShipCodeWithProgress(ctx context.Context, s api.CodeSnapshot, o
 			})
 		}
 		no, refused := errors.AsType[*api.Error](err)
-		if vain++; err != nil && (refused && no.Status < 500 && no.Status != http.StatusBadRequest || vain > 8 || errors.Is(err, errOwnFile)) {
+		vain++
+		if err != nil && (refused && no.Status < 500 && no.Status != http.StatusBadRequest || vain > 8 || errors.Is(err, errOwnFile)) {
 			return done, err
 		}
 		if vain > 8 {

@@ -78,7 +78,8 @@ func (s *Handlers) addressAtProvider(r *http.Request, t *tried) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if t.Groups = t.Groups && needsGroupsScope(p, found); t.Groups {
+	t.Groups = t.Groups && needsGroupsScope(p, found)
+	if t.Groups {
 		way.Scopes = append(way.Scopes, "groups")
 	}
 	return way.AuthCodeURL(t.State, oidc.Nonce(t.Nonce), oauth2.S256ChallengeOption(t.Verifier)), nil

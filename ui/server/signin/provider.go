@@ -136,7 +136,8 @@ func providerOf(q api.IdentityProvider) (fsm.IdentityProvider, error) {
 
 // withScheme completes a bare host name to an HTTPS URL.
 func withScheme(address string) string {
-	if address = strings.TrimSpace(address); address != "" && !strings.Contains(address, "://") {
+	address = strings.TrimSpace(address)
+	if address != "" && !strings.Contains(address, "://") {
 		return "https://" + address
 	}
 	return address

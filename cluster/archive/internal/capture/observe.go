@@ -125,10 +125,12 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 		was, _ := o.quiet.Entry(f.Path)
 		f.touched = was.Content.Size == f.size() && was.Modified.Equal(f.Modified())
 		inherited := f.Stamp.Changed().Before(job.Started) && l.tree.Inputs.Inherited(f.Path, f.size(), f.Modified())
-		if probed[f.Media]++; probed[f.Media] <= maxProbed && !inherited {
+		probed[f.Media]++
+		if probed[f.Media] <= maxProbed && !inherited {
 			o.examine(dir, f, l.at, job.State == Running)
 		}
-		if l.changed = append(l.changed, *f); !f.Stream && !f.Media && !inherited {
+		l.changed = append(l.changed, *f)
+		if !f.Stream && !f.Media && !inherited {
 			l.saves = append(l.saves, *f)
 		}
 	}
@@ -169,7 +171,8 @@ func (o *observer) examine(dir *rundir.Dir, f *file, now time.Time, running bool
 		return
 	}
 	f.probe = o.probe(dir, *f, now, running)
-	if f.Stream = f.continued || f.open() && o.keptOpen(*f, now); f.Stream {
+	f.Stream = f.continued || f.open() && o.keptOpen(*f, now)
+	if f.Stream {
 		o.streams[f.Path] = true
 	} else {
 		delete(o.streams, f.Path)
@@ -214,7 +217,8 @@ func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) p
 		if last.Stamp.SameFile(f.Stamp) {
 			p.openSince = last.openSince
 		}
-		if p.continued = f.Text && o.continues(opened, f); !p.continued && (!running || !f.Media) {
+		p.continued = f.Text && o.continues(opened, f)
+		if !p.continued && (!running || !f.Media) {
 			p.whole, p.truncated = o.files.Classifier.Check(f.Path, opened, f.size())
 		}
 	}

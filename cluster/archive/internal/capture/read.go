@@ -104,7 +104,8 @@ func (r *reader) readChanged(ctx context.Context, l *look, quiet *snapshot.Snaps
 		case order(f) == 2 || busy && !f.heavy() || errors.Is(err, fs.ErrPermission):
 			changedGroups[f.Group] = f.Group != ""
 		default:
-			if r.failures++; r.failures == maxFailures {
+			r.failures++
+			if r.failures == maxFailures {
 				r.space.Wasted(r.stored)
 				r.reset()
 			}
@@ -128,7 +129,8 @@ func vanished(err error) bool {
 // already. If earlier is not nil, the content is also stored, provided that there is room.
 func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier *store.Content) (e store.Entry, err error) {
 	e = store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified(), Stamp: f.Stamp.Hash()}
-	if e.Content = r.known[e.Stamp]; e.Content.Size > 0 {
+	e.Content = r.known[e.Stamp]
+	if e.Content.Size > 0 {
 		return e, nil
 	}
 	if opened == nil {
@@ -140,7 +142,8 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 	size, start := min(opened.Size, f.size()), store.Content{}
 	grows := earlier != nil && f.Stream && (f.Appended || f.continued)
 	if grows {
-		if start = *earlier; f.Text {
+		start = *earlier
+		if f.Text {
 			size = wholeLines(opened, size)
 		}
 	}

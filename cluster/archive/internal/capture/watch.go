@@ -104,7 +104,8 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	w.takePublished(ctx, l.tree)
 
 	urgent := len(l.saves)+len(l.removed) > 0 || !l.shape.Equal(w.quiet.Shape)
-	if w.pending = cmp.Or(w.pending, l.at); !urgent {
+	w.pending = cmp.Or(w.pending, l.at)
+	if !urgent {
 		w.pending = time.Time{}
 	}
 	quiet := w.isQuiet(l)

@@ -189,7 +189,8 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 		packed, whole = packed || !dropped && e.Content.Size > 0, whole && !dropped
 	}
 	if slot != slotFinal && !plan.Usable(s, c.Classifier, func(e store.Entry) bool { return !e.Dropped }) {
-		if slot += partial; before[slot] != nil && before[slot].Rev > s.Rev {
+		slot += partial
+		if before[slot] != nil && before[slot].Rev > s.Rev {
 			return nil
 		}
 	}

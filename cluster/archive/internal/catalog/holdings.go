@@ -146,7 +146,8 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 	holds = make([]plan.Hold, len(contents))
 	for i, content := range contents {
 		if c.Store.Has(content, nil) { // a pin would keep evicted content from being pruned
-			if holds[i] = plan.Cached; h.claimed[content] {
+			holds[i] = plan.Cached
+			if h.claimed[content] {
 				holds[i] = plan.Packed
 			}
 		}
@@ -157,7 +158,8 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 			}
 			kind := p.kind(status[p.of.Run])
 			if kind == plan.Spare {
-				if spare = cmp.Or(spare, p.of); spare != p.of {
+				spare = cmp.Or(spare, p.of)
+				if spare != p.of {
 					kind |= plan.Twice
 				}
 			}

@@ -83,7 +83,8 @@ func (c *Catalog) changed(run runs.Ref, before, after stored) {
 		list = append(list, sum)
 	}
 	c.outdate(run.Experiment)
-	if c.index[run.Experiment] = list; len(list) == 0 {
+	c.index[run.Experiment] = list
+	if len(list) == 0 {
 		delete(c.placed, run.Experiment)
 		delete(c.index, run.Experiment)
 		delete(c.extra, run.Experiment)

@@ -36,7 +36,8 @@ func (l *Locks) try(experiment uint64, delta int) (unlock func(), ok bool) {
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.holders[experiment] -= delta; l.holders[experiment] == 0 {
+		l.holders[experiment] -= delta
+		if l.holders[experiment] == 0 {
 			delete(l.holders, experiment)
 		}
 	}, true

@@ -59,7 +59,8 @@ func (c *Catalog) Surveying(experiment uint64) (record func(groups []plan.Group,
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		p.changes = c.placed[experiment].changes
-		if p.current = p.changes == before && !c.Locks.vouching(experiment); c.index[experiment] != nil {
+		p.current = p.changes == before && !c.Locks.vouching(experiment)
+		if c.index[experiment] != nil {
 			c.placed[experiment] = p
 		}
 	}

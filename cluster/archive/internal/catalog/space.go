@@ -120,7 +120,8 @@ func (sp *Space) measure() {
 	lower := int64(0)
 	for tier := range plan.Tiers {
 		room := sp.vacant(tier)
-		if sp.excess[tier] = -room; tier < plan.Essential {
+		sp.excess[tier] = -room
+		if tier < plan.Essential {
 			room -= max(0, min((sp.used+room)/20, 1<<30))
 		}
 		if time.Now().After(sp.exhausted[tier]) {

@@ -87,7 +87,8 @@ func (ts *Trees) Save(ctx context.Context, tree iter.Seq2[TreeFile, error]) (sto
 			if e.Content, err = ts.Store.Write(ctx, limited, pins); err != nil {
 				return store.Digest{}, fmt.Errorf("save %s: %w", f.Path, err)
 			}
-			if left -= e.Content.Size; left < 0 {
+			left -= e.Content.Size
+			if left < 0 {
 				return store.Digest{}, fmt.Errorf("save a tree of files: %w: more than %d MiB", ErrTooLarge, MaxTree>>20)
 			}
 		}

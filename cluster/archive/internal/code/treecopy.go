@@ -92,7 +92,8 @@ func (ts *Trees) OnlyHere(ctx context.Context, safe map[string]bool, recheck boo
 		ts.elsewhere.Clear()
 	}
 	for node := range safe {
-		if only = slices.DeleteFunc(only, copied); node == ts.Topo.Self || len(only) == 0 {
+		only = slices.DeleteFunc(only, copied)
+		if node == ts.Topo.Self || len(only) == 0 {
 			continue
 		}
 		reply, _ := ts.Topo.Pool.Ask(ctx, node, peer.Request{Ask: peer.AskHas, Digests: only}) // no response is no copy
@@ -102,7 +103,8 @@ func (ts *Trees) OnlyHere(ctx context.Context, safe map[string]bool, recheck boo
 			}
 		}
 	}
-	if only = slices.DeleteFunc(only, copied); len(only) > 0 && ts.Needed != nil {
+	only = slices.DeleteFunc(only, copied)
+	if len(only) > 0 && ts.Needed != nil {
 		needed, _ := ts.Needed()
 		only = slices.DeleteFunc(only, func(d store.Digest) bool { return !needed[d] })
 	}

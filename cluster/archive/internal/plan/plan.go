@@ -87,7 +87,8 @@ func Decide(in Input) Plan {
 	for i, it := range items {
 		targets[i] = p.place(it)
 	}
-	if p.orderSends(current); p.self.Leaving {
+	p.orderSends(current)
+	if p.self.Leaving {
 		return p.Plan // it needs no space, and its copies may still be the last ones
 	}
 	for i, it := range slices.Backward(items) {
@@ -149,7 +150,8 @@ func (p *planner) place(it *item) (targets []*Machine) {
 				p.sends[r] = append(p.sends[r], it.Content)
 			}
 		}
-		if targets = append(targets, m); len(targets) == p.Copies {
+		targets = append(targets, m)
+		if len(targets) == p.Copies {
 			return targets
 		}
 	}

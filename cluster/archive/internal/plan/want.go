@@ -117,7 +117,8 @@ func (in Input) current(run runs.Ref) (list []*snapshot.Snapshot) {
 	}
 	for _, label := range []snapshot.Label{snapshot.Published, snapshot.Quiet} {
 		for _, s := range snapshot.Select(in.Snapshots, run, label) {
-			if list = append(list, s); in.available(s) {
+			list = append(list, s)
+			if in.available(s) {
 				break
 			}
 		}

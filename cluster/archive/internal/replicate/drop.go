@@ -19,7 +19,8 @@ import (
 // from the plan. It is the only place that removes content of a run that was not deleted.
 func (rc *Reconciler) drop(ctx context.Context, scope catalog.Scope, p *plan.Plan) error {
 	planned := p.Drops
-	if p.Drops = nil; len(planned)+len(p.Obsolete) == 0 {
+	p.Drops = nil
+	if len(planned)+len(p.Obsolete) == 0 {
 		return nil
 	}
 	unlock, ok := rc.Catalog.Locks.TryDrop(scope.Experiment)
@@ -45,7 +46,8 @@ func (rc *Reconciler) drop(ctx context.Context, scope catalog.Scope, p *plan.Pla
 	if err := d.confirm(ctx, slices.Compact(witnesses)); err != nil {
 		return err
 	}
-	if p.Drops = d.drops; len(d.drops) < len(planned) {
+	p.Drops = d.drops
+	if len(d.drops) < len(planned) {
 		return errUnverified
 	}
 	return nil
@@ -108,7 +110,8 @@ func (d *dropping) remove() error {
 	}
 	release := map[store.Content]bool{}
 	for _, drop := range d.drops {
-		if release[drop.Content] = drop.From&plan.Packed != 0; drop.From&(plan.Spare|plan.Twice) != 0 {
+		release[drop.Content] = drop.From&plan.Packed != 0
+		if drop.From&(plan.Spare|plan.Twice) != 0 {
 			err = errors.Join(err, d.holdings.RemoveSpare(drop.Content, drop.From&plan.Spare == 0))
 		}
 	}

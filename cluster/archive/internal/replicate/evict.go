@@ -62,7 +62,8 @@ func (s *Service) makeRoom(ctx context.Context, wasOver bool) (excess plan.Room,
 			break
 		}
 		freed, eerr := s.evict(ctx, plan.Eviction{Bytes: over, Below: below})
-		switch prune = freed > 0; {
+		prune = freed > 0
+		switch {
 		case prune:
 			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
 			below = plan.Extra                           // more witnesses may be reachable by now
@@ -124,7 +125,8 @@ func (s *Service) DeleteCopies(ctx context.Context) (removed int, failed error) 
 			if err == nil {
 				err = s.Catalog.Remove(sum.Run)
 			}
-			if failed = errors.Join(failed, err); err == nil {
+			failed = errors.Join(failed, err)
+			if err == nil {
 				removed++
 			}
 		}

@@ -35,7 +35,8 @@ type feeder struct {
 func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.WaitGroup) {
 	started, wanted := map[runs.Ref]time.Time{}, map[string][]runs.Ref{}
 	for _, run := range running {
-		if started[run] = cmp.Or(f.started[run], time.Now()); time.Since(started[run]) >= f.patience/900 {
+		started[run] = cmp.Or(f.started[run], time.Now())
+		if time.Since(started[run]) >= f.patience/900 {
 			for _, node := range f.Topo.Keepers(run.Experiment) {
 				wanted[node] = append(wanted[node], run)
 			}

@@ -72,7 +72,8 @@ func (q *Queue) next() (first entry, wait time.Duration) {
 			first = e
 		}
 	}
-	if wait = time.Until(first.due); wait <= 0 {
+	wait = time.Until(first.due)
+	if wait <= 0 {
 		delete(q.waiting, first.scope)
 		q.active[first.scope.Experiment] = true
 	}
@@ -113,7 +114,8 @@ func (q *Queue) handle(ctx context.Context, rc *Reconciler, e entry) (p plan.Pla
 	}
 	live := e.scope.Run != runs.Ref{}
 	done = err == nil && (!p.Pending || live && len(p.Sends) > 0)
-	if e.delay = max(firstRetry, 2*e.delay); !done && e.delay < lastRetry {
+	e.delay = max(firstRetry, 2*e.delay)
+	if !done && e.delay < lastRetry {
 		// The jitter separates machines that have refused each other their locks.
 		e.due = time.Now().Add(e.delay + rand.N(e.delay))
 		q.add(e)

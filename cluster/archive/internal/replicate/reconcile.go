@@ -125,7 +125,8 @@ func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan
 	_, awake := rc.Topo.Machines()
 	usual := slices.Concat(t.holders, rc.Topo.Keepers(t.scope.Experiment), []string{rc.Topo.Self})
 	for _, sum := range rc.Catalog.Runs(t.scope.Experiment) {
-		if usual = append(usual, sum.Run.Node); sum.Run.Attempt > 1 && t.scope.Run == (runs.Ref{}) {
+		usual = append(usual, sum.Run.Node)
+		if sum.Run.Attempt > 1 && t.scope.Run == (runs.Ref{}) {
 			usual = append(usual, awake...)
 		}
 	}
@@ -242,7 +243,8 @@ func (rc *Reconciler) send(ctx context.Context, scope catalog.Scope, sends []pla
 				h.Recheck(ctx, c)
 			}
 		}
-		if skip[job.To] = err != nil; err == nil && len(unread) > 0 {
+		skip[job.To] = err != nil
+		if err == nil && len(unread) > 0 {
 			err = runs.ErrChanged
 		}
 		if err != nil {

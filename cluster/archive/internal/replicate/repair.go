@@ -33,7 +33,8 @@ func (s *Service) repair(ctx context.Context) error {
 	var machines string
 	for rounds := 0; ctx.Err() == nil; _ = backoff.Sleep(ctx, s.Patience/60) {
 		present, awake := s.Topo.Machines()
-		if skip--; skip >= 0 && machines == fmt.Sprint(present, awake) {
+		skip--
+		if skip >= 0 && machines == fmt.Sprint(present, awake) {
 			continue
 		}
 		ended, _ := s.Topo.Cluster.Made(0)
@@ -42,7 +43,8 @@ func (s *Service) repair(ctx context.Context) error {
 		}
 		experiments := s.Catalog.Experiments()
 		machines, skip = fmt.Sprint(present, awake), min(len(experiments)/experimentsPerRound, mostSkipped)
-		if rounds++; rounds%spotCheckRounds == 0 {
+		rounds++
+		if rounds%spotCheckRounds == 0 {
 			for range min(spotChecks, len(experiments)) {
 				turn++
 				delete(done, experiments[turn%len(experiments)])

@@ -171,7 +171,8 @@ func (w *writer) byPath(ctx context.Context, names []string, use func(*runs.Read
 		for _, name := range names {
 			var from *runs.Reader
 			if from, err = w.Reader.OpenAt(ctx, node, w.run, name); err == nil {
-				if result = errors.Join(use(from), from.Close()); settles(ctx, result) {
+				result = errors.Join(use(from), from.Close())
+				if settles(ctx, result) {
 					return true, nil
 				}
 			}
@@ -270,7 +271,8 @@ func (w *writer) copyChunks(ctx context.Context, c store.Content, to destination
 				return err
 			}
 		}
-		if progress.Report(ctx, read.Timeout); len(q.Spans) > 0 {
+		progress.Report(ctx, read.Timeout)
+		if len(q.Spans) > 0 {
 			err = fetch(q, func(i int, chunk store.Chunk, data []byte) error {
 				cache(chunk)
 				_, err := to.WriteAt(data, q.Spans[i].Offset)

@@ -118,7 +118,8 @@ func (r *round) askAll(ctx context.Context, contents []store.Content, fetch bool
 		asking.Go(func() {
 			if m.ID == r.Topo.Self {
 				var reply peer.Response
-				if reply, own = r.Inventory(ctx, r.scope, contents); own == nil {
+				reply, own = r.Inventory(ctx, r.scope, contents)
+				if own == nil {
 					own = fill(m, contents, reply)
 				}
 			} else if r.Topo.Pool.With(ctx, m.ID, func(l *peer.Link) error { return r.ask(l, m, contents, fetch) }) != nil {
@@ -135,7 +136,8 @@ func fill(m *plan.Machine, contents []store.Content, reply peer.Response) error 
 	if len(reply.Holds) != len(contents) {
 		return fmt.Errorf("receive from node %s: %d responses to %d requests", m.ID, len(reply.Holds), len(contents))
 	}
-	if m.Room, m.Owns, m.Leaving = reply.Room, reply.Owns, reply.Leaving; m.Knows == nil {
+	m.Room, m.Owns, m.Leaving = reply.Room, reply.Owns, reply.Leaving
+	if m.Knows == nil {
 		m.Knows = reply.Knows
 	}
 	for i, hold := range reply.Holds {
@@ -191,7 +193,8 @@ func (r *round) askOld(l *peer.Link, m *plan.Machine) error {
 			if err != nil {
 				return err
 			}
-			if m.Knows = append(m.Knows, s.ID()); run.Node != m.ID && r.wants(s.ID()) {
+			m.Knows = append(m.Knows, s.ID())
+			if run.Node != m.ID && r.wants(s.ID()) {
 				r.add(s)
 			}
 			for _, e := range s.Entries {
@@ -232,7 +235,8 @@ func (sv *Surveyor) Copies(ctx context.Context, run runs.Ref) (int, error) {
 		}
 	}
 	if len(s.Skipped) > 0 { // only the directory has those
-		if copies = 0; owner != nil {
+		copies = 0
+		if owner != nil {
 			copies = 1
 		}
 	}

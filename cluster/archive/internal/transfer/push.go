@@ -46,7 +46,8 @@ type Source interface {
 func (tr *Transport) Send(ctx context.Context, node string, do func(*Sender) error) error {
 	var result error
 	err := tr.Pool.With(ctx, node, func(l *peer.Link) error {
-		if result = do(&Sender{Transport: tr, Link: l}); result != nil {
+		result = do(&Sender{Transport: tr, Link: l})
+		if result != nil {
 			return peer.ErrUsedUp // responses may still be on their way
 		}
 		if _, err := l.Ask(peer.Request{Ask: peer.AskEnd}); err != nil {
@@ -82,7 +83,8 @@ func (s *Sender) Contents(ctx context.Context, from Source, contents []store.Con
 			spans = append(spans, store.Span{Part: store.Part{Digest: c.Digest}})
 		}
 		for _, span := range spans {
-			if offers = append(offers, offer{span, c}); len(offers) == batch {
+			offers = append(offers, offer{span, c})
+			if len(offers) == batch {
 				if err := s.offer(ctx, from, offers, unread); err != nil {
 					return unread, err
 				}

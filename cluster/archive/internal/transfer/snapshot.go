@@ -74,7 +74,8 @@ func (s *Sender) commitOld(snap *snapshot.Snapshot, to *plan.Machine) error {
 		return err
 	}
 	theirs.Entries = slices.DeleteFunc(theirs.Entries, func(e store.Entry) bool { return strings.HasPrefix(e.Path, runs.Records+"/") == published })
-	if theirs.Rev = max(theirs.Rev, snap.Rev); !published {
+	theirs.Rev = max(theirs.Rev, snap.Rev)
+	if !published {
 		theirs.Shape = snap.Shape
 	}
 	return s.commit(peer.AskCommit, theirs.With(slices.DeleteFunc(snap.Entries, func(e store.Entry) bool { return e.Dropped })...))

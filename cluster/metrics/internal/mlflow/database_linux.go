@@ -69,7 +69,8 @@ func (r *Reader) readRows(db *sqlite3.Conn, complete bool) error {
 			return err
 		}
 		defer func() { _ = s.Close() }()
-		if statements[i] = s; text == selectTable && !s.Step() {
+		statements[i] = s
+		if text == selectTable && !s.Step() {
 			return s.Err() // MLflow has yet to create it
 		}
 	}

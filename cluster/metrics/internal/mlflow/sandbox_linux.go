@@ -158,7 +158,8 @@ func (o *overlay) WriteAt(p []byte, at int64) (n int, err error) {
 	for n < len(p) {
 		number := at / blockSize
 		if o.changed[number] == nil {
-			if o.in.written += blockSize; o.in.written > maxWritten {
+			o.in.written += blockSize
+			if o.in.written > maxWritten {
 				return n, sqlite3.FULL
 			}
 			block := make([]byte, blockSize)

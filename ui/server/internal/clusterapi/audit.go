@@ -38,7 +38,8 @@ func (s *Handlers) Audit(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		if len(out.Entries) == limit {
-			if out.Next = strconv.FormatUint(last.Index, 10); a.Index == last.Index {
+			out.Next = strconv.FormatUint(last.Index, 10)
+			if a.Index == last.Index {
 				out.Next += "." + strconv.Itoa(last.Position)
 			}
 			break
@@ -51,7 +52,8 @@ func (s *Handlers) Audit(w http.ResponseWriter, r *http.Request) error {
 // auditCursor returns the last entry of the previous page. A cursor is a log index, followed by a
 // position if the page ended within a group.
 func auditCursor(text string) (last *fsm.Audited, err error) {
-	if last = new(fsm.Audited); text == "" {
+	last = new(fsm.Audited)
+	if text == "" {
 		return last, nil
 	}
 	index, position, within := strings.Cut(text, ".")

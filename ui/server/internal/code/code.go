@@ -73,7 +73,8 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 	if out.Missing, err = s.Store.Lacks(r.Context(), c); err != nil {
 		return err
 	}
-	if out.Missing = api.NonNil(out.Missing); len(out.Missing) > 0 {
+	out.Missing = api.NonNil(out.Missing)
+	if len(out.Missing) > 0 {
 		return handler.Answer(w, http.StatusOK, out)
 	}
 	c.Owner = ""

@@ -73,7 +73,8 @@ func (s *Service) Diff(r *http.Request, presenter *present.Presenter, a, b *fsm.
 			if err := s.compareLines(r.Context(), &shown, digestA, digestB, c); err != nil {
 				return out, err
 			}
-			if room -= len(shown.Patch); room < 0 {
+			room -= len(shown.Patch)
+			if room < 0 {
 				shown.Patch = ""
 			}
 		}

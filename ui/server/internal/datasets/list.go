@@ -144,7 +144,8 @@ func (l listing) holders(t *fsm.Tree) []api.TreeHolder {
 				if in.Tree != t.ID {
 					continue
 				}
-				if out.Received, out.Rate = in.Done, in.Rate; in.Left != nil {
+				out.Received, out.Rate = in.Done, in.Rate
+				if in.Left != nil {
 					out.Remaining = *in.Left
 				}
 			}

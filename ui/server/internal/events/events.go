@@ -72,7 +72,8 @@ func (s *Handler) Stream(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return handler.BadEventID()
 		}
-		if resumed = s.InThisLog(r.Context(), last); resumed {
+		resumed = s.InThisLog(r.Context(), last)
+		if resumed {
 			x.sent = last
 		} else {
 			x.sent = state.View().Index()

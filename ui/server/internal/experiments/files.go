@@ -39,14 +39,16 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
 			why = view.KeepsFiles(e, users)
 		}
 		if !why.IsZero() {
-			if kept = append(kept, why); len(kept) > keptNamed {
+			kept = append(kept, why)
+			if len(kept) > keptNamed {
 				kept = kept[:keptNamed]
 			}
 			continue
 		}
 		out.Experiments = append(out.Experiments, id)
 	}
-	if out.Keep, out.Best = keptAmong(view, out.Experiments); q.SpareKept {
+	out.Keep, out.Best = keptAmong(view, out.Experiments)
+	if q.SpareKept {
 		spared := func(id uint64) bool { return slices.Contains(out.Keep, id) || slices.Contains(out.Best, id) }
 		ids, out.Experiments = slices.DeleteFunc(ids, spared), slices.DeleteFunc(out.Experiments, spared)
 		if len(ids) == 0 {

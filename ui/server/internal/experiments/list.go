@@ -82,7 +82,8 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 			return s.NotNow(r, err, message.New("api.no_explanation"))
 		}
 		present.RedactExplanation(presenter.View, &got)
-		if x = got; x.Line > 0 {
+		x = got
+		if x.Line > 0 {
 			x.Line = presenter.View.Position(e.ID) // as in this node's lists
 		}
 		x.ID, x.Nodes, x.GPUs, x.Blocking = e.ID, api.NonNil(got.Nodes), api.NonNil(got.GPUs), api.NonNil(got.Blocking)
@@ -121,7 +122,8 @@ func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experime
 		return
 	}
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
-	if x.Stall, x.Slow, x.LoaderWait = p.Stall, p.Slow, p.LoaderWait; p.Stall != nil {
+	x.Stall, x.Slow, x.LoaderWait = p.Stall, p.Slow, p.LoaderWait
+	if p.Stall != nil {
 		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
 	}
 }
@@ -142,7 +144,8 @@ func (s *Handlers) maskPaths(r *http.Request, e *fsm.Experiment, list []api.Chec
 	}
 	masks, err := s.Gate.Masks(e)
 	for i := range list {
-		if list[i].Path = masks.Credentials.Text(list[i].Path); err != nil {
+		list[i].Path = masks.Credentials.Text(list[i].Path)
+		if err != nil {
 			list[i].Path = "***"
 		}
 	}

@@ -83,7 +83,8 @@ func selected(v fsm.View, q url.Values) (ids []uint64, err error) {
 	project, exists := *handler.NFC(new(q.Get("project"))), false
 	for e := range v.Experiments() {
 		if !e.Hidden && (project == "" || e.Project == project) {
-			if exists = true; finished(e) {
+			exists = true
+			if finished(e) {
 				ids = append(ids, e.ID)
 			}
 		}

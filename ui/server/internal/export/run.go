@@ -112,7 +112,8 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 // writeCommand writes the config and the command with the values of this run of a sweep.
 func (x *run) writeCommand(s *fsm.Spec) {
 	config, err := present.Config(s, x.e.Ordinal, s.Device.Kind == fsm.DeviceCPU)
-	if x.note(api.ExportConfig, err); config != "" {
+	x.note(api.ExportConfig, err)
+	if config != "" {
 		x.writeText(api.ExportConfig, config)
 	}
 	if s.Script != "" {
@@ -129,7 +130,8 @@ func (x *run) writeCommand(s *fsm.Spec) {
 		text += "cd " + cmdline.QuoteWords([]string{start}) + " || exit\n"
 	}
 	argv, err := spec.Argv(s, x.e.Ordinal, up)
-	if x.note(api.ExportCommand, err); s.NeedsKit() {
+	x.note(api.ExportCommand, err)
+	if s.NeedsKit() {
 		argv = []string{"python", "main.py", "--config", path.Join(up, api.ExportConfig), "--fast"}
 	}
 	x.writeText(api.ExportCommand, text+cmdline.QuoteWords(argv)+"\n")
@@ -153,13 +155,15 @@ func (x *run) writeCode(digest string) {
 			h.Mode = 0o755
 		}
 		if f.Link != "" {
-			if h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link; !fsm.LeadsOut(f.Path, f.Link) {
+			h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link
+			if !fsm.LeadsOut(f.Path, f.Link) {
 				x.write(h, strings.NewReader(""))
 			}
 			continue
 		}
 		content, err := x.Code.Store.File(x.r.Context(), digest, f.Path)
-		if x.note(h.Name, err); err == nil {
+		x.note(h.Name, err)
+		if err == nil {
 			x.write(h, content)
 			_ = content.Close() // only read
 		}
@@ -184,7 +188,8 @@ func (x *run) writeMetrics(last *fsm.Attempt) {
 			s.Steps, s.Values = append(s.Steps, page.Series[0].Steps...), append(s.Values, page.Series[0].Values...)
 		}
 	}
-	if x.note(api.ExportMetrics, err); err == nil && len(all.Series) > 0 {
+	x.note(api.ExportMetrics, err)
+	if err == nil && len(all.Series) > 0 {
 		var text strings.Builder
 		_ = api.Metrics{Series: all.Series}.WriteCSV(&text) // a Builder cannot fail
 		x.writeText(api.ExportMetrics, text.String())
@@ -222,7 +227,8 @@ func (x *run) writeFile(name string, ref runs.Ref, file string) {
 	if file == runs.Packages && errors.Is(err, fs.ErrNotExist) { // only Python programs have one
 		return
 	}
-	if x.note(name, err); err == nil {
+	x.note(name, err)
+	if err == nil {
 		x.write(&tar.Header{Name: name, Size: f.Size, ModTime: f.Modified}, f)
 		_ = f.Close() // only read
 	}

@@ -92,7 +92,8 @@ func (t *table) readyMatrix() *api.Confusion {
 	predicted := make([]int, len(columns))
 	for j, name := range columns {
 		// Never occurs as an actual class.
-		if predicted[j] = slices.Index(m.Classes, name); predicted[j] < 0 {
+		predicted[j] = slices.Index(m.Classes, name)
+		if predicted[j] < 0 {
 			predicted[j], m.Classes = len(m.Classes), append(m.Classes, name)
 		}
 	}
@@ -174,7 +175,8 @@ func withAccuracy(m *api.Confusion) *api.Confusion {
 		if c.Count != math.Trunc(c.Count) {
 			return m
 		}
-		if all += c.Count; c.Actual == c.Predicted {
+		all += c.Count
+		if c.Actual == c.Predicted {
 			right += c.Count
 		}
 	}

@@ -29,7 +29,8 @@ func curveOf(class string, guesses []guess, positives float64) api.PRCurve {
 	var points []point
 	right, all := 0.0, 0.0
 	for i, g := range guesses {
-		if all += g.weight; g.right {
+		all += g.weight
+		if g.right {
 			right += g.weight
 		}
 		if i+1 == len(guesses) || guesses[i+1].score != g.score {
@@ -78,7 +79,8 @@ func (t *table) readyCurves() (curves []api.PRCurve) {
 		if points[name] == nil {
 			names = append(names, name)
 		}
-		if points[name] = append(points[name], point{x, y}); max(x, y) > 1 {
+		points[name] = append(points[name], point{x, y})
+		if max(x, y) > 1 {
 			scale = 100 // percent
 		}
 	}
@@ -93,7 +95,8 @@ func (t *table) readyCurves() (curves []api.PRCurve) {
 		}
 		slices.SortStableFunc(list, func(a, b point) int { return cmp.Or(byRecall(a, b), cmp.Compare(b.precision, a.precision)) })
 		for i, p := range list {
-			if list[i] = (point{p.recall / scale, p.precision / scale}); min(p.recall, p.precision) < 0 || max(p.recall, p.precision) > scale {
+			list[i] = (point{p.recall / scale, p.precision / scale})
+			if min(p.recall, p.precision) < 0 || max(p.recall, p.precision) > scale {
 				return nil
 			}
 		}

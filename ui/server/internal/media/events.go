@@ -200,7 +200,8 @@ type wire struct {
 
 // peek returns n bytes, or fewer at the end of the file. They are valid until the next call.
 func (w *wire) peek(at, n int64) []byte {
-	if n = min(n, w.file.Size-at); n <= 0 || w.err != nil {
+	n = min(n, w.file.Size-at)
+	if n <= 0 || w.err != nil {
 		return nil
 	}
 	if at < w.at || at+n > w.at+int64(len(w.window)) {

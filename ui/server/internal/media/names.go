@@ -154,7 +154,8 @@ func labelOf(n *name, slot int) label {
 }
 
 func meaning(word string) label {
-	switch word = strings.ToLower(word); word {
+	word = strings.ToLower(word)
+	switch word {
 	case "epoch", "epochs", "ep", "e", "round", "에폭", "에포크":
 		return label{axis: api.AxisEpoch, plural: word == "epochs"}
 	case "step", "steps", "globalstep", "gs", "iter", "iters", "iteration", "iterations", "itr", "it", "ckpt", "checkpoint", "kimg", "스텝":

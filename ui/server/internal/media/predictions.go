@@ -68,7 +68,8 @@ func (t *table) predictions() *predictions {
 	}
 	p := &predictions{classes: slices.SortedFunc(maps.Keys(names), natural)}
 	var scores []int
-	if p.perClass = len(perClass) == len(names); p.perClass {
+	p.perClass = len(perClass) == len(names)
+	if p.perClass {
 		for _, class := range p.classes {
 			scores = append(scores, perClass[class])
 		}

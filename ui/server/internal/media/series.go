@@ -72,7 +72,8 @@ func (g groups) add(o origin, f api.MediaFile) {
 		s = &session{began: f.ModifiedAt}
 		g[o] = s
 	}
-	if s.files = append(s.files, f); f.ModifiedAt.Before(s.began) {
+	s.files = append(s.files, f)
+	if f.ModifiedAt.Before(s.began) {
 		s.began = f.ModifiedAt
 	}
 }

@@ -158,7 +158,8 @@ func usualWidth(rows []row) (width, n int) {
 	widths := map[int]int{}
 	for _, r := range rows {
 		w := len(r.cells)
-		if widths[w]++; widths[w] > n || widths[w] == n && w > width {
+		widths[w]++
+		if widths[w] > n || widths[w] == n && w > width {
 			width, n = w, widths[w]
 		}
 	}

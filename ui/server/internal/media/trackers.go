@@ -29,14 +29,16 @@ func trackerName(file string) (step float64, sample string, ok bool) {
 	var m []string
 	switch {
 	case strings.Contains(dir, "files/media/") && wandbDir.MatchString(dir):
-		if m = wandbName.FindStringSubmatch(base); m != nil {
+		m = wandbName.FindStringSubmatch(base)
+		if m != nil {
 			sample = m[1] + m[4]
 			if i, _ := strconv.Atoi(m[3]); i > 0 {
 				sample = nth(sample, i)
 			}
 		}
 	case strings.Contains(base, "timestamp"):
-		if m = mlflowName.FindStringSubmatch(base); m != nil {
+		m = mlflowName.FindStringSubmatch(base)
+		if m != nil {
 			sample = strings.NewReplacer("#", "/", "~", "/").Replace(m[1])
 		}
 	}

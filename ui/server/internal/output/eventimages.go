@@ -34,7 +34,8 @@ func (l *listing) advance(ctx context.Context, from runaccess.Source, run runs.R
 		if done, err := l.scan(ctx, from, run, l.unscanned[0], deadline); err != nil || !done {
 			return false, err
 		}
-		if l.unscanned = l.unscanned[1:]; len(l.unscanned) > 0 && time.Now().After(deadline) {
+		l.unscanned = l.unscanned[1:]
+		if len(l.unscanned) > 0 && time.Now().After(deadline) {
 			return false, nil
 		}
 	}

@@ -71,7 +71,8 @@ func askedAttempt(v fsm.View, r *http.Request) (asked, error) {
 	if q.number, err = handler.BoundedInt(r.URL.Query(), "attempt", 0, 0, 1<<31-1); err != nil {
 		return q, err
 	}
-	if q.attempt = attemptOf(q.presenter.View, q.e, q.number); q.attempt == nil && q.number > 0 {
+	q.attempt = attemptOf(q.presenter.View, q.e, q.number)
+	if q.attempt == nil && q.number > 0 {
 		return q, noAttempt(q.e, q.number)
 	}
 	return q, nil

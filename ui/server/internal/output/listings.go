@@ -76,7 +76,8 @@ func (all *listings) of(run runs.Ref) (*listing, *grouped) {
 	for {
 		total, oldest := 0, run
 		for ref, x := range all.byRun {
-			if total += x.size + maxListed/1000; x.used.Before(all.byRun[oldest].used) {
+			total += x.size + maxListed/1000
+			if x.used.Before(all.byRun[oldest].used) {
 				oldest = ref
 			}
 		}
@@ -103,7 +104,8 @@ func (all *listings) get(ctx context.Context, from runaccess.Source, run runs.Re
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for file listing: %w", ctx.Err())
 	}
-	if _, done = all.of(run); good(done) {
+	_, done = all.of(run)
+	if good(done) {
 		return done, nil
 	}
 	over, err := l.advance(ctx, from, run, open)
@@ -156,7 +158,8 @@ func (l *listing) list(ctx context.Context, from runaccess.Source, run runs.Ref,
 				l.unscanned = append(l.unscanned, f)
 			}
 		}
-		if l.cursor = page.Next; l.cursor == "" || len(l.files) >= maxMediaFiles {
+		l.cursor = page.Next
+		if l.cursor == "" || len(l.files) >= maxMediaFiles {
 			return true, nil
 		}
 		if time.Since(began) > listingTime {

@@ -40,7 +40,8 @@ func finderOf(kind string, out *api.LogFound) func(line []byte) bool {
 			if epoch == last {
 				return false
 			}
-			if last = epoch; len(out.Epochs) < maxFound {
+			last = epoch
+			if len(out.Epochs) < maxFound {
 				out.Epochs = append(out.Epochs, epoch)
 			}
 			return true

@@ -149,7 +149,8 @@ func (s *Files) MediaFiles(w http.ResponseWriter, r *http.Request) error {
 	out, anyStep, anySample := api.MediaFiles{Files: []api.MediaFile{}}, !query.Has("step"), !query.Has("sample")
 	for _, f := range series[i].All {
 		if (anyStep || f.Step == step) && (anySample || f.Sample == sample) {
-			if out.Total++; out.Total > offset && len(out.Files) < limit {
+			out.Total++
+			if out.Total > offset && len(out.Files) < limit {
 				out.Files = append(out.Files, f)
 			}
 		}

@@ -51,7 +51,8 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 		q.Offset = &offset
 	}
 	m := api.Metrics{Experiment: of.e.ID, Series: []api.MetricSeries{}}
-	if q.Attempt = of.attempt; q.Attempt == nil { // not started yet
+	q.Attempt = of.attempt
+	if q.Attempt == nil { // not started yet
 		return handler.Answer(w, http.StatusOK, m)
 	}
 	m.Attempt = q.Attempt.Number

@@ -137,7 +137,8 @@ func (s *Files) holder(r *http.Request) (*http.Request, asked, error) {
 	if q.e, err = handler.Readable(q.presenter.View, x.Experiment); err != nil {
 		return r, q, err
 	}
-	if q.attempt = attemptOf(q.presenter.View, q.e, x.Attempt); q.attempt == nil || x.Rank >= len(q.attempt.Parts()) {
+	q.attempt = attemptOf(q.presenter.View, q.e, x.Attempt)
+	if q.attempt == nil || x.Rank >= len(q.attempt.Parts()) {
 		return r, q, ended
 	}
 	return r, q, nil

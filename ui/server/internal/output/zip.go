@@ -34,7 +34,8 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 		return s.fileError(r, q, ".", err)
 	}
 	if only := r.URL.Query().Get("directory"); only != "" {
-		if all = s.below(r, q, all, only); len(all.Files)+len(all.Missing) == 0 {
+		all = s.below(r, q, all, only)
+		if len(all.Files)+len(all.Missing) == 0 {
 			return s.fileError(r, q, only, fs.ErrNotExist)
 		}
 	}

@@ -143,7 +143,8 @@ func previewAttempts(v fsm.View, q api.RulesRequest) (list []*fsm.Attempt) {
 	}
 	add(v.Experiment(q.Experiment))
 	for e := range v.Newest() {
-		if add(e); len(list) == previewRuns {
+		add(e)
+		if len(list) == previewRuns {
 			break
 		}
 	}

@@ -85,7 +85,8 @@ func parseBlock(source docs.Block) *block {
 	number := source.Line
 	for line := range strings.Lines(source.Text) {
 		number++
-		if line = strings.TrimSpace(norm.NFC.String(line)); line == "" || strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(norm.NFC.String(line))
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		key, value, found := strings.Cut(line, ":")
@@ -195,7 +196,8 @@ func CheckPattern(pattern string) message.Message {
 }
 
 func oneOf(key, value string, choices ...string) (string, message.Message) {
-	if value = strings.ToLower(value); slices.Contains(choices, value) {
+	value = strings.ToLower(value)
+	if slices.Contains(choices, value) {
 		return value, message.Message{}
 	}
 	return "", message.New("report.choice_invalid", "option", key, "choices", choices)
@@ -239,7 +241,8 @@ func parseList(key, value string, most int) ([]string, message.Message) {
 		if name := unquoted(strings.TrimSpace(value[from:i])); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
-		if from = i + 1; len(names) > most {
+		from = i + 1
+		if len(names) > most {
 			return nil, message.New("report.list_too_long", "option", key, "most", most)
 		}
 	}
@@ -263,7 +266,8 @@ func parseNumbers(value string) ([]uint64, message.Message) {
 		if err != nil || last < first {
 			return nil, message.New("report.runs_invalid", "text", message.Clip(word, 40))
 		}
-		if listed += last - first + 1; listed > maxListed {
+		listed += last - first + 1
+		if listed > maxListed {
 			return nil, message.New("report.list_too_long", "option", "runs", "most", maxListed)
 		}
 		for id := first; id <= last; id++ {

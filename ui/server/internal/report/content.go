@@ -137,7 +137,8 @@ func (p *page) checked(nodes []docs.Node) []docs.Node {
 		case "img":
 			n = p.picture(n)
 		case "a":
-			if n.Attributes["href"] = linkTarget(n.Attributes["href"]); n.Attributes["href"] == "" {
+			n.Attributes["href"] = linkTarget(n.Attributes["href"])
+			if n.Attributes["href"] == "" {
 				out = append(out, n.Inside...)
 				continue
 			}

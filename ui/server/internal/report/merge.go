@@ -74,7 +74,8 @@ func withLineEnd(text string) string {
 func conflictLines(text string) (lines []int) {
 	number := 0
 	for line := range strings.Lines(text) {
-		if number++; strings.HasPrefix(line, conflictBegin) {
+		number++
+		if strings.HasPrefix(line, conflictBegin) {
 			lines = append(lines, number)
 		}
 	}

@@ -181,7 +181,8 @@ func (s *Handlers) checkReportProject(r *http.Request, c *fsm.SaveReport) error 
 }
 
 func reportText(text string) (string, error) {
-	if text = report.Normalize(text); len(text) > fsm.MaxReportText {
+	text = report.Normalize(text)
+	if len(text) > fsm.MaxReportText {
 		return "", api.NewError(http.StatusUnprocessableEntity, message.New("report.too_long", "most", fsm.MaxReportText>>10))
 	}
 	return text, nil

@@ -168,7 +168,8 @@ func (s *Handlers) readPackages(ctx context.Context, p *present.Presenter, e *fs
 		if rest, conda := strings.CutPrefix(strings.TrimSpace(line), "# conda: "); conda {
 			name, version, found = strings.Cut("conda:"+rest, "=")
 		}
-		if name = strings.ToLower(name); found && !strings.HasPrefix(name, "#") {
+		name = strings.ToLower(name)
+		if found && !strings.HasPrefix(name, "#") {
 			// Stacked environments can each have a version.
 			versions[name] = strings.TrimPrefix(versions[name]+", "+version, ", ")
 		}

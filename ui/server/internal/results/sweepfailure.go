@@ -30,7 +30,8 @@ func failureOf(presenter *present.Presenter, members []*fsm.Experiment) *api.Swe
 				key = fsm.ErrorKey(a.Message)
 				keys[a.Message] = key
 			}
-			if groups[key] = append(groups[key], a); len(groups[key]) > len(most) {
+			groups[key] = append(groups[key], a)
+			if len(groups[key]) > len(most) {
 				most = groups[key]
 			}
 		}

@@ -67,7 +67,8 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking)
 		if e.IsPaused() {
 			x.Paused++
 		}
-		if ended = ended && e.Status.Ended(); e.EndedAt.After(end) {
+		ended = ended && e.Status.Ended()
+		if e.EndedAt.After(end) {
 			end = e.EndedAt
 		}
 	}

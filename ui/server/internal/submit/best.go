@@ -87,7 +87,8 @@ func (c *chooser) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts
 		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
 			return nil, nil, c.unreadable(ctx, e, err)
 		}
-		if attempts = append(attempts, a); !a.StartedAt.IsZero() && a.Resumed == nil {
+		attempts = append(attempts, a)
+		if !a.StartedAt.IsZero() && a.Resumed == nil {
 			break
 		}
 	}

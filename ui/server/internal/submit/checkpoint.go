@@ -165,7 +165,8 @@ func (n checkpointNames) savedInEpoch(all []checkpoint, p *peak) (at []checkpoin
 	case base == 1 && has(p.lastEpoch):
 		return numbered(p.epoch), true
 	}
-	if at = filter(all, func(c checkpoint) bool { return math.Abs(c.epoch-p.epoch) <= 1 && n.shows(c, p.value) }); len(at) == 1 {
+	at = filter(all, func(c checkpoint) bool { return math.Abs(c.epoch-p.epoch) <= 1 && n.shows(c, p.value) })
+	if len(at) == 1 {
 		return at, false
 	}
 	at = numbered(p.epoch)

@@ -108,13 +108,15 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	case e.FilesDeleted != nil:
 		err = api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 	case f.BestCheckpoint:
-		if name, attempt, more, err = c.bestCheckpoint(ctx, e); !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
+		name, attempt, more, err = c.bestCheckpoint(ctx, e)
+		if !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
 			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
 		}
 	case f.LastCheckpoint:
 		name, more, err = c.lastCheckpoint(ctx, e)
 	default:
-		if name, err = c.find(ctx, e, f.Path); name != f.Path {
+		name, err = c.find(ctx, e, f.Path)
+		if name != f.Path {
 			more = append(more, message.New("pick.matches", "pattern", f.Path))
 		}
 	}
@@ -203,7 +205,8 @@ func attemptHas(ctx context.Context, files runaccess.Files, v fsm.View, a *fsm.A
 	below := func(x runs.File) bool { return strings.HasPrefix(x.Path, dir+"/") }
 	for after, listed, more := "", 0, true; more; more = after != "" {
 		page, err := files.List(ctx, runs.Of(a), after, output.MaxFiles)
-		if listed += len(page.Files); err != nil || listed > maxListed {
+		listed += len(page.Files)
+		if err != nil || listed > maxListed {
 			return true, false, nil
 		}
 		i := slices.IndexFunc(page.Missing, below)

@@ -75,7 +75,8 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 	if n == nil || n.Removed {
 		return nil, api.NewError(http.StatusNotFound, message.New("api.machine_not_found", "node", message.Clip(machine, 100)), message.New("api.list_machines"))
 	}
-	if name = path.Clean(name); path.Dir(name) != "." && name[0] != '/' && name[0] != '~' {
+	name = path.Clean(name)
+	if path.Dir(name) != "." && name[0] != '/' && name[0] != '~' {
 		name = "~/" + name // as with scp
 	}
 	patience := findTime

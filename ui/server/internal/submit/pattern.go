@@ -49,7 +49,8 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt,
 		if len(l) > maxListed {
 			return errTooManyFiles
 		}
-		if cursor = page.Next; cursor == "" {
+		cursor = page.Next
+		if cursor == "" {
 			return nil
 		}
 	}

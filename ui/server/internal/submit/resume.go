@@ -19,7 +19,8 @@ import (
 // warnings about them.
 func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []api.Problem, err error) {
 	v, user := s.View(r), handler.CallerOf(r).User
-	if made.Fingerprint = ""; v.Version() < fsm.Version18 {
+	made.Fingerprint = ""
+	if v.Version() < fsm.Version18 {
 		if made.NeedsKit() && made.Environment != "" {
 			return nil, api.NewError(http.StatusConflict, message.New("kit.environment_needs_version"))
 		}

@@ -56,7 +56,8 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 	}
 	for i := range cells {
 		cell := &cells[i]
-		if cell.Text = Missing; cell.N == 0 {
+		cell.Text = Missing
+		if cell.N == 0 {
 			continue
 		}
 		cell.Text = n.text(float64(cell.Mean))

@@ -56,7 +56,8 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 	}
 	b.out.Keys = []string{}
 	for _, k := range settings.Keys() {
-		if b.out.Keys = append(b.out.Keys, k.Key); k.Role == "setting" {
+		b.out.Keys = append(b.out.Keys, k.Key)
+		if k.Role == "setting" {
 			usual = append(usual, k.Key)
 		}
 	}
@@ -106,7 +107,8 @@ func resolveKeys(given, usual, all []string) ([]string, error) {
 			func(key string) bool { return plain(key) == plain(name) },
 			func(key string) bool { return strings.HasSuffix(plain(key), "."+plain(name)) },
 		} {
-			if found = slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !matches(key) }); len(found) > 0 {
+			found = slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !matches(key) })
+			if len(found) > 0 {
 				break
 			}
 		}
@@ -139,7 +141,8 @@ func labels(settings *analysis.Table, run int, keys []string) (api.Params, []str
 			continue
 		}
 		params = append(params, fsm.Param{Key: key, Value: value})
-		if texts[i] = string(value); strings.HasPrefix(texts[i], `"`) {
+		texts[i] = string(value)
+		if strings.HasPrefix(texts[i], `"`) {
 			_ = json.Unmarshal(value, &texts[i]) // on error, the JSON itself is shown
 		}
 	}

@@ -113,7 +113,8 @@ func (b *builder) checkOptions(usual *api.Ranking) error {
 	if err := b.rank(usual); err != nil {
 		return err
 	}
-	switch b.out.At = strings.ToLower(b.At); {
+	b.out.At = strings.ToLower(b.At)
+	switch {
 	case b.At == "" && b.out.Ranking == nil:
 		b.out.At = api.AtLast
 	case b.At == "":
@@ -145,7 +146,8 @@ func (b *builder) rank(usual *api.Ranking) error {
 	case len(Matching(b.runs, metric)) == 0:
 		return b.unknownMetric("rank", metric)
 	}
-	if goal = cmp.Or(goal, Direction(metric, usual)); goal == "" {
+	goal = cmp.Or(goal, Direction(metric, usual))
+	if goal == "" {
 		return &OptionError{"rank", message.New("table.goal_needed", "metric", message.Clip(metric, 100))}
 	}
 	b.out.Ranking = &api.Ranking{Metric: metric, Goal: goal}
@@ -235,10 +237,12 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 			}
 		}
 		// Unlike notes, the count is visible in every format.
-		if row.Mixed = settings.Mixed(groups[g]); len(row.Mixed) > 0 {
+		row.Mixed = settings.Mixed(groups[g])
+		if len(row.Mixed) > 0 {
 			others = append(others, message.New("comparison.count_mixed", "parts", analysis.PartNames(row.Mixed...)))
 		}
-		if row.Count = fmt.Sprint(len(row.Runs)); len(others) > 0 {
+		row.Count = fmt.Sprint(len(row.Runs))
+		if len(others) > 0 {
 			row.Count = row.Codes.Say("count", message.New("table.count_with", "count", len(row.Runs), "others", others))
 		}
 		b.out.Rows = append(b.out.Rows, row)
@@ -398,7 +402,8 @@ func splitLists(items []string, known func(string) bool) []string {
 			parts = []string{item}
 		}
 		for _, name := range parts {
-			if name = strings.TrimSpace(name); !seen[name] {
+			name = strings.TrimSpace(name)
+			if !seen[name] {
 				names, seen[name] = append(names, name), true
 			}
 		}

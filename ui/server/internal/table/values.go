@@ -47,7 +47,8 @@ func NewValues(ctx context.Context, source Source, v fsm.View, runs []*fsm.Exper
 	var ranked []*fsm.Experiment
 	for _, e := range runs {
 		result := analysis.ResultOf(e, r)
-		if x.results = append(x.results, result); !math.IsNaN(result.Value) {
+		x.results = append(x.results, result)
+		if !math.IsNaN(result.Value) {
 			ranked = append(ranked, e)
 		}
 	}
