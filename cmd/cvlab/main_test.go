@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -137,5 +140,22 @@ func TestMessagesAreHarmless(t *testing.T) {
 	var out, errs bytes.Buffer
 	if code := run([]string{"queue", "--\x1b]52;c;eA==\x07"}, nil, &out, &errs); code != exitUsage || strings.ContainsAny(errs.String(), "\x1b\x07") {
 		t.Errorf("exit code %d, said %q", code, errs.String())
+	}
+}
+
+// Every command and supervisor pays for what package variables compute, such as an error text that
+// needs the message catalog.
+func TestPackagesInitializeCheaply(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), testProgram.path, "version")
+	cmd.Env = []string{"GODEBUG=inittrace=1"}
+	out, err := cmd.CombinedOutput()
+	packages := regexp.MustCompile(`init (\S+) .* (\d+) allocs`).FindAllStringSubmatch(string(out), -1)
+	if err != nil || len(packages) == 0 {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, p := range packages {
+		if n, _ := strconv.Atoi(p[2]); n > 5000 {
+			t.Errorf("initializing %s takes %d allocations: use sync.OnceValue", p[1], n)
+		}
 	}
 }

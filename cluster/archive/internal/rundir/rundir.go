@@ -186,12 +186,12 @@ func (d *Dir) look(dir int, base string) (*fileInfo, error) {
 	case !info.Mode().IsRegular():
 		return nil, runs.ErrNotRegular
 	case d.borrowed(info):
-		return nil, errBorrowed
+		return nil, fmt.Errorf("%w: %w", runs.ErrNotRegular, errBorrowed)
 	}
 	return info, err
 }
 
-var errBorrowed = fmt.Errorf("%w: it is a hard link to a file of another account", runs.ErrNotRegular)
+var errBorrowed = errors.New("it is a hard link to a file of another account")
 
 // borrowed knows a second name of somebody else's file: a job may link what it may not read, and we may be able to.
 func (d *Dir) borrowed(file *fileInfo) bool {
