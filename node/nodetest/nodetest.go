@@ -31,6 +31,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -306,6 +307,7 @@ func wait(t testing.TB, what string, look func(ctx context.Context) (now string,
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
+	start := time.Now()
 	for {
 		now, ok := look(ctx)
 		if ok {
@@ -314,7 +316,7 @@ func wait(t testing.TB, what string, look func(ctx context.Context) (now string,
 		select {
 		case <-ctx.Done():
 			t.Fatalf("waited %s in vain for %s; there is: %s", Patience, what, now)
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(backoff.Interval(start)):
 		}
 	}
 }

@@ -147,11 +147,12 @@ func reserve(addr string) error {
 	return errors.Join(err, client.Close(), listener.Close())
 }
 
-// Until waits for a condition, polling every 10 ms.
+// Until waits for a condition, polling at a growing interval.
 func Until(ctx context.Context, what string, holds func() (bool, error)) error {
+	start := time.Now()
 	for {
 		ok, err := holds()
-		if err == nil && !ok && backoff.Sleep(ctx, 10*time.Millisecond) != nil {
+		if err == nil && !ok && backoff.Sleep(ctx, backoff.Interval(start)) != nil {
 			err = context.Cause(ctx)
 		}
 		if err != nil {
