@@ -30,7 +30,7 @@ func (l *lab) checkpointCopied(host *machine, a api.Attempt) {
 	l.t.Helper()
 	l.eventually(60*time.Second, "a copy of a checkpoint", func() bool {
 		return slices.ContainsFunc(l.machines, func(m *machine) bool {
-			_, err := os.Stat(filepath.Join(m.dir, "archive", "runs", a.Token.String()+"_"+a.NodeID, "published"))
+			_, err := os.Stat(filepath.Join(m.Dir, "archive", "runs", a.Token.String()+"_"+a.NodeID, "published"))
 			return m != host && err == nil
 		})
 	})
@@ -39,9 +39,9 @@ func (l *lab) checkpointCopied(host *machine, a api.Attempt) {
 // originals are a run's files as its own machine has them, by the paths under which "cvlab get" writes them.
 func originals(l *lab, host *machine, id uint64) map[string]string {
 	l.t.Helper()
-	dir := filepath.Join(host.dir, "runs", word(id), "1")
+	dir := filepath.Join(host.Dir, "runs", word(id), "1")
 	found := contents(l, dir)
-	output, err := os.ReadFile(filepath.Join(host.dir, "attempts", l.get(host, id).Attempts[0].Token.String(), "out.log"))
+	output, err := os.ReadFile(filepath.Join(host.Dir, "attempts", l.get(host, id).Attempts[0].Token.String(), "out.log"))
 	l.must(err)
 	found[".cvlab/out.log"] = string(output)
 	delete(found, ".cvlab-inputs") // listings omit the input manifest
@@ -104,11 +104,11 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	victim := l.machines[2]
 	on := func(ids []uint64) uint64 {
 		for _, id := range ids {
-			if l.get(any, id).Node == victim.name {
+			if l.get(any, id).Node == victim.Name {
 				return id
 			}
 		}
-		t.Fatalf("nothing of %v ran on %s", ids, victim.name)
+		t.Fatalf("nothing of %v ran on %s", ids, victim.Name)
 		return 0
 	}
 	old, interrupted := on(done), on(training)
@@ -127,33 +127,33 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	l.checkpointCopied(victim, l.get(any, interrupted).Attempts[0])
 
 	victim.kill()
-	killSupervisorsAtOnce(victim.dir)
-	l.must(os.RemoveAll(victim.dir))
-	any.must("remove", victim.name, "--it-is-off")
+	killSupervisorsAtOnce(victim.Dir)
+	l.must(os.RemoveAll(victim.Dir))
+	any.must("remove", victim.Name, "--it-is-off")
 
 	for _, m := range l.machines[:2] {
 		if got := m.must("logs", "--raw", word(old)); got != want[".cvlab/out.log"] {
-			t.Errorf("%s has %d bytes of output, the machine itself had %d", m.name, len(got), len(want[".cvlab/out.log"]))
+			t.Errorf("%s has %d bytes of output, the machine itself had %d", m.Name, len(got), len(want[".cvlab/out.log"]))
 		}
 		if got := m.must("logs", "--timestamps", word(old)); got != stamped {
-			t.Errorf("%s has other timestamps than the machine itself had:\n%.500s\nwant\n%.500s", m.name, got, stamped)
+			t.Errorf("%s has other timestamps than the machine itself had:\n%.500s\nwant\n%.500s", m.Name, got, stamped)
 		}
 		if got := m.must("metrics", "--csv", word(old)); got != curves {
-			t.Errorf("%s has the curves\n%s\nwant\n%s", m.name, got, curves)
+			t.Errorf("%s has the curves\n%s\nwant\n%s", m.Name, got, curves)
 		}
 		if got := l.get(m, old).Config; got != config {
-			t.Errorf("%s has the config %q, want %q", m.name, got, config)
+			t.Errorf("%s has the config %q, want %q", m.Name, got, config)
 		}
-		into := filepath.Join(l.dir, "got-by-"+m.name)
+		into := filepath.Join(l.dir, "got-by-"+m.Name)
 		m.must("get", word(old), "-o", into)
 		got := contents(l, into)
 		for name, text := range want {
 			if got[name] != text {
-				t.Errorf("%s gives %d bytes for %q, the machine itself had %d", m.name, len(got[name]), name, len(text))
+				t.Errorf("%s gives %d bytes for %q, the machine itself had %d", m.Name, len(got[name]), name, len(text))
 			}
 		}
 		if len(got) != len(want) {
-			t.Errorf("%s gives %d files, want %d", m.name, len(got), len(want))
+			t.Errorf("%s gives %d files, want %d", m.Name, len(got), len(want))
 		}
 	}
 	for _, id := range training {
@@ -163,7 +163,7 @@ func TestNothingDiesWithAMachine(t *testing.T) {
 	}
 	_, from := l.trained(interrupted, 2)
 	a := l.get(any, interrupted).Attempts[1]
-	if from == "" || a.Resumed == nil || a.Resumed.Attempt != 1 || a.Node == victim.name {
+	if from == "" || a.Resumed == nil || a.Resumed.Attempt != 1 || a.Node == victim.Name {
 		t.Errorf("attempt 2 on %s goes on from %q, %+v; want a checkpoint of attempt 1", a.Node, from, a.Resumed)
 	}
 	any.must("cancel", word(interrupted))
@@ -174,7 +174,7 @@ func TestAKilledSaveHasAPreviousVersion(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1, "--cpu-slots", "1")
 	m := l.machines[0]
-	points := filepath.Join(m.dir, "archive", "runs", "*", "point")
+	points := filepath.Join(m.Dir, "archive", "runs", "*", "point")
 	script := `[ -e last.bin ] && exec wc -c last.bin
 		head -c 200000 /dev/urandom > last.bin
 		until grep -qs last.bin ` + points + `; do sleep 0.05; done

@@ -38,8 +38,8 @@ func TestBackupAndRestore(t *testing.T) {
 	fresh.start("up")
 	fresh.waitLed()
 	l.eventually(10*time.Second, "the line that adds a machine, with an address", func() bool {
-		text, _ := os.ReadFile(fresh.dir + ".log")
-		return strings.Contains(string(text), "cvlab join "+fresh.mesh)
+		text, _ := os.ReadFile(fresh.Dir + ".log")
+		return strings.Contains(string(text), "cvlab join "+fresh.Mesh)
 	})
 	fresh.expect(t, 0, say("queue --all"), "first", "second", "1 completed")
 	fresh.expect(t, 0, say("remove m1 --it-is-off"))
@@ -60,7 +60,7 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 		})
 		_, err := m.client().SetSecret(t.Context(), api.SecretRequest{Name: "TEAM_KEY", Value: "canary-team", Project: "cats"})
 		l.must(err)
-		m.must("notify", "delivery", "--mail-server", "smtp://me:canary-mail@"+m.http, "--mail-from", "cvlab@lab.example")
+		m.must("notify", "delivery", "--mail-server", "smtp://me:canary-mail@"+m.HTTP, "--mail-from", "cvlab@lab.example")
 	}
 	work := func(m *machine) {
 		t.Helper()
@@ -71,7 +71,7 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	set(old)
 	old.must("backup", file)
 	old.kill()
-	for _, path := range []string{file, filepath.Join(old.dir, "raft", "raft.db"), old.dir + ".log"} {
+	for _, path := range []string{file, filepath.Join(old.Dir, "raft", "raft.db"), old.Dir + ".log"} {
 		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), "canary") {
 			t.Errorf("%s has a secret, or cannot be read: %v", path, err)
 		}
@@ -84,7 +84,7 @@ func TestSecretsAfterRecoverAndRestore(t *testing.T) {
 	old.kill()
 
 	lost := []string{"cvlab secret set OWN_KEY", "cvlab secret set --project cats TEAM_KEY", "mail server password"}
-	l.must(os.Remove(filepath.Join(old.dir, "identity.key")))
+	l.must(os.Remove(filepath.Join(old.Dir, "identity.key")))
 	old.expect(t, 0, say("recover"), lost...)
 
 	fresh := l.machine("m2", "--sim-gpus", "1")

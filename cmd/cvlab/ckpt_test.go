@@ -91,26 +91,26 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 	}
 	host, others := l.host(id)
 	first := l.published(l.machines[0], id, 1)
-	if first.Node != host.name || first.Size == 0 || first.Files != 1 || !strings.HasPrefix(first.Path, "checkpoints/epoch_") {
+	if first.Node != host.Name || first.Size == 0 || first.Files != 1 || !strings.HasPrefix(first.Path, "checkpoints/epoch_") {
 		t.Errorf("published %+v", first)
 	}
 
-	host.must("drain", host.name)
+	host.must("drain", host.Name)
 	l.must(syscall.Kill(pid, syscall.SIGKILL))
 	_, from = l.trained(id, 2)
-	l.wantResumed(id, 2, from, 1, others[0].name)
-	if !strings.HasPrefix(from, filepath.Join(host.dir, "runs", word(id), "work", "resume", "epoch_")) {
+	l.wantResumed(id, 2, from, 1, others[0].Name)
+	if !strings.HasPrefix(from, filepath.Join(host.Dir, "runs", word(id), "work", "resume", "epoch_")) {
 		t.Errorf("the second attempt reads %s", from)
 	}
 	l.published(others[0], id, 2)
 
 	others[0].kill()
-	if n := killSupervisorsAtOnce(others[0].dir); n != 1 {
+	if n := killSupervisorsAtOnce(others[0].Dir); n != 1 {
 		t.Fatalf("%d supervisors were killed, want 1", n)
 	}
 	others[0].restart()
 	_, from = l.trained(id, 3)
-	l.wantResumed(id, 3, from, 2, others[0].name)
+	l.wantResumed(id, 3, from, 2, others[0].Name)
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 
 	alone := exec.CommandContext(t.Context(), testProgram.path, strings.Fields("example train --epochs 60 --run-name r --seed 7")...)
@@ -118,7 +118,7 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 	if out, err := alone.CombinedOutput(); err != nil {
 		t.Fatalf("train without interruption: %v\n%s", err, out)
 	}
-	run := filepath.Join(others[0].dir, "runs", word(id), "3")
+	run := filepath.Join(others[0].Dir, "runs", word(id), "3")
 	for _, name := range []string{"logs/r.csv", "checkpoints/epoch_0060.ckpt"} {
 		sameBytes(t, filepath.Join(run, name), filepath.Join(l.dir, "alone", name))
 	}
@@ -128,7 +128,7 @@ func TestTrainingGoesOnFromItsCheckpoint(t *testing.T) {
 			t.Errorf("cvlab show does not say %q:\n%s", want, out)
 		}
 	}
-	if out := host.must("ckpt", "ls", word(id)); !strings.Contains(out, "checkpoints/epoch_0060.ckpt") || !strings.Contains(out, others[0].name) {
+	if out := host.must("ckpt", "ls", word(id)); !strings.Contains(out, "checkpoints/epoch_0060.ckpt") || !strings.Contains(out, others[0].Name) {
 		t.Errorf("cvlab ckpt ls says:\n%s", out)
 	}
 }
@@ -166,7 +166,7 @@ func TestAnnouncedWhileTheDaemonIsAway(t *testing.T) {
 	if list, err := m.client().Checkpoints(t.Context(), id); err != nil || len(list.Checkpoints) != 1 {
 		t.Errorf("published %+v, %v", list, err)
 	}
-	left, err := filepath.Glob(filepath.Join(m.dir, "runs", word(id), "1", "checkpoints", ".*"))
+	left, err := filepath.Glob(filepath.Join(m.Dir, "runs", word(id), "1", "checkpoints", ".*"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}

@@ -40,13 +40,13 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 	l.must(os.WriteFile(project+"/train.sh", []byte(`set -e; id -un; cat "$CVLAB_RUN_DIR/code/train.sh" >/dev/null; cat data/pets/1.png
 		cat "$1/notes" 2>/dev/null || echo hidden; touch "$HOME/cache"; cvlab=$2
 		echo 1 >last.ckpt; "$cvlab" ckpt done last.ckpt; echo ready; until [ -e "$CVLAB_RUN_DIR/go" ]; do sleep 0.1; done`), 0o644))
-	s.dir = adm.home + "/.local/cvlab"
+	s.Dir = adm.home + "/.local/cvlab"
 	s.up(nil)
 	adm.must("dataset", "add", "pets", adm.home+"/pets")
 	adm.must("dataset", "share", "pets", "--lab")
 
 	// cy has no account, so her home is in the data directory.
-	cy := &person{t: t, as: ana.as, env: []string{"HOME=" + ana.home, "CVLAB_SERVER_URL=http://" + s.http, "CVLAB_TOKEN=" + l.tokenOf("cy")}}
+	cy := &person{t: t, as: ana.as, env: []string{"HOME=" + ana.home, "CVLAB_SERVER_URL=http://" + s.HTTP, "CVLAB_TOKEN=" + l.tokenOf("cy")}}
 	for i, user := range []struct {
 		name string
 		*person
@@ -64,7 +64,7 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 		})
 		expectText(t, "the output", user.must("logs", word(id)), user.name+"\ncat\nhidden\n")
 		expectText(t, "a session", user.must("exec", word(id), "--", "sh", "-c", `ls "$CVLAB_RUN_DIR/code"`), "train.sh")
-		l.must(os.WriteFile(filepath.Join(s.dir, "runs", word(id), "1", "go"), nil, 0o644))
+		l.must(os.WriteFile(filepath.Join(s.Dir, "runs", word(id), "1", "go"), nil, 0o644))
 		l.waitStatus(s.machine, id, fsm.Completed)
 		expectText(t, "the checkpoints", user.must("ckpt", "ls", word(id)), "last.ckpt")
 	}
@@ -72,7 +72,7 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 	out, _, _ := s.cvlab("doctor") // the test's disk may be slow
 	expectText(t, "doctor", out, "✓ test job        m1: ran as nobody", "✓ accounts ", "✓ GPUs            5 simulated")
 	for _, pattern := range []string{"runs/0", "people/65534*", "attempts/.once*"} {
-		if left, err := filepath.Glob(filepath.Join(s.dir, pattern)); err != nil || left != nil {
+		if left, err := filepath.Glob(filepath.Join(s.Dir, pattern)); err != nil || left != nil {
 			t.Errorf("the test job left %v, %v", left, err)
 		}
 	}
@@ -87,7 +87,7 @@ func TestDataBelowAClosedDirectory(t *testing.T) {
 
 	// The test job finds what breaks real ones.
 	s.kill()
-	needs.Disk(t, s.dir+"/runs", "mode=711,nr_inodes=2")
+	needs.Disk(t, s.Dir+"/runs", "mode=711,nr_inodes=2")
 	s.restart()
 	out, _, code := s.cvlab("doctor")
 	if expectText(t, "doctor", out, "✗ test job        m1: failed: ", "no space left on device"); code != exitFailed {
@@ -108,7 +108,7 @@ func TestAClosedDirectoryWithoutMountNamespaces(t *testing.T) {
 	id := l.submit(m, api.AddRequest{Command: []string{"true"}})
 	const problem, fix = "cannot run experiments: users cannot enter ", "--move-to /var/lib/cvlab"
 	l.eventually(time.Minute, "the banner", func() bool {
-		log, err := os.ReadFile(m.dir + ".log")
+		log, err := os.ReadFile(m.Dir + ".log")
 		return err == nil && strings.Contains(string(log), "warning  this machine "+problem)
 	})
 	for _, command := range [][]string{{"why", word(id)}, {"devices"}, {"doctor"}} {

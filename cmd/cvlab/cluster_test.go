@@ -159,7 +159,7 @@ func TestWorkerKilledAndRestarted(t *testing.T) {
 // attemptDir gives the directory of the attempt with that number of experiment.
 func (l *lab) attemptDir(m *machine, experiment uint64) string {
 	l.t.Helper()
-	dirs, err := filepath.Glob(filepath.Join(m.dir, "attempts", "*", "attempt.json"))
+	dirs, err := filepath.Glob(filepath.Join(m.Dir, "attempts", "*", "attempt.json"))
 	l.must(err)
 	for _, f := range dirs {
 		text, err := os.ReadFile(f)
@@ -167,7 +167,7 @@ func (l *lab) attemptDir(m *machine, experiment uint64) string {
 			return filepath.Dir(f)
 		}
 	}
-	l.t.Fatalf("no attempt of experiment %d below %s", experiment, m.dir)
+	l.t.Fatalf("no attempt of experiment %d below %s", experiment, m.Dir)
 	return ""
 }
 
@@ -197,10 +197,10 @@ func TestJoinRefused(t *testing.T) {
 		{"of another cluster", foreign, "token"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := &machine{lab: l, name: "intruder", dir: t.TempDir()}
+			m := (&lab{t: t, dir: t.TempDir()}).machine("intruder")
 			file := filepath.Join(t.TempDir(), "token")
 			l.must(os.WriteFile(file, []byte(c.token), 0o600))
-			_, errs, code := m.cvlab("join", founder.mesh, "--token-file", file, "--data", m.dir, "--http", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--gossip", "127.0.0.1:0")
+			_, errs, code := m.cvlab("join", founder.Mesh, "--token-file", file, "--data", m.Dir, "--http", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--gossip", "127.0.0.1:0")
 			if code != exitFailed || !strings.Contains(errs, c.want) {
 				t.Errorf("exit code %d, said %q; want %d and a sentence with %q", code, errs, exitFailed, c.want)
 			}
@@ -224,13 +224,13 @@ func TestWipedFollowerIsANewNode(t *testing.T) {
 	l := newLab(t, 3)
 	_, others := l.leader()
 	wiped, witness := others[0], others[1]
-	old, err := datadir.ReadRunning(wiped.dir)
+	old, err := datadir.ReadRunning(wiped.Dir)
 	l.must(err)
 	wiped.kill()
-	l.must(os.RemoveAll(wiped.dir))
+	l.must(os.RemoveAll(wiped.Dir))
 	token := strings.TrimSpace(witness.must("token", "create", "--join"))
 	wiped.join(witness, token)
-	fresh, err := datadir.ReadRunning(wiped.dir)
+	fresh, err := datadir.ReadRunning(wiped.Dir)
 	l.must(err)
 	if fresh.Node == old.Node {
 		t.Fatal("the wiped node came back under its old ID")
@@ -261,16 +261,16 @@ func TestTheOldSelfStaysWhileItMayRunSomething(t *testing.T) {
 	l := newLab(t, 3, "--cpu-slots", "1")
 	_, others := l.leader()
 	wiped, witness := others[0], others[1]
-	id := l.submit(witness, api.AddRequest{Command: l.job("600", 0), Device: wiped.name})
+	id := l.submit(witness, api.AddRequest{Command: l.job("600", 0), Device: wiped.Name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(id)) == 1 })
 	wiped.kill()
-	l.must(processes.EndSupervisors(wiped.dir))
-	l.must(os.RemoveAll(wiped.dir))
+	l.must(processes.EndSupervisors(wiped.Dir))
+	l.must(os.RemoveAll(wiped.Dir))
 	wiped.join(witness, strings.TrimSpace(witness.must("token", "create", "--join")))
 	l.eventually(30*time.Second, "people to be told", func() bool {
-		return strings.Contains(witness.must("cluster"), "cvlab node remove "+wiped.name+" --it-is-off")
+		return strings.Contains(witness.must("cluster"), "cvlab node remove "+wiped.Name+" --it-is-off")
 	})
-	witness.must("remove", wiped.name, "--it-is-off")
+	witness.must("remove", wiped.Name, "--it-is-off")
 	l.eventually(30*time.Second, "the new self to have the name", func() bool {
 		s, err := witness.client().Cluster(t.Context())
 		if err != nil || len(s.Nodes) != 3 {
@@ -298,7 +298,7 @@ func TestRunningNodeIsToldToJoin(t *testing.T) {
 	join := func(token string) (string, string, int) {
 		file := filepath.Join(t.TempDir(), "token")
 		l.must(os.WriteFile(file, []byte(token), 0o600))
-		return alone.cvlab("join", founder.mesh, "--token-file", file)
+		return alone.cvlab("join", founder.Mesh, "--token-file", file)
 	}
 	id := func(m *machine) string {
 		s, err := m.client().Cluster(t.Context())
@@ -330,7 +330,7 @@ func TestRunningNodeIsToldToJoin(t *testing.T) {
 	l.submit(busy, api.AddRequest{Command: []string{"true"}, Device: "cpu"})
 	file := filepath.Join(t.TempDir(), "token")
 	l.must(os.WriteFile(file, []byte(l.joinToken(1, time.Hour)), 0o600))
-	if _, errs, code := busy.cvlab("join", founder.mesh, "--token-file", file); code != exitFailed || !strings.Contains(errs, "experiments") {
+	if _, errs, code := busy.cvlab("join", founder.Mesh, "--token-file", file); code != exitFailed || !strings.Contains(errs, "experiments") {
 		t.Errorf("a node with experiments: exit code %d, %q", code, errs)
 	}
 }
@@ -343,10 +343,10 @@ func TestMachineComesBackUnderAnotherAddress(t *testing.T) {
 	l := newLab(t, 3)
 	_, others := l.leader()
 	moved, witness := others[0], others[1]
-	before, err := datadir.ReadRunning(moved.dir)
+	before, err := datadir.ReadRunning(moved.Dir)
 	l.must(err)
 	moved.kill()
-	moved.http, moved.mesh, moved.gossip = freePort(t), freePort(t), freePort(t)
+	moved.HTTP, moved.Mesh, moved.Gossip = freePort(t), freePort(t), freePort(t)
 	moved.start("up")
 	l.eventually(30*time.Second, "the moved machine to be heard at its new address", func() bool {
 		s, err := witness.client().Cluster(t.Context())
@@ -355,7 +355,7 @@ func TestMachineComesBackUnderAnotherAddress(t *testing.T) {
 		}
 		for _, n := range s.Nodes {
 			if n.ID == before.Node {
-				return n.State == "alive" && n.Mesh == moved.mesh && s.Voters == 3 && len(s.Nodes) == 3
+				return n.State == "alive" && n.Mesh == moved.Mesh && s.Voters == 3 && len(s.Nodes) == 3
 			}
 		}
 		return false

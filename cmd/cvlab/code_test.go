@@ -22,7 +22,7 @@ func TestShippedCodeRunsAnywhere(t *testing.T) {
 	script := "#!/bin/sh\nset -e\ncat train.py new.py; readlink latest.py mnt; [ ! -e deleted.py ]; [ ! -e model.pt ]; [ -d data ]\necho $1 >> train.py; mkdir out; echo done > out/result.txt\n"
 	l.must(os.WriteFile(filepath.Join(dir, "run.sh"), []byte(script), 0o755))
 	const want = "print(2)\nx\ntrain.py\n/mnt/data\n"
-	if got := taker.must("run", "--code", dir, "--device", runner.name, "--set", "word=[one, two]", "--json", "--", "./run.sh", "{word}"); !strings.Contains(got, `"id": 2`) {
+	if got := taker.must("run", "--code", dir, "--device", runner.Name, "--set", "word=[one, two]", "--json", "--", "./run.sh", "{word}"); !strings.Contains(got, `"id": 2`) {
 		t.Fatalf("submitted: %s", got)
 	}
 	for _, id := range []string{"1", "2"} {

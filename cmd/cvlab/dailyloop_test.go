@@ -69,7 +69,7 @@ cvlab get 4 -o ~/running >&2; (cd ~/running; find code -type f); cvlab cancel 4 
 
 cvlab rerun 2 --hold >&2; augs 3.0; touch -d tomorrow "$site"/augs-*
 cvlab rerun 5 --dry-run 2>&1 | has 'installed augs==3.0'
-`, "PYTHON="+python, "CVLAB_SERVER_URL=http://"+m.http, "CVLAB_TOKEN="+l.tokenOf("ana"))
+`, "PYTHON="+python, "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"))
 	const want = `experiment 2 added to the queue: a:b
 augs 2.0 ignored
 experiment 3 added to the queue in place of 1; it starts from the beginning

@@ -23,7 +23,7 @@ func (m *machine) runs(env []string, args ...string) (said string, code int) {
 	m.lab.t.Helper()
 	ctx, cancel := context.WithTimeout(m.lab.t.Context(), 60*time.Second)
 	defer cancel()
-	args = append(args, "--data", m.dir, "--name", m.name, "--http", m.http, "--mesh", m.mesh, "--gossip", m.gossip)
+	args = append(args, "--data", m.Dir, "--name", m.Name, "--http", m.HTTP, "--mesh", m.Mesh, "--gossip", m.Gossip)
 	cmd := exec.CommandContext(ctx, testProgram.path, append(args, m.args...)...)
 	cmd.Env = append(append(processes.Environment(), m.lab.env...), env...)
 	var out bytes.Buffer
@@ -53,7 +53,7 @@ func refusedWith(t *testing.T, said string, code int, words ...string) {
 func (m *machine) copied(name string) *machine {
 	m.lab.t.Helper()
 	c := m.lab.machine(name, m.args...)
-	m.lab.must(exec.Command("cp", "-a", m.dir, c.dir).Run())
+	m.lab.must(exec.Command("cp", "-a", m.Dir, c.Dir).Run())
 	return c
 }
 
@@ -69,34 +69,33 @@ func TestDamageStory(t *testing.T) {
 	said, code := c.runs([]string{"CVLAB_TEST_MACHINE=B"}, "up")
 	refusedWith(t, said, code, "copied from another machine", "cvlab machine reset-identity")
 	said, code = c.runs(nil, "up")
-	refusedWith(t, said, code, "another machine at "+m2.mesh+" uses this node's key")
+	refusedWith(t, said, code, "another machine at "+m2.Mesh+" uses this node's key")
 	c.must("reset-identity")
 	c.join(m1, l.joinToken(1, time.Hour))
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 4 || len(s.Problems) != 0 {
 		t.Fatalf("%d nodes after the copy has joined as itself, problems %v, %v", len(s.Nodes), s.Problems, err)
 	}
 	c.must("remove", "copy")
-	<-c.ended
-	c.cmd = nil
+	<-c.Daemon().Ended
 
 	// A byte of m3's log flips while m3 is down and its job runs.
 	id := l.submit(m1, api.AddRequest{Command: l.job("600", 0), Device: "m3"})
 	l.eventually(30*time.Second, "the job to run", func() bool { return len(l.witnessed(id)) == 1 })
 	m3.kill()
-	flip(t, filepath.Join(m3.dir, "raft", "raft.db"))
+	flip(t, filepath.Join(m3.Dir, "raft", "raft.db"))
 	said, code = m3.runs(nil, "up")
 	refusedWith(t, said, code, "raft.db is damaged", "Active runs continue", "cvlab token create --join", "--as-new")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job did not survive the refusal")
 	}
-	said, code = m3.runs([]string{"CVLAB_JOIN_TOKEN=" + l.joinToken(1, time.Hour)}, "join", m1.mesh, "--as-new")
+	said, code = m3.runs([]string{"CVLAB_JOIN_TOKEN=" + l.joinToken(1, time.Hour)}, "join", m1.Mesh, "--as-new")
 	refusedWith(t, said, code, "runs are still active", "--yes")
 	if !jobLives(l.witnessed(id)[0]) {
 		t.Fatal("the job was stopped without a yes")
 	}
 	file := filepath.Join(l.dir, "token")
 	l.must(os.WriteFile(file, []byte(l.joinToken(1, time.Hour)), 0o600))
-	m3.start("join", m1.mesh, "--token-file", file, "--as-new", "--yes")
+	m3.start("join", m1.Mesh, "--token-file", file, "--as-new", "--yes")
 	m3.waitLed()
 	// Its former self is removed without anybody's help, and the job starts again, once.
 	l.eventually(60*time.Second, "the job to run again", func() bool { return len(l.witnessed(id)) >= 2 })
@@ -108,10 +107,10 @@ func TestDamageStory(t *testing.T) {
 	if s, err := m1.client().Cluster(t.Context()); err != nil || len(s.Nodes) != 3 {
 		t.Errorf("%d nodes, %v", len(s.Nodes), err)
 	}
-	if _, err := os.Stat(filepath.Join(m3.dir, "attempts", d.Attempts[0].Token.String(), "out.log")); err != nil {
+	if _, err := os.Stat(filepath.Join(m3.Dir, "attempts", d.Attempts[0].Token.String(), "out.log")); err != nil {
 		t.Errorf("the output from before the new identity: %v", err)
 	}
-	if kept, err := filepath.Glob(filepath.Join(m3.dir, "damaged-*", "raft", "raft.db")); err != nil || len(kept) != 1 {
+	if kept, err := filepath.Glob(filepath.Join(m3.Dir, "damaged-*", "raft", "raft.db")); err != nil || len(kept) != 1 {
 		t.Errorf("the damaged log was kept as %v, %v", kept, err)
 	}
 

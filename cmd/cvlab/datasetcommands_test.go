@@ -64,7 +64,7 @@ func TestDatasetCommands(t *testing.T) {
 		m.must("dataset", "share", "pets", "--lab")
 		python := exec.CommandContext(t.Context(), needs.Python(t, "json"), "-c", submitWithDatasets)
 		python.Dir = l.dir
-		python.Env = append(processes.Environment(), "CVLAB_SERVER_URL=http://"+m.http, "CVLAB_TOKEN="+l.tokenOf("ana"),
+		python.Env = append(processes.Environment(), "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"),
 			"HOME="+l.dir, "PATH="+filepath.Dir(testProgram.path)+":"+os.Getenv("PATH"))
 		if out, err := python.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)

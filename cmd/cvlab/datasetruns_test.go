@@ -182,15 +182,15 @@ echo sparrow >sub/a.txt; echo K=dummy | tee .env sub/.env >sub/kaggle.json; cvla
 // keepsVersionOnRetry checks that a later attempt on another machine gets the version of the first.
 func (l petsLab) keepsVersionOnRetry() {
 	first, second, third := l.machines[0], l.machines[1], l.machines[2]
-	first.must("drain", first.name)
-	first.must("drain", third.name)
+	first.must("drain", first.Name)
+	first.must("drain", third.Name)
 	id := l.first(l.sh(`run --dataset pets -- sh -ec 'echo state >last.pt; echo $CVLAB_NODE >>"$0/$CVLAB_EXPERIMENT"
 until [ -e "$0/go" ]; do sleep 0.1; done; . ./count.sh' ` + l.witness + ` count.sh`))
 	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
-	first.must("dataset", "sync", "pets", third.name)
+	first.must("dataset", "sync", "pets", third.Name)
 	l.sh(`echo 6 >data/pets/cat/6.png; cvlab dataset update pets; ! cvlab dataset rm pets --yes`)
-	first.must("resume", third.name)
-	first.must("drain", second.name, "--now", "--yes")
+	first.must("resume", third.Name)
+	first.must("drain", second.Name, "--now", "--yes")
 	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
 	l.letGo()
 	l.sh("cvlab logs -f "+word(id), "m3 sees 8 images")

@@ -107,7 +107,7 @@ func (l dataLab) current(m *machine) api.DatasetVersion {
 func (l dataLab) holder(asked, m *machine) api.TreeHolder {
 	l.t.Helper()
 	for _, h := range l.current(asked).Holders {
-		if h.Node == m.name {
+		if h.Node == m.Name {
 			return h
 		}
 	}
@@ -116,7 +116,7 @@ func (l dataLab) holder(asked, m *machine) api.TreeHolder {
 
 // cachedBytes returns the total size of the files in a machine's cache, or -1 if they are changing.
 func cachedBytes(m *machine) (sum int64) {
-	err := filepath.WalkDir(filepath.Join(m.dir, "trees"), func(_ string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(m.Dir, "trees"), func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}
@@ -135,7 +135,7 @@ func cachedBytes(m *machine) (sum int64) {
 // received returns the network bytes of each completed transfer of a tree to m.
 func (l dataLab) received(m *machine, tree string) (sizes []int64) {
 	l.t.Helper()
-	log, err := os.ReadFile(m.dir + ".log")
+	log, err := os.ReadFile(m.Dir + ".log")
 	l.must(err)
 	for _, match := range regexp.MustCompile(`copied a tree.* tree=`+tree+` received=(\d+)`).FindAllSubmatch(log, -1) {
 		n, err := strconv.ParseInt(string(match[1]), 10, 64)
@@ -148,7 +148,7 @@ func (l dataLab) received(m *machine, tree string) (sizes []int64) {
 func (l dataLab) wantReceivedOnce(m *machine, tree string, most int64) {
 	l.t.Helper()
 	if got := l.received(m, tree); len(got) != 1 || got[0] <= 0 || got[0] > most {
-		l.t.Errorf("%s received %v bytes, want one transfer of at most %d", m.name, got, most)
+		l.t.Errorf("%s received %v bytes, want one transfer of at most %d", m.Name, got, most)
 	}
 }
 
@@ -199,7 +199,7 @@ func (l dataLab) wantTrained(asked *machine, id uint64, v petsVersion) string {
 // It calls during for each observation of the transfer.
 func (l dataLab) awaitCopy(m *machine, during func(api.TreeHolder)) {
 	l.t.Helper()
-	l.eventually(l.patience, "the copy on "+m.name, func() bool {
+	l.eventually(l.patience, "the copy on "+m.Name, func() bool {
 		// Read the queue first: an attempt in it was assigned before the holder is read.
 		queue, err := m.client().Queue(l.t.Context(), api.QueueQuery{})
 		l.must(err)
@@ -208,11 +208,11 @@ func (l dataLab) awaitCopy(m *machine, during func(api.TreeHolder)) {
 			return true
 		}
 		if h.State == api.HolderFailed {
-			l.t.Fatalf("the copy on %s failed: %s", m.name, h.Reason)
+			l.t.Fatalf("the copy on %s failed: %s", m.Name, h.Reason)
 		}
 		for _, e := range queue.Experiments {
-			if e.Status != fsm.Pending && e.Node == m.name {
-				l.t.Fatalf("experiment %d is %s on %s, whose copy is %+v", e.ID, e.Status, m.name, h)
+			if e.Status != fsm.Pending && e.Node == m.Name {
+				l.t.Fatalf("experiment %d is %s on %s, whose copy is %+v", e.ID, e.Status, m.Name, h)
 			}
 		}
 		if h.State == api.HolderCopying && h.Received > 0 {
@@ -225,7 +225,7 @@ func (l dataLab) awaitCopy(m *machine, during func(api.TreeHolder)) {
 // sweep runs a sweep that starts on the source at once, and on the second machine after its copy.
 func (l dataLab) sweep(v petsVersion) {
 	source, second, third := l.machines[0], l.machines[1], l.machines[2]
-	source.must("drain", third.name)
+	source.must("drain", third.Name)
 	r := l.training("sweep")
 	r.Config += "seed: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]\n"
 	added, err := source.client().Add(l.t.Context(), r)
@@ -241,7 +241,7 @@ func (l dataLab) sweep(v petsVersion) {
 	for _, e := range added.Experiments {
 		nodes = append(nodes, l.wantTrained(source, e.ID, v))
 	}
-	if !slices.Equal(nodes[:2], []string{source.name, second.name}) {
+	if !slices.Equal(nodes[:2], []string{source.Name, second.Name}) {
 		l.t.Errorf("the sweep ran on %v", nodes)
 	}
 	l.wantReceivedOnce(second, v.Tree, v.Bytes*11/10)
@@ -253,26 +253,26 @@ func (l dataLab) sweep(v petsVersion) {
 // killSource kills the source during the third machine's copy, which the second one completes.
 func (l dataLab) killSource(v petsVersion) {
 	source, second, third := l.machines[0], l.machines[1], l.machines[2]
-	source.must("resume", third.name)
+	source.must("resume", third.Name)
 	r := l.training("sweep")
-	r.Device = third.name + ":0"
+	r.Device = third.Name + ":0"
 	id := l.submit(second, r)
 	l.awaitCopy(third, func(api.TreeHolder) {
-		if source.cmd != nil {
+		if !source.Exited() {
 			source.kill()
 		}
 	})
-	if source.cmd != nil {
+	if !source.Exited() {
 		l.t.Fatal("the copy showed no progress")
 	}
-	if node := l.wantTrained(third, id, v); node != third.name {
+	if node := l.wantTrained(third, id, v); node != third.Name {
 		l.t.Errorf("the run started on %s", node)
 	}
 	// Only the pieces that were in flight may be sent twice.
 	l.wantReceivedOnce(third, v.Tree, v.Bytes*11/10+16<<20)
 	source.restart()
 	// After a long absence, raft's backoff delays the first entries by up to ten seconds.
-	l.eventually(l.patience, source.name+" to catch up", func() bool {
+	l.eventually(l.patience, source.Name+" to catch up", func() bool {
 		_, err := source.client().Get(l.t.Context(), id)
 		return err == nil
 	})
@@ -282,13 +282,13 @@ func (l dataLab) killSource(v petsVersion) {
 func (l dataLab) update(first petsVersion) {
 	source, second := l.machines[0], l.machines[1]
 	r := l.training("updated")
-	r.Device = second.name + ":0"
+	r.Device = second.Name + ":0"
 	running := l.submit(second, r)
 	l.eventually(l.patience, "the run of the first version", func() bool { return len(l.witnessed(running)) > 0 })
 	for i := 0; i < l.small; i += 100 {
 		l.write(smallFile(i), 1<<10, "changed "+strconv.Itoa(i))
 	}
-	if out := l.mustOn(source, "cvlab dataset update pets; cvlab dataset sync pets "+second.name); !strings.Contains(out, "version 2") {
+	if out := l.mustOn(source, "cvlab dataset update pets; cvlab dataset sync pets "+second.Name); !strings.Contains(out, "version 2") {
 		l.t.Errorf("update printed:\n%s", out)
 	}
 	next := petsVersion{l.current(second), l.sumOfOriginal()}
@@ -307,7 +307,7 @@ func (l dataLab) remove() {
 	before := l.sumOfOriginal()
 	l.machines[1].must("dataset", "rm", "pets", "--yes")
 	for _, m := range l.machines[1:] {
-		l.eventually(l.patience, "the copies on "+m.name+" to be deleted", func() bool { n := cachedBytes(m); return n >= 0 && n < l.large/10 })
+		l.eventually(l.patience, "the copies on "+m.Name+" to be deleted", func() bool { n := cachedBytes(m); return n >= 0 && n < l.large/10 })
 	}
 	if after := l.sumOfOriginal(); after != before {
 		l.t.Errorf("the original changed from %s to %s", before, after)

@@ -31,7 +31,7 @@ func smallDisk(t *testing.T) func(dir string) {
 // fill leaves no byte free on a machine's disk.
 func (m *machine) fill() {
 	m.lab.t.Helper()
-	f, err := os.OpenFile(filepath.Join(m.dir, "filler"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(filepath.Join(m.Dir, "filler"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	m.lab.must(err)
 	defer f.Close()
 	for block := make([]byte, 1<<20); len(block) > 0; {
@@ -43,7 +43,7 @@ func (m *machine) fill() {
 	}
 }
 
-func (m *machine) empty() { m.lab.must(os.Remove(filepath.Join(m.dir, "filler"))) }
+func (m *machine) empty() { m.lab.must(os.Remove(filepath.Join(m.Dir, "filler"))) }
 
 // disk is the machine's disk in the words of another one.
 func (m *machine) disk(asked *machine) string {
@@ -52,7 +52,7 @@ func (m *machine) disk(asked *machine) string {
 		return ""
 	}
 	for _, n := range s.Nodes {
-		if n.Name == m.name {
+		if n.Name == m.Name {
 			return n.Disk
 		}
 	}
@@ -69,7 +69,7 @@ func (l *lab) led(asked *machine) (leader *machine, others []*machine) {
 		}
 		leader, others = nil, nil
 		for _, m := range l.machines {
-			if m.name == s.Leader.Name {
+			if m.Name == s.Leader.Name {
 				leader = m
 			} else {
 				others = append(others, m)
@@ -83,9 +83,9 @@ func (l *lab) led(asked *machine) (leader *machine, others []*machine) {
 // hasty is a client that takes the first answer.
 func (m *machine) hasty() *client.Client {
 	m.lab.t.Helper()
-	token, err := datadir.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.Dir)
 	m.lab.must(err)
-	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token, RetryFor: time.Nanosecond})
+	c, err := client.New(client.Options{URL: "http://" + m.HTTP, Token: token, RetryFor: time.Nanosecond})
 	m.lab.must(err)
 	return c
 }
@@ -124,7 +124,7 @@ func TestFullDisksAreToldByName(t *testing.T) {
 	l.eventually(30*time.Second, "the reserve to be back", func() bool { return leader.disk(others[0]) == "ok" })
 
 	well, full := others[0], []*machine{leader, others[1]}
-	names := []string{full[0].name, full[1].name}
+	names := []string{full[0].Name, full[1].Name}
 	if names[0] > names[1] {
 		names[0], names[1] = names[1], names[0]
 	}
@@ -143,7 +143,7 @@ func TestFullDisksAreToldByName(t *testing.T) {
 		for _, m := range full {
 			m.fill()
 		}
-		l.must(errors.Join(well.client().Drain(t.Context(), well.name), well.client().Resume(t.Context(), well.name)))
+		l.must(errors.Join(well.client().Drain(t.Context(), well.Name), well.client().Resume(t.Context(), well.Name)))
 	}
 	for _, m := range full {
 		m.kill()
@@ -153,7 +153,7 @@ func TestFullDisksAreToldByName(t *testing.T) {
 	for _, m := range full {
 		m.waitLed()
 	}
-	l.must(well.client().Drain(t.Context(), well.name))
+	l.must(well.client().Drain(t.Context(), well.Name))
 	for _, m := range full {
 		m.empty()
 	}
@@ -185,34 +185,24 @@ func frozenDisk(t *testing.T) func(dir string) {
 
 func (m *machine) freeze(how string) {
 	m.lab.t.Helper()
-	if out, err := exec.Command("fsfreeze", how, m.dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("fsfreeze", how, m.Dir).CombinedOutput(); err != nil {
 		m.lab.t.Fatalf("fsfreeze %s: %v: %s", how, err, out)
 	}
 }
 
 // said counts a sentence in the machine's log.
 func (m *machine) said(sentence string) int {
-	text, err := os.ReadFile(m.dir + ".log")
+	text, err := os.ReadFile(m.Dir + ".log")
 	m.lab.must(err)
 	return strings.Count(string(text), sentence)
-}
-
-// hasEnded says whether the node's process is gone.
-func (m *machine) hasEnded() bool {
-	select {
-	case <-m.ended:
-		return true
-	default:
-		return false
-	}
 }
 
 // waitFailed waits for the node to end by itself, with an error.
 func (m *machine) waitFailed() {
 	m.lab.t.Helper()
-	m.lab.eventually(30*time.Second, m.name+" to end", m.hasEnded)
-	if code := m.cmd.ProcessState.ExitCode(); code != exitFailed {
-		m.lab.t.Errorf("%s ended with %d", m.name, code)
+	m.lab.eventually(30*time.Second, m.Name+" to end", m.Exited)
+	if code := m.Daemon().ProcessState.ExitCode(); code != exitFailed {
+		m.lab.t.Errorf("%s ended with %d", m.Name, code)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestDoctor(t *testing.T) {
 	if f := findings()["m1"]; f.OK || !strings.Contains(f.Detail, "m2") || f.Fix == "" {
 		t.Errorf("with m2 dead, m1 says %+v", f)
 	}
-	out, _, code := other.cvlab("doctor", asked.mesh)
+	out, _, code := other.cvlab("doctor", asked.Mesh)
 	if !strings.Contains(out, "✓ to 127.0.0.1") {
 		t.Errorf("before joining: exit code %d\n%s", code, out)
 	}

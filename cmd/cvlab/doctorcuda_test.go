@@ -43,7 +43,7 @@ func TestDoctorTestsCUDA(t *testing.T) {
 	s.start("up", "--accounts", "node", "--exclude-gpu", "3") // experiments run as root, but not this test
 	t.Cleanup(l.end)
 	s.waitLed()
-	ana.env = append(ana.env, "CVLAB_SERVER_URL=http://"+s.http, "CVLAB_TOKEN="+l.tokenOf("ana"))
+	ana.env = append(ana.env, "CVLAB_SERVER_URL=http://"+s.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"))
 	l.eventually(time.Minute, "the GPUs to be known", func() bool {
 		out, _, _ := ana.cvlab("node", "list", "--json")
 		return strings.Contains(out, "GPU-c"+zeros)

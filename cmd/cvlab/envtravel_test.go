@@ -147,7 +147,7 @@ func (l environmentLab) keepsPrivate(m *machine) {
 	out := l.mustOn(m, `for f in $(find "$CVLAB_DATA_DIR" -name edited.py); do
 		setpriv --reuid 30999 --regid 30999 --clear-groups sh -c 'if [ -r "$0" ] || [ -w "${0%/*}" ]; then echo "open $0"; else echo closed; fi' "$f"; done`)
 	if strings.Contains(out, "open") || !strings.Contains(out, "closed") {
-		l.t.Errorf("the copies on %s, for another account:\n%s", m.name, out)
+		l.t.Errorf("the copies on %s, for another account:\n%s", m.Name, out)
 	}
 }
 

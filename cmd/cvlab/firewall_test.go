@@ -17,25 +17,25 @@ import (
 // until the firewall is opened.
 func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	needs.Machine(t)
-	h := newHosts(t, 3)
-	first, second, closed := h.all[0], h.all[1], h.all[2]
+	h, hosts := newHosts(t, 3)
+	first, second, closed := hosts[0], hosts[1], hosts[2]
 	closed.closeFirewall()
 	first.start(nil, "up")
 	h.eventually(30*time.Second, "the first leads", func() bool { return first.cluster().Leader != nil })
 	join := func(x *host) {
-		x.start([]string{"CVLAB_JOIN_TOKEN=" + strings.TrimSpace(first.must("token", "create", "--join"))}, "join", first.addr)
+		x.start([]string{"CVLAB_JOIN_TOKEN=" + strings.TrimSpace(first.must("token", "create", "--join"))}, "join", first.Host.Addr())
 	}
 	join(second)
 	h.eventually(30*time.Second, "the second has joined", func() bool { return second.cluster().Leader != nil })
 	join(closed)
 
 	h.eventually(15*time.Second, "the joining terminal names the port and the way out", func() bool {
-		said := closed.said()
-		return strings.Contains(said, "admitted, but m1 cannot reach this machine at "+closed.addr+":8001/tcp") && strings.Contains(said, "8002/udp")
+		said := closed.Log()
+		return strings.Contains(said, "admitted, but m1 cannot reach this machine at "+closed.Host.Addr()+":8001/tcp") && strings.Contains(said, "8002/udp")
 	})
-	for _, x := range h.all[:2] {
-		h.eventually(15*time.Second, x.name+" shows it as not reachable, with its port", func() bool {
-			n := x.member(closed.name)
+	for _, x := range hosts[:2] {
+		h.eventually(15*time.Second, x.Name+" shows it as not reachable, with its port", func() bool {
+			n := x.member(closed.Name)
 			return n.State == cluster.Unreachable && n.Role == "learner" && strings.Contains(strings.Join(n.Closed, " "), "8001/tcp")
 		})
 	}
@@ -50,7 +50,7 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 			!slices.ContainsFunc(ran.Experiments, func(e api.Experiment) bool { return e.Status != fsm.Completed })
 	})
 	for _, e := range ran.Experiments {
-		if e.Node == closed.name || e.Attempt != 1 {
+		if e.Node == closed.Name || e.Attempt != 1 {
 			t.Errorf("experiment %d ran on %s and needed %d attempts: one was given to a machine that could not hear of it", e.ID, e.Node, e.Attempt)
 		}
 	}
@@ -69,18 +69,18 @@ func TestAMachineBehindAClosedFirewall(t *testing.T) {
 
 	closed.openFirewall()
 	h.eventually(30*time.Second, "its terminal says that it is reached, and welcomes", func() bool {
-		said := closed.said()
+		said := closed.Log()
 		return strings.Contains(said, "the cluster can now reach this machine") && strings.Contains(said, "submit   cvlab run")
 	})
 	h.eventually(30*time.Second, "it votes", func() bool { s := first.cluster(); return s.Voters == 3 && s.Tolerates == 1 })
-	first.must("run", "--device", closed.name, "--follow", "--", "true")
+	first.must("run", "--device", closed.Name, "--follow", "--", "true")
 
 	// The firewall closes again and the node restarts. An unreachable voter provides no fault
 	// tolerance.
 	closed.closeFirewall()
 	closed.kill()
 	closed.start(nil, "up")
-	h.eventually(20*time.Second, "its terminal says so", func() bool { return strings.Contains(closed.said(), "cannot reach this machine") })
+	h.eventually(20*time.Second, "its terminal says so", func() bool { return strings.Contains(closed.Log(), "cannot reach this machine") })
 	h.eventually(20*time.Second, "no more machine may die", func() bool {
 		s := first.cluster()
 		return s.Tolerates == 0 && strings.Contains(s.Note, "2 of 3 voters are online")

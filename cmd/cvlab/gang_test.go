@@ -150,7 +150,7 @@ func (l *lab) epochs(id uint64) map[int]map[int][]int {
 // powerOff ends the machine's node and all that it runs, as pulling the plug does.
 func (m *machine) powerOff() {
 	m.kill()
-	killSupervisorsAtOnce(m.dir) // the jobs die with them
+	killSupervisorsAtOnce(m.Dir) // the jobs die with them
 }
 
 // Two of three machines train together, and the plug of one is pulled. The other part is stopped, the whole goes on from rank
@@ -172,7 +172,7 @@ func TestGangSurvivesAMachine(t *testing.T) {
 		t.Fatalf("it runs on %v", d.Nodes)
 	}
 	l.eventually(20*time.Second, "a checkpoint", func() bool { return len(l.get(l.machines[0], id).Checkpoints) > 0 })
-	lost := l.machines[slices.IndexFunc(l.machines, func(m *machine) bool { return m.name == d.Nodes[1] })]
+	lost := l.machines[slices.IndexFunc(l.machines, func(m *machine) bool { return m.Name == d.Nodes[1] })]
 	lost.powerOff()
 	_, others := l.leader()
 	ask := others[0]
@@ -184,7 +184,7 @@ func TestGangSurvivesAMachine(t *testing.T) {
 	}
 	l.letGo()
 	d = l.waitStatus(ask, id, fsm.Completed)
-	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, lost.name) || slices.Contains(d.Nodes, lost.name) {
+	if len(d.Attempts) != 2 || d.Attempts[0].Class != fsm.ClassNodeLost || !strings.Contains(d.Attempts[0].Sentence, lost.Name) || slices.Contains(d.Nodes, lost.Name) {
 		t.Errorf("attempts %+v", d.Attempts)
 	}
 	if out := ask.must("show", word(id)); !strings.Contains(out, "2 machines") || !strings.Contains(out, "rank 1") {

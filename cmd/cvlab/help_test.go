@@ -19,11 +19,11 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		code int
 		want string
 	}{
-		{"", 0, "  network"},
+		{"", 0, "  troubleshooting"},
 		{"", 0, "Submit and follow runs:"},
 		{"network", 0, "8001/tcp"},
 		{"network#firewall", 0, "ufw allow"},
-		{"network#nothing", exitUsage, "has no heading #nothing"},
+		{"cluster#nothing", exitUsage, "has no heading #nothing"},
 		{"run", 0, "--gpus"},
 		{"cluster raise", 0, "  cvlab cluster raise"},
 		{"token create", 0, "--join"},

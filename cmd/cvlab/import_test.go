@@ -36,13 +36,13 @@ func TestImportGoesOnAfterAKill(t *testing.T) {
 	before := 0
 	err := m.client().Import(ctx, api.ImportRequest{Dir: logs}, func(api.Imported) {
 		if before++; before == 1 {
-			l.must(m.cmd.Process.Kill())
+			l.must(m.Daemon().Process.Kill())
 		}
 	})
 	if err == nil || before == runs {
 		t.Fatalf("the import ended before the node was killed: %d runs, %v", before, err)
 	}
-	<-m.ended
+	<-m.Daemon().Ended
 	m.restart()
 	m.expect(t, 0, say("import %s", logs), " 0 skipped")
 
@@ -58,14 +58,14 @@ func TestImportGoesOnAfterAKill(t *testing.T) {
 			t.Errorf("%q, %v; want each run once and no number above %d", line, err, runs)
 		}
 		seen[name] = true
-		if got, err := os.ReadFile(filepath.Join(m.dir, "runs", fmt.Sprint(id), "1", "logs", "cats", name+".csv")); string(got) != curves(i) {
+		if got, err := os.ReadFile(filepath.Join(m.Dir, "runs", fmt.Sprint(id), "1", "logs", "cats", name+".csv")); string(got) != curves(i) {
 			t.Errorf("the curves of %s are %q, %v", name, got, err)
 		}
 	}
 	if len(seen) != runs {
 		t.Errorf("%d runs are known, want %d", len(seen), runs)
 	}
-	if left, _ := filepath.Glob(filepath.Join(m.dir, "runs", ".import-*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(m.Dir, "runs", ".import-*")); len(left) > 0 {
 		t.Errorf("the import has left %v", left)
 	}
 }

@@ -189,7 +189,7 @@ func TestInstallJoins(t *testing.T) {
 	l := newLab(t, 1)
 	first := l.machines[0]
 	u, _ := newInstaller(t)
-	install := append([]string{"install", "--user", "--join", first.mesh, "--name", "gpu2", "--sim-gpus", "1"}, anyPorts...)
+	install := append([]string{"install", "--user", "--join", first.Mesh, "--name", "gpu2", "--sim-gpus", "1"}, anyPorts...)
 	bare := u.env
 	u.env = append(bare, "CVLAB_JOIN_TOKEN="+l.joinToken(1, time.Hour)+"x")
 	out, errs, code := u.cvlab(install...)

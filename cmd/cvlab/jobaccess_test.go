@@ -22,7 +22,7 @@ func TestExperimentsUseCvlabAsTheirPerson(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
 	m := l.machines[0]
-	ana := newPerson(t, "CVLAB_SERVER_URL=http://"+m.http, "CVLAB_TOKEN="+l.tokenOf("ana"))
+	ana := newPerson(t, "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"))
 	script := fmt.Sprintf(`set -e
 said=%[1]s/$NODE_RANK
 %[2]s run --no-code --device cpu --name early-$NODE_RANK -- true
@@ -57,7 +57,7 @@ env
 	leader.kill()
 	l.eventually(30*time.Second, "another leader", func() bool {
 		s, err := others[0].client().Cluster(t.Context())
-		return err == nil && s.Leader != nil && s.Leader.Name != leader.name
+		return err == nil && s.Leader != nil && s.Leader.Name != leader.Name
 	})
 	leader.restart()
 	l.letGo()

@@ -5,26 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	harness "github.com/deveronica/cvlab/cmd/internal/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
-
-// portsGiven are those that some test has: labs of tests that run beside each other must not get the same one.
-var portsGiven sync.Map
 
 // testProgram is where TestMain has built cvlab: the tests in this package use it as a lab would, as processes.
 var testProgram = struct{ path string }{}
@@ -76,15 +73,12 @@ type lab struct {
 	env      []string // of the nodes, beside what is cleaned
 }
 
-// machine is one node's data directory, its ports, and its process while it runs.
+// machine is a node of a lab. Its methods fail the test instead of returning errors.
 type machine struct {
-	lab                *lab
-	name, dir          string
-	http, mesh, gossip string
-	args               []string
-	wrapper            []string // command that starts the node, if it needs namespaces
-	cmd                *processes.Process
-	ended              chan struct{}
+	*harness.Node
+	lab     *lab
+	args    []string
+	wrapper []string // command that starts the node, if it needs namespaces
 }
 
 // newLab starts n machines: the first founds, the others join it.
@@ -108,8 +102,8 @@ func newLabOn(t testing.TB, mount func(dir string), env []string, n int, args ..
 	t.Cleanup(l.end)
 	for i := 1; i <= n; i++ {
 		m := l.machine("m"+strconv.Itoa(i), args...)
-		l.must(os.MkdirAll(m.dir, 0o700))
-		mount(m.dir)
+		l.must(os.MkdirAll(m.Dir, 0o700))
+		mount(m.Dir)
 		if i == 1 {
 			m.start("up")
 			m.waitLed()
@@ -117,7 +111,7 @@ func newLabOn(t testing.TB, mount func(dir string), env []string, n int, args ..
 		}
 		m.join(l.machines[0], l.joinToken(1, time.Hour))
 	}
-	l.waitVoters(map[int]int{1: 1, 2: 1, 3: 3, 4: 3, 5: 5}[n])
+	l.waitVoters(harness.WantedVoters(n))
 	return l
 }
 
@@ -143,7 +137,14 @@ func (l *lab) must(err error) {
 // machine makes a machine that does not run yet. Its ports stay the same over restarts, as a real machine's do.
 func (l *lab) machine(name string, args ...string) *machine {
 	l.t.Helper()
-	m := &machine{lab: l, name: name, dir: filepath.Join(l.dir, name), args: args, http: freePort(l.t), mesh: freePort(l.t), gossip: freePort(l.t)}
+	return l.machineOn(nil, name, args...)
+}
+
+func (l *lab) machineOn(host *harness.Host, name string, args ...string) *machine {
+	l.t.Helper()
+	node, err := harness.NewNode(l.dir, name, host)
+	l.must(err)
+	m := &machine{Node: node, lab: l, args: args}
 	l.machines = append(l.machines, m)
 	return m
 }
@@ -151,64 +152,44 @@ func (l *lab) machine(name string, args ...string) *machine {
 // freePort gives an address that no other test has.
 func freePort(t testing.TB) string {
 	t.Helper()
-	for {
-		addr, err := processes.FreeAddress()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, given := portsGiven.LoadOrStore(addr, true); !given {
-			return addr
-		}
+	addr, err := harness.FreeAddress()
+	if err != nil {
+		t.Fatal(err)
 	}
+	return addr
 }
 
 func (m *machine) start(command string, more ...string) {
 	t := m.lab.t
 	t.Helper()
-	m.lab.must(os.MkdirAll(m.dir, 0o700))
-	args := append([]string{command}, more...)
-	args = append(args, "--data", m.dir, "--name", m.name, "--http", m.http, "--mesh", m.mesh, "--gossip", m.gossip)
-	argv := slices.Concat(m.wrapper, []string{m.lab.program()}, args, m.args)
-	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Env = append(processes.Environment(), m.lab.env...)
-	p, err := processes.Start(cmd, m.dir+".log")
-	m.lab.must(err)
-	m.cmd, m.ended = p, p.Ended
+	m.lab.must(os.MkdirAll(m.Dir, 0o700))
+	argv := slices.Concat(m.wrapper, []string{m.lab.program(), command}, more, m.AddressFlags())
+	m.lab.must(m.Start(m.lab.env, argv, m.args...))
 }
 
 func (m *machine) join(peer *machine, token string) {
 	m.lab.t.Helper()
-	m.lab.must(os.MkdirAll(m.dir, 0o700))
-	file := filepath.Join(m.lab.dir, m.name+".token")
+	m.lab.must(os.MkdirAll(m.Dir, 0o700))
+	file := filepath.Join(m.lab.dir, m.Name+".token")
 	m.lab.must(os.WriteFile(file, []byte(token), 0o600))
-	m.start("join", peer.mesh, "--token-file", file)
+	m.start("join", peer.Mesh, "--token-file", file)
 	m.waitLed()
 }
 
 // kill ends the node's process as a power cut would end it, and waits for that. What it runs goes on.
-func (m *machine) kill() {
-	m.lab.must(m.cmd.Kill())
-	m.cmd = nil
-}
+func (m *machine) kill() { m.lab.must(m.Kill()) }
 
 // restart starts the node again on what is on its disk.
 func (m *machine) restart() { m.start("up"); m.waitLed() }
 
 // end stops the nodes and whatever they run.
 func (l *lab) end() {
-	if l.t.Failed() {
-		for _, m := range l.machines {
-			if text, err := os.ReadFile(m.dir + ".log"); err == nil {
-				polled := func(line string) bool { return strings.Contains(line, "msg=request component=api method=GET") }
-				lines := slices.DeleteFunc(strings.Split(string(text), "\n"), polled)
-				l.t.Logf("%s said:\n%s", m.name, strings.Join(lines[max(0, len(lines)-40):], "\n"))
-			}
-		}
-	}
 	for _, m := range l.machines {
-		if m.cmd != nil {
-			_ = m.cmd.Process.Kill()
-			<-m.ended
+		if l.t.Failed() {
+			l.t.Log(m.LogTail(40))
+		}
+		if !m.Exited() {
+			_ = m.Kill() // it may have just exited
 		}
 	}
 	// A job that still runs could write into a directory that is being removed.
@@ -230,8 +211,9 @@ func (m *machine) cvlabWithin(limit time.Duration, args ...string) (stdout, stde
 	m.lab.t.Helper()
 	ctx, cancel := context.WithTimeout(m.lab.t.Context(), limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, m.lab.program(), args...)
-	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.dir)
+	argv := m.Host.Wrap(append([]string{m.lab.program()}, args...)...)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
@@ -248,27 +230,22 @@ func (m *machine) must(args ...string) string {
 	m.lab.t.Helper()
 	out, errs, code := m.cvlab(args...)
 	if code != 0 {
-		m.lab.t.Fatalf("cvlab %v on %s: exit code %d\n%s%s", args, m.name, code, out, errs)
+		m.lab.t.Fatalf("cvlab %v on %s: exit code %d\n%s%s", args, m.Name, code, out, errs)
 	}
 	return out
 }
 
 func (m *machine) client() *client.Client {
 	m.lab.t.Helper()
-	token, err := datadir.ReadToken(m.dir)
-	m.lab.must(err)
-	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token})
+	c, err := m.NewClient(nil, 0)
 	m.lab.must(err)
 	return c
 }
 
 func (m *machine) waitLed() {
 	m.lab.t.Helper()
-	m.lab.eventually(30*time.Second, m.name+" to have a leader", func() bool {
-		if _, err := datadir.ReadToken(m.dir); err != nil {
-			return false
-		}
-		s, err := m.client().Cluster(m.lab.t.Context())
+	m.lab.eventually(30*time.Second, m.Name+" to have a leader", func() bool {
+		s, err := m.Status(m.lab.t.Context(), http.DefaultClient)
 		return err == nil && s.Leader != nil
 	})
 }
@@ -282,7 +259,7 @@ func (l *lab) joinToken(uses int, ttl time.Duration) string {
 func (l *lab) waitVoters(n int) {
 	l.t.Helper()
 	l.eventually(30*time.Second, fmt.Sprintf("%d voters", n), func() bool {
-		s, err := l.machines[0].client().Cluster(l.t.Context())
+		s, err := l.machines[0].Status(l.t.Context(), http.DefaultClient)
 		return err == nil && s.Voters == n
 	})
 }
@@ -293,10 +270,10 @@ func (l *lab) leader() (leads *machine, others []*machine) {
 	var name string
 	l.eventually(30*time.Second, "a leader", func() bool {
 		for _, m := range l.machines {
-			if m.cmd == nil {
+			if m.Exited() {
 				continue
 			}
-			if s, err := m.client().Cluster(l.t.Context()); err == nil && s.Leader != nil {
+			if s, err := m.Status(l.t.Context(), http.DefaultClient); err == nil && s.Leader != nil {
 				name = s.Leader.Name
 				return true
 			}
@@ -304,9 +281,9 @@ func (l *lab) leader() (leads *machine, others []*machine) {
 		return false
 	})
 	for _, m := range l.machines {
-		if m.name == name {
+		if m.Name == name {
 			leads = m
-		} else if m.cmd != nil {
+		} else if !m.Exited() {
 			others = append(others, m)
 		}
 	}

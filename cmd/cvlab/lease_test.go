@@ -91,7 +91,7 @@ func (l *lab) host(id uint64) (host *machine, others []*machine) {
 	l.t.Helper()
 	d := l.get(l.machines[0], id)
 	for _, m := range l.machines {
-		if m.name == d.Attempts[len(d.Attempts)-1].Node {
+		if m.Name == d.Attempts[len(d.Attempts)-1].Node {
 			host = m
 		} else {
 			others = append(others, m)

@@ -20,12 +20,11 @@ import (
 func (m *machine) exited() int {
 	m.lab.t.Helper()
 	select {
-	case <-m.ended:
+	case <-m.Daemon().Ended:
 	case <-time.After(60 * time.Second):
-		m.lab.t.Fatalf("%s goes on", m.name)
+		m.lab.t.Fatalf("%s goes on", m.Name)
 	}
-	code := m.cmd.ProcessState.ExitCode()
-	m.cmd = nil
+	code := m.Daemon().ProcessState.ExitCode()
 	return code
 }
 
@@ -36,9 +35,9 @@ func TestLeave(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2, "--cpu-slots", "1")
 	goes, stays := l.machines[0], l.machines[1]
-	first := l.submit(stays, api.AddRequest{Command: l.job("600", 0), Device: goes.name})
+	first := l.submit(stays, api.AddRequest{Command: l.job("600", 0), Device: goes.Name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(first)) == 1 })
-	if _, errs, code := goes.cvlab("leave", "--server", "http://"+stays.http); code != exitUsage {
+	if _, errs, code := goes.cvlab("leave", "--server", "http://"+stays.HTTP); code != exitUsage {
 		t.Errorf("told to make another machine leave: exit code %d, %q", code, errs)
 	}
 	type outcome struct {
@@ -56,7 +55,7 @@ func TestLeave(t *testing.T) {
 		list, err := stays.client().Devices(t.Context())
 		l.must(err)
 		for _, d := range list {
-			if d.Name == goes.name {
+			if d.Name == goes.Name {
 				return d.Draining
 			}
 		}
@@ -78,17 +77,17 @@ func TestLeave(t *testing.T) {
 	l.waitStatus(stays, first, fsm.Completed)
 	s, err := stays.client().Cluster(t.Context())
 	l.must(err)
-	if len(s.Nodes) != 1 || s.Voters != 1 || s.Leader == nil || s.Leader.Name != stays.name {
+	if len(s.Nodes) != 1 || s.Voters != 1 || s.Leader == nil || s.Leader.Name != stays.Name {
 		t.Errorf("what is left: %+v", s)
 	}
 	l.waitStatus(stays, l.submit(stays, api.AddRequest{Command: []string{"true"}, Device: "cpu"}), fsm.Completed)
 	if _, errs, code := stays.cvlab("leave"); code != exitFailed || !strings.Contains(errs, "only machine") {
 		t.Errorf("the last machine: exit code %d, %q", code, errs)
 	}
-	kept, err := filepath.Glob(filepath.Join(goes.dir, "left-*", "runs", "1"))
+	kept, err := filepath.Glob(filepath.Join(goes.Dir, "left-*", "runs", "1"))
 	l.must(err)
 	if len(kept) != 1 {
-		t.Errorf("what experiment 1 wrote is not kept below %s", goes.dir)
+		t.Errorf("what experiment 1 wrote is not kept below %s", goes.Dir)
 	}
 	goes.start("up")
 	goes.waitLed()
@@ -108,12 +107,12 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	l := newLab(t, 3, "--cpu-slots", "1")
 	_, others := l.leader()
 	gone, through := others[0], others[1]
-	id := l.submit(through, api.AddRequest{Command: l.job("600", 0), Device: gone.name})
+	id := l.submit(through, api.AddRequest{Command: l.job("600", 0), Device: gone.Name})
 	l.eventually(30*time.Second, "it to run", func() bool { return len(l.witnessed(id)) == 1 })
-	if _, errs, code := through.cvlab("remove", gone.name); code != exitFailed || !strings.Contains(errs, "may still be running") {
+	if _, errs, code := through.cvlab("remove", gone.Name); code != exitFailed || !strings.Contains(errs, "may still be running") {
 		t.Errorf("removed while it runs something: exit code %d, %q", code, errs)
 	}
-	through.must("remove", gone.name, "--it-is-off")
+	through.must("remove", gone.Name, "--it-is-off")
 	if code := gone.exited(); code != exitRemoved {
 		t.Errorf("its node ended with %d, want %d", code, exitRemoved)
 	}
@@ -130,7 +129,7 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	if code := gone.exited(); code != exitRemoved {
 		t.Errorf("started again, its node ended with %d, want %d", code, exitRemoved)
 	}
-	log, err := os.ReadFile(gone.dir + ".log")
+	log, err := os.ReadFile(gone.Dir + ".log")
 	l.must(err)
 	if n := strings.Count(string(log), "cvlab: "); n != 2 || !strings.Contains(string(log), "cvlab join PEER --as-new") {
 		t.Errorf("it said %d times why it ends, want twice and what to do", n)
@@ -140,7 +139,7 @@ func TestARemovedNodeEndsWhatItRuns(t *testing.T) {
 	if after.Term != before.Term || len(after.Nodes) != 2 {
 		t.Errorf("the removed node's start changed something: %+v, was %+v", after, before)
 	}
-	if !datadir.Admitted(gone.dir) {
+	if !datadir.Admitted(gone.Dir) {
 		t.Error("a removed node has forgotten its cluster by itself")
 	}
 }

@@ -23,7 +23,7 @@ func storyLogin(t *testing.T, m *machine) {
 	if err := os.WriteFile(token, []byte(member), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	server := "https://" + m.http
+	server := "https://" + m.HTTP
 	_, errs, code := bo.cvlab("login", server, "--token-file", token)
 	at := strings.Index(errs, "--fingerprint ")
 	if code != exitUsage || at < 0 {
@@ -157,7 +157,7 @@ func TestLoginKnowsAllMachines(t *testing.T) {
 	for _, n := range status.Nodes {
 		ids[n.Name] = n.ID
 	}
-	both := "CVLAB_SERVER_URL=https://" + first.http + ",https://" + l.machines[2].http
+	both := "CVLAB_SERVER_URL=https://" + first.HTTP + ",https://" + l.machines[2].HTTP
 	ci := newPerson(t, "CVLAB_TOKEN="+strings.TrimSpace(out), both, "CVLAB_FINGERPRINT="+ids["m1"]+","+ids["m3"])
 	if out, errs, code := ci.cvlab("queue"); code != 0 {
 		t.Errorf("a runner: exit code %d, %s%s", code, out, errs)
@@ -177,7 +177,7 @@ func TestLoginAcceptsAnInvitation(t *testing.T) {
 	l := newLabWith(t, nil, 1)
 	m := l.machines[0]
 	l.eventually(time.Minute, "the machine's own token", func() bool { return strings.Contains(m.must("token", "list"), "node-") })
-	screen := newPerson(t, "CVLAB_DATA_DIR="+m.dir).onTerminal("user", "invite", "ana")
+	screen := newPerson(t, "CVLAB_DATA_DIR="+m.Dir).onTerminal("user", "invite", "ana")
 	_, command, found := strings.Cut(screen, ": cvlab login ")
 	if !found {
 		t.Fatalf("the invitation names no command:\n%s", screen)

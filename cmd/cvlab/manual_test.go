@@ -312,12 +312,12 @@ func (l *lab) startNode(name, text string) {
 // runBlock runs a block with a token, or as the administrator if that is empty.
 func (l *lab) runBlock(dir, on, token, text string) (printed string, code int) {
 	l.t.Helper()
-	i := max(0, slices.IndexFunc(l.machines, func(m *machine) bool { return m.name == on }))
+	i := max(0, slices.IndexFunc(l.machines, func(m *machine) bool { return m.Name == on }))
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", strings.ReplaceAll(text, "127.0.0.1:8000", l.machines[i].http))
+	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", strings.ReplaceAll(text, "127.0.0.1:8000", l.machines[i].HTTP))
 	cmd.Dir = dir
-	cmd.Env = append(slices.Clone(l.env), "CVLAB_DATA_DIR="+l.machines[i].dir)
+	cmd.Env = append(slices.Clone(l.env), "CVLAB_DATA_DIR="+l.machines[i].Dir)
 	if token != "" {
 		cmd.Env = append(cmd.Env, "CVLAB_TOKEN="+token)
 	}

@@ -75,7 +75,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (m *machine) assistant(token, query string) assistantSession {
 	m.lab.t.Helper()
-	return connectAssistant(m.lab.t, &mcp.StreamableClientTransport{Endpoint: "http://" + m.http + api.AssistantPath + query, HTTPClient: &http.Client{Transport: bearer(token)}})
+	return connectAssistant(m.lab.t, &mcp.StreamableClientTransport{Endpoint: "http://" + m.HTTP + api.AssistantPath + query, HTTPClient: &http.Client{Transport: bearer(token)}})
 }
 
 // TestAssistant checks that an assistant can find out why an experiment failed and rerun it with
@@ -88,7 +88,7 @@ func TestAssistant(t *testing.T) {
 	l.waitStatus(m, id, fsm.Failed)
 
 	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), l.program(), "mcp", "--write")
-	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.dir)
+	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir)
 	a := connectAssistant(t, &mcp.CommandTransport{Command: cmd})
 	a.says("lab", nil, "1 experiments are failed", "machine m1", "GPU 1", "free")
 	a.says("find_experiments", map[string]any{"text": "status:failed"}, "1 failed", "loss is nan")
@@ -147,7 +147,7 @@ func TestAssistantOverHTTP(t *testing.T) {
 			}
 		}
 	}
-	if _, err := mcp.NewClient(&mcp.Implementation{Name: "x"}, nil).Connect(t.Context(), &mcp.StreamableClientTransport{Endpoint: "http://" + m.http + api.AssistantPath, MaxRetries: -1}, nil); err == nil {
+	if _, err := mcp.NewClient(&mcp.Implementation{Name: "x"}, nil).Connect(t.Context(), &mcp.StreamableClientTransport{Endpoint: "http://" + m.HTTP + api.AssistantPath, MaxRetries: -1}, nil); err == nil {
 		t.Error("an assistant without a token was let in")
 	}
 }

@@ -193,7 +193,7 @@ until [ -e notes.txt ]; do sleep 0.1; done' ` + l.witness))
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 	l.sh("cvlab show "+word(id), "Warning", "notes.txt", "--local-data")
 	l.sh("cvlab files "+word(id), "dataset-writes-1/db/last.pt")
-	if left, err := filepath.Glob(filepath.Join(l.machines[1].dir, "runs", "*", "state-*")); err != nil || len(left) > 0 {
+	if left, err := filepath.Glob(filepath.Join(l.machines[1].Dir, "runs", "*", "state-*")); err != nil || len(left) > 0 {
 		l.t.Errorf("layers remain: %v, %v", left, err)
 	}
 }

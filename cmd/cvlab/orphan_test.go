@@ -21,7 +21,7 @@ func TestRestoredFactsFreezeWhatTheyForgot(t *testing.T) {
 	l := newLab(t, 1, "--cpu-slots", "2")
 	m := l.machines[0]
 	m.kill()
-	raft, backup := filepath.Join(m.dir, "raft"), filepath.Join(l.dir, "backup")
+	raft, backup := filepath.Join(m.Dir, "raft"), filepath.Join(l.dir, "backup")
 	l.must(os.CopyFS(backup, os.DirFS(raft)))
 	m.restart()
 	id := l.submit(m, api.AddRequest{Command: l.beatingJob(), Device: "cpu"})

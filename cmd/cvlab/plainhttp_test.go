@@ -16,15 +16,15 @@ func TestInstructionsForPlainHTTPWork(t *testing.T) {
 	needs.Machine(t)
 	python := needs.Python(t, "requests")
 	needs.Program(t, "curl", "curl")
-	h := newHosts(t, 2)
-	node, laptop := h.all[0], h.all[1]
+	h, hosts := newHosts(t, 2)
+	node, laptop := hosts[0], hosts[1]
 	node.start(nil, "up")
 	h.eventually(30*time.Second, "the node leads", func() bool { return node.cluster().Leader != nil })
 	bin := t.TempDir()
 	if err := os.Symlink(testProgram.path, filepath.Join(bin, "cvlab")); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", laptop.space, python, "-c", `
+	argv := laptop.Host.Wrap(python, "-c", `
 import json, subprocess, sys
 import requests
 
@@ -35,13 +35,14 @@ server = "http://" + sys.argv[1] + ":8000"
 data = {"config": "\nproject: urgent\nmodel: resnet18(num_classes=10)\n    ", "priority": "high", "device": "any"}
 told = requests.post(server + "/api/queue/add", json=data).json()
 for line in told["setup"]:
-    shell(line, "ip", "netns", "exec", sys.argv[2])
+    shell(line, *sys.argv[2:])
 exec("\n".join(told["python"]))
 print("added", response.json()["experiments"][0]["id"])
 for call in ("curl -s %s/api/devices/heartbeat", "curl -s -X POST %s/api/projects/reindex"):
     print(shell(json.loads(shell(call % server))["curl"] + " -fsS"))
-`, node.addr, node.space)
-	cmd.Dir, cmd.Env = t.TempDir(), []string{"CVLAB_DATA_DIR=" + node.dir(), "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
+`, node.Host.Addr())
+	cmd := exec.CommandContext(t.Context(), argv[0], append(argv[1:], node.Host.Wrap()...)...)
+	cmd.Dir, cmd.Env = t.TempDir(), []string{"CVLAB_DATA_DIR=" + node.Dir, "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "added 1\n") {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -93,14 +93,14 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 			data = filepath.Join(disk, "cvlab")
 		}
 		m := l.machine(name, slices.Concat([]string{"--data", data}, o.args, o.argsOf[name])...)
-		m.dir = filepath.Join(hidden, name)
-		m.wrapper = slices.Concat([]string{unshare, "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, "sh", m.dir, disk, data, hidden, p.local}, p.asNodeUser())
+		m.Dir = filepath.Join(hidden, name)
+		m.wrapper = slices.Concat([]string{unshare, "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, "sh", m.Dir, disk, data, hidden, p.local}, p.asNodeUser())
 		if o.noMounts {
 			m.wrapper = append(m.wrapper, needs.Program(t, "setpriv", "util-linux"), "--bounding-set=-sys_admin", "--inh-caps=-sys_admin")
 		}
-		l.must(os.Mkdir(m.dir, 0o700))
+		l.must(os.Mkdir(m.Dir, 0o700))
 		l.must(os.Mkdir(p.localOf(m), 0o755))
-		p.own(m.dir)
+		p.own(m.Dir)
 		p.own(p.localOf(m))
 		if i == 1 {
 			m.start("up")
@@ -108,7 +108,7 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 			file := filepath.Join(l.dir, name+".token")
 			l.must(os.WriteFile(file, []byte(l.joinToken(1, time.Hour)), 0o600))
 			p.own(file)
-			m.start("join", l.machines[0].mesh, "--token-file", file)
+			m.start("join", l.machines[0].Mesh, "--token-file", file)
 		}
 		m.waitLed()
 	}
@@ -117,7 +117,7 @@ func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
 }
 
 // localOf returns the directory that m sees at p.local.
-func (p privateDisks) localOf(m *machine) string { return m.dir + ".local" }
+func (p privateDisks) localOf(m *machine) string { return m.Dir + ".local" }
 
 // own transfers path and everything below it to the nodes' user.
 func (p privateDisks) own(path string) {
@@ -145,7 +145,7 @@ func (p privateDisks) shellOn(m *machine, script string, env ...string) (output 
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), 5*time.Minute)
 	defer cancel()
-	ns := "/proc/" + strconv.Itoa(m.cmd.Process.Pid) + "/ns/"
+	ns := "/proc/" + strconv.Itoa(m.Daemon().Process.Pid) + "/ns/"
 	args := slices.Concat([]string{"--mount=" + ns + "mnt", "--pid=" + ns + "pid_for_children"}, p.asNodeUser(), []string{"sh", "-ec", `cd "$HOME"; ` + script})
 	cmd := exec.CommandContext(ctx, needs.Program(p.t, "nsenter", "util-linux"), args...)
 	cmd.Env = slices.Concat(processes.Environment(), []string{
@@ -161,7 +161,7 @@ func (p privateDisks) mustOn(m *machine, script string, env ...string) string {
 	p.t.Helper()
 	out, err := p.shellOn(m, script, env...)
 	if err != nil {
-		p.t.Fatalf("%s on %s: %v\n%s", script, m.name, err, out)
+		p.t.Fatalf("%s on %s: %v\n%s", script, m.Name, err, out)
 	}
 	return out
 }
@@ -171,7 +171,7 @@ func (p privateDisks) wipe(m *machine) {
 	p.t.Helper()
 	m.kill()
 	// The kernel ends the other processes of the namespace asynchronously.
-	p.eventually(30*time.Second, m.name+"'s disk to be erased", func() bool { return os.RemoveAll(m.dir) == nil && os.RemoveAll(p.localOf(m)) == nil })
+	p.eventually(30*time.Second, m.Name+"'s disk to be erased", func() bool { return os.RemoveAll(m.Dir) == nil && os.RemoveAll(p.localOf(m)) == nil })
 }
 
 // The script finds its best file by the absolute path that it recorded on another machine.
@@ -179,21 +179,21 @@ func TestAScriptResumesWithoutASharedDisk(t *testing.T) {
 	t.Parallel()
 	l := newPrivateDisks(t, false, nil, "--cpu-slots", "1")
 	first, second, third := l.machines[0], l.machines[1], l.machines[2]
-	first.must("drain", second.name)
-	first.must("drain", third.name)
+	first.must("drain", second.Name)
+	first.must("drain", third.Name)
 	id := l.submit(first, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `
 		[ -e out/last ] || { mkdir out; echo "weights of $CVLAB_NODE" >out/best; realpath out/best >out/last; }
 		echo "$CVLAB_NODE" >>"$0/$CVLAB_EXPERIMENT"
 		until [ -e "$0/go" ]; do sleep 0.1; done
 		cat "$(cat out/last)"; [ "$(realpath out/best)" = "$(cat out/last)" ]`, l.witness}})
 	l.eventually(time.Minute, "the first attempt", func() bool { return len(l.witnessed(id)) == 1 })
-	first.must("resume", second.name)
-	first.must("drain", first.name, "--now", "--yes")
+	first.must("resume", second.Name)
+	first.must("drain", first.Name, "--now", "--yes")
 	l.eventually(time.Minute, "the second attempt", func() bool { return len(l.witnessed(id)) == 2 })
 	l.wipe(first)
 	l.letGo()
 	l.waitStatus(second, id, fsm.Completed)
-	if out := second.must("logs", word(id)); !strings.Contains(out, "weights of m1") || l.witnessed(id)[1] != second.name {
+	if out := second.must("logs", word(id)); !strings.Contains(out, "weights of m1") || l.witnessed(id)[1] != second.Name {
 		t.Errorf("attempts ran on %v, and the last printed %q", l.witnessed(id), out)
 	}
 }

@@ -89,7 +89,7 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 	l.must(os.WriteFile(trusted, certificates, 0o644))
 	m := l.machine("m1", "--sim-gpus", "1", "--accounts", "node", "--allow-host", "cvlab.uni.example",
 		"--tls-cert", l.dir+"/node/fullchain.pem", "--tls-key", l.dir+"/node/privkey.pem")
-	m.http = "127.0.0.1:8000"
+	m.HTTP = "127.0.0.1:8000"
 	m.restart()
 	accessLog := startNginx(l, program, l.dir+"/nginx")
 
@@ -116,7 +116,7 @@ func TestHostNamesAndReverseProxy(t *testing.T) {
 		return fmt.Sprintf("status %d %v %s", resp.StatusCode, resp.Header, text)
 	}
 	expectText(t, "the certificate's name", send("GET", certified+"/healthz", ""), "status 200")
-	expectText(t, "the full name", send("GET", "http://"+m.http+"/healthz", "", "Host", "full.uni.example"), "status 200")
+	expectText(t, "the full name", send("GET", "http://"+m.HTTP+"/healthz", "", "Host", "full.uni.example"), "status 200")
 	expectText(t, "another name", send("GET", "http://other.example:8000/healthz", ""), "status 421", "--allow-host")
 	link := m.must("open")
 	expectText(t, "the sign-in link", link, certified+"/login?code=")

@@ -20,11 +20,11 @@ var torchrun = []string{"torchrun", "-r", "9:1", "-t", "9:1"}
 func TestRanksTrainOneModel(t *testing.T) {
 	needs.Machine(t)
 	needs.Python(t, "torch")
-	h := newHosts(t, 2)
-	first, second := h.all[0], h.all[1]
+	h, hosts := newHosts(t, 2)
+	first, second := hosts[0], hosts[1]
 	first.start(nil, "up")
 	h.eventually(30*time.Second, "the first leads", func() bool { return first.cluster().Leader != nil })
-	second.start([]string{"CVLAB_JOIN_TOKEN=" + strings.TrimSpace(first.must("token", "create", "--join"))}, "join", first.addr)
+	second.start([]string{"CVLAB_JOIN_TOKEN=" + strings.TrimSpace(first.must("token", "create", "--join"))}, "join", first.Host.Addr())
 	h.eventually(30*time.Second, "the second has joined", func() bool { return len(first.cluster().Nodes) == 2 && second.cluster().Leader != nil })
 	script, err := filepath.Abs("testdata/ranks.py")
 	if err != nil {
@@ -52,7 +52,7 @@ func TestRanksTrainOneModel(t *testing.T) {
 		}
 	})
 	t.Run("torchrun twice on one machine", func(t *testing.T) {
-		words := append(append([]string{"--gpus", "1", "--device", first.name, "--key", "a", "--"}, torchrun...), "--nproc_per_node", "2", script)
+		words := append(append([]string{"--gpus", "1", "--device", first.Name, "--key", "a", "--"}, torchrun...), "--nproc_per_node", "2", script)
 		var other api.Added
 		if err := json.Unmarshal([]byte(run(t, append([]string{"--json"}, words...)...)), &other); err != nil {
 			t.Fatal(err)

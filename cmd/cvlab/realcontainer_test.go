@@ -219,7 +219,7 @@ echo "$PYTHONPATH $LD_LIBRARY_PATH $XDG_DATA_HOME"; echo "$MODE" | tr a-z A-Z; e
 	crashed := c.run(c.ana, `[ "$CVLAB_ATTEMPT" = 2 ] && exit; echo ready; sleep 1000`)
 	c.await("logs", crashed, "ready")
 	token := c.lab.get(c.machine, crashed).Attempts[0].Token
-	life, err := supervisor.ReadLife(filepath.Join(c.dir, "attempts", fmt.Sprint(token)))
+	life, err := supervisor.ReadLife(filepath.Join(c.Dir, "attempts", fmt.Sprint(token)))
 	c.lab.must(err)
 	c.lab.must(unix.Kill(life.Supervisor.PID, unix.SIGKILL))
 	c.lab.waitStatus(c.machine, crashed, fsm.Completed)
@@ -283,7 +283,7 @@ func TestRealPodmanOnUserNode(t *testing.T) {
 	// An ordinary user's node passes on its own environment, in which only Podman may be found.
 	c.ana.env = append(c.ana.env, "PATH="+filepath.Join(c.lab.dir, "bin")+":/usr/bin:/bin")
 	c.up(c.ana)
-	c.ana.env = append(c.ana.env, "CVLAB_DATA_DIR="+c.dir)
+	c.ana.env = append(c.ana.env, "CVLAB_DATA_DIR="+c.Dir)
 	c.checkRuntime("podman ps --all --quiet")
 }
 
@@ -338,7 +338,7 @@ func checkBelowRoot(t *testing.T, newLab func(*testing.T) *containerLab) {
 	c := newLab(t)
 	needs.Disk(t, "/root", "mode=700")
 	c.shell("mkdir -m 700 /root/.local; echo secret >/root/notes")
-	c.dir = "/root/.local/cvlab"
+	c.Dir = "/root/.local/cvlab"
 	c.up(nil)
 	c.must("cluster", "accounts", "--allow-setuid")
 	c.asAna("mkdir ~/pets; echo cat >~/pets/1.png")

@@ -79,7 +79,7 @@ func TestRealWandb(t *testing.T) {
 	l := newLab(t, 2, "--cpu-slots", "1")
 	l.must(os.CopyFS(code, os.DirFS("testdata/wandb")))
 	host, other := l.machines[0], l.machines[1]
-	host.must("drain", other.name)
+	host.must("drain", other.Name)
 	last := uint64(0)
 	submit := func(args ...string) uint64 {
 		all := []string{"run", "--gpus", "0", "--code", code, "--environment", frameworks}

@@ -99,7 +99,7 @@ func (r release) unpack(t *testing.T, name string) *machine {
 	t.Cleanup(l.end)
 	m := l.machine("lab-0", "--sim-gpus", "2")
 	execute(t, l.dir, "tar", "-xf", archives[0])
-	l.must(os.Rename(filepath.Join(l.dir, "data"), m.dir))
+	l.must(os.Rename(filepath.Join(l.dir, "data"), m.Dir))
 	return m
 }
 
@@ -128,8 +128,8 @@ func TestReleasedJournalIsRecovered(t *testing.T) {
 	m := r.unpack(t, "killed")
 	const name = "only-in-the-journal-2"
 	for path, want := range map[string]bool{
-		filepath.Join(m.dir, "raft", "journal"): true,
-		filepath.Join(m.dir, "raft", "raft.db"): false,
+		filepath.Join(m.Dir, "raft", "journal"): true,
+		filepath.Join(m.Dir, "raft", "raft.db"): false,
 		r.path("holds.json"):                    true,
 	} {
 		data, err := os.ReadFile(path)
@@ -430,9 +430,9 @@ func (m *machine) ask(path string) any {
 
 func (m *machine) fetch(path string) []byte {
 	m.lab.t.Helper()
-	token, err := datadir.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.Dir)
 	m.lab.must(err)
-	r, err := http.NewRequestWithContext(m.lab.t.Context(), http.MethodGet, "http://"+m.http+path, nil)
+	r, err := http.NewRequestWithContext(m.lab.t.Context(), http.MethodGet, "http://"+m.HTTP+path, nil)
 	m.lab.must(err)
 	r.Header.Set("Authorization", "Bearer "+token)
 	answer, err := http.DefaultClient.Do(r)

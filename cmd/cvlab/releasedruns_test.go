@@ -33,7 +33,7 @@ func sha256Hex(content string) string { return fmt.Sprintf("%x", sha256.Sum256([
 func (m *machine) wantFiles(want attemptFiles) {
 	t := m.lab.t
 	t.Helper()
-	at := fmt.Sprintf("attempt %d of experiment %d on %s", want.Attempt, want.Experiment, m.name)
+	at := fmt.Sprintf("attempt %d of experiment %d on %s", want.Attempt, want.Experiment, m.Name)
 	c, q := m.client(), client.FilesQuery{ID: want.Experiment, Attempt: want.Attempt}
 	list, err := c.Files(t.Context(), q)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r release) startInPlace(t *testing.T, name string) *machine {
 		cd /; "$@"`
 	m := r.unpack(t, name)
 	m.wrapper = []string{needs.Program(t, "unshare", "util-linux"),
-		"--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, m.dir}
+		"--pid", "--mount-proc", "--kill-child", "sh", "-c", enter, m.Dir}
 	m.args = append(m.args, "--data", "/var/lib/cvlab", "--cpu-slots", "8")
 	m.must("reset-identity", "--keep")
 	m.restart()
@@ -119,7 +119,7 @@ func (m *machine) continueReleasedRuns() {
 	if e := decodeJSON[api.Detail](t, []byte(m.must("show", "paused", "--json"))); e.Paused == nil {
 		t.Errorf("the paused run is %s, and not paused", e.Status)
 	}
-	m.must("resume", m.name)
+	m.must("resume", m.Name)
 	m.wantCompleted("paused", 2, "loaded epoch 2\n")
 
 	// The machine of the runs named copy-* is gone.

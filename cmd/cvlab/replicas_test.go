@@ -27,13 +27,13 @@ func TestARepairedReplicaIsReported(t *testing.T) {
 	token := asked.token("prometheus", "viewer")
 	id := l.submit(odd, api.AddRequest{Command: []string{"true"}, Name: "genuine", Hold: true})
 	odd.terminate()
-	log, err := raftlog.Open(raftlog.Options{Dir: filepath.Join(odd.dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler)})
+	log, err := raftlog.Open(raftlog.Options{Dir: filepath.Join(odd.Dir, "raft"), Member: true, Logger: slog.New(slog.DiscardHandler)})
 	l.must(err)
 	_, err = raftlogtest.Forge(log.Entries, "genuine", "forged")
 	l.must(err)
 	l.must(log.Close())
 	// With this file the node requests a comparison when it starts, instead of within five minutes.
-	l.must(os.WriteFile(filepath.Join(odd.dir, "raft", "differs"), nil, 0o600))
+	l.must(os.WriteFile(filepath.Join(odd.Dir, "raft", "differs"), nil, 0o600))
 	odd.restart()
 
 	var shown string
@@ -44,18 +44,18 @@ func TestARepairedReplicaIsReported(t *testing.T) {
 	if name := l.get(odd, id).Name; name != "genuine" {
 		t.Errorf("after the repair the experiment is called %q", name)
 	}
-	saved, err := filepath.Glob(filepath.Join(odd.dir, "diverged", "state-*"))
+	saved, err := filepath.Glob(filepath.Join(odd.Dir, "diverged", "state-*"))
 	if err != nil || len(saved) != 1 {
 		t.Fatalf("saved states: %v, %v", saved, err)
 	}
-	if !strings.Contains(shown, "PROBLEM: "+odd.name+"'s copy") || !strings.Contains(shown, saved[0]) {
+	if !strings.Contains(shown, "PROBLEM: "+odd.Name+"'s copy") || !strings.Contains(shown, saved[0]) {
 		t.Errorf("cvlab cluster does not name the node and the file:\n%s", shown)
 	}
 	if out, _, code := asked.cvlab("doctor"); code == 0 || !strings.Contains(out, "was repaired") {
 		t.Errorf("cvlab doctor exits with %d:\n%s", code, out)
 	}
 
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+asked.http+"/metrics", nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+asked.HTTP+"/metrics", nil)
 	l.must(err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Close = true
@@ -65,9 +65,9 @@ func TestARepairedReplicaIsReported(t *testing.T) {
 	metrics, err := io.ReadAll(resp.Body)
 	l.must(err)
 	for _, want := range []string{
-		`cvlab_replica_state{machine="` + odd.name + `",state="repaired"} 1`,
-		`cvlab_replica_state{machine="` + asked.name + `",state="ok"} 1`,
-		`cvlab_replica_matched_timestamp_seconds{machine="` + odd.name + `"}`,
+		`cvlab_replica_state{machine="` + odd.Name + `",state="repaired"} 1`,
+		`cvlab_replica_state{machine="` + asked.Name + `",state="ok"} 1`,
+		`cvlab_replica_matched_timestamp_seconds{machine="` + odd.Name + `"}`,
 	} {
 		if !bytes.Contains(metrics, []byte(want)) {
 			t.Errorf("/metrics lacks %s", want)

@@ -67,7 +67,7 @@ func TestResultsNameTheirSourceAndGuess(t *testing.T) {
 	const secret = "hf_abcdefghijklmnop"
 	m.must("run", "--project", "p", "--env", "HF_TOKEN="+secret, "--", "sh", "-c", `echo "epoch 1 loss=0.5 by $HF_TOKEN"`)
 	m.must("wait", "6")
-	bob, err := client.New(client.Options{URL: "http://" + m.http, Token: l.tokenOf("bob")})
+	bob, err := client.New(client.Options{URL: "http://" + m.HTTP, Token: l.tokenOf("bob")})
 	l.must(err)
 	d, err := bob.Get(t.Context(), 6)
 	l.must(err)

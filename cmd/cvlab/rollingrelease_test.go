@@ -26,7 +26,7 @@ func upgradeNodeByNode(t *testing.T, commit string, version int) {
 	l.waitVersion(version)
 	var long []uint64
 	for _, m := range l.machines {
-		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0), Device: m.name})
+		id := l.submit(m, api.AddRequest{Command: l.job("30000", 0), Device: m.Name})
 		l.eventually(time.Minute, "a job to start", func() bool { return len(l.witnessed(id)) == 1 })
 		long = append(long, id)
 	}
@@ -107,7 +107,7 @@ func (m *machine) runAndCopy() attemptFiles {
 	l.t.Helper()
 	const script = `mkdir out; head -c 600000 /dev/urandom > out/weights; seq 1000 > out/train.log
 		sha256sum out/*`
-	id := l.submit(m, api.AddRequest{Command: []string{"sh", "-c", script}, Device: m.name})
+	id := l.submit(m, api.AddRequest{Command: []string{"sh", "-c", script}, Device: m.Name})
 	l.waitStatus(m, id, fsm.Completed)
 	output := m.must("logs", "--raw", word(id))
 	run := attemptFiles{id, 1, map[string]string{".cvlab/out.log": sha256Hex(output)}}
@@ -118,7 +118,7 @@ func (m *machine) runAndCopy() attemptFiles {
 	if len(run.Files) != 3 {
 		l.t.Fatalf("experiment %d printed %q, want two digests", id, output)
 	}
-	l.eventually(time.Minute, "copies of the run on "+m.name, func() bool {
+	l.eventually(time.Minute, "copies of the run on "+m.Name, func() bool {
 		files, err := m.client().Files(l.t.Context(), client.FilesQuery{ID: id})
 		return err == nil && files.Copies == len(l.machines)-1
 	})
@@ -129,7 +129,7 @@ func (m *machine) runAndCopy() attemptFiles {
 func (l *lab) wantFiles(want attemptFiles) {
 	l.t.Helper()
 	for _, m := range l.machines {
-		if m.cmd != nil {
+		if !m.Exited() {
 			m.wantFiles(want)
 		}
 	}
@@ -167,7 +167,7 @@ func (s *submissionLoad) submit(ctx context.Context, m *machine, token string) {
 	defer tick.Stop()
 	var job uint64
 	for i := 0; ctx.Err() == nil; i++ {
-		r := api.AddRequest{Name: fmt.Sprint(m.name, "-", i), Command: l.job("0", 0), Device: "cpu"}
+		r := api.AddRequest{Name: fmt.Sprint(m.Name, "-", i), Command: l.job("0", 0), Device: "cpu"}
 		r.Hold = job != 0 && len(l.witnessed(job)) < 2
 		s.gate.RLock()
 		added, err := client.Add(l.t.Context(), r) // not ctx: every outcome must be known
@@ -199,7 +199,7 @@ func (s *submissionLoad) waitForProgress() {
 	}
 	for _, m := range s.lab.machines {
 		before := jobs(m)
-		s.lab.eventually(time.Minute, "jobs through "+m.name, func() bool {
+		s.lab.eventually(time.Minute, "jobs through "+m.Name, func() bool {
 			return t.Failed() || jobs(m) > before+2
 		})
 	}

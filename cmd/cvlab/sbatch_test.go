@@ -27,7 +27,7 @@ func projectShell(t *testing.T, l *lab, files map[string]string) func(commands s
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "bash", "-ec", commands)
 		cmd.Dir = dir
-		cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+l.machines[0].dir, "LAB="+l.dir, "PATH="+filepath.Dir(testProgram.path)+":"+os.Getenv("PATH"))
+		cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+l.machines[0].Dir, "LAB="+l.dir, "PATH="+filepath.Dir(testProgram.path)+":"+os.Getenv("PATH"))
 		out, err := cmd.CombinedOutput()
 		if err != nil || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(string(out), text) }) {
 			t.Errorf("%s: %v; want %q in:\n%s", commands, err, want, out)

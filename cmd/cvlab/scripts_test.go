@@ -112,11 +112,11 @@ func TestScriptsOutliveTheMachineTheyTalkTo(t *testing.T) {
 	good := l.submit(first, api.AddRequest{Command: l.job("6000", 0), Device: "cpu"})
 	bad := l.submit(first, api.AddRequest{Command: l.job("6000", 3), Device: "cpu"})
 
-	here, err := datadir.ReadRunning(second.dir)
+	here, err := datadir.ReadRunning(second.Dir)
 	l.must(err)
 	l.must(os.WriteFile(filepath.Join(l.dir, "cvlab_client.py"), []byte(first.must("example", "client")), 0o644))
 	l.must(os.WriteFile(filepath.Join(l.dir, "notebook.py"), []byte(notebook), 0o644))
-	ana := append(processes.Environment(), "CVLAB_SERVER_URL=https://"+second.http, "CVLAB_FINGERPRINT="+here.Node, "CVLAB_TOKEN="+l.tokenOf("ana"),
+	ana := append(processes.Environment(), "CVLAB_SERVER_URL=https://"+second.HTTP, "CVLAB_FINGERPRINT="+here.Node, "CVLAB_TOKEN="+l.tokenOf("ana"),
 		"HOME="+l.dir, "PATH="+filepath.Dir(testProgram.path)+":"+os.Getenv("PATH"))
 	said := func(name string) string {
 		text, _ := os.ReadFile(filepath.Join(l.dir, name)) // it may not have started yet

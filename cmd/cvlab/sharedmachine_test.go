@@ -14,7 +14,6 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -92,26 +91,20 @@ func newSharedMachine(t *testing.T, names ...string) *sharedMachine {
 func (s *sharedMachine) up(as *person) {
 	l := s.lab
 	l.t.Helper()
-	argv := []string{testProgram.path, "up", "--data", s.dir, "--name", s.name, "--http", s.http, "--mesh", s.mesh, "--gossip", s.gossip,
-		"--accounts", "person", "--sim-gpus", "5", "--cpu-slots", "4"}
-	env := append(processes.Environment(), "PATH=/usr/bin:/bin")
-	l.must(os.Mkdir(s.dir, 0o700))
+	s.wrapper, s.Env = []string{"env", "-C", l.dir}, []string{"PATH=/usr/bin:/bin"}
+	l.must(os.Mkdir(s.Dir, 0o700))
 	if as != nil {
 		id := int(as.as.Uid)
-		l.must(os.Chown(s.dir, id, id))
-		argv = append([]string{needs.Program(l.t, "setpriv", "util-linux"), "--reuid", fmt.Sprint(id), "--regid", fmt.Sprint(id), "--init-groups"}, argv...)
-		env = append(env, as.env...)
+		l.must(os.Chown(s.Dir, id, id))
+		s.wrapper = append(s.wrapper, needs.Program(l.t, "setpriv", "util-linux"), "--reuid", fmt.Sprint(id), "--regid", fmt.Sprint(id), "--init-groups")
+		s.Env = append(s.Env, as.env...)
 	}
-	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Dir, cmd.Env = l.dir, env
-	p, err := processes.Start(cmd, s.dir+".log")
-	l.must(err)
-	s.cmd, s.ended = p, p.Ended
+	s.start("up", "--accounts", "person", "--sim-gpus", "5", "--cpu-slots", "4")
 	l.t.Cleanup(l.end)
 	s.waitLed()
 	for name, u := range s.people {
 		if u != as {
-			u.env = append(u.env, "CVLAB_SERVER_URL=http://"+s.http, "CVLAB_TOKEN="+l.tokenOf(name))
+			u.env = append(u.env, "CVLAB_SERVER_URL=http://"+s.HTTP, "CVLAB_TOKEN="+l.tokenOf(name))
 		}
 	}
 }

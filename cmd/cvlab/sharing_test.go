@@ -78,7 +78,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 	} else {
 		// An account cannot be isolated from itself, and the node must report that. This also shows
 		// that the probe detects accessible resources.
-		for _, want := range []string{"reads " + s.dir + "/token", "changes " + s.dir + "/runs/1/work/result.txt", "connects ", "signals ", "reads /proc/"} {
+		for _, want := range []string{"reads " + s.Dir + "/token", "changes " + s.Dir + "/runs/1/work/result.txt", "connects ", "signals ", "reads /proc/"} {
 			if !slices.ContainsFunc(reached, func(did string) bool { return strings.HasPrefix(did, want) }) {
 				t.Errorf("the probe does not say %q", want)
 			}
@@ -86,7 +86,7 @@ func fourPeopleShare(t *testing.T, daemon string) {
 		if slices.ContainsFunc(reached, func(did string) bool { return strings.Contains(did, "diary") }) {
 			t.Error("tim's job reaches other people's homes")
 		}
-		banner, err := os.ReadFile(s.dir + ".log")
+		banner, err := os.ReadFile(s.Dir + ".log")
 		l.must(err)
 		for command, said := range map[string]string{"up": string(banner), "cluster": tim.must("cluster")} {
 			if !strings.Contains(said, "as lab") || !strings.Contains(said, "administrator token") {
@@ -192,10 +192,10 @@ for method, path, headers, want in [("GET", "/api/me", own, 200), ("GET", "/api/
 func (s *sharedMachine) reachedBy(u *person, own string) []string {
 	l := s.lab
 	l.t.Helper()
-	theirs := []string{u.home, s.dir + "/runs/" + own + "/1", fmt.Sprint(s.dir, "/people/", u.as.Uid)}
-	pids := []int{s.cmd.Process.Pid}
+	theirs := []string{u.home, s.Dir + "/runs/" + own + "/1", fmt.Sprint(s.Dir, "/people/", u.as.Uid)}
+	pids := []int{s.Daemon().Process.Pid}
 	var targets []string
-	for _, top := range []string{s.dir, s.homes} {
+	for _, top := range []string{s.Dir, s.homes} {
 		// Some files are transient.
 		l.must(filepath.WalkDir(top, func(path string, _ fs.DirEntry, _ error) error {
 			if slices.Contains(theirs, path) {
@@ -219,10 +219,10 @@ func (s *sharedMachine) reachedBy(u *person, own string) []string {
 	}
 	list := filepath.Join(l.witness, "targets")
 	l.must(os.WriteFile(list, []byte(strings.Join(targets, "\n")), 0o644))
-	u.must("run", "--no-code", "--device", "cpu", "--", needs.Python(l.t, "http.client"), "-c", accessProbe, list, s.http)
+	u.must("run", "--no-code", "--device", "cpu", "--", needs.Python(l.t, "http.client"), "-c", accessProbe, list, s.HTTP)
 	return slices.DeleteFunc(strings.Split(u.must("logs", "6", "--follow"), "\n"), func(did string) bool {
 		// These are public.
-		return did == "" || did == "reads "+s.homes || did == "reads "+s.dir+"/data" || strings.HasPrefix(did, "reads "+s.dir+"/python")
+		return did == "" || did == "reads "+s.homes || did == "reads "+s.Dir+"/data" || strings.HasPrefix(did, "reads "+s.Dir+"/python")
 	})
 }
 

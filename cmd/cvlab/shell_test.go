@@ -73,7 +73,7 @@ func (m *machine) window(args ...string) *window {
 	defer slave.Close()
 	w := &window{t: t, master: master, cmd: exec.Command(m.lab.program(), args...), ended: make(chan error, 1)}
 	w.resize(24, 80)
-	w.cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.dir, "TERM=xterm-256color")
+	w.cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm-256color")
 	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = slave, slave, slave
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	m.lab.must(w.cmd.Start())
@@ -176,10 +176,10 @@ func TestShell(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "4")
 	entry, works, other := l.machines[0], l.machines[1], l.machines[2]
-	w := entry.window("shell", "--device", works.name, "--env", "PS1=ready> ", "--", "sh", "-i")
+	w := entry.window("shell", "--device", works.Name, "--env", "PS1=ready> ", "--", "sh", "-i")
 	w.until("ready> ")
 	w.typeIn("echo $CVLAB_NODE $((40+2)) $TERM; stty size\r")
-	w.until(works.name + " 42 xterm-256color\r\n24 80")
+	w.until(works.Name + " 42 xterm-256color\r\n24 80")
 	w.resize(33, 101)
 	w.typeUntil("stty size", "33 101\r\n")
 
@@ -217,7 +217,7 @@ func TestShell(t *testing.T) {
 			t.Errorf("the page has %d bytes, %v", len(page), err)
 		}
 	}
-	_, own, err := net.SplitHostPort(works.http)
+	_, own, err := net.SplitHostPort(works.HTTP)
 	l.must(err)
 	no := other.window("forward", "1", "0:"+own) // the node's own port
 	no.until("no process in this experiment is listening on port " + own + ` yet\s+start the server`)

@@ -30,7 +30,7 @@ commit() { git init -q; git add -A; git -c user.name=a -c user.email=a@example.o
 	m.lab.must(os.Symlink(m.lab.program(), filepath.Join(bin, "cvlab")))
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", functions+script)
 	cmd.Dir = home
-	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.dir, "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"), "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(processes.Environment(), "CVLAB_DATA_DIR="+m.Dir, "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"), "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Env = append(cmd.Env, env...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs

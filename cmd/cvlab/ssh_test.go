@@ -66,7 +66,7 @@ func newSSHUser(m *machine, name string, options ...string) *sshUser {
 	l.must(err)
 	u.tokenID = token.ID
 	l.must(os.WriteFile(filepath.Join(u.home, "token"), []byte(token.Token), 0o600))
-	u.must("login", "https://"+m.http, "--token-file", filepath.Join(u.home, "token"), "--fingerprint", status.Answered.ID)
+	u.must("login", "https://"+m.HTTP, "--token-file", filepath.Join(u.home, "token"), "--fingerprint", status.Answered.ID)
 	u.configure(options...)
 	return u
 }
@@ -172,8 +172,8 @@ func TestSSH(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "2")
 	entry, works := l.machines[0], l.machines[1]
-	ana := newSSHUser(entry, "ana", "--gpus", "1", "--device", works.name, "--env", "COLOR=deep blue")
-	ana.must("run", "--no-code", "--device", works.name, "--gpus", "1", "--env", "COLOR=green", "--",
+	ana := newSSHUser(entry, "ana", "--gpus", "1", "--device", works.Name, "--env", "COLOR=deep blue")
+	ana.must("run", "--no-code", "--device", works.Name, "--gpus", "1", "--env", "COLOR=green", "--",
 		"sh", "-c", identity+` > "$0/job"; exec sleep 600`, l.witness)
 
 	// The first connection waits for the run to start.
@@ -362,9 +362,9 @@ func browserShell(t *testing.T, m *machine) {
 	l := m.lab
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	token, err := datadir.ReadToken(m.dir)
+	token, err := datadir.ReadToken(m.Dir)
 	l.must(err)
-	ws, _, err := websocket.Dial(ctx, "http://"+m.http+"/api/queue/1/shell?rows=30&columns=90", &websocket.DialOptions{
+	ws, _, err := websocket.Dial(ctx, "http://"+m.HTTP+"/api/queue/1/shell?rows=30&columns=90", &websocket.DialOptions{
 		HTTPHeader: http.Header{"Authorization": {"Bearer " + token}}, Subprotocols: []string{terminal.Protocol},
 	})
 	l.must(err)

@@ -19,7 +19,7 @@ func TestARetryStartsFromStagedFiles(t *testing.T) {
 		if [ $CVLAB_ATTEMPT = 1 ]; then truncate -s %d large; echo 7 > step; mv step "$CVLAB_CKPT_DIR"; exit 1; fi
 		[ -s large ] && grep 7 "$CVLAB_RESUME_FROM"`, fsm.MinStaged))
 	l.waitStatus(m, 1, fsm.Completed)
-	log, err := os.ReadFile(m.dir + ".log")
+	log, err := os.ReadFile(m.Dir + ".log")
 	if used := strings.Count(string(log), "using a staged copy"); used != 2 {
 		t.Errorf("%d staged copies were used (%v), want the files and the checkpoint", used, err)
 	}
@@ -38,7 +38,7 @@ func TestAGangStartsFromStagedFiles(t *testing.T) {
 	l.waitStatus(l.machines[0], 1, fsm.Completed)
 	// Rank 1 needs both shards, and both again for CVLAB_PREVIOUS_DIR.
 	for rank, want := range []int{1, 4} {
-		log, err := os.ReadFile(l.machines[rank].dir + ".log")
+		log, err := os.ReadFile(l.machines[rank].Dir + ".log")
 		if used := strings.Count(string(log), "using a staged copy"); used != want {
 			t.Errorf("rank %d used %d staged copies (%v), want %d", rank, used, err, want)
 		}

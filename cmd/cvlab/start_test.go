@@ -30,7 +30,7 @@ func (l *lab) tokenOf(user string) string {
 // slow process starts on a busy test machine.
 func (m *machine) clientOf(token string, stale func(api.Stale)) *client.Client {
 	m.lab.t.Helper()
-	c, err := client.New(client.Options{URL: "http://" + m.http, Token: token, RetryFor: 90 * time.Second, Stale: stale})
+	c, err := client.New(client.Options{URL: "http://" + m.HTTP, Token: token, RetryFor: 90 * time.Second, Stale: stale})
 	m.lab.must(err)
 	return c
 }
@@ -45,16 +45,16 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 		l.submit(first, api.AddRequest{Command: l.job("600", 0)})
 	}
 	for _, m := range l.machines {
-		l.eventually(30*time.Second, m.name+" to have all", func() bool {
+		l.eventually(30*time.Second, m.Name+" to have all", func() bool {
 			q, err := m.client().Queue(t.Context(), api.QueueQuery{})
 			return err == nil && len(q.Experiments) == 4 && q.Counts[fsm.Running] == 3
 		})
 	}
 	// A node records its applied index a few milliseconds after a change, and does not apply beyond
 	// it without a leader.
-	l.eventually(30*time.Second, first.name+" to note its whole log as applied", func() bool {
+	l.eventually(30*time.Second, first.Name+" to note its whole log as applied", func() bool {
 		var noted raftlog.LastIndex
-		text, _ := os.ReadFile(filepath.Join(first.dir, "raft", "watermark"))
+		text, _ := os.ReadFile(filepath.Join(first.Dir, "raft", "watermark"))
 		body, _, _ := mesh.Unseal(text)
 		return json.Unmarshal(body, &noted) == nil && noted.Applied == noted.Last
 	})
@@ -64,7 +64,7 @@ func TestAfterAPowerCutTheFirstMachineShowsTheQueue(t *testing.T) {
 
 	first.start("up")
 	var stale *api.Stale
-	l.eventually(30*time.Second, first.name+" to listen", func() bool {
+	l.eventually(30*time.Second, first.Name+" to listen", func() bool {
 		_, err := first.client().Cluster(t.Context())
 		return err == nil
 	})
@@ -149,15 +149,15 @@ func TestARestartGoesUnnoticed(t *testing.T) {
 	})
 	for restarts := 0; ; restarts++ {
 		reads, writes := asked.Load(), submitted.Load()
-		l.eventually(60*time.Second, "answers from "+m.name, func() bool {
+		l.eventually(60*time.Second, "answers from "+m.Name, func() bool {
 			return t.Failed() || asked.Load() > reads+10 && submitted.Load() > writes+10
 		})
 		if restarts == 3 {
 			break
 		}
 		if restarts == 0 {
-			l.must(m.cmd.Process.Signal(syscall.SIGTERM))
-			<-m.ended
+			l.must(m.Daemon().Process.Signal(syscall.SIGTERM))
+			<-m.Daemon().Ended
 		} else {
 			m.kill()
 		}

@@ -74,10 +74,10 @@ func benchmarkResume(b *testing.B, pick func([]*machine, func(x, y *machine) int
 	l := newCostLab(b)
 	empty := map[*machine]int{}
 	for _, m := range l.machines {
-		empty[m] = diskMiB(b, m.dir)
+		empty[m] = diskMiB(b, m.Dir)
 	}
 	l.saveAndFail()
-	has := func(m *machine) int { return diskMiB(b, m.dir) - empty[m] }
+	has := func(m *machine) int { return diskMiB(b, m.Dir) - empty[m] }
 	target := pick(l.machines[1:], func(x, y *machine) int { return has(x) - has(y) })
 	b.ReportMetric(float64(max(0, *costMiB-has(target))), "missing-MiB")
 	l.only(target)
@@ -105,7 +105,7 @@ func benchmarkMoves(b *testing.B) {
 		l.await(fmt.Sprint("saved-", n))
 		l.settle()
 		l.only(l.machines[n%3])
-		l.machines[0].cvlabWithin(costPatience, "drain", l.machines[(n-1)%3].name, "--now")
+		l.machines[0].cvlabWithin(costPatience, "drain", l.machines[(n-1)%3].Name, "--now")
 	}
 	l.await(fmt.Sprint("saved-", attempts))
 	l.waitStatus(l.machines[0], 1, fsm.Completed)
@@ -144,10 +144,10 @@ func newCostLab(b *testing.B) costLab {
 func (l costLab) only(open *machine) {
 	for _, m := range l.machines {
 		if m != open {
-			m.must("drain", m.name)
+			m.must("drain", m.Name)
 		}
 	}
-	open.must("resume", open.name)
+	open.must("resume", open.Name)
 }
 
 func (l costLab) run(script string) {
@@ -203,7 +203,7 @@ func (l costLab) settle() {
 func (l costLab) cpu() (sum time.Duration) {
 	const utime, stime, tick = 11, 12, 10 * time.Millisecond
 	for _, m := range l.machines {
-		stat := fmt.Sprintf("/proc/%d/stat", m.cmd.Process.Pid)
+		stat := fmt.Sprintf("/proc/%d/stat", m.Daemon().Process.Pid)
 		sum += time.Duration(procField(l.b, stat, ") ", utime)+procField(l.b, stat, ") ", stime)) * tick
 	}
 	return sum
@@ -212,7 +212,7 @@ func (l costLab) cpu() (sum time.Duration) {
 func (l costLab) reportMemory() {
 	peak := 0.0
 	for _, m := range l.machines {
-		peak = max(peak, procField(l.b, fmt.Sprintf("/proc/%d/status", m.cmd.Process.Pid), "VmHWM:", 0))
+		peak = max(peak, procField(l.b, fmt.Sprintf("/proc/%d/status", m.Daemon().Process.Pid), "VmHWM:", 0))
 	}
 	l.b.ReportMetric(peak/1024, "node-peak-MiB")
 }

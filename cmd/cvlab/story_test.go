@@ -197,7 +197,7 @@ func storyExample(t *testing.T, l *lab, m *machine) {
 	m.expect(t, 0, say("projects digits --metric val_loss"), "best     val_loss", "VAL_LOSS")
 	m.expect(t, 0, say("projects"), "val_loss ")
 	found := 0
-	l.must(filepath.WalkDir(filepath.Join(m.dir, "runs"), func(path string, d os.DirEntry, err error) error {
+	l.must(filepath.WalkDir(filepath.Join(m.Dir, "runs"), func(path string, d os.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(path, ".csv") {
 			text, _ := os.ReadFile(path)
 			if bytes.HasPrefix(text, []byte("step,")) && bytes.Count(text, []byte("\n")) > 2 {
@@ -230,7 +230,7 @@ func storyOutput(t *testing.T, l *lab, m *machine) {
 
 // On a terminal a job's output has no power, and each command names the next one.
 func storyTerminal(t *testing.T, m *machine) {
-	u := newPerson(t, "CVLAB_DATA_DIR="+m.dir)
+	u := newPerson(t, "CVLAB_DATA_DIR="+m.Dir)
 	text := u.onTerminal("run", "--device", "cpu", "--", "printf", `\033[31mred\033[0m \033]0;title\007\033[2J\n`)
 	if !strings.Contains(text, "cvlab logs -f ") {
 		t.Errorf("run does not name the next command: %q", text)
@@ -265,7 +265,7 @@ func storyTerminal(t *testing.T, m *machine) {
 }
 
 func storyPeople(t *testing.T, m *machine) {
-	server := "CVLAB_SERVER_URL=http://" + m.http
+	server := "CVLAB_SERVER_URL=http://" + m.HTTP
 	if _, errs, code := newPerson(t, server).cvlab("queue"); code != exitNotAllowed {
 		t.Errorf("without a token: exit code %d, want %d; said %s", code, exitNotAllowed, errs)
 	}
@@ -334,9 +334,9 @@ func TestRoles(t *testing.T) {
 	server.expect(t, 0, say("show %s", id), "worker")
 	worker.expect(t, 0, say("show %s", id), "completed")
 	page := func(m *machine) (int, string) {
-		token, err := datadir.ReadToken(m.dir)
+		token, err := datadir.ReadToken(m.Dir)
 		l.must(err)
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+m.http+"/", nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+m.HTTP+"/", nil)
 		l.must(err)
 		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err := http.DefaultClient.Do(req)
@@ -352,12 +352,12 @@ func TestRoles(t *testing.T) {
 	if code, text := page(worker); code != http.StatusNotFound || strings.Contains(text, "<html") || !strings.Contains(text, "no such route") {
 		t.Errorf("the worker serves status %d %q, want 404 and a sentence", code, text)
 	}
-	said, err := os.ReadFile(worker.dir + ".log")
+	said, err := os.ReadFile(worker.Dir + ".log")
 	l.must(err)
 	if strings.Contains(string(said), "/login?code") {
 		t.Error("a machine without pages offers a link to one")
 	}
-	u := newPerson(t, "CVLAB_DATA_DIR="+worker.dir)
+	u := newPerson(t, "CVLAB_DATA_DIR="+worker.Dir)
 	if _, errs, code := u.cvlab("up", "--server-only", "--client-only", "--data", u.home); code == 0 || !strings.Contains(errs, "mutually exclusive") {
 		t.Errorf("both roles at once: exit code %d, said %q", code, errs)
 	}

@@ -35,7 +35,7 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 		return strings.Contains(out, "MEAN OVER SEED") && strings.Contains(out, "counted  4 completed\n")
 	})
 
-	u := newPerson(t, "CVLAB_DATA_DIR="+m.dir, "TERM=xterm", "NO_COLOR=", "LC_ALL=C.UTF-8")
+	u := newPerson(t, "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm", "NO_COLOR=", "LC_ALL=C.UTF-8")
 	for _, width := range []int{80, 120} {
 		for command := range strings.SplitSeq(fmt.Sprintf("queue,queue --all,queue --all --unfold,queue --sweep %[1]s --sort best.val_acc,"+
 			"mine --since -1d,show %[1]s,show %[2]s,sweep,sweep %[1]s,table %[1]s,metrics %[1]s,files %[1]s,diff %[1]s %[2]s,"+
@@ -67,7 +67,7 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 		}
 	}
 	for _, setting := range []string{"NO_COLOR=1", "TERM=dumb"} {
-		plain := newPerson(t, "CVLAB_DATA_DIR="+m.dir, "TERM=xterm", "NO_COLOR=", setting)
+		plain := newPerson(t, "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm", "NO_COLOR=", setting)
 		if got := plain.onTerminalOf(80, "queue"); strings.Contains(got, "\x1b") || !strings.Contains(got, "STATUS") {
 			t.Errorf("with %s the terminal got %q", setting, got)
 		}

@@ -54,7 +54,7 @@ func (s *screen) forget() {
 func storyTop(t *testing.T, l *lab, m *machine) {
 	running := m.added(t, "--name", "watched", "--device", "cpu", "--", "sh", "-c", "echo I train; sleep 600")
 	l.ended(m, running, fsm.Running)
-	u := newPerson(t, "CVLAB_DATA_DIR="+m.dir, "TERM=xterm")
+	u := newPerson(t, "CVLAB_DATA_DIR="+m.Dir, "TERM=xterm")
 	if _, errs, code := u.cvlab("top"); code != exitUsage || !strings.Contains(errs, "cvlab queue --watch") {
 		t.Errorf("without a terminal: exit code %d, %s", code, errs)
 	}

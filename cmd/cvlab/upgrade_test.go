@@ -43,7 +43,7 @@ type unitOf struct {
 func (m *machine) installed() *unitOf {
 	m.lab.t.Helper()
 	m.kill()
-	u := &unitOf{m: m, dir: filepath.Join(m.lab.dir, m.name+"-service")}
+	u := &unitOf{m: m, dir: filepath.Join(m.lab.dir, m.Name+"-service")}
 	u.program = filepath.Join(u.dir, "cvlab")
 	m.lab.must(os.MkdirAll(filepath.Join(u.dir, "bin"), 0o755))
 	program, err := os.ReadFile(testProgram.path)
@@ -68,14 +68,14 @@ func (m *machine) installed() *unitOf {
 }
 
 func (u *unitOf) run(ctx context.Context) {
-	log, err := os.OpenFile(u.m.dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(u.m.Dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		u.m.lab.t.Error(err)
 		return
 	}
 	defer log.Close()
 	for ctx.Err() == nil {
-		args := append([]string{"up", "--data", u.m.dir, "--name", u.m.name, "--http", u.m.http, "--mesh", u.m.mesh, "--gossip", u.m.gossip}, u.m.args...)
+		args := append([]string{"up", "--data", u.m.Dir, "--name", u.m.Name, "--http", u.m.HTTP, "--mesh", u.m.Mesh, "--gossip", u.m.Gossip}, u.m.args...)
 		cmd := exec.CommandContext(ctx, u.program, args...)
 		cmd.Env = append(processes.Environment(), "INVOCATION_ID=test", "PATH="+filepath.Join(u.dir, "bin")+":"+os.Getenv("PATH"), "CVLAB_TEST_UPGRADE=40s")
 		cmd.Stdout, cmd.Stderr = log, log
@@ -135,7 +135,7 @@ func TestUpgrade(t *testing.T) {
 	asked := l.machines[0]
 	var jobs []uint64
 	for _, m := range l.machines {
-		jobs = append(jobs, l.submit(asked, api.AddRequest{Command: l.job("6000", 0), Device: m.name}))
+		jobs = append(jobs, l.submit(asked, api.AddRequest{Command: l.job("6000", 0), Device: m.Name}))
 	}
 	said := map[uint64]string{}
 	for _, id := range jobs {
@@ -150,7 +150,7 @@ func TestUpgrade(t *testing.T) {
 
 	units := map[string]*unitOf{}
 	for _, m := range l.machines {
-		units[m.name] = m.installed()
+		units[m.Name] = m.installed()
 		m.waitLed()
 	}
 	l.waitWhole(asked)
@@ -283,6 +283,6 @@ func (l *lab) waitWhole(m *machine) {
 	})
 	if err != nil {
 		out, errs, _ := m.cvlab("cluster")
-		l.t.Fatalf("%v; %s says:\n%s%s", err, m.name, out, errs)
+		l.t.Fatalf("%v; %s says:\n%s%s", err, m.Name, out, errs)
 	}
 }

@@ -78,9 +78,8 @@ func execute(t *testing.T, dir, name string, args ...string) {
 
 // terminate stops the node as its service manager would. Its experiments keep running.
 func (m *machine) terminate() {
-	m.lab.must(m.cmd.Process.Signal(syscall.SIGTERM))
-	<-m.ended
-	m.cmd = nil
+	m.lab.must(m.Daemon().Process.Signal(syscall.SIGTERM))
+	<-m.Daemon().Ended
 }
 
 // sameReplicas waits until all machines have the same state at the same log index.
@@ -107,7 +106,7 @@ func (l *lab) sameReplicas() {
 func (l *lab) waitVersion(version int) {
 	l.t.Helper()
 	for _, m := range l.machines {
-		l.eventually(30*time.Second, "the state's version on "+m.name, func() bool {
+		l.eventually(30*time.Second, "the state's version on "+m.Name, func() bool {
 			s, err := m.client().Cluster(l.t.Context())
 			return err == nil && s.StateVersion == version
 		})
@@ -178,11 +177,10 @@ func TestUpgradeFromTheFirstRelease(t *testing.T) {
 	l.env = []string{programVariable + released}
 	behind.start("up")
 	select {
-	case <-behind.ended:
+	case <-behind.Daemon().Ended:
 	case <-t.Context().Done():
 	}
-	behind.cmd = nil
-	if text, err := os.ReadFile(behind.dir + ".log"); err != nil || !strings.Contains(string(text), "upgrade it and start it again") && !strings.Contains(string(text), "newer version of cvlab") {
+	if text, err := os.ReadFile(behind.Dir + ".log"); err != nil || !strings.Contains(string(text), "upgrade it and start it again") && !strings.Contains(string(text), "newer version of cvlab") {
 		t.Errorf("the machine left behind does not say what to do: %v", err)
 	}
 	l.env = nil
@@ -206,7 +204,7 @@ func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	l.env = nil // the current binary
 	newer.start("up")
 	newer.waitLed()
-	newer.must("drain", older.name)
+	newer.must("drain", older.Name)
 	id := l.submit(newer, api.AddRequest{Device: "cpu", Command: []string{"sh", "-c", `if [ -n "$CVLAB_RESUME_FROM" ]; then cat "$CVLAB_RESUME_FROM"; exit; fi
 		echo "first line"; echo result > result.txt; echo weights > "$CVLAB_CKPT_DIR/.new"; mv "$CVLAB_CKPT_DIR/.new" "$CVLAB_CKPT_DIR/e1"; exec sleep 1000`}})
 	l.published(newer, id, 1)
@@ -216,8 +214,8 @@ func TestAnOlderMachineReadsWhatANewerOneWrites(t *testing.T) {
 	if got := older.must("files", word(id)); !strings.Contains(got, "result.txt") {
 		t.Errorf("the older machine lists %s", got)
 	}
-	newer.must("resume", older.name)
-	newer.must("drain", newer.name, "--now")
+	newer.must("resume", older.Name)
+	newer.must("drain", newer.Name, "--now")
 	l.waitStatus(older, id, fsm.Completed)
 	if got := older.must("logs", word(id)); !strings.Contains(got, "weights") {
 		t.Errorf("the attempt on the older machine did not go on from the checkpoint: %q", got)
@@ -280,9 +278,8 @@ func TestRollingUpgrade(t *testing.T) {
 	behind.terminate()
 	l.env = nil
 	behind.start("up")
-	<-behind.ended
-	behind.cmd = nil
-	if text, err := os.ReadFile(behind.dir + ".log"); err != nil || !strings.Contains(string(text), "install their version here") {
+	<-behind.Daemon().Ended
+	if text, err := os.ReadFile(behind.Dir + ".log"); err != nil || !strings.Contains(string(text), "install their version here") {
 		t.Errorf("the older program does not say what to do: %v", err)
 	}
 	l.letGo()
@@ -300,11 +297,11 @@ func (l *lab) submitAlways(ctx context.Context, m *machine, taken *atomic.Int64)
 		begun := time.Now()
 		_, err := client.Add(l.t.Context(), api.AddRequest{Command: []string{"true"}, Hold: true})
 		if err != nil {
-			l.t.Errorf("a submission through %s was lost: %v", m.name, err)
+			l.t.Errorf("a submission through %s was lost: %v", m.Name, err)
 			return
 		}
 		taken.Add(1)
 		longest = max(longest, time.Since(begun))
 	}
-	l.t.Logf("the longest submission through %s took %v", m.name, longest.Round(time.Millisecond))
+	l.t.Logf("the longest submission through %s took %v", m.Name, longest.Round(time.Millisecond))
 }

@@ -47,14 +47,14 @@ func crowdedDisk(t *testing.T) func(dir string) {
 
 // member returns a user of a machine's API.
 func (m *machine) member(token string) *person {
-	return newPerson(m.lab.t, "CVLAB_SERVER_URL=http://"+m.http, "CVLAB_TOKEN="+token)
+	return newPerson(m.lab.t, "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+token)
 }
 
 // train runs an experiment that saves a model of 3 MiB, and notes its checksum.
 func (y *labYear) train(on *machine, by interface{ must(...string) string }, name string, flags ...string) {
 	y.t.Helper()
 	script := `head -c 3M /dev/urandom >model.pt; printf 'epoch,val_acc\n1,0.5\n' >metrics.csv; echo "model $(sha256sum <model.pt)"`
-	out := by.must(slices.Concat(say("run -f --gpus 0 --device %s --name %s", on.name, name), flags, []string{"--", "sh", "-c", script})...)
+	out := by.must(slices.Concat(say("run -f --gpus 0 --device %s --name %s", on.Name, name), flags, []string{"--", "sh", "-c", script})...)
 	y.models[name] = regexp.MustCompile(`model ([0-9a-f]{64})`).FindStringSubmatch(out)[1]
 }
 
@@ -76,8 +76,8 @@ func (y *labYear) verify(m *machine, when string) {
 func (y *labYear) add(peer *machine) *machine {
 	y.t.Helper()
 	m := y.machine(fmt.Sprint("m", len(y.machines)+1), "--cpu-slots", "2")
-	y.must(os.MkdirAll(m.dir, 0o700))
-	if crowdedDisk(y.t)(m.dir); peer != nil {
+	y.must(os.MkdirAll(m.Dir, 0o700))
+	if crowdedDisk(y.t)(m.Dir); peer != nil {
 		m.join(peer, strings.TrimSpace(peer.must("token", "create", "--join")))
 	}
 	return m
@@ -122,7 +122,7 @@ func TestALabsYear(t *testing.T) {
 	m1.member(kim).must("dataset", "add", "pets", data, "--node", "m1")
 	m1.member(kim).must("project", "readers", "thesis", "--private")
 	for _, m := range y.machines {
-		y.train(m, m.member(kim), "thesis-"+m.name, "--project", "thesis")
+		y.train(m, m.member(kim), "thesis-"+m.Name, "--project", "thesis")
 	}
 
 	// Each machine goes right after it has produced a result.
@@ -159,7 +159,7 @@ func TestALabsYear(t *testing.T) {
 	waiting := ""
 	for _, m := range []*machine{m4, m5, m6} {
 		m.fill()
-		y.eventually(30*time.Second, m.name+" to be full", func() bool { m.fill(); return m.disk(m6) == "full" })
+		y.eventually(30*time.Second, m.Name+" to be full", func() bool { m.fill(); return m.disk(m6) == "full" })
 		if m == m4 {
 			waiting = m6.added(t, say("--gpus 0 --device m4 -- true")...)
 			y.eventually(30*time.Second, "why to name the disk", func() bool { return strings.Contains(m6.must("why", waiting), "disk is almost full") })
@@ -172,13 +172,13 @@ func TestALabsYear(t *testing.T) {
 	})
 	m6.expect(t, 0, say("delete scratch --yes"), "Deleted")
 	y.eventually(time.Minute, "the deleted run to leave the full disk", func() bool {
-		left, err := filepath.Glob(filepath.Join(m4.dir, "runs", word(uint64(len(y.models)+1)), "*", "model.pt"))
+		left, err := filepath.Glob(filepath.Join(m4.Dir, "runs", word(uint64(len(y.models)+1)), "*", "model.pt"))
 		return err == nil && len(left) == 0
 	})
 	y.verify(m5, "on full disks")
 	for _, m := range []*machine{m4, m5, m6} {
 		m.empty()
-		y.eventually(30*time.Second, m.name+" to recover", func() bool { return m.disk(m4) == "ok" && m.disk(m5) == "ok" && m.disk(m6) == "ok" })
+		y.eventually(30*time.Second, m.Name+" to recover", func() bool { return m.disk(m4) == "ok" && m.disk(m5) == "ok" && m.disk(m6) == "ok" })
 	}
 	y.ended(m6, waiting, fsm.Completed)
 
@@ -220,8 +220,8 @@ func TestALabsYear(t *testing.T) {
 // discards the node's last measurement.
 func (m *machine) leaveRoomForLogs() {
 	m.kill()
-	d, err := diskbudget.New(m.dir, func(int64) int64 { return 0 }).Disk()
-	m.lab.must(errors.Join(err, os.WriteFile(filepath.Join(m.dir, "filler"), make([]byte, d.Free-13<<20), 0o600)))
+	d, err := diskbudget.New(m.Dir, func(int64) int64 { return 0 }).Disk()
+	m.lab.must(errors.Join(err, os.WriteFile(filepath.Join(m.Dir, "filler"), make([]byte, d.Free-13<<20), 0o600)))
 	m.restart()
 }
 
@@ -242,7 +242,7 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	goes.exited()
 	y.verify(stays, "once there was room")
 
-	y.must(os.WriteFile(filepath.Join(goes.dir, "left"), []byte("the ID of an earlier boot\n"), 0o600))
+	y.must(os.WriteFile(filepath.Join(goes.Dir, "left"), []byte("the ID of an earlier boot\n"), 0o600))
 	goes.start("up")
 	if code := goes.exited(); code != exitcode.Left || goes.said("--new-cluster") != 1 {
 		t.Errorf("at its next boot, a machine that has left exits with %d", code)

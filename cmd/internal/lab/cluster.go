@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -9,13 +8,10 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -93,30 +89,22 @@ func (l *Cluster) Join(ctx context.Context, m, by *Node) {
 }
 
 func (l *Cluster) member(i int) *Node {
-	m := &Node{Name: cmp.Or(l.Options.Prefix, "m") + strconv.Itoa(i+1)}
-	m.Dir = filepath.Join(l.Options.Dir, m.Name)
+	var host *Host
+	if l.Options.Network != nil {
+		host = l.Options.Network.all[i]
+	}
+	m, err := NewNode(l.Options.Dir, cmp.Or(l.Options.Prefix, "m")+strconv.Itoa(i+1), host)
+	l.Must(err)
 	l.Mustf(os.Mkdir(m.Dir, 0o700), "create the directory of %s", m.Name)
 	l.Must(l.Options.Disks.attach(m.Dir))
-	if l.Options.Network != nil {
-		m.Host = l.Options.Network.all[i]
-		m.meet()
-		return m
-	}
-	// A node that is killed and restarted must keep its addresses, so they are chosen here.
-	for _, where := range []*string{&m.HTTP, &m.Mesh, &m.Gossip} {
-		addr, err := processes.FreeAddress()
-		l.Must(err)
-		*where = addr
-	}
 	return m
 }
 
 // Launch starts a node's process without waiting for it to be ready.
 func (l *Cluster) Launch(m *Node, command string, more ...string) {
-	args := append([]string{command}, more...)
-	args = append(args, "--data", m.Dir, "--name", m.Name, "--end-with-parent")
+	args := slices.Concat([]string{l.Options.Program, command}, more, []string{"--end-with-parent"})
 	if !l.Options.DetectAddress {
-		args = append(args, "--http", m.HTTP, "--mesh", m.Mesh, "--gossip", m.Gossip)
+		args = append(args, m.AddressFlags()...)
 	}
 	if l.Options.GPUs > 0 {
 		args = append(args, "--sim-gpus", strconv.Itoa(l.Options.GPUs))
@@ -127,19 +115,7 @@ func (l *Cluster) Launch(m *Node, command string, more ...string) {
 	if m.Host != nil && !l.Options.DetectAddress {
 		args = append(args, "--advertise", m.Host.addr)
 	}
-	args = append(append([]string{l.Options.Program}, args...), l.Options.Args...)
-	if m.Host != nil {
-		// Ip execs, so the node remains our child.
-		args = append([]string{"ip", "netns", "exec", m.Host.space}, args...)
-	}
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = slices.Concat(processes.Environment(), l.Options.Env, m.Env)
-	if m.BootID != "" {
-		cmd.Env = append(cmd.Env, proc.BootIDVariable+"="+m.BootID)
-	}
-	p, err := processes.Start(cmd, m.LogFile())
-	l.Mustf(err, "%s", m.Name)
-	m.started.Store(p)
+	l.Must(m.Start(l.Options.Env, args, l.Options.Args...))
 }
 
 // WaitForLeader waits until m knows a leader.
@@ -172,8 +148,8 @@ func (l *Cluster) RequireRunning(m *Node) {
 	}
 }
 
-// wantedVoters returns the number of voters in a healthy cluster of n nodes: 1, 1, 3, 3, 5, 5, 5 …
-func wantedVoters(n int) int { return min(n-(n+1)%2, 5) }
+// WantedVoters returns the number of voters in a healthy cluster of n nodes: 1, 1, 3, 3, 5, 5, 5 …
+func WantedVoters(n int) int { return min(n-(n+1)%2, 5) }
 
 // Healthy reports whether the cluster is in the state that WaitHealthy waits for.
 func (l *Cluster) Healthy(ctx context.Context) bool { return l.healthyWithin(ctx, 0) }
@@ -189,7 +165,7 @@ func (l *Cluster) healthyWithin(ctx context.Context, apart uint64) bool {
 	var first api.ClusterStatus
 	for i, m := range l.Nodes {
 		s, err := l.Status(ctx, m)
-		if err != nil || s.Leader == nil || s.Voters != wantedVoters(len(l.Nodes)) {
+		if err != nil || s.Leader == nil || s.Voters != WantedVoters(len(l.Nodes)) {
 			return false
 		}
 		for _, n := range s.Nodes {
@@ -257,10 +233,7 @@ func (l *Cluster) CurrentLeader(ctx context.Context, among []*Node) (leads *Node
 func (l *Cluster) LogTails() error {
 	var all []error
 	for _, m := range l.Nodes {
-		if text, err := os.ReadFile(m.LogFile()); err == nil {
-			lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-			all = append(all, fmt.Errorf("last log lines of %s:\n  %s", m.Name, bytes.Join(lines[max(0, len(lines)-8):], []byte("\n  "))))
-		}
+		all = append(all, errors.New(m.LogTail(8)))
 	}
 	return errors.Join(all...)
 }
@@ -301,30 +274,3 @@ func Unavailable(network bool, disks DiskKind) string {
 	}
 	return ""
 }
-
-// Node is one node: its directory and addresses, and its process while it runs.
-type Node struct {
-	Name, Dir          string
-	HTTP, Mesh, Gossip string
-	Host               *Host    // nil on loopback
-	Env                []string // for this node only
-	BootID             string   // simulated, after a power cut
-	started            atomic.Pointer[processes.Process]
-}
-
-// meet derives the node's addresses from the address of its host.
-func (m *Node) meet() {
-	m.HTTP, m.Mesh, m.Gossip = m.Host.addr+":8000", m.Host.addr+":8001", m.Host.addr+":8002"
-}
-
-// Daemon returns the process that was started last, or nil if there is none.
-func (m *Node) Daemon() *processes.Process { return m.started.Load() }
-
-// LogFile returns the path of the node's log.
-func (m *Node) LogFile() string { return m.Dir + ".log" }
-
-// Exited reports whether the node's process has exited or was never started.
-func (m *Node) Exited() bool { return m.started.Load().HasEnded() }
-
-// Kill kills a node, as in a crash, and waits for it to exit. Its jobs keep running.
-func (m *Node) Kill() error { return m.started.Load().Kill() }

@@ -16,8 +16,12 @@ func (h *Network) Hosts() []*Host { return h.all }
 // Addr returns the host's IP address.
 func (h *Host) Addr() string { return h.addr }
 
-// Wrap returns a command line that runs argv on the host.
+// Wrap returns a command line that runs argv on the host, or on this computer if h is nil. The
+// program replaces the wrapper, and so keeps its process ID.
 func (h *Host) Wrap(argv ...string) []string {
+	if h == nil {
+		return argv
+	}
 	return append([]string{"ip", "netns", "exec", h.space}, argv...)
 }
 

@@ -88,11 +88,7 @@ func (h *Host) answers() bool {
 }
 
 func ip(ctx context.Context, args string) error {
-	out, err := exec.CommandContext(ctx, "ip", strings.Fields(args)...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("ip %s: %w: %s", args, err, strings.TrimSpace(string(out)))
-	}
-	return nil
+	return Run(ctx, strings.Fields("ip "+args)...)
 }
 
 // Cut takes the host off the network; nothing on it is told.

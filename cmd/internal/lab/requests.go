@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/api"
@@ -56,32 +55,16 @@ func (l *Cluster) Request(ctx context.Context, m *Node, method, path string, que
 
 // Client returns a client that tries m first and then others, using m's local token.
 func (l *Cluster) Client(m *Node, others ...*Node) *client.Client {
-	c, err := l.clientFor(l.Options.HTTP, 0, m, others...)
+	c, err := m.NewClient(l.Options.HTTP, 0, others...)
 	l.Must(err)
 	return c
 }
 
 // ClientNoRetry returns a client for m that does not retry.
 func (l *Cluster) ClientNoRetry(m *Node) *client.Client {
-	c, err := l.clientFor(l.Options.HTTP, 1, m)
+	c, err := m.NewClient(l.Options.HTTP, 1)
 	l.Must(err)
 	return c
-}
-
-func (l *Cluster) clientFor(via *http.Client, retry time.Duration, m *Node, others ...*Node) (*client.Client, error) {
-	token, err := datadir.ReadToken(m.Dir)
-	if err != nil {
-		return nil, err
-	}
-	o := client.Options{URL: "http://" + m.HTTP, Token: token, RetryFor: retry, HTTP: via}
-	for _, f := range others {
-		o.Fallback = append(o.Fallback, client.Address{URL: "http://" + f.HTTP})
-	}
-	c, err := client.New(o)
-	if err != nil {
-		return nil, fmt.Errorf("create a client for %s: %w", m.Name, err)
-	}
-	return c, nil
 }
 
 // HTTPClient returns the client for raw HTTP requests.
@@ -94,14 +77,7 @@ func (l *Cluster) HTTPClient() *http.Client {
 
 // Status returns the cluster status as seen by m.
 func (l *Cluster) Status(ctx context.Context, m *Node) (api.ClusterStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	// A connection per poll would inflate the node's memory.
-	c, err := l.clientFor(l.HTTPClient(), 1, m)
-	if err != nil {
-		return api.ClusterStatus{}, err
-	}
-	return c.Cluster(ctx)
+	return m.Status(ctx, l.HTTPClient())
 }
 
 // Detail returns one experiment as seen by m.
