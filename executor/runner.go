@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/supervisor"
 )
@@ -354,10 +355,7 @@ func lockPatiently(ctx context.Context, dir string) (*os.File, error) {
 func (r *Runner) runningLocked(a *attempt) {
 	a.state = Running
 	r.fresh = append(r.fresh, a)
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	chans.Notify(r.wake)
 }
 
 func (r *Runner) getLocked(token string, want State) (*attempt, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/repair"
@@ -51,10 +52,7 @@ func (n *Node) Leave(ctx context.Context, by string) error {
 	case err != nil:
 		return errors.Join(err, datadir.DropLeaving(n.o.DataDir))
 	}
-	select {
-	case n.left <- struct{}{}:
-	default: // another request was first
-	}
+	chans.Notify(n.left) // another request may have been first
 	return nil
 }
 

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/chans"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // alarm rings at a time of CLOCK_BOOTTIME, and at once when the machine has slept past it: Go's own timers stand still meanwhile.
@@ -33,10 +36,7 @@ func (a *alarm) run(ctx context.Context) {
 		if _, err := a.f.Read(count); err != nil {
 			return
 		}
-		select {
-		case a.rings <- struct{}{}:
-		default: // one is not heard yet
-		}
+		chans.Notify(a.rings) // an earlier one may be pending
 	}
 }
 
@@ -45,7 +45,7 @@ func (a *alarm) set(at time.Duration) error {
 	if at == a.at {
 		return nil
 	}
-	err := withFD(a.f, func(fd int) error {
+	err := fsutil.WithFD(a.f, func(fd int) error {
 		return unix.TimerfdSettime(fd, unix.TFD_TIMER_ABSTIME, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(at))}, nil)
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -64,7 +65,7 @@ func WaitProcess(ctx context.Context, pidfd *os.File) error {
 
 // SignalProcess sends a signal to the process behind the pidfd.
 func SignalProcess(pidfd *os.File, sig unix.Signal) error {
-	return withFD(pidfd, func(fd int) error { return unix.PidfdSendSignal(fd, sig, nil, 0) })
+	return fsutil.WithFD(pidfd, func(fd int) error { return unix.PidfdSendSignal(fd, sig, nil, 0) })
 }
 
 // SignalSupervisor sends a signal to the living supervisor of a record, also where the kernel gives no handle on it.

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -294,7 +295,7 @@ func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
 // checkPeer lets in the own user and root.
 func checkPeer(conn *net.UnixConn) error {
 	var cred *unix.Ucred
-	err := withFD(conn, func(fd int) (err error) {
+	err := fsutil.WithFD(conn, func(fd int) (err error) {
 		cred, err = unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Names of the files in an attempt's directory.
@@ -185,8 +186,7 @@ func Bury(dir string) error {
 
 // Buried says whether the attempt has a tombstone.
 func Buried(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, TombstoneFile))
-	return err == nil
+	return fsutil.Lexists(filepath.Join(dir, TombstoneFile))
 }
 
 // Lock locks the attempt's directory and returns it open. The lock lasts until the last copy of this descriptor is

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"errors"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -80,16 +79,4 @@ func handleOf(child int) *os.File {
 		return nil
 	}
 	return os.NewFile(uintptr(fd), "pidfd")
-}
-
-// withFD makes a system call on a file managed by Go's poller, and keeps the file open during the
-// call.
-func withFD(file syscall.Conn, call func(fd int) error) error {
-	conn, err := file.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var failed error
-	err = conn.Control(func(fd uintptr) { failed = call(int(fd)) })
-	return errors.Join(err, failed)
 }

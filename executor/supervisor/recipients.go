@@ -104,8 +104,8 @@ func (t tree) saving(pid int, parent *process) (first, hold []*process) {
 			hold = append(append(hold, p), held...)
 		case p.isShell():
 		case t.startedRanks(p) && len(inner) > 0:
-			// It may be rank 0 itself. Launchers also handle SIGHUP.
 			hold = append(hold, held...)
+			// It may be rank 0 itself. Launchers also handle SIGHUP.
 			if p.caught.Has(unix.SIGTERM) && !p.caught.Has(unix.SIGHUP) {
 				inner = append(inner, p)
 			}

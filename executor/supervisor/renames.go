@@ -22,6 +22,7 @@ import (
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // RenamesFile is where a supervisor notes what its job has renamed into its checkpoint directory.
@@ -145,7 +146,7 @@ func (s *standing) watchRenames(dir string) (*renames, error) {
 
 // add watches the directory that has the name now. A job may have replaced it.
 func (r *renames) add() error {
-	err := withFD(r.f, func(fd int) error {
+	err := fsutil.WithFD(r.f, func(fd int) error {
 		_, err := unix.InotifyAddWatch(fd, r.watch, unix.IN_MOVED_TO|unix.IN_MOVE_SELF|unix.IN_ONLYDIR|unix.IN_DONT_FOLLOW)
 		return err
 	})
@@ -186,7 +187,7 @@ func (r *renames) run(ctx context.Context) {
 
 // drain takes what has happened already, without waiting.
 func (r *renames) drain(buf []byte) (lost bool) {
-	_ = withFD(r.f, func(fd int) error { // its error says that there is no more
+	_ = fsutil.WithFD(r.f, func(fd int) error { // its error says that there is no more
 		for {
 			n, err := unix.Read(fd, buf)
 			if err != nil || n <= 0 {

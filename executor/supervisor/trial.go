@@ -220,12 +220,7 @@ func (r *trialRun) said(what string) bool { return bytes.ContainsAny(r.text(), w
 func (r *trialRun) writes(letters string) bool {
 	before := len(r.text())
 	return r.until(func() bool {
-		for _, letter := range []byte(letters) {
-			if bytes.IndexByte(r.text()[before:], letter) < 0 {
-				return false
-			}
-		}
-		return true
+		return !strings.ContainsFunc(letters, func(c rune) bool { return !bytes.ContainsRune(r.text()[before:], c) })
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/coder/websocket"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 // StreamProtocol is the WebSocket subprotocol for a connection to a port. Each binary message is a
@@ -33,9 +35,7 @@ func Join(ctx context.Context, ws *websocket.Conn, conn net.Conn, used func()) e
 	g.Go(func() error { return download(ctx, ws, conn, used, ended) })
 	g.Go(func() error {
 		for range 2 {
-			select {
-			case <-ended:
-			case <-ctx.Done():
+			if chans.Wait(ctx, ended) != nil {
 				return nil
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Running is what a node tells the programs of its own machine: where it is, in DATA/node.json.
@@ -88,8 +89,7 @@ func Locked(dataDir string) bool {
 
 // Admitted says whether the node of a data directory is a member of a cluster already, so that it needs no join token.
 func Admitted(dataDir string) bool {
-	_, err := os.Stat(filepath.Join(dataDir, "cluster.json"))
-	return err == nil
+	return fsutil.Exists(filepath.Join(dataDir, "cluster.json"))
 }
 
 // Nearest gives the directory itself, or the one it would be made in.

@@ -51,8 +51,7 @@ func Missing(dataDir, mount, fstab string) (message.Message, error) {
 // Begun reports whether a node has run on a data directory or was installed to use it. The lock
 // file is created first and remains even when the node deletes its other state.
 func Begun(dataDir string) bool {
-	_, err := os.Stat(filepath.Join(dataDir, "lock"))
-	return err == nil
+	return fsutil.Exists(filepath.Join(dataDir, "lock"))
 }
 
 // MountOf returns the mount point of the file system that holds, or will hold, a data directory.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
@@ -84,6 +85,5 @@ func RemovesIPC(ctx context.Context) bool {
 
 // Lingers reports whether systemd-logind treats an account as always logged in.
 func Lingers(account string) bool {
-	_, err := os.Stat(filepath.Join("/var/lib/systemd/linger", account))
-	return err == nil
+	return fsutil.Exists(filepath.Join("/var/lib/systemd/linger", account))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
@@ -84,12 +85,7 @@ func (k *leaseKeeper) open() { k.heardOnce.Do(func() { close(k.heard) }) }
 
 // mayBegin says whether new work may begin.
 func (k *leaseKeeper) mayBegin() bool {
-	select {
-	case <-k.heard:
-		return true
-	default:
-		return false
-	}
+	return chans.IsClosed(k.heard)
 }
 
 // renew asks for all attempts of this machine, again and again, until ctx ends. The first question is asked in any case.
@@ -264,10 +260,8 @@ func (k *leaseKeeper) awaitValid(ctx context.Context, token fsm.Token) error {
 		news := l.news
 		k.tasks.mu.Unlock()
 		k.logger.InfoContext(ctx, "lease expired before launch; waiting for a renewal", "token", token.String())
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-news:
+		if err := chans.Wait(ctx, news); err != nil {
+			return err
 		}
 	}
 }

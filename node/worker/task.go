@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -64,12 +65,7 @@ type identity struct {
 }
 
 func (t *task) cancelRequested() bool {
-	select {
-	case <-t.cancel:
-		return true
-	default:
-		return false
-	}
+	return chans.IsClosed(t.cancel)
 }
 
 func (t *task) requestCancel(why message.Message) {

@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // Open creates a pseudo-terminal with 24 rows and 80 columns. The master supports deadlines, and
@@ -17,7 +19,7 @@ func Open() (master, slave *os.File, err error) {
 		return nil, nil, err
 	}
 	var number int
-	err = control(master, func(fd int) (err error) {
+	err = fsutil.WithFD(master, func(fd int) (err error) {
 		if err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err == nil {
 			number, err = unix.IoctlGetInt(fd, unix.TIOCGPTN)
 		}
@@ -37,7 +39,7 @@ func Open() (master, slave *os.File, err error) {
 
 // Resize sets the size of a terminal.
 func Resize(master *os.File, rows, columns uint16) error {
-	return control(master, func(fd int) error {
+	return fsutil.WithFD(master, func(fd int) error {
 		return unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: rows, Col: columns})
 	})
 }
@@ -45,7 +47,7 @@ func Resize(master *os.File, rows, columns uint16) error {
 // Detach sets up a terminal at which nobody works. It is wide, does not change line endings, and
 // its input is always at its end, so that a prompt fails instead of waiting.
 func Detach(master *os.File) error {
-	return errors.Join(Resize(master, 40, 120), control(master, func(fd int) error {
+	return errors.Join(Resize(master, 40, 120), fsutil.WithFD(master, func(fd int) error {
 		modes, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 		if err != nil {
 			return err
@@ -59,20 +61,9 @@ func Detach(master *os.File) error {
 
 // ReadBuffered reads output that the terminal already holds. It never blocks, and ignores deadlines.
 func ReadBuffered(master *os.File, p []byte) (n int, err error) {
-	err = control(master, func(fd int) (err error) {
+	err = fsutil.WithFD(master, func(fd int) (err error) {
 		n, err = unix.Read(fd, p)
 		return err
 	})
 	return max(n, 0), err
-}
-
-// control makes a system call on f without File.Fd, which would make f blocking.
-func control(f *os.File, call func(fd int) error) error {
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var failed error
-	err = conn.Control(func(fd uintptr) { failed = call(int(fd)) })
-	return errors.Join(err, failed)
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 // Use is a purpose for which a node needs disk space. Lower uses yield to higher ones.
@@ -163,11 +164,7 @@ func (b *Budget) Await(ctx context.Context, timeout time.Duration) {
 	b.mu.Lock()
 	raised := b.raised
 	b.mu.Unlock()
-	select {
-	case <-raised:
-	case <-time.After(timeout):
-	case <-ctx.Done():
-	}
+	chans.WaitUpTo(ctx, raised, timeout)
 }
 
 const (

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/executor/terminal"
@@ -33,20 +33,10 @@ import (
 // and servers on this machine, and through the mesh on other machines.
 type Proxy struct {
 	Self   string
-	Runner attachable
+	Runner *executor.Runner
 	Peers  *peer.Client
 	GPUs   func() gpu.Reading
 	Logger *slog.Logger
-}
-
-// attachable is the part of executor.Runner that attachments uses.
-type attachable interface {
-	Terminal(token string) (http.RoundTripper, error)
-	Session(ctx context.Context, token string) (net.Conn, error)
-	Listens(token string, port uint16) (bool, error)
-	DialPort(ctx context.Context, token string, port uint16) (net.Conn, error)
-	Use(ctx context.Context, token string) error
-	Interactive() map[string][]string
 }
 
 // Paths of the requests between nodes.

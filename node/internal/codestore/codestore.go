@@ -36,7 +36,7 @@ import (
 // snapshot of the same tree only sends what has changed. A snapshot itself is a tree in the archive, with a list of its files in it.
 type Store struct {
 	Dir    string
-	Trees  trees
+	Trees  *archive.Archive
 	View   func() fsm.View
 	Budget *diskbudget.Budget
 	Logger *slog.Logger
@@ -48,17 +48,6 @@ type Store struct {
 	taking   map[string]bool      // by SHA-256: two who send the same must not write into one file
 	expected map[string]time.Time // by SHA-256, the files of snapshots that are being sent
 	shipped  map[archive.Digest]lastUpload
-}
-
-// trees is what code needs of the archive.
-type trees interface {
-	Save(ctx context.Context, tree iter.Seq2[archive.TreeFile, error]) (archive.Digest, error)
-	OpenTree(ctx context.Context, d archive.Digest, name string) (*runs.Reader, error)
-	Unpack(ctx context.Context, d archive.Digest, dir string) error
-	Spread(ctx context.Context, d archive.Digest) error
-	Trees() ([]archive.Digest, error)
-	DeleteTree(d archive.Digest) error
-	Prune(ctx context.Context) error
 }
 
 // Limits of what uploads leave behind. What is younger than keepUpload may belong to a snapshot that is being sent.

@@ -11,11 +11,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/worker"
@@ -91,11 +93,7 @@ func newOrders(v fsm.View, node string, sent map[fsm.Token]fsm.Class) []worker.O
 			orders = append(orders, worker.Order{Attempt: *a, Experiment: *e, Spec: *v.Spec(e)})
 		}
 	}
-	for t := range sent {
-		if !open[t] {
-			delete(sent, t)
-		}
-	}
+	maps.DeleteFunc(sent, func(t fsm.Token, _ fsm.Class) bool { return !open[t] })
 	return orders
 }
 
@@ -106,19 +104,12 @@ func (s *Orders) Follow(ctx context.Context, orders chan<- worker.Order) error {
 		id, known := s.Member.Leader()
 		if !known || id == s.Member.ID() {
 			// The leader's own replica is as early as its stream would be.
-			select {
-			case <-ctx.Done():
-			case <-changed:
-			}
+			_ = chans.Wait(ctx, changed) // the loop checks ctx
 			continue
 		}
 		err := s.readOrders(ctx, id, changed, orders)
 		s.Logger.DebugContext(ctx, "the order stream from the leader closed", "leader", id, "error", err)
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(100 * time.Millisecond):
-		}
+		chans.WaitUpTo(ctx, changed, 100*time.Millisecond)
 	}
 	return ctx.Err()
 }

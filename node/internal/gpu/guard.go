@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 var (
@@ -42,12 +44,7 @@ type call struct {
 }
 
 func (c *call) ended() bool {
-	select {
-	case <-c.done:
-		return true
-	default:
-		return false
-	}
+	return chans.IsClosed(c.done)
 }
 
 // probe asks the source. The answer is of a call that began after probe did; number puts answers in order. The end of ctx

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 const (
@@ -75,10 +77,8 @@ func repeat(ctx context.Context, every time.Duration, measure func(context.Conte
 			pause = 2 * took
 		}
 		timer.Reset(pause)
-		select {
-		case <-ctx.Done():
+		if chans.Wait(ctx, timer.C) != nil {
 			return
-		case <-timer.C:
 		}
 	}
 }

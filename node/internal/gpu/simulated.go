@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 const (
@@ -111,10 +113,8 @@ func (s *simulated) hang(ctx context.Context) (simFile, error) {
 	tick := time.NewTicker(simPoll)
 	defer tick.Stop()
 	for {
-		select {
-		case <-ctx.Done():
+		if chans.Wait(ctx, tick.C) != nil {
 			return simFile{}, errSilent
-		case <-tick.C:
 		}
 		d, err := s.describe()
 		if err != nil || !d.Hang {

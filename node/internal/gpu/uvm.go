@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // uvmInterval is the time between checks for nvidia-uvm, and the time limit for loading it.
@@ -37,10 +38,7 @@ func (m *Monitor) KeepUVM(ctx context.Context) error {
 
 // loadUVM runs nvidia-modprobe if one of the files is missing.
 func loadUVM(ctx context.Context, files []string) error {
-	missing := func(file string) bool {
-		_, err := os.Stat(file)
-		return err != nil
-	}
+	missing := func(file string) bool { return !fsutil.Exists(file) }
 	if !slices.ContainsFunc(files, missing) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/worker"
@@ -37,10 +38,8 @@ func (m *GPUMemory) Run(ctx context.Context) error {
 	for {
 		measured := m.Monitor.Measured()
 		m.look(ctx, m.Monitor.Reading())
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-measured:
+		if err := chans.Wait(ctx, measured); err != nil {
+			return err
 		}
 	}
 }

@@ -2,13 +2,12 @@ package health
 
 import (
 	"cmp"
-	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"syscall"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec/units"
 	"github.com/deveronica/cvlab/node/internal/gpu"
@@ -43,15 +42,7 @@ func SimulatedProcesses(runsDir string, open []*fsm.Attempt, owners func() Owner
 // pretendedIn returns the size in pretendFile, or 0 unless that is a regular file that contains a
 // size. The job controls the directory, so it does not follow symlinks or block on pipes.
 func pretendedIn(dir string) uint64 {
-	f, err := os.OpenFile(filepath.Join(dir, pretendFile), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return 0
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return 0
-	}
-	text, err := io.ReadAll(io.LimitReader(f, 64))
+	text, err := fsutil.ReadHead(filepath.Join(dir, pretendFile), syscall.O_NOFOLLOW, 64)
 	if err != nil {
 		return 0
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -55,7 +56,7 @@ func (o *Originals) places(id trees.ID, t *fsm.Tree) (dirs []string) {
 
 // compare records dir as a tree's original if it has the same content.
 func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir string) (bool, error) {
-	release, err := acquire(ctx, o.adopting)
+	release, err := chans.Acquire(ctx, o.adopting)
 	if err != nil {
 		return false, err
 	}

@@ -3,9 +3,9 @@ package inputs
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 // background runs the goroutines that outlive a request or a pass of the loop.
@@ -47,10 +47,7 @@ type signal chan struct{}
 func newSignal() signal { return make(signal, 1) }
 
 func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
+	chans.Notify(s)
 }
 
 // lineage identifies the versions of one directory.
@@ -87,33 +84,8 @@ func (l *locks) lock(ctx context.Context, key lineage) (unlock func(), err error
 			}, nil
 		}
 		l.mu.Unlock()
-		select {
-		case <-released:
-		case <-ctx.Done():
+		if chans.Wait(ctx, released) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}
-}
-
-// acquire takes a slot of a semaphore.
-func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
-	select {
-	case slots <- struct{}{}:
-		return func() { <-slots }, nil
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
-// await reports whether done is closed within limit and before ctx is done.
-func await(ctx context.Context, done <-chan struct{}, limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return true
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return false
 }

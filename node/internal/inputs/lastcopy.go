@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -28,7 +29,7 @@ func (o *Originals) verifyOnRequest(ctx context.Context, tree string) (verificat
 		return verification{}, err
 	}
 	c := o.startCheck(id, false)
-	if !await(ctx, c.done, verifyWait) {
+	if !chans.WaitUpTo(ctx, c.done, verifyWait) {
 		return verification{Pending: true}, nil
 	}
 	return verification{Intact: c.err == nil}, nil

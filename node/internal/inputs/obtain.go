@@ -9,6 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/archive/treesync"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -89,7 +90,7 @@ func (f *fetcher) fetch(ctx context.Context, id trees.ID) error {
 			return err
 		}
 	}
-	release, err := acquire(ctx, f.slots)
+	release, err := chans.Acquire(ctx, f.slots)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server"
@@ -63,7 +64,7 @@ func (c *scan) snapshot() (api.Scan, time.Time) {
 
 // await returns the scan's status when it has ended, or after scanWait.
 func (c *scan) await(ctx context.Context) api.Scan {
-	await(ctx, c.done, scanWait)
+	chans.WaitUpTo(ctx, c.done, scanWait)
 	status, _ := c.snapshot()
 	return status
 }
@@ -166,7 +167,7 @@ func (s *Scans) queryScan(ctx context.Context, query server.ScanQuery) (api.Scan
 	}
 	if query.Cancel {
 		c.cancel()
-		await(ctx, c.done, 2*cancelGrace)
+		chans.WaitUpTo(ctx, c.done, 2*cancelGrace)
 	}
 	return c.await(ctx), nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -96,7 +97,7 @@ func (o *Originals) awaitCheck(ctx context.Context, id trees.ID, brief bool) err
 			return nil
 		case <-c.decided:
 			if c.err != nil { // otherwise the planner would assign the run here again
-				await(ctx, c.done, probeTime)
+				chans.WaitUpTo(ctx, c.done, probeTime)
 			}
 			return c.err
 		case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 // errStalled indicates that a file system has stopped responding.
@@ -61,7 +62,7 @@ func (w *watchdog) run(ctx context.Context, dir string, patience time.Duration, 
 			}
 		}
 	}
-	await(context.WithoutCancel(ctx), done, cancelGrace)
+	chans.WaitUpTo(context.WithoutCancel(ctx), done, cancelGrace)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {

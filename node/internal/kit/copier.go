@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -56,11 +57,7 @@ func (c *Copier) Run(ctx context.Context) error {
 		if err := backoff.Sleep(ctx, copyEvery); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(copyAgain):
-		}
+		chans.WaitUpTo(ctx, changed, copyAgain)
 	}
 	<-ctx.Done()
 	return ctx.Err()

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/node/internal/peer"
@@ -90,11 +91,7 @@ func (k *Inventory) elsewhere(ctx context.Context, nodes []*fsm.Node) *kitinfo.I
 				cancel()
 			}
 		})
-		select {
-		case <-answered:
-		case <-time.After(askInventory / 15):
-		case <-ctx.Done():
-		}
+		chans.WaitUpTo(ctx, answered, askInventory/15)
 		if ctx.Err() != nil {
 			break
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
@@ -57,7 +58,7 @@ func (k *Watcher) Run(ctx context.Context) error {
 		was, now := *k.last.Load(), kitState{code: k.Code(ctx), read: true, tried: true}
 		if !was.read && now.code != "" { // the first try may take minutes
 			k.last.Store(&kitState{code: now.code, read: true})
-			fill(k.Changed)
+			chans.Notify(k.Changed)
 		}
 		now.problem = was.problem
 		if asked || !was.tried || !was.problem.IsZero() || was.code != now.code {
@@ -68,7 +69,7 @@ func (k *Watcher) Run(ctx context.Context) error {
 		}
 		if now != was {
 			k.last.Store(&now)
-			fill(k.Changed)
+			chans.Notify(k.Changed)
 		}
 		if now.problem != was.problem && !now.problem.IsZero() {
 			k.logger.WarnContext(ctx, now.problem.String())
@@ -89,14 +90,7 @@ func (k *Watcher) Run(ctx context.Context) error {
 }
 
 // Retry requests a new check of the kit, after an experiment that used it failed on an import.
-func (k *Watcher) Retry() { fill(k.asked) }
-
-func fill(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (k *Watcher) Retry() { chans.Notify(k.asked) }
 
 // Describe fills in the kit fields of this node's record. old is the record in the registry, or
 // nil.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/analysis/search"
@@ -50,7 +51,7 @@ func (l *Leader) plan(ctx context.Context) error {
 			// not wait at all, and a planner that disagrees with the state machine would fill the log.
 			sleep(ctx, planAtMost, nil, nil)
 		case idle(in.View):
-			await(ctx, state) // how machines feel matters to nobody
+			_ = chans.Wait(ctx, state) // how machines feel matters to nobody
 		case p.Wake > 0:
 			sleep(ctx, min(planAtLeast, p.Wake-in.Now.Sub(planned.Now)), state, health)
 		default:

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -72,13 +74,10 @@ func (l *Leader) oneEpoch(ctx context.Context) error {
 			l.o.Logger.Warn("a newer leader epoch for leases has started", "own", r.index, "newest", v.LeaderEpoch())
 			return nil
 		}
-		var open []*fsm.Attempt
-		for a := range v.Open("") {
-			open = append(open, a)
-		}
+		open := slices.Collect(v.Open(""))
 		l.expire(ctx, v, r.overdue(open, time.Now()))
 		if len(open) == 0 {
-			await(ctx, changed)
+			_ = chans.Wait(ctx, changed) // the loop checks ctx
 		}
 	}
 	return ctx.Err()
@@ -130,12 +129,4 @@ func (l *Leader) mayStart(v fsm.View, experiment uint64, now time.Time) bool {
 	}
 	r := l.epoch.Load()
 	return r != nil && r.accounted(v.Nodes(), max(time.Duration(v.Spec(e).LeaseOr(l.o.Lease.Length)), l.o.Lease.Length), now)
-}
-
-// await returns when there is news, or ctx ends.
-func await(ctx context.Context, news <-chan struct{}) {
-	select {
-	case <-ctx.Done():
-	case <-news:
-	}
 }

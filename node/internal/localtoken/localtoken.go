@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/datadir"
 )
@@ -60,10 +61,7 @@ func (c *Granter) Run(ctx context.Context) error {
 	for {
 		changed := c.Member.State().Changed()
 		if err := c.grant(ctx); err == nil {
-			select {
-			case <-ctx.Done():
-			case <-changed:
-			}
+			_ = chans.Wait(ctx, changed) // the loop checks ctx
 		}
 		// A busy queue changes all the time, and one look a second is enough for tokens.
 		if err := backoff.Sleep(ctx, time.Second); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/shortage"
 )
@@ -99,10 +100,7 @@ func (g *Guard) Watch(token fsm.Token, created time.Time) {
 	if soon := now.Add(minPause); soon.Before(g.due) || g.due.IsZero() { // the shortest jobs cost nothing
 		g.due = soon
 	}
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
+	chans.Notify(g.wake)
 }
 
 // Usage returns the latest figures of the running attempts, ordered by token. The caller must not

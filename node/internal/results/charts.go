@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
@@ -95,15 +96,10 @@ func (c *Charts) Run(ctx context.Context) error {
 	for {
 		changed := c.Member.State().Changed()
 		if !c.look(ctx) {
-			select {
-			case <-ctx.Done():
-			case <-changed:
-			}
+			_ = chans.Wait(ctx, changed) // the loop checks ctx
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := chans.Wait(ctx, tick.C); err != nil {
+			return err
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -212,8 +213,7 @@ func (m *Importer) home(run runs.Ref) string {
 }
 
 func (m *Importer) has(run runs.Ref) bool {
-	_, err := os.Stat(m.home(run))
-	return err == nil
+	return fsutil.Exists(m.home(run))
 }
 
 // take brings the files of a batch, makes them durable, commits the experiments and puts the files in their place, in this order.

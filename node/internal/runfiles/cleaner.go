@@ -5,6 +5,7 @@ package runfiles
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -83,9 +84,7 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	first := d.seen == 0
 	d.seen = v.Index()
 	if time.Since(d.swept) > diskRetry {
-		for id := range d.again {
-			due = append(due, id)
-		}
+		due = slices.AppendSeq(due, maps.Keys(d.again))
 		clear(d.again)
 	}
 	running, report, deleted := d.Running(), &fsm.ReportSizes{Node: d.Member.ID()}, first
@@ -97,7 +96,7 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 			case a.FilesDeleted:
 				deleted = true
 				d.delete(a, running)
-			case d.shed(ctx, v, a), d.unmeasured(a):
+			case d.releaseInherited(ctx, v, a), d.unmeasured(a):
 				d.measure(ctx, a, running, 0, report)
 			}
 		}

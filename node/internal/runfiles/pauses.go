@@ -100,9 +100,10 @@ func Superseded(v fsm.View, run runs.Ref) (next runs.Ref, ok bool) {
 	return runs.OfRank(later[0], rank), e.Status == fsm.Completed || len(later) >= 2
 }
 
-// shed releases the files that a paused attempt of this machine has handed on, and reports whether
-// there were any. Otherwise every pause would leave another copy of all the checkpoints of a run.
-func (d *Cleaner) shed(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
+// releaseInherited releases the files that a paused attempt of this machine has handed on, and
+// reports whether there were any. Otherwise every pause would leave another copy of all the
+// checkpoints of a run.
+func (d *Cleaner) releaseInherited(ctx context.Context, v fsm.View, a *fsm.Attempt) bool {
 	rank := a.Rank(d.Member.ID())
 	if rank < 0 || d.lean[a.Token] {
 		return false

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"
@@ -65,10 +66,8 @@ func (s *Area) Run(ctx context.Context) error {
 			}
 		}
 		seen = v.Index()
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-changed:
+		if err := chans.Wait(ctx, changed); err != nil {
+			return err
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -47,9 +48,7 @@ func (s *Area) Fetch(ctx context.Context, k fsm.Checkpoint, into string) error {
 // take waits for the job's copies, and renames one of them to into. It reports whether it has.
 func (j *job) take(ctx context.Context, name, into string) (archive.Restored, bool) {
 	j.observer.Store(new(func(quiet time.Duration) { archive.Progress(ctx, quiet) }))
-	select {
-	case <-j.filled:
-	case <-ctx.Done():
+	if chans.Wait(ctx, j.filled) != nil {
 		return archive.Restored{}, false
 	}
 	j.mu.Lock()

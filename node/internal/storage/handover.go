@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"
@@ -138,10 +139,8 @@ func (s *Service) draining() bool {
 // runHandovers copies for each handover that a request starts, until the machine is resumed.
 func (s *Service) runHandovers(ctx context.Context) error {
 	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.handover.start:
+		if err := chans.Wait(ctx, s.handover.start); err != nil {
+			return err
 		}
 		tried := map[[2]string]bool{}
 		items, sent, advanced := -1, int64(0), time.Now()

@@ -132,11 +132,7 @@ func (s *Service) onlyOn(ctx context.Context, node string, safe map[string]bool,
 }
 
 func alone(v fsm.View) bool {
-	members := 0
-	for range v.Nodes() {
-		members++
-	}
-	return members < 2
+	return len(slices.Collect(v.Nodes())) < 2
 }
 
 // settled returns the exposure with each experiment once, in order, and without deleted ones. An

@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 )
 
 // Notifier tells systemd that the node is ready, and that it is alive, where systemd has asked to be told.
@@ -29,10 +30,8 @@ type Notifier struct {
 
 // Run talks to systemd until ctx ends; without systemd it only waits.
 func (n *Notifier) Run(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-n.Ready:
+	if err := chans.Wait(ctx, n.Ready); err != nil {
+		return err
 	}
 	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 		n.Logger.Warn("could not notify systemd that the node is ready", "error", err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -131,10 +132,8 @@ func (v *Vault) Run(ctx context.Context) error {
 			}
 			continue
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-changed:
+		if err := chans.Wait(ctx, changed); err != nil {
+			return err
 		}
 		if err := backoff.Sleep(ctx, time.Second); err != nil { // batch many entries into one pass
 			return err

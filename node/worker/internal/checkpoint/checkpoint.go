@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -345,12 +346,7 @@ func (w *Watcher) DropEnded(ctx context.Context, token fsm.Token, as fsm.Class) 
 
 // TakeTurn waits until no other checkpoint's file is read on this machine: reading is nothing urgent and should disturb nobody.
 func (w *Watcher) TakeTurn(ctx context.Context) (done func(), err error) {
-	select {
-	case w.reading <- struct{}{}:
-		return func() { <-w.reading }, nil
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
+	return chans.Acquire(ctx, w.reading)
 }
 
 // copyRate is how many bytes of checkpoints are published in a second at most, where there are other machines: the state remembers the
@@ -359,10 +355,8 @@ const copyRate = 200 << 20
 
 // between is how long after the last publication the next may come.
 func (p *publisher) between() time.Duration {
-	select {
-	case <-p.preempted: // somebody waits for it
+	if chans.IsClosed(p.preempted) { // somebody waits for it
 		return MinInterval
-	default:
 	}
 	if a := p.Replica.View().Attempt(p.token); a != nil && a.Pause != nil {
 		return MinInterval

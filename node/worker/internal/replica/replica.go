@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -40,10 +41,8 @@ func (r *Replica) Await(ctx context.Context, shows func(fsm.View) bool) bool {
 		if shows(r.View()) {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		if chans.Wait(ctx, changed) != nil {
 			return false
-		case <-changed:
 		}
 	}
 }

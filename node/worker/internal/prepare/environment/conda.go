@@ -2,13 +2,12 @@ package environment
 
 import (
 	"cmp"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
@@ -51,15 +50,7 @@ func offerConda(env map[string]string, copied string) {
 
 // creatorOf returns the conda installation that created an environment, or "" if it is unknown.
 func creatorOf(prefix string) string {
-	f, err := os.OpenFile(filepath.Join(prefix, "conda-meta/history"), os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return ""
-	}
-	start, _ := io.ReadAll(io.LimitReader(f, 4096)) // a partial read may have the line
+	start, _ := fsutil.ReadHead(filepath.Join(prefix, "conda-meta/history"), 0, 4096) // a partial read may have the line
 	_, command, _ := strings.Cut(string(start), "# cmd: ")
 	program, _, _ := strings.Cut(command, " ")
 	if !filepath.IsAbs(program) {

@@ -177,7 +177,6 @@ func mayHide(dir string, o hook.Request) bool {
 		return true
 	}
 	return slices.ContainsFunc([]string{"pyvenv.cfg", "bin/python", "bin/python3"}, func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil
+		return fsutil.Lexists(filepath.Join(dir, name))
 	})
 }

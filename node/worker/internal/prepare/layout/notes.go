@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 )
 
@@ -64,20 +63,11 @@ func (l *Layout) ReadNote(experiment uint64, attempt int, name string, v any) bo
 
 // HasManifest reports whether a run directory has a list of its inputs.
 func HasManifest(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, runs.InputsFile))
-	return err == nil
+	return fsutil.Lexists(filepath.Join(dir, runs.InputsFile))
 }
 
 // readSmall reads a file that the node wrote in a run directory and that the user may have changed
 // since.
 func readSmall(name string) ([]byte, error) {
-	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(fs.ErrInvalid, err)
-	}
-	return io.ReadAll(io.LimitReader(f, 64<<10))
+	return fsutil.ReadHead(name, unix.O_NOFOLLOW, 64<<10)
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -27,8 +27,7 @@ type restoredState struct {
 
 // has reports whether the state has a path.
 func (s *restoredState) has(name string) bool {
-	_, err := os.Lstat(filepath.Join(s.dir, runs.UnescapePath(name)))
-	return err == nil
+	return fsutil.Lexists(filepath.Join(s.dir, runs.UnescapePath(name)))
 }
 
 // empty reports whether the state has no file that a job wrote, and no deletion.

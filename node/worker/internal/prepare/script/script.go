@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -142,12 +141,7 @@ func readScript(job *executor.Job, name string) (text string) {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() > spec.MaxText {
 			return err
 		}
-		f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		data, err := io.ReadAll(io.LimitReader(f, spec.MaxText))
+		data, err := fsutil.ReadHead(name, 0, spec.MaxText)
 		if err == nil {
 			text = string(data)
 		}

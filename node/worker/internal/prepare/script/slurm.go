@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sbatch"
@@ -42,8 +42,7 @@ const requeueFile = "requeue"
 
 // Requeued reports whether an attempt has called "scontrol requeue".
 func (h *Hook) Requeued(experiment uint64, attempt int) bool {
-	_, err := os.Lstat(filepath.Join(h.scriptDir(experiment, attempt), requeueFile))
-	return err == nil
+	return fsutil.Lexists(filepath.Join(h.scriptDir(experiment, attempt), requeueFile))
 }
 
 // NoticeOf returns the signal that a job script requests with --signal, or nil.
