@@ -59,11 +59,7 @@ const (
 )
 
 // CreateToken creates a user token, a login code or a join token.
-func (s *Users) CreateToken(w http.ResponseWriter, r *http.Request) error {
-	var q api.TokenRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Users) CreateToken(w http.ResponseWriter, r *http.Request, q api.TokenRequest) error {
 	switch q.Kind {
 	case fsm.AccessJoin:
 		return s.createJoinToken(w, r, q)
@@ -184,11 +180,7 @@ func (s *Users) RevokeSession(w http.ResponseWriter, r *http.Request) error {
 }
 
 // PatchUser changes a user's role or account.
-func (s *Users) PatchUser(w http.ResponseWriter, r *http.Request) error {
-	var p api.RolePatch
-	if err := handler.ReadBody(r, &p, false); err != nil {
-		return err
-	}
+func (s *Users) PatchUser(w http.ResponseWriter, r *http.Request, p api.RolePatch) error {
 	name := handler.PathValue(r, "name")
 	if p.Account != nil || p.AllowSetuid != nil || p.SignsInAs != nil || p.Subject != nil || p.Blocked != nil {
 		return s.patchAccount(w, r, name, p)

@@ -70,11 +70,7 @@ func ownAddress(r *http.Request, proxy string) string {
 }
 
 // SetProvider configures the identity provider after checking that it responds correctly.
-func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request) error {
-	var q api.IdentityProvider
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) SetProvider(w http.ResponseWriter, r *http.Request, q api.IdentityProvider) error {
 	p, err := providerOf(q)
 	if err != nil {
 		return err

@@ -26,11 +26,7 @@ const maxCommand = 128 << 10
 const cannotExecute = 126
 
 // Exec runs a command inside the run and responds with its output.
-func (s *Handlers) Exec(w http.ResponseWriter, r *http.Request) error {
-	var q api.ExecRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Exec(w http.ResponseWriter, r *http.Request, q api.ExecRequest) error {
 	if err := checkExec(q); err != nil {
 		return err
 	}

@@ -56,11 +56,7 @@ func (s *Handlers) Status(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, s.Live.ClusterStatus(r.Context()))
 }
 
-func (s *Handlers) Join(w http.ResponseWriter, r *http.Request) error {
-	var q api.JoinRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Join(w http.ResponseWriter, r *http.Request, q api.JoinRequest) error {
 	members := 0
 	for range s.Cluster.State().View().Nodes() {
 		members++
@@ -154,11 +150,7 @@ func (s *Handlers) Readyz(w http.ResponseWriter, r *http.Request) error {
 }
 
 // SetAccounts configures the OS accounts under which experiments run.
-func (s *Handlers) SetAccounts(w http.ResponseWriter, r *http.Request) error {
-	var q api.AccountsPatch
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) SetAccounts(w http.ResponseWriter, r *http.Request, q api.AccountsPatch) error {
 	c := &fsm.SetAccounts{Rule: q.Rule, MayGain: q.AllowSetuid}
 	if q.FirstID != 0 || q.LastID != 0 {
 		c.IDs = &fsm.IDRange{First: q.FirstID, Last: q.LastID}

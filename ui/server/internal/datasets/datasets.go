@@ -109,11 +109,7 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, c fsm.Command)
 }
 
 // Share changes who may use a dataset.
-func (s *Handlers) Share(w http.ResponseWriter, r *http.Request) error {
-	var q api.DatasetSharing
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Share(w http.ResponseWriter, r *http.Request, q api.DatasetSharing) error {
 	d, err := s.find(r)
 	if err != nil {
 		return err

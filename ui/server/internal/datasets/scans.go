@@ -42,11 +42,7 @@ type ScanQuery struct {
 const maxPath = 4095
 
 // Add starts to register a directory as a dataset.
-func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
-	var q api.DatasetRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Add(w http.ResponseWriter, r *http.Request, q api.DatasetRequest) error {
 	q.Name = norm.NFC.String(q.Name)
 	if !fsm.ValidDatasetName(q.Name) {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("state.dataset_name_invalid", "most", fsm.MaxDatasetName))
@@ -70,11 +66,7 @@ func (s *Handlers) Add(w http.ResponseWriter, r *http.Request) error {
 }
 
 // Update starts to record a new version of a dataset.
-func (s *Handlers) Update(w http.ResponseWriter, r *http.Request) error {
-	var q api.DatasetUpdate
-	if err := handler.ReadBody(r, &q, true); err != nil {
-		return err
-	}
+func (s *Handlers) Update(w http.ResponseWriter, r *http.Request, q api.DatasetUpdate) error {
 	d, err := s.find(r)
 	if err != nil {
 		return err
@@ -94,11 +86,7 @@ func (s *Handlers) Update(w http.ResponseWriter, r *http.Request) error {
 }
 
 // Snapshot starts to snapshot an environment.
-func (s *Handlers) Snapshot(w http.ResponseWriter, r *http.Request) error {
-	var q api.SnapshotRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Snapshot(w http.ResponseWriter, r *http.Request, q api.SnapshotRequest) error {
 	node, dir, err := s.locate(s.View(r), cmp.Or(q.Node, s.NodeID), q.Path)
 	if err != nil {
 		return err

@@ -51,11 +51,7 @@ func (s *Handlers) Act(action string) func(http.ResponseWriter, *http.Request) e
 	}
 }
 
-func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request) error {
-	var b api.BulkRequest
-	if err := handler.ReadBody(r, &b, false); err != nil {
-		return err
-	}
+func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request, b api.BulkRequest) error {
 	ids, err := s.selected(r, b)
 	if err != nil {
 		return err

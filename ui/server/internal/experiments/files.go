@@ -15,11 +15,7 @@ import (
 const keptNamed = 5
 
 // DeleteFiles deletes the files of runs on all machines. The runs' records remain.
-func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request) error {
-	var q api.DeleteRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.DeleteRequest) error {
 	ids, err := s.selected(r, api.BulkRequest{IDs: q.IDs, Select: q.Select})
 	if err != nil {
 		return err

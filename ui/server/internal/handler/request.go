@@ -76,6 +76,26 @@ func CheckKey(key string) error {
 	return nil
 }
 
+// WithBody returns a handler that decodes the request's JSON body and passes it to h.
+func WithBody[T any](h func(http.ResponseWriter, *http.Request, T) error) func(http.ResponseWriter, *http.Request) error {
+	return withBody(h, false)
+}
+
+// WithOptionalBody is like WithBody, but passes the zero value if the body is empty.
+func WithOptionalBody[T any](h func(http.ResponseWriter, *http.Request, T) error) func(http.ResponseWriter, *http.Request) error {
+	return withBody(h, true)
+}
+
+func withBody[T any](h func(http.ResponseWriter, *http.Request, T) error, mayBeEmpty bool) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var body T
+		if err := ReadBody(r, &body, mayBeEmpty); err != nil {
+			return err
+		}
+		return h(w, r, body)
+	}
+}
+
 // ReadBody strictly decodes a JSON body into v. If mayBeEmpty is set, an empty body leaves v
 // unchanged.
 func ReadBody(r *http.Request, v any, mayBeEmpty bool) error {

@@ -53,11 +53,7 @@ func (s *Handlers) IgnoreHeartbeat(w http.ResponseWriter, _ *http.Request) error
 	return handler.Done(w, message.New("api.heartbeat_ignored"))
 }
 
-func (s *Handlers) Drain(w http.ResponseWriter, r *http.Request) error {
-	var body api.DrainBody
-	if err := handler.ReadBody(r, &body, true); err != nil {
-		return err
-	}
+func (s *Handlers) Drain(w http.ResponseWriter, r *http.Request, body api.DrainBody) error {
 	if body.Now {
 		return s.setDrain(w, r, fsm.Drain{On: true, Now: true}, "api.drained_now")
 	}

@@ -76,11 +76,7 @@ func withoutUser(address string) string {
 	return u.String()
 }
 
-func (s *Handlers) Subscribe(w http.ResponseWriter, r *http.Request) error {
-	var q api.SubscriptionRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Subscribe(w http.ResponseWriter, r *http.Request, q api.SubscriptionRequest) error {
 	if _, err := channel.Parse(q.URL); err != nil {
 		return invalid(err)
 	}
@@ -143,11 +139,7 @@ func (s *Handlers) Unsubscribe(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.MessageAnswer{})
 }
 
-func (s *Handlers) Test(w http.ResponseWriter, r *http.Request) error {
-	var q api.NotificationTest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Test(w http.ResponseWriter, r *http.Request, q api.NotificationTest) error {
 	address, chosen := q.URL, ""
 	if q.ID != "" {
 		x, err := s.theirSubscription(r, q.ID)
@@ -168,11 +160,7 @@ func (s *Handlers) Test(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.MessageAnswer{})
 }
 
-func (s *Handlers) PatchDelivery(w http.ResponseWriter, r *http.Request) error {
-	var q api.DeliveryPatch
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) PatchDelivery(w http.ResponseWriter, r *http.Request, q api.DeliveryPatch) error {
 	for _, x := range []struct {
 		text  *string
 		check func(string) error

@@ -11,11 +11,7 @@ import (
 )
 
 // PatchKeep sets the default retention time, for projects without their own.
-func (s *Handlers) PatchKeep(w http.ResponseWriter, r *http.Request) error {
-	var p api.KeepPatch
-	if err := handler.ReadBody(r, &p, false); err != nil {
-		return err
-	}
+func (s *Handlers) PatchKeep(w http.ResponseWriter, r *http.Request, p api.KeepPatch) error {
 	keep, err := present.ParseKeep(p.Keep)
 	if err != nil {
 		return api.NewError(http.StatusUnprocessableEntity, message.Of(err))

@@ -74,11 +74,7 @@ func checkDefaults(v fsm.View, name string, environment *string) error {
 }
 
 // Patch changes a project's settings. Any user who may submit to the project may do so.
-func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request) error {
-	var p api.ProjectPatch
-	if err := handler.ReadBody(r, &p, false); err != nil {
-		return err
-	}
+func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPatch) error {
 	name := mux.Vars(r)["name"]
 	found := projects(s.View(r), name, s.Cluster.Now())
 	changesRules := p.AddRules != nil || p.RemoveRules != nil

@@ -30,11 +30,7 @@ func readersOf(p *fsm.Project) api.Readers {
 
 // PatchReaders changes the readers of a project. The state machine decides whether a member may do
 // so, since another user may submit to the project concurrently.
-func (s *Handlers) PatchReaders(w http.ResponseWriter, r *http.Request) error {
-	var q api.ReadersPatch
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) PatchReaders(w http.ResponseWriter, r *http.Request, q api.ReadersPatch) error {
 	c := &fsm.SetReaders{
 		Project: norm.NFC.String(q.Project), Public: q.Private != nil && !*q.Private, Add: q.Add, Remove: q.Remove,
 		Admin: handler.CallerOf(r).Role.Allows(fsm.Admin),

@@ -28,11 +28,7 @@ const (
 
 // PreviewRules responds with what rules would find, and changes nothing. An invalid rule is not an
 // error, because an editor sends unfinished ones.
-func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request) error {
-	var q api.RulesRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.RulesRequest) error {
 	v := s.View(r)
 	if err := checkDefaults(v, q.Project, nil); err != nil {
 		return err

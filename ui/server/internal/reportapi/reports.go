@@ -212,11 +212,7 @@ func (s *Handlers) Restore(w http.ResponseWriter, r *http.Request) error {
 	return handler.Done(w, message.New("report.restored", "report", pathNumber(r)))
 }
 
-func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
-	var q api.ReportPreviewRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request, q api.ReportPreviewRequest) error {
 	text, err := reportText(q.Text)
 	if err != nil {
 		return err
@@ -228,11 +224,7 @@ func (s *Handlers) Preview(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, content)
 }
 
-func (s *Handlers) Merge(w http.ResponseWriter, r *http.Request) error {
-	var q api.ReportMergeRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Merge(w http.ResponseWriter, r *http.Request, q api.ReportMergeRequest) error {
 	newest, err := s.shownReport(r, pathNumber(r))
 	if err != nil {
 		return err

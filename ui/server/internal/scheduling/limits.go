@@ -100,11 +100,7 @@ func (s *Handlers) roles(v fsm.View) map[string]fsm.Role {
 	return roles
 }
 
-func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request) error {
-	var q api.LimitPatch
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) PatchLimit(w http.ResponseWriter, r *http.Request, q api.LimitPatch) error {
 	subject, err := limitSubject(q.Everyone, q.User, q.Project)
 	if err != nil {
 		return err

@@ -29,11 +29,7 @@ func (s *Handlers) reservations(r *http.Request) []api.Reservation {
 	return list
 }
 
-func (s *Handlers) Reserve(w http.ResponseWriter, r *http.Request) error {
-	var q api.ReserveRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Reserve(w http.ResponseWriter, r *http.Request, q api.ReserveRequest) error {
 	c, err := reserveCommand(s.View(r), handler.CallerOf(r), q)
 	if err != nil {
 		return err

@@ -36,11 +36,7 @@ func (s *Handlers) Settings(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request) error {
-	var q api.SchedulingPatch
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) PatchSettings(w http.ResponseWriter, r *http.Request, q api.SchedulingPatch) error {
 	if q == (api.SchedulingPatch{}) {
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.scheduling_fields"))
 	}

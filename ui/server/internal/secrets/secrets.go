@@ -98,11 +98,7 @@ func (s *Handlers) holders(ctx context.Context, view fsm.View) func(*fsm.Secret)
 	}
 }
 
-func (s *Handlers) Set(w http.ResponseWriter, r *http.Request) error {
-	var q api.SecretRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Set(w http.ResponseWriter, r *http.Request, q api.SecretRequest) error {
 	variable := spec.Request{Env: map[string]string{q.Name: q.Value}}
 	if err := variable.Check(); err != nil {
 		return handler.SpecProblem(http.StatusUnprocessableEntity, err)

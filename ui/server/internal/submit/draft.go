@@ -85,11 +85,7 @@ func (s *Handlers) Draft(w http.ResponseWriter, r *http.Request) error {
 
 // Clone is like add for a draft. It records the draft's origin and fills in the variables whose
 // values are hidden in responses.
-func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request) error {
-	var body api.CloneRequest
-	if err := handler.ReadBody(r, &body, false); err != nil {
-		return err
-	}
+func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneRequest) error {
 	q := body.AddRequest
 	key, err := keyOf(r, q.Key)
 	if err != nil {

@@ -18,11 +18,7 @@ import (
 )
 
 // Extend adds trials to the search that an experiment belongs to.
-func (s *Handlers) Extend(w http.ResponseWriter, r *http.Request) error {
-	var q api.ExtendRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Handlers) Extend(w http.ResponseWriter, r *http.Request, q api.ExtendRequest) error {
 	key, err := keyOf(r, q.Key)
 	if err != nil {
 		return err

@@ -27,11 +27,7 @@ type Importer struct {
 }
 
 // Import imports the runs in a directory of this machine, and streams one line of JSON for each.
-func (s *Importer) Import(w http.ResponseWriter, r *http.Request) error {
-	var q api.ImportRequest
-	if err := handler.ReadBody(r, &q, false); err != nil {
-		return err
-	}
+func (s *Importer) Import(w http.ResponseWriter, r *http.Request, q api.ImportRequest) error {
 	if !filepath.IsAbs(q.Dir) {
 		return api.NewError(http.StatusUnprocessableEntity, message.New("api.path_not_absolute", "path", message.Clip(q.Dir, 200)), message.New("api.name_directory", "node", s.NodeName))
 	}

@@ -14,11 +14,7 @@ import (
 
 // Like submits an interactive experiment with the code, environment, datasets and files of an
 // earlier one. The rules for secrets are those of a rerun.
-func (s *Handlers) Like(w http.ResponseWriter, r *http.Request) error {
-	var body api.LikeRequest
-	if err := handler.ReadBody(r, &body, true); err != nil {
-		return err
-	}
+func (s *Handlers) Like(w http.ResponseWriter, r *http.Request, body api.LikeRequest) error {
 	q := spec.Request(body)
 	key, err := keyOf(r, q.Key)
 	if err != nil {
