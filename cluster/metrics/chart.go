@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"slices"
 )
 
 // ErrNoSeries is returned by Chart for a key that the run does not have.
@@ -27,19 +26,8 @@ type Window struct {
 	Smoothing float64
 }
 
-// Chart returns a window of a series as buckets, in the order in which the run wrote them.
-func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
-	list := r.Series()
-	i := slices.IndexFunc(list, func(s Series) bool { return s.Key == key })
-	if i < 0 {
-		list = append(list, Series{Key: key})
-		i = len(list) - 1
-	}
-	return r.Draw(list[i], w)
-}
-
-// Draw is like Chart for an already listed series. It returns ErrNoSeries if the file has been
-// rewritten since.
+// Draw returns a window of a series as buckets, in the order in which the run wrote them. It
+// returns ErrNoSeries if the file has been rewritten since the series was listed.
 func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	if w.Want < 1 || w.Want > MaxBuckets || !(w.Smoothing >= 0 && w.Smoothing <= MaxSmoothing) {
 		return nil, fmt.Errorf("chart of %q: %d points with smoothing %v; use 1 to %d points and smoothing from 0 to %v", s.Key, w.Want, w.Smoothing, MaxBuckets, MaxSmoothing)

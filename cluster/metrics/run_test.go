@@ -227,3 +227,13 @@ func TestChartRefuses(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Chart draws the series with a key.
+func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
+	for _, s := range r.Series() {
+		if s.Key == key {
+			return r.Draw(s, w)
+		}
+	}
+	return r.Draw(Series{Key: key}, w)
+}

@@ -89,9 +89,7 @@ func Apart(all []Found) []Found {
 	kept := all[:0]
 	for _, f := range all {
 		if n := len(kept); n > 0 && f.From < kept[n-1].To {
-			if f.To > kept[n-1].To {
-				kept[n-1].To = f.To
-			}
+			kept[n-1].To = max(kept[n-1].To, f.To)
 			kept[n-1].Name = cmp.Or(kept[n-1].Name, f.Name)
 			continue
 		}

@@ -86,9 +86,7 @@ type findInput struct {
 
 func (t tools) find(ctx context.Context, in findInput) (string, error) {
 	q := api.QueueQuery{Text: in.Text, Sweep: in.Sweep, Sort: in.Sort, Limit: min(max(in.Limit, 0), 100), Cursor: in.Cursor}
-	if q.Limit == 0 {
-		q.Limit = 20
-	}
+	q.Limit = cmp.Or(q.Limit, 20)
 	for _, s := range in.Status {
 		q.Status = append(q.Status, fsm.Status(s))
 	}
@@ -188,11 +186,7 @@ func resultRow(r *api.Result) string {
 
 // metricNames returns only the first few metric names, since a run may report twenty.
 func metricNames(e api.Experiment) []string {
-	var names []string
-	for name := range e.Metrics {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(e.Metrics))
 	return names[:min(len(names), 6)]
 }
 

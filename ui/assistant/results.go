@@ -1,6 +1,7 @@
 package assistant
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +26,7 @@ const searched = 100_000
 
 func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 	lines := min(max(in.Lines, 0), 500)
-	if lines == 0 {
-		lines = 50
-	}
+	lines = cmp.Or(lines, 50)
 	look := lines
 	if in.Find != "" {
 		look = searched
@@ -75,9 +74,7 @@ type metricsInput struct {
 
 func (t tools) metrics(ctx context.Context, in metricsInput) (string, error) {
 	points := min(max(in.Points, 0), 100)
-	if points == 0 {
-		points = 10
-	}
+	points = cmp.Or(points, 10)
 	m, err := t.client.Metrics(ctx, in.ID, 0, points, in.Keys...)
 	if err != nil {
 		return "", err

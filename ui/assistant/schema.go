@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -48,10 +49,7 @@ func simplify(schema map[string]any) {
 		schema["properties"] = map[string]any{}
 	}
 	properties, _ := schema["properties"].(map[string]any)
-	children := []any{schema["items"]}
-	for _, property := range properties {
-		children = append(children, property)
-	}
+	children := slices.AppendSeq([]any{schema["items"]}, maps.Values(properties))
 	for _, child := range children {
 		if child, ok := child.(map[string]any); ok {
 			simplify(child)

@@ -72,7 +72,7 @@ func bundle(root string) (map[string][]byte, error) {
 		if err := problems(result.Errors); err != nil {
 			return nil, err
 		}
-		if err := nameChunks(files, o.Outdir, result); err != nil {
+		if err := nameChunks(files, result); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func bundle(root string) (map[string][]byte, error) {
 
 // nameChunks adds a build's files under names without hashes: content is told by ETags, and a diff names the file that changed. A
 // chunk that several pages share is called after its greatest source, the one that all share base.js, which index.html names.
-func nameChunks(files map[string][]byte, out string, result api.BuildResult) error {
+func nameChunks(files map[string][]byte, result api.BuildResult) error {
 	var meta struct {
 		Outputs map[string]struct {
 			EntryPoint string

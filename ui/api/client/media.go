@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"net/url"
 	"strconv"
 
@@ -17,9 +18,7 @@ func (c *Client) Media(ctx context.Context, q FilesQuery) (api.Media, error) {
 // MediaFiles lists the files of a series, starting at offset. only may filter by step or sample.
 func (c *Client) MediaFiles(ctx context.Context, q FilesQuery, series string, only url.Values, offset int) (api.MediaFiles, error) {
 	v := q.values()
-	for name, values := range only {
-		v[name] = values
-	}
+	maps.Copy(v, only)
 	v.Set("series", series)
 	v.Set("offset", strconv.Itoa(offset))
 	return Get[api.MediaFiles](ctx, c, api.QueuePath(q.ID, "/media/files"), v)

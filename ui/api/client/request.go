@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -329,10 +330,7 @@ func (c *Client) header(req *http.Request, q call, hasBody bool) {
 	if q.from > 0 {
 		req.Header.Set("Range", "bytes="+strconv.FormatInt(q.from, 10)+"-")
 	}
-	accept := q.accept
-	if accept == "" {
-		accept = "application/json"
-	}
+	accept := cmp.Or(q.accept, "application/json")
 	req.Header.Set("Accept", accept)
 	req.Header.Set("User-Agent", "cvlab")
 }

@@ -2,6 +2,7 @@ package media
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -93,9 +94,7 @@ func merge(sessions []*session) (dir string, files []api.MediaFile) {
 				files = append(files, f)
 			}
 		}
-		for sample, step := range first {
-			next[sample] = step
-		}
+		maps.Copy(next, first)
 	}
 	return sessions[0].dir, files
 }
