@@ -159,7 +159,7 @@ func (ad *admission) answerJoin(ctx context.Context, caller *mesh.Conn, r joinpr
 	_, epoch := caller.PeerCluster()
 	if own := ad.file.Get().Epoch; r.Op != joinproto.OpJoin && epoch != 0 && epoch < own {
 		if r.Op == joinproto.OpReturn {
-			return ad.epochs.TakeBack(caller.PeerID(), r.Deeds)
+			return ad.epochs.TakeBack(caller.PeerID(), r.UserChanges)
 		}
 		// A node that is to be recovered may know the epoch only from its state, which have no more than its count.
 		if r.Op != joinproto.OpStatus || mesh.NthEpoch(epoch) < mesh.NthEpoch(own) {

@@ -166,15 +166,15 @@ func MajorityRoom(v fsm.View, ids []string) (room string, count int) {
 	return "", 0
 }
 
-// patience is the minimum time that a call keeps trying, so that callers with their own retry loop
-// do not spin.
-const patience = time.Second
+// minRetryTime is the minimum time that a call keeps trying, so that callers with their own retry
+// loop do not spin.
+const minRetryTime = time.Second
 
 // givesUp returns an error that stops the search for a leader early if there has been none for
 // longer than an election takes.
 func (d *diagnosis) givesUp(err error, began time.Time) error {
 	now := time.Now()
-	if !errors.Is(err, ErrNoLeader) || d.leader.Missing(now) < d.leader.WithoutLeader() || now.Sub(began) < patience {
+	if !errors.Is(err, ErrNoLeader) || d.leader.Missing(now) < d.leader.WithoutLeader() || now.Sub(began) < minRetryTime {
 		return nil
 	}
 	return &TroubleError{Kind: ErrNoLeader, Sentence: d.leaderless()}

@@ -56,7 +56,7 @@ func (d *duplicates) checkDuplicate(ctx context.Context, f membership.ClusterFil
 	ctx, cancel := context.WithTimeout(ctx, duplicateLimit)
 	defer cancel()
 	places := map[string]bool{f.Mesh: true}
-	for _, addr := range d.askWhereabouts(ctx, f) {
+	for _, addr := range d.askLastAddress(ctx, f) {
 		places[addr] = true
 	}
 	delete(places, "")
@@ -96,9 +96,9 @@ func (d *duplicates) duplicateOf(ctx context.Context, joins fsm.Node) string {
 	return n.Mesh
 }
 
-// askWhereabouts requests this node's last known address from a few members and waits for the first
+// askLastAddress requests this node's last known address from a few members and waits for the first
 // response.
-func (d *duplicates) askWhereabouts(ctx context.Context, f membership.ClusterFile) []string {
+func (d *duplicates) askLastAddress(ctx context.Context, f membership.ClusterFile) []string {
 	peers := membership.Without(f.Peers, d.id)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -79,17 +79,17 @@ func (g *groupCommit) submit(ctx context.Context, s *fsm.Grouped) (fsm.Result, e
 	return group.results[position], nil
 }
 
-// groupPatience is how long a group waits for its turn before it is sent anyway. An entry that
+// maxGroupWait is how long a group waits for its turn before it is sent anyway. An entry that
 // takes this long is waiting for a leader or a disk, and the callers should learn that as soon as
 // they would without grouping.
-const groupPatience = 100 * time.Millisecond
+const maxGroupWait = 100 * time.Millisecond
 
 func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	defer close(group.done)
 	select {
 	case g.turn <- struct{}{}:
 		defer func() { <-g.turn }()
-	case <-time.After(groupPatience):
+	case <-time.After(maxGroupWait):
 	}
 	g.mu.Lock()
 	if g.open == group {

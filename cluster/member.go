@@ -190,7 +190,7 @@ func (m *Member) Run(ctx context.Context) error {
 		defer end()
 		<-gctx.Done()
 		m.life.stop()
-		m.farewell(loops)
+		m.handOverLeadership(loops)
 		return nil
 	})
 	for _, run := range []func(context.Context) error{
@@ -268,8 +268,8 @@ func (m *Member) waitFor(loops context.Context, group *errgroup.Group) error {
 	}
 }
 
-// farewell transfers leadership while all parts are still running.
-func (m *Member) farewell(ctx context.Context) {
+// handOverLeadership transfers leadership while all parts are still running.
+func (m *Member) handOverLeadership(ctx context.Context) {
 	if m.replica.Failure() != nil || m.raft.Log.Watch.Failure() != nil || m.epochs.IsLeaving() {
 		return
 	}

@@ -51,8 +51,8 @@ func (r *Ranker) Rank(c Contender, now time.Time) Rank {
 	return r.rank(c, c.plainLength(), now)
 }
 
-// RankIfResumable returns the rank that an experiment would have if it were resumable. It is the better
-// rank for a new run, which counts as short until it has run.
+// RankIfResumable returns the rank that an experiment would have if it were resumable. It is the
+// better rank for a new run, which counts as short until it has run.
 func (r *Ranker) RankIfResumable(c Contender, now time.Time) Rank { return r.rank(c, r.length(c), now) }
 
 // plainLength returns the run time by which an experiment is ranked if it cannot be paused.

@@ -30,8 +30,8 @@ type DatasetChoice struct {
 
 func isDataset(in Input) bool { return in.Kind == TreeDataset }
 
-// BlockedByData returns the reason why an experiment's datasets allow it no further attempt, with the
-// remedy, or the zero message.
+// BlockedByData returns the reason why an experiment's datasets allow it no further attempt, with
+// the remedy, or the zero message.
 func (v View) BlockedByData(e *Experiment) message.Message {
 	for _, in := range v.Spec(e).Inputs {
 		if !isDataset(in) || in.Optional || v.MayUse(e.User, in.Tree) && v.Unavailable(in).IsZero() {

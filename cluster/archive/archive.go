@@ -295,10 +295,10 @@ func (a *Archive) Size(ctx context.Context, run runs.Ref) (uint64, error) {
 	return a.catalog.Files.Size(ctx, run, snapshot.Best(h.Snapshots, run, snapshot.Final).IsHandedOn)
 }
 
-// ReleaseInherited marks the large files of a paused run of this machine that the attempt next has inherited,
-// and returns their number. Each version is then retained only while a later attempt has it. The
-// caller ensures that the experiment has passed the pause. Best checkpoints stay, since a later
-// attempt may replace them with worse ones.
+// ReleaseInherited marks the large files of a paused run of this machine that the attempt next has
+// inherited, and returns their number. Each version is then retained only while a later attempt has
+// it. The caller ensures that the experiment has passed the pause. Best checkpoints stay, since a
+// later attempt may replace them with worse ones.
 func (a *Archive) ReleaseInherited(ctx context.Context, run, next runs.Ref) (int, error) {
 	f, err := a.Open(ctx, next, runs.InputsFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPacketsGoWhereANodeIsNow(t *testing.T) {
-	g := &Gossip{members: map[string]SeenNode{}, changed: make(chan struct{}), moved: map[string]string{}, MovedNews: make(chan struct{}, 1), log: slog.New(slog.DiscardHandler), Duplicates: newDuplicateAlarms()}
+	g := &Gossip{members: map[string]SeenNode{}, changed: make(chan struct{}), moved: map[string]string{}, MovesChanged: make(chan struct{}, 1), log: slog.New(slog.DiscardHandler), Duplicates: newDuplicateAlarms()}
 	hear := func(mesh, gossip string) {
 		text, err := json.Marshal(Description{Mesh: mesh, Gossip: gossip})
 		if err != nil {

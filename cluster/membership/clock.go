@@ -25,23 +25,23 @@ type Clocks struct {
 	Wall func() time.Time // this machine's clock
 
 	mu     sync.Mutex
-	others map[string]sighting
+	others map[string]clockReading
 	// certain is the last time on which most clocks agreed. It is extrapolated with the monotonic
 	// clock.
-	certain sighting
+	certain clockReading
 	changed chan struct{} // closed when a clock is first seen or is adjusted
 }
 
-// sighting is the time that a clock showed at a moment. at has a monotonic reading.
-type sighting struct{ shows, at time.Time }
+// clockReading is the time that a clock showed at a moment. at has a monotonic reading.
+type clockReading struct{ shows, at time.Time }
 
-func (s sighting) now(moment time.Time) time.Time { return s.shows.Add(moment.Sub(s.at)) }
+func (s clockReading) now(moment time.Time) time.Time { return s.shows.Add(moment.Sub(s.at)) }
 
 func NewClocks(wall func() time.Time) *Clocks {
 	if wall == nil {
 		wall = time.Now
 	}
-	return &Clocks{Wall: wall, others: map[string]sighting{}, changed: make(chan struct{})}
+	return &Clocks{Wall: wall, others: map[string]clockReading{}, changed: make(chan struct{})}
 }
 
 // Note records the time that another machine's clock showed at a moment.
@@ -49,7 +49,7 @@ func (c *Clocks) Note(node string, shows, moment time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, known := c.others[node]
-	c.others[node] = sighting{shows, moment}
+	c.others[node] = clockReading{shows, moment}
 	if known && before.now(moment).Sub(shows).Abs() < ClockTolerance/10 {
 		return
 	}
@@ -118,7 +118,7 @@ func (c *Clocks) agreed(moment, own time.Time, members int, dated time.Time) (no
 	now, certain = agree(own, all, dated)
 	certain = certain && 2*len(all) > members
 	if certain {
-		c.certain = sighting{now, moment}
+		c.certain = clockReading{now, moment}
 	}
 	return now, certain
 }

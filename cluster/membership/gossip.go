@@ -56,9 +56,9 @@ type Gossip struct {
 	removed func(node string) bool
 	dropped int
 	// moved holds the members that have moved but still have connections to their old addresses.
-	// MovedNews holds a value while there are any.
-	moved     map[string]string
-	MovedNews chan struct{}
+	// MovesChanged holds a value while there are any.
+	moved        map[string]string
+	MovesChanged chan struct{}
 }
 
 // SeenNode is the latest information from gossip about one node.
@@ -100,7 +100,7 @@ func BindGossip(addr string, log *slog.Logger) (*Gossip, error) {
 	return &Gossip{
 		log: log, transport: wire, Bound: &net.TCPAddr{IP: ip, Port: wire.port()},
 		Duplicates: newDuplicateAlarms(), Health: newHealthTable(), in: make(chan []byte, 1024), members: map[string]SeenNode{}, changed: make(chan struct{}),
-		moved: map[string]string{}, MovedNews: make(chan struct{}, 1),
+		moved: map[string]string{}, MovesChanged: make(chan struct{}, 1),
 	}, nil
 }
 

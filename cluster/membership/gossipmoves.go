@@ -75,7 +75,7 @@ func (g *Gossip) noteMove(node, hostport string) {
 	}
 	g.moved[node] = host
 	select {
-	case g.MovedNews <- struct{}{}:
+	case g.MovesChanged <- struct{}{}:
 	default:
 	}
 }

@@ -36,19 +36,19 @@ func IsAddress(host string) bool {
 	return err == nil && !ip.IsUnspecified()
 }
 
-// Whereabouts holds the current Place, which can change while the node runs.
-type Whereabouts struct {
+// CurrentPlace holds the current Place, which can change while the node runs.
+type CurrentPlace struct {
 	mu  sync.Mutex
 	now Place
 }
 
-func (w *Whereabouts) Get() Place {
+func (w *CurrentPlace) Get() Place {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.now
 }
 
-func (w *Whereabouts) Set(p Place) {
+func (w *CurrentPlace) Set(p Place) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.now = p

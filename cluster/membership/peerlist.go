@@ -96,8 +96,8 @@ func (r *PeerList) MetEpoch(node string, epoch uint64) {
 	}
 }
 
-// EpochNews returns a channel that is closed when a member is seen at a newer epoch.
-func (r *PeerList) EpochNews() <-chan struct{} {
+// EpochChanged returns a channel that is closed when a member is seen at a newer epoch.
+func (r *PeerList) EpochChanged() <-chan struct{} {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.news

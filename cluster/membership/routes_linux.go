@@ -81,10 +81,10 @@ func defaultSource(list []byte, addresses func(index int) []netip.Addr) (source 
 	return source
 }
 
-// AddressNews returns a channel that signals changes to this machine's addresses or routes until
+// AddressChanges returns a channel that signals changes to this machine's addresses or routes until
 // ctx is done. The caller must then call wait. If the kernel does not provide notifications, the
 // channel never fires.
-func AddressNews(ctx context.Context) (news <-chan struct{}, wait func()) {
+func AddressChanges(ctx context.Context) (news <-chan struct{}, wait func()) {
 	told := make(chan struct{}, 1)
 	socket, err := listenForAddresses()
 	if err != nil {

@@ -10,5 +10,5 @@ import (
 // sourceOutward is implemented only on Linux, where nodes run.
 func sourceOutward() netip.Addr { return netip.Addr{} }
 
-// AddressNews never signals a change on this platform.
-func AddressNews(context.Context) (news <-chan struct{}, wait func()) { return nil, func() {} }
+// AddressChanges never signals a change on this platform.
+func AddressChanges(context.Context) (news <-chan struct{}, wait func()) { return nil, func() {} }

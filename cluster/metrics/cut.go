@@ -207,7 +207,7 @@ func (r *Run) recount(all []Series, cut Cut) (map[string]recounted, error) {
 	if !again || len(list) == 0 {
 		return nil, nil
 	}
-	if fresh, err := r.learnedAnew(list, cut.Later); err != nil || fresh {
+	if fresh, err := r.learnedFromScratch(list, cut.Later); err != nil || fresh {
 		return nil, err
 	}
 	found := map[string]recounted{}
@@ -311,9 +311,10 @@ func (r *Run) points(s *Series, from, to int64) ([]Bucket, error) {
 	return list, nil
 }
 
-// learnedAnew reports whether the later attempt's first values resemble the earlier attempt's first
-// values rather than those at its checkpoint. If so, the program did not load the checkpoint.
-func (r *Run) learnedAnew(list []reached, l *Later) (bool, error) {
+// learnedFromScratch reports whether the later attempt's first values resemble the earlier
+// attempt's first values rather than those at its checkpoint. If so, the program did not load the
+// checkpoint.
+func (r *Run) learnedFromScratch(list []reached, l *Later) (bool, error) {
 	anew, on := 0, 0
 	for _, c := range list {
 		first := l.First[c.Key]

@@ -53,7 +53,7 @@ func judge(all []Series) {
 	var (
 		names  []string
 		splits []fsm.Split
-		w      witnesses
+		w      finiteLosses
 	)
 	if slices.ContainsFunc(all, func(s Series) bool { return s.trail.Tail > 0 }) {
 		for i := range all {
@@ -78,12 +78,12 @@ func judge(all []Series) {
 	}
 }
 
-// witnesses records whether any loss of a run, and any training loss, still has numbers.
-type witnesses struct{ loss, training bool }
+// finiteLosses records whether any loss of a run, and any training loss, still has numbers.
+type finiteLosses struct{ loss, training bool }
 
 // diverged reports whether the values at the end of a series are a divergence. Many scripts write
 // NaN for "not measured in this row".
-func (s *Series) diverged(all []Series, split fsm.Split, w witnesses) bool {
+func (s *Series) diverged(all []Series, split fsm.Split, w finiteLosses) bool {
 	t, loss := s.trail, fsm.IsLoss(s.Key)
 	switch {
 	case !t.Finite:

@@ -130,7 +130,7 @@ func (e *Epochs) AskEpochs(ctx context.Context) error {
 // WatchEpoch stops the member when it sees a member at a newer epoch.
 func (e *Epochs) WatchEpoch(ctx context.Context) error {
 	for {
-		news := e.Peers.EpochNews()
+		news := e.Peers.EpochChanged()
 		if id := e.Peers.Newer(); id != "" {
 			return e.leaveEpoch(ctx, id)
 		}
@@ -175,7 +175,7 @@ func (e *Epochs) leaveEpoch(ctx context.Context, id string) error {
 // askToReturn sends OpReturn, and falls back to the request that older binaries understand. Those
 // never admit a returning node.
 func (e *Epochs) askToReturn(ctx context.Context, id string) (joinproto.Response, error) {
-	a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, Deeds: deeds(e.State.View())})
+	a, err := e.Contacts.AskMemberFor(ctx, id, joinproto.Request{Op: joinproto.OpReturn, UserChanges: userChanges(e.State.View())})
 	if err == nil {
 		return a, nil
 	}
@@ -201,14 +201,14 @@ func (e *Epochs) leftBehind(id string, a joinproto.Response) error {
 	return message.Err("cluster.left_behind", "node", e.Locator.NameOf(id), "peer", peer, "count", len(a.Lacks), "changes", lost).Because(ErrOutdated)
 }
 
-// maxDeeds limits how many changes a returning node sends for checking. It sends the newest first,
-// and those from before the recovery are known anyway.
-const maxDeeds = 500
+// maxUserChanges limits how many changes a returning node sends for checking. It sends the newest
+// first, and those from before the recovery are known anyway.
+const maxUserChanges = 500
 
-// deeds returns the newest changes that users would miss if they were lost. Sign-ins, tokens and
-// machine joins are excluded, because they can be repeated.
-func deeds(v fsm.View) []joinproto.Deed {
-	var all []joinproto.Deed
+// userChanges returns the newest changes that users would miss if they were lost. Sign-ins, tokens
+// and machine joins are excluded, because they can be repeated.
+func userChanges(v fsm.View) []joinproto.UserChange {
+	var all []joinproto.UserChange
 	for line := range v.Audit(0) {
 		switch line.Kind {
 		case "submit", "extend-search", "import", "cancel", "hold", "release", "retry", "annotate", "move", "project", "drain", "remove", "role", "revoke", "accounts", "person":
@@ -218,8 +218,8 @@ func deeds(v fsm.View) []joinproto.Deed {
 		if line.Refused || line.By == "leader" || v.Node(line.By) != nil {
 			continue
 		}
-		all = append(all, joinproto.Deed{Index: line.Index, At: line.At, Kind: line.Kind})
-		if len(all) == maxDeeds {
+		all = append(all, joinproto.UserChange{Index: line.Index, At: line.At, Kind: line.Kind})
+		if len(all) == maxUserChanges {
 			break
 		}
 	}
@@ -228,7 +228,7 @@ func deeds(v fsm.View) []joinproto.Deed {
 
 // knows reports whether the state contains a change, or has advanced so far that the change's audit
 // line was dropped.
-func knows(v fsm.View, d joinproto.Deed) bool {
+func knows(v fsm.View, d joinproto.UserChange) bool {
 	for line := range v.Audit(d.Index + 1) {
 		if !line.Refused {
 			return line.Index == d.Index && line.Kind == d.Kind && line.At.Equal(d.At)
@@ -238,7 +238,7 @@ func knows(v fsm.View, d joinproto.Deed) bool {
 }
 
 // TakeBack serves OpReturn for a member that missed the recovery.
-func (e *Epochs) TakeBack(caller string, asked []joinproto.Deed) joinproto.Response {
+func (e *Epochs) TakeBack(caller string, asked []joinproto.UserChange) joinproto.Response {
 	v := e.State.View()
 	n := v.Node(caller)
 	switch {

@@ -19,7 +19,7 @@ func TestASlowRequestLeavesItsConnectionUsable(t *testing.T) {
 	l.srv.bodyTime = 100 * time.Millisecond
 	s := httptest.NewServer(l.srv.limited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 {
-			body := &handler.PatientReader{Body: r.Body, Control: http.NewResponseController(w)}
+			body := &handler.DeadlineReader{Body: r.Body, Control: http.NewResponseController(w)}
 			_, _ = io.Copy(io.Discard, body) // an error cancels the context
 		}
 		select {

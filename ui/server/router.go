@@ -68,7 +68,7 @@ func (s *Server) serve(row route) http.Handler {
 			return
 		}
 		if row.waits != nil {
-			if err := s.waitForNews(w, r, row.waits); err != nil {
+			if err := s.waitForChange(w, r, row.waits); err != nil {
 				s.Refuse(w, r, err)
 				return
 			}

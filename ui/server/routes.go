@@ -28,7 +28,7 @@ type route struct {
 	stream bool
 	// waits is set for reads that support long polling. It returns the check for whether the
 	// response may have changed.
-	waits   func(*http.Request) (handler.News, error)
+	waits   func(*http.Request) (handler.ChangeCheck, error)
 	summary string
 	in, out any      // body types for the API description, or nil
 	query   []string // names of the query parameters
@@ -44,8 +44,8 @@ func (s *Server) routes() []route {
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.submit.Preview, summary: "Preview a submission without storing it", in: api.AddRequest{}, out: api.Preview{}},
 		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: handler.WithBody(s.experiments.Bulk), summary: "Apply one action to several experiments", in: api.BulkRequest{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/delete", role: fsm.Member, personal: true, handle: handler.WithBody(s.experiments.DeleteFiles), summary: "Delete the files of finished runs on all machines; dry_run only reports the runs and their size", in: api.DeleteRequest{}, out: api.Deleted{}},
-		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.NewsOfList, summary: "List experiments", out: api.Queue{}, query: list},
-		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.NewsOfExperiment, summary: "Get an experiment and its attempts", out: api.Detail{}},
+		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.ListChanges, summary: "List experiments", out: api.Queue{}, query: list},
+		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.ExperimentChanges, summary: "Get an experiment and its attempts", out: api.Detail{}},
 		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, time limit, resumable option, name, tags or notes", in: api.Patch{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/cancel", role: fsm.Member, handle: s.experiments.Act("cancel"), summary: "Cancel an experiment", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), summary: "Requeue a failed or cancelled experiment", in: api.ActionBody{}, out: api.Changed{}},

@@ -14,9 +14,9 @@ import (
 // maxWait is the maximum duration of a long poll.
 const maxWait = 10 * time.Minute
 
-// waitForNews blocks a read until its response may have changed since ?index=N, or until ?wait=60s
-// has elapsed. Either way the response reflects the state at that time.
-func (s *Server) waitForNews(w http.ResponseWriter, r *http.Request, of func(*http.Request) (handler.News, error)) error {
+// waitForChange blocks a read until its response may have changed since ?index=N, or until
+// ?wait=60s has elapsed. Either way the response reflects the state at that time.
+func (s *Server) waitForChange(w http.ResponseWriter, r *http.Request, of func(*http.Request) (handler.ChangeCheck, error)) error {
 	q := r.URL.Query()
 	if !q.Has("wait") {
 		if q.Has("index") {

@@ -193,7 +193,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		return nil
 	case e.typ == typeLink:
 		err = os.Symlink(e.target, path)
-	case e.twin > 0 && b.linkTwin(e, part, stub):
+	case e.linkDistance > 0 && b.linkToFirst(e, part, stub):
 		return nil
 	case stub:
 		b.parts[part].Stubs = true
@@ -211,8 +211,8 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 	return b.finish(e, path)
 }
 
-// linkTwin tries to link a file to its first name. Both must be stubs, or neither.
-func (b *builder) linkTwin(e *entry, part int, stub bool) bool {
+// linkToFirst tries to link a file to its first name. Both must be stubs, or neither.
+func (b *builder) linkToFirst(e *entry, part int, stub bool) bool {
 	first, err := b.layout.firstName(e)
 	if err != nil || !within(first, b.parts[part].Path) {
 		return false
@@ -220,7 +220,10 @@ func (b *builder) linkTwin(e *entry, part int, stub bool) bool {
 	first = b.pathOf(part, first)
 	var st unix.Stat_t
 	_, err = unix.Lgetxattr(first, metacopy, nil)
-	return (err == nil) == stub && unix.Lstat(first, &st) == nil && isRegular(&st) && os.Link(first, b.pathOf(part, e.path)) == nil
+	if (err == nil) != stub || unix.Lstat(first, &st) != nil || !isRegular(&st) {
+		return false
+	}
+	return os.Link(first, b.pathOf(part, e.path)) == nil
 }
 
 // createHole creates a file without content.

@@ -107,11 +107,11 @@ type tree struct {
 
 // record is the content of recordFile.
 type record struct {
-	Files   int64 `json:"files"`
-	Bytes   int64 `json:"bytes"`
-	Essence ID    `json:"essence"`
-	Unusual bool  `json:"unusual,omitempty"`
-	Added   int   `json:"added,omitempty"`
+	Files      int64 `json:"files"`
+	Bytes      int64 `json:"bytes"`
+	CoreDigest ID    `json:"essence"`
+	Unusual    bool  `json:"unusual,omitempty"`
+	Added      int   `json:"added,omitempty"`
 	// Paths are bytes, because they need not be UTF-8.
 	Original []byte   `json:"original,omitempty"`
 	Real     []byte   `json:"real,omitempty"`
@@ -119,7 +119,7 @@ type record struct {
 }
 
 func writeRecord(dir string, d description, o origin) error {
-	r := record{Files: d.Files, Bytes: d.Bytes, Essence: d.essence, Unusual: d.unusual, Added: o.added, Original: []byte(o.dir), Real: []byte(o.real)}
+	r := record{Files: d.Files, Bytes: d.Bytes, CoreDigest: d.coreDigest, Unusual: d.unusual, Added: o.added, Original: []byte(o.dir), Real: []byte(o.real)}
 	for _, path := range o.withheld {
 		r.Withheld = append(r.Withheld, []byte(path))
 	}
@@ -210,7 +210,7 @@ func (t *tree) load() error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return err
 	}
-	t.Files, t.Bytes, t.essence, t.unusual = r.Files, r.Bytes, r.Essence, r.Unusual
+	t.Files, t.Bytes, t.coreDigest, t.unusual = r.Files, r.Bytes, r.CoreDigest, r.Unusual
 	t.original = origin{dir: string(r.Original), real: string(r.Real), added: r.Added}
 	for _, path := range r.Withheld {
 		t.original.withheld = append(t.original.withheld, string(path))

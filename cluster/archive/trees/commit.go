@@ -65,8 +65,8 @@ func (in *Incoming) seal(ctx context.Context) error {
 			open = append(open, *e)
 		case e.typ == typeLink:
 			err = symlink(&files, e)
-		case e.twin > 0:
-			err = in.linkTwin(ctx, e)
+		case e.linkDistance > 0:
+			err = in.linkToFirst(ctx, e)
 		case e.size == 0:
 			err = in.writeFile(&files, e, nil)
 		case e.isLarge():
@@ -105,8 +105,8 @@ func (in *Incoming) finishLarge(files *cursor, e *entry) error {
 	return in.finish(e)
 }
 
-// linkTwin creates a further hard link, or a separate file if the file system refuses that.
-func (in *Incoming) linkTwin(ctx context.Context, e *entry) error {
+// linkToFirst creates a further hard link, or a separate file if the file system refuses that.
+func (in *Incoming) linkToFirst(ctx context.Context, e *entry) error {
 	first, err := in.layout.firstName(e)
 	if err != nil {
 		return err

@@ -34,7 +34,7 @@ func (c *Cache) Footprint(id, base ID) (bytes, shared uint64, err error) {
 		for more && comparePaths(old.path, e.path) < 0 {
 			more = before.next(&old)
 		}
-		if e.typ == typeLink || e.twin > 0 {
+		if e.typ == typeLink || e.linkDistance > 0 {
 			continue
 		}
 		room := uint64(max(e.room(), min(e.size, 1))) // a total of zero would mean unknown

@@ -154,7 +154,7 @@ func (x *localIndex) addBase(c *Cache, info Info, out *recordWriter) {
 		_, _ = out.Write(record) // the error is sticky
 	}
 	for d.next(&e) {
-		if e.size == 0 || e.twin > 0 || e.isSharedMemory() {
+		if e.size == 0 || e.linkDistance > 0 || e.isSharedMemory() {
 			continue
 		}
 		add(e.digest, 0)

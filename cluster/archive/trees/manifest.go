@@ -47,10 +47,10 @@ type entry struct {
 	target string
 
 	// Like mtime, these are not part of the ID.
-	index int64  // in the manifest; set by the decoder
-	mode  uint32 // permission bits
-	holes int64  // the bytes of a sparse file that take no room
-	twin  int64  // for a further hard link, the number of entries since the file's first name
+	index        int64  // in the manifest; set by the decoder
+	mode         uint32 // permission bits
+	holes        int64  // the bytes of a sparse file that take no room
+	linkDistance int64  // for a further hard link, the number of entries since the file's first name
 }
 
 // format is what a manifest says about itself and its root directory.
@@ -76,7 +76,7 @@ func blockCount(size int64) int { return int((size + PieceSize - 1) / PieceSize)
 
 // room returns the bytes that a file's content takes in a copy.
 func (e *entry) room() int64 {
-	if e.twin > 0 {
+	if e.linkDistance > 0 {
 		return 0
 	}
 	return e.size - e.holes
@@ -103,20 +103,20 @@ func (h *Header) encode() []byte {
 // encoder writes a manifest. It validates the entries and computes the ID, so a manifest from a
 // peer is checked by encoding it again.
 type encoder struct {
-	out     *bufio.Writer
-	id      streamHash
-	essence *streamHash // of the entries that are not disposable; nil while that is all of them
-	about   description
-	entries int64
-	last    entry
-	buf     []byte
+	out        *bufio.Writer
+	id         streamHash
+	coreDigest *streamHash // of the entries that are not disposable; nil while that is all of them
+	about      description
+	entries    int64
+	last       entry
+	buf        []byte
 }
 
 // description is what encoding a manifest finds out about its tree.
 type description struct {
 	Summary
-	// essence is equal for trees that differ only in disposable entries.
-	essence store.Digest
+	// coreDigest is equal for trees that differ only in disposable entries.
+	coreDigest store.Digest
 	format
 	// unusual is set if an entry has another mode in a copy than in the manifest.
 	unusual bool
@@ -194,7 +194,7 @@ func (enc *encoder) add(e *entry) error {
 	if e.isFile() {
 		b = binary.AppendUvarint(b, uint64(e.size))
 		if enc.about.modern {
-			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(e.holes)), uint64(e.twin))
+			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(e.holes)), uint64(e.linkDistance))
 		}
 		if e.isLarge() {
 			b = append(b, e.blocks...)
@@ -210,11 +210,11 @@ func (enc *encoder) add(e *entry) error {
 
 	b = appendString(appendString(append(b[:0], byte(e.typ)), e.path), e.target)
 	b = append(binary.AppendUvarint(b, uint64(e.size)), e.digest[:]...)
-	if disposable := enc.about.isDisposable(e); disposable && enc.essence == nil {
+	if disposable := enc.about.isDisposable(e); disposable && enc.coreDigest == nil {
 		_ = enc.id.Flush()
-		enc.essence = new(continueHash(store.CloneHash(enc.id.state)))
-	} else if !disposable && enc.essence != nil {
-		enc.essence.add(b)
+		enc.coreDigest = new(continueHash(store.CloneHash(enc.id.state)))
+	} else if !disposable && enc.coreDigest != nil {
+		enc.coreDigest.add(b)
 	}
 	enc.id.add(b)
 	enc.buf, enc.last = b, *e
@@ -223,7 +223,7 @@ func (enc *encoder) add(e *entry) error {
 }
 
 func (enc *encoder) finish() (description, error) {
-	enc.about.ID, enc.about.essence = enc.id.digest(), cmp.Or(enc.essence, &enc.id).digest()
+	enc.about.ID, enc.about.coreDigest = enc.id.digest(), cmp.Or(enc.coreDigest, &enc.id).digest()
 	_ = enc.out.WriteByte(byte(typeEnd)) // the error is sticky
 	return enc.about, writeError("manifest", enc.out.Flush())
 }
@@ -359,7 +359,7 @@ func (d *decoder) next(e *entry) bool {
 	if e.isFile() {
 		e.size = int64(d.number(maxFileSize))
 		if d.modern {
-			e.holes, e.twin = int64(d.number(uint64(e.size))), int64(d.number(uint64(d.index)))
+			e.holes, e.linkDistance = int64(d.number(uint64(e.size))), int64(d.number(uint64(d.index)))
 		}
 	}
 	if e.isLarge() {

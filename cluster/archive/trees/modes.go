@@ -77,7 +77,7 @@ func (c *Cache) setProtection(ctx context.Context, t *tree, p protection, progre
 	if t.has(p) {
 		return nil
 	}
-	for _, affected := range append(c.relatives(t), t) {
+	for _, affected := range append(c.relatedTrees(t), t) {
 		if !affected.has(p) {
 			_ = affected.mark(mixed) // it may be incomplete, or just removed
 		}

@@ -31,7 +31,7 @@ func (c *Cache) Scan(ctx context.Context, dir string, h Header, progress func(Pr
 	result := Result{Summary: found.Summary, Omitted: found.omitted, OmittedCount: found.omittedCount}
 	_, known := c.Info(found.ID)
 	for _, t := range c.versionsIn(found) {
-		if known || t.essence != found.essence {
+		if known || t.coreDigest != found.coreDigest {
 			continue
 		}
 		if same, err := c.Adopt(ctx, t.ID, s.dir, progress); same && err == nil {
@@ -60,7 +60,7 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 	}
 	defer found.discard()
 	var stored int64
-	t := c.holdEquivalent(found.essence)
+	t := c.holdEquivalent(found.coreDigest)
 	if t == nil {
 		if t, err = c.install(found.description, found.manifest); err != nil {
 			return Result{}, err
@@ -76,12 +76,13 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 	return result, errors.Join(c.dropOutdated(t, found), c.setOriginal(ctx, t, found))
 }
 
-// holdEquivalent returns and holds a tree that has a copy and the given essence, or returns nil.
-func (c *Cache) holdEquivalent(essence ID) *tree {
+// holdEquivalent returns and holds a tree that has a copy and the given core digest, or returns
+// nil.
+func (c *Cache) holdEquivalent(coreDigest ID) *tree {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.trees {
-		if t.hasCopy && t.essence == essence {
+		if t.hasCopy && t.coreDigest == coreDigest {
 			t.holds++
 			return t
 		}

@@ -75,7 +75,7 @@ type part struct {
 }
 
 // implied reports whether a part needs no transfer, because it is a hole or a further hard link.
-func (p *part) implied() bool { return p.file.twin > 0 || p.file.isHole(p.digest) }
+func (p *part) implied() bool { return p.file.linkDistance > 0 || p.file.isHole(p.digest) }
 
 // openLayout indexes the manifest at path.
 func openLayout(path string) (*layout, error) {
@@ -170,7 +170,7 @@ func (l *layout) parts(piece int) ([]part, error) {
 
 // firstName returns the path of the file to which e is a further hard link.
 func (l *layout) firstName(e *entry) (string, error) {
-	index := e.index - e.twin
+	index := e.index - e.linkDistance
 	var first entry
 	for d := decoderAt(l.manifest, l.marks[index/markEvery]); d.index <= index; {
 		if !d.next(&first) {

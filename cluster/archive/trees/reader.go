@@ -86,7 +86,7 @@ func (r *Reader) ReadPiece(ctx context.Context, w Want, buf []byte) ([]byte, err
 		return r.readOriginal(ctx, &t.Header, original, parts, buf)
 	}
 	// Only a peer whose manifest has other hard links asks for one, and Commit creates them.
-	if info, _ := r.cache.Info(r.id); !info.Copy && slices.ContainsFunc(parts, func(p part) bool { return p.file.twin > 0 }) {
+	if info, _ := r.cache.Info(r.id); !info.Copy && slices.ContainsFunc(parts, func(p part) bool { return p.file.linkDistance > 0 }) {
 		return nil, notFound(r.id)
 	}
 	buf, err = readCopy(t, parts, buf)

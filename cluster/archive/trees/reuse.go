@@ -62,7 +62,7 @@ func (in *Incoming) linkSpan(x *localIndex, files *cursor, s *span) error {
 }
 
 func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
-	if e.twin > 0 {
+	if e.linkDistance > 0 {
 		return false
 	}
 	for c := range x.find(e.digest, e.path) {
@@ -82,7 +82,9 @@ func (in *Incoming) link(x *localIndex, files *cursor, e *entry) bool {
 			if !isRoot() { // only a stub could show the right time
 				continue
 			}
-			in.retimed = in.retimed || os.WriteFile(in.tree.path(retimedFile), nil, 0o600) == nil
+			if !in.retimed {
+				in.retimed = os.WriteFile(in.tree.path(retimedFile), nil, 0o600) == nil
+			}
 		}
 		dir, name, err := files.at(e.path)
 		if err == nil && replacing(dir, name, func() error { return unix.Linkat(fromDir, from, dir, name, 0) }) == nil {

@@ -382,7 +382,7 @@ func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 			s.volatile = append(s.volatile, f.entry)
 		}
 		if f.shared && s.version == nil && s.expect == nil {
-			s.findTwin(f, enc.entries)
+			s.findHardLink(f, enc.entries)
 		}
 		if err := s.compare(&f.entry); err != nil {
 			return err
@@ -397,8 +397,8 @@ func (s *scanner) encode(b *batch, enc *encoder, stamps *bufio.Writer) error {
 
 var hashSeed = maphash.MakeSeed()
 
-// findTwin makes f, the entry at index, a further hard link if its file has occurred before.
-func (s *scanner) findTwin(f *found, index int64) {
+// findHardLink makes f, the entry at index, a further hard link if its file has occurred before.
+func (s *scanner) findHardLink(f *found, index int64) {
 	type file struct {
 		id     fileID
 		mode   uint32
@@ -406,7 +406,7 @@ func (s *scanner) findTwin(f *found, index int64) {
 	}
 	key := maphash.Comparable(hashSeed, file{f.id, f.mode, f.digest})
 	if first, ok := s.firstNames[key]; ok {
-		f.twin = index - first
+		f.linkDistance = index - first
 	} else {
 		s.firstNames[key] = index
 	}

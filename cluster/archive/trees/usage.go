@@ -49,8 +49,8 @@ func (c *Cache) sharingChanged(linked ...ID) {
 	}
 }
 
-// relatives returns the other trees whose copies may share files with that of t.
-func (c *Cache) relatives(t *tree) (others []*tree) {
+// relatedTrees returns the other trees whose copies may share files with that of t.
+func (c *Cache) relatedTrees(t *tree) (others []*tree) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.trees {
@@ -92,7 +92,7 @@ func (c *Cache) Usage(ctx context.Context) (Usage, error) {
 			}
 			c.mu.Unlock()
 		}
-		if s.Exclusive < s.Share && len(c.relatives(t)) == 0 { // all its hard links are internal
+		if s.Exclusive < s.Share && len(c.relatedTrees(t)) == 0 { // all its hard links are internal
 			s.Exclusive = s.Share
 		}
 		u.Trees[t.ID] = s.TreeUsage

@@ -240,7 +240,7 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 			d.update(func(now time.Time) { d.plan.offer(s, has, now) })
 		case frameReferral:
 			d.update(func(now time.Time) {
-				ok = len(s.queue) > 0 && !s.queue[0].insist
+				ok = len(s.queue) > 0 && !s.queue[0].noReferral
 				if ok {
 					d.plan.refer(s, string(payload), now)
 				}
@@ -307,7 +307,10 @@ func (d *download) write(ctx context.Context) {
 			d.writing, d.active = d.writing-1, now
 			if err != nil {
 				d.plan.rejected(piece.want.Piece)
-			} else if d.missing--; d.missing == 0 {
+				return
+			}
+			d.missing--
+			if d.missing == 0 {
 				d.stop(errComplete)
 			}
 		})

@@ -23,7 +23,7 @@ const (
 	frameHeader   wire.Kind = 's' // JSON of a trees.Header
 	frameOpen     wire.Kind = 'o' // tree ID
 	frameHave     wire.Kind = 'h' // runs of pieces
-	frameRequest  wire.Kind = 'r' // piece u32, insist u8, bitmap of the files to skip
+	frameRequest  wire.Kind = 'r' // piece u32, noReferral u8, bitmap of the files to skip
 	frameReferral wire.Kind = 'p' // the ID of a node that was sent the piece
 	frameData     wire.Kind = 'd' // part of a piece or stream
 	frameS2       wire.Kind = 'c' // the same, compressed with S2
@@ -226,15 +226,15 @@ func (r *streamReader) fill() ([]byte, error) {
 	return nil, io.EOF
 }
 
-// request asks for a piece. Unless it insists, the source may refer it to another receiver.
+// request asks for a piece. Without noReferral, the source may refer it to another receiver.
 type request struct {
 	trees.Want
-	insist bool
+	noReferral bool
 }
 
 func (r request) encode() []byte {
 	p := append(binary.BigEndian.AppendUint32(nil, uint32(r.Piece)), 0)
-	if r.insist {
+	if r.noReferral {
 		p[4] = 1
 	}
 	return append(p, r.Skip...)
@@ -245,7 +245,7 @@ func decodeRequest(p []byte, pieces int) (request, bool) {
 		return request{}, false
 	}
 	want := trees.Want{Piece: int(binary.BigEndian.Uint32(p)), Skip: slices.Clone(p[5:])}
-	return request{Want: want, insist: p[4] != 0}, true
+	return request{Want: want, noReferral: p[4] != 0}, true
 }
 
 // encodeHave encodes the pieces that are in now but not in before. Each run is two uvarints: its

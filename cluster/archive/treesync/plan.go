@@ -202,7 +202,7 @@ func (p *plan) dispatch(now time.Time) {
 			if s.bytes >= window || len(s.queue) >= maxRequests || len(s.queue) == 0 && busy >= maxBusy {
 				continue
 			}
-			i, insist, ok := p.pick(s, now)
+			i, noReferral, ok := p.pick(s, now)
 			if !ok {
 				continue
 			}
@@ -210,7 +210,7 @@ func (p *plan) dispatch(now time.Time) {
 				s.began, s.heard = now, now
 				busy++
 			}
-			r := request{Want: p.pieces[i].want, insist: insist}
+			r := request{Want: p.pieces[i].want, noReferral: noReferral}
 			p.pieces[i].requests++
 			s.queue, s.bytes, sent = append(s.queue, r), s.bytes+r.Bytes, true
 			s.send(r)
@@ -219,7 +219,7 @@ func (p *plan) dispatch(now time.Time) {
 }
 
 // pick returns the next piece for a source.
-func (p *plan) pick(s *source, now time.Time) (i int, insist, ok bool) {
+func (p *plan) pick(s *source, now time.Time) (i int, noReferral, ok bool) {
 	for len(s.offered) > 0 {
 		// A random choice keeps receivers from all asking for the same piece.
 		at, last := p.random.IntN(len(s.offered)), len(s.offered)-1

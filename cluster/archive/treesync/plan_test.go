@@ -57,7 +57,7 @@ func TestPlanLosesNoPiece(t *testing.T) {
 				p.offer(s, some.Draw(t, "offered"), now)
 			case event == 4 || len(s.queue) == 0:
 				now = now.Add(2 * time.Second)
-			case event == 5 && !s.queue[0].insist:
+			case event == 5 && !s.queue[0].noReferral:
 				p.refer(s, "other", now)
 			default:
 				receive(s, event == 7)
@@ -102,7 +102,7 @@ func TestReferredPieceComesFromItsReceiver(t *testing.T) {
 		if !reachable {
 			asked, spared = seed, other
 		}
-		if len(asked.queue) != 1 || !asked.queue[0].insist || len(spared.queue) != 0 {
+		if len(asked.queue) != 1 || !asked.queue[0].noReferral || len(spared.queue) != 0 {
 			t.Errorf("reachable=%v: the seed has requests %v and the receiver %v", reachable, seed.queue, other.queue)
 		}
 	}

@@ -164,7 +164,7 @@ func (u *upload) load(ctx context.Context) error {
 }
 
 func (u *upload) respond(ctx context.Context, req request) response {
-	if first := u.t.hand(req.Piece, u.link); first != "" && !req.insist {
+	if first := u.t.hand(req.Piece, u.link); first != "" && !req.noReferral {
 		return response{referral: first}
 	}
 	select {

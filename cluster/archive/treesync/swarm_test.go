@@ -46,7 +46,7 @@ func simulate(pieces, receivers int, rate float64) (took time.Duration, fromOrig
 				continue
 			}
 			if r := f.queue[0]; f.from == 0 && f.arrived == 0 {
-				if first := origin.hand(r.Piece, &link{node: strconv.Itoa(f.to)}); first != "" && !r.insist {
+				if first := origin.hand(r.Piece, &link{node: strconv.Itoa(f.to)}); first != "" && !r.noReferral {
 					plans[f.to].refer(f.source, first, now)
 					continue
 				}

@@ -39,7 +39,7 @@ type AddressWatcher struct {
 // Run detects when this machine gains, changes or loses its address, and sends the new address to
 // the other members.
 func (w *AddressWatcher) Run(ctx context.Context) error {
-	news, wait := membership.AddressNews(ctx)
+	news, wait := membership.AddressChanges(ctx)
 	defer wait()
 	for told := true; ; {
 		if w.moved(ctx) {
@@ -55,7 +55,7 @@ func (w *AddressWatcher) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-w.Gossip.MovedNews:
+		case <-w.Gossip.MovesChanged:
 			w.leaveOldPlaces()
 		case <-time.After(pause):
 		case <-news:

@@ -27,7 +27,7 @@ type Locator struct {
 	// FromLog returns the address that raft's configuration records for a server.
 	FromLog func(id string) (hostport string, ok bool)
 
-	where membership.Whereabouts
+	where membership.CurrentPlace
 }
 
 // Address returns the host:port at which others reach a port bound on this machine. It changes with

@@ -50,8 +50,8 @@ type Request struct {
 	// Duplicate, with OpWho, is the address at which another process responded with the recipient's
 	// key.
 	Duplicate string `json:"twin,omitempty"`
-	// Deeds, with OpReturn, lists the changes made by users in the caller's replica.
-	Deeds []Deed `json:"deeds,omitempty"`
+	// UserChanges, with OpReturn, lists the changes made by users in the caller's replica.
+	UserChanges []UserChange `json:"deeds,omitempty"`
 	// For is the subject of an OpReach request that another member has forwarded.
 	For string `json:"for,omitempty"`
 }
@@ -84,7 +84,8 @@ type Response struct {
 	Instance string    `json:"instance,omitempty"`
 	// Shut is the response to OpReach: the reason why the caller is unreachable.
 	Shut *BlockedPort `json:"shut,omitempty"`
-	// Lacks is the response to OpReturn: the indexes of the Deeds that the responder does not have.
+	// Lacks is the response to OpReturn: the indexes of the UserChanges that the responder does not
+	// have.
 	Lacks []uint64 `json:"lacks,omitempty"`
 }
 
@@ -98,8 +99,8 @@ type LogState struct {
 	Leader string `json:"leader,omitempty"`
 }
 
-// Deed identifies one user change, as recorded in the audit log.
-type Deed struct {
+// UserChange identifies one user change, as recorded in the audit log.
+type UserChange struct {
 	Index uint64    `json:"i"`
 	At    time.Time `json:"t"`
 	Kind  string    `json:"k"`

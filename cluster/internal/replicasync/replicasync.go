@@ -122,8 +122,8 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 }
 
-// check compares the replica at one mark and acts on the verdict. It reports whether the verdict is
-// final.
+// check compares the replica at one mark and acts on the conclusion. It reports whether the
+// conclusion is final.
 func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 	index := m.View.Index()
 	p := s.poll(ctx, m)
@@ -131,7 +131,7 @@ func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 		return false
 	}
 	var err error
-	switch p.verdict {
+	switch p.conclusion {
 	case undecided:
 		return p.complete
 	case disputed:
@@ -165,10 +165,10 @@ func (s *Syncer) check(ctx context.Context, m *consensus.Mark) (final bool) {
 
 // digestPoll holds the voters' responses for one mark.
 type digestPoll struct {
-	digests  map[string]string // by node ID; omits voters without the mark
-	complete bool              // all voters responded
-	verdict  verdict
-	majority []string // see judge
+	digests    map[string]string // by node ID; omits voters without the mark
+	complete   bool              // all voters responded
+	conclusion conclusion
+	majority   []string // see judge
 }
 
 // poll requests the voters' digests at a mark. It returns as soon as a quorum agrees.
@@ -202,8 +202,8 @@ func (s *Syncer) poll(ctx context.Context, m *consensus.Mark) digestPoll {
 		case r.digest != "":
 			p.digests[r.id] = r.digest
 		}
-		p.verdict, p.majority = judge(m.Digest(), p.digests, len(all))
-		if p.verdict == agrees || p.verdict == outvoted {
+		p.conclusion, p.majority = judge(m.Digest(), p.digests, len(all))
+		if p.conclusion == agrees || p.conclusion == outvoted {
 			break
 		}
 	}

@@ -48,7 +48,7 @@ func (s *Users) InviteUser(w http.ResponseWriter, r *http.Request, q api.InviteR
 	case held.role != "" && q.Role != "" && q.Role != held.role:
 		return api.NewError(http.StatusConflict, message.New("api.invite_other_role", "user", cmdline.ShellWord(name), "role", message.Word(held.role)))
 	}
-	_, assigned, _ := standing(view, name, held)
+	_, assigned, _ := accessStatus(view, name, held)
 	code, a := newAccess(fsm.AccessLogin, loginPrefix, name, cmp.Or(q.Role, assigned, fsm.Member), s.Cluster.Ends(cmp.Or(time.Duration(q.TTL), maxLoginTTL)))
 	a.ID = invitationPrefix + a.ID
 	for _, earlier := range held.invitations {

@@ -61,7 +61,7 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 		sum := present.UsageSum(used[u.Name])
 		u.GPUSeconds, u.IdleGPUSeconds, u.WaitedSeconds = sum.GPUSeconds, sum.IdleGPUSeconds, sum.WaitedSeconds
 		u.Role, u.Machines = held[u.Name].role, held[u.Name].machines
-		u.Status, u.AssignedRole, u.Expires = standing(view, u.Name, held[u.Name])
+		u.Status, u.AssignedRole, u.Expires = accessStatus(view, u.Name, held[u.Name])
 		u.Removed = u.Status == api.UserRemoved
 		if p := view.Person(u.Name); p != nil {
 			u.Account, u.UserID, u.AllowSetuid, u.OnlyUserID = p.Account, p.ID, p.MayGain, p.OnlyID()
@@ -79,8 +79,8 @@ func (s *Users) ListUsers(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.UsersAnswer{Users: out})
 }
 
-// standing returns a user's status, their assigned role, and when their access ends or ended.
-func standing(v fsm.View, name string, held userCredentials) (api.UserStatus, fsm.Role, *time.Time) {
+// accessStatus returns a user's status, their assigned role, and when their access ends or ended.
+func accessStatus(v fsm.View, name string, held userCredentials) (api.UserStatus, fsm.Role, *time.Time) {
 	p, provider := v.Person(name), v.IdentityProvider()
 	sso := provider != nil && hasIdentity(p) && !p.Blocked
 	expired := cmp.Or(held.expired, &fsm.Access{})

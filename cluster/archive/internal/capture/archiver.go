@@ -55,16 +55,16 @@ type Archiver struct {
 	mu      sync.Mutex
 	busy    map[runs.Ref]chan struct{} // closed when the run's watcher or Finalize is done
 	growing map[runs.Ref][]string
-	// verdicts has what the watchers saw when their jobs ended, until the final snapshots are
+	// saveChecks has what the watchers saw when their jobs ended, until the final snapshots are
 	// taken.
-	verdicts map[runs.Ref]verdict
+	saveChecks map[runs.Ref]saveCheck
 }
 
 // New returns an Archiver.
 func New(cfg Config) *Archiver {
 	return &Archiver{
 		Config: cfg, readers: make(chan struct{}, 4),
-		busy: map[runs.Ref]chan struct{}{}, growing: map[runs.Ref][]string{}, verdicts: map[runs.Ref]verdict{},
+		busy: map[runs.Ref]chan struct{}{}, growing: map[runs.Ref][]string{}, saveChecks: map[runs.Ref]saveCheck{},
 	}
 }
 

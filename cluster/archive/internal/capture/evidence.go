@@ -14,21 +14,21 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
-// verdictNote keeps a verdict with evidence until the final snapshot, even across a restart.
-const verdictNote = "verdict"
+// saveCheckNote keeps a saveCheck with evidence until the final snapshot, even across a restart.
+const saveCheckNote = "verdict"
 
-// verdict says whether a job ended in the middle of a save.
-type verdict struct {
+// saveCheck says whether a job ended in the middle of a save.
+type saveCheck struct {
 	Evidence runs.Evidence `json:"evidence"`
 	Damaged  []string      `json:"damaged"`
 }
 
-func (v *verdict) add(cause runs.Cause, name string) {
+func (v *saveCheck) add(cause runs.Cause, name string) {
 	v.Evidence, v.Damaged = cmp.Or(v.Evidence, runs.Evidence{Cause: cause, Path: name}), append(v.Damaged, name)
 }
 
 // judge examines the directory of a job that has ended.
-func (o *observer) judge(ctx context.Context, job Job) (v verdict, err error) {
+func (o *observer) judge(ctx context.Context, job Job) (v saveCheck, err error) {
 	if job.State == Succeeded {
 		return v, nil
 	}

@@ -52,9 +52,9 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	if old.Adopted() {
 		old = &snapshot.Snapshot{}
 	}
-	var v verdict
+	var v saveCheck
 	if old.Rev == 0 {
-		if v, err = a.verdictOf(ctx, quiet, job); err != nil {
+		if v, err = a.saveCheckOf(ctx, quiet, job); err != nil {
 			return nil, err
 		}
 	}
@@ -92,7 +92,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.verdicts, run)
+	delete(a.saveChecks, run)
 	return s, nil
 }
 
@@ -100,11 +100,11 @@ func sameFile(a, b store.Entry) bool {
 	return a.Path == b.Path && a.Stamp == b.Stamp && a.Content == b.Content
 }
 
-func (a *Archiver) verdictOf(ctx context.Context, quiet *snapshot.Snapshot, job Job) (verdict, error) {
+func (a *Archiver) saveCheckOf(ctx context.Context, quiet *snapshot.Snapshot, job Job) (saveCheck, error) {
 	a.mu.Lock()
-	v, watched := a.verdicts[quiet.Run]
+	v, watched := a.saveChecks[quiet.Run]
 	a.mu.Unlock()
-	if watched || a.Catalog.ReadNote(quiet.Run, verdictNote, &v) {
+	if watched || a.Catalog.ReadNote(quiet.Run, saveCheckNote, &v) {
 		return v, nil
 	}
 	return newObserver(a.Catalog.Files, quiet).judge(ctx, job)
@@ -112,7 +112,7 @@ func (a *Archiver) verdictOf(ctx context.Context, quiet *snapshot.Snapshot, job 
 
 // readFinal returns the entries of a final directory, and reads only the files that the old final
 // or the quiet snapshot do not have. After an error, the remaining entries have only sizes.
-func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snapshot.Snapshot, job Job, v *verdict) (entries []store.Entry, failed error) {
+func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snapshot.Snapshot, job Job, v *saveCheck) (entries []store.Entry, failed error) {
 	seen := newObserver(r.files, quiet)
 	for _, f := range t.Files {
 		if e, _ := old.Entry(f.Path); f.Stamp.Matches(e.Stamp) {

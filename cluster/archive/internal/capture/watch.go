@@ -39,10 +39,10 @@ type watcher struct {
 	run    runs.Ref
 	reader *reader
 
-	heavy, light rhythm    // a status file must not shorten the pause that ends a checkpoint
-	pending      time.Time // since when a save differs from the quiet snapshot
-	notBefore    time.Time // of the next snapshot
-	logsAt       time.Time // the same if only streams and media differ
+	heavy, light pauseHistory // a status file must not shorten the pause that ends a checkpoint
+	pending      time.Time    // since when a save differs from the quiet snapshot
+	notBefore    time.Time    // of the next snapshot
+	logsAt       time.Time    // the same if only streams and media differ
 	published    uint64
 	unprotected  bool
 }
@@ -79,10 +79,10 @@ func (a *Archiver) watch(ctx context.Context, run runs.Ref) error {
 	if err == nil && (w.quiet.Rev > 0 || v.Evidence.Cause != "") {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.verdicts[run] = v
+		a.saveChecks[run] = v
 	}
 	if v.Evidence.Cause != "" && a.Job(run).State != Lost { // a node that stops may no longer know its jobs
-		_ = a.Catalog.WriteNote(run, verdictNote, v) // on a full disk, it lasts until a restart
+		_ = a.Catalog.WriteNote(run, saveCheckNote, v) // on a full disk, it lasts until a restart
 	}
 	return err
 }
@@ -144,9 +144,9 @@ func (w *watcher) isQuiet(l *look) bool {
 	case len(l.saves) == 0:
 		return overdue || !reshaping && w.madeDir(l) == ""
 	}
-	for heavy, rhythm := range map[bool]*rhythm{true: &w.heavy, false: &w.light} {
+	for heavy, pauseHistory := range map[bool]*pauseHistory{true: &w.heavy, false: &w.light} {
 		if i := slices.IndexFunc(l.saves, func(f file) bool { return f.heavy() == heavy }); i >= 0 {
-			writing[heavy] = rhythm.observe(l.saves[i].written, l.at) > 0
+			writing[heavy] = pauseHistory.observe(l.saves[i].written, l.at) > 0
 			if heavy { // however long a save took, the files after its last large one get their time
 				idle := l.at.Sub(l.saves[i].written)
 				overdue = idle > checkpointWait || overdue && (!l.saves[i].Checkpoint || w.heavy.quiet() < settle && !writing[true])

@@ -82,8 +82,8 @@ func (sp *Space) Exhausted(tier plan.Tier, until time.Time) {
 	sp.exhausted[tier], sp.measured = until, time.Time{}
 }
 
-// vacant returns how many more bytes of a tier fit without evicting anything from the archive.
-func (sp *Space) vacant(tier plan.Tier) int64 {
+// unusedBytes returns how many more bytes of a tier fit without evicting anything from the archive.
+func (sp *Space) unusedBytes(tier plan.Tier) int64 {
 	var free int64
 	switch b := sp.Budget; tier {
 	case plan.Extra:
@@ -108,7 +108,7 @@ func (sp *Space) measure() {
 	}
 	sp.measured, sp.used = time.Now(), used+c.tailBytes()
 	packed := plan.Room{plan.Important: used} // an estimate, while there is plenty of room
-	if sp.vacant(plan.Extra) < 3*sp.used {
+	if sp.unusedBytes(plan.Extra) < 3*sp.used {
 		packed = plan.Room{}
 		for _, experiment := range c.Experiments() {
 			for tier, bytes := range c.Packed(experiment) {
@@ -119,7 +119,7 @@ func (sp *Space) measure() {
 	var evictable plan.Room // below each tier
 	lower := int64(0)
 	for tier := range plan.Tiers {
-		room := sp.vacant(tier)
+		room := sp.unusedBytes(tier)
 		sp.excess[tier] = -room
 		if tier < plan.Essential {
 			room -= max(0, min((sp.used+room)/20, 1<<30))

@@ -11,8 +11,9 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 )
 
-// youngTree is how long a tree stays that nothing needs yet, because its submission may follow.
-const youngTree = 24 * time.Hour
+// unusedTreeGrace is how long a tree stays that nothing needs yet, because its submission may
+// follow.
+const unusedTreeGrace = 24 * time.Hour
 
 // Delete removes a tree from this machine, if it is there. Pruning frees its space.
 func (ts *Trees) Delete(d store.Digest) error {
@@ -36,7 +37,7 @@ func (ts *Trees) Evict() (evicted int, err error) {
 	trees, err := ts.List()
 	needed, complete := ts.Needed()
 	for _, d := range trees {
-		if info, serr := os.Stat(ts.treePath(d)); serr == nil && complete && !needed[d] && time.Since(info.ModTime()) >= youngTree {
+		if info, serr := os.Stat(ts.treePath(d)); serr == nil && complete && !needed[d] && time.Since(info.ModTime()) >= unusedTreeGrace {
 			evicted, err = evicted+1, errors.Join(err, ts.Delete(d))
 		}
 	}

@@ -235,8 +235,9 @@ func (tp *Topology) Copies() int {
 	return 1 + max(tp.copies, 1)
 }
 
-// Keepers returns the other responding machines that are preferred for the copies of an experiment.
-func (tp *Topology) Keepers(experiment uint64) []string {
+// PreferredPeers returns the other responding machines that are preferred for the copies of an
+// experiment.
+func (tp *Topology) PreferredPeers(experiment uint64) []string {
 	_, awake := tp.Machines()
 	others := slices.DeleteFunc(Prefer(experiment, awake), func(node string) bool { return node == tp.Self })
 	return others[:min(len(others), tp.Copies()-1)]

@@ -61,13 +61,13 @@ type Send struct {
 	Contents []store.Content
 }
 
-// Drop removes content from some places of Self, provided that every witness verifies and locks
-// its own copy first. Self is a witness if it relies on another place of its own. Content without
-// witnesses need not be retained.
+// Drop removes content from some places of Self, provided that every verifier verifies and locks
+// its own copy first. Self is a verifier if it relies on another place of its own. Content without
+// verifiers need not be retained.
 type Drop struct {
 	Content   store.Content
 	From      Hold
-	Witnesses []string
+	Verifiers []string
 }
 
 // Decide returns the plan of one machine. Machines that see the same view agree on where content
@@ -179,7 +179,7 @@ func (it *item) tierAfter(copies int) Tier {
 
 // isExtra reports whether the copy on Self can yield its space to any other content.
 func (p *planner) isExtra(it *item) bool {
-	return !it.live && it.tierAfter(len(p.witnesses(it, p.Machines))) == Extra
+	return !it.live && it.tierAfter(len(p.verifiers(it, p.Machines))) == Extra
 }
 
 // affinity ranks the machines for an item. Content of ended runs stays where it is. That of a
@@ -258,8 +258,8 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 	if it.live && (!sacrifice || it.tier == Essential) || it.needed && !evicting {
 		removable &^= Packed
 	}
-	others := p.witnesses(it, p.Machines)
-	switch surplus := p.witnesses(it, targets); {
+	others := p.verifiers(it, p.Machines)
+	switch surplus := p.verifiers(it, targets); {
 	case hold&Original != 0:
 		return Drop{it.Content, removable, []string{p.Self}}
 	case len(surplus) == p.Copies:
@@ -278,8 +278,8 @@ func (p *planner) drop(it *item, targets []*Machine) Drop {
 	return Drop{}
 }
 
-// witnesses returns the other machines, among some, that can verify and lock a copy of an item.
-func (p *planner) witnesses(it *item, among []*Machine) (ids []string) {
+// verifiers returns the other machines, among some, that can verify and lock a copy of an item.
+func (p *planner) verifiers(it *item, among []*Machine) (ids []string) {
 	for _, m := range among {
 		if m != p.self && !m.Old && !m.Leaving && m.Holds[it.Content].Counts() {
 			ids = append(ids, m.ID)

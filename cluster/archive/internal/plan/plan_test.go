@@ -48,7 +48,7 @@ func describe(p Plan) string {
 		steps = append(steps, fmt.Sprintf("send %d to %s", len(s.Contents), s.To.ID))
 	}
 	for _, d := range p.Drops {
-		steps = append(steps, fmt.Sprint("drop ", map[Hold]string{Packed: "packed ", Spare: "spare ", Twice: "twice "}[d.From], d.Witnesses))
+		steps = append(steps, fmt.Sprint("drop ", map[Hold]string{Packed: "packed ", Spare: "spare ", Twice: "twice "}[d.From], d.Verifiers))
 	}
 	for _, id := range p.Obsolete {
 		steps = append(steps, "forget "+string(id.Label))
@@ -114,16 +114,16 @@ func TestDecide(t *testing.T) {
 		"placement/a cache is no copy":  {"a", []Hold{Original, Cached}, nil, "send 1 to b"},
 		"placement/nobody has it":       {"a", []Hold{0, 0}, nil, "missing"},
 
-		"witness/a surplus copy":         {"c", []Hold{Original, Packed, Packed}, nil, "drop packed [a b]"},
-		"witness/a wanted copy":          {"b", []Hold{Original, Packed, Packed}, nil, "extra"},
-		"witness/the own original":       {"a", []Hold{Original | Packed, Packed}, nil, "drop packed [a]"},
-		"witness/a job may inherit it":   {"a", []Hold{Original | Packed, Packed}, changes{needed}, ""},
-		"witness/a job may overwrite it": {"a", []Hold{Live | Packed, Packed}, changes{running}, ""},
-		"witness/a spare file":           {"a", []Hold{Spare, Original, Original}, nil, "drop spare [b c]"},
-		"witness/two spare files":        {"a", []Hold{Spare | Twice, Packed}, nil, "drop twice [a]"},
-		"witness/an eviction":            {"b", []Hold{Original, Packed}, changes{evict}, "drop packed [a]"},
-		"witness/never an original":      {"a", []Hold{Original, Packed, Packed}, changes{evict}, ""},
-		"witness/never the last copy":    {"b", []Hold{Cached, Packed}, changes{evict}, "send 1 to a"},
+		"verifier/a surplus copy":         {"c", []Hold{Original, Packed, Packed}, nil, "drop packed [a b]"},
+		"verifier/a wanted copy":          {"b", []Hold{Original, Packed, Packed}, nil, "extra"},
+		"verifier/the own original":       {"a", []Hold{Original | Packed, Packed}, nil, "drop packed [a]"},
+		"verifier/a job may inherit it":   {"a", []Hold{Original | Packed, Packed}, changes{needed}, ""},
+		"verifier/a job may overwrite it": {"a", []Hold{Live | Packed, Packed}, changes{running}, ""},
+		"verifier/a spare file":           {"a", []Hold{Spare, Original, Original}, nil, "drop spare [b c]"},
+		"verifier/two spare files":        {"a", []Hold{Spare | Twice, Packed}, nil, "drop twice [a]"},
+		"verifier/an eviction":            {"b", []Hold{Original, Packed}, changes{evict}, "drop packed [a]"},
+		"verifier/never an original":      {"a", []Hold{Original, Packed, Packed}, changes{evict}, ""},
+		"verifier/never the last copy":    {"b", []Hold{Cached, Packed}, changes{evict}, "send 1 to a"},
 
 		"extra/a second copy takes its room": {"a", []Hold{Original, 0}, changes{crowded("b")}, "send 1 to b"},
 		"extra/a third copy does not":        {"a", []Hold{Original, Packed, 0}, changes{three, crowded("c")}, "short"},
@@ -145,11 +145,11 @@ func TestDecide(t *testing.T) {
 		"handover/too many files":      {"a", []Hold{Spare, Packed}, changes{handOn(overflowing)}, ""},
 		"handover/the new one is lost": {"a", []Hold{Spare, Packed}, changes{handOn(*sound.With(entry("new.pt", LargeFile, 1)))}, "missing"},
 
-		"old/gets one transfer":      {"a", []Hold{Original, 0}, changes{old("b"), unaware}, "send 1 to b"},
-		"old/counts as a copy":       {"a", []Hold{Original, Packed, 0}, changes{old("b")}, ""},
-		"old/refuses its own run":    {"b", []Hold{0, Packed, 0}, changes{old("a")}, "send 1 to c"},
-		"old/no witness of surplus":  {"c", []Hold{Original, Packed, Packed}, changes{old("b")}, ""},
-		"old/no witness of eviction": {"b", []Hold{Original, Packed}, changes{old("a"), evict}, ""},
+		"old/gets one transfer":       {"a", []Hold{Original, 0}, changes{old("b"), unaware}, "send 1 to b"},
+		"old/counts as a copy":        {"a", []Hold{Original, Packed, 0}, changes{old("b")}, ""},
+		"old/refuses its own run":     {"b", []Hold{0, Packed, 0}, changes{old("a")}, "send 1 to c"},
+		"old/no verifier of surplus":  {"c", []Hold{Original, Packed, Packed}, changes{old("b")}, ""},
+		"old/no verifier of eviction": {"b", []Hold{Original, Packed}, changes{old("a"), evict}, ""},
 	} {
 		in := ended(c.self, c.holds, model)
 		for _, change := range c.changes {

@@ -43,7 +43,7 @@ type Machine struct {
 	Holds map[store.Content]Hold
 	// Old is set for a binary that cannot verify and lock its copies.
 	Old bool
-	// Leaving is set while it hands over its content. It gets no copies, and is no witness.
+	// Leaving is set while it hands over its content. It gets no copies, and is no verifier.
 	Leaving bool
 }
 

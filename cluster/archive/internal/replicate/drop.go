@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 )
 
-// drop carries out those drops of a plan that all their witnesses confirm, and removes the others
+// drop carries out those drops of a plan that all their verifiers confirm, and removes the others
 // from the plan. It is the only place that removes content of a run that was not deleted.
 func (rc *Reconciler) drop(ctx context.Context, scope catalog.Scope, p *plan.Plan) error {
 	planned := p.Drops
@@ -38,12 +38,12 @@ func (rc *Reconciler) drop(ctx context.Context, scope catalog.Scope, p *plan.Pla
 		}
 	}
 	d := &dropping{Reconciler: rc, holdings: h, experiment: scope.Experiment, plan: p, drops: slices.Clone(planned)}
-	var witnesses []string
+	var verifiers []string
 	for _, drop := range planned {
-		witnesses = append(witnesses, drop.Witnesses...)
+		verifiers = append(verifiers, drop.Verifiers...)
 	}
-	slices.Sort(witnesses)
-	if err := d.confirm(ctx, slices.Compact(witnesses)); err != nil {
+	slices.Sort(verifiers)
+	if err := d.confirm(ctx, slices.Compact(verifiers)); err != nil {
 		return err
 	}
 	p.Drops = d.drops
@@ -59,26 +59,26 @@ type dropping struct {
 	holdings   *catalog.Holdings
 	experiment uint64
 	plan       *plan.Plan
-	drops      []plan.Drop // that no witness has refused so far
+	drops      []plan.Drop // that no verifier has refused so far
 }
 
-// confirm asks one witness after the other, and removes the content while all hold their locks.
-func (d *dropping) confirm(ctx context.Context, witnesses []string) error {
-	if len(witnesses) == 0 {
+// confirm asks one verifier after the other, and removes the content while all hold their locks.
+func (d *dropping) confirm(ctx context.Context, verifiers []string) error {
+	if len(verifiers) == 0 {
 		return d.remove()
 	}
-	node := witnesses[0]
+	node := verifiers[0]
 	if node == d.Topo.Self {
 		d.require(node, func(drop plan.Drop) bool {
 			return d.holdings.Verify(ctx, drop.Content, (plan.Spare|plan.Original|plan.Live)&^drop.From)
 		})
-		return d.confirm(ctx, witnesses[1:])
+		return d.confirm(ctx, verifiers[1:])
 	}
 	q := peer.Request{Ask: peer.AskVouch, Experiment: d.experiment, Snapshots: d.plan.Current}
 	var contents []store.Content
 	timeout := wire.Stall
 	for _, drop := range d.drops {
-		if slices.Contains(drop.Witnesses, node) {
+		if slices.Contains(drop.Verifiers, node) {
 			contents = append(contents, drop.Content)
 			timeout += progress.ReadingTime(drop.Content.Size) + time.Second
 		}
@@ -94,13 +94,13 @@ func (d *dropping) confirm(ctx context.Context, witnesses []string) error {
 			verified[c] = i < len(reply.Has) && reply.Has[i]
 		}
 		d.require(node, func(drop plan.Drop) bool { return verified[drop.Content] })
-		return d.confirm(ctx, witnesses[1:])
+		return d.confirm(ctx, verifiers[1:])
 	})
 }
 
-// require cancels the drops that rely on a witness and that it has not verified.
-func (d *dropping) require(witness string, verified func(plan.Drop) bool) {
-	d.drops = slices.DeleteFunc(d.drops, func(drop plan.Drop) bool { return slices.Contains(drop.Witnesses, witness) && !verified(drop) })
+// require cancels the drops that rely on a verifier and that it has not verified.
+func (d *dropping) require(verifier string, verified func(plan.Drop) bool) {
+	d.drops = slices.DeleteFunc(d.drops, func(drop plan.Drop) bool { return slices.Contains(drop.Verifiers, verifier) && !verified(drop) })
 }
 
 func (d *dropping) remove() error {

@@ -66,7 +66,7 @@ func (s *Service) makeRoom(ctx context.Context, wasOver bool) (excess plan.Room,
 		switch {
 		case prune:
 			s.Logger.Info("evicted copies that other machines have verified", "bytes", freed)
-			below = plan.Extra                           // more witnesses may be reachable by now
+			below = plan.Extra                           // more verifiers may be reachable by now
 			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the transfers that have pinned them end
 		case eerr != nil:
 			return plan.Room{}, eerr // try again before more valuable copies go

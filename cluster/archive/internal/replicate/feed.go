@@ -37,7 +37,7 @@ func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.Wait
 	for _, run := range running {
 		started[run] = cmp.Or(f.started[run], time.Now())
 		if time.Since(started[run]) >= f.patience/900 {
-			for _, node := range f.Topo.Keepers(run.Experiment) {
+			for _, node := range f.Topo.PreferredPeers(run.Experiment) {
 				wanted[node] = append(wanted[node], run)
 			}
 		}

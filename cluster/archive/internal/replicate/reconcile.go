@@ -41,7 +41,7 @@ type task struct {
 	evict   plan.Eviction
 }
 
-// errUnverified means that content was retained because a witness did not vouch for it.
+// errUnverified means that content was retained because a verifier did not vouch for it.
 var errUnverified = errors.New("another machine has not verified its copy")
 
 // reconcile returns the plan that it has carried out, with only the drops that have happened.
@@ -123,7 +123,7 @@ func (rc *Reconciler) hold(h *catalog.Holdings) (release func()) {
 func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan.Plan, err error) {
 	record := rc.Catalog.Surveying(t.scope.Experiment)
 	_, awake := rc.Topo.Machines()
-	usual := slices.Concat(t.holders, rc.Topo.Keepers(t.scope.Experiment), []string{rc.Topo.Self})
+	usual := slices.Concat(t.holders, rc.Topo.PreferredPeers(t.scope.Experiment), []string{rc.Topo.Self})
 	for _, sum := range rc.Catalog.Runs(t.scope.Experiment) {
 		usual = append(usual, sum.Run.Node)
 		if sum.Run.Attempt > 1 && t.scope.Run == (runs.Ref{}) {

@@ -255,7 +255,10 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	for _, f := range files {
 		if f.truncated {
 			res.HeldBack, res.Evidence = append(res.HeldBack, f.Path), runs.Evidence{Cause: runs.CauseTruncated, Path: f.Path}
-		} else if res.Files, res.Bytes = res.Files+1, res.Bytes+f.Content.Size; f.Modified.After(res.AsOf) {
+			continue
+		}
+		res.Files, res.Bytes = res.Files+1, res.Bytes+f.Content.Size
+		if f.Modified.After(res.AsOf) {
 			res.AsOf = f.Modified
 		}
 	}

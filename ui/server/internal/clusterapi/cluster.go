@@ -44,7 +44,7 @@ func (s *Handlers) Backup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	out := &handler.PatientWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
+	out := &handler.DeadlineWriter{ResponseWriter: w, Control: http.NewResponseController(w)}
 	if err := s.Cluster.State().View().Write(out); err != nil {
 		// The client detects the missing checksum.
 		s.Log.DebugContext(r.Context(), "backup interrupted", "error", err)

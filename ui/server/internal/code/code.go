@@ -100,7 +100,7 @@ func (s *Service) Put(w http.ResponseWriter, r *http.Request) error {
 // SHA256@OFFSET if the bytes before the offset are already stored.
 func (s *Service) PutFiles(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
-	body := &handler.PatientReader{Body: r.Body, Control: control}
+	body := &handler.DeadlineReader{Body: r.Body, Control: control}
 	in := tar.NewReader(body)
 	count := 0
 	for {

@@ -103,7 +103,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 	if err := x.queue(x.s.View(x.r)); err != nil {
 		return err
 	}
-	if err := x.living(ctx); err != nil {
+	if err := x.sendLive(ctx); err != nil {
 		return err
 	}
 	for {
@@ -125,7 +125,7 @@ func (x *watcher) run(ctx context.Context, state *fsm.State) error {
 			if err := x.machines(ctx); err != nil {
 				return err
 			}
-			if err := x.living(ctx); err != nil {
+			if err := x.sendLive(ctx); err != nil {
 				return err
 			}
 			if err := x.out.KeepAlive(); err != nil {
@@ -271,9 +271,9 @@ func differs(v any, old [32]byte) (*[32]byte, error) {
 	return &sum, nil
 }
 
-// living sends the changes to experiments that happen without a commit. They have no log index, so
-// a client that reconnects receives all of them again.
-func (x *watcher) living(ctx context.Context) error {
+// sendLive sends the changes to experiments that happen without a commit. They have no log index,
+// so a client that reconnects receives all of them again.
+func (x *watcher) sendLive(ctx context.Context) error {
 	if !x.wants.topics[api.TopicExperiment] {
 		return nil
 	}

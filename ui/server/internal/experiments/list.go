@@ -185,9 +185,10 @@ func (s *Handlers) Search(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.SearchAnswer{Search: presenter.SearchOf(e)})
 }
 
-// NewsOfList checks for changes to experiments that a list may contain. An experiment can start and
-// stop matching a text or machine filter, so only the project, user and sweep filters are applied.
-func (s *Handlers) NewsOfList(r *http.Request) (handler.News, error) {
+// ListChanges checks for changes to experiments that a list may contain. An experiment can start
+// and stop matching a text or machine filter, so only the project, user and sweep filters are
+// applied.
+func (s *Handlers) ListChanges(r *http.Request) (handler.ChangeCheck, error) {
 	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
 	if err != nil {
 		return nil, err
@@ -202,8 +203,8 @@ func (s *Handlers) NewsOfList(r *http.Request) (handler.News, error) {
 	}, nil
 }
 
-// NewsOfExperiment checks for a change to the experiment in the request path.
-func (s *Handlers) NewsOfExperiment(r *http.Request) (handler.News, error) {
+// ExperimentChanges checks for a change to the experiment in the request path.
+func (s *Handlers) ExperimentChanges(r *http.Request) (handler.ChangeCheck, error) {
 	e, err := handler.ExperimentOf(s.View(r), r)
 	if err != nil {
 		return nil, err

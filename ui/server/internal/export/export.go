@@ -43,7 +43,7 @@ func (s *Handler) Get(w http.ResponseWriter, r *http.Request) error {
 	_ = control.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", "application/x-tar")
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": dirName(cmp.Or(r.URL.Query().Get("project"), "cvlab-export")) + ".tar"}))
-	out := tar.NewWriter(&handler.PatientWriter{ResponseWriter: w, Control: control})
+	out := tar.NewWriter(&handler.DeadlineWriter{ResponseWriter: w, Control: control})
 	for _, id := range list {
 		if err = s.writeRun(out, r, id); err != nil {
 			break

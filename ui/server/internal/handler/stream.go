@@ -14,14 +14,14 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// PatientReader extends the read deadline before each read of a long request body.
-type PatientReader struct {
+// DeadlineReader extends the read deadline before each read of a long request body.
+type DeadlineReader struct {
 	Body    io.Reader
 	Control *http.ResponseController
 }
 
 // Read implements io.Reader.
-func (p *PatientReader) Read(b []byte) (int, error) {
+func (p *DeadlineReader) Read(b []byte) (int, error) {
 	_ = p.Control.SetReadDeadline(time.Now().Add(WriteTime))
 	n, err := p.Body.Read(b)
 	if errors.Is(err, io.EOF) {
@@ -36,14 +36,14 @@ func BadEventID() *api.Error {
 	return api.NewError(http.StatusBadRequest, message.New("api.event_id_unknown"), message.New("api.begin_anew"))
 }
 
-// PatientWriter extends the write deadline before each write of a long response.
-type PatientWriter struct {
+// DeadlineWriter extends the write deadline before each write of a long response.
+type DeadlineWriter struct {
 	http.ResponseWriter
 	Control *http.ResponseController
 }
 
 // Write implements io.Writer.
-func (w *PatientWriter) Write(p []byte) (int, error) {
+func (w *DeadlineWriter) Write(p []byte) (int, error) {
 	_ = w.Control.SetWriteDeadline(time.Now().Add(WriteTime))
 	return w.ResponseWriter.Write(p)
 }
@@ -113,6 +113,6 @@ func (e *Stream) write(data []byte) error {
 	return nil
 }
 
-// News reports whether a response may have changed since a log index. It may have false positives,
-// but no false negatives.
-type News func(v fsm.View, after uint64) bool
+// ChangeCheck reports whether a response may have changed since a log index. It may have false
+// positives, but no false negatives.
+type ChangeCheck func(v fsm.View, after uint64) bool

@@ -15,9 +15,9 @@ import (
 // alerts holds the problems of running attempts, derived from the machines' reports or their
 // absence.
 type alerts struct {
-	frozen map[fsm.Token]api.Frozen
-	silent map[string]string          // names of unreachable machines, by ID
-	astray map[uint64]message.Message // for runs on another's GPU, and for that GPU's owner
+	frozen   map[fsm.Token]api.Frozen
+	silent   map[string]string          // names of unreachable machines, by ID
+	wrongGPU map[uint64]message.Message // for runs on another's GPU, and for that GPU's owner
 	// crowded is for the runs on a GPU, by its UUID, that a process outside the queue uses too.
 	crowded map[string]message.Message
 }
@@ -41,9 +41,9 @@ func (s *Status) alerts(ctx context.Context) alerts {
 			}
 		}
 		for _, a := range d.Astray {
-			x.astray[a.Experiment] = a.Message()
+			x.wrongGPU[a.Experiment] = a.Message()
 			if a.Holder != 0 {
-				x.astray[a.Holder] = a.Message()
+				x.wrongGPU[a.Holder] = a.Message()
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func (x alerts) of(a *fsm.Attempt) (why message.Message, frozen *time.Time) {
 			why = cmp.Or(why, x.crowded[uuid])
 		}
 	}
-	return cmp.Or(x.astray[a.Experiment], why), nil
+	return cmp.Or(x.wrongGPU[a.Experiment], why), nil
 }
 
 // FillAlerts adds alerts to the running experiments in shown.

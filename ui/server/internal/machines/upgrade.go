@@ -55,7 +55,7 @@ func (s *Handlers) TakeProgram(w http.ResponseWriter, r *http.Request) error {
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(api.CodeTime))
-	p, err := s.Programs.Take(r.Context(), &handler.PatientReader{Body: r.Body, Control: control}, !handler.Flag(r, "dry_run"))
+	p, err := s.Programs.Take(r.Context(), &handler.DeadlineReader{Body: r.Body, Control: control}, !handler.Flag(r, "dry_run"))
 	if err != nil {
 		return s.programError(r, err)
 	}

@@ -20,8 +20,11 @@ func (t *table) charts(out *api.Table) {
 	var curves []api.PRCurve
 	if p := t.predictions(); p != nil {
 		out.Confusion, curves = p.confusion(), p.curves()
-	} else if curves = t.readyCurves(); curves == nil {
-		out.Confusion = t.readyMatrix()
+	} else {
+		curves = t.readyCurves()
+		if curves == nil {
+			out.Confusion = t.readyMatrix()
+		}
 	}
 	if out.Confusion == nil && curves == nil && len(t.notes) == 0 && len(t.rows) > 0 && t.namedConfusion() {
 		t.note(0, message.New("media.not_a_matrix", "file", t.file))

@@ -93,7 +93,7 @@ func (g groups) series() []*Series {
 	for o, sessions := range found {
 		dir, list := merge(sessions)
 		// Numbering can produce a name that a list already has.
-		for sortFiles(list); numberTwins(list); {
+		for sortFiles(list); numberDuplicates(list); {
 			sortFiles(list)
 		}
 		all = append(all, newSeries(api.MediaSeries{ID: o.kind + ":" + o.axis + ":" + o.dir, Dir: dir, Kind: o.kind, Axis: o.axis}, list))
@@ -113,9 +113,9 @@ func sortFiles(list []api.MediaFile) {
 	})
 }
 
-// numberTwins assigns distinct sample names to files with the same step and sample, such as a.png
-// and a.svg, and reports whether there were any.
-func numberTwins(list []api.MediaFile) (found bool) {
+// numberDuplicates assigns distinct sample names to files with the same step and sample, such as
+// a.png and a.svg, and reports whether there were any.
+func numberDuplicates(list []api.MediaFile) (found bool) {
 	first := 0
 	for i := 1; i < len(list); i++ {
 		if list[i].Step != list[first].Step || list[i].Sample != list[first].Sample {

@@ -263,7 +263,7 @@ func (s *Files) send(w http.ResponseWriter, r *http.Request, q asked, name strin
 	h.Set("Cache-Control", "private, no-cache")
 	h.Set("ETag", `"`+f.Version+`"`)
 	h.Set("X-Cvlab-Attempt", strconv.Itoa(q.attempt.Number))
-	http.ServeContent(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, f)
+	http.ServeContent(&handler.DeadlineWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, f)
 	return nil
 }
 

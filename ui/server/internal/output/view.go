@@ -99,7 +99,7 @@ func serve(w http.ResponseWriter, r *http.Request, f *runs.Reader, kind string, 
 	w.Header().Set("Content-Type", kind)
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
-	http.ServeContent(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, content)
+	http.ServeContent(&handler.DeadlineWriter{ResponseWriter: w, Control: control}, r, "", f.Modified, content)
 }
 
 func beginsAsUTF8(f *runs.Reader) bool {

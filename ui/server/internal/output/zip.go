@@ -49,7 +49,7 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+name+`.zip"`)
-	if err := s.writeZip(&handler.PatientWriter{ResponseWriter: w, Control: control}, r, q, dir, all); err != nil {
+	if err := s.writeZip(&handler.DeadlineWriter{ResponseWriter: w, Control: control}, r, q, dir, all); err != nil {
 		s.Log.WarnContext(r.Context(), "ZIP download interrupted", "experiment", q.e.ID, "error", err)
 		_ = control.SetWriteDeadline(time.Unix(1, 0)) // abort, so the client notices the truncation
 	}

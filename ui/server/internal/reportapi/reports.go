@@ -292,6 +292,6 @@ func (s *Handlers) Export(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Security-Policy", "sandbox; frame-ancestors 'none'; "+report.ExportPolicy)
 	h.Set("Cache-Control", "no-store")
 	// Fails only if the client has disconnected.
-	_, _ = io.CopyN(&handler.PatientWriter{ResponseWriter: w, Control: control}, strings.NewReader(page), int64(len(page)))
+	_, _ = io.CopyN(&handler.DeadlineWriter{ResponseWriter: w, Control: control}, strings.NewReader(page), int64(len(page)))
 	return nil
 }

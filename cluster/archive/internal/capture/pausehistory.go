@@ -5,9 +5,9 @@ import "time"
 // settle is how long a job must not write for a save to count as finished.
 const settle = time.Second
 
-// rhythm learns the pauses of a job that saves more often than settle. The longest of them separate
-// the saves, and the shorter ones the files of a save. The zero value is ready to use.
-type rhythm struct {
+// pauseHistory learns the pauses of a job that saves more often than settle. The longest of them
+// separate the saves, and the shorter ones the files of a save. The zero value is ready to use.
+type pauseHistory struct {
 	last     time.Time
 	pauses   [6]time.Duration // the longest quiet time that was observed after each recent write
 	writes   int
@@ -15,7 +15,7 @@ type rhythm struct {
 }
 
 // observe records the time of the newest write, and returns how much longer the job must be quiet.
-func (r *rhythm) observe(written, now time.Time) time.Duration {
+func (r *pauseHistory) observe(written, now time.Time) time.Duration {
 	if !written.Equal(r.last) {
 		// Observations end when a save is stored, so they do not show how long that pause was.
 		if pause := &r.pauses[r.writes%len(r.pauses)]; r.finished {
@@ -32,7 +32,7 @@ func (r *rhythm) observe(written, now time.Time) time.Duration {
 }
 
 // quiet returns the pause after which a save counts as finished.
-func (r *rhythm) quiet() time.Duration {
+func (r *pauseHistory) quiet() time.Duration {
 	if r.writes < len(r.pauses) {
 		return settle
 	}

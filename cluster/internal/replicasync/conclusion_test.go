@@ -11,7 +11,7 @@ func TestJudge(t *testing.T) {
 		name     string
 		own      string
 		voters   string // digests of voters 0, 1, …; "-" if unknown
-		want     verdict
+		want     conclusion
 		majority string
 	}{
 		{"all agree", "a", "aaa", agrees, ""},

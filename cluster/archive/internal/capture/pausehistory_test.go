@@ -7,7 +7,7 @@ import (
 
 func TestRhythmFollowsThePauses(t *testing.T) {
 	for pause, want := range map[time.Duration]time.Duration{300 * time.Millisecond: 200 * time.Millisecond, time.Hour: settle} {
-		var r rhythm
+		var r pauseHistory
 		for i := range 50 {
 			written := time.Unix(0, 0).Add(time.Duration(i) * pause)
 			for quiet := time.Duration(0); quiet < pause && r.observe(written, written.Add(quiet)) > 0; {

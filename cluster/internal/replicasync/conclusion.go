@@ -2,12 +2,12 @@ package replicasync
 
 import "slices"
 
-// verdict is the result of comparing this replica with those of the voters.
-type verdict int
+// conclusion is the result of comparing this replica with those of the voters.
+type conclusion int
 
 const (
 	// undecided means that too few digests are known for a quorum, and none of them differs.
-	undecided verdict = iota
+	undecided conclusion = iota
 	// agrees means that a quorum of the voters has this replica's digest.
 	agrees
 	// outvoted means that a quorum of the voters has a different digest.
@@ -20,7 +20,7 @@ const (
 // include the replica's own if it is a voter. A quorum is a majority of all voters, not only of
 // those that responded. If the replica is outvoted, judge also returns the members of that
 // majority.
-func judge(own string, digests map[string]string, voters int) (v verdict, majority []string) {
+func judge(own string, digests map[string]string, voters int) (v conclusion, majority []string) {
 	holders := map[string][]string{}
 	for id, digest := range digests {
 		holders[digest] = append(holders[digest], id)
