@@ -28,9 +28,8 @@ const (
 //	Epoch 3/10
 //	val Loss: 0.41 Acc: 0.9
 type printedReader struct {
-	rest  []byte // current version of the line
+	lineBuffer
 	drawn []byte // previous version, if a progress bar redraws it
-	skips bool   // too long: skip until the next CR or LF
 	norm  normalizer
 
 	placed   bool    // a line had an epoch or step
@@ -60,30 +59,12 @@ func newPrintedReader() *printedReader {
 
 // Feed consumes the next bytes of the output.
 func (r *printedReader) Feed(data []byte, sink Sink) {
-	for len(data) > 0 {
-		end := bytes.IndexAny(data, "\r\n")
-		if end < 0 {
-			r.keep(data)
-			return
-		}
-		r.keep(data[:end])
-		if data[end] == '\n' {
-			r.finish(sink)
-		} else if len(bytes.TrimSpace(r.rest)) > 0 {
+	redraw := func() {
+		if len(bytes.TrimSpace(r.rest)) > 0 {
 			r.drawn, r.rest = r.rest, r.drawn[:0]
 		}
-		r.rest, r.skips = r.rest[:0], false
-		data = data[end+1:]
 	}
-}
-
-func (r *printedReader) keep(data []byte) {
-	r.skips = r.skips || len(r.rest)+len(data) > maxRest
-	if r.skips {
-		r.rest = r.rest[:0]
-		return
-	}
-	r.rest = append(r.rest, data...)
+	r.split(data, maxRest, redraw, func() { r.finish(sink) })
 }
 
 // finish parses the final version of a line.

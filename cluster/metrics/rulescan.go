@@ -16,14 +16,12 @@ type RuleMatch struct {
 
 // RuleScanner finds the matches of rules in output that is written to it.
 type RuleScanner struct {
+	lineBuffer
 	// onLine receives the final version of each line and the matches that end in it.
 	onLine  func(text []byte, matches []RuleMatch)
 	cursors []ruleCursor
-	rest    []byte // current version of the line
 	drawn   []byte // latest complete version that is not blank
-	skips   bool   // too long: skip until the next CR or LF
 	lines   int
-	long    int // number of skipped lines
 }
 
 // ruleCursor is the progress of one rule.
@@ -48,30 +46,7 @@ func NewRuleScanner(rules []*Rule, onLine func(text []byte, matches []RuleMatch)
 
 // Scan consumes the next bytes of the output.
 func (s *RuleScanner) Scan(data []byte) {
-	for len(data) > 0 {
-		end := bytes.IndexAny(data, "\r\n")
-		if end < 0 {
-			s.keep(data)
-			return
-		}
-		s.keep(data[:end])
-		if data[end] == '\n' {
-			s.EndLine()
-		} else {
-			s.endVersion()
-		}
-		data = data[end+1:]
-	}
-}
-
-func (s *RuleScanner) keep(data []byte) {
-	if !s.skips && len(s.rest)+len(data) > maxLine {
-		s.rest, s.skips = s.rest[:0], true
-		s.long++
-	}
-	if !s.skips {
-		s.rest = append(s.rest, data...)
-	}
+	s.split(data, maxLine, s.endVersion, s.EndLine)
 }
 
 // endVersion matches one version of a line. Only the last match counts, because a bar's earlier
