@@ -1,4 +1,4 @@
-# The standard linters, for what is new since the first release: see .ci/run.
+# The standard linters, for what is new since the first release: see .ci/lint.
 version: "2"
 run:
   # These tests need a cvlab-kit checkout, ML frameworks or a memory controller, so CI only lints them.

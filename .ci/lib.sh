@@ -37,6 +37,12 @@ install_packages() {
 		-o Dpkg::Options::=--force-unsafe-io "$@"
 }
 
+# conda_env creates an environment from conda-forge.
+conda_env() {
+	command -v micromamba >/dev/null || { echo "install micromamba: https://mamba.readthedocs.io"; return 1; }
+	micromamba create -qy -p "$1" -c conda-forge "${@:2}"
+}
+
 # check_layout fails if the top level has an entry that does not belong there, or if a Go file is
 # not formatted.
 check_layout() {

@@ -38,7 +38,7 @@ jobs:
           pids=$(cat cgroup.procs)
           for pid in $pids; do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
-      - uses: mamba-org/setup-micromamba@v2 # .ci/builds installs its linters with it
+      - uses: mamba-org/setup-micromamba@v2 # .ci/lint installs its linters with it
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
