@@ -192,7 +192,7 @@ func splitFlags(c *cobra.Command) (own *pflag.FlagSet, shared string) {
 
 // olderSpellings returns the other spellings of commands and flags, by the current one.
 func olderSpellings(tree *cobra.Command) (rows [][]string) {
-	older := map[string][]string{"machine list": {"cluster"}, "user invite": {"token create --user"}}
+	older := map[string][]string{"machine list": {"cluster"}}
 	for old, shown := range root.RenamedFlags {
 		older["--"+shown] = []string{"--" + old}
 	}

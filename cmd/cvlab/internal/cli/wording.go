@@ -6,19 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
-
-// Wording returns the English to print: the catalog's on a terminal, and the released one in piped
-// output and JSON.
-func (env *Env) Wording() message.Language {
-	if env.JSON || !term.IsTerminal(env.Stdout) {
-		return message.Stable
-	}
-	return message.English
-}
 
 // RewordResponse changes the texts that have a code, at any depth, to env.Wording. The
 // response must be a pointer or a slice.

@@ -127,7 +127,8 @@ func (w manualWriter) list(list docs.Node, indent string) {
 			continue
 		}
 		mark := "- "
-		if number++; list.Name == "ol" {
+		number++
+		if list.Name == "ol" {
 			mark = fmt.Sprintf("%d. ", number)
 		}
 		inside := slices.IndexFunc(item.Inside, func(n docs.Node) bool { return slices.Contains([]string{"ul", "ol", "pre", "p"}, n.Name) })

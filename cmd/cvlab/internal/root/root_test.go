@@ -199,7 +199,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 }
 
 func TestHelpUsesOneWordPerConcept(t *testing.T) {
-	old := regexp.MustCompile(`(?i)\b(experiments?|nodes?|unreachable|ckpt ls|cvlab media|create --user)\b`)
+	old := regexp.MustCompile(`(?i)\b(experiments?|nodes?|unreachable|ckpt ls|cvlab media)\b`)
 	accountRule := regexp.MustCompile(`person\|node|\n  node  |or\s+node\s+for`)
 	for _, c := range allCommands() {
 		text := helpOf(t, c, "--help")

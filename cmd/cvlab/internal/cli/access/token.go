@@ -30,9 +30,9 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	var role string
 	var ttl time.Duration
 	c := &cobra.Command{
-		Use:   "create --join",
-		Short: "Create a token with which a new machine joins",
-		Long:  `Create a token with which a new machine joins. To add a user, run "cvlab user invite NAME".`,
+		Use:   "create --join | create --user NAME [--role ROLE]",
+		Short: "Create a token for a new machine or a script",
+		Long:  `Create a token for a new machine or a script. To add a user, run "cvlab user invite NAME".`,
 		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.Kind, r.Role, r.TTL = fsm.AccessUser, fsm.Role(role), api.Duration(ttl)
@@ -42,7 +42,7 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 			case join:
 				r.Kind, r.Role = fsm.AccessJoin, ""
 			case r.User == "":
-				return cli.UsageError(cmd, "Missing --join. To add a user, run cvlab user invite NAME")
+				return cli.UsageError(cmd, "Missing --join or --user. To add a user, run cvlab user invite NAME")
 			case !r.Role.Valid():
 				return exitcode.Usagef("Invalid --role %q: expected viewer, member or admin", role)
 			}
@@ -51,10 +51,9 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().BoolVar(&join, "join", false, "create a join token for a new machine")
 	c.Flags().IntVar(&r.Uses, "uses", 0, "number of machines that can join with the token (default 1)")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h)")
-	c.Flags().StringVar(&r.User, "user", "", "create a token for this user")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for --user)")
+	c.Flags().StringVar(&r.User, "user", "", "create a token for scripts that act as this user")
 	c.Flags().StringVar(&role, "role", "member", "role of the user: viewer, member or admin")
-	c.Flag("user").Hidden, c.Flag("role").Hidden = true, true
 	return c
 }
 
