@@ -110,7 +110,7 @@ func storyCodes(t *testing.T, l *lab, m *machine) {
 	for want, script := range map[int]string{0: "echo fine", 3: "echo bad; exit 3", 137: "kill -9 $$", 143: "kill $$"} {
 		id := m.added(t, "--device", "cpu", "--", "sh", "-c", script)
 		_, errs, code := m.cvlab("logs", "-f", id)
-		if code != want || want != 0 && !strings.Contains(errs, "experiment "+id) {
+		if code != want || want != 0 && !strings.Contains(errs, "run "+id) {
 			t.Errorf("logs -f of %q: exit code %d, said %q; want %d", script, code, errs, want)
 		}
 	}

@@ -30,6 +30,6 @@ func explainDataFlag(env *cli.Env, c *cobra.Command) {
 		return &exitcode.Error{Code: failure.Code, Err: fmt.Errorf(
 			"--data names cvlab's own directory, and cvlab is not running on %s\n"+
 				"For training data, use --dataset NAME or --local-data DIR\n"+
-				"An option of your program goes after --, as in: cvlab run -- python train.py --data DIR", env.Data)}
+				"Your program's options go after --: cvlab run -- python train.py --data DIR", env.Data)}
 	}
 }

@@ -144,7 +144,6 @@ var otherTools = map[string][]string{
 	"forward": {"tunnel", "port-forward"},
 	"queue":   {"list", "ps", "squeue", "sacct", "jobs", "history"},
 	"show":    {"describe", "inspect", "info"},
-	"diff":    {"compare"},
 	"rerun":   {"clone"},
 	"logs":    {"tail", "output"},
 	"get":     {"download", "pull"},

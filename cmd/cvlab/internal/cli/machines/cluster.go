@@ -74,7 +74,11 @@ func printDevices(ios *term.IO, found devicesReport) error {
 	}
 	display.PrintAvailability(ios, found.Availability, time.Now())
 	printAlerts(ios, found.Devices)
-	printClusterNotes(ios.Stdout, found.cluster, nil) // the alerts include the certificates
+	// The alerts include the certificates' warnings and some of the advice.
+	found.cluster.Advice = slices.DeleteFunc(found.cluster.Advice, func(text string) bool {
+		return slices.ContainsFunc(found.Devices, func(d api.Device) bool { return slices.Contains(d.Warnings, text) })
+	})
+	printClusterNotes(ios.Stdout, found.cluster, nil)
 	ios.Hint("View the queue: cvlab queue\nAdd a machine: cvlab token create --join")
 	return nil
 }

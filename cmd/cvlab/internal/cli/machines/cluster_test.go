@@ -96,13 +96,15 @@ func TestMachineListIncludesTheCluster(t *testing.T) {
 	found.cluster = api.ClusterStatus{ID: "c", Name: "lab", Note: "No voter may fail", Problems: []string{"clocks differ"},
 		Nodes: []api.ClusterNode{{ID: "a", Role: "voter", Version: "v1"}, {ID: "b", Role: "learner", Version: "v2", Stuck: true}}}
 	found.cluster.Answered.ID, found.cluster.Answered.Name = "a", "node1"
+	found.Devices[0].Warnings, found.cluster.Advice = []string{"shared account"}, []string{"shared account", "add a voter"}
 	screen := &term.Buffer{Width: 80}
 	if err := printDevices(&term.IO{Stdout: screen}, found); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"lab (c)", "leader   none", "node1 (ID a)", "learner", "v2", "not applying", "No voter may fail", "PROBLEM: clocks differ"} {
-		if !strings.Contains(screen.String(), want) {
-			t.Errorf("missing %q in:\n%s", want, screen)
+	for _, want := range []string{"lab (c)", "leader   none", "node1 (ID a)", "learner", "v2", "not applying", "No voter may fail", "PROBLEM: clocks differ",
+		"shared account", "add a voter"} {
+		if strings.Count(screen.String(), want) != 1 {
+			t.Errorf("want %q once in:\n%s", want, screen)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func printProjects(ios *term.IO, found api.ProjectsAnswer) error {
 	for _, x := range list {
 		noteFallback(ios, "project "+x.Name, x.Ranking)
 	}
-	ios.Hint("Details: cvlab project show %s\nExperiments: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
+	ios.Hint("Details: cvlab project show %s\nRuns: cvlab queue --all --project %s", term.Plain(list[0].Name), term.Plain(list[0].Name))
 	return nil
 }
 

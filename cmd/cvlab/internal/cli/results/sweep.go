@@ -172,7 +172,7 @@ func printFailure(ios *term.IO, s api.Sweep) {
 		ios = &term.IO{Stdout: ios.Stderr}
 	}
 	display.PrintField(ios, "error", f.Error)
-	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, ios.Reword("experiment")), strings.Join(f.Nodes, ", "), f.Experiment))
+	display.PrintField(ios, "", fmt.Sprintf("in %s on %s. See the output: cvlab logs %d", term.Count(f.Count, "run"), strings.Join(f.Nodes, ", "), f.Experiment))
 	if f.HeldUntil != nil {
 		display.PrintField(ios, "held", fmt.Sprintf("the rest, until %s. Continue now: cvlab release --sweep %d", f.HeldUntil.Local().Format("15:04"), s.ID))
 	}

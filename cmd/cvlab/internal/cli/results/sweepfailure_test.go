@@ -15,7 +15,7 @@ func TestASweepsErrorStaysOutOfAPipe(t *testing.T) {
 	terminal, pipe, stderr := &term.Buffer{Width: 120}, &bytes.Buffer{}, &bytes.Buffer{}
 	printFailure(&term.IO{Stdout: terminal}, sweep)
 	printFailure(&term.IO{Stdout: pipe, Stderr: stderr}, sweep)
-	for _, want := range []string{"KeyError: 'lr'", "in 3 experiments on gpu1, gpu2", "cvlab logs 8", "cvlab release --sweep 7"} {
+	for _, want := range []string{"KeyError: 'lr'", "in 3 runs on gpu1, gpu2", "cvlab logs 8", "cvlab release --sweep 7"} {
 		if !strings.Contains(terminal.String(), want) || !strings.Contains(stderr.String(), want) || pipe.Len() > 0 {
 			t.Errorf("want %q on the terminal %q and on standard error %q, and an empty pipe %q", want, terminal, stderr, pipe)
 		}
