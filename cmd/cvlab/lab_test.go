@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,6 +50,8 @@ func TestMain(m *testing.M) {
 	if testProgram.path = os.Getenv(isolatedVariable); testProgram.path != "" {
 		os.Exit(m.Run())
 	}
+	// These tests mostly wait for other processes. A -parallel flag is parsed later, and wins.
+	_ = flag.Set("test.parallel", strconv.Itoa(max(3, runtime.GOMAXPROCS(0)))) // the flag exists
 	dir, err := os.MkdirTemp("", "cvlab-test-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

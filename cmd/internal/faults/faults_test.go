@@ -41,7 +41,7 @@ func TestFaultBed(t *testing.T) {
 		}
 	}
 	b := labtest.Harness(t)
-	p := runner{h: b, times: times, parallel: 4, seed: 1, untimed: true}
+	p := runner{h: b, times: times, parallel: 6, seed: 1, untimed: true}
 	verdicts := p.rounds(t.Context(), matrix)
 	if err := p.print(verdicts); err != nil {
 		t.Error(err)

@@ -21,8 +21,8 @@ mutant() { # NAME FILE TEXT REPLACEMENT
 	grep -a -m1 -o 'violate .*' "$work/log" || { echo "NOT DETECTED" && survived=1; }
 }
 
-mutant "witness exists" plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
-mutant "witness verifies" catalog/verify.go 'verified[i] = h.Verify(' 'verified[i] = h.claimed[content] || h.Verify('
+mutant "verifier exists" plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
+mutant "verifier verifies" catalog/verify.go 'verified[i] = h.Verify(' 'verified[i] = h.claimed[content] || h.Verify('
 mutant "lock" catalog/locks.go 'n < 0 || n > 0 && delta < 0' 'n != n'
 mutant "only content counts" catalog/holdings.go 'var spare *snapshot.Snapshot' 'var spare *snapshot.Snapshot; if h.final[content] { holds[i] |= plan.Packed }'
 mutant "repair" replicate/repair.go '!s.hasWork(experiment) ||' 'true ||'
