@@ -14,8 +14,9 @@ var RenamedFlags = map[string]string{"node": "machine", "nodes": "machines", "en
 
 // renameFlags makes c and its subcommands accept both names of each renamed flag.
 func renameFlags(c *cobra.Command) {
-	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(RenamedFlags[name], name))
+	own := c.Flags().GetNormalizeFunc() // the command may have aliases of its own
+	c.Flags().SetNormalizeFunc(func(f *pflag.FlagSet, name string) pflag.NormalizedName {
+		return own(f, cmp.Or(RenamedFlags[name], name))
 	})
 	for _, sub := range c.Commands() {
 		renameFlags(sub)
