@@ -243,7 +243,7 @@ func TestIdleTerminalEnds(t *testing.T) {
 	s := b.look("1-1", "&from=0")
 	s.until("Press any key")
 	s.typeIn("\r")
-	s.until("the experiment continues")
+	s.until("the run continues")
 	s.shown.Reset()
 	s.until("Press any key")
 	if code := s.code(); code != 129 { // SIGHUP, as when a terminal closes

@@ -295,7 +295,7 @@ func TestSessionActivityDelaysTheIdleTimeout(t *testing.T) {
 	client := b.connect()
 	b.untilLog("1-1", "Press any key")
 	output(t, client, "true")
-	b.untilLog("1-1", "the experiment continues")
+	b.untilLog("1-1", "the run continues")
 	until(t, "the idle timeout, despite keepalives", func() bool {
 		<-time.After(100 * time.Millisecond)
 		_, _, err := client.SendRequest("keepalive@openssh.com", false, nil)

@@ -76,7 +76,7 @@ func TestRanksTrainOneModel(t *testing.T) {
 		second.closeFirewall("tcp dport 8000-8002", "udp dport 8002")
 		defer second.openFirewall()
 		out, err := first.try("doctor")
-		if err == nil || !strings.Contains(out, "cannot reach m2 at 20000-60999/tcp: multi-node experiments (--nodes) cannot span both machines") || !strings.Contains(out, "10.77.0.0/24") {
+		if err == nil || !strings.Contains(out, "cannot reach m2 at 20000-60999/tcp: multi-node experiments (--nodes) cannot span both machines") || !strings.Contains(out, strings.TrimSuffix(first.Host.Addr(), "1")+"0/24") {
 			t.Errorf("%v:\n%s", err, out)
 		}
 	})

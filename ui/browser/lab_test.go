@@ -25,8 +25,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
 	"github.com/deveronica/cvlab/ui"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/internal/servertest"
 	"github.com/deveronica/cvlab/ui/server"
-	"github.com/deveronica/cvlab/ui/server/servertest"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/server/servertest"
+	"github.com/deveronica/cvlab/ui/internal/servertest"
 	"github.com/deveronica/cvlab/ui/server/signin"
 )
 
