@@ -55,7 +55,8 @@ func TestMain(m *testing.M) {
 
 func start() {
 	path := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+	// Debian's headless shell has the same engine, but spends no time on the browser's own windows.
+	for _, name := range []string{"/usr/lib/chromium/chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"} {
 		if found, err := exec.LookPath(name); err == nil {
 			path = found
 			break
@@ -73,7 +74,11 @@ func start() {
 	flag := chromedp.Flag
 	allocator, end := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox,
 		chromedp.DisableGPU, chromedp.UserDataDir(dir), chromedp.WindowSize(1280, 900), flag("disable-quic", true), flag("disable-component-update", true), flag("lang", "en"),
-		flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess"))...) // each window would load two pages for its address bar
+		// Animations are drawn in software.
+		flag("force-prefers-reduced-motion", true), flag("disable-smooth-scrolling", true),
+		// A tab keeps its process, and with it the compiled scripts, from one document to the next.
+		flag("disable-site-isolation-trials", true), flag("disable-back-forward-cache", true),
+		flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess,RenderDocument"))...) // each window would load two pages for its address bar
 	ctx, cancel := chromedp.NewContext(allocator)
 	chromium.ctx = ctx
 	chromium.stop = func() {
@@ -131,7 +136,7 @@ func (l *lab) openAs(user string, role fsm.Role, path string) *tab {
 		x.quiet()
 	})
 	x.become(user, role)
-	x.size(1280, 900)
+	x.steps(chromedp.EmulateViewport(1280, 900))
 	x.goTo(path)
 	return x
 }

@@ -76,11 +76,11 @@ func TestOverrunAndUnknownEnds(t *testing.T) {
 	x.read("Next free GPU: unknown", ".gpu-sum")
 	x.walk("/runs/1")
 	x.read("overrun", ".about")
-	x.read("runs far longer than expected", "#run-waiting")
+	x.read("is taking far longer than expected", "#run-waiting")
 	x.pictures("overrun")
 	x.walk("/runs/3")
 	x.read("start time unknown", "#run-reason")
-	x.match(`run 1 .* far longer than expected`, "#run-waiting")
+	x.match(`run 1 is taking far longer than expected`, "#run-waiting")
 	x.walk("/timeline")
 	x.read("overrun", `.lanes a[href="/runs/1"]`)
 }

@@ -23,25 +23,25 @@ type look struct {
 func (k look) String() string { return fmt.Sprintf("%s-%s-%d", k.language, k.theme, k.width) }
 
 // looks returns both themes and both languages at two widths. A theme changes only colors and a
-// language only text, so their combination adds nothing.
+// language only text, so their combination adds nothing. The order minimizes redrawing.
 func looks() []look {
-	var all []look
-	for _, width := range []int64{1280, 390} {
-		all = append(all, look{"en", "light", width}, look{"en", "dark", width}, look{"ko", "light", width})
+	return []look{
+		{"en", "light", 1280}, {"ko", "light", 1280}, {"ko", "light", 390},
+		{"en", "light", 390}, {"en", "dark", 390}, {"en", "dark", 1280},
 	}
-	return all
 }
 
 // dress shows the page as somebody else sees it, without loading it again.
 func (x *tab) dress(k look) {
 	x.t.Helper()
-	x.size(k.width, 900)
+	x.steps(chromedp.EmulateViewport(k.width, 900))
 	x.do(func(ctx context.Context) error {
 		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: k.theme}}})
 		return err
 	})
 	eval[bool](x, fmt.Sprintf(`localStorage.setItem("language", %q), dispatchEvent(new StorageEvent("storage", { key: "language", newValue: %q }))`, k.language, k.language))
 	x.until(fmt.Sprintf("document.documentElement.lang === %q && innerWidth === %d", k.language, k.width))
+	x.settle()
 }
 
 // accessible looks at the page, or the dialog that is open, in every look: axe finds nothing, nothing is wider than the window or cut off, and in Korean no
@@ -133,7 +133,6 @@ func (x *tab) pictures(name string) {
 	}
 	for _, k := range []look{{"en", "light", 1440}, {"ko", "dark", 1024}, {"en", "dark", 390}, {"ko", "light", 390}} {
 		x.dress(k)
-		x.settle()
 		x.picture(name + "-" + k.String())
 	}
 	x.dress(looks()[0])

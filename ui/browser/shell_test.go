@@ -19,8 +19,8 @@ func TestFirstLoad(t *testing.T) {
 	l := newLab(t)
 	x := l.open("/")
 	x.healthy("1 machine online", "Leader: gpu-1 · 1/1 voters")
-	files := eval[[]string](x, `performance.getEntriesByType("resource").filter((e) => !new URL(e.name).pathname.startsWith("/api/") && !e.name.endsWith("/healthz")).map((e) => e.name)`)
-	if len(files) > 6 { // and the document itself
+	files := eval[[]string](x, `performance.getEntriesByType("resource").filter((e) => !new URL(e.name).pathname.startsWith("/api/") && !/\/(healthz|en\.json)$/.test(e.name)).map((e) => e.name)`)
+	if len(files) > 6 { // and the document itself; the page does not wait for en.json
 		t.Errorf("%d files for the first page: %v", len(files), files)
 	}
 	for _, f := range files {

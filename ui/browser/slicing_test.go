@@ -56,7 +56,7 @@ func TestPausedRuns(t *testing.T) {
 	l.change(func() { l.EntryTime = time.Time{} })
 	l.print(l.attempt(long).Token, "before the pause\n")
 	short := l.submit("bob", "cvlab: {command: python test.py, gpus: 2, time_limit: 20m}", spec.Request{Name: "smoke test"})[0]
-	const reason = "Paused to let run 4 of bob run"
+	const reason = "Paused to let run 4 of bob start"
 	const continues = "continues about " + timeOfDay
 
 	l.apply("planner", &fsm.RequestPause{Token: l.attempt(long).Token, Experiment: short})
