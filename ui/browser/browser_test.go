@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,8 +32,16 @@ import (
 // patience is how long a test waits for what must come; CI is slow.
 const patience = 20 * time.Second
 
-// chromium is the one browser of all tests here.
-var chromium struct {
+// The tests share two browsers, each started on first use. Debian's headless shell has the same
+// engine as Chromium and needs less CPU time, but it has no windows, so no tab is ever hidden.
+var (
+	windowed = &chromium{programs: []string{"chromium", "chromium-browser", "google-chrome"}}
+	headless = &chromium{programs: append([]string{"/usr/lib/chromium/chromium-headless-shell"}, windowed.programs...)}
+)
+
+type chromium struct {
+	programs []string // the first that is installed is used
+
 	once sync.Once
 	ctx  context.Context
 	stop func()
@@ -47,28 +56,29 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	if chromium.stop != nil {
-		chromium.stop()
+	for _, c := range []*chromium{windowed, headless} {
+		if c.stop != nil {
+			c.stop()
+		}
 	}
 	os.Exit(leaks.Verify(code))
 }
 
-func start() {
+func (c *chromium) start() {
 	path := ""
-	// Debian's headless shell has the same engine, but spends no time on the browser's own windows.
-	for _, name := range []string{"/usr/lib/chromium/chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"} {
+	for _, name := range c.programs {
 		if found, err := exec.LookPath(name); err == nil {
 			path = found
 			break
 		}
 	}
 	if path == "" {
-		chromium.err = exec.ErrNotFound
+		c.err = exec.ErrNotFound
 		return
 	}
 	dir, err := os.MkdirTemp("", "cvlab-browser-")
 	if err != nil {
-		chromium.err = err
+		c.err = err
 		return
 	}
 	flag := chromedp.Flag
@@ -80,9 +90,9 @@ func start() {
 		flag("disable-site-isolation-trials", true), flag("disable-back-forward-cache", true),
 		flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess,RenderDocument"))...) // each window would load two pages for its address bar
 	ctx, cancel := chromedp.NewContext(allocator)
-	chromium.ctx = ctx
-	chromium.stop = func() {
-		for _, s := range chromium.free {
+	c.ctx = ctx
+	c.stop = func() {
+		for _, s := range c.free {
 			s.end()
 		}
 		_ = chromedp.Cancel(ctx)
@@ -95,7 +105,7 @@ func start() {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
-	chromium.err = chromedp.Do(ctx)
+	c.err = chromedp.Do(ctx)
 }
 
 // tab is a page that somebody looks at. No other test looks into its browser profile meanwhile.
@@ -120,19 +130,20 @@ func (l *lab) open(path string) *tab {
 func (l *lab) openAs(user string, role fsm.Role, path string) *tab {
 	l.t.Helper()
 	needs.Slow(l.t)
-	chromium.once.Do(start)
-	if chromium.err != nil {
-		needs.Missing(l.t, "there is no browser: %v; apt-get install chromium", chromium.err)
+	c := cmp.Or(l.browser, headless)
+	c.once.Do(c.start)
+	if c.err != nil {
+		needs.Missing(l.t, "there is no browser: %v; apt-get install chromium", c.err)
 	}
 	x := &tab{t: l.t, lab: l}
-	s, err := openProfile(x.hear)
+	s, err := c.openProfile(x.hear)
 	x.must(err)
 	x.ctx = s.ctx
 	l.t.Cleanup(func() {
 		if l.t.Failed() {
 			x.picture("failed-" + strings.ReplaceAll(l.t.Name(), "/", "-"))
 		}
-		s.leave(l.url)
+		c.release(s, l.url)
 		x.quiet()
 	})
 	x.become(user, role)

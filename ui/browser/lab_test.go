@@ -45,6 +45,8 @@ type lab struct {
 	http  *httptest.Server
 	url   string
 
+	browser *chromium // nil for headless
+
 	devices  map[string]api.Device
 	progress map[uint64]api.Progress
 	output   map[fsm.Token][]byte

@@ -19,16 +19,16 @@ type profile struct {
 }
 
 // openProfile gives a profile that is free, or a new one.
-func openProfile(hear func(event any)) (*profile, error) {
-	chromium.mu.Lock()
-	defer chromium.mu.Unlock()
-	if n := len(chromium.free); n > 0 {
-		s := chromium.free[n-1]
-		chromium.free = chromium.free[:n-1]
+func (c *chromium) openProfile(hear func(event any)) (*profile, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := len(c.free); n > 0 {
+		s := c.free[n-1]
+		c.free = c.free[:n-1]
 		s.listen(hear)
 		return s, nil
 	}
-	ctx, cancel := chromedp.NewContext(chromium.ctx, chromedp.WithNewBrowserContext())
+	ctx, cancel := chromedp.NewContext(c.ctx, chromedp.WithNewBrowserContext())
 	s := &profile{ctx: ctx, hear: hear, end: func() {
 		_ = chromedp.Cancel(ctx)
 		cancel()
@@ -48,8 +48,8 @@ func (s *profile) listen(hear func(event any)) {
 	s.hear = hear
 }
 
-// leave frees the profile, with nothing left of the site that was looked at. When that fails, no other test gets it.
-func (s *profile) leave(site string) {
+// release frees the profile, with nothing left of the site that was looked at. When that fails, no other test gets it.
+func (c *chromium) release(s *profile, site string) {
 	ctx, cancel := context.WithTimeout(s.ctx, patience)
 	defer cancel()
 	_, err := chromedp.Run(ctx, chromedp.Evaluate[int]("1")) // all that the page has said is heard
@@ -67,7 +67,7 @@ func (s *profile) leave(site string) {
 		s.end()
 		return
 	}
-	chromium.mu.Lock()
-	defer chromium.mu.Unlock()
-	chromium.free = append(chromium.free, s)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.free = append(c.free, s)
 }

@@ -141,6 +141,7 @@ func TestNodeOfThePageDies(t *testing.T) {
 // no shared worker, only the tabs that are looked at have one.
 func TestManyTabs(t *testing.T) {
 	l := newLab(t)
+	l.browser = windowed
 	x := l.open("/queue")
 	x.read("Nothing is running or pending")
 	tabs := func() {
