@@ -68,7 +68,7 @@ func TestCloneRunsTheShippedCode(t *testing.T) {
 	m.WaitStatus(2, fsm.Completed)
 
 	x := openNode(l, m, "/runs/2")
-	x.read("sh train.sh 0.01 --api-key hidden_value", ".overview .setup")
+	x.read("sh train.sh 0.01 --api-key hidden_value", ".overview .submission")
 	x.click("a[href='/execute?from=2']")
 	x.read("lr: 0.01", ".cm-content")
 	x.read("1 file, 1 KiB, commit 4f2c81d on main", ".origin")

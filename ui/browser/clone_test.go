@@ -64,7 +64,7 @@ func TestClone(t *testing.T) {
 		x.read("Not in the original config: sed", ".origin")
 		x.click(".options summary")
 		x.click("[name=preemptible]")
-		x.add("2 experiments queued")
+		x.add("2 runs queued")
 		if got := l.asked(6); got.Preemptible || string(got.Params(1)[0].Value) != "0.03" {
 			t.Errorf("the sweep asks for %+v", got)
 		}

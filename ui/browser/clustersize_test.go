@@ -15,7 +15,7 @@ import (
 func TestClusterAndExecuteHoldStillOnAPhone(t *testing.T) {
 	x := furnished(t).open("/help")
 	x.size(390, 800)
-	for path, last := range map[string][]string{clusterPage: {"vit lr=", "left", "3 pending"}, "/execute?from=7": {"Clone of #7", "1 experiment", "vit(depth=12)"}} {
+	for path, last := range map[string][]string{clusterPage: {"vit lr=", "left", "3 pending"}, "/execute?from=7": {"Rerun of #7", "1 run", "vit(depth=12)"}} {
 		x.goTo(path)
 		for _, text := range last {
 			x.read(text, ".body")

@@ -93,7 +93,7 @@ func TestExecute(t *testing.T) {
 		x.choose("[name=priority]", "urgent")
 		x.read("priority: urgent", ".cm-content")
 		first := uint64(l.count() + 1)
-		x.add("6 experiments queued")
+		x.add("6 runs queued")
 		if s := l.asked(first); s.Device.Node != "gpu-2" || s.Priority != fsm.Urgent || s.Retries != 3 || s.Name != "once" || !s.Preemptible {
 			t.Errorf("the options were not taken: %+v", s)
 		}
@@ -101,7 +101,7 @@ func TestExecute(t *testing.T) {
 		x.walk("/execute?device=gpu-2:3") // chosen, and never submitted
 		x.until(`document.querySelector("[name=gpus]").value === "gpu-2:3"`)
 		x.goTo("/execute")
-		x.add("6 experiments queued")
+		x.add("6 runs queued")
 		if s := l.asked(first + 6); s.Device.Node != "" || s.Name == "once" || s.Priority != fsm.Urgent {
 			t.Errorf("want only the options in the config to stay: %+v", s)
 		}
@@ -238,7 +238,7 @@ func TestSearchFromItsTemplate(t *testing.T) {
 	x.read("16 runs", ".plan")
 	x.read("adam, sgd", ".plan .search-plan")
 	x.pictures("execute-search")
-	x.add("16 experiments queued")
+	x.add("16 runs queued")
 
 	// Its last trial has no values yet, so its clone is the whole search.
 	x.walk("/execute?from=16")

@@ -34,6 +34,7 @@ func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
 // A response keeps its released text, which the web UI shows in the catalog's wording.
 func TestPagesRewordResponses(t *testing.T) {
 	x := newLab(t).open("/")
+	x.allow("404")
 	x.module("wording", `export { said } from "./i18n/i18n";`)
 	got := eval[string](x, `fetch("/api/queue/77").then((r) => r.json()).then((p) => (window.problem = p).detail)`)
 	if want := "experiment 77 does not exist"; got != want {

@@ -63,7 +63,7 @@ func TestMachineHealthOnEveryPage(t *testing.T) {
 		x.read("Offline or disabled 4 gpu-2", ".glance")
 		x.read("1/7", ".totals")
 		x.walk("/queue")
-		x.match(`bob\s+4\s+Pending`, fmt.Sprintf(".table tr:has(a[href='/runs/%d'])", waiting))
+		x.match(`bob · default · 4 GPUs .* Pending`, fmt.Sprintf(".table tr:has(a[href='/runs/%d'])", waiting))
 		x.walk("/timeline")
 		x.read("offline", ".lane[data-gpu='gpu-2:3']")
 		x.read("lost · offline", ".lane[data-gpu='gpu-2:0'] .endless")

@@ -35,7 +35,7 @@ func TestPrivateProjectOnPages(t *testing.T) {
 	x.read("(private 1)")
 	x.picture("readers-queue")
 	x.goTo("/usage?by=project")
-	x.read("Disk")
+	x.read("GPU hours", ".usage thead")
 	x.picture("readers-usage")
 	x.goTo("/runs/1")
 	x.read("is in a private project that you do not have access to")

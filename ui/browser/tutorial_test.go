@@ -55,7 +55,7 @@ func (x *tab) enter(selector string) {
 // in the queue and in its log.
 func TestTutorialSteps3And4(t *testing.T) {
 	words := map[string]struct{ filled, one, queued, free, pending, running, completed string }{
-		"en": {"Added because cvlab-kit requires it", "1 experiment", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
+		"en": {"Added because cvlab-kit requires it", "1 run", "#1 queued", "5 of 6 GPUs free", "Pending", "Running", "Completed"},
 		"ko": {"cvlab-kit에 필요해서 추가되는 항목", "실험 1개", "#1 추가됨", "빈 GPU 5 / 6개", "대기", "실행 중", "완료"},
 	}
 	for language, w := range words {

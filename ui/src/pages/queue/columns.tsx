@@ -87,7 +87,7 @@ export function pocket(r: Row, c: Context) {
       {grip(r, c)}
       <div class="two">
         <div>{name(r, c)}<span class="space" />{state(r, c)}</div>
-        <div class="small"><span class="clip">{where(r, c)}</span><span class="space" /><Age experiment={r.e} /></div>
+        <div class="small"><span class="clip">{where(r, c)}</span><span class="space" />{r.e.status !== "pending" && <Age experiment={r.e} />}</div>
       </div>
     </div>
   );

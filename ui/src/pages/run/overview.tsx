@@ -44,7 +44,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
           <Forecast run={run} />
           {(run.gpu_seconds ?? 0) > 0 && <p class="muted small">{run.idle_gpu_seconds === null ? t("usage.run", { hours: hours(run.gpu_seconds ?? 0) }) : t("usage.run.idle", { hours: hours(run.gpu_seconds ?? 0), idle: hours(run.idle_gpu_seconds) })}</p>}
         </section>
-        <section class="part setup">
+        <section class="part submission">
           <h2>{t("run.asked")}</h2>
           <dl class="pairs">
             <Parameters run={run} />

@@ -36,7 +36,7 @@ export function Users(): JSX.Element {
   const changed = (): void => (users.again(), limits.again());
   const close = (): void => open(null);
   const defaults = limits.answer?.limits?.find((l) => l.everyone);
-  const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name) ?? (defaults && !u.removed ? unused(defaults, u.name) : undefined);
+  const limitOf = (u: User): Limit | undefined => limits.answer?.limits?.find((l) => l.user === u.name) ?? (defaults && !u.removed ? unused(defaults, u) : undefined);
   const list = (users.answer?.users ?? []).toSorted((a, b) => Number(!!a.removed) - Number(!!b.removed));
   // The default, projects, and names that have a limit but no account yet.
   const otherLimits = limits.answer?.limits?.filter((l) => !list.some((u) => u.name === l.user));
@@ -106,9 +106,10 @@ export function Users(): JSX.Element {
 }
 
 /** Returns the limits of a user who has no usage and no limits of their own. */
-function unused(defaults: Limit, user: string): Limit {
+function unused(defaults: Limit, user: User): Limit {
   const none = (name: Amount) => ({ ...defaults[name], used: 0 });
-  return { ...defaults, everyone: false, user, set: [], gpus: none("gpus"), waiting: none("waiting"), disk: none("disk") };
+  const rights = user.role === "admin" && { high: true, urgent: true };
+  return { ...defaults, ...rights, everyone: false, user: user.name, set: [], gpus: none("gpus"), waiting: none("waiting"), disk: none("disk") };
 }
 
 /** Describes a user's access. It is empty for the usual case: access that does not expire. */
