@@ -48,7 +48,9 @@ func (c *camera) holds(script string) bool {
 // which describe the computer that records the animation. It also hides the hints for new clusters.
 const adjustStyle = `{
 	const sheet = new CSSStyleSheet();
-	sheet.replaceSync(":root { font-family: Inter, system-ui } .body { padding-bottom: 100vh; scrollbar-width: none } .machine .facts, .firsts { visibility: hidden }");
+	sheet.replaceSync(":root { font-family: Inter, system-ui } .body { padding-bottom: 100vh; scrollbar-width: none } .machine .facts, .firsts, .cluster-details { visibility: hidden }");
+	// The picture has room for one row of a run's Overview: a chart and the latest image.
+	sheet.insertRule(".run .overview { grid-template-columns: 3fr 2fr; .viewbar, .metric + .metric, .output, .details { display: none } }");
 	document.adoptedStyleSheets.push(sheet);
 	true;
 }`
