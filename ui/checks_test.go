@@ -11,7 +11,7 @@ import (
 // Each line of CHECKS.md names tests that are there.
 func TestEveryCheckIsHeld(t *testing.T) {
 	var all strings.Builder
-	for _, pattern := range []string{"*_test.go", "*/*_test.go", "api/*/*_test.go", "server/*/*_test.go", "server/internal/*/*_test.go", "../cluster/archive/*_test.go"} {
+	for _, pattern := range []string{"*_test.go", "*/*_test.go", "api/*/*_test.go", "server/*/*_test.go", "server/internal/*/*_test.go", "../cluster/*/*_test.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatal(pattern, len(files), err)
@@ -29,8 +29,8 @@ func TestEveryCheckIsHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \|.*\|(.*)\|$`).FindAllStringSubmatch(string(text), -1)
-	if len(rows) != 55 {
-		t.Errorf("%d checks, want 55", len(rows))
+	if len(rows) != 57 {
+		t.Errorf("%d checks, want 57", len(rows))
 	}
 	for _, row := range rows {
 		names := regexp.MustCompile("`((?:Test|Benchmark)[^`/]*)(?:/([^`]*))?`").FindAllStringSubmatch(row[2], -1)

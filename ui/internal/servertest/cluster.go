@@ -147,6 +147,9 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 	defer c.Unlock()
 	s := api.ClusterStatus{ID: "c1", Name: c.Name, Term: c.Term, Index: v.Index(), Trouble: c.Trouble}
 	s.Note = s.Codes.Say("note", message.New("cluster.one_failure_tolerated"))
+	if c.Leader != "" {
+		s.Leader = &api.NodeRef{ID: c.Leader}
+	}
 	for n := range v.Nodes() {
 		x := api.ClusterNode{ID: n.ID, Name: n.Name, Role: "voter", State: "alive", HTTP: n.HTTP, Version: n.Version, GPUs: len(n.GPUs), Draining: n.Draining, JoinedAt: n.JoinedAt}
 		if c.Offline[n.ID] {
@@ -154,7 +157,7 @@ func (c *Cluster) Status(context.Context) api.ClusterStatus {
 		}
 		if n.ID == c.Leader {
 			x.Role = "leader"
-			s.Leader = &api.NodeRef{ID: n.ID, Name: n.Name}
+			s.Leader.Name = n.Name
 		}
 		if s.Answered.ID == "" {
 			s.Answered = api.NodeRef{ID: n.ID, Name: n.Name}
