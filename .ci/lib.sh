@@ -9,6 +9,8 @@ setup_full_run() {
 	export CVLAB_TEST=all
 	# Releases are built with -trimpath, so nothing is compiled twice. No step uses a debugger.
 	export GOFLAGS='-trimpath -gcflags=all=-dwarf=false'
+	# Compilers, linkers and simulations otherwise spend a third of their time on collecting garbage.
+	export GOGC=400
 
 	local need missing=() needs=( # COMMAND:DEBIAN_PACKAGE
 		gcc:gcc git:git python3:python3 curl:curl
@@ -17,6 +19,7 @@ setup_full_run() {
 		systemd-analyze:systemd                 # the unit file
 		chromium:chromium npm:npm               # the web UI and its types
 		firefox-esr:firefox-esr                 # its main flows in a second browser
+		chromium-headless-shell:chromium-headless-shell
 		ssh:openssh-client rsync:rsync          # access to runs
 		tmux:tmux zsh:zsh                       # shells in runs
 		nginx:nginx                             # the manual's reverse proxy

@@ -17,6 +17,9 @@ import (
 // until the firewall is opened.
 func TestAMachineBehindAClosedFirewall(t *testing.T) {
 	needs.Machine(t)
+	if !isolated(t) {
+		return
+	}
 	h, hosts := newHosts(t, 3)
 	first, second, closed := hosts[0], hosts[1], hosts[2]
 	closed.closeFirewall()

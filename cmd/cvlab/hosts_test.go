@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,17 +16,13 @@ import (
 // host is a machine with its own network stack and firewall.
 type host struct{ *machine }
 
-// networks counts down from the highest number of a network, because benchmarks count up.
-var networks atomic.Int32
-
-// newHosts creates n hosts named m1, m2 and so on.
+// newHosts creates n hosts named m1, m2 and so on. The test must be isolated, because browsers
+// of other tests abort their requests when this computer's interfaces change.
 func newHosts(t *testing.T, n int) (l *lab, hosts []*host) {
 	t.Helper()
-	needs.Root(t)
-	needs.Program(t, "ip", "iproute2")
 	needs.Program(t, "nft", "nftables")
 	l = &lab{t: t, dir: t.TempDir()}
-	network, err := harness.NewNetwork(t.Context(), 35-int(networks.Add(1)%18), n)
+	network, err := harness.NewNetwork(t.Context(), 0, n)
 	l.must(err)
 	t.Cleanup(func() { l.must(network.Remove()) })
 	t.Cleanup(l.end)

@@ -14,6 +14,9 @@ import (
 // A script on another machine that uses plain HTTP is told which lines to add, and they work.
 func TestInstructionsForPlainHTTPWork(t *testing.T) {
 	needs.Machine(t)
+	if !isolated(t) {
+		return
+	}
 	python := needs.Python(t, "requests")
 	needs.Program(t, "curl", "curl")
 	h, hosts := newHosts(t, 2)

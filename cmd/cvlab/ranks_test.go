@@ -19,6 +19,9 @@ var torchrun = []string{"torchrun", "-r", "9:1", "-t", "9:1"}
 // regardless of host names, and two runs on one machine do not interfere.
 func TestRanksTrainOneModel(t *testing.T) {
 	needs.Machine(t)
+	if !isolated(t) {
+		return
+	}
 	needs.Python(t, "torch")
 	h, hosts := newHosts(t, 2)
 	first, second := hosts[0], hosts[1]
