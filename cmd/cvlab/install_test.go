@@ -131,7 +131,7 @@ func TestInstallKeepsTheNodeThatRuns(t *testing.T) {
 	if err := byHand.Wait(); err != nil {
 		t.Errorf("the node that was started by hand ended with %v", err)
 	}
-	if !strings.Contains(said.String(), "1 experiment still running on this machine: 1\n") || !strings.Contains(said.String(), "cvlab cancel 1") {
+	if !strings.Contains(said.String(), "1 run still running on this machine: 1\n") || !strings.Contains(said.String(), "cvlab cancel 1") {
 		t.Errorf("whoever ended it was not told what goes on:\n%s", said.String())
 	}
 	path := filepath.Join(u.home, ".config/systemd/user", upgrade.Unit)

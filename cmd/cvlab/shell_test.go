@@ -220,7 +220,7 @@ func TestShell(t *testing.T) {
 	_, own, err := net.SplitHostPort(works.HTTP)
 	l.must(err)
 	no := other.window("forward", "1", "0:"+own) // the node's own port
-	no.until("no process in this experiment is listening on port " + own + ` yet\s+start the server`)
+	no.until("no process in this run is listening on port " + own + ` yet\s+start the server`)
 	no.typeIn("\x03")
 	no.code()
 
