@@ -81,7 +81,7 @@ func TestRealLaunchers(t *testing.T) {
 	t.Run("Hydra", func(t *testing.T) {
 		const command = "-- python app.py -m model.lr=range(0.1,0.3,0.1) layers=[1,2],[3] +tag=choice('a,b')"
 		own, swept := run(t, command), run(t, "--hydra-sweep "+command)
-		if !strings.Contains(own, "--hydra-sweep") || strings.Count(own, "\njob {") != 4 || strings.Count(swept, "==> experiment") != 4 {
+		if !strings.Contains(own, "--hydra-sweep") || strings.Count(own, "\njob {") != 4 || strings.Count(swept, "==> run") != 4 {
 			t.Fatalf("Hydra's own run:\n%s\nthe sweep:\n%s", own, swept)
 		}
 		for line := range strings.Lines(own) {
