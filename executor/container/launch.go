@@ -64,8 +64,9 @@ func (l *launcher) prepare(command []string) ([]string, error) {
 	for _, note := range notes {
 		fmt.Fprintf(l.stderr, "cvlab: %s\n", note)
 	}
-	if l.Shell && command[0] == "bash" && !l.image.bash {
-		command = slices.Concat([]string{"sh"}, command[1:])
+	// Wrappers, such as the one that prints notes, may precede the shell.
+	if i := slices.Index(command, "bash"); l.Shell && i >= 0 && !l.image.bash {
+		command = slices.Concat(command[:i], []string{"sh"}, command[i+1:])
 	}
 	if l.Runtime.Kind.isApptainer() {
 		return l.apptainerCommand(mounts, command), nil

@@ -158,3 +158,10 @@ func TestFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestShellIsReplacedBehindAWrapper(t *testing.T) {
+	argv, err := newLauncher(t, Podman, "myimg", "").prepare([]string{"sh", "wrapper", "bash", "-c", "train"})
+	if line := strings.Join(argv, " "); err != nil || !strings.HasSuffix(line, " sh wrapper sh -c train") {
+		t.Errorf("%s, %v", line, err)
+	}
+}

@@ -62,7 +62,8 @@ func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) e
 	login := h.accounts.LoginOf(ctx, o.Person)
 	plan := &container.Plan{
 		Image: o.Spec.Image, Name: "cvlab-" + job.Token + "-" + strings.ToLower(rand.Text()[:8]), Dir: job.Dir,
-		Shell: o.Spec.Shell != "" || o.Spec.Interactive, Terminal: job.Terminal != nil, GPUs: job.GPUs,
+		Shell:    o.Spec.Shell != "" || o.Spec.Interactive && slices.Index(o.Spec.Command, "bash") == 0,
+		Terminal: job.Terminal != nil, GPUs: job.GPUs,
 	}
 	host := splitEnvironment(plan, env, login, o.OwnVariables())
 	locate := func(name string) (path string) {
