@@ -45,7 +45,11 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	rows := 0
 	add := func(kind string, list []api.DiffValue) {
 		for _, v := range list {
-			t.Row(kind+" "+v.Key, cmp.Or(v.A, "-"), cmp.Or(v.B, "-"))
+			label := kind + " " + v.Key
+			if v.Key == kind && term.IsTerminal(ios.Stdout) {
+				label = kind
+			}
+			t.Row(label, cmp.Or(v.A, "-"), cmp.Or(v.B, "-"))
 			rows++
 		}
 	}
