@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
@@ -89,5 +90,19 @@ code/tools/z.txt
 	}
 	if user := l.get(m, 3).User; user != "ana" {
 		t.Errorf("the loop ran as %s, want the member ana", user)
+	}
+}
+
+// A program that saves one file whenever it improves gives no sign that the file is its best.
+func TestOnlyCheckpointIsDownloadedAsAGuess(t *testing.T) {
+	t.Parallel()
+	m := newLab(t, 1, "--cpu-slots", "1").machines[0]
+	m.must("run", "--follow", "--no-code", "--", "sh", "-c", "echo epoch 1/2 val_acc=0.9; echo w >model.pt; echo epoch 2/2 val_acc=0.5")
+	out, errs, code := m.cvlab("get", "1:best", "-o", t.TempDir())
+	if code != 0 || !strings.Contains(out+errs, "model.pt") || !strings.Contains(out+errs, "it is a guess") {
+		t.Errorf("get: exit code %d\n%s%s", code, out, errs)
+	}
+	if _, errs, code := m.cvlab("run", "--no-code", "--file", "m=1:best", "--", "true"); code == 0 || !strings.Contains(errs, "cannot identify") {
+		t.Errorf("run: exit code %d\n%s", code, errs)
 	}
 }

@@ -127,6 +127,10 @@ func (c *chooser) bestAmong(ctx context.Context, e *fsm.Experiment, attempts []*
 		p = nil // the peak is that of a training which started over
 	}
 	name, reason := names.pick(all, trainer, p)
+	if name == "" && c.download && mayKeepBest(all) {
+		name, reason = all[0].path, message.New("pick.only_checkpoint")
+		c.guesses = append(c.guesses, message.New("pick.only_guessed"))
+	}
 	if name == "" {
 		what := message.New("pick.no_best", "experiment", e.ID)
 		if p != nil && !math.IsNaN(p.step) {

@@ -118,6 +118,17 @@ func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (stri
 	return "", message.Message{}
 }
 
+// mayKeepBest reports whether a run has a single checkpoint whose name does not say when it was
+// saved. Many programs overwrite such a file only when they improve.
+func mayKeepBest(all []checkpoint) bool {
+	if len(all) != 1 {
+		return false
+	}
+	c := all[0]
+	numbered := !math.IsNaN(c.step) || !math.IsNaN(c.epoch) || !math.IsNaN(c.number)
+	return !numbered && !regexp.MustCompile(`last|latest|final`).MatchString(c.stem)
+}
+
 // savedAt returns the checkpoints whose names place them at the peak. certain is false if that
 // assumes that the names and the logs count epochs from the same number.
 func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, why message.Message, certain bool) {

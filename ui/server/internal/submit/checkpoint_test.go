@@ -111,3 +111,14 @@ func TestPeakOfStepsThatAreEpochs(t *testing.T) {
 		t.Errorf("every second step counts as epoch %v", p.epoch)
 	}
 }
+
+func TestMayKeepBest(t *testing.T) {
+	for files, want := range map[string]bool{
+		"model.pt": true, "out/resnet18.pth log.txt": true,
+		"last.pt": false, "final_model.pt": false, "epoch_4.pt": false, "a.pt b.pt": false,
+	} {
+		if got := mayKeepBest(newCheckpointNames().checkpoints(listingOf(files), nil)); got != want {
+			t.Errorf("%s: got %v, want %v", files, got, want)
+		}
+	}
+}

@@ -76,8 +76,9 @@ type chooser struct {
 	files, forJob runaccess.Files
 	rankings      func(project string) *api.Ranking
 	origin        func(*fsm.Experiment) pathref.Origin
-	// soFar allows a choice among the files that an unfinished run has written so far.
-	soFar bool
+	// download allows choices that are too uncertain for the input of a run: among the files of an
+	// unfinished run, and of a checkpoint that only may be the best.
+	download bool
 	// guesses names the guesses on which the choices rest.
 	guesses []message.Message
 }
@@ -102,7 +103,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	}
 	name, attempt := f.Path, 0
 	switch {
-	case !e.Status.Ended() && !c.soFar:
+	case !e.Status.Ended() && !c.download:
 		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
 			message.New("pick.hint_wait_run", "experiment", e.ID))
 	case e.FilesDeleted != nil:

@@ -36,7 +36,7 @@ func (s *Handlers) locate(r *http.Request) (api.Located, error) {
 		return api.Located{}, api.NewError(http.StatusBadRequest, message.Of(err), message.New("pick.hint_source"))
 	}
 	c := s.chooser(r)
-	c.forJob, c.soFar = c.files, true
+	c.forJob, c.download = c.files, true
 	if _, err := handler.Readable(c.view, f.Experiment); err != nil {
 		return api.Located{}, err
 	}
