@@ -129,6 +129,15 @@ func (b *batch) use(n *need, experiment uint64) {
 	}
 }
 
+// mayReserve reports whether a visit could reserve part of a limit for an experiment. That affects
+// pauses and copies even while no GPU is free.
+func (p *pass) mayReserve(q *fsm.Queued) bool {
+	if p.demand.allowances.used == nil || q.Slots == 1 && !p.packed {
+		return false
+	}
+	return slices.ContainsFunc(p.demand.allowancesOf(q.User, q.Project), func(a *allowance) bool { return a.reservedFor == 0 })
+}
+
 // reserve sets aside part of the user's and the project's allowance for a pending experiment,
 // unless it can never start.
 func (p *pass) reserve(b *batch, n *need, experiment uint64) {

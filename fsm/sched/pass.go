@@ -133,7 +133,8 @@ func (p *pass) hopeless(q *fsm.Queued) bool {
 	if q == p.reserver.promised || p.slicer.recipients[q.ID] != nil {
 		return false
 	}
-	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) && !p.reserver.mayGetPromise(q) && !p.slicer.mayPause(q) {
+	if q.Ordinary && p.hasGPU && p.placer.freeCards == 0 && q.Priority < fsm.Urgent && (p.reserver.keeping || q.Slots == 1 && !p.packed) &&
+		!p.reserver.mayGetPromise(q) && !p.slicer.mayPause(q) && !p.mayReserve(q) {
 		return true
 	}
 	if q.Ordinary && p.hasGPU && p.demand.allowances.usedUp(q) && !p.slicer.mayPause(q) {
