@@ -27,6 +27,11 @@ func TestACopyIsExact(t *testing.T) {
 	}.writeTo(t, images(600).create(t))
 	must(t, os.Chmod(dir+"/block", 0o666), os.Chmod(dir+"/a.txt", 0o400), os.Chmod(dir+"/a/b/empty", 0o500))
 	modes := map[string]uint32{"a": 0o755, "a/b/empty": 0o555, "a.txt": 0o444, "a/run": 0o755, "block": 0o664, "large": 0o755}
+	if !isRoot() { // no other account reads the copy, so it keeps the original's modes
+		for name := range modes {
+			modes[name] = statOf(t, dir, name).Mode & 0o777
+		}
+	}
 	old := time.Unix(-5, 123456789)
 	for name := range modes {
 		must(t, os.Chtimes(filepath.Join(dir, name), old, old))
@@ -71,6 +76,9 @@ func TestANewVersionSendsOnlyWhatChanged(t *testing.T) {
 	equal(t, "new copy", read(t, copied), read(t, dir))
 	equal(t, "old copy", read(t, dirOf(t, b, old)), before)
 	for name, links := range map[string]int{"same": 2, "moved/1.jpg": 2, "touched": 2, "m.py": 1, "class2/2.jpg": 1, "edited": 1} {
+		if name == "touched" && !isRoot() { // only root can show a shared file with another time
+			links = 1
+		}
 		equal(t, "links of "+name, int(statOf(t, copied, name).Nlink), links)
 	}
 	equal(t, "time of the module", statOf(t, copied, "m.py").Mtim.Sec, 1e9)
