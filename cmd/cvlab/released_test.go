@@ -403,6 +403,9 @@ func (m *machine) holds(at string, want, got any) {
 			if text, _ := now[key].(string); codes[key] != nil && text != "" {
 				continue // the wording may change; the code and its arguments are compared instead
 			}
+			if key == "runs_as" && os.Geteuid() != 0 {
+				continue // it describes the responding node, which was root's
+			}
 			if !equivalent(key, v, now[key]) {
 				m.holds(at+"."+key, v, now[key])
 			}
