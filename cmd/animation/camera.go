@@ -69,7 +69,7 @@ func (c *camera) open(path, text string) {
 	c.holds(fmt.Sprintf(`((a) => (a.click(), a.remove(), true))(document.body.appendChild(Object.assign(document.createElement("a"), { href: %q })))`, path))
 	c.lab.Sleep(c.ctx, time.Second)
 	c.lab.Until(c.ctx, time.Minute, path+" to show "+text, func() bool {
-		return c.holds(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q) && !document.querySelector(".skeleton")`, text))
+		return c.holds(fmt.Sprintf(`document.querySelector("main").innerText.includes(%q) && ![...document.querySelectorAll(".skeleton")].some((e) => e.checkVisibility())`, text))
 	})
 }
 

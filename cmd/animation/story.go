@@ -63,6 +63,7 @@ func story(ctx context.Context, l *lab.Cluster) []frame {
 	run := fmt.Sprintf("/runs/%d", id)
 
 	cam.openMachines()
+	l.Sleep(ctx, 12*time.Second) // the first frame should show load and expected times
 	cam.film("Three machines share one queue, with no central server", 3*time.Second, 4*time.Second)
 	cam.open(run, "Latest image")
 	cam.film("A training on "+victim.Name+", sped up. Misclassified digits are red", 4*time.Second, 20*time.Second)
