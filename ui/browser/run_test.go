@@ -23,6 +23,7 @@ func (x *tab) module(name, source string) {
 	x.t.Helper()
 	result := esbuild.Build(esbuild.BuildOptions{
 		Stdin: &esbuild.StdinOptions{Contents: source, ResolveDir: "../src", Loader: esbuild.LoaderTS}, Bundle: true, Format: esbuild.FormatIIFE, GlobalName: "globalThis." + name,
+		Alias: map[string]string{"@preact/signals": "../third_party/preact.js"}, // npm's copy may be missing
 	})
 	if len(result.Errors) > 0 {
 		x.t.Fatal(result.Errors[0].Text)
