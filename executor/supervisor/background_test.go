@@ -38,7 +38,7 @@ func TestWhenWhatIsLeftIsStopped(t *testing.T) {
 		{"after a failure, a monitor", failed, leftover{startedAt: hour / 2}, rate{ticks: 10, bytes: 300}, firstLook},
 		{"after a failure, a server", failed, leftover{serves: true}, rate{}, firstLook},
 		{"after a failure, a second training", failed, leftover{startedAt: hour / 2}, rate{ticks: 900, bytes: 3}, 0},
-		{"after a failure, a rank that waits for the dead one for ever", failed, leftover{startedAt: hour / 2, gpu: true}, rate{ticks: 1000}, idleLimit},
+		{"after a failure, a rank that waits for the dead one forever", failed, leftover{startedAt: hour / 2, gpu: true}, rate{ticks: 1000}, idleLimit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			start := time.Unix(0, 0)

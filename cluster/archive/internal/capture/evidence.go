@@ -17,7 +17,7 @@ import (
 // saveCheckNote keeps a saveCheck with evidence until the final snapshot, even across a restart.
 const saveCheckNote = "verdict"
 
-// saveCheck says whether a job ended in the middle of a save.
+// saveCheck records whether a job ended in the middle of a save.
 type saveCheck struct {
 	Evidence runs.Evidence `json:"evidence"`
 	Damaged  []string      `json:"damaged"`
