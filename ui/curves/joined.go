@@ -159,10 +159,34 @@ func Join(before, after []api.MetricSeries, q MetricsRequest) []api.MetricSeries
 			out = append(out, s)
 			continue
 		}
+		if turnedNaN(&out[i], &s) && !addsLoss(before, after) {
+			s.Diverged, s.Gaps = new(s.FirstStep), 0
+		}
 		out[i] = continued(out[i], s, q)
 	}
 	slices.SortFunc(out, func(a, b api.MetricSeries) int { return strings.Compare(a.Key, b.Key) })
 	return out
+}
+
+// turnedNaN reports whether an evaluation loss had only numbers before an interruption, and has had
+// none since. The later attempt alone cannot tell that from a loss that is never measured. As within
+// one attempt, a single value on either side is not enough.
+func turnedNaN(s, next *api.MetricSeries) bool {
+	measured := s.Count > 1 && s.Gaps == 0
+	missing := next.Count > 1 && next.Gaps == next.Count
+	return measured && missing && s.Split.HeldOut() && fsm.IsLoss(s.Key)
+}
+
+// addsLoss reports whether a loss has its first number after an interruption. That marks the next
+// phase of a training, which may no longer measure the earlier losses.
+func addsLoss(before, after []api.MetricSeries) bool {
+	measured := map[string]bool{}
+	for i := range before {
+		measured[before[i].Key] = before[i].Gaps < before[i].Count
+	}
+	return slices.ContainsFunc(after, func(s api.MetricSeries) bool {
+		return s.Gaps < s.Count && !measured[s.Key] && fsm.IsLoss(s.Key)
+	})
 }
 
 // continued returns the series s extended by next.

@@ -12,6 +12,23 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
+// runWith returns a finished run that has one file.
+func runWith(t *testing.T, name, content string) *metrics.Run {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run, err := metrics.Open(metrics.Dir(dir), filepath.Join(t.TempDir(), "cache"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := run.Update(t.Context(), time.Now(), true); err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
 // mmengine numbers its validation rows by epoch and its training rows by iteration.
 func TestRowOfAFileWithTwoCounters(t *testing.T) {
 	const scalars = `{"loss":4,"epoch":1,"iter":50,"step":50}
@@ -22,17 +39,7 @@ func TestRowOfAFileWithTwoCounters(t *testing.T) {
 {"loss":1,"epoch":3,"iter":150,"step":150}
 {"mIoU":40,"aAcc":90,"step":3}
 `
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "scalars.json"), []byte(scalars), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run, err := metrics.Open(metrics.Dir(dir), filepath.Join(t.TempDir(), "cache"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := run.Update(t.Context(), time.Now(), true); err != nil {
-		t.Fatal(err)
-	}
+	run := runWith(t, "scalars.json", scalars)
 	all := run.Series()
 	var names []string
 	for i := range all {
