@@ -9,6 +9,9 @@ import (
 // direction of what follows.
 func Plain(s string) string {
 	return strings.Map(func(r rune) rune {
+		if r == '\t' { // common in the output of trainings
+			return ' '
+		}
 		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 || turnsText(r) {
 			return utf8.RuneError
 		}

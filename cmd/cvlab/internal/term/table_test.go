@@ -73,7 +73,7 @@ func TestPlain(t *testing.T) {
 	for in, want := range map[string]string{
 		"resnet 한국어 é":    "resnet 한국어 é",
 		"a\x1b[2Jb":       "a\uFFFD[2Jb",
-		"a\nb\tc\rd\x7fe": "a\uFFFDb\uFFFDc\uFFFDd\uFFFDe",
+		"a\nb\tc\rd\x7fe": "a\uFFFDb c\uFFFDd\uFFFDe",
 		"c1 \u009b2J":     "c1 \uFFFD2J",
 		"bad \xff byte":   "bad \uFFFD byte",
 		"a\u202egpj.exe":  "a\uFFFDgpj.exe",
