@@ -318,6 +318,9 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 	if err != nil {
 		_, port, _ := net.SplitHostPort(n.HTTP)
 		f.Detail, f.Fix = err.Error(), remedy(err, n.Name, port, "tcp")
+		if n.State == "dead" {
+			f.Fix = unlessOff(n.Name, f.Detail, f.Fix)
+		}
 		return []local.Finding{f}
 	}
 	var found []local.Finding
@@ -369,7 +372,19 @@ func unreached(from string, to api.ReachTo) []local.Finding {
 				Fix: remedy(errors.New(x.why), to.Name, port, x.proto)})
 		}
 	}
+	if to.Mesh != "" && to.Gossip != "" && to.UDP != "" {
+		found[0].Fix = unlessOff(to.Name, to.Mesh+to.Gossip, found[0].Fix)
+	}
 	return found
+}
+
+// unlessOff qualifies the fix for a machine that responds to nothing, which is more often off than
+// behind a firewall. A refused connection shows that it is on.
+func unlessOff(machine, failure, fix string) string {
+	if strings.Contains(failure, "refused") {
+		return fix
+	}
+	return fmt.Sprintf("Check that %s is powered on and connected. If it is:\n%s", machine, fix)
 }
 
 // large fetches an answer that needs packets of full size.

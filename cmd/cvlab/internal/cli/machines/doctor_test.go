@@ -23,6 +23,16 @@ func TestClosedWaysAreNamed(t *testing.T) {
 	}
 }
 
+func TestSilentMachineMayBeOff(t *testing.T) {
+	for gossip, want := range map[string]bool{"i/o timeout": true, "no route to host": true, "connection refused": false, "": false} {
+		fix := unreached("gpu1", api.ReachTo{Name: "gpu2", MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002",
+			Mesh: "i/o timeout", Gossip: gossip, UDP: "no packet came back: timeout"})[0].Fix
+		if strings.HasPrefix(fix, "Check that gpu2 is powered on") != want || !strings.Contains(fix, "8001/tcp") {
+			t.Errorf("with the gossip error %q, the fix is %q", gossip, fix)
+		}
+	}
+}
+
 func TestTwinNamesAreNamed(t *testing.T) {
 	s := api.ClusterStatus{Name: "lab", Health: api.Healthy, Nodes: []api.ClusterNode{{Name: "a"}, {Name: "b"}}}
 	if f := judgeCluster(s, nil); !f.OK {
