@@ -64,7 +64,7 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 				if err != nil {
 					return err
 				}
-				printResult(env.IO, d.Experiment)
+				printResult(env.IO, d.Experiment, m)
 			}
 			return showMetrics(env.IO, id, m, args[1:], asCSV)
 		}),
@@ -75,14 +75,24 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 }
 
 // printResult prints an experiment's result and its source above the table of metrics.
-func printResult(ios *term.IO, e api.Experiment) {
+func printResult(ios *term.IO, e api.Experiment, m api.Metrics) {
 	if e.Result == nil {
 		return
 	}
 	w := display.Aside(ios)
 	searchLine(&term.IO{Stdout: w}, "result", display.Result(e.Result))
 	display.PrintSource(ios, e)
+	if r := e.Result; showsEpochs(ios, m) && r.Step == r.Epoch+1 {
+		term.PrintText(w, "", fmt.Sprintf("The table counts completed epochs: the program's epoch %s ends at %s.",
+			display.Step(r.Epoch), display.Step(r.Step)))
+	}
 	fmt.Fprintln(w)
+}
+
+// showsEpochs reports whether the table labels its steps as epochs. A pipe keeps its headings.
+func showsEpochs(ios *term.IO, m api.Metrics) bool {
+	stepped := slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return !s.InEpochs })
+	return term.IsTerminal(ios.Stdout) && !stepped
 }
 
 func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bool) error {
@@ -110,7 +120,7 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 		return metricsCSV(ios, m)
 	}
 	at := "AT STEP"
-	if term.IsTerminal(ios.Stdout) && !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return !s.InEpochs }) {
+	if showsEpochs(ios, m) {
 		at = "AT EPOCH"
 	}
 	t := term.NewTable(ios.Stdout, "METRIC", "LAST", at, "MIN", "MAX", "VALUES", "BEST", at, "SPLIT", "")

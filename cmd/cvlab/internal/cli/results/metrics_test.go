@@ -48,6 +48,20 @@ func TestShowMetrics(t *testing.T) {
 	}
 }
 
+func TestEpochsFromZeroAreExplained(t *testing.T) {
+	for _, c := range []struct {
+		step           api.Number
+		inEpochs, want bool
+	}{{4, true, true}, {3, true, false}, {4, false, false}} {
+		screen := &term.Buffer{Width: 80}
+		printResult(&term.IO{Stdout: screen}, api.Experiment{Result: &api.Result{Epoch: 3, Step: c.step}},
+			api.Metrics{Series: []api.MetricSeries{{InEpochs: c.inEpochs}}})
+		if strings.Contains(screen.String(), "the program's epoch 3 ends at 4") != c.want {
+			t.Errorf("%+v:\n%s", c, screen)
+		}
+	}
+}
+
 func TestCSVHasEveryValueOfARepeatedStep(t *testing.T) {
 	var out bytes.Buffer
 	err := metricsCSV(&term.IO{Stdout: &out}, api.Metrics{Series: []api.MetricSeries{
