@@ -11,7 +11,7 @@ import (
 )
 
 // The web UI renders a message in each language exactly as the binary does, for any arguments.
-func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
+func TestPagesRenderMessagesLikeTheBinary(t *testing.T) {
 	x := newLab(t).open("/")
 	x.module("messages", `import { plain, render } from "./i18n/message"; export const say = async (language, all) => {
 		const templates = await (await fetch("/" + language + ".json")).json();
@@ -25,7 +25,7 @@ func TestPagesSayMessagesAsTheProgramDoes(t *testing.T) {
 		}
 		for i, got := range eval[[]string](x, "messages.say("+quoted(string(l))+", "+string(list)+")") {
 			if want := said[i].In(l); got != want {
-				t.Errorf("%s: the pages say %q, the program %q", said[i].AppendJSON(nil), got, want)
+				t.Errorf("%s: the web UI renders %q, want %q", said[i].AppendJSON(nil), got, want)
 			}
 		}
 	}
