@@ -85,6 +85,29 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	eventually(t, "it relies on raft again", func() bool { return !leader.probe().HasSuccessor(leader.member.leader) })
 }
 
+// A slow disk completes a write now and then, while raft still has not learned of the new leader.
+func TestSlowLeaderTransfersOnlyOnce(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	leader, followers := votingLab(t, noElectionTimer)
+	defer leader.disk.Hang()()
+	submit(t, followers[0], "while the disk hangs")
+	eventually(t, "it has a successor", func() bool { return !leader.member.IsLeader() })
+
+	leader.disk.Hang()() // lets later writes pass, but not raft's
+	watch := leader.member.raft.Log.Watch
+	if err := watch.Set([]byte("another"), []byte("write")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the disk counts as slow again", func() bool {
+		if leader.member.IsLeader() {
+			t.Fatal("it took the leadership back")
+		}
+		op, _ := watch.Oldest(0)
+		return op.Age > leader.member.guard.SlowDisk
+	})
+}
+
 func TestANodeWhoseDiskIsDeadEnds(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()

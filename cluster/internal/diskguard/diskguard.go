@@ -81,7 +81,9 @@ func (g *Guard) WatchDisk(ctx context.Context) error {
 					tried = now
 					g.passOnSlow(ctx, op)
 				}
-			default:
+			case !any || !g.Raft.Leads():
+				// A write that ended is not enough: raft may be in the next one, still unaware of
+				// its successor, and a second transfer would end that successor's term.
 				g.diskAnswers()
 			}
 			told = g.tellSlowDisk(now, told)
