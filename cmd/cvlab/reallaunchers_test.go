@@ -21,6 +21,8 @@ from accelerate import Accelerator
 a = Accelerator()
 total = int(a.reduce(torch.ones(1, device=a.device)))
 a.print("ranks", total, "of", a.num_processes, "on", os.environ["CUDA_VISIBLE_DEVICES"])
+a.wait_for_everyone()
+a.end_training()  # or Gloo's threads may abort the exit: pytorch/pytorch#179291
 `,
 	"desktop.yaml": "compute_environment: LOCAL_MACHINE\ndistributed_type: MULTI_GPU\ngpu_ids: 4,5,6,7\nmachine_rank: 0\nmixed_precision: 'no'\nnum_machines: 1\nnum_processes: 4\nuse_cpu: false\n",
 	"job.sh":       "python -m accelerate.commands.launch --config_file desktop.yaml ranks.py\n",
