@@ -57,7 +57,7 @@ export function plot(el: HTMLElement, style: Style, traces: () => readonly Trace
   return new uPlot({
     width: Math.max(el.clientWidth, 80),
     height: Math.max(el.clientHeight, 60),
-    padding: [6, 10, 0, 0],
+    padding: [6, 20, 0, 0], // half of the last label lies beyond the x axis
     legend: { show: false },
     cursor: {
       drag: { x: true, y: false, setScale: false },
