@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -43,8 +45,13 @@ type observation struct {
 const outputsEvery = 5 * time.Second
 
 // read adds the new facts. The caller holds mu.
-func (x *observation) read(ctx context.Context, files metrics.Files) {
-	if f, err := files.Open(ctx, runs.FactsFile); err == nil { // most programs report none
+func (x *observation) read(ctx context.Context, files runFiles) {
+	// Many programs report none, and Open asks every machine for a file that is missing here.
+	name := filepath.Join(string(files.dir), runs.FactsFile)
+	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if f, err := files.Open(ctx, runs.FactsFile); err == nil {
 		x.facts.Read(f, f.Size)
 		f.Close()
 	}
