@@ -205,8 +205,9 @@ func (b Report) room() raftlog.DiskState { return cmp.Or(b.Room, raftlog.DiskOK)
 
 // DiskOf returns only the disk state of a report, or "" if the report cannot be decoded.
 func DiskOf(payload []byte) raftlog.DiskState {
-	// Fast path: called for every submission.
-	if bytes.HasSuffix(payload, []byte("}")) && !bytes.Contains(payload, []byte(`"o":`)) {
+	// Fast path: called for every submission. The key of inputReport.Room is the same, but its
+	// value is a number.
+	if bytes.HasSuffix(payload, []byte("}")) && !bytes.Contains(payload, []byte(`"o":"`)) {
 		return raftlog.DiskOK
 	}
 	b, err := Decode(payload)

@@ -308,7 +308,10 @@ func TestTheStateOfADiskTravelsInTheHealthReport(t *testing.T) {
 		t.Errorf("%s is read as %+v, %v", payload, b, err)
 	}
 	// A node of an older version says nothing, and counts as one with room.
-	for text, want := range map[string]raftlog.DiskState{`{"c":3}`: raftlog.DiskOK, `{`: "", ``: ""} {
+	for text, want := range map[string]raftlog.DiskState{
+		`{"c":3}`: raftlog.DiskOK, `{`: "", ``: "",
+		`{"t":{"o":5}}`: raftlog.DiskOK, `{"o":"low","t":{"o":5}}`: raftlog.DiskLow,
+	} {
 		if got := DiskOf([]byte(text)); got != want {
 			t.Errorf("%q is read as %q, want %q", text, got, want)
 		}
