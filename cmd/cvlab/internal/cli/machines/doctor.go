@@ -234,9 +234,21 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
 	for _, n := range s.Nodes {
 		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
-		found = append(found, examineMember(ctx, o, n, !named)...)
+		for _, f := range examineMember(ctx, o, n, !named) {
+			found = append(found, suggestPower(env.IO, n, f))
+		}
 	}
 	return append(found, checked...)
+}
+
+// suggestPower qualifies the fix for an offline machine, which is more often off than behind a
+// firewall. A refused connection shows that it is on. Pipes and JSON keep the released text.
+func suggestPower(ios *term.IO, n api.ClusterNode, f local.Finding) local.Finding {
+	silent := n.State == "dead" && !f.OK && f.Fix != "" && !strings.Contains(f.Detail, "refused")
+	if silent && term.IsTerminal(ios.Stdout) && !ios.JSON {
+		f.Fix = fmt.Sprintf("Check that %s is powered on and connected. If it is:\n%s", n.Name, f.Fix)
+	}
+	return f
 }
 
 // checkMachines has the cluster run a test job on each machine.
@@ -318,9 +330,6 @@ func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, com
 	if err != nil {
 		_, port, _ := net.SplitHostPort(n.HTTP)
 		f.Detail, f.Fix = err.Error(), remedy(err, n.Name, port, "tcp")
-		if n.State == "dead" {
-			f.Fix = unlessOff(n.Name, f.Detail, f.Fix)
-		}
 		return []local.Finding{f}
 	}
 	var found []local.Finding
@@ -372,19 +381,7 @@ func unreached(from string, to api.ReachTo) []local.Finding {
 				Fix: remedy(errors.New(x.why), to.Name, port, x.proto)})
 		}
 	}
-	if to.Mesh != "" && to.Gossip != "" && to.UDP != "" {
-		found[0].Fix = unlessOff(to.Name, to.Mesh+to.Gossip, found[0].Fix)
-	}
 	return found
-}
-
-// unlessOff qualifies the fix for a machine that responds to nothing, which is more often off than
-// behind a firewall. A refused connection shows that it is on.
-func unlessOff(machine, failure, fix string) string {
-	if strings.Contains(failure, "refused") {
-		return fix
-	}
-	return fmt.Sprintf("Check that %s is powered on and connected. If it is:\n%s", machine, fix)
 }
 
 // large fetches an answer that needs packets of full size.

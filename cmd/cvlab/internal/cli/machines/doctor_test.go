@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -24,11 +26,20 @@ func TestClosedWaysAreNamed(t *testing.T) {
 }
 
 func TestSilentMachineMayBeOff(t *testing.T) {
-	for gossip, want := range map[string]bool{"i/o timeout": true, "no route to host": true, "connection refused": false, "": false} {
-		fix := unreached("gpu1", api.ReachTo{Name: "gpu2", MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002",
-			Mesh: "i/o timeout", Gossip: gossip, UDP: "no packet came back: timeout"})[0].Fix
-		if strings.HasPrefix(fix, "Check that gpu2 is powered on") != want || !strings.Contains(fix, "8001/tcp") {
-			t.Errorf("with the gossip error %q, the fix is %q", gossip, fix)
+	screen := &term.IO{Stdout: new(term.Buffer)}
+	for _, c := range []struct {
+		ios                 *term.IO
+		state, detail, want string
+	}{
+		{screen, "dead", "i/o timeout", "Check that gpu2 is powered on and connected. If it is:\nfix"},
+		{screen, "dead", "connection refused", "fix"},
+		{screen, "alive", "i/o timeout", "fix"},
+		{&term.IO{Stdout: new(strings.Builder)}, "dead", "i/o timeout", "fix"},
+		{&term.IO{Stdout: screen.Stdout, JSON: true}, "dead", "i/o timeout", "fix"},
+	} {
+		got := suggestPower(c.ios, api.ClusterNode{Name: "gpu2", State: c.state}, local.Finding{Detail: c.detail, Fix: "fix"})
+		if got.Fix != c.want {
+			t.Errorf("%s, %s: the fix is %q, want %q", c.state, c.detail, got.Fix, c.want)
 		}
 	}
 }
