@@ -234,21 +234,33 @@ func examineCluster(ctx context.Context, env *cli.Env) []local.Finding {
 	named := slices.ContainsFunc(s.Nodes, func(n api.ClusterNode) bool { return n.ClockAhead != 0 })
 	for _, n := range s.Nodes {
 		o.URL, o.Fingerprint = "https://"+n.HTTP, n.ID
-		for _, f := range examineMember(ctx, o, n, !named) {
-			found = append(found, suggestPower(env.IO, n, f))
-		}
+		found = append(found, examineMember(ctx, o, n, !named)...)
+	}
+	if env.Wording() == message.English { // pipes and JSON keep the released findings
+		found = mergeOffline(found, s.Nodes)
 	}
 	return append(found, checked...)
 }
 
-// suggestPower qualifies the fix for an offline machine, which is more often off than behind a
-// firewall. A refused connection shows that it is on. Pipes and JSON keep the released text.
-func suggestPower(ios *term.IO, n api.ClusterNode, f local.Finding) local.Finding {
-	silent := n.State == "dead" && !f.OK && f.Fix != "" && !strings.Contains(f.Detail, "refused")
-	if silent && term.IsTerminal(ios.Stdout) && !ios.JSON {
-		f.Fix = fmt.Sprintf("Check that %s is powered on and connected. If it is:\n%s", n.Name, f.Fix)
+// mergeOffline leaves one finding for an offline machine that does not respond here either. It is
+// more often off than behind a firewall, and each other machine would report all of its ports.
+func mergeOffline(found []local.Finding, nodes []api.ClusterNode) []local.Finding {
+	for _, n := range nodes {
+		// remedy suggests opening a port only if nothing responded.
+		silent := slices.IndexFunc(found, func(f local.Finding) bool {
+			return f.Check == n.Name && strings.HasPrefix(f.Fix, "On "+n.Name+": ")
+		})
+		if n.State != "dead" || silent < 0 {
+			continue
+		}
+		f := &found[silent]
+		f.Detail = "offline: " + f.Detail
+		f.Fix = fmt.Sprintf("Check that %s is powered on and connected. If it is, open this port and run cvlab doctor again.\n%s", n.Name, f.Fix)
+		found = slices.DeleteFunc(found, func(f local.Finding) bool {
+			return strings.HasPrefix(f.Detail, "cannot reach "+n.Name+" at ")
+		})
 	}
-	return f
+	return found
 }
 
 // checkMachines has the cluster run a test job on each machine.

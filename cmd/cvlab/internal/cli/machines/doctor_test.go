@@ -1,11 +1,13 @@
 package machines
 
 import (
+	"errors"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
-	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -25,22 +27,38 @@ func TestClosedWaysAreNamed(t *testing.T) {
 	}
 }
 
-func TestSilentMachineMayBeOff(t *testing.T) {
-	screen := &term.IO{Stdout: new(term.Buffer)}
+func TestOfflineMachineIsReportedOnce(t *testing.T) {
+	blocked := func(from, to string) []local.Finding {
+		return unreached(from, api.ReachTo{Name: to, MeshPort: "10.0.0.2:8001", GossipPort: "10.0.0.2:8002", Mesh: "timeout", UDP: "timeout"})
+	}
+	failed := func(cause string) []local.Finding {
+		return []local.Finding{{Check: "gpu2", Detail: cause, Fix: remedy(errors.New(cause), "gpu2", "8000", "tcp")}}
+	}
 	for _, c := range []struct {
-		ios                 *term.IO
-		state, detail, want string
+		name, state string
+		own         []local.Finding
+		merged      bool
 	}{
-		{screen, "dead", "i/o timeout", "Check that gpu2 is powered on and connected. If it is:\nfix"},
-		{screen, "dead", "connection refused", "fix"},
-		{screen, "alive", "i/o timeout", "fix"},
-		{&term.IO{Stdout: new(strings.Builder)}, "dead", "i/o timeout", "fix"},
-		{&term.IO{Stdout: screen.Stdout, JSON: true}, "dead", "i/o timeout", "fix"},
+		{"powered off", "dead", failed("i/o timeout"), true},
+		{"cvlab is stopped", "dead", failed("connection refused"), false},
+		{"only the web port is open", "dead", blocked("gpu2", "gpu1"), false},
+		{"only the web port is closed", "alive", failed("i/o timeout"), false},
 	} {
-		got := suggestPower(c.ios, api.ClusterNode{Name: "gpu2", State: c.state}, local.Finding{Detail: c.detail, Fix: "fix"})
-		if got.Fix != c.want {
-			t.Errorf("%s, %s: the fix is %q, want %q", c.state, c.detail, got.Fix, c.want)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			unrelated := blocked("gpu1", "gpu20")
+			found := slices.Concat(blocked("gpu1", "gpu2"), c.own, blocked("gpu3", "gpu2"), unrelated)
+			got := mergeOffline(slices.Clone(found), []api.ClusterNode{{Name: "gpu2", State: c.state}})
+			want := found
+			if c.merged {
+				if fix := got[0].Fix; !strings.Contains(fix, "gpu2 is powered on") || !strings.Contains(fix, "8000/tcp") {
+					t.Errorf("the fix is %q, want the power and the port", fix)
+				}
+				got, want = got[1:], unrelated
+			}
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
 	}
 }
 
