@@ -36,16 +36,16 @@ var stableSource []byte
 // Catalogue renders messages as text.
 type Catalogue struct {
 	// inner caches the text of nested messages. It is nil unless the catalog comes from ForMany.
-	inner     map[Message]string
-	language  Language
-	templates map[string]template // by code; Word values are in the area "words"
+	inner    map[Message]string
+	language Language
+	lookup   func(code string) (template, bool) // Word values are in the area "words"
 }
 
 var english = sync.OnceValue(func() *Catalogue { return read(English) })
 
 var korean = sync.OnceValue(func() *Catalogue { return read(Korean) })
 
-var stable = sync.OnceValue(func() *Catalogue { return read(Stable) })
+var stable = sync.OnceValue(readStable)
 
 func (l Language) catalogue() *Catalogue {
 	switch l {
@@ -70,11 +70,14 @@ func (l Language) ForMany() *Catalogue {
 
 // NewCatalogue returns a catalog of the given templates, keyed by code.
 func NewCatalogue(l Language, source map[string]string) *Catalogue {
-	c := &Catalogue{language: l, templates: make(map[string]template, len(source))}
+	templates := make(map[string]template, len(source))
 	for _, code := range sortedKeys(source) {
-		c.templates[code] = parse(source[code])
+		templates[code] = parse(source[code])
 	}
-	return c
+	return &Catalogue{language: l, lookup: func(code string) (template, bool) {
+		t, known := templates[code]
+		return t, known
+	}}
 }
 
 // Source returns the unparsed templates of a language, keyed by code.
@@ -88,19 +91,30 @@ func Source(l Language) (map[string]string, error) {
 	}
 	all := map[string]string{}
 	for _, e := range entries {
-		data, err := files.ReadFile(string(l) + "/" + e.Name())
+		area, err := areaSource(l, e.Name())
 		if err != nil {
-			return nil, fmt.Errorf("read catalogue: %w", err)
+			return nil, err
 		}
-		var area map[string]string
-		if err := json.Unmarshal(data, &area); err != nil {
-			return nil, fmt.Errorf("read catalogue %s/%s: %w", l, e.Name(), err)
-		}
-		for _, code := range sortedKeys(area) {
-			all[strings.TrimSuffix(e.Name(), ".json")+"."+code] = area[code]
-		}
+		maps.Copy(all, area)
 	}
 	return all, nil
+}
+
+// areaSource returns the unparsed templates of one file, keyed by code.
+func areaSource(l Language, file string) (map[string]string, error) {
+	data, err := files.ReadFile(string(l) + "/" + file)
+	if err != nil {
+		return nil, fmt.Errorf("read catalogue: %w", err)
+	}
+	var byName map[string]string
+	if err := json.Unmarshal(data, &byName); err != nil {
+		return nil, fmt.Errorf("read catalogue %s/%s: %w", l, file, err)
+	}
+	byCode := make(map[string]string, len(byName))
+	for _, name := range sortedKeys(byName) {
+		byCode[strings.TrimSuffix(file, ".json")+"."+name] = byName[name]
+	}
+	return byCode, nil
 }
 
 func stableTemplates() (map[string]string, error) {
@@ -114,12 +128,37 @@ func stableTemplates() (map[string]string, error) {
 	return all, nil
 }
 
+// read returns a catalog that parses each area on first use. Parsing all of them would double the
+// time that a command takes to start.
 func read(l Language) *Catalogue {
-	source, err := Source(l)
-	if err != nil {
-		source = nil // a test checks that the embedded files parse
+	entries, _ := files.ReadDir(string(l)) // a test checks that the embedded files parse
+	areas := map[string]func() *Catalogue{}
+	for _, e := range entries {
+		areas[strings.TrimSuffix(e.Name(), ".json")] = sync.OnceValue(func() *Catalogue {
+			source, _ := areaSource(l, e.Name())
+			return NewCatalogue(l, source)
+		})
 	}
-	return NewCatalogue(l, source)
+	return &Catalogue{language: l, lookup: func(code string) (template, bool) {
+		name, _, _ := strings.Cut(code, ".")
+		if area, known := areas[name]; known {
+			return area().lookup(code)
+		}
+		return nil, false
+	}}
+}
+
+// readStable returns the catalog of stable.json, which falls back to English.
+func readStable() *Catalogue {
+	var source map[string]string
+	_ = json.Unmarshal(stableSource, &source) // a test checks that the embedded file parses
+	released := NewCatalogue(Stable, source)
+	return &Catalogue{language: Stable, lookup: func(code string) (template, bool) {
+		if t, known := released.lookup(code); known {
+			return t, true
+		}
+		return english().lookup(code)
+	}}
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -76,7 +76,7 @@ func (c *Catalogue) Text(m Message) string {
 	if m.code == "" {
 		return m.rest
 	}
-	t, known := c.templates[m.code]
+	t, known := c.lookup(m.code)
 	if !known {
 		// The message comes from a newer binary.
 		return strings.TrimSpace(m.code + " " + strings.TrimSuffix(m.rest, "{}"))
@@ -120,7 +120,7 @@ func (c *Catalogue) text(v any, between string) string {
 		}
 		return text
 	case Word:
-		if t, known := c.templates["words."+string(v)]; known && len(t) == 1 {
+		if t, known := c.lookup("words." + string(v)); known && len(t) == 1 {
 			return t[0].text
 		}
 		return string(v)
