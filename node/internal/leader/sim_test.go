@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"container/heap"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -42,23 +41,27 @@ const (
 
 type event struct {
 	at   time.Duration
-	seq  int
 	node int // whose daemon does it; -1: nobody's, it happens
 	do   func()
 }
 
+// agenda holds the pending events, the next one last. It is short, so that inserting in order costs
+// less than a heap, which allocates for each event.
 type agenda []event
 
-func (a agenda) Len() int { return len(a) }
-func (a agenda) Less(i, j int) bool {
-	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].seq < a[j].seq
+// add schedules e after all events that are due at the same time.
+func (a *agenda) add(e event) {
+	i := len(*a)
+	for i > 0 && (*a)[i-1].at <= e.at {
+		i--
+	}
+	*a = slices.Insert(*a, i, e)
 }
-func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
-func (a *agenda) Push(x any)   { *a = append(*a, x.(event)) }
-func (a *agenda) Pop() any {
-	old := *a
-	e := old[len(old)-1]
-	*a = old[:len(old)-1]
+
+func (a *agenda) next() event {
+	last := len(*a) - 1
+	e := (*a)[last]
+	*a = (*a)[:last]
 	return e
 }
 
@@ -116,7 +119,6 @@ type sim struct {
 	rules
 	*rand.Rand
 	now     time.Duration
-	seq     int
 	agenda  agenda
 	nodes   [simNodes]*simNode
 	term    int
@@ -145,8 +147,7 @@ func (s *sim) chance(p float64) bool              { return s.Float64() < p }
 func (s *sim) name(i int) string                  { return "01234"[i : i+1] }
 
 func (s *sim) after(d time.Duration, node int, do func()) {
-	s.seq++
-	heap.Push(&s.agenda, event{s.now + d, s.seq, node, do})
+	s.agenda.add(event{s.now + d, node, do})
 }
 
 // mono is the leader's clock and since the worker's, of one machine.
@@ -185,7 +186,7 @@ func (s *sim) run() string {
 		s.after(s.upTo(simRenew), i, func() { s.renew(i) })
 	}
 	for len(s.agenda) > 0 && s.overlap == "" {
-		e := heap.Pop(&s.agenda).(event)
+		e := s.agenda.next()
 		if e.at > simLength {
 			break
 		}
