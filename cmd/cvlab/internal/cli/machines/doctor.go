@@ -324,6 +324,7 @@ func judgeCluster(s api.ClusterStatus, checked []local.Finding) local.Finding {
 // answer of many full packets.
 func examineMember(ctx context.Context, o client.Options, n api.ClusterNode, compare bool) []local.Finding {
 	f := local.Finding{Check: n.Name}
+	o.Fallback = nil // another machine's response says nothing about this one
 	c, err := client.New(o)
 	var r api.Reach
 	began := time.Now()

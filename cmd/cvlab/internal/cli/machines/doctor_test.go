@@ -2,13 +2,18 @@ package machines
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // Each blocked port is reported with the command that opens it and the machine on which to run that
@@ -59,6 +64,18 @@ func TestOfflineMachineIsReportedOnce(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})
+	}
+}
+
+func TestNoOtherMachineRespondsForTheCheckedOne(t *testing.T) {
+	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer broken.Close()
+	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
+	defer healthy.Close()
+	o := client.Options{URL: broken.URL, Fallback: []client.Address{{URL: healthy.URL}}, RetryFor: time.Second}
+	found := examineMember(t.Context(), o, api.ClusterNode{Name: "gpu2", HTTP: broken.Listener.Addr().String()}, false)
+	if len(found) != 1 || found[0].OK {
+		t.Errorf("found %+v, want one failure", found)
 	}
 }
 
