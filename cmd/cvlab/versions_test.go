@@ -22,8 +22,7 @@ const (
 	firstRelease  = "c9d313b"  // state version 1
 	secondRelease = "e41a3922" // state version 11
 	thirdRelease  = "636ba69a" // state version 17
-
-	lastRelease = thirdRelease
+	fourthRelease = "b8f37b99" // state version 18
 )
 
 // releasedBuild lets concurrent tests share one build.
