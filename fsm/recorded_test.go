@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,8 @@ import (
 )
 
 var record = flag.Bool("record", false, "record logs of the newest state version; those of released versions are never written anew")
+
+var releasedVersions = []int{fsm.Oldest, fsm.Version11, fsm.Version17, fsm.Version18}
 
 // digestEvery is the number of entries between state digests in a recorded log. Long logs use a
 // larger interval.
@@ -42,13 +45,20 @@ func TestRecordedLogs(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			if released := version == 1 || version == 11 || version == 17; !released && version != fsm.Newest {
+			if !slices.Contains(releasedVersions, version) && version != fsm.Newest {
 				needs.Slow(t)
 			}
 			t.Parallel()
 			replay(t, recordedIn(version))
 		})
 	}
+}
+
+// TestRecordedLogsOfRules applies the logs of the unit tests of release b8f37b99, with that
+// release's digests. They have commands of version 18 that recordLogs lacks, such as Transfer.
+func TestRecordedLogsOfRules(t *testing.T) {
+	t.Parallel()
+	replay(t, filepath.Join("testdata", "recorded", "18-rules.log.gz"))
 }
 
 func recordedIn(version int) string {
