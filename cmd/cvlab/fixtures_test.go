@@ -39,6 +39,7 @@ var (
 	ownVariable = regexp.MustCompile(`^((CVLAB|PET|EXAMPLE)_\w+|CUDA_(VISIBLE_DEVICES|DEVICE_ORDER)|` +
 		`MASTER_(ADDR|PORT)|PYTHON(PATH|UNBUFFERED)|GIT_OPTIONAL_LOCKS|UV_PROJECT_ENVIRONMENT|` +
 		`(MKL|NUMEXPR|OMP|OPENBLAS)_NUM_THREADS|CONDA_(DEFAULT_ENV|PREFIX|SHLVL)|WANDB_RUN_GROUP|` +
+		`BASH_ENV|SCREENDIR|SLURMD?_\w+|TMUX_TMPDIR|TORCH_EXTENSIONS_DIR|ZDOTDIR|` +
 		`HOME|LANG|LOGNAME|PATH|PWD|SHELL|SHLVL|USER|_)$`)
 	// An environment is stored as a JSON list of NAME=VALUE, or as an object.
 	envField = regexp.MustCompile(`"env":\s*[\[{]((?:\s*` + jsonString + `\s*[:,]?)*)`)
@@ -47,6 +48,8 @@ var (
 	assignment = regexp.MustCompile(`(?m)(?:^|["\x00]|\\n)([A-Z][A-Z0-9_]{3,}|[a-z]+_proxy)=[^="]`)
 	homePath   = regexp.MustCompile(`(?:^|[^\w.-]|\\[nt])(/(?:home/|Users/|root\b)[\w./-]*)`)
 	machineIDs = regexp.MustCompile(`"(?:machine_id|boot_id|boot)":\s*"([^"]+)"`)
+	// pythonPackage matches a line of the list that a run records.
+	pythonPackage = regexp.MustCompile(`(?m)^([\w.-]+)==\d`)
 	// snappyBody matches the body of a compressed log entry.
 	snappyBody = regexp.MustCompile(`"snappy":"([A-Za-z0-9+/=]+)"`)
 )
@@ -159,6 +162,11 @@ func (s *fixtureScan) text(name string, data []byte) {
 	for _, m := range homePath.FindAllSubmatch(data, -1) {
 		s.report(name, "home path %s", m[1])
 	}
+	for _, m := range pythonPackage.FindAllSubmatch(data, -1) {
+		if string(m[1]) != "example" {
+			s.report(name, "foreign package %s", m[1])
+		}
+	}
 	for _, m := range machineIDs.FindAllSubmatch(data, -1) {
 		if id := string(m[1]); id != fixtureMachineID && id != fixtureBootID {
 			s.report(name, "foreign ID %s", id)
@@ -229,6 +237,7 @@ func TestFixturesOfARealMachineAreRejected(t *testing.T) {
 		`{"env":["PATH=/bin:/home/kim/bin"]}`:                                   "home path /home/kim/bin",
 		`{"tail":"error in\n/Users/kim/x.py"}`:                                  "home path /Users/kim/x.py",
 		`{"boot_id":"4f1c"}`:                                                    "foreign ID 4f1c",
+		"# packages\nexample==1.0\nPyYAML==6.0\n":                               "foreign package PyYAML",
 	} {
 		for place, wrap := range places {
 			scan := newFixtureScan()

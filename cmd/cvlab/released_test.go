@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/root"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/ui/server"
 )
@@ -31,6 +33,13 @@ import (
 //	holds.json     the API's responses before the node was stopped
 //	openapi.json   the routes and fields
 //	commands.json  the flags of each command
+//
+// From state version 18 on, it also has:
+//
+//	export.tar.*      an export of its projects
+//	messages.txt      the codes of its messages
+//	metrics.tar.*     the output and files of runs, in every format that has metrics
+//	metricnames.json  the metrics that it read from those
 const releasedFixtures = "testdata/released"
 
 var releasedDir = flag.String("released", releasedFixtures,
@@ -41,20 +50,29 @@ type release string
 
 // forEachRelease runs test as a parallel subtest for each release.
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	forEachReleaseWith(t, "holds.json", test)
+}
+
+// forEachReleaseWith is forEachRelease for the releases that have a file which matches pattern.
+func forEachReleaseWith(t *testing.T, pattern string, test func(*testing.T, release)) {
 	t.Parallel()
 	root, err := filepath.Abs(*releasedDir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	entries, err := os.ReadDir(root)
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() })
-	if len(entries) == 0 {
-		t.Fatalf("%s has no releases: %v", root, err)
+	found, err := fs.Glob(os.DirFS(root), "*/"+pattern)
+	if len(found) == 0 {
+		optional := pattern != "holds.json" && *releasedDir != releasedFixtures
+		if optional {
+			t.Skipf("no release in %s has %s", root, pattern)
+		}
+		t.Fatalf("no release in %s has %s: %v", root, pattern, err)
 	}
-	for _, e := range entries {
-		t.Run(e.Name(), func(t *testing.T) {
+	for _, file := range found {
+		name := filepath.Dir(file)
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, release(filepath.Join(root, e.Name())))
+			test(t, release(filepath.Join(root, name)))
 		})
 	}
 }
@@ -88,17 +106,23 @@ func decodeJSON[T any](t testing.TB, data []byte) (v T) {
 	return v
 }
 
-// unpack returns a stopped machine whose data directory is the release's NAME.tar.*.
-func (r release) unpack(t *testing.T, name string) *machine {
+// extract unpacks the release's NAME.tar.* into dir.
+func (r release) extract(t *testing.T, name, dir string) {
 	t.Helper()
 	archives, err := filepath.Glob(r.path(name + ".tar.*"))
 	if len(archives) != 1 {
 		t.Fatalf("want one %s, found %v (%v)", r.path(name+".tar.*"), archives, err)
 	}
+	execute(t, dir, "tar", "-xf", archives[0])
+}
+
+// unpack returns a stopped machine whose data directory is the release's NAME.tar.*.
+func (r release) unpack(t *testing.T, name string) *machine {
+	t.Helper()
 	l := &lab{t: t, dir: t.TempDir()}
 	t.Cleanup(l.end)
 	m := l.machine("lab-0", "--sim-gpus", "2")
-	execute(t, l.dir, "tar", "-xf", archives[0])
+	r.extract(t, name, l.dir)
 	l.must(os.Rename(filepath.Join(l.dir, "data"), m.Dir))
 	return m
 }
@@ -168,6 +192,21 @@ func TestReleasedCommandsStay(t *testing.T) {
 				if c.Flag(f) == nil {
 					t.Errorf("cvlab %s has lost --%s", name, f)
 				}
+			}
+		}
+	})
+}
+
+// Stored messages are codes, and show as such if the catalog lacks their text.
+func TestReleasedMessageCodesStay(t *testing.T) {
+	forEachReleaseWith(t, "messages.txt", func(t *testing.T, r release) {
+		catalog, err := message.Source(message.English)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for code := range strings.FieldsSeq(string(r.read(t, "messages.txt"))) {
+			if catalog[code] == "" {
+				t.Errorf("the message %s is gone", code)
 			}
 		}
 	})
@@ -247,6 +286,15 @@ type holds struct {
 	Datasets    map[string]any    `json:"datasets"`
 	Contents    map[string]string `json:"contents"` // files in hex, by URL path
 	Attempts    []attemptFiles    `json:"attempts"`
+	Curves      map[uint64]string `json:"curves"` // as CSV, by experiment
+
+	Prometheus map[string]prometheusFamily `json:"prometheus"` // by name
+}
+
+// prometheusFamily describes a metric of /metrics.
+type prometheusFamily struct {
+	Type   string   `json:"type"`
+	Labels []string `json:"labels"`
 }
 
 func (r release) holds(t testing.TB) (h holds) {
@@ -273,6 +321,9 @@ func (r release) compare(m *machine, files bool) {
 		if e["paused"] != nil {
 			delete(e, "waited_seconds") // still growing
 		}
+		if !files {
+			deleteFields(e["result"], "text") // a line of the log
+		}
 		m.holds("experiment "+id, e, m.ask("/api/queue/"+id))
 	}
 	m.holds("projects", want.Projects, m.ask("/api/projects"))
@@ -288,9 +339,10 @@ func (r release) compare(m *machine, files bool) {
 	if want.Datasets != nil {
 		// These depend on who asks, on this disk and on the originals, which a data directory does
 		// not contain. TestReleasedRunsContinue checks that the content is usable.
-		deleteFields(want.Datasets, "ref", "machines", "holders", "problem")
+		deleteFields(want.Datasets, "ref", "machines", "holders", "problem", "boot_id")
 		m.holds("datasets", want.Datasets, m.ask("/api/datasets"))
 	}
+	m.wantPrometheus(want.Prometheus)
 	r.compareRecords(m)
 	if !files {
 		return
@@ -303,9 +355,35 @@ func (r release) compare(m *machine, files bool) {
 	for _, attempt := range want.Attempts {
 		m.wantFiles(attempt)
 	}
+	for id, curves := range want.Curves {
+		m.wantCurves(id, curves)
+	}
 	for id, text := range want.Log {
 		if got := m.must("logs", id); !strings.Contains(got, strings.TrimSpace(text)) {
 			t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
+		}
+	}
+}
+
+// wantPrometheus checks that m exports these metrics, and that their samples have these labels.
+func (m *machine) wantPrometheus(families map[string]prometheusFamily) {
+	t := m.lab.t
+	t.Helper()
+	text := string(m.fetch("/metrics"))
+	for name, family := range families {
+		if !strings.Contains(text, "# TYPE "+name+" "+family.Type+"\n") {
+			t.Errorf("/metrics has lost the %s %s", family.Type, name)
+		}
+		for line := range strings.Lines(text) {
+			fields := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune("{,= ", r) })
+			if fields[0] != name {
+				continue
+			}
+			for _, label := range family.Labels {
+				if !slices.Contains(fields, label) {
+					t.Errorf("/metrics has lost the label %s in %s", label, line)
+				}
+			}
 		}
 	}
 }

@@ -20,6 +20,9 @@ import (
 // These tests continue the runs that testdata/releasedruns.py made. They use only the commands and
 // the API, so that they hold for any storage format.
 
+// versionsWithRuns lists the state versions whose fixtures have those runs.
+var versionsWithRuns = []int{fsm.Version17, fsm.Version18}
+
 // attemptFiles describes files that an attempt left.
 type attemptFiles struct {
 	Experiment uint64            `json:"experiment"`
@@ -65,14 +68,15 @@ func (m *machine) wantFiles(want attemptFiles) {
 }
 
 // startInPlace starts a node on the release's NAME.tar.*, in namespaces where the data directory
-// and the original dataset have their recorded paths. The environment's directory is missing.
+// and the original datasets have their recorded paths. The environment's directory is missing.
 func (r release) startInPlace(t *testing.T, name string) *machine {
 	t.Helper()
 	needs.Root(t)
 	const enter = `set -e; cd "$0"
 		mount -t tmpfs none /var/lib; mkdir /var/lib/cvlab; mount -c --bind . /var/lib/cvlab
-		mount -t tmpfs none /srv; mkdir -p /srv/original/train
+		mount -t tmpfs none /srv; mkdir -p /srv/original/train /srv/revised/train
 		echo original sample > /srv/original/train/1.txt
+		echo revised sample > /srv/revised/train/1.txt
 		cd /; "$@"`
 	m := r.unpack(t, name)
 	m.wrapper = []string{needs.Program(t, "unshare", "util-linux"),
@@ -97,20 +101,25 @@ func (m *machine) wantCompleted(name string, attempt int, output string) {
 func TestReleasedRunsContinue(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
-	// During a rolling upgrade, the current binary runs at the release's state version.
-	for _, version := range slices.Compact([]int{17, fsm.Newest}) {
-		t.Run(fmt.Sprint(version), func(t *testing.T) {
-			t.Parallel()
-			r := releaseOf(t, "17")
-			m := r.startInPlace(t, "data")
-			if version == fsm.Newest {
-				m.raiseVersion()
-			}
-			m.continueReleasedRuns()
-			for _, attempt := range r.holds(t).Attempts {
-				m.wantFiles(attempt)
-			}
-		})
+	for _, released := range versionsWithRuns {
+		// During a rolling upgrade, the current binary runs at the release's state version.
+		for _, version := range slices.Compact([]int{released, fsm.Newest}) {
+			t.Run(fmt.Sprint(released, " at ", version), func(t *testing.T) {
+				t.Parallel()
+				r := releaseOf(t, fmt.Sprint(released))
+				m := r.startInPlace(t, "data")
+				if version == fsm.Newest {
+					m.raiseVersion()
+				}
+				m.continueReleasedRuns()
+				if released >= fsm.Version18 {
+					m.continueRunsOfVersion18()
+				}
+				for _, attempt := range r.holds(t).Attempts {
+					m.wantFiles(attempt)
+				}
+			})
+		}
 	}
 }
 
@@ -141,11 +150,38 @@ func (m *machine) continueReleasedRuns() {
 	m.wantCompleted("inputs-again", 1, inputs)
 }
 
+// continueRunsOfVersion18 continues the runs that testdata/releasedresults.py made.
+func (m *machine) continueRunsOfVersion18() {
+	m.must("retry", "unfinished-curve")
+	m.must("release", "dataset-replaced")
+	m.wantCompleted("dataset-replaced", 1, "revised sample\n")
+
+	// The stored --on-resume finds the release's checkpoint, and the curve spans both binaries.
+	m.wantCompleted("unfinished-curve", 3, "Epoch 9/9 loss: 0.1 val_acc: 0.95\n")
+	curve := "step,val_acc\n"
+	for epoch := 1; epoch <= 9; epoch++ {
+		curve += fmt.Sprintf("%d,0.%[1]d5\n", epoch)
+	}
+	run := decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", "unfinished-curve", "--json")))
+	m.wantCurves(run.ID, curve)
+
+	// The stored rule reads the output of a new run.
+	m.must("rerun", "ruled", "--name", "ruled-again")
+	m.wantCompleted("ruled-again", 1, "Round 2 reached 0.75\n")
+	run = decodeJSON[api.Detail](m.lab.t, []byte(m.must("show", "ruled-again", "--json")))
+	m.wantCurves(run.ID, "step,val/quality\n1,0.25\n2,0.75\n")
+}
+
 // The release died together with a job that was overwriting epoch 1, so it never examined the final
 // directory.
 func TestReleasedRestorePointSurvivesAPowerCut(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
-	m := releaseOf(t, "17").startInPlace(t, "killed")
-	m.wantCompleted("power-cut", 2, "loaded epoch 1\n")
+	for _, released := range versionsWithRuns {
+		t.Run(fmt.Sprint(released), func(t *testing.T) {
+			t.Parallel()
+			m := releaseOf(t, fmt.Sprint(released)).startInPlace(t, "killed")
+			m.wantCompleted("power-cut", 2, "loaded epoch 1\n")
+		})
+	}
 }

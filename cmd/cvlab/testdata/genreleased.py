@@ -7,7 +7,8 @@ Usage, as root in a full clone:
 
 The release of that state version is built from git history, unless --program names a build of it.
 It runs with an empty environment in namespaces that have a fixed host name, machine ID, boot ID,
-MAC address, user database and file system layout, so the fixtures do not describe this machine.
+MAC address, user database, Python packages and file system layout, so the fixtures do not describe
+this machine.
 """
 
 import argparse
@@ -17,6 +18,7 @@ import http.server
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -27,6 +29,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import releasedmetrics
+import releasedresults
 import releasedruns
 from releasednode import (
     DATA,
@@ -44,7 +48,7 @@ from releasednode import (
 )
 
 # The commit of each release, by its state version.
-RELEASES = {1: "c9d313b", 11: "e41a3922", 17: "636ba69a"}
+RELEASES = {1: "c9d313b", 11: "e41a3922", 17: "636ba69a", 18: "b8f37b99"}
 
 # fixtures_test.go checks the two IDs.
 MACHINE_ID = "0123456789abcdef0123456789abcdef"
@@ -55,6 +59,7 @@ FILES = {
     "/etc/hosts": f"127.0.0.1 localhost {HOST}",
     "/etc/passwd": "root:x:0:0::/var/empty:/bin/sh",
     "/etc/group": "root:x:0:",
+    "/usr/lib/python3/dist-packages/example-1.0.dist-info/METADATA": "Name: example\nVersion: 1.0",
     "/sys/class/net/eth0/address": "02:00:00:00:00:01",
     "/sys/class/net/eth0/device": "",
     "/sys/class/dmi/id/product_uuid": "00000000-0000-4000-8000-000000000002",
@@ -86,13 +91,20 @@ def write_json(path: Path, value: Any) -> None:
     write(path, json.dumps(value, indent=1, ensure_ascii=False))
 
 
-def build(commit: str, scratch: Path) -> Path:
+def check_out(commit: str, source: Path) -> None:
     root = run("git", "rev-parse", "--show-toplevel", cwd=Path(__file__).parent).strip()
-    source, program = scratch / "source", scratch / "cvlab"
     run("git", "clone", "--quiet", "--shared", "--no-checkout", root, source)
     run("git", "checkout", "--quiet", commit, cwd=source)
+
+
+def build(source: Path, program: Path) -> Path:
     run("go", "build", "-trimpath", "-o", program, "./cmd/cvlab", cwd=source)
     return program
+
+
+def message_codes(source: Path) -> list[str]:
+    areas = sorted((source / "fsm/message/en").glob("*.json"))
+    return [f"{area.stem}.{name}" for area in areas for name in json.loads(area.read_bytes())]
 
 
 def assume_identity(program: Path, out: Path) -> Path:
@@ -105,6 +117,8 @@ def assume_identity(program: Path, out: Path) -> Path:
     for path in ("/var", "/tmp", "/run", "/home", "/root", "/srv", "/usr/local", "/sys", "/etc"):
         run("mount", "-n", "-t", "tmpfs", "-o", "size=100g,mode=755", "none", path)
     os.chmod("/tmp", 0o1777)
+    for packages in Path("/usr/lib").glob("python3*/*-packages"):  # a run records their list
+        run("mount", "-n", "-t", "tmpfs", "none", packages)
     for path, text in FILES.items():
         write(path, text)
     for path, text in PROC_FILES.items():
@@ -215,6 +229,10 @@ def history_of_version_11() -> list[str]:
     return ["/api/" + route for route in routes.split()]
 
 
+def with_files(experiments: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [e for e in experiments if e["attempts"] and not e.get("files_deleted")]
+
+
 def responses(routes: list[str]) -> dict[str, Any]:
     total = sum(api("/api/queue")["counts"].values())
     experiments = [api(f"/api/queue/{i + 1}") for i in range(total)]
@@ -222,7 +240,7 @@ def responses(routes: list[str]) -> dict[str, Any]:
         "experiments": experiments,
         "projects": api("/api/projects"),
         "users": api("/api/users"),
-        "log": {e["id"]: cvlab("logs", str(e["id"])) for e in experiments if e["attempts"]},
+        "log": {e["id"]: cvlab("logs", str(e["id"])) for e in with_files(experiments)},
         "metrics": api("/api/queue/1/metrics"),
         "files": api("/api/queue/1/files"),
         "more": {route: api(route) for route in routes},
@@ -248,7 +266,7 @@ def commands(path: tuple[str, ...] = ()) -> dict[str, list[str]]:
     return found
 
 
-def pack(archive: Path) -> None:
+def pack(archive: Path, directory: Path = DATA, name: str = "data") -> None:
     def keep(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
         return None if member.name == "data/reserve" else member  # 128 MiB of padding
 
@@ -256,10 +274,23 @@ def pack(archive: Path) -> None:
         gzip.GzipFile(archive, "wb", mtime=0) as file,
         tarfile.open(fileobj=file, mode="w", format=tarfile.PAX_FORMAT) as tar,
     ):
-        tar.add(DATA, "data", filter=keep)
+        tar.add(directory, name, filter=keep)
+
+
+def record_metric_names(out: Path) -> None:
+    """Uses a new cluster, so that the many runs stay out of the other fixtures."""
+    node = start_node()
+    write_json(out / "metricnames.json", releasedmetrics.record_names())
+    pack(out / "metrics.tar.gz", releasedmetrics.INPUTS, "metrics")
+    node.send_signal(signal.SIGTERM)
+    node.wait()
+    shutil.rmtree(DATA)
+    DATA.mkdir()
 
 
 def generate(version: int, out: Path) -> None:
+    if version >= 18:
+        record_metric_names(out)
     node = start_node()
     history_of_version_1()
     routes: list[str] = []
@@ -274,6 +305,8 @@ def generate(version: int, out: Path) -> None:
         pack(out / "killed.tar.gz")
         node = start_node()
         api(f"/api/queue/{last}")
+    if version >= 18:  # first, because the history of version 17 leaves the node drained
+        releasedresults.history_of_version_18()
     if version >= 17:
         routes += releasedruns.history_of_version_17()
     # Copying files to the archive and measuring them continue for a while after a run has ended.
@@ -283,9 +316,14 @@ def generate(version: int, out: Path) -> None:
         holds["datasets"] = api("/api/datasets")
         holds["attempts"] = [
             releasedruns.attempt_files(e["id"], a["number"])
-            for e in holds["experiments"]
+            for e in with_files(holds["experiments"])
             for a in e["attempts"]
         ]
+    if version >= 18:
+        holds["curves"] = releasedresults.curves(with_files(holds["experiments"]))
+        holds["prometheus"] = releasedresults.prometheus_families()
+        releasedresults.export()
+        pack(out / "export.tar.gz", releasedresults.EXPORT, "export")
     write_json(out / "holds.json", holds)
     cvlab("backup", str(WORK / "state.backup"))
     (out / "state.backup").write_bytes((WORK / "state.backup").read_bytes())
@@ -313,7 +351,11 @@ def main() -> None:
         return
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as scratch:
-        program = args.program or build(RELEASES[args.version], Path(scratch))
+        source = Path(scratch, "source")
+        check_out(RELEASES[args.version], source)
+        if args.version >= 18:
+            write(out / "messages.txt", "\n".join(message_codes(source)))
+        program = args.program or build(source, Path(scratch, "cvlab"))
         unshare = ["unshare", "--mount", "--uts", "--net", "--ipc", "--pid", "--mount-proc"]
         unshare += ["--kill-child", "/usr/bin/python3", "-B", str(script), str(args.version)]
         unshare += ["--program", str(program.resolve())]

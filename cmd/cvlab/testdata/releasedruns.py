@@ -31,8 +31,8 @@ PEER_DATA = "/var/lib/cvlab-peer"
 
 # Each argument is the script of one attempt. Later attempts only report what they have found.
 TRAIN = r"""set -e
-# A pickle, whose truncation is provable, of more than one chunk.
-state() { printf '\200\004B\300\047\011\000'; yes "epoch $1" | head -c 600000; printf .; }
+# A pickled tuple, whose truncation is provable, of more than one chunk.
+state() { printf '\200\004(B\300\047\011\000'; yes "epoch $1" | head -c 600000; printf t.; }
 load() {
     for epoch in 1 2 3; do
         if state $epoch | cmp -s - "$1"; then echo "epoch $epoch"; return; fi
@@ -63,8 +63,8 @@ else
 fi"""
 
 
-def add(name: str, *args: str, **env: str) -> int:
-    added = cvlab("run", "--json", "--project", "files", "--name", name, *args, **env)
+def add(name: str, *args: str, project: str = "files", **env: str) -> int:
+    added = cvlab("run", "--json", "--project", project, "--name", name, *args, **env)
     return json.loads(added)["experiments"][0]["id"]
 
 
@@ -92,6 +92,12 @@ def failed_runs(prefix: str) -> None:
         train(prefix + "published", "publish 1; sleep 3; publish 2; sleep 3; exit 1"),
     ):
         wait_for_status(experiment, "failed")
+
+
+def clear_strikes() -> None:
+    """Keeps the failed runs from being requeued when another machine appears."""
+    cvlab("drain", HOST, "--yes")
+    cvlab("resume", HOST)
 
 
 def add_dataset(name: str, node: str) -> None:
@@ -163,9 +169,7 @@ def history_of_version_17() -> list[str]:
     write(WORK / "trainer/train.sh", TRAIN)
     lose_a_machine()
     failed_runs("")
-    # Clears the strikes, for which the failed runs would be requeued when another machine appears.
-    cvlab("drain", HOST, "--yes")
-    cvlab("resume", HOST)
+    clear_strikes()
     add_dataset("original", HOST)
     snapshot_an_environment()
     pause_a_run()

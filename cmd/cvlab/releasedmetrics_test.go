@@ -1,0 +1,116 @@
+package main
+
+import (
+	"encoding/csv"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// metricNames is what a release read from one run. Each name has its last value, which shows that
+// the name still refers to the same measurement.
+type metricNames struct {
+	Curves  map[string]float64 `json:"curves"`
+	Summary map[string]float64 `json:"summary"` // the field "metrics" of the run
+}
+
+// replayInputs writes the files in the directory $0 to the run directory, and prints its "output".
+const replayInputs = `cp -R "$0"/. "$CVLAB_RUN_DIR"; cd "$CVLAB_RUN_DIR"
+	touch output; cat output; rm output`
+
+// Goals, reports and scripts refer to metrics by name, so every name that a release read must keep
+// working for the same input. New names are allowed. The list is the release's: never edit it.
+func TestReleasedMetricNamesStay(t *testing.T) {
+	needs.Slow(t)
+	forEachReleaseWith(t, "metricnames.json", func(t *testing.T, r release) {
+		l := newLab(t, 1, "--cpu-slots", "8")
+		m := l.machines[0]
+		r.extract(t, "metrics", l.dir)
+		released := decodeJSON[map[string]metricNames](t, r.read(t, "metricnames.json"))
+		inputs := slices.Sorted(maps.Keys(released))
+		ids := map[string]uint64{}
+		for _, input := range inputs {
+			command := []string{"sh", "-ec", replayInputs, filepath.Join(l.dir, "metrics", input)}
+			ids[input] = l.submit(m, api.AddRequest{Command: command, Project: input, Device: "cpu"})
+		}
+		for _, input := range inputs {
+			l.waitStatus(m, ids[input], fsm.Completed)
+			m.wantMetricNames(input, ids[input], released[input])
+		}
+	})
+}
+
+func (m *machine) wantMetricNames(input string, id uint64, want metricNames) {
+	l, t := m.lab, m.lab.t
+	t.Helper()
+	all, err := m.client().Metrics(t.Context(), id, 0, 0)
+	l.must(err)
+	var current []string
+	for _, s := range all.Series {
+		current = append(current, s.Key)
+	}
+
+	// A renamed curve passes if the server resolves its former name.
+	for name, last := range want.Curves {
+		got, err := m.client().Metrics(t.Context(), id, 0, 0, name)
+		l.must(err)
+		i := slices.IndexFunc(got.Series, func(s api.MetricSeries) bool { return s.Key == name })
+		if i < 0 {
+			t.Errorf("%s: the curve %q is gone; the run has %q", input, name, current)
+		} else if now := float64(got.Series[i].Last); now != last {
+			t.Errorf("%s: the curve %q ends at %v, ended at %v", input, name, now, last)
+		}
+	}
+
+	// Saved copies of the Python client look up the exact name in the run's record.
+	var summary map[string]api.Value
+	l.eventually(time.Minute, "the metrics of "+input, func() bool {
+		summary = l.get(m, id).Metrics
+		return len(summary) > 0 || len(current) == 0
+	})
+	for name, last := range want.Summary {
+		if got, ok := summary[name]; !ok {
+			t.Errorf("%s: the record lacks %q; the run has %q", input, name, current)
+		} else if now := float64(got.Last); now != last {
+			t.Errorf("%s: the record has %q at %v, had it at %v", input, name, now, last)
+		}
+	}
+}
+
+// wantCurves checks that an experiment has the curves of a CSV text. It may have others too.
+func (m *machine) wantCurves(id uint64, text string) {
+	t := m.lab.t
+	t.Helper()
+	want := parseCurves(t, text)
+	args := append([]string{"metrics", "--csv", word(id), "--"}, slices.Sorted(maps.Keys(want))...)
+	if diff := cmp.Diff(want, parseCurves(t, m.must(args...))); diff != "" {
+		t.Errorf("the curves of experiment %d differ (-want +got):\n%s", id, diff)
+	}
+}
+
+// parseCurves returns the points in the output of "metrics --csv" as STEP=VALUE, by name.
+func parseCurves(t testing.TB, text string) map[string][]string {
+	t.Helper()
+	rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+	if len(rows) < 2 {
+		t.Fatalf("%q has no curves: %v", text, err)
+	}
+	curves := map[string][]string{}
+	for _, row := range rows[1:] {
+		for i := 1; i < len(row); i++ {
+			if name := rows[0][i]; row[i] != "" {
+				curves[name] = append(curves[name], row[0]+"="+row[i])
+			}
+		}
+	}
+	return curves
+}
