@@ -209,7 +209,6 @@ var withoutTranscript = map[string][]string{
 		"completion", "completion bash", "completion fish", "completion powershell",
 		"completion zsh", "doctor", "example", "openapi", "stack",
 	},
-	"is newer than the last release":      {"project export", "storage"},
 	"prints nothing":                      {"ckpt done"},
 	"needs a receiver on another machine": {"notify test"},
 	"sets up or repairs a machine": {
