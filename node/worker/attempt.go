@@ -255,7 +255,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	}
 	how = w.orRefusal(ctx, token, exit, w.orReboot(token, t, exit, w.orBrokenKit(ctx, token, how, tail)))
 	how = w.judgeRestart(ctx, token, t, exit, how)
-	how = how.WithRemarks(w.preparer.Remarks(t.about.experiment, t.about.number), tail)
+	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
 	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk
 	w.report(ctx, token, how)
 }

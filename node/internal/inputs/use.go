@@ -41,6 +41,15 @@ func (o *Originals) Intact(ctx context.Context, tree string) bool {
 	return err == nil && info.Original != "" && o.awaitCheck(ctx, id, false) == nil
 }
 
+// EqualFiles returns the local files that equal a tree's. files maps its paths to local ones.
+func (o *Originals) EqualFiles(ctx context.Context, tree string, files map[string]string) ([]string, error) {
+	id, err := trees.ParseID(tree)
+	if err != nil {
+		return nil, err
+	}
+	return o.cache.EqualFiles(ctx, id, files)
+}
+
 // View returns the view of a lease, and gives up an original that turns out to have changed.
 // progress may be nil.
 func (o *Originals) View(ctx context.Context, lease *trees.Lease, opts trees.ViewOptions, progress func()) (*trees.View, error) {

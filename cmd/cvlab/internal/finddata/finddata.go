@@ -277,7 +277,7 @@ func (f *finder) unprovided(d directory) []string {
 	return nil
 }
 
-// standsFor reports whether a dataset may replace a local directory in it. It must not discard the
+// standsFor reports whether a dataset may replace a local directory in it. It must not divert the
 // command's output or hide newer code, and another user's version must not hide any change.
 func (f *finder) standsFor(d *Dataset, local string) bool {
 	for name := range f.shipped {

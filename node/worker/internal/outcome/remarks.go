@@ -36,9 +36,9 @@ func (o Outcome) WithRemarks(r Remarks, tail []byte) Outcome {
 			advice = slices.Concat(advice, []message.Message{o.Message})
 		}
 		o.Message = message.New("layer.warning", "problem", message.All(advice))
-	case o.Class == fsm.ClassUserError && o.Message.IsZero():
+	case o.Message.IsZero():
 		o.Message = message.All(advice)
-	case o.Class == fsm.ClassUserError:
+	default:
 		o.Message = message.New("layer.advised", "reason", o.Message, "advice", message.All(advice))
 	}
 	return o

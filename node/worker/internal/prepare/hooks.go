@@ -10,6 +10,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -100,10 +102,33 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.dropAccess(ctx, token, e.RunDir)
 }
 
-// DropState removes the state directories of an attempt that is not running.
+// leftWrites returns the directory with an ended attempt's writes to datasets, if Cleanup has not
+// moved all of them to its results.
+func (p *Preparer) leftWrites(experiment uint64, attempt int) string {
+	if dir := p.Dirs.StateDir(experiment, attempt, (*datasets.Hook)(nil).Name()); datasets.HasWrites(dir) {
+		return dir
+	}
+	return ""
+}
+
+// FinalRemarks returns the remarks on an attempt after its Cleanup. It needs no record of a failed
+// one, because the usual cause is a full disk.
+func (p *Preparer) FinalRemarks(experiment uint64, attempt int) outcome.Remarks {
+	r := p.Remarks(experiment, attempt)
+	if dir := p.leftWrites(experiment, attempt); dir != "" {
+		r.Changes = slices.Insert(r.Changes, 0, message.New("layer.left", "node", p.NodeName, "path", dir))
+	}
+	return r
+}
+
+// DropState removes the state directories of an attempt that is not running. They stay if they have
+// the only copy of what it has written into a dataset.
 func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int) {
 	dir := workdir.State(p.Dirs.RunDir(experiment, attempt))
 	layer.Unmount(dir)
+	if p.leftWrites(experiment, attempt) != "" {
+		return
+	}
 	if err := rmtree.Remove(dir); err != nil {
 		p.Logger.WarnContext(ctx, "failed to remove the state of an attempt", "experiment", experiment, "attempt", attempt, "error", err)
 	}

@@ -205,7 +205,7 @@ func placeLocalData(v fsm.View, user string, s *fsm.Spec) (warnings []api.Proble
 	}
 	for _, dir := range s.LocalData {
 		inPlace := message.New("input.local_registered", "path", dir)
-		if _, err := spec.ParseDataset("data=" + dir); err != nil || writesTo(s, dir) { // a dataset would discard the output
+		if _, err := spec.ParseDataset("data=" + dir); err != nil || writesTo(s, dir) { // a dataset would divert the output
 			warnings = append(warnings, api.NewProblem("", inPlace))
 			continue
 		}

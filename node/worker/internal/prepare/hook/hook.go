@@ -128,6 +128,8 @@ type Trees interface {
 	View(ctx context.Context, l *trees.Lease, o trees.ViewOptions, progress func()) (*trees.View, error)
 	// Intact reports whether this machine has an unchanged original of a tree.
 	Intact(ctx context.Context, tree string) bool
+	// EqualFiles returns the local files that equal a tree's. files maps its paths to local ones.
+	EqualFiles(ctx context.Context, tree string, files map[string]string) ([]string, error)
 }
 
 const remarksNote = layout.OwnPrefix + "-remarks.json"

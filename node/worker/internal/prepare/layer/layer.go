@@ -165,27 +165,3 @@ func (l *Layer) Hides(name string) bool {
 	info, err := os.Lstat(filepath.Join(l.Parts[0].Patch, name))
 	return errors.Is(err, unix.ENOTDIR) || err == nil && info.Mode()&fs.ModeCharDevice != 0
 }
-
-// Written calls visit for each file that an ended job has written to the layer whose directory is
-// dir. name is the file's path in the tree.
-func Written(dir string, visit func(file, name string, size int64) error) (err error) {
-	parts, _ := os.ReadDir(dir) // the job may have had no layer
-	for _, part := range parts {
-		at, _ := os.ReadFile(filepath.Join(dir, part.Name(), pathFile)) // lost only in a power cut
-		upper := filepath.Join(dir, part.Name(), executor.LayerUpper)
-		err = errors.Join(err, filepath.WalkDir(upper, func(file string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() {
-				return err
-			}
-			if _, err := unix.Lgetxattr(file, "trusted.overlay.metacopy", nil); err == nil {
-				return nil // only its attributes have changed
-			}
-			info, err := d.Info()
-			if err != nil {
-				return err
-			}
-			return visit(file, path.Join(string(at), file[len(upper)+1:]), info.Size())
-		}))
-	}
-	return err
-}

@@ -1,0 +1,68 @@
+package trees
+
+import (
+	"context"
+	"os"
+	"path"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
+)
+
+// EqualFiles returns the local files that have the content of a tree's entry. files maps paths in
+// the tree to local files. It reads only those and the manifest, so a file server cannot delay it.
+func (c *Cache) EqualFiles(ctx context.Context, id ID, files map[string]string) (same []string, err error) {
+	f, err := c.Manifest(id)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, _, err := newDecoder(f)
+	if err != nil {
+		return nil, err
+	}
+	buf := make([]byte, PieceSize)
+	for e := new(entry); entries.next(e); {
+		switch file, listed := files[e.path]; {
+		case !listed:
+		case e.isFile() && e.hasContentOf(ctx, file, buf), e.typ == typeLink && e.hasTargetOf(file):
+			same = append(same, file)
+		}
+	}
+	return same, entries.err
+}
+
+// hasContentOf reports false if it cannot read the file.
+func (e *entry) hasContentOf(ctx context.Context, file string, buf []byte) bool {
+	fd, err := openAt(unix.AT_FDCWD, file, readFlags|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return false
+	}
+	defer closeFD(fd)
+	var st unix.Stat_t
+	if fstat(fd, &st) != nil || st.Size != e.size {
+		return false
+	}
+	for i := range blockCount(e.size) {
+		offset, digest := int64(i)*PieceSize, e.digest
+		if e.isLarge() {
+			digest = e.block(i)
+		}
+		block := buf[:min(PieceSize, e.size-offset)]
+		if ctx.Err() != nil || readFull(fd, block, offset) != nil || store.Sum(block) != digest {
+			return false
+		}
+	}
+	return true
+}
+
+// hasTargetOf also accepts the absolute form, which a link gets when only a part of its tree is
+// mounted.
+func (e *entry) hasTargetOf(link string) bool {
+	target, err := os.Readlink(link)
+	inTree := path.Join("/", path.Dir(e.path), e.target)
+	isAbsoluteForm := path.IsAbs(target) && strings.HasSuffix(target, strings.TrimSuffix(inTree, "/"))
+	return err == nil && (target == e.target || isAbsoluteForm)
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// keepsWrites checks that no file that a run writes into a dataset is lost, whatever its name and
+// however the run ends.
+func (l viewLab) keepsWrites() {
+	l.sh(`mkdir -p ~/shots/train; cd ~/shots; for name in opened changed swapped; do echo $name >$name; done
+echo SWAPPED >train/other; ln -s ../opened train/up`)
+	l.register("shots", "")
+	for _, machine := range []string{"m1", "m2"} {
+		l.keepsEveryKindOfFile(machine)
+	}
+	l.keepsWritesOfACancelledRun()
+	l.namesWritesThatItCannotMove()
+
+	id := l.first(l.sh(`run --device m2 --dataset shots -- sh -ec 'cd data/shots; touch data.lock; echo x >labels.cache'`))
+	l.waitStatus(l.machines[0], id, fsm.Completed)
+	if warning := l.get(l.machines[0], id).Warning; warning != "" {
+		l.t.Errorf("a lock and a cache cause the warning %q", warning)
+	}
+	l.wantWrites(id, "data.lock", "labels.cache")
+}
+
+// wantWrites checks the complete list of what a run has kept of the dataset shots.
+func (l viewLab) wantWrites(id uint64, want ...string) {
+	l.t.Helper()
+	var got []string
+	for _, match := range regexp.MustCompile(`(?m)^dataset-writes-1/shots/(\S+)`).FindAllStringSubmatch(l.sh("cvlab files "+word(id)), -1) {
+		got = append(got, match[1])
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		l.t.Errorf("run %d has kept %q, want %q", id, got, want)
+	}
+}
+
+func (l viewLab) keepsEveryKindOfFile(machine string) {
+	// Mounting train by itself replaces its link, and opening a file copies it. Neither is a write.
+	id := l.first(l.sh(`run --device ` + machine + ` --dataset shots --dataset shots:train=/cvlab-test/train -- sh -ec 'cd data/shots
+: >>opened; echo more >>changed; cp -p train/other swapped
+mkdir model cached; echo {} >model/config.json; : >model/DONE; chmod 555 model
+echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train/1.png'`))
+	l.waitStatus(l.machines[0], id, fsm.Completed)
+	l.wantWrites(id, "cached/1.npz", "cached/last", "changed", "model/DONE", "model/config.json", "swapped", "train/1.png")
+	command := regexp.MustCompile(`cvlab get \S+ \S+`).FindString(l.get(l.machines[0], id).Warning)
+	l.sh("mkdir got-"+machine+"; cd got-"+machine+"; "+command+"; find . -name changed -exec cat {} +", "changed\nmore\n")
+	l.sh(`cd ~/shots; test "$(cat changed swapped | xargs)" = "changed swapped" && test ! -e model && echo untouched`, "untouched")
+}
+
+func (l viewLab) keepsWritesOfACancelledRun() {
+	id := l.first(l.sh(`run --device m2 --dataset shots -- sh -ec 'echo mask >data/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"; exec sleep 1000' ` + l.witness))
+	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
+	l.sh("cvlab cancel " + word(id))
+	l.waitStatus(l.machines[0], id, fsm.Cancelled)
+	l.wantWrites(id, "1.png")
+	l.sh("cvlab show "+word(id), "dataset-writes-1/shots")
+}
+
+// namesWritesThatItCannotMove removes the run directory under a job.
+func (l viewLab) namesWritesThatItCannotMove() {
+	id := l.first(l.sh(`run --no-code --device m2 --dataset shots=/cvlab-test/shots -- sh -c 'echo mask >/cvlab-test/shots/1.png; echo started >"$0/$CVLAB_EXPERIMENT"
+until [ -e "$0/go-$CVLAB_EXPERIMENT" ]; do sleep 0.1; done' ` + l.witness))
+	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
+	runDir := filepath.Join(l.machines[1].Dir, "runs", word(id))
+	l.must(os.RemoveAll(filepath.Join(runDir, "work")))
+	l.must(os.WriteFile(filepath.Join(l.witness, "go-"+word(id)), nil, 0o644))
+	l.waitStatus(l.machines[0], id, fsm.Completed)
+	state := filepath.Join("runs", word(id), "state-1", "datasets")
+	if warning := l.get(l.machines[0], id).Warning; !strings.Contains(warning, state+" on m2") {
+		l.t.Errorf("the warning is %q", warning)
+	}
+	left := filepath.Join(l.machines[1].Dir, state, "writes", "shots", "1.png")
+	if text, err := os.ReadFile(left); string(text) != "mask\n" {
+		l.t.Errorf("the file has %q: %v", text, err)
+	}
+	l.sh("cvlab delete --yes " + word(id))
+	l.eventually(time.Minute, "the deletion of the layer", func() bool {
+		_, err := os.Stat(left)
+		return err != nil
+	})
+}
