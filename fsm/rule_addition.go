@@ -15,8 +15,7 @@ const (
 // UsualOnResume is suggested for a program whose options are unknown.
 const UsualOnResume = "--resume {checkpoint}"
 
-// Addition describes what is added to the command of a later attempt, so that it continues. The
-// Python hooks read it as JSON.
+// Addition describes what is added to the command of a later attempt, so that it continues.
 type Addition struct {
 	// Via is ViaCommand, ViaOption, or the name of a framework. It is empty if nothing is added.
 	Via  string   `json:"via,omitempty"`

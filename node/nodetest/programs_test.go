@@ -45,7 +45,11 @@ func (l programLab) add(command string, r api.AddRequest) api.Added {
 	}
 	env := map[string]string{"GATES": l.gates, "PYTHON": l.python, "PYTHONDONTWRITEBYTECODE": "1", "OMP_NUM_THREADS": "1", "GLOO_SOCKET_IFNAME": "lo"}
 	maps.Copy(env, r.Env)
-	if r.Env, r.GPUs = env, new(0); r.Retries == nil {
+	r.Env = env
+	if r.Nodes == 0 {
+		r.GPUs = new(0)
+	}
+	if r.Retries == nil {
 		r.Retries = new(1)
 	}
 	added, err := l.Client().Add(l.t.Context(), r)
@@ -108,6 +112,29 @@ func (l programLab) want(c continuation, weights string) api.Detail {
 	return d
 }
 
+// wantFallback checks that a run's second attempt was rejected, and that its third started over.
+func (l programLab) wantFallback(d api.Detail, why, weights string) {
+	l.t.Helper()
+	last := d.Attempts[len(d.Attempts)-1]
+	if len(d.Attempts) != 3 || !strings.Contains(last.Added, "attempt 2: "+why) || l.weights(d.ID) != weights {
+		l.t.Errorf("%d attempts, the last with %q, want %q and %s:\n%s", len(d.Attempts), last.Added, why, weights, l.Output(d.ID))
+	}
+}
+
+// Each machine has its own rank's arguments and facts.
+func TestProgramsContinueAcrossMachines(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	shared, _ := twoMachines(t)
+	l := programLab{shared, needs.Python(t, "torch")}
+	weights := l.undisturbed("itself.py")
+	d := l.run("machines.sh", api.AddRequest{Nodes: 2})
+	if len(d.Attempts) != 2 || l.epochs(d.ID) != eachOnce || l.weights(d.ID) != weights {
+		t.Errorf("%d attempts trained the epochs %s:\n%s", len(d.Attempts), l.epochs(d.ID), l.Output(d.ID))
+	}
+	l.wantFallback(l.run("machines.sh --forgetful 1", api.AddRequest{Nodes: 2}), "rank 1 did not resume", weights)
+}
+
 func TestProgramsContinue(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
@@ -120,30 +147,50 @@ func programsContinue(t *testing.T, python string) {
 	lab := programLab{newSharedLab(t, 24), python}
 	weights := lab.undisturbed("itself.py")
 	for name, c := range map[string]continuation{
-		"a flag":                   {"flag.py", "", `added --auto_resume,`, api.Resumed, eachOnce, 0},
-		"by itself":                {"itself.py", "", `^nothing was added`, api.Resumed, eachOnce, 0},
-		"renames and newer files":  {"renamed.py", "", `--resume=\S+/output/\d+/last.pth,`, api.Resumed, eachOnce, 0},
-		"a buffer":                 {"buffer.py LR 1", "", `--resume=\S+/model.pth,`, api.Resumed, eachOnce, 0},
-		"a directory":              {"directory.py", "", `--resume_from_checkpoint=\S+/checkpoint-2,`, api.Resumed, "1 2 3 3 4 5 6", 0},
-		"Lightning":                {"framework.py --use lightning", "", `ckpt_path=\S+/step=3.ckpt`, api.Resumed, eachOnce, 0},
-		"Trainer":                  {"framework.py --use transformers", "", `/checkpoint-3 to the trainer`, api.Resumed, eachOnce, 0},
-		"Ultralytics":              {"framework.py --use ultralytics", "", `resume=\S+/last.pt to the trainer`, api.Resumed, eachOnce, 0},
-		"spawned ranks":            {"ranks.py --start spawn", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
-		"a launcher":               {"ranks.py --start exec", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
-		"its own parser":           {"ownparser.py", "from={checkpoint}", `epoch 3.pt`, api.Resumed, eachOnce, 0},
-		"a wrapper":                {"wrapper.sh", "from={checkpoint:*2.pt}", `epoch 2.pt`, api.Resumed, "1 2 3 3 4 5 6", 0},
-		"a word instead of a path": {"named.py", "--resume latest", `added --resume latest`, api.Resumed, eachOnce, 0},
-		"disabled":                 {"path.py", "none", `^$`, api.StartedOver, fromStart, 0},
-		"misleading names":         {"misleading.py", "", `no resume option.*--on-resume '--resume_evolve`, api.StartedOver, fromStart, 0},
-		"only weights":             {"weights.py", "", `no optimizer state`, api.StartedOver, fromStart, 0},
-		"a start epoch":            {"path.py --start_epoch 0", "", `--start_epoch would override`, api.StartedOver, fromStart, 0},
-		"several trainings":        {"folds.py", "", `several trainings`, api.StartedOver, fromStart, 0},
-		"fine-tuning":              {"finetune.py", "", `attempt 2: the program did not load`, api.StartedOver, fromStart, 3},
-		"a conflict":               {"conflict.py --tuning", "", `attempt 2: the program failed`, api.StartedOver, fromStart, 3},
+		"a flag":                     {"flag.py", "", `added --auto_resume,`, api.Resumed, eachOnce, 0},
+		"by itself":                  {"itself.py", "", `^nothing was added`, api.Resumed, eachOnce, 0},
+		"renames and newer files":    {"renamed.py", "", `--resume=\S+/output/\d+/last.pth,`, api.Resumed, eachOnce, 0},
+		"a buffer":                   {"buffer.py LR 1", "", `--resume=\S+/model.pth,`, api.Resumed, eachOnce, 0},
+		"a directory":                {"directory.py", "", `--resume_from_checkpoint=\S+/checkpoint-2,`, api.Resumed, "1 2 3 3 4 5 6", 0},
+		"Lightning":                  {"framework.py --use lightning", "", `ckpt_path=\S+/step=3.ckpt`, api.Resumed, eachOnce, 0},
+		"Trainer":                    {"framework.py --use transformers", "", `/checkpoint-3 to the trainer`, api.Resumed, eachOnce, 0},
+		"Ultralytics":                {"framework.py --use ultralytics", "", `resume=\S+/last.pt to the trainer`, api.Resumed, eachOnce, 0},
+		"spawned ranks":              {"ranks.py --start spawn", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"a launcher":                 {"ranks.py --start exec", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"numbered ranks":             {"ranks.py --start numbered", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"a rank with more arguments": {"ranks.py --start child", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"its own load_state_dict":    {"optimizers.py --how own-load", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"a wrapped optimizer":        {"optimizers.py --how wrapper", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"a pickled optimizer":        {"optimizers.py --how pickled", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"state filled by hand":       {"optimizers.py --how by-hand", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"a teacher's checkpoint":     {"optimizers.py --how teacher", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"a final test":               {"optimizers.py --how final-test", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"epochs of the process":      {"counting.py --keep position", "", `--resume=`, api.Resumed, eachOnce, 0},
+		"its own parser":             {"ownparser.py", "from={checkpoint}", `epoch 3.pt`, api.Resumed, eachOnce, 0},
+		"a wrapper":                  {"wrapper.sh", "from={checkpoint:*2.pt}", `epoch 2.pt`, api.Resumed, "1 2 3 3 4 5 6", 0},
+		"a word instead of a path":   {"named.py", "--resume latest", `added --resume latest`, api.Resumed, eachOnce, 0},
+		"disabled":                   {"path.py", "none", `^$`, api.StartedOver, fromStart, 0},
+		"misleading names":           {"misleading.py", "", `no resume option.*--on-resume '--resume_evolve`, api.StartedOver, fromStart, 0},
+		"only weights":               {"weights.py", "", `no optimizer state`, api.StartedOver, fromStart, 0},
+		"a start epoch":              {"path.py --start_epoch 0", "", `--start_epoch would override`, api.StartedOver, fromStart, 0},
+		"several trainings":          {"folds.py", "", `several trainings`, api.StartedOver, fromStart, 0},
+		"fine-tuning":                {"finetune.py", "", `attempt 2: the program did not load`, api.StartedOver, fromStart, 3},
+		"a conflict":                 {"conflict.py --tuning", "", `attempt 2: the program failed`, api.StartedOver, fromStart, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			lab.in(t).want(c, weights)
+		})
+	}
+	// How far a rejected attempt gets depends on when it is noticed.
+	for command, why := range map[string]string{
+		"ranks.py --start exec --forgetful 1": "rank 1 did not resume",
+		"counting.py":                         "it started again at epoch 1",
+	} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			l := lab.in(t)
+			l.wantFallback(l.run(command, api.AddRequest{}), why, weights)
 		})
 	}
 	t.Run("an exit without training", func(t *testing.T) {

@@ -210,6 +210,10 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		w.pauser.follow(watch, token, t)
 		return nil
 	})
+	g.Go(func() error {
+		w.watchRanks(watch, token)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())

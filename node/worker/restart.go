@@ -31,7 +31,8 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
 	case o.Mismatch != "": // the machine is the cause, not the restart
 	case o.Class != fsm.ClassCompleted && o.Class != fsm.ClassUserError, len(ancestors) == 0, !a.Clean.IsZero():
-	case a.Node != w.replica.ID(): // only rank 0 has the facts, but it is stopped if another rank fails
+	case a.Node != w.replica.ID(): // rank 0 judges the rest, but it is stopped if another rank fails
+		seen.Rejected, _ = w.judgeRanks(a)
 		if o.Class == fsm.ClassUserError && a.Addition.IsAutomatic() && a.Verdict == "" && o.Ran <= refusalTime {
 			seen.Rejected = message.New("resume.rejected_failed")
 		}
@@ -53,9 +54,13 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		}
 	}
 	if seen.Unsaved || !seen.Rejected.IsZero() {
-		if _, err := w.replica.Propose(ctx, seen); err != nil && ctx.Err() == nil {
-			w.logger.InfoContext(ctx, "failed to report how an attempt has ended", "token", token.String(), "error", err)
-		}
+		w.observe(ctx, seen)
 	}
 	return o
+}
+
+func (w *Worker) observe(ctx context.Context, seen *fsm.Observe) {
+	if _, err := w.replica.Propose(ctx, seen); err != nil && ctx.Err() == nil {
+		w.logger.InfoContext(ctx, "failed to report an observation of an attempt", "token", seen.Token.String(), "error", err)
+	}
 }

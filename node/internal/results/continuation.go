@@ -165,7 +165,10 @@ func (o *opened) compare(ctx context.Context, a *fsm.Attempt) resume.Progress {
 	inherited := func(file string) bool { return o.files.Inputs(ctx)[file].Origin == runs.FromAttempt }
 	own := o.said.courses()
 	verdict, evidence := k.past.judge(own, seriesOf(o.run), inherited, time.Since(a.StartedAt))
-	if total, before := own.Epochs.Total(), k.past.first.output.Courses().Epochs.Total(); verdict == fsm.VerdictResumed && before > 0 && total > before {
+	// A higher total must be noticed before the first checkpoint proves the resume.
+	continues := verdict == fsm.VerdictResumed || (verdict == "" && own.Epochs.Start() > 1)
+	total, before := own.Epochs.Total(), k.past.first.output.Courses().Epochs.Total()
+	if continues && before > 0 && total > before {
 		return resume.Progress{Longer: true, Evidence: message.New("resume.longer", "total", total, "before", before)}
 	}
 	return resume.Progress{Verdict: verdict, Evidence: evidence}

@@ -23,7 +23,7 @@ type Fact struct {
 	// Earlier is set on the facts that the node has carried over from earlier attempts.
 	Earlier bool `json:"earlier,omitempty"`
 	Rank    int  `json:"rank"`
-	// Program identifies a command in all its ranks and attempts, and PID one of its processes.
+	// Program identifies a command in all attempts, and PID one of its processes.
 	Program string `json:"program,omitempty"`
 	PID     int    `json:"pid,omitempty"`
 
@@ -40,10 +40,16 @@ type Fact struct {
 	Done  int `json:"done,omitempty"`
 	Total int `json:"total,omitempty"`
 
-	// Origin is the source of an optimizer's loaded state. It is empty if it has loaded none.
+	// Origin says where an optimizer's state is from, and is empty if it has none. Source is equal
+	// for optimizers that have loaded the same state.
 	Origin string `json:"origin,omitempty"`
+	Source string `json:"source,omitempty"`
 	// Later is set for an optimizer that was created after another one's first step.
 	Later bool `json:"later,omitempty"`
+	// World is the number of ranks in a step's process group, or 0. Planned is set if the rank has
+	// applied the addition.
+	World   int  `json:"world,omitempty"`
+	Planned bool `json:"planned,omitempty"`
 
 	// Digest and Size identify the content of a saved file. Optimizer and Weights say what it
 	// contains; for a step, Weights says that a file of this experiment was loaded before it.
@@ -51,6 +57,11 @@ type Fact struct {
 	Size      int64  `json:"size,omitempty"`
 	Optimizer bool   `json:"optimizer,omitempty"`
 	Weights   bool   `json:"weights,omitempty"`
+	// Stateless is set if a saved optimizer has no running averages, such as plain SGD.
+	Stateless bool `json:"stateless,omitempty"`
+	// Counters are the integers in a saved file, such as its epoch. For a step, they are those of
+	// the files of this experiment that were loaded before it.
+	Counters map[string]int64 `json:"counters,omitempty"`
 	// Present is set on a carried save if this attempt started with its file.
 	Present bool `json:"present,omitempty"`
 
@@ -67,7 +78,8 @@ const (
 	kindFramework = "framework" // a framework has started to train
 	kindApplied   = "applied"   // a process has applied the addition
 	kindRestored  = "restored"  // an optimizer has loaded its state
-	kindStep      = "step"      // an optimizer takes its first step
+	kindStep      = "step"      // an optimizer of rank 0 takes its first step
+	kindRank      = "rank"      // another rank takes its first step
 	kindEpoch     = "epoch"     // a framework has begun an epoch
 	kindSaved     = "saved"     // torch.save has written a checkpoint
 	kindBest      = "best"      // a framework ranks the file Name first
@@ -132,8 +144,11 @@ func (f *Facts) add(fact Fact) {
 	}
 }
 
-// AddSaves adds the saves of another rank, as older than those of f.
-func (f *Facts) AddSaves(other *Facts) { f.saves = slices.Concat(other.saves, f.saves) }
+// AddMachine adds the saves and ranks that another machine has reported, as older than those of f.
+func (f *Facts) AddMachine(other *Facts) {
+	f.saves = slices.Concat(other.saves, f.saves)
+	f.others = slices.Concat(other.newestRanks(), f.others)
+}
 
 // of returns the facts of a kind, either of this attempt or of earlier ones.
 func (f *Facts) of(kind string, earlier bool) (list []Fact) {
@@ -202,6 +217,7 @@ func (f *Facts) Carry(found *Checkpoints) []byte {
 		t.first.Later = t.several
 		list = append(t.options, t.framework, t.first)
 	}
+	list = append(list, f.newestRanks()...)
 	dirs := f.allOutputs()
 	for _, dir := range dirs[max(0, len(dirs)-carriedSaves):] {
 		list = append(list, Fact{Kind: kindOutput, Dir: dir})

@@ -23,46 +23,91 @@ type Finding struct {
 	Rejected, Caveat message.Message
 }
 
-// Judge decides whether an attempt has resumed. That takes restored optimizer state, where the
-// hooks can observe it, and continued progress.
+// Judge decides whether an attempt has resumed. The hooks' facts come first. Printed progress can
+// confirm them, but it neither overrules a restored optimizer nor stops an attempt by itself, since
+// some programs count their epochs from the start of each process.
 func (f *Facts) Judge(a *fsm.Attempt, p Progress) Finding {
-	steps := slices.DeleteFunc(f.of(kindStep, false), func(s Fact) bool { return s.Later })
-	if len(steps) > 0 { // a wrapper's later trainings start from scratch
-		steps = slices.DeleteFunc(slices.Clone(steps), func(s Fact) bool { return s.PID != steps[0].PID })
+	if found := f.JudgeRanks(a); found != (Finding{}) {
+		return found
 	}
-	restored := len(steps) > 0 && !slices.ContainsFunc(steps, func(s Fact) bool { return !f.isRestored(s, a) })
-	if why := f.rejection(a, p, steps, restored); !why.IsZero() {
+	steps := f.steps()
+	if len(steps) == 0 {
+		return f.judgeOutput(p)
+	}
+	if why := f.rejection(a, p, steps); !why.IsZero() {
 		return Finding{Rejected: why}
 	}
+	if f.repeatsWork(a, p, steps) {
+		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: p.Evidence}
+	}
+	hadCheckpoint := slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Present })
+	if hadCheckpoint && f.loadedNothing(a, steps) {
+		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: message.New("resume.loaded_nothing")}
+	}
+	restored, moved := f.countRestored(a, steps) == len(steps), f.movement(steps[0])
+	continues := p.Verdict != "" || steps[0].Done > 0 || moved.rose || f.applied(a)
 	switch {
 	case restored && steps[0].Done > 0:
-		return Finding{Verdict: fsm.VerdictResumed, Evidence: message.New("resume.proof_framework")}
-	case p.Verdict == fsm.VerdictStartedOver:
-		return Finding{Verdict: p.Verdict, Evidence: p.Evidence}
-	case len(steps) > 0 && !restored && !steps[0].Weights && slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Present }):
-		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: message.New("resume.loaded_nothing")}
+		return resumed("resume.proof_framework")
 	case p.Longer:
 		return Finding{Caveat: p.Evidence}
-	case p.Verdict == "":
-	case restored:
-		return Finding{Verdict: p.Verdict, Evidence: message.New("resume.proof_optimizer", "progress", p.Evidence)}
-	case len(steps) > 0:
+	case !restored && continues:
 		return Finding{Caveat: message.New("resume.without_optimizer")}
-	case f.training() == nil:
-		return Finding{Verdict: p.Verdict, Evidence: p.Evidence}
+	case !restored:
+		return Finding{}
+	case p.Verdict == fsm.VerdictResumed:
+		return resumed("resume.proof_optimizer", "progress", p.Evidence)
+	case moved.rose && !moved.fell:
+		return resumed("resume.proof_framework")
+	case p.Verdict == fsm.VerdictStartedOver:
+		var found Finding
+		if moved.rose {
+			found = resumed("resume.proof_framework")
+		}
+		found.Caveat = message.New("resume.counts_again", "progress", p.Evidence)
+		return found
 	}
 	return Finding{}
 }
 
-// isRestored reports whether an optimizer had its own state at its first step. A file that the
-// hooks do not know counts if the earlier attempt loaded no such file, because the record of its
-// save may have been lost with a machine.
-func (f *Facts) isRestored(step Fact, a *fsm.Attempt) bool {
-	if f.applied(a) {
-		return step.Origin == originOwn
+func resumed(code string, args ...any) Finding {
+	return Finding{Verdict: fsm.VerdictResumed, Evidence: message.New(code, args...)}
+}
+
+// judgeOutput judges an attempt in which no optimizer has taken a step so far.
+func (f *Facts) judgeOutput(p Progress) Finding {
+	switch {
+	case p.Longer:
+		return Finding{Caveat: p.Evidence}
+	case p.Verdict == fsm.VerdictResumed && f.training() != nil: // its optimizers have yet to show it
+		return Finding{}
 	}
+	return Finding{Verdict: p.Verdict, Evidence: p.Evidence}
+}
+
+// steps returns the first step of each optimizer of this attempt's first training. A wrapper's
+// later trainings start from scratch.
+func (f *Facts) steps() (list []Fact) {
+	for _, step := range f.of(kindStep, false) {
+		if !step.Later && (len(list) == 0 || step.PID == list[0].PID) {
+			list = append(list, step)
+		}
+	}
+	return list
+}
+
+// countRestored returns how many optimizers had their own state at their first step. A file that
+// the hooks do not know counts if the earlier attempt loaded no such file, because the record of
+// its save may have been lost with a machine. A file that cvlab has chosen is always known.
+func (f *Facts) countRestored(a *fsm.Attempt, steps []Fact) (n int) {
 	fineTunes := slices.ContainsFunc(f.of(kindStep, true), func(s Fact) bool { return s.Origin == originForeign })
-	return step.Origin != "" && (step.Origin != originForeign || !fineTunes)
+	for _, step := range steps {
+		isOthers := step.Origin == originForeign && (fineTunes || f.applied(a))
+		if step.Origin != "" && !isOthers {
+			n++
+		}
+	}
+	return n
 }
 
 // applied reports whether the program has received an automatic addition.
@@ -70,15 +115,55 @@ func (f *Facts) applied(a *fsm.Attempt) bool {
 	return a.Addition.IsAutomatic() && len(f.of(kindApplied, false)) > 0
 }
 
+// loadedNothing reports whether an attempt began to train without any of its earlier work.
+func (f *Facts) loadedNothing(a *fsm.Attempt, steps []Fact) bool {
+	return f.countRestored(a, steps) == 0 && !steps[0].Weights && steps[0].Done == 0
+}
+
+// movement compares the counters in an attempt's first checkpoint with those in the one that it has
+// loaded. Unlike a printed epoch, they are the program's own record of its position.
+type movement struct{ rose, fell bool }
+
+// movement returns the zero value until the training that began with step has saved.
+func (f *Facts) movement(step Fact) (m movement) {
+	i := slices.IndexFunc(f.saves, func(s Fact) bool { return !s.Earlier && s.Rank == 0 && s.Optimizer })
+	hasLaterTraining := len(f.of(kindStep, false)) > len(f.steps()) // the save may be its own
+	if i < 0 || hasLaterTraining {
+		return m
+	}
+	for name, before := range step.Counters {
+		if now, saved := f.saves[i].Counters[name]; saved {
+			m.rose = m.rose || now > before
+			m.fell = m.fell || now < before
+		}
+	}
+	return m
+}
+
+// repeatsWork reports whether the hooks confirm output which shows a start from the beginning: no
+// optimizer was restored, or the position in the checkpoints went back.
+func (f *Facts) repeatsWork(a *fsm.Attempt, p Progress, steps []Fact) bool {
+	if p.Verdict != fsm.VerdictStartedOver || steps[0].Done > 0 {
+		return false
+	}
+	moved := f.movement(steps[0])
+	lostState := f.countRestored(a, steps) == 0 && !f.wasStateless()
+	return !moved.rose && (moved.fell || lostState || f.loadedNothing(a, steps))
+}
+
 // rejection returns why an automatic addition has led to another training than the submitted one.
-func (f *Facts) rejection(a *fsm.Attempt, p Progress, steps []Fact, restored bool) message.Message {
+func (f *Facts) rejection(a *fsm.Attempt, p Progress, steps []Fact) message.Message {
+	first := steps[0]
+	repeatsLoad := func(s Fact) bool {
+		return s.Later && s.PID == first.PID && s.Origin == originOwn && s.Source == first.Source
+	}
 	switch {
-	case !f.applied(a) || len(steps) == 0:
-	case !restored:
+	case !f.applied(a):
+	case f.loadedNothing(a, steps):
 		return message.New("resume.rejected_optimizer")
-	case slices.ContainsFunc(f.of(kindRestored, false), func(r Fact) bool { return r.Later && r.Origin == originOwn && r.PID == steps[0].PID }):
+	case slices.ContainsFunc(f.of(kindStep, false), repeatsLoad):
 		return message.New("resume.rejected_second_training")
-	case steps[0].Done == 0 && (p.Verdict == fsm.VerdictStartedOver || p.Longer):
+	case f.repeatsWork(a, p, steps):
 		return p.Evidence
 	}
 	return message.Message{}

@@ -54,44 +54,119 @@ func TestNewest(t *testing.T) {
 	}
 }
 
+// outcomeOf summarizes a finding.
+func outcomeOf(found Finding) string {
+	words := []string{string(found.Verdict)}
+	if !found.Rejected.IsZero() {
+		words = append(words, "rejected")
+	}
+	if !found.Caveat.IsZero() {
+		words = append(words, "caveat")
+	}
+	return strings.TrimSpace(strings.Join(words, " "))
+}
+
 func TestJudge(t *testing.T) {
 	const (
 		applied   = `{"kind": "applied"}`
-		own       = `{"kind": "step", "origin": "own"}`
+		own       = `{"kind": "step", "origin": "own", "weights": true, "source": "a", "counters": {"epoch": 3, "iter": 80, "seed": 1}}`
 		fresh     = `{"kind": "step"}`
 		weights   = `{"kind": "step", "weights": true}`
 		foreign   = `{"kind": "step", "origin": "foreign"}`
+		unknown   = `{"kind": "step", "origin": "unknown"}`
 		fineTuned = `{"kind": "step", "origin": "foreign", "earlier": true}`
 		saved     = `{"kind": "saved", "present": true, "earlier": true}`
+		plainSGD  = `{"kind": "saved", "stateless": true, "earlier": true}`
+		ahead     = `{"kind": "saved", "optimizer": true, "counters": {"epoch": 4, "iter": 90, "seed": 1}}`
+		behind    = `{"kind": "saved", "optimizer": true, "counters": {"epoch": 1, "iter": 10, "seed": 1}}`
+		mixed     = `{"kind": "saved", "optimizer": true, "counters": {"epoch": 1, "iter": 90, "seed": 1}}`
+		fold      = `{"kind": "step", "origin": "own", "source": "a", "later": true}`
+		stage     = `{"kind": "step", "origin": "own", "source": "b", "later": true}`
+		finalTest = `{"kind": "restored", "origin": "own", "later": true}`
 	)
-	continued, again := Progress{Verdict: fsm.VerdictResumed}, Progress{Verdict: fsm.VerdictStartedOver, Evidence: message.Plain("epoch 1")}
+	silent := Progress{}
+	continued := Progress{Verdict: fsm.VerdictResumed}
+	again := Progress{Verdict: fsm.VerdictStartedOver, Evidence: message.Plain("epoch 1")}
+	longer := Progress{Longer: true, Evidence: message.Plain("9 epochs")}
 	for name, c := range map[string]struct {
 		facts    []string
 		progress Progress
 		want     string
 	}{
-		"both proofs":                  {[]string{own}, continued, "resumed"},
-		"no progress yet":              {[]string{own}, Progress{}, ""},
-		"another language":             {nil, continued, "resumed"},
-		"no step yet":                  {[]string{fineTuned}, continued, ""},
-		"one of two optimizers":        {[]string{own, weights}, continued, "caveat"},
-		"only weights":                 {[]string{saved, weights}, continued, "caveat"},
-		"the pretrained optimizer":     {[]string{fineTuned, foreign}, continued, "caveat"},
-		"nothing loaded":               {[]string{saved, fresh}, Progress{}, string(fsm.VerdictStartedOver)},
-		"added, but another file":      {[]string{applied, foreign}, continued, "rejected"},
-		"added, but counts from zero":  {[]string{applied, own}, again, "rejected"},
-		"added, but runs longer":       {[]string{applied, own}, Progress{Longer: true, Evidence: again.Evidence}, "rejected"},
-		"added, and a later fold uses": {[]string{applied, own, `{"kind": "restored", "origin": "own", "later": true}`}, continued, "rejected"},
+		"both proofs":              {[]string{own}, continued, "resumed"},
+		"no progress yet":          {[]string{own}, silent, ""},
+		"only a later checkpoint":  {[]string{own, ahead}, silent, "resumed"},
+		"another language":         {nil, continued, "resumed"},
+		"another language, again":  {nil, again, "started-over"},
+		"no step yet":              {[]string{fineTuned}, continued, ""},
+		"one of two optimizers":    {[]string{own, weights}, continued, "caveat"},
+		"only weights":             {[]string{saved, weights}, continued, "caveat"},
+		"the pretrained optimizer": {[]string{fineTuned, foreign}, continued, "caveat"},
+		"nothing loaded":           {[]string{saved, fresh}, silent, "started-over"},
+		"its checkpoints go back":  {[]string{own, behind}, again, "started-over"},
+		"epochs of the process":    {[]string{own, ahead}, again, "resumed"},
+
+		"added, but nothing loaded":          {[]string{applied, fresh}, silent, "rejected"},
+		"added, but another file":            {[]string{applied, foreign}, continued, "rejected"},
+		"added, and weights from the start":  {[]string{applied, weights}, again, "rejected"},
+		"added, and its checkpoints go back": {[]string{applied, own, behind}, again, "rejected"},
+		"added, and a later fold loads it":   {[]string{applied, own, fold}, continued, "rejected"},
+
+		"added, and state of unknown origin":   {[]string{applied, unknown}, continued, "resumed"},
+		"added, and only weights":              {[]string{applied, weights}, silent, "caveat"},
+		"added, and no state to load":          {[]string{plainSGD, applied, weights}, again, "caveat"},
+		"added, and one of two optimizers":     {[]string{applied, fresh, own}, again, "caveat"},
+		"added, and only the output goes back": {[]string{applied, own}, again, "caveat"},
+		"added, and only a counter goes back":  {[]string{applied, own, behind}, silent, ""},
+		"added, and epochs of the process":     {[]string{applied, own, ahead}, again, "resumed"},
+		"added, and it saves those epochs":     {[]string{applied, own, mixed}, again, "resumed caveat"},
+		"added, and it runs longer":            {[]string{applied, own, ahead}, longer, "caveat"},
+		"added, and a later stage saves":       {[]string{applied, own, stage, behind}, again, "caveat"},
+		"added, and a final test loads it":     {[]string{applied, own, finalTest}, continued, "resumed"},
 	} {
 		found := factsOf(c.facts...).Judge(&fsm.Attempt{Addition: &fsm.Addition{Automatic: true}}, c.progress)
-		got := string(found.Verdict)
-		if !found.Rejected.IsZero() {
-			got += "rejected"
-		} else if !found.Caveat.IsZero() {
-			got += "caveat"
-		}
-		if got != c.want {
+		if outcomeOf(found) != c.want {
 			t.Errorf("%s: %+v, want %q", name, found, c.want)
+		}
+	}
+}
+
+func TestJudgeRanks(t *testing.T) {
+	const (
+		first     = `{"kind": "step", "origin": "own", "weights": true, "world": 2}`
+		alone     = `{"kind": "step", "origin": "own", "weights": true}`
+		same      = `{"kind": "rank", "rank": 1, "origin": "own", "weights": true, "world": 2}`
+		broadcast = `{"kind": "rank", "rank": 1, "origin": "unknown", "world": 2}`
+		elsewhere = `{"kind": "rank", "rank": 1, "origin": "own", "world": 2, "done": 7}`
+		weights   = `{"kind": "rank", "rank": 1, "weights": true, "world": 2}`
+		fresh     = `{"kind": "rank", "rank": 1, "world": 2, "planned": true}`
+		unplanned = `{"kind": "rank", "rank": 1, "world": 2}`
+		earlier   = `{"kind": "rank", "rank": 1, "world": 2, "earlier": true}`
+		plainSGD  = `{"kind": "saved", "stateless": true, "earlier": true}`
+	)
+	// The results are those with an automatic addition, and those without.
+	for name, c := range map[string]struct {
+		facts []string
+		want  [2]string
+	}{
+		"the same checkpoint":          {[]string{first, same}, [2]string{}},
+		"state from rank 0":            {[]string{first, broadcast}, [2]string{}},
+		"a new optimizer":              {[]string{first, fresh}, [2]string{"rejected", "caveat"}},
+		"only weights":                 {[]string{first, weights}, [2]string{"rejected", "caveat"}},
+		"another position":             {[]string{first, elsewhere}, [2]string{"rejected", "caveat"}},
+		"no state to load":             {[]string{plainSGD, first, fresh}, [2]string{}},
+		"no state, and no plan":        {[]string{plainSGD, first, unplanned}, [2]string{"rejected", ""}},
+		"a later training":             {[]string{first, same, fresh}, [2]string{}},
+		"a later, distributed one":     {[]string{alone, fresh}, [2]string{}},
+		"another machine":              {[]string{earlier, same}, [2]string{}},
+		"another machine starts over":  {[]string{earlier, fresh}, [2]string{"rejected", ""}},
+		"another machine's first time": {[]string{fresh}, [2]string{}},
+	} {
+		for i, addition := range []*fsm.Addition{{Automatic: true}, nil} {
+			found := factsOf(c.facts...).JudgeRanks(&fsm.Attempt{Addition: addition})
+			if outcomeOf(found) != c.want[i] {
+				t.Errorf("%s, with %+v: %+v, want %q", name, addition, found, c.want[i])
+			}
 		}
 	}
 }
@@ -99,6 +174,7 @@ func TestJudge(t *testing.T) {
 // A job can write anything to its file of facts. What is passed on must stay the same afterwards.
 func FuzzFacts(f *testing.F) {
 	f.Add(`{"kind": "step", "program": "a"}` + "\n" + `{"kind": "saved", "digest": "d", "optimizer": true}` + "\n{")
+	f.Add(`{"kind": "rank", "rank": 1, "program": "b"}` + "\n" + `{"kind": "saved", "counters": {"epoch": 1}}`)
 	f.Add(strings.Repeat("x", 2*maxLine) + "\n" + `{"kind": "output", "dir": "relative"}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		facts, none := factsOf(text), &Checkpoints{}

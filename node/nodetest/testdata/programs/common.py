@@ -41,15 +41,19 @@ class Training:
         self.optimizer.load_state_dict(state["optimizer"])
         self.epoch = state["epoch"]
 
+    def step(self):
+        """Train for one epoch."""
+        self.optimizer.zero_grad()
+        self.model(torch.eye(3) * (self.epoch + 1)).square().mean().backward()
+        self.optimizer.step()
+        self.epoch += 1
+
     def epochs(self, total=EPOCHS, interrupted=True):
         """Yield after each epoch."""
         while self.epoch < total:
             if interrupted:
                 begin(self.epoch + 1)
-            self.optimizer.zero_grad()
-            self.model(torch.eye(3) * (self.epoch + 1)).square().mean().backward()
-            self.optimizer.step()
-            self.epoch += 1
+            self.step()
             print(f"Epoch {self.epoch}/{total} val_acc={1 - abs(self.epoch - 2) / 10}", flush=True)
             yield self.epoch
         print("weights", hashlib.sha256(self.model.weight.detach().numpy()).hexdigest())

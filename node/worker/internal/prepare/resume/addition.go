@@ -58,7 +58,7 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
 		}
 		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
-		plan, err := json.Marshal(fsm.Addition{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program})
+		plan, err := json.Marshal(hookPlan{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms()})
 		if x.Program != "" && !readsArguments(&o.Spec) {
 			job.Env = append(job.Env, "CVLAB_RESUME_PLAN="+string(plan))
 		}
@@ -67,6 +67,16 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 		}
 		return err
 	})
+}
+
+// hookPlan is the part of an fsm.Addition that the Python hooks apply.
+type hookPlan struct {
+	Via        string   `json:"via,omitempty"`
+	Args       []string `json:"args,omitempty"`
+	Checkpoint string   `json:"checkpoint,omitempty"`
+	Program    string   `json:"program,omitempty"`
+	// Ranks identifies the commands of the other ranks, as Program does that of rank 0.
+	Ranks []string `json:"ranks,omitempty"`
 }
 
 // argumentsVariable holds the arguments of on_resume, for a script that places them itself.

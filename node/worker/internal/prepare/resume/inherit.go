@@ -121,7 +121,7 @@ func (h *Hook) collect(ctx context.Context, o hook.Request, ancestors []*fsm.Att
 	if err := h.collectRank(ctx, o, ancestors, 0, x); err != nil {
 		return err
 	}
-	x.facts.AddSaves(&ofRank.facts)
+	x.facts.AddMachine(&ofRank.facts)
 	if x.inPlace && len(ancestors) > 0 && x.from != ancestors[0] {
 		return hook.NotHere(message.Err("resume.rank_lacks_files", "attempt", ancestors[0].Number))
 	}

@@ -11,6 +11,8 @@ import contextlib
 import functools
 import hashlib
 import io
+import itertools
+import numbers
 import os
 import pickle
 import sys
@@ -25,6 +27,8 @@ from . import Guard, facts, note
 MAX_ITEMS = 20_000
 # Bounds the files without optimizer state that are identified, since data is saved and loaded too.
 MAX_PLAIN_FILES = 1000
+# Bounds the counters that are reported of a checkpoint.
+MAX_COUNTERS = 16
 
 
 class Content(NamedTuple):
@@ -42,9 +46,13 @@ class Files:
         self.trained = False  # set by the first optimizer step
         self.plain_files = 0
         self.loaded_own = False
-        # The origin of the optimizer state that was loaded last: "own", "foreign" or "".
+        # The file from which optimizers take their state: "own", "foreign" or "" for none, and the
+        # digest of an own one.
         self.origin = ""
+        self.digest = ""
         self.stateless = False
+        # The lowest value of each counter in the own checkpoints that were loaded.
+        self.counters: dict[str, int] = {}
 
     def wants(self, content: Content) -> bool:
         self.plain_files += not content.optimizer
@@ -55,8 +63,8 @@ class Files:
         if not self.wants(content):
             return
         size, digest = identify(target)
-        optimizer, weights, _ = content
-        facts.report("saved", digest=digest, size=size, optimizer=optimizer, weights=weights)
+        position = counters(value) if content.optimizer else {}
+        facts.report("saved", digest=digest, size=size, counters=position, **content._asdict())
         path = target if is_path(target) else getattr(target, "name", None)
         if is_path(path):
             facts.report_output(os.fsdecode(path))  # type: ignore[arg-type]
@@ -65,10 +73,18 @@ class Files:
         content = examine(value)
         if (self.trained or self.loaded_own) and not content.optimizer or not self.wants(content):
             return
-        own = is_own(source)
-        self.loaded_own = self.loaded_own or own
-        if content.optimizer:
-            self.origin, self.stateless = "own" if own else "foreign", content.stateless
+        digest = own_digest(source)
+        self.loaded_own = self.loaded_own or bool(digest)
+        if not content.optimizer:
+            return
+        if digest:
+            for name, count in counters(value).items():
+                self.counters[name] = min(count, self.counters.get(name, count))
+        elif self.origin == "own" and not self.trained:
+            return  # such as a teacher, which was published with its optimizer
+        self.origin = "own" if digest else "foreign"
+        self.digest = digest
+        self.stateless = content.stateless
 
 
 files = Files()
@@ -108,7 +124,7 @@ def may_relax(error: Exception, source: Any, options: dict[str, Any]) -> bool:
     if options.get("weights_only") is not None or "weights_only" not in str(error):
         return False
     with Guard("identify a checkpoint"):
-        if is_own(source):
+        if own_digest(source):
             if not is_path(source):
                 source.seek(0)
             return True
@@ -127,14 +143,49 @@ def examine(value: object) -> Content:
         if isinstance(item, (torch.Tensor, torch.nn.Module)):
             weights = weights or not isinstance(item, torch.ByteTensor)  # a generator's state
         elif isinstance(item, torch.optim.Optimizer):
-            optimizer, stateless = True, stateless or not item.state
+            optimizer, stateless = True, stateless or not has_history(item.state)
         elif isinstance(item, dict) and isinstance(item.get("param_groups"), list):
-            optimizer = optimizer or isinstance(item.get("state"), Mapping)
-            stateless = stateless or not item.get("state")
+            if isinstance(item.get("state"), Mapping):
+                optimizer, stateless = True, stateless or not has_history(item["state"])
         elif isinstance(item, (dict, list, tuple)):
             values = item.values() if isinstance(item, dict) else item
             queue.extend(v for v, _ in zip(values, range(100)))
     return Content(optimizer, weights, stateless)
+
+
+def has_history(state: Mapping[Any, Any]) -> bool:
+    """Report whether an optimizer's state holds anything that steps have put there."""
+    for entry in state.values():
+        values = entry.values() if isinstance(entry, Mapping) else [entry]
+        # Adagrad fills its state when it is created.
+        if any(value is not None for value in values) and steps_in(entry) != 0:
+            return True
+    return False
+
+
+def steps_in(entry: object) -> int | None:
+    """Return the number of steps in the state of one parameter, if that is known."""
+    steps = entry.get("step") if isinstance(entry, Mapping) else None
+    if isinstance(steps, sys.modules["torch"].Tensor):
+        # Reading from a GPU would fail while a CUDA graph is being captured.
+        is_readable = steps.device.type == "cpu" and steps.numel() == 1
+        return int(steps) if is_readable else None
+    return steps if isinstance(steps, int) else None
+
+
+def counters(checkpoint: object) -> dict[str, int]:
+    """Return the integers in the top two levels of a checkpoint. Its position is among them."""
+    parts = {"": checkpoint}
+    if isinstance(checkpoint, dict):
+        parts.update((f"{key}.", part) for key, part in itertools.islice(checkpoint.items(), 100))
+    found = {}
+    for prefix, part in parts.items():
+        # A restored scheduler counts on even if the program begins its epochs again.
+        if isinstance(part, dict) and "_step_count" not in part:
+            for key, value in itertools.islice(part.items(), 100):
+                if isinstance(value, numbers.Integral) and not isinstance(value, bool):
+                    found[f"{prefix}{key}"[:50]] = max(-(2**62), min(int(value), 2**62))
+    return dict(itertools.islice(found.items(), MAX_COUNTERS))
 
 
 def is_path(target: object) -> bool:
@@ -189,11 +240,13 @@ def identify(target: Any) -> tuple[int, str]:
         return size, digest.hexdigest()
 
 
-def is_own(source: Any) -> bool:
-    """Report whether this experiment has saved the content of a file."""
+def own_digest(source: Any) -> str:
+    """Return what identifies a file if this experiment has saved its content, and otherwise ""."""
     published = os.environ.get("CVLAB_RESUME_FROM")
     if published and is_path(source):
-        if (os.path.realpath(os.fsdecode(source)) + "/").startswith(published + "/"):
-            return True
+        path = os.path.realpath(os.fsdecode(source))
+        if (path + "/").startswith(published + "/"):
+            return path
     known = {fact["digest"] for fact in facts.read("saved") if fact["digest"]}
-    return bool(known) and identify(source)[1] in known
+    digest = identify(source)[1] if known else ""
+    return digest if digest in known else ""

@@ -55,8 +55,7 @@ def install(creator: ModuleType) -> None:
 
 
 def ranks() -> int:
-    distributed = torch.distributed.is_available() and torch.distributed.is_initialized()
-    return int(torch.distributed.get_world_size()) if distributed else 1
+    return process.world_size() or 1
 
 
 def checkpoint_path(name: str) -> str:

@@ -1,4 +1,4 @@
-"""Observe whether each optimizer has loaded its state before its first step."""
+"""Observe whether each optimizer has state at its first step, and where that is from."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Any, Callable, NamedTuple
 
 from . import Guard, facts, process, resume
-from .checkpoints import files
+from .checkpoints import files, has_history, steps_in
 
 # Bounds the facts of a program that creates an optimizer for every task or sample.
 MAX_OPTIMIZERS = 16
@@ -29,8 +29,21 @@ class Seen:
 
     def __init__(self, later: bool) -> None:
         self.later = later  # it was created after a step, and so belongs to another training
-        self.origin = ""  # of its loaded state: "own", "foreign", "unknown", or "" for none
+        self.origin = ""  # of its state: "own", "foreign", "unknown", or "" for none
+        self.source = ""  # equal for optimizers that have loaded the same state
+        self.called = False  # its step method, which may have changed nothing
         self.stepped = False
+
+    def restored(self, optimizer: Any) -> None:
+        self.origin = files.origin or "unknown"
+        self.source = f"{files.digest} {steps_in(next(iter(optimizer.state.values()), None))}"
+
+
+def has_state(optimizer: Any) -> bool:
+    """Report whether an optimizer has a history, or one that it wraps has, as in Lookahead."""
+    base = sys.modules["torch"].optim.Optimizer
+    inner = [part for part in vars(optimizer).values() if isinstance(part, base)]
+    return any(has_history(getattr(each, "state", {})) for each in (optimizer, *inner))
 
 
 class Training:
@@ -48,26 +61,38 @@ class Training:
             self.seen[optimizer] = Seen(later=files.trained)
         return self.seen[optimizer]
 
-    def loaded(self, optimizer: Any, state: Any) -> None:
+    def loaded(self, optimizer: Any) -> None:
         seen = self.of(optimizer)
         # Accelerate reloads a new optimizer's empty state, in order to move it to a device.
-        if seen.stepped or not state.get("state") and not files.stateless:
+        if seen.stepped or not (has_state(optimizer) or files.stateless):
             return
-        seen.origin = files.origin or "unknown"
+        seen.restored(optimizer)
         self.report("restored", seen)
 
     def stepping(self, optimizer: Any) -> None:
         seen = self.of(optimizer)
         if seen.stepped and self.position is None:
             return
+        # A program may fill the state by itself, or unpickle the whole optimizer.
+        if not seen.called and not seen.origin and has_state(optimizer):
+            seen.restored(optimizer)
+        seen.called = True
         at = self.position() if self.position else Position(0)
         # torch.distributed.checkpoint creates the state with a step that changes nothing.
         if not seen.stepped and any(group.get("lr", 1) != 0 for group in optimizer.param_groups):
+            is_first = not files.trained
             seen.stepped = files.trained = True
-            self.report("step", seen, weights=files.loaded_own, done=at.done)
+            self.report_step(seen, at, is_first)
         if at.epoch != self.epoch and process.rank() == 0:
             self.epoch = at.epoch
             facts.report("epoch", done=at.epoch, total=at.epochs)
+
+    def report_step(self, seen: Seen, at: Position, is_first: bool) -> None:
+        start = {"weights": files.loaded_own, "done": at.done, "world": process.world_size()}
+        self.report("step", seen, source=seen.source, counters=files.counters, **start)
+        if is_first and process.world_size() > 0 and process.rank() > 0:
+            who = {"program": resume.identity(), "planned": resume.has_plan()}
+            facts.report("rank", origin=seen.origin, **who, **start)
 
     def report(self, kind: str, seen: Seen, **fields: object) -> None:
         self.reported += 1
@@ -81,7 +106,6 @@ training = Training()
 
 def install(module: ModuleType) -> None:
     base, torch, guard = module.Optimizer, sys.modules["torch"], Guard("observe an optimizer")
-    plain_init, plain_load = base.__init__, base.load_state_dict
     has_hooks = hasattr(module, "register_optimizer_step_pre_hook")  # since PyTorch 2.0
 
     def before_step(optimizer: Any, *_: object) -> None:
@@ -91,33 +115,45 @@ def install(module: ModuleType) -> None:
         with guard:
             training.stepping(optimizer)
 
-    def watch_steps(kind: Any) -> None:
-        plain_step = kind.step
-
-        @functools.wraps(plain_step)
+    def watch_steps(plain: Any) -> Any:
         def step(self: Any, *args: Any, **kwargs: Any) -> Any:
             before_step(self)
-            return plain_step(self, *args, **kwargs)
+            return plain(self, *args, **kwargs)
 
-        if not hasattr(plain_step, "cvlab_watched"):
-            vars(step)["cvlab_watched"] = True
-            kind.step = step
+        return step
 
-    @functools.wraps(plain_init)
-    def init(self: Any, *args: Any, **kwargs: Any) -> None:
-        plain_init(self, *args, **kwargs)
-        with guard:
-            training.of(self)
-            if not has_hooks:
-                watch_steps(type(self))
+    def watch_loads(plain: Any) -> Any:
+        def load_state_dict(self: Any, *args: Any, **kwargs: Any) -> Any:
+            result = plain(self, *args, **kwargs)
+            with guard:
+                training.loaded(self)
+            return result
 
-    @functools.wraps(plain_load)
-    def load_state_dict(self: Any, state_dict: Any, *args: Any, **kwargs: Any) -> Any:
-        result = plain_load(self, state_dict, *args, **kwargs)
-        with guard:
-            training.loaded(self, state_dict)
-        return result
+        return load_state_dict
 
-    base.__init__, base.load_state_dict = init, load_state_dict
+    def watch_creation(plain: Any) -> Any:
+        def create(self: Any, *args: Any, **kwargs: Any) -> None:
+            plain(self, *args, **kwargs)
+            with guard:
+                training.of(self)
+                # Some classes, such as those of bitsandbytes, do not call their base class.
+                wrap_method(type(self), "load_state_dict", watch_loads)
+                if not has_hooks:
+                    wrap_method(type(self), "step", watch_steps)
+
+        return create
+
+    wrap_method(base, "__init__", watch_creation)
+    wrap_method(base, "__setstate__", watch_creation)  # by unpickling
+    wrap_method(base, "load_state_dict", watch_loads)
     if has_hooks:
         module.register_optimizer_step_pre_hook(before_step)
+
+
+def wrap_method(kind: Any, name: str, wrap: Callable[[Any], Any]) -> None:
+    """Replace a method of a class by a wrapper, unless it has one already."""
+    plain = getattr(kind, name)
+    if not hasattr(plain, "cvlab_watched"):
+        wrapper = functools.wraps(plain)(wrap(plain))
+        vars(wrapper)["cvlab_watched"] = True
+        setattr(kind, name, wrapper)

@@ -3,7 +3,7 @@
 import os
 import sys
 
-# Holds the node's decision on how this attempt continues, as JSON. See fsm.Addition.
+# Holds the node's decision on how this attempt continues, as JSON. See hookPlan.
 PLAN_VARIABLE = "CVLAB_RESUME_PLAN"
 
 # The program may change sys.argv and the environment later.
@@ -26,11 +26,18 @@ def command() -> "list[str]":
     return [os.path.splitext(os.path.basename(script))[0], *arguments]
 
 
-def rank() -> int:
-    """Return the rank of this process in a distributed training, or 0."""
+def world_size() -> int:
+    """Return the number of ranks in this process's group, or 0 if it has not joined one."""
     distributed = sys.modules.get("torch.distributed")
     if hasattr(distributed, "is_initialized") and distributed and distributed.is_initialized():
-        return int(distributed.get_rank())
+        return int(distributed.get_world_size())
+    return 0
+
+
+def rank() -> int:
+    """Return the rank of this process in a distributed training, or 0."""
+    if world_size():
+        return int(sys.modules["torch.distributed"].get_rank())
     # Slurm sets its variable also for a single task whose children are the ranks.
     names = "RANK", "OMPI_COMM_WORLD_RANK", "LOCAL_RANK", "SLURM_PROCID"
     return next((int(os.environ[n]) for n in names if os.environ.get(n, "").isdigit()), 0)
