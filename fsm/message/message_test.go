@@ -226,6 +226,10 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Only the stored messages of releases have these.
+	for _, code := range []string{"layer.discarded", "layer.kept"} {
+		said[code] = true
+	}
 	for code := range en {
 		area, _, _ := strings.Cut(code, ".")
 		// Options and settings have their own table tests.
