@@ -291,12 +291,6 @@ type holds struct {
 	Prometheus map[string]prometheusFamily `json:"prometheus"` // by name
 }
 
-// prometheusFamily describes a metric of /metrics.
-type prometheusFamily struct {
-	Type   string   `json:"type"`
-	Labels []string `json:"labels"`
-}
-
 func (r release) holds(t testing.TB) (h holds) {
 	t.Helper()
 	strict := json.NewDecoder(bytes.NewReader(r.read(t, "holds.json")))
@@ -361,29 +355,6 @@ func (r release) compare(m *machine, files bool) {
 	for id, text := range want.Log {
 		if got := m.must("logs", id); !strings.Contains(got, strings.TrimSpace(text)) {
 			t.Errorf("the log of experiment %s is %q, want %q", id, got, text)
-		}
-	}
-}
-
-// wantPrometheus checks that m exports these metrics, and that their samples have these labels.
-func (m *machine) wantPrometheus(families map[string]prometheusFamily) {
-	t := m.lab.t
-	t.Helper()
-	text := string(m.fetch("/metrics"))
-	for name, family := range families {
-		if !strings.Contains(text, "# TYPE "+name+" "+family.Type+"\n") {
-			t.Errorf("/metrics has lost the %s %s", family.Type, name)
-		}
-		for line := range strings.Lines(text) {
-			fields := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune("{,= ", r) })
-			if fields[0] != name {
-				continue
-			}
-			for _, label := range family.Labels {
-				if !slices.Contains(fields, label) {
-					t.Errorf("/metrics has lost the label %s in %s", label, line)
-				}
-			}
 		}
 	}
 }

@@ -114,3 +114,32 @@ func parseCurves(t testing.TB, text string) map[string][]string {
 	}
 	return curves
 }
+
+// prometheusFamily describes a metric of /metrics.
+type prometheusFamily struct {
+	Type   string   `json:"type"`
+	Labels []string `json:"labels"`
+}
+
+// wantPrometheus checks that m exports these metrics, and that their samples have these labels.
+func (m *machine) wantPrometheus(families map[string]prometheusFamily) {
+	t := m.lab.t
+	t.Helper()
+	text := string(m.fetch("/metrics"))
+	for name, family := range families {
+		if !strings.Contains(text, "# TYPE "+name+" "+family.Type+"\n") {
+			t.Errorf("/metrics has lost the %s %s", family.Type, name)
+		}
+		for line := range strings.Lines(text) {
+			fields := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune("{,= ", r) })
+			if fields[0] != name {
+				continue
+			}
+			for _, label := range family.Labels {
+				if !slices.Contains(fields, label) {
+					t.Errorf("/metrics has lost the label %s in %s", label, line)
+				}
+			}
+		}
+	}
+}
