@@ -260,3 +260,22 @@ func TestWhatPythonReadsIsRestoredForTheNextRun(t *testing.T) {
 		}
 	}
 }
+
+// checkHooks runs a script of testdata that asserts what the hooks do, and ends by printing "ok".
+func checkHooks(t *testing.T, python, script string) {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join("testdata", script))
+	must(t, err)
+	dir := t.TempDir()
+	env := map[string]string{"CVLAB_FACTS": filepath.Join(dir, "facts"), "OMP_NUM_THREADS": "1"}
+	out := output(t, attemptOn(t, "", dir, python+" -B "+path, env))
+	if !strings.HasSuffix(out, "ok\n") || strings.Contains(out, "cvlab: cannot") {
+		t.Errorf("%s printed:\n%s", script, out)
+	}
+}
+
+func TestSavesAndLoadsAreObservedInvisibly(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	checkHooks(t, needs.Python(t, "torch"), "observed.py")
+}

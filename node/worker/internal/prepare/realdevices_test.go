@@ -128,3 +128,10 @@ func TestRealLaunchersShareAMachine(t *testing.T) {
 		})
 	}
 }
+
+func TestRealCompiledOptimizersAreObserved(t *testing.T) {
+	t.Parallel()
+	python := filepath.Join(needs.Frameworks(t), "bin", "python")
+	checkHooks(t, python, "observed.py")
+	checkHooks(t, python, "compiled.py")
+}

@@ -10,6 +10,8 @@ import collections
 import contextlib
 import functools
 import hashlib
+import importlib
+import inspect
 import io
 import itertools
 import numbers
@@ -19,16 +21,20 @@ import sys
 import zipfile
 from collections.abc import Iterator, Mapping
 from types import ModuleType
-from typing import IO, Any, NamedTuple
+from typing import IO, Any, Callable, NamedTuple
 
-from . import Guard, facts, note
+from . import Guard, facts, note, waits
 
 # Bounds the search of a saved or loaded object, which may be a dataset.
 MAX_ITEMS = 20_000
 # Bounds the files without optimizer state that are identified, since data is saved and loaded too.
 MAX_PLAIN_FILES = 1000
+# Bounds the search in further loads. A checkpoint has its optimizer near the top.
+FEW_ITEMS = 50
 # Bounds the counters that are reported of a checkpoint.
 MAX_COUNTERS = 16
+
+SCALARS = frozenset({bool, int, float, str, bytes, type(None)})
 
 
 class Content(NamedTuple):
@@ -44,7 +50,8 @@ class Files:
 
     def __init__(self) -> None:
         self.trained = False  # set by the first optimizer step
-        self.plain_files = 0
+        self.find_steps: Callable[[], None] = lambda: None  # sets trained if no hook saw the step
+        self.plain_saves = self.plain_loads = 0
         self.loaded_own = False
         # The file from which optimizers take their state: "own", "foreign" or "" for none, and the
         # digest of an own one.
@@ -54,13 +61,14 @@ class Files:
         # The lowest value of each counter in the own checkpoints that were loaded.
         self.counters: dict[str, int] = {}
 
-    def wants(self, content: Content) -> bool:
-        self.plain_files += not content.optimizer
-        return content.optimizer or content.weights and self.plain_files <= MAX_PLAIN_FILES
-
     def saved(self, value: object, target: Any) -> None:
+        if not self.trained:
+            self.find_steps()
+        if not self.trained:
+            return
         content = examine(value)
-        if not self.wants(content):
+        self.plain_saves += not content.optimizer
+        if not (content.optimizer or content.weights and self.plain_saves <= MAX_PLAIN_FILES):
             return
         size, digest = identify(target)
         position = counters(value) if content.optimizer else {}
@@ -70,8 +78,11 @@ class Files:
             facts.report_output(os.fsdecode(path))  # type: ignore[arg-type]
 
     def loaded(self, value: object, source: Any) -> None:
-        content = examine(value)
-        if (self.trained or self.loaded_own) and not content.optimizer or not self.wants(content):
+        reads_data = self.plain_loads >= MAX_PLAIN_FILES
+        content = examine(value, FEW_ITEMS if reads_data else MAX_ITEMS)
+        self.plain_loads += not content.optimizer
+        wants_weights = not (self.trained or self.loaded_own or reads_data)
+        if not (content.optimizer or content.weights and wants_weights):
             return
         digest = own_digest(source)
         self.loaded_own = self.loaded_own or bool(digest)
@@ -93,15 +104,13 @@ files = Files()
 def install(serialization: ModuleType) -> None:
     plain_save, plain_load = serialization.save, serialization.load
 
-    @functools.wraps(plain_save)
-    def save(obj: object, f: Any, *args: Any, **kwargs: Any) -> None:
+    def observe_save(obj: object, f: Any, *args: Any, **kwargs: Any) -> None:
         plain_save(obj, f, *args, **kwargs)
-        if files.trained:
+        if not waits.is_fetching():
             with Guard("record a checkpoint"):
                 files.saved(obj, f)
 
-    @functools.wraps(plain_load)
-    def load(f: Any, *args: Any, **kwargs: Any) -> Any:
+    def observe_load(f: Any, *args: Any, **kwargs: Any) -> Any:
         try:
             value = plain_load(f, *args, **kwargs)
         except pickle.UnpicklingError as error:
@@ -109,18 +118,52 @@ def install(serialization: ModuleType) -> None:
                 raise
             note("loading a checkpoint with weights_only=False, because this experiment wrote it")
             value = plain_load(f, *args, **{**kwargs, "weights_only": False})
-        with Guard("identify a checkpoint"):
-            files.loaded(value, f)
+        if not waits.is_fetching():
+            with Guard("identify a checkpoint"):
+                files.loaded(value, f)
         return value
 
+    save = with_parameters_of(plain_save, untraced(observe_save))
+    load = with_parameters_of(plain_load, untraced(observe_load))
     vars(serialization).update(save=save, load=load)
     torch = sys.modules["torch"]
     if getattr(torch, "save", None) is plain_save:  # imported before the hooks were installed
         vars(torch).update(save=save, load=load)
 
 
+def with_parameters_of(plain: Any, function: Callable[..., Any]) -> Any:
+    """Return a function that is declared like plain, and passes all its arguments to function.
+
+    functools.wraps is not enough, because programs look for a parameter in __code__.co_varnames.
+    """
+    signature = inspect.signature(plain, follow_wrapped=False)
+    bare = [p.replace(default=p.empty, annotation=p.empty) for p in signature.parameters.values()]
+    passed = ", ".join(f"{p}={p}" if p.kind == p.KEYWORD_ONLY else str(p) for p in bare)
+    scope = {"__name__": __name__, "_function": function}
+    source = f"def wrapper{inspect.Signature(bare)}: return _function({passed})"
+    exec(compile(source, f"<cvlab's {plain.__name__}>", "exec"), scope)
+    wrapper: Any = scope["wrapper"]
+    wrapper.__defaults__, wrapper.__kwdefaults__ = plain.__defaults__, plain.__kwdefaults__
+    return functools.wraps(plain)(wrapper)
+
+
+def untraced(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Hide a function from torch.compile, which fails on hooks. A call ends the current graph."""
+    try:
+        hidden = importlib.import_module("torch._compile")._disable_dynamo(function)
+    except (ImportError, AttributeError):  # before PyTorch 2.1
+        return function
+
+    def call(*args: Any, **kwargs: Any) -> Any:
+        # The first call of hidden imports the compiler, which takes seconds.
+        return (hidden if "torch._dynamo" in sys.modules else function)(*args, **kwargs)
+
+    return call
+
+
 def may_relax(error: Exception, source: Any, options: dict[str, Any]) -> bool:
     """Report whether PyTorch's default refused a file of this experiment, and rewind the file."""
+    # In all versions that refuse by default, the parameter's default is None.
     if options.get("weights_only") is not None or "weights_only" not in str(error):
         return False
     with Guard("identify a checkpoint"):
@@ -131,12 +174,12 @@ def may_relax(error: Exception, source: Any, options: dict[str, Any]) -> bool:
     return False
 
 
-def examine(value: object) -> Content:
+def examine(value: object, limit: int = MAX_ITEMS) -> Content:
     """Search for the structure of an optimizer's state at any depth. Keys would mislead."""
     torch = sys.modules["torch"]
     optimizer = weights = stateless = False
     queue = collections.deque([value] if not isinstance(value, torch.Tensor) else [])
-    for _ in range(MAX_ITEMS):
+    for _ in range(limit):
         if not queue:
             break
         item = queue.popleft()
@@ -148,8 +191,8 @@ def examine(value: object) -> Content:
             if isinstance(item.get("state"), Mapping):
                 optimizer, stateless = True, stateless or not has_history(item["state"])
         elif isinstance(item, (dict, list, tuple)):
-            values = item.values() if isinstance(item, dict) else item
-            queue.extend(v for v, _ in zip(values, range(100)))
+            values = itertools.islice(item.values() if isinstance(item, dict) else item, 100)
+            queue.extend([v for v in values if type(v) not in SCALARS])
     return Content(optimizer, weights, stateless)
 
 

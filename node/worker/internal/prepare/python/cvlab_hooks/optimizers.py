@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Any, Callable, NamedTuple
 
 from . import Guard, facts, process, resume
-from .checkpoints import files, has_history, steps_in
+from .checkpoints import files, has_history, steps_in, untraced
 
 # Bounds the facts of a program that creates an optimizer for every task or sample.
 MAX_OPTIMIZERS = 16
@@ -31,12 +31,28 @@ class Seen:
         self.later = later  # it was created after a step, and so belongs to another training
         self.origin = ""  # of its state: "own", "foreign", "unknown", or "" for none
         self.source = ""  # equal for optimizers that have loaded the same state
+        self.steps: int | None = None  # in the state that it has loaded
         self.called = False  # its step method, which may have changed nothing
         self.stepped = False
 
     def restored(self, optimizer: Any) -> None:
         self.origin = files.origin or "unknown"
-        self.source = f"{files.digest} {steps_in(next(iter(optimizer.state.values()), None))}"
+        self.steps = steps_of(optimizer)
+        self.source = f"{files.digest} {self.steps}"
+
+    def has_advanced(self, optimizer: Any) -> bool:
+        """Report whether the state has more steps than any file can have given it."""
+        if self.origin:
+            return (steps_of(optimizer) or 0) > (self.steps or 0)
+        return not files.origin and has_state(optimizer)
+
+
+def steps_of(optimizer: Any) -> int | None:
+    return steps_in(next(iter(optimizer.state.values()), None))
+
+
+def has_gradients(optimizer: Any) -> bool:
+    return any(p.grad is not None for group in optimizer.param_groups for p in group["params"])
 
 
 def has_state(optimizer: Any) -> bool:
@@ -69,7 +85,7 @@ class Training:
         seen.restored(optimizer)
         self.report("restored", seen)
 
-    def stepping(self, optimizer: Any) -> None:
+    def stepping(self, optimizer: Any, is_training: bool = False) -> None:
         seen = self.of(optimizer)
         if seen.stepped and self.position is None:
             return
@@ -79,13 +95,27 @@ class Training:
         seen.called = True
         at = self.position() if self.position else Position(0)
         # torch.distributed.checkpoint creates the state with a step that changes nothing.
-        if not seen.stepped and any(group.get("lr", 1) != 0 for group in optimizer.param_groups):
+        rates = (group.get("lr", 1) for group in optimizer.param_groups)
+        if not seen.stepped and (is_training or any(rate != 0 for rate in rates)):
             is_first = not files.trained
             seen.stepped = files.trained = True
             self.report_step(seen, at, is_first)
         if at.epoch != self.epoch and process.rank() == 0:
             self.epoch = at.epoch
             facts.report("epoch", done=at.epoch, total=at.epochs)
+
+    def compiling_step(self) -> None:
+        """Count a step that is being compiled. It comes next, and no hook sees it or later ones."""
+        optimizers = list(self.seen)
+        for optimizer in [each for each in optimizers if has_gradients(each)] or optimizers:
+            self.stepping(optimizer, is_training=True)
+
+    def find_steps(self) -> None:
+        """Count the steps that have bypassed all hooks, by their effect on the state."""
+        for optimizer, seen in list(self.seen.items()):
+            if not seen.called and seen.has_advanced(optimizer):
+                seen.called = True  # its state is not a restored one
+                self.stepping(optimizer, is_training=True)
 
     def report_step(self, seen: Seen, at: Position, is_first: bool) -> None:
         start = {"weights": files.loaded_own, "done": at.done, "world": process.world_size()}
@@ -107,10 +137,35 @@ training = Training()
 def install(module: ModuleType) -> None:
     base, torch, guard = module.Optimizer, sys.modules["torch"], Guard("observe an optimizer")
     has_hooks = hasattr(module, "register_optimizer_step_pre_hook")  # since PyTorch 2.0
+    files.find_steps = training.find_steps
+
+    def while_compiling() -> bool:
+        with guard:
+            training.compiling_step()
+        return True
+
+    # As with torch.compiler.assume_constant_result, the compiler calls it instead of tracing it,
+    # so the graph stays whole. Only constants can be passed, which excludes the optimizer.
+    vars(while_compiling)["_dynamo_marked_constant"] = True
+
+    @untraced
+    def after_load(optimizer: Any) -> None:
+        with guard:
+            training.loaded(optimizer)
+
+    @untraced
+    def after_creation(optimizer: Any) -> None:
+        with guard:
+            training.of(optimizer)
+            # Some classes, such as those of bitsandbytes, do not call their base class.
+            wrap_method(type(optimizer), "load_state_dict", watch_loads)
+            if not has_hooks:
+                wrap_method(type(optimizer), "step", watch_steps)
 
     def before_step(optimizer: Any, *_: object) -> None:
         if hasattr(getattr(torch, "compiler", None), "is_compiling"):
             if torch.compiler.is_compiling():  # this function must not become part of a graph
+                while_compiling()
                 return
         with guard:
             training.stepping(optimizer)
@@ -125,8 +180,7 @@ def install(module: ModuleType) -> None:
     def watch_loads(plain: Any) -> Any:
         def load_state_dict(self: Any, *args: Any, **kwargs: Any) -> Any:
             result = plain(self, *args, **kwargs)
-            with guard:
-                training.loaded(self)
+            after_load(self)
             return result
 
         return load_state_dict
@@ -134,12 +188,7 @@ def install(module: ModuleType) -> None:
     def watch_creation(plain: Any) -> Any:
         def create(self: Any, *args: Any, **kwargs: Any) -> None:
             plain(self, *args, **kwargs)
-            with guard:
-                training.of(self)
-                # Some classes, such as those of bitsandbytes, do not call their base class.
-                wrap_method(type(self), "load_state_dict", watch_loads)
-                if not has_hooks:
-                    wrap_method(type(self), "step", watch_steps)
+            after_creation(self)
 
         return create
 

@@ -90,6 +90,12 @@ def current_meter() -> Meter | None:
     return meters[pid]
 
 
+def is_fetching() -> bool:
+    """Report whether a DataLoader is reading samples in this thread."""
+    meter = meters.get(os.getpid())
+    return bool(meter and meter.fetching and threading.current_thread() is threading.main_thread())
+
+
 def time_waits(plain: Callable[..., Any], is_next: bool) -> Callable[..., Any]:
     """Wrap __iter__ of a loader, or __next__ of its iterator."""
 
