@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -90,6 +91,8 @@ type Observe struct {
 	Unsaved bool     `json:"unsaved,omitempty"`
 	// Received is as in Experiment. It is ignored if it is too long.
 	Received string `json:"received,omitempty" since:"18"`
+	// Takeover replaces that of the attempt.
+	Takeover *Takeover `json:"takeover,omitempty" since:"19"`
 }
 
 // Kind implements Command.
@@ -110,6 +113,7 @@ func (c *Observe) apply(t *tx) Result {
 		e.Received = c.Received
 		t.putExperiment(e)
 	}
+	a.Takeover = cmp.Or(c.Takeover, a.Takeover)
 	a.Unsaved = a.Unsaved || c.Unsaved
 	for _, path := range c.Outside {
 		if len(a.Outside) < MaxOutside && !slices.Contains(a.Outside, path) {

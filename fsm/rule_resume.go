@@ -23,6 +23,17 @@ type Restored struct {
 	Missing message.Message `json:"missing,omitzero"`
 }
 
+// Takeover records whether an attempt continued from a save of the earlier ones. The run's curves,
+// result, verdict and best checkpoint all follow from it.
+type Takeover struct {
+	Loaded bool `json:"loaded,omitempty"`
+	// At is when the loaded save was written, or else the newest one that the attempt has ignored.
+	// It is zero if no save is known.
+	At time.Time `json:"at,omitzero"`
+	// Inferred is set if the record rests on file times and logged values, not on the Python hooks.
+	Inferred bool `json:"inferred,omitempty"`
+}
+
 // ResumeMode returns ResumeInPlace or ResumeClean.
 func (e *Experiment) ResumeMode(s *Spec) string { return cmp.Or(e.Resume, s.Resume, ResumeInPlace) }
 

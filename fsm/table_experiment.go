@@ -253,6 +253,8 @@ type Attempt struct {
 	Anew message.Message `json:"anew,omitzero"`
 	// Restored describes the earlier attempts' files with which it started; nil if there were none.
 	Restored *Restored `json:"restored,omitempty"`
+	// Takeover is nil for a first attempt, until its machine has reported it, and before Version19.
+	Takeover *Takeover `json:"takeover,omitempty"`
 	// Clean explains why it was deliberately started without those files.
 	Clean message.Message `json:"clean,omitzero"`
 	// Addition is nil if there is nothing to say about additional arguments.

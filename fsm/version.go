@@ -76,6 +76,7 @@ import (
 //	   GPUs that are used outside the queue can be avoided, and such use is recorded;
 //	   an attempt on a lost machine ends at the last contact, and its expiry is audited;
 //	   an experiment's datasets can be replaced, and access to them is checked at every start
+//	19 an attempt records the save from which it continued
 const (
 	Oldest    = 1
 	Version2  = 2
@@ -90,7 +91,8 @@ const (
 	Version11 = 11
 	Version17 = 17
 	Version18 = 18
-	Newest    = Version18 + testVersions
+	Version19 = 19
+	Newest    = Version19 + testVersions
 )
 
 // ErrNewerState indicates that the cluster has moved to a state version that this binary does not

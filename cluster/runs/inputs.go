@@ -175,3 +175,11 @@ func IsAnnouncement(name string) bool {
 
 // FactsFile is the file in a run's directory in which the Python hooks report what they observe.
 const FactsFile = InputsFile + "-facts"
+
+// SavesFile is the file in a run's directory in which the Python hooks record how far the output
+// and the metrics files had come at each save. ClockFile is where the node records when it saw the
+// rows of files without timestamps. Package history describes both.
+const (
+	SavesFile = InputsFile + "-saves"
+	ClockFile = InputsFile + "-clock"
+)
