@@ -41,11 +41,13 @@ type Fact struct {
 	Total int `json:"total,omitempty"`
 
 	// Origin says where an optimizer's state is from, and is empty if it has none. Source is equal
-	// for optimizers that have loaded the same state.
+	// for optimizers that have loaded the same state, and begins with the digest of an own file.
 	Origin string `json:"origin,omitempty"`
 	Source string `json:"source,omitempty"`
 	// Later is set for an optimizer that was created after another one's first step.
 	Later bool `json:"later,omitempty"`
+	// Loaded has the digests of the files of this experiment that were loaded before a step.
+	Loaded []string `json:"loaded,omitempty"`
 	// World is the number of ranks in a step's process group, or 0. Planned is set if the rank has
 	// applied the addition.
 	World   int  `json:"world,omitempty"`
@@ -57,6 +59,10 @@ type Fact struct {
 	Size      int64  `json:"size,omitempty"`
 	Optimizer bool   `json:"optimizer,omitempty"`
 	Weights   bool   `json:"weights,omitempty"`
+	// At is the time of a save, in Unix seconds. Span is equal for the saves that follow the same
+	// number of steps in the same attempt. Release b8f37b99 reported neither.
+	At   float64 `json:"at,omitempty"`
+	Span string  `json:"span,omitempty"`
 	// Stateless is set if a saved optimizer has no running averages, such as plain SGD.
 	Stateless bool `json:"stateless,omitempty"`
 	// Counters are the integers in a saved file, such as its epoch. For a step, they are those of
@@ -158,6 +164,16 @@ func (f *Facts) of(kind string, earlier bool) (list []Fact) {
 		}
 	}
 	return list
+}
+
+// saveOf returns the last time that the earlier attempts saved some content, or the zero value.
+func (f *Facts) saveOf(digest string) Fact {
+	for _, save := range slices.Backward(f.saves) {
+		if save.Earlier && save.Digest == digest && digest != "" {
+			return save
+		}
+	}
+	return Fact{}
 }
 
 // Epoch returns the epoch that a framework is in, from 1, and their number. Either may be 0.

@@ -40,8 +40,7 @@ func (f *Facts) Judge(a *fsm.Attempt, p Progress) Finding {
 	if f.repeatsWork(a, p, steps) {
 		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: p.Evidence}
 	}
-	hadCheckpoint := slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Present })
-	if hadCheckpoint && f.loadedNothing(a, steps) {
+	if f.hadCheckpoint() && f.loadedNothing(a, steps) {
 		return Finding{Verdict: fsm.VerdictStartedOver, Evidence: message.New("resume.loaded_nothing")}
 	}
 	restored, moved := f.countRestored(a, steps) == len(steps), f.movement(steps[0])
@@ -100,14 +99,25 @@ func (f *Facts) steps() (list []Fact) {
 // the hooks do not know counts if the earlier attempt loaded no such file, because the record of
 // its save may have been lost with a machine. A file that cvlab has chosen is always known.
 func (f *Facts) countRestored(a *fsm.Attempt, steps []Fact) (n int) {
-	fineTunes := slices.ContainsFunc(f.of(kindStep, true), func(s Fact) bool { return s.Origin == originForeign })
 	for _, step := range steps {
-		isOthers := step.Origin == originForeign && (fineTunes || f.applied(a))
-		if step.Origin != "" && !isOthers {
+		isOthers := step.Origin == originForeign && f.applied(a)
+		if f.mayBeRestored(step) && !isOthers {
 			n++
 		}
 	}
 	return n
+}
+
+// mayBeRestored reports whether an optimizer had other state than that of a pretrained model.
+func (f *Facts) mayBeRestored(step Fact) bool {
+	isForeign := func(s Fact) bool { return s.Origin == originForeign }
+	fineTunes := slices.ContainsFunc(f.of(kindStep, true), isForeign)
+	return step.Origin != "" && (!isForeign(step) || !fineTunes)
+}
+
+// hadCheckpoint reports whether an attempt started with a save of the earlier ones.
+func (f *Facts) hadCheckpoint() bool {
+	return slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Present })
 }
 
 // applied reports whether the program has received an automatic addition.

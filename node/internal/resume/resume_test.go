@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/fixture"
@@ -127,6 +129,46 @@ func TestJudge(t *testing.T) {
 		found := factsOf(c.facts...).Judge(&fsm.Attempt{Addition: &fsm.Addition{Automatic: true}}, c.progress)
 		if outcomeOf(found) != c.want {
 			t.Errorf("%s: %+v, want %q", name, found, c.want)
+		}
+	}
+}
+
+func TestTakeover(t *testing.T) {
+	const (
+		older     = `{"kind": "saved", "digest": "a", "at": 10.5, "earlier": true, "present": true}`
+		newer     = `{"kind": "saved", "digest": "b", "at": 20, "earlier": true, "present": true}`
+		released  = `{"kind": "saved", "digest": "a", "earlier": true}`
+		absurd    = `{"kind": "saved", "digest": "a", "at": 1e300, "earlier": true}`
+		again     = `{"kind": "saved", "digest": "a", "at": 30}`
+		own       = `{"kind": "step", "origin": "own", "source": "a 3", "weights": true, "loaded": ["a", "b"]}`
+		weights   = `{"kind": "step", "weights": true, "loaded": ["b", "a"]}`
+		fresh     = `{"kind": "step"}`
+		foreign   = `{"kind": "step", "origin": "foreign"}`
+		mixed     = `{"kind": "step", "origin": "foreign", "weights": true, "loaded": ["a"]}`
+		fineTuned = `{"kind": "step", "origin": "foreign", "earlier": true}`
+		later     = `{"kind": "step", "origin": "own", "source": "b 3", "later": true}`
+	)
+	first, second := time.UnixMilli(10_500), time.UnixMilli(20_000)
+	for name, c := range map[string]struct {
+		facts []string
+		want  *fsm.Takeover
+	}{
+		"no step yet":             {[]string{older, fineTuned}, nil},
+		"the optimizer's file":    {[]string{older, newer, own}, &fsm.Takeover{Loaded: true, At: first}},
+		"a second optimizer":      {[]string{older, newer, weights, own}, &fsm.Takeover{Loaded: true, At: first}},
+		"saved again since":       {[]string{older, own, again}, &fsm.Takeover{Loaded: true, At: first}},
+		"the newest weights":      {[]string{older, newer, weights}, &fsm.Takeover{Loaded: true, At: second}},
+		"a save without a time":   {[]string{released, own}, &fsm.Takeover{Loaded: true}},
+		"an impossible time":      {[]string{absurd, own}, &fsm.Takeover{Loaded: true}},
+		"nothing":                 {[]string{older, newer, fresh, later}, &fsm.Takeover{At: second}},
+		"the pretrained model":    {[]string{older, fineTuned, foreign}, &fsm.Takeover{At: first}},
+		"an unknown file":         {[]string{older, foreign}, nil},
+		"that, and older weights": {[]string{older, mixed}, nil},
+		"an unexplained position": {[]string{older, `{"kind": "step", "done": 7}`}, nil},
+		"no save was seen":        {[]string{fresh}, nil},
+	} {
+		if diff := cmp.Diff(c.want, factsOf(c.facts...).Takeover()); diff != "" {
+			t.Errorf("%s: %s", name, diff)
 		}
 	}
 }

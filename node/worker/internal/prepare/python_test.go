@@ -279,3 +279,9 @@ func TestSavesAndLoadsAreObservedInvisibly(t *testing.T) {
 	t.Parallel()
 	checkHooks(t, needs.Python(t, "torch"), "observed.py")
 }
+
+func TestSavesRecordHowFarTheOutputHadCome(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	checkHooks(t, needs.Python(t, "torch"), "spans.py")
+}

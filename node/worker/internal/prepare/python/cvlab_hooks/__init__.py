@@ -27,6 +27,7 @@ PATCHES = {
     "hydra._internal.hydra": ("parameters", "observe_hydra"),
     "lightning.pytorch.trainer.trainer": ("frameworks", "adapt_lightning"),
     "pytorch_lightning.trainer.trainer": ("frameworks", "adapt_lightning"),
+    "safetensors.torch": ("spans", "observe_safetensors"),
     "submitit.local.local": ("launchers", "explain_submitit"),
     "subprocess": ("devices", "confine_children"),
     "torch.distributed": ("ports", "install"),

@@ -18,12 +18,14 @@ import numbers
 import os
 import pickle
 import sys
+import time
 import zipfile
 from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import IO, Any, Callable, NamedTuple
 
-from . import Guard, facts, note, waits
+from . import Guard, facts, note, process, waits
+from .spans import FILE_CLOCK, spans
 
 # Bounds the search of a saved or loaded object, which may be a dataset.
 MAX_ITEMS = 20_000
@@ -33,6 +35,8 @@ MAX_PLAIN_FILES = 1000
 FEW_ITEMS = 50
 # Bounds the counters that are reported of a checkpoint.
 MAX_COUNTERS = 16
+# Bounds the own files that are reported as loaded.
+MAX_OWN_LOADS = 16
 
 SCALARS = frozenset({bool, int, float, str, bytes, type(None)})
 
@@ -40,7 +44,7 @@ SCALARS = frozenset({bool, int, float, str, bytes, type(None)})
 class Content(NamedTuple):
     """What a saved object contains."""
 
-    optimizer: bool
+    optimizers: list[object]  # the param_groups of each
     weights: bool  # outside the optimizer
     stateless: bool  # it has an optimizer without running averages, such as plain SGD
 
@@ -52,7 +56,9 @@ class Files:
         self.trained = False  # set by the first optimizer step
         self.find_steps: Callable[[], None] = lambda: None  # sets trained if no hook saw the step
         self.plain_saves = self.plain_loads = 0
-        self.loaded_own = False
+        self.own: list[str] = []  # the digests of the own files that were loaded before training
+        # The param_groups of the newest optimizer states from own files, each with its digest.
+        self.states: collections.deque[tuple[object, str]] = collections.deque(maxlen=MAX_OWN_LOADS)
         # The file from which optimizers take their state: "own", "foreign" or "" for none, and the
         # digest of an own one.
         self.origin = ""
@@ -61,18 +67,30 @@ class Files:
         # The lowest value of each counter in the own checkpoints that were loaded.
         self.counters: dict[str, int] = {}
 
-    def saved(self, value: object, target: Any) -> None:
+    def saved(self, value: object, target: Any, began: float) -> None:
         if not self.trained:
             self.find_steps()
         if not self.trained:
             return
         content = examine(value)
-        self.plain_saves += not content.optimizer
-        if not (content.optimizer or content.weights and self.plain_saves <= MAX_PLAIN_FILES):
+        self.plain_saves += not content.optimizers
+        if not (content.optimizers or content.weights):
+            return
+        at = spans.saved(began)
+        if not content.optimizers and self.plain_saves > MAX_PLAIN_FILES:
             return
         size, digest = identify(target)
-        position = counters(value) if content.optimizer else {}
-        facts.report("saved", digest=digest, size=size, counters=position, **content._asdict())
+        facts.report(
+            "saved",
+            digest=digest,
+            size=size,
+            at=at,
+            span=f"{process.attempt} {spans.steps}",
+            counters=counters(value) if content.optimizers else {},
+            optimizer=bool(content.optimizers),
+            weights=content.weights,
+            stateless=content.stateless,
+        )
         path = target if is_path(target) else getattr(target, "name", None)
         if is_path(path):
             facts.report_output(os.fsdecode(path))  # type: ignore[arg-type]
@@ -80,15 +98,17 @@ class Files:
     def loaded(self, value: object, source: Any) -> None:
         reads_data = self.plain_loads >= MAX_PLAIN_FILES
         content = examine(value, FEW_ITEMS if reads_data else MAX_ITEMS)
-        self.plain_loads += not content.optimizer
-        wants_weights = not (self.trained or self.loaded_own or reads_data)
-        if not (content.optimizer or content.weights and wants_weights):
+        self.plain_loads += not content.optimizers
+        is_listing = not self.trained and len(self.own) < MAX_OWN_LOADS
+        if not (content.optimizers or content.weights and is_listing and not reads_data):
             return
         digest = own_digest(source)
-        self.loaded_own = self.loaded_own or bool(digest)
-        if not content.optimizer:
+        if digest and is_listing and digest not in self.own:
+            self.own.append(digest)
+        if not content.optimizers:
             return
         if digest:
+            self.states.extend((groups, digest) for groups in content.optimizers if groups)
             for name, count in counters(value).items():
                 self.counters[name] = min(count, self.counters.get(name, count))
         elif self.origin == "own" and not self.trained:
@@ -96,6 +116,11 @@ class Files:
         self.origin = "own" if digest else "foreign"
         self.digest = digest
         self.stateless = content.stateless
+
+    def digest_of(self, state: object) -> str:
+        """Return the digest of the own file with a state, or else of the last one with any."""
+        groups = state.get("param_groups") if isinstance(state, dict) else None
+        return next((digest for known, digest in self.states if known is groups), self.digest)
 
 
 files = Files()
@@ -105,10 +130,11 @@ def install(serialization: ModuleType) -> None:
     plain_save, plain_load = serialization.save, serialization.load
 
     def observe_save(obj: object, f: Any, *args: Any, **kwargs: Any) -> None:
+        began = time.clock_gettime(FILE_CLOCK)
         plain_save(obj, f, *args, **kwargs)
         if not waits.is_fetching():
             with Guard("record a checkpoint"):
-                files.saved(obj, f)
+                files.saved(obj, f, began)
 
     def observe_load(f: Any, *args: Any, **kwargs: Any) -> Any:
         try:
@@ -177,7 +203,8 @@ def may_relax(error: Exception, source: Any, options: dict[str, Any]) -> bool:
 def examine(value: object, limit: int = MAX_ITEMS) -> Content:
     """Search for the structure of an optimizer's state at any depth. Keys would mislead."""
     torch = sys.modules["torch"]
-    optimizer = weights = stateless = False
+    optimizers: list[object] = []
+    weights = stateless = False
     queue = collections.deque([value] if not isinstance(value, torch.Tensor) else [])
     for _ in range(limit):
         if not queue:
@@ -186,14 +213,16 @@ def examine(value: object, limit: int = MAX_ITEMS) -> Content:
         if isinstance(item, (torch.Tensor, torch.nn.Module)):
             weights = weights or not isinstance(item, torch.ByteTensor)  # a generator's state
         elif isinstance(item, torch.optim.Optimizer):
-            optimizer, stateless = True, stateless or not has_history(item.state)
+            optimizers.append(None)  # its groups would keep the parameters in memory
+            stateless = stateless or not has_history(item.state)
         elif isinstance(item, dict) and isinstance(item.get("param_groups"), list):
             if isinstance(item.get("state"), Mapping):
-                optimizer, stateless = True, stateless or not has_history(item["state"])
+                optimizers.append(item["param_groups"])
+                stateless = stateless or not has_history(item["state"])
         elif isinstance(item, (dict, list, tuple)):
             values = itertools.islice(item.values() if isinstance(item, dict) else item, 100)
             queue.extend([v for v in values if type(v) not in SCALARS])
-    return Content(optimizer, weights, stateless)
+    return Content(optimizers, weights, stateless)
 
 
 def has_history(state: Mapping[Any, Any]) -> bool:
@@ -285,11 +314,13 @@ def identify(target: Any) -> tuple[int, str]:
 
 def own_digest(source: Any) -> str:
     """Return what identifies a file if this experiment has saved its content, and otherwise ""."""
+    known = {fact["digest"] for fact in facts.read("saved") if fact["digest"]}
+    digest = identify(source)[1] if known else ""
+    if digest in known:
+        return digest
     published = os.environ.get("CVLAB_RESUME_FROM")
     if published and is_path(source):
         path = os.path.realpath(os.fsdecode(source))
         if (path + "/").startswith(published + "/"):
             return path
-    known = {fact["digest"] for fact in facts.read("saved") if fact["digest"]}
-    digest = identify(source)[1] if known else ""
-    return digest if digest in known else ""
+    return ""

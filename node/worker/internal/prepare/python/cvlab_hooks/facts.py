@@ -15,12 +15,17 @@ from . import process
 
 
 def report(kind: str, **fields: object) -> None:
-    if not process.facts_path:
-        return
-    line = json.dumps({"kind": kind, "rank": process.rank(), **fields}) + "\n"
-    fd = os.open(process.facts_path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
+    if process.facts_path:
+        append(process.facts_path, {"kind": kind, "rank": process.rank(), **fields})
+
+
+def append(path: str, value: object) -> tuple[int, int]:
+    """Add a line of JSON to a file, and return the sizes of the line and the file."""
+    line = (json.dumps(value) + "\n").encode()
+    fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
     try:
-        os.write(fd, line.encode())  # a single append keeps the lines of processes apart
+        # A single append keeps the lines of processes apart.
+        return os.write(fd, line), os.lseek(fd, 0, os.SEEK_CUR)
     finally:
         os.close(fd)
 

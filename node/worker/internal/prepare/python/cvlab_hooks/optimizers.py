@@ -11,6 +11,7 @@ from typing import Any, Callable, NamedTuple
 
 from . import Guard, facts, process, resume
 from .checkpoints import files, has_history, steps_in, untraced
+from .spans import spans
 
 # Bounds the facts of a program that creates an optimizer for every task or sample.
 MAX_OPTIMIZERS = 16
@@ -35,10 +36,10 @@ class Seen:
         self.called = False  # its step method, which may have changed nothing
         self.stepped = False
 
-    def restored(self, optimizer: Any) -> None:
+    def restored(self, optimizer: Any, state: object = None) -> None:
         self.origin = files.origin or "unknown"
         self.steps = steps_of(optimizer)
-        self.source = f"{files.digest} {self.steps}"
+        self.source = f"{files.digest_of(state)} {self.steps}"
 
     def has_advanced(self, optimizer: Any) -> bool:
         """Report whether the state has more steps than any file can have given it."""
@@ -77,12 +78,12 @@ class Training:
             self.seen[optimizer] = Seen(later=files.trained)
         return self.seen[optimizer]
 
-    def loaded(self, optimizer: Any) -> None:
+    def loaded(self, optimizer: Any, state: object) -> None:
         seen = self.of(optimizer)
         # Accelerate reloads a new optimizer's empty state, in order to move it to a device.
         if seen.stepped or not (has_state(optimizer) or files.stateless):
             return
-        seen.restored(optimizer)
+        seen.restored(optimizer, state)
         self.report("restored", seen)
 
     def stepping(self, optimizer: Any, is_training: bool = False) -> None:
@@ -106,6 +107,7 @@ class Training:
 
     def compiling_step(self) -> None:
         """Count a step that is being compiled. It comes next, and no hook sees it or later ones."""
+        spans.lose_sight()
         optimizers = list(self.seen)
         for optimizer in [each for each in optimizers if has_gradients(each)] or optimizers:
             self.stepping(optimizer, is_training=True)
@@ -115,10 +117,12 @@ class Training:
         for optimizer, seen in list(self.seen.items()):
             if not seen.called and seen.has_advanced(optimizer):
                 seen.called = True  # its state is not a restored one
+                spans.lose_sight()
                 self.stepping(optimizer, is_training=True)
 
     def report_step(self, seen: Seen, at: Position, is_first: bool) -> None:
-        start = {"weights": files.loaded_own, "done": at.done, "world": process.world_size()}
+        loaded = {"weights": bool(files.own), "loaded": files.own}
+        start = {**loaded, "done": at.done, "world": process.world_size()}
         self.report("step", seen, source=seen.source, counters=files.counters, **start)
         if is_first and process.world_size() > 0 and process.rank() > 0:
             who = {"program": resume.identity(), "planned": resume.has_plan()}
@@ -149,9 +153,9 @@ def install(module: ModuleType) -> None:
     vars(while_compiling)["_dynamo_marked_constant"] = True
 
     @untraced
-    def after_load(optimizer: Any) -> None:
+    def after_load(optimizer: Any, state: object) -> None:
         with guard:
-            training.loaded(optimizer)
+            training.loaded(optimizer, state)
 
     @untraced
     def after_creation(optimizer: Any) -> None:
@@ -169,6 +173,8 @@ def install(module: ModuleType) -> None:
                 return
         with guard:
             training.stepping(optimizer)
+            if files.trained:
+                spans.stepping()
 
     def watch_steps(plain: Any) -> Any:
         def step(self: Any, *args: Any, **kwargs: Any) -> Any:
@@ -180,7 +186,7 @@ def install(module: ModuleType) -> None:
     def watch_loads(plain: Any) -> Any:
         def load_state_dict(self: Any, *args: Any, **kwargs: Any) -> Any:
             result = plain(self, *args, **kwargs)
-            after_load(self)
+            after_load(self, args[0] if args else kwargs.get("state_dict"))
             return result
 
         return load_state_dict

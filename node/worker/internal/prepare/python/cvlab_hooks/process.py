@@ -10,6 +10,12 @@ PLAN_VARIABLE = "CVLAB_RESUME_PLAN"
 startup_argv = list(getattr(sys, "argv", [""]))
 facts_path = os.environ.get("CVLAB_FACTS", "")
 run_dir = os.path.dirname(facts_path)
+attempt = os.environ.get("CVLAB_ATTEMPT", "")
+
+
+def beside_facts(suffix: str) -> str:
+    """Return the path of runs.InputsFile, or of another file whose name extends that one."""
+    return os.path.join(run_dir, ".cvlab-inputs" + suffix)
 
 
 def command() -> "list[str]":
