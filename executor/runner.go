@@ -96,6 +96,10 @@ type Layer = mounts.Layer
 // LayerUpper is the subdirectory of Layer.Dir that holds a job's changes.
 const LayerUpper = mounts.Upper
 
+// Relinked returns the new targets of the links that mounting a layer has replaced, by their paths.
+// dir is Layer.Dir.
+func Relinked(dir string) map[string]string { return mounts.Relinked(dir) }
+
 // MountLayers mounts the layers in list in this process's own namespace, where a container runtime
 // finds them. The caller must unmount them.
 func MountLayers(list []Mount, user *account.Account) error { return mounts.ApplyLayers(list, user) }

@@ -15,7 +15,7 @@ import (
 // however the run ends.
 func (l viewLab) keepsWrites() {
 	l.sh(`mkdir -p ~/shots/train; cd ~/shots; for name in opened changed swapped; do echo $name >$name; done
-echo SWAPPED >train/other; ln -s ../opened train/up`)
+echo SWAPPED >train/other; ln -s ../opened train/up; ln -s ../opened train/moved; ln -s train latest`)
 	l.register("shots", "")
 	for _, machine := range []string{"m1", "m2"} {
 		l.keepsEveryKindOfFile(machine)
@@ -44,13 +44,21 @@ func (l viewLab) wantWrites(id uint64, want ...string) {
 }
 
 func (l viewLab) keepsEveryKindOfFile(machine string) {
-	// Mounting train by itself replaces its link, and opening a file copies it. Neither is a write.
+	// Mounting train by itself replaces its links, and opening a file copies it. Neither is a write.
 	id := l.first(l.sh(`run --device ` + machine + ` --dataset shots --dataset shots:train=/cvlab-test/train -- sh -ec 'cd data/shots
 : >>opened; echo more >>changed; cp -p train/other swapped
+ln -sfn /other/train latest; ln -sfn /other/opened train/moved
 mkdir model cached; echo {} >model/config.json; : >model/DONE; chmod 555 model
 echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train/1.png'`))
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 	l.wantWrites(id, "cached/1.npz", "cached/last", "changed", "model/DONE", "model/config.json", "swapped", "train/1.png")
+	// Links that lead out of a run are not listed.
+	runDir := filepath.Join(l.machines[slices.Index([]string{"m1", "m2"}, machine)].Dir, "runs", word(id), "1")
+	for link, want := range map[string]string{"latest": "/other/train", "train/moved": "/other/opened", "train/up": ""} {
+		if got, _ := os.Readlink(filepath.Join(runDir, "dataset-writes-1/shots", link)); got != want {
+			l.t.Errorf("the kept link %s points to %q, want %q", link, got, want)
+		}
+	}
 	command := regexp.MustCompile(`cvlab get \S+ \S+`).FindString(l.get(l.machines[0], id).Warning)
 	l.sh("mkdir got-"+machine+"; cd got-"+machine+"; "+command+"; find . -name changed -exec cat {} +", "changed\nmore\n")
 	l.sh(`cd ~/shots; test "$(cat changed swapped | xargs)" = "changed swapped" && test ! -e model && echo untouched`, "untouched")

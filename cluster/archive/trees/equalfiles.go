@@ -3,8 +3,6 @@ package trees
 import (
 	"context"
 	"os"
-	"path"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -58,11 +56,7 @@ func (e *entry) hasContentOf(ctx context.Context, file string, buf []byte) bool 
 	return true
 }
 
-// hasTargetOf also accepts the absolute form, which a link gets when only a part of its tree is
-// mounted.
 func (e *entry) hasTargetOf(link string) bool {
 	target, err := os.Readlink(link)
-	inTree := path.Join("/", path.Dir(e.path), e.target)
-	isAbsoluteForm := path.IsAbs(target) && strings.HasSuffix(target, strings.TrimSuffix(inTree, "/"))
-	return err == nil && (target == e.target || isAbsoluteForm)
+	return err == nil && target == e.target
 }

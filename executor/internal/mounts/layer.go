@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -40,6 +41,21 @@ type Layer struct {
 // Upper is the subdirectory of Layer.Dir that holds the changes.
 const Upper = "upper"
 
+// relinkedFile, in Layer.Dir, tells the links that Relink has replaced from those of the job. It
+// holds the name and the new target of each, both ended by a null byte.
+const relinkedFile = "relinked"
+
+// Relinked returns the links that Relink has replaced in the layer whose Dir is dir. It maps their
+// paths in the layer to their new targets.
+func Relinked(dir string) map[string]string {
+	record, _ := os.ReadFile(filepath.Join(dir, relinkedFile)) // most layers have none
+	links := map[string]string{}
+	for fields := strings.Split(string(record), "\x00"); len(fields) > 2; fields = fields[2:] {
+		links[fields[0]] = fields[1]
+	}
+	return links
+}
+
 // ApplyLayers mounts the layers in list in the caller's mount namespace, for a job of user.
 func ApplyLayers(list []Mount, user *account.Account) error {
 	list = slices.DeleteFunc(slices.Clone(list), func(m Mount) bool { return m.Layer == nil })
@@ -51,7 +67,7 @@ func ApplyLayers(list []Mount, user *account.Account) error {
 	}
 	for _, m := range list {
 		for _, sub := range m.Layer.Relink {
-			if err := relink(m.Target, sub, m.Layer.Anchor); err != nil {
+			if err := m.Layer.relink(m.Target, sub); err != nil {
 				return fmt.Errorf("redirect the links out of %s: %w", sub, err)
 			}
 		}
@@ -207,14 +223,18 @@ func bindMapped(dir, target string, user *account.Account) error {
 }
 
 // relink makes the relative links that lead out of the subdirectory sub of a mounted layer absolute.
-func relink(layer, sub, anchor string) error {
+func (l *Layer) relink(layer, sub string) error {
 	root, err := os.OpenRoot(layer)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	top := filepath.Join(layer, sub)
-	return filepath.WalkDir(top, func(file string, d fs.DirEntry, err error) error {
+	file, err := os.OpenFile(filepath.Join(l.Dir, relinkedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	top, record := filepath.Join(layer, sub), bufio.NewWriter(file)
+	err = filepath.WalkDir(top, func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type() != fs.ModeSymlink {
 			return err
 		}
@@ -223,6 +243,9 @@ func relink(layer, sub, anchor string) error {
 		if err != nil || filepath.IsAbs(to) || filepath.IsLocal(filepath.Join(filepath.Dir(below), to)) {
 			return err
 		}
-		return cmp.Or(root.Remove(name), root.Symlink(filepath.Join(anchor, filepath.Dir(name), to), name))
+		to = filepath.Join(l.Anchor, filepath.Dir(name), to)
+		_, err = record.WriteString(name + "\x00" + to + "\x00")
+		return cmp.Or(err, root.Remove(name), root.Symlink(to, name))
 	})
+	return cmp.Or(err, record.Flush(), file.Close())
 }
