@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -133,6 +134,14 @@ func TestProgramsContinueAcrossMachines(t *testing.T) {
 		t.Errorf("%d attempts trained the epochs %s:\n%s", len(d.Attempts), l.epochs(d.ID), l.Output(d.ID))
 	}
 	l.wantFallback(l.run("machines.sh --forgetful 1", api.AddRequest{Nodes: 2}), "rank 1 did not resume", weights)
+
+	// The user's own arguments are not withdrawn. Rank 0 must not finish the step of epoch 4.
+	added := l.add("machines.sh --stale 1", api.AddRequest{Nodes: 2, OnResume: "--resume last.pt"})
+	d = l.WaitStatus(added.Experiments[0].ID, fsm.Failed)
+	named := strings.Contains(d.Message, "rank 1 did not resume from the same checkpoint")
+	if output := l.Output(d.ID); !named || len(d.Attempts) != 2 || strings.Contains(output, "Epoch 4") {
+		t.Errorf("%d attempts ended with %q:\n%s", len(d.Attempts), d.Message, output)
+	}
 }
 
 func TestProgramsContinue(t *testing.T) {
@@ -221,6 +230,12 @@ func programsContinue(t *testing.T, python string) {
 		warned := slices.ContainsFunc(added.Warnings, func(p api.Problem) bool { return strings.Contains(p.Message, out+" is outside") })
 		if err != nil || !warned || !slices.Equal(files.Outside, []string{"m1:" + out}) || l.epochs(d.ID) != eachOnce {
 			t.Errorf("warnings %v; files outside: %v, %v; epochs %s", added.Warnings, files.Outside, err, l.epochs(d.ID))
+		}
+		record, _, err := l.Client().OpenFile(t.Context(), client.FilesQuery{ID: d.ID}, runs.SavesFile, 0)
+		fixture.Must(t, err)
+		defer record.Close()
+		if text, err := io.ReadAll(record); err != nil || strings.Count(string(text), runs.Output) != 5 {
+			t.Errorf("three saves and two later steps have recorded %s, %v", text, err)
 		}
 	})
 }

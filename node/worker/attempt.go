@@ -211,7 +211,7 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		return nil
 	})
 	g.Go(func() error {
-		w.watchRanks(watch, token)
+		w.watchRanks(watch, token, t)
 		return nil
 	})
 	var exit executor.Exit

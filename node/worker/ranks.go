@@ -1,41 +1,44 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	resumehook "github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 )
 
-// ranksPoll is the interval between checks of whether this machine's ranks have begun to train.
-const ranksPoll = time.Second
+// Held ranks are looked for at a hundredth of the time so far, within these limits.
+const (
+	minHoldPoll = 50 * time.Millisecond
+	maxHoldPoll = time.Second
+)
 
-// watchRanks rejects an automatic addition if a rank on this machine starts over in spite of it.
-// The machine of rank 0 judges the attempt, but sees only its own ranks.
-func (w *Worker) watchRanks(ctx context.Context, token fsm.Token) {
-	a := w.replica.View().Attempt(token)
-	if a == nil || a.Node == w.replica.ID() || !a.Addition.IsAutomatic() {
-		return
-	}
-	// Ranks take their steps together, so all have reported by the check after the first report.
-	for done := false; backoff.Sleep(ctx, ranksPoll) == nil; {
-		rejected, reported := w.judgeRanks(a)
-		if !rejected.IsZero() {
-			w.observe(ctx, &fsm.Observe{Token: token, Node: w.replica.ID(), Rejected: rejected})
+// watchRanks releases this machine's ranks from their first step, or kills them if the attempt must
+// not continue. judgeRestart then reports why.
+func (w *Worker) watchRanks(ctx context.Context, token fsm.Token, t *task) {
+	dir := w.preparer.Dirs.RunDir(t.about.experiment, t.about.number)
+	for began := time.Now(); resumehook.IsHolding(dir); {
+		if backoff.Sleep(ctx, min(max(time.Since(began)/100, minHoldPoll), maxHoldPoll)) != nil {
 			return
 		}
-		if done {
+		a, held := w.replica.View().Attempt(token), resumehook.Held(dir)
+		if a == nil || len(held) == 0 {
+			continue
+		}
+		facts := resumehook.Facts(dir) // after the list, so that it has the facts of those ranks
+		if why := cmp.Or(facts.JudgeStart(a)); !why.IsZero() {
+			// There is no grace period, since the program might use it to save.
+			_ = w.stopper.insist(ctx, token, func() error { // insist returns no errors
+				return w.o.Processes.StopWithin(ctx, token.String(), why.Encode(), 0)
+			})
 			return
 		}
-		done = reported
+		if err := resumehook.Release(dir, held, facts.AllStepped()); err != nil {
+			w.logger.InfoContext(ctx, "failed to release the ranks", "token", token.String(), "error", err)
+			return
+		}
 	}
-}
-
-// judgeRanks returns why this machine's ranks reject the addition, and whether any has reported.
-func (w *Worker) judgeRanks(a *fsm.Attempt) (rejected message.Message, reported bool) {
-	facts := resumehook.Facts(w.preparer.Dirs.RunDir(a.Experiment, a.Number))
-	return facts.JudgeRanks(a).Rejected, facts.HasRanks()
 }

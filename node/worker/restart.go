@@ -25,14 +25,25 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 		return w.replica.LastPublished(token, a.Experiment) > 0 || w.preparer.WrittenSince(a.Experiment, a.Number, exit.StartedAt) == prepare.WroteState
 	}
 	seen := &fsm.Observe{Token: token, Node: w.replica.ID()}
+	dir := w.preparer.Dirs.RunDir(a.Experiment, a.Number)
+	var rejected, failed message.Message
+	// Once one rank is killed, the others may exit by themselves.
+	exited := o.Class == fsm.ClassUserError || o.Class == fsm.ClassCompleted
+	if (exited || o.Class == fsm.ClassPreempted) && resumehook.IsHolding(dir) {
+		facts := resumehook.Facts(dir)
+		rejected, failed = facts.JudgeStart(a)
+	}
 	switch ancestors := v.Ancestors(a); {
+	case !rejected.IsZero():
+		seen.Rejected = rejected
+	case !failed.IsZero():
+		return outcome.Outcome{Class: fsm.ClassUserError, Message: failed, Ran: o.Ran, Usage: o.Usage}
 	case o.Class == fsm.ClassPaused || o.Class == fsm.ClassPreempted:
 		// A program that handles the request has probably saved somewhere.
 		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
 	case o.Mismatch != "": // the machine is the cause, not the restart
-	case o.Class != fsm.ClassCompleted && o.Class != fsm.ClassUserError, len(ancestors) == 0, !a.Clean.IsZero():
+	case !exited, len(ancestors) == 0, !a.Clean.IsZero():
 	case a.Node != w.replica.ID(): // rank 0 judges the rest, but it is stopped if another rank fails
-		seen.Rejected, _ = w.judgeRanks(a)
 		if o.Class == fsm.ClassUserError && a.Addition.IsAutomatic() && a.Verdict == "" && o.Ran <= refusalTime {
 			seen.Rejected = message.New("resume.rejected_failed")
 		}
@@ -43,7 +54,7 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 				x.Epoch = r.Epoch
 			}
 		}
-		facts := resumehook.Facts(w.preparer.Dirs.RunDir(a.Experiment, a.Number))
+		facts := resumehook.Facts(dir)
 		rejected, warning := facts.JudgeExit(w.replica.View().Attempt(token), x)
 		seen.Rejected = rejected
 		if !rejected.IsZero() && x.Failed && !o.Message.IsZero() {

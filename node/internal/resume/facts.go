@@ -63,7 +63,7 @@ type Fact struct {
 	// number of steps in the same attempt. Release b8f37b99 reported neither.
 	At   float64 `json:"at,omitempty"`
 	Span string  `json:"span,omitempty"`
-	// Stateless is set if a saved optimizer has no running averages, such as plain SGD.
+	// Stateless is set if a saved or loaded optimizer has no running averages, such as plain SGD.
 	Stateless bool `json:"stateless,omitempty"`
 	// Counters are the integers in a saved file, such as its epoch. For a step, they are those of
 	// the files of this experiment that were loaded before it.
@@ -85,7 +85,7 @@ const (
 	kindApplied   = "applied"   // a process has applied the addition
 	kindRestored  = "restored"  // an optimizer has loaded its state
 	kindStep      = "step"      // an optimizer of rank 0 takes its first step
-	kindRank      = "rank"      // another rank takes its first step
+	kindRank      = "rank"      // a rank of a process group takes its first step
 	kindEpoch     = "epoch"     // a framework has begun an epoch
 	kindSaved     = "saved"     // torch.save has written a checkpoint
 	kindBest      = "best"      // a framework ranks the file Name first

@@ -27,8 +27,11 @@ type Finding struct {
 // confirm them, but it neither overrules a restored optimizer nor stops an attempt by itself, since
 // some programs count their epochs from the start of each process.
 func (f *Facts) Judge(a *fsm.Attempt, p Progress) Finding {
-	if found := f.JudgeRanks(a); found != (Finding{}) {
-		return found
+	switch rejected, failed := f.JudgeStart(a); {
+	case !rejected.IsZero():
+		return Finding{Rejected: rejected}
+	case !failed.IsZero():
+		return Finding{Caveat: message.New("resume.ranks_differ", "rank", f.strayRank(a))}
 	}
 	steps := f.steps()
 	if len(steps) == 0 {
@@ -169,8 +172,6 @@ func (f *Facts) rejection(a *fsm.Attempt, p Progress, steps []Fact) message.Mess
 	}
 	switch {
 	case !f.applied(a):
-	case f.loadedNothing(a, steps):
-		return message.New("resume.rejected_optimizer")
 	case slices.ContainsFunc(f.of(kindStep, false), repeatsLoad):
 		return message.New("resume.rejected_second_training")
 	case f.repeatsWork(a, p, steps):

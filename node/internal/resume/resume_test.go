@@ -173,41 +173,72 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-func TestJudgeRanks(t *testing.T) {
+func TestJudgeStart(t *testing.T) {
 	const (
-		first     = `{"kind": "step", "origin": "own", "weights": true, "world": 2}`
+		first     = `{"kind": "step", "origin": "own", "weights": true, "world": 2, "loaded": ["a2"]}`
+		remote    = `{"kind": "rank", "origin": "own", "weights": true, "world": 2, "loaded": ["a2"]}`
+		both      = `{"kind": "step", "origin": "own", "weights": true, "world": 2, "loaded": ["a1", "a2"]}`
 		alone     = `{"kind": "step", "origin": "own", "weights": true}`
-		same      = `{"kind": "rank", "rank": 1, "origin": "own", "weights": true, "world": 2}`
+		empty     = `{"kind": "step", "world": 2}`
+		tuning    = `{"kind": "step", "origin": "foreign", "world": 2}`
+		fineTuned = `{"kind": "step", "origin": "foreign", "earlier": true}`
 		broadcast = `{"kind": "rank", "rank": 1, "origin": "unknown", "world": 2}`
 		elsewhere = `{"kind": "rank", "rank": 1, "origin": "own", "world": 2, "done": 7}`
 		weights   = `{"kind": "rank", "rank": 1, "weights": true, "world": 2}`
 		fresh     = `{"kind": "rank", "rank": 1, "world": 2, "planned": true}`
 		unplanned = `{"kind": "rank", "rank": 1, "world": 2}`
-		earlier   = `{"kind": "rank", "rank": 1, "world": 2, "earlier": true}`
 		plainSGD  = `{"kind": "saved", "stateless": true, "earlier": true}`
+		// Rank 0 has saved the files a1 and a2, and rank 1 the shards b1 and b2.
+		saves = `{"kind": "saved", "earlier": true, "digest": "a1", "span": "1 10", "at": 100}
+			{"kind": "saved", "earlier": true, "digest": "a2", "span": "1 20", "at": 200}
+			{"kind": "saved", "earlier": true, "digest": "b1", "span": "1 10", "at": 101, "rank": 1}
+			{"kind": "saved", "earlier": true, "digest": "b2", "span": "1 20", "at": 120, "rank": 1}
+			{"kind": "saved", "earlier": true, "digest": "released"}`
+		uneven = `{"kind": "saved", "earlier": true, "digest": "a1", "span": "1 10", "at": 100}
+			{"kind": "saved", "earlier": true, "digest": "a2", "span": "1 20", "at": 200}
+			{"kind": "saved", "earlier": true, "digest": "b2", "span": "1 10", "at": 201, "rank": 1}`
 	)
+	loads := func(digest string) string {
+		return `{"kind": "rank", "rank": 1, "origin": "own", "world": 2, "loaded": ["` + digest + `"]}`
+	}
 	// The results are those with an automatic addition, and those without.
+	stopped := [2]string{"rejected", "failed"}
 	for name, c := range map[string]struct {
 		facts []string
 		want  [2]string
 	}{
-		"the same checkpoint":          {[]string{first, same}, [2]string{}},
-		"state from rank 0":            {[]string{first, broadcast}, [2]string{}},
-		"a new optimizer":              {[]string{first, fresh}, [2]string{"rejected", "caveat"}},
-		"only weights":                 {[]string{first, weights}, [2]string{"rejected", "caveat"}},
-		"another position":             {[]string{first, elsewhere}, [2]string{"rejected", "caveat"}},
-		"no state to load":             {[]string{plainSGD, first, fresh}, [2]string{}},
-		"no state, and no plan":        {[]string{plainSGD, first, unplanned}, [2]string{"rejected", ""}},
-		"a later training":             {[]string{first, same, fresh}, [2]string{}},
-		"a later, distributed one":     {[]string{alone, fresh}, [2]string{}},
-		"another machine":              {[]string{earlier, same}, [2]string{}},
-		"another machine starts over":  {[]string{earlier, fresh}, [2]string{"rejected", ""}},
-		"another machine's first time": {[]string{fresh}, [2]string{}},
+		"the same checkpoint":         {[]string{saves, first, loads("a2")}, [2]string{}},
+		"an older checkpoint":         {[]string{saves, first, loads("a1")}, stopped},
+		"an older one besides":        {[]string{saves, both, loads("a2")}, [2]string{}},
+		"a shard, by a late clock":    {[]string{saves, first, loads("b2")}, [2]string{}},
+		"a shard, after fewer steps":  {[]string{uneven, first, loads("b2")}, [2]string{}},
+		"an older shard":              {[]string{saves, first, loads("b1")}, stopped},
+		"a save of the release":       {[]string{saves, first, loads("released")}, [2]string{}},
+		"state from rank 0":           {[]string{saves, first, broadcast}, [2]string{}},
+		"a new optimizer":             {[]string{first, fresh}, stopped},
+		"a new optimizer in rank 0":   {[]string{empty, loads("b2")}, stopped},
+		"pretrained state in rank 0":  {[]string{fineTuned, tuning, fresh}, [2]string{}},
+		"only weights":                {[]string{first, weights}, stopped},
+		"another position":            {[]string{first, elsewhere}, stopped},
+		"no state to load":            {[]string{plainSGD, first, fresh}, [2]string{}},
+		"no state, and no record":     {[]string{`{"kind": "step", "origin": "own", "stateless": true, "world": 2}`, fresh}, [2]string{}},
+		"no state, and no plan":       {[]string{plainSGD, first, unplanned}, [2]string{"rejected", ""}},
+		"a later training":            {[]string{first, loads("a2"), fresh}, [2]string{}},
+		"a later, distributed one":    {[]string{alone, fresh}, [2]string{}},
+		"rank 0 on another machine":   {[]string{saves, remote, loads("a1")}, stopped},
+		"rank 0 has yet to report":    {[]string{fresh}, [2]string{}},
+		"no rank has loaded anything": {[]string{`{"kind": "applied"}`, empty, fresh}, [2]string{"rejected", ""}},
 	} {
 		for i, addition := range []*fsm.Addition{{Automatic: true}, nil} {
-			found := factsOf(c.facts...).JudgeRanks(&fsm.Attempt{Addition: addition})
-			if outcomeOf(found) != c.want[i] {
-				t.Errorf("%s, with %+v: %+v, want %q", name, addition, found, c.want[i])
+			got := ""
+			switch rejected, failed := factsOf(c.facts...).JudgeStart(&fsm.Attempt{Addition: addition}); {
+			case !rejected.IsZero():
+				got = "rejected"
+			case !failed.IsZero():
+				got = "failed"
+			}
+			if got != c.want[i] {
+				t.Errorf("%s, with %+v: %q, want %q", name, addition, got, c.want[i])
 			}
 		}
 	}

@@ -51,6 +51,12 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 				return err
 			}
 		}
+		mayBeStopped := x.IsAutomatic() || len(a.Gang) > 0 || len(facts.RankPrograms()) > 0
+		if mayBeStopped && v.Version() >= fsm.Version18 {
+			if err := os.MkdirAll(filepath.Join(o.Place.Real, holdDir), 0o755); err != nil {
+				return fmt.Errorf("prepare the check of the first step: %w", err)
+			}
+		}
 		if x == nil {
 			return nil
 		}

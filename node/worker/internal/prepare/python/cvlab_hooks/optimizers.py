@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import sys
@@ -9,7 +10,7 @@ import weakref
 from types import ModuleType
 from typing import Any, Callable, NamedTuple
 
-from . import Guard, facts, process, resume
+from . import Guard, facts, hold, process, resume
 from .checkpoints import files, has_history, steps_in, untraced
 from .spans import spans
 
@@ -121,12 +122,22 @@ class Training:
                 self.stepping(optimizer, is_training=True)
 
     def report_step(self, seen: Seen, at: Position, is_first: bool) -> None:
-        loaded = {"weights": bool(files.own), "loaded": files.own}
+        loaded = {"weights": bool(files.own), "loaded": files.own, "stateless": files.stateless}
         start = {**loaded, "done": at.done, "world": process.world_size()}
-        self.report("step", seen, source=seen.source, counters=files.counters, **start)
-        if is_first and process.world_size() > 0 and process.rank() > 0:
-            who = {"program": resume.identity(), "planned": resume.has_plan()}
-            facts.report("rank", origin=seen.origin, **who, **start)
+        # This is decided first, since the node may withdraw its request once it has the facts.
+        is_held = is_first and hold.is_requested()
+        with hold.deferring_signals() if is_held else contextlib.nullcontext():
+            if is_first and process.world_size() > 1:
+                who = {"program": resume.identity(), "planned": resume.has_plan()}
+                rank = {"origin": seen.origin, **who, **start}
+                facts.report("rank", **rank)
+                if is_held:
+                    with Guard("compare the ranks"):
+                        hold.exchange(rank)
+            # This follows the ranks, because it can prove a resume unless they contradict it.
+            self.report("step", seen, source=seen.source, counters=files.counters, **start)
+            if is_held:
+                hold.await_node()
 
     def report(self, kind: str, seen: Seen, **fields: object) -> None:
         self.reported += 1
