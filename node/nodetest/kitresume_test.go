@@ -84,11 +84,26 @@ func TestKitContinuesElsewhere(t *testing.T) {
 			if len(want) != 3 || !slices.Equal(got, want[1:]) {
 				t.Errorf("want the last two of %q, got:\n%s", want, l.Output(id))
 			}
-			weights := func(id uint64) []uint32 {
-				return checksums(t, l.file(client.FilesQuery{ID: id}, "checkpoints/model.pt"))
+			weights := func(id uint64, name string) []uint32 {
+				return checksums(t, l.file(client.FilesQuery{ID: id}, name))
 			}
-			if !slices.Equal(weights(id), weights(undisturbed)) {
-				t.Error("the weights differ from those of the undisturbed run")
+			const last, best = "checkpoints/model.pt", "checkpoints/weights/best.pt"
+			for _, name := range []string{last, best} {
+				if !slices.Equal(weights(id, name), weights(undisturbed, name)) {
+					t.Errorf("%s differs from that of the undisturbed run", name)
+				}
+			}
+			if slices.Equal(weights(id, best), weights(id, last)) {
+				t.Error("the best weights are those of the last epoch")
+			}
+			for _, id := range []uint64{undisturbed, id} {
+				if at, err := admin.Locate(t.Context(), fmt.Sprint(id, ":best")); err != nil || at.Path != best {
+					t.Errorf("%d:best is %+v, %v", id, at, err)
+				}
+				// The hook ranks epochs by this metric.
+				if goal := fsm.GuessRanking(l.View().Experiment(id).Results); goal.Metric != "val_loss" {
+					t.Errorf("the goal of %d is %+v", id, goal)
+				}
 			}
 		})
 	}

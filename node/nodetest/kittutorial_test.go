@@ -3,6 +3,7 @@
 package nodetest_test
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -64,6 +65,9 @@ func TestTheKitsTutorialTrains(t *testing.T) {
 			}
 			if got, err := member.Metrics(t.Context(), id, 0, 100, "train_loss", "accuracy"); err != nil || len(got.Series) != 2 {
 				t.Errorf("curves: %+v, %v", got, err)
+			}
+			if at, err := member.Locate(t.Context(), fmt.Sprint(id, ":best")); err != nil || !strings.HasSuffix(at.Path, "/best.pt") {
+				t.Errorf("the best checkpoint is %+v, %v", at, err)
 			}
 		})
 	}

@@ -8,11 +8,13 @@ recorded result in place of each step before the checkpoint, and loads the state
 from __future__ import annotations
 
 import functools
+import math
 import os
 import random
 import signal
 import sys
 import time
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -26,6 +28,10 @@ from .optimizers import Position, training
 # loaders. spec.ResumingAgents has the same names.
 AGENTS = {"supervised": ("train_loader",), "fixmatch": ("labeled_loader", "unlabeled_loader")}
 STATE_FILE, WEIGHTS_FILE = "state.pt", "model.pt"
+# In a subdirectory it is not published, so a pause does not take it for a checkpoint to resume.
+BEST_FILE = "weights/best.pt"
+# The metric that fsm.GuessRanking chooses for these agents, whose other scores name no split.
+GOAL = "val_loss"
 # The interval between saves grows with the run time, between these bounds in seconds. It is always
 # long enough for saves to take under 1 % of the time.
 MIN_INTERVAL, MAX_INTERVAL = 10.0, 600.0
@@ -80,11 +86,61 @@ def read_state() -> dict[str, Any] | None:
 
 
 def write(name: str, value: object) -> None:
-    """Replace a file by a rename, which also publishes it as a checkpoint."""
-    partial = checkpoint_path(f".{name}.part")
-    os.makedirs(os.path.dirname(partial), exist_ok=True)
-    torch.save(value, partial)
-    os.replace(partial, checkpoint_path(name))
+    """Replace a file by a rename, which also publishes it as a checkpoint. Bytes are copied."""
+    path = Path(checkpoint_path(name))
+    partial = path.with_name(f".{path.name}.part")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if isinstance(value, bytes):
+        partial.write_bytes(value)
+    else:
+        torch.save(value, str(partial))
+    partial.replace(path)
+
+
+class Best:
+    """The weights of the first epoch with the lowest value of GOAL."""
+
+    def __init__(self) -> None:
+        self.score = math.inf
+        self.path = Path(checkpoint_path(BEST_FILE))
+
+    def offer(self, score: float, model: Any) -> None:
+        if score < self.score:
+            write(BEST_FILE, model.state_dict())
+            self.score = score
+            facts.report("best", name=str(self.path))
+
+    def content(self) -> bytes:
+        return self.path.read_bytes() if self.path.exists() else b""
+
+    def state(self) -> dict[str, Any]:
+        """Include the file, which may be lost with a machine, or replaced by abandoned work."""
+        content = bytearray(self.content())  # as a tensor, since pickle inflates bytes
+        file = torch.frombuffer(content, dtype=torch.uint8) if content else None
+        return {"score": self.score, "file": file}
+
+    def restore(self, state: dict[str, Any] | None) -> None:
+        # An earlier release did not save the score, so no epoch is known to be the best.
+        self.score = state["score"] if state else -math.inf
+        if state and state["file"] is not None:
+            content = state["file"].numpy().tobytes()
+            if content != self.content():
+                write(BEST_FILE, content)
+
+
+class Metric:
+    """Wraps an agent's metric. The agent adds its loss to the computed values, and logs those."""
+
+    def __init__(self, metric: Any) -> None:
+        self.wrapped = metric
+        self.row: Any = {}
+
+    def compute(self, *args: Any, **kwargs: Any) -> Any:
+        self.row = self.wrapped.compute(*args, **kwargs)
+        return self.row
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(vars(self).get("wrapped"), name)
 
 
 class Remaining:
@@ -120,7 +176,7 @@ class Run:
         torch.manual_seed(self.seed)
         if "numpy" in sys.modules:
             sys.modules["numpy"].random.seed(self.seed % 2**32)
-        self.steps = 0
+        self.steps, self.best = 0, Best()
         self.results: list[Any] = []  # of the steps of the current epoch
         self.replay: list[Any] = []  # those that are still to be returned again
         self.requested = False
@@ -135,6 +191,8 @@ class Run:
         vars(agent).update(self.loaders, fit=self.fit, train_step=self.train_step)
         signal.signal(signal.SIGUSR1, self.request)
         facts.report("framework", name="cvlab-kit", given=True)
+        if process.rank() == 0 and hasattr(agent, "evaluate") and hasattr(agent, "metric"):
+            self.plain_evaluate, agent.evaluate = agent.evaluate, self.evaluate
 
     def request(self, *_: object) -> None:
         self.requested = True
@@ -176,6 +234,9 @@ class Run:
             note(f"continuing in epoch {self.epoch + 1}, after its step {len(self.replay)}")
         if not self.replay:
             self.restore(saved)
+        if process.rank() == 0:
+            with Guard("restore the best weights"):
+                self.best.restore(saved.get("best"))
 
     def restore(self, saved: dict[str, Any]) -> None:
         for name, part in self.parts().items():
@@ -204,6 +265,16 @@ class Run:
             with Guard("save the agent"):
                 self.save()
         return self.results[-1]
+
+    def evaluate(self, *args: Any, **kwargs: Any) -> Any:
+        metric = self.agent.metric = Metric(self.agent.metric)
+        try:
+            result = self.plain_evaluate(*args, **kwargs)
+        finally:
+            self.agent.metric = metric.wrapped
+        with Guard("save the best weights"):
+            self.best.offer(float(metric.row[GOAL]), self.agent.model)
+        return result
 
     def wants_save(self) -> bool:
         wanted = self.requested or time.monotonic() >= self.due
@@ -240,7 +311,7 @@ class Run:
             values = {n: v for n, v in vars(self.agent).items() if isinstance(v, plain)}
             parts = {name: part.state_dict() for name, part in self.parts().items()}
             state = {"seed": self.seed, "steps": self.steps, "ranks": everyone}
-            write(STATE_FILE, {**state, "values": values, "parts": parts})
+            write(STATE_FILE, {**state, "values": values, "parts": parts, "best": self.best.state()})
         now = time.monotonic()
         interval = min(max((now - self.started) / 10, MIN_INTERVAL), MAX_INTERVAL)
         self.due = now + max(interval, 100 * (now - began))

@@ -24,15 +24,20 @@ class Supervised:
     def fit(self):
         target = self.current_epoch + self.cfg["epochs"]
         while self.current_epoch < target:
-            losses, epoch = self.train_epoch(), self.current_epoch + 1
-            self.model.eval()
-            with torch.no_grad():
-                right = [self.metric(self.model(points), targets) for points, targets in self.val]
-            row = {"step": epoch, "train_loss": sum(losses) / len(losses), "accuracy": sum(right) / len(right)}
-            print(f"Epoch {epoch} Validation: {row}", flush=True)
-            if self.logger:
-                self.logger.write(row)
+            self.losses = self.train_epoch()
+            self.evaluate()
             self.current_epoch += 1
+
+    def evaluate(self):
+        self.model.eval()
+        with torch.no_grad():
+            scores, targets = map(torch.cat, zip(*((self.model(x), y) for x, y in self.val)))
+        row, epoch = self.metric.compute(scores, targets), self.current_epoch + 1
+        row["val_loss"] = self.loss(scores, targets).item()
+        row = {"step": epoch, "train_loss": sum(self.losses) / len(self.losses), **row}
+        print(f"Epoch {epoch} Validation: {row}", flush=True)
+        if self.logger:
+            self.logger.write(row)
 
     def train_epoch(self):
         return [self.train_step(points, targets) for points, targets in self.train_loader]
