@@ -91,7 +91,7 @@ from .serialization import load, save
 import pathlib, pickle
 def save(obj, f):
     pathlib.Path(f).write_bytes(pickle.dumps(obj))
-def load(f, weights_only=None):
+def load(f, *, weights_only=None):
     if weights_only is not False:
         raise pickle.UnpicklingError("Weights only load failed; see weights_only")
     return pickle.loads(pathlib.Path(f).read_bytes())
