@@ -63,7 +63,7 @@ type Fact struct {
 	// number of steps in the same attempt. Release b8f37b99 reported neither.
 	At   float64 `json:"at,omitempty"`
 	Span string  `json:"span,omitempty"`
-	// Stateless is set if a saved or loaded optimizer has no running averages, such as plain SGD.
+	// Stateless is set if an optimizer keeps no running averages, like plain SGD or an empty shard.
 	Stateless bool `json:"stateless,omitempty"`
 	// Counters are the integers in a saved file, such as its epoch. For a step, they are those of
 	// the files of this experiment that were loaded before it.

@@ -73,6 +73,13 @@ optimizer.step()
 step = list(facts.read("step"))[-1]
 assert (step["source"], step["loaded"]) == (f"{first} 1", [first, second]), step
 
+# A share without state, as under ZeRO, is no sign of a rank that did not resume.
+assert not step["stateless"]
+shard = torch.optim.Adam([weight])
+shard.load_state_dict(shard.state_dict())
+shard.step()
+assert list(facts.read("step"))[-1]["stateless"]
+
 # A save at every step is thinned out.
 spans.FULL_BYTES, spans.THINNED_BYTES, before = 0, 1, len(lines())
 for _ in range(20):

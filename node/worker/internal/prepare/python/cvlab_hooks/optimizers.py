@@ -34,6 +34,7 @@ class Seen:
         self.origin = ""  # of its state: "own", "foreign", "unknown", or "" for none
         self.source = ""  # equal for optimizers that have loaded the same state
         self.steps: int | None = None  # in the state that it has loaded
+        self.loaded_file = False  # by load_state_dict, which may have given it no state
         self.called = False  # its step method, which may have changed nothing
         self.stepped = False
 
@@ -81,6 +82,7 @@ class Training:
 
     def loaded(self, optimizer: Any, state: object) -> None:
         seen = self.of(optimizer)
+        seen.loaded_file = seen.loaded_file or bool(files.origin)
         # Accelerate reloads a new optimizer's empty state, in order to move it to a device.
         if seen.stepped or not (has_state(optimizer) or files.stateless):
             return
@@ -101,7 +103,7 @@ class Training:
         if not seen.stepped and (is_training or any(rate != 0 for rate in rates)):
             is_first = not files.trained
             seen.stepped = files.trained = True
-            self.report_step(seen, at, is_first)
+            self.report_step(optimizer, at, is_first)
         if at.epoch != self.epoch and process.rank() == 0:
             self.epoch = at.epoch
             facts.report("epoch", done=at.epoch, total=at.epochs)
@@ -121,8 +123,12 @@ class Training:
                 spans.lose_sight()
                 self.stepping(optimizer, is_training=True)
 
-    def report_step(self, seen: Seen, at: Position, is_first: bool) -> None:
-        loaded = {"weights": bool(files.own), "loaded": files.own, "stateless": files.stateless}
+    def report_step(self, optimizer: Any, at: Position, is_first: bool) -> None:
+        seen = self.of(optimizer)
+        # Under ZeRO and FSDP, a rank's share of the parameters may all be frozen.
+        has_empty_share = not seen.origin and (seen.loaded_file or not has_gradients(optimizer))
+        stateless = files.stateless or has_empty_share
+        loaded = {"weights": bool(files.own), "loaded": files.own, "stateless": stateless}
         start = {**loaded, "done": at.done, "world": process.world_size()}
         # This is decided first, since the node may withdraw its request once it has the facts.
         is_held = is_first and hold.is_requested()
