@@ -114,7 +114,10 @@ func (t *tx) endAttempt(a *Attempt, class Class, why message.Message) {
 	}
 	t.endParts(a, ending{class: class, message: why})
 	a.State, a.EndedAt, a.Class, a.Message = AttemptEnded, cmp.Or(a.EndedAt, t.now), class, why
-	a.EndIndex = t.endIndex()
+	a.EndIndex, a.Outlook = t.endIndex(), nil
+	if class != ClassCompleted && t.meta.version() >= Version19 {
+		a.Extent = t.view().reportedExtent(a)
+	}
 	if class == ClassCompleted || t.meta.version() < Version17 {
 		a.Pace = nil // otherwise it forecasts the attempt that continues this one
 	}

@@ -25,6 +25,7 @@ func slicingScenarios() []slicingScenario {
 		{"borrowing", borrowedGPUsReturn}, {"learning", programsAreLearned}, {"records", recordsAreBounded},
 		{"charges", chargesFollowTerms}, {"high", highCanBeRestricted}, {"privacy", pausesKeepPrivacy},
 		{"raise", raiseDropsEvidenceByName}, {"additions", additionsAreRejected}, {"fingerprints", proofFollowsTheFingerprint},
+		{"outlooks", outlooksEndWithTheirAttempts}, {"furthest", furthestAttemptsAreContinued},
 	}
 }
 

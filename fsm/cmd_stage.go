@@ -71,7 +71,7 @@ func (v View) StagingSource(e *Experiment) *Attempt {
 		return nil
 	}
 	next := &Attempt{Experiment: e.ID, Number: e.Attempts + 1}
-	ancestors := v.Ancestors(next)
+	ancestors := v.Sources(next)
 	if len(ancestors) == 0 || v.Refusal(next) != nil {
 		return nil
 	}

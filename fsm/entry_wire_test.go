@@ -232,6 +232,7 @@ func TestWire(t *testing.T) {
 	maps.Copy(commands, treeCommands())
 	maps.Copy(commands, slicingCommands())
 	maps.Copy(commands, additionCommands())
+	maps.Copy(commands, takeoverCommands())
 	for _, c := range everyCommand() {
 		commands[c.Kind()] = c
 	}

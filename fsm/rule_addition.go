@@ -44,6 +44,25 @@ const (
 // IsAutomatic reports whether cvlab has chosen to add something. x may be nil.
 func (x *Addition) IsAutomatic() bool { return x != nil && x.Automatic }
 
+// Outlook describes what the attempt after a running one would get without an on_resume option.
+// It names no checkpoint, so that it does not change with every save.
+type Outlook struct {
+	// Adds names the option, or the framework's parameter, that cvlab would add.
+	Adds string `json:"adds,omitempty"`
+	// Why explains why it would add nothing. Both are empty if cvlab-kit resumes by itself.
+	Why message.Message `json:"why,omitzero"`
+	// Try is as in Addition, and Advice says what to consider before using it.
+	Try    string          `json:"try,omitempty"`
+	Advice message.Message `json:"advice,omitzero"`
+	// Observed is set if the Python hooks have seen the training, and so can pass it arguments.
+	Observed bool `json:"observed,omitempty"`
+}
+
+// ResumedByItself reports whether an attempt was seen to resume without an addition.
+func (a *Attempt) ResumedByItself() bool {
+	return a.Verdict == VerdictResumed && (a.Addition == nil || a.Addition.Via == "")
+}
+
 // FallsBack returns the attempt whose rejected addition a must do without, or nil.
 func (v View) FallsBack(a *Attempt) *Attempt {
 	for old := v.Attempt(a.Previous); old != nil; old = v.Attempt(old.Previous) {
@@ -91,8 +110,9 @@ type Observe struct {
 	Unsaved bool     `json:"unsaved,omitempty"`
 	// Received is as in Experiment. It is ignored if it is too long.
 	Received string `json:"received,omitempty" since:"18"`
-	// Takeover replaces that of the attempt.
+	// Takeover and Outlook replace those of the attempt.
 	Takeover *Takeover `json:"takeover,omitempty" since:"19"`
+	Outlook  *Outlook  `json:"outlook,omitempty" since:"19"`
 }
 
 // Kind implements Command.
@@ -114,6 +134,7 @@ func (c *Observe) apply(t *tx) Result {
 		t.putExperiment(e)
 	}
 	a.Takeover = cmp.Or(c.Takeover, a.Takeover)
+	a.Outlook = cmp.Or(c.Outlook, a.Outlook)
 	a.Unsaved = a.Unsaved || c.Unsaved
 	for _, path := range c.Outside {
 		if len(a.Outside) < MaxOutside && !slices.Contains(a.Outside, path) {

@@ -21,6 +21,8 @@ type Restored struct {
 	At    time.Time `json:"at"`
 	// Missing explains which earlier files could not be restored, if any.
 	Missing message.Message `json:"missing,omitzero"`
+	// Furthest is set if Token was preferred to later attempts, which are then abandoned.
+	Furthest bool `json:"furthest,omitempty" since:"19"`
 }
 
 // Takeover records whether an attempt continued from a save of the earlier ones. The run's curves,
@@ -58,11 +60,13 @@ func (v View) Predecessor(a *Attempt) *Attempt {
 }
 
 // Ancestors returns the attempts from which a can inherit files, newest first. They end with the
-// last clean start. Attempts that never started, refused to run or were rejected pass nothing on.
+// last clean start. Attempts that never started, refused to run, or were rejected or abandoned pass
+// nothing on.
 func (v View) Ancestors(a *Attempt) []*Attempt {
 	var list []*Attempt
 	for _, old := range slices.Backward(slices.Collect(v.Attempts(a.Experiment))) {
-		if old.Number >= a.Number || old.StartedAt.IsZero() || old.Refused || !old.Rejected.IsZero() {
+		passesNothing := old.StartedAt.IsZero() || old.Refused || !old.Rejected.IsZero() || old.Abandoned
+		if old.Number >= a.Number || passesNothing {
 			continue
 		}
 		list = append(list, old)
@@ -111,6 +115,7 @@ func (t *tx) noteFiles(a *Attempt, c *Start) Result {
 	}
 	if a.Rank(c.Node) == 0 {
 		a.Restored, a.Clean, a.Addition = c.Restored, c.Clean, c.Addition
+		t.noteFurthest(a)
 	}
 	return ok()
 }

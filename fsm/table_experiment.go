@@ -255,7 +255,15 @@ type Attempt struct {
 	Restored *Restored `json:"restored,omitempty"`
 	// Takeover is nil for a first attempt, until its machine has reported it, and before Version19.
 	Takeover *Takeover `json:"takeover,omitempty"`
-	// Clean explains why it was deliberately started without those files.
+	// Abandoned is set once a later attempt has continued an earlier one that got further.
+	Abandoned bool `json:"abandoned,omitempty"`
+	// Extent is how far it got. It is set at its end from Version19 on, unless it has completed.
+	Extent Extent `json:"extent,omitzero"`
+	// OnResume is the on_resume option whose arguments it got, from Version19 on.
+	OnResume string `json:"on_resume,omitempty"`
+	// Outlook is nil before its first save, and after its end.
+	Outlook *Outlook `json:"outlook,omitempty"`
+	// Clean explains why it was deliberately started without the files of earlier attempts.
 	Clean message.Message `json:"clean,omitzero"`
 	// Addition is nil if there is nothing to say about additional arguments.
 	Addition *Addition `json:"addition,omitempty"`

@@ -193,13 +193,14 @@ func (t *Table) Analyze(r *api.Ranking) api.Analysis {
 	groups := t.groups(r)
 	for _, g := range groups[:min(len(groups), maxGroups)] {
 		g.Settings = settingsIn(t.withRole(roleSetting), g.members[0])
-		g.Mixed = t.Mixed(slices.DeleteFunc(slices.Clone(g.members), func(i int) bool { return t.trials[i].Outcome != Completed }))
+		averaged := slices.DeleteFunc(slices.Clone(g.members), func(i int) bool { return t.trials[i].Outcome != Completed })
+		g.Mixed, g.Interrupted = t.Mixed(averaged), t.Interrupted(averaged)
 		a.Groups = append(a.Groups, g.SeedGroup)
 	}
 	a.Tied = len(groups) > 1 && tied(groups[0].Spread, groups[1].Spread)
 	a.Effects, a.Unexplained = t.effects(r)
 	a.Next = t.next(groups, a.Effects)
 	ranked := slices.DeleteFunc(all, func(i int) bool { return !t.trials[i].ranked() })
-	a.Notes = a.Codes.SayAll("notes", t.MixedNotes(ranked))
+	a.Notes = a.Codes.SayAll("notes", append(t.MixedNotes(ranked), InterruptedNotes(t.Interrupted(ranked))...))
 	return a
 }

@@ -29,6 +29,8 @@ type Trial struct {
 	Setup   api.Setup
 	Outcome Outcome
 	Value   float64
+	// Interrupted is set if Value comes from the training of several attempts.
+	Interrupted bool
 }
 
 // OutcomeOf returns the outcome of an experiment with the given result.

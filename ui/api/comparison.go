@@ -22,6 +22,9 @@ const (
 // RunComparison describes what some experiments ran with, and how that differs.
 type RunComparison struct {
 	Parts []ComparedPart `json:"parts"`
+	// Interrupted is a note on the experiments whose results come from several attempts, if any.
+	Interrupted string `json:"interrupted,omitempty"`
+	Codes       Codes  `json:"codes,omitzero"`
 }
 
 // ComparedPart compares the code, packages, data, image or parameters of experiments.

@@ -15,7 +15,9 @@ type Diff struct {
 	Parts []ComparedPart `json:"parts"`
 	// Notes say what could not be compared, and why.
 	Notes []string `json:"notes"`
-	Codes Codes    `json:"codes,omitzero"`
+	// Interrupted is as in RunComparison.
+	Interrupted string `json:"interrupted,omitempty"`
+	Codes       Codes  `json:"codes,omitzero"`
 }
 
 // DiffValue is one thing that is different; a side is empty where it has none.

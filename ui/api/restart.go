@@ -17,6 +17,14 @@ type Restart struct {
 	Codes Codes  `json:"codes,omitzero"`
 }
 
+// IfInterrupted describes what an interruption of a running experiment would do.
+type IfInterrupted struct {
+	Sentence string `json:"sentence"`
+	// Command is the line in Sentence that may make it continue. It is omitted if none is needed.
+	Command string `json:"command,omitempty"`
+	Codes   Codes  `json:"codes,omitzero"`
+}
+
 // RetryOptions are the options of a submission that a retry can change. Empty ones stay as they
 // are.
 type RetryOptions struct {

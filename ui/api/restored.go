@@ -11,3 +11,13 @@ type Restored struct {
 	Missing string `json:"missing,omitempty"`
 	Codes   Codes  `json:"codes,omitzero"`
 }
+
+// Takeover says whether an attempt continued from a save of the earlier ones.
+type Takeover struct {
+	Loaded bool `json:"loaded"`
+	// At is when the loaded save was written, or else the newest one that the attempt has ignored.
+	// It is null if no save is known.
+	At *time.Time `json:"at"`
+	// Inferred is set if this rests on its output and on file times, not on the Python hooks.
+	Inferred bool `json:"inferred"`
+}

@@ -59,6 +59,8 @@ type ResultRow struct {
 	Attempt int      `json:"attempt"`
 	Node    string   `json:"node"`
 	Tags    []string `json:"tags"`
+	// Interrupted is set if its result comes from several attempts.
+	Interrupted bool `json:"interrupted,omitempty"`
 	// Settings holds the experiment's values for ResultTable.Keys.
 	Settings Params           `json:"settings"`
 	Metrics  map[string]Value `json:"metrics"`
@@ -167,6 +169,8 @@ type SeedGroup struct {
 	Best uint64 `json:"best"`
 	// Mixed lists the parts of Setup in which the averaged experiments differ.
 	Mixed []string `json:"mixed,omitempty"`
+	// Interrupted lists the averaged experiments whose results come from several attempts.
+	Interrupted []uint64 `json:"interrupted,omitempty"`
 }
 
 // Effect describes how much the result depends on one setting.

@@ -99,6 +99,8 @@ type TableRow struct {
 	Excluded map[string][]uint64 `json:"excluded"`
 	// Mixed lists the parts of Setup in which Runs differ.
 	Mixed []string `json:"mixed,omitempty"`
+	// Interrupted lists those of Runs whose results come from several attempts.
+	Interrupted []uint64 `json:"interrupted,omitempty"`
 	// Count is the number of Runs with any exceptions, such as "2 (1 failed)".
 	Count string      `json:"count"`
 	Cells []TableCell `json:"cells"`

@@ -158,6 +158,8 @@ type Detail struct {
 	WorkDir string `json:"work_dir,omitempty"`
 	// Resumable reports whether time-slicing may pause it, and why.
 	Resumable Resumable `json:"resumable"`
+	// IfInterrupted is set while it runs, from its first save on.
+	IfInterrupted *IfInterrupted `json:"if_interrupted,omitempty"`
 	// DataHistory says what earlier attempts read, if that differs from the inputs in Spec.
 	DataHistory []string `json:"data_history,omitempty"`
 	// NewerDatasets names the datasets whose current version a retry could switch to.
@@ -250,6 +252,8 @@ type Attempt struct {
 	Restored *Restored `json:"restored,omitempty"`
 	Clean    string    `json:"clean,omitempty"`
 	Origin   string    `json:"origin,omitempty"`
+	// Takeover is omitted for a first attempt, and until it is known.
+	Takeover *Takeover `json:"takeover,omitempty"`
 	// Displaced explains why it ran at another path than the experiment's work_dir, if it did.
 	Displaced string `json:"displaced,omitempty"`
 	// KitCode is the code of cvlab-kit that it ran, as in Device; "" for a command of its own.

@@ -97,12 +97,13 @@ const cutOff = `[...document.querySelectorAll("body :not(.unseen, svg *, select,
 	return ["hidden", "clip"].includes(s.overflowX) && s.textOverflow !== "ellipsis" && s.clipPath === "none"; // what is clipped away is only heard
 }).map((e) => e.innerText.slice(0, 80))`
 
-// englishLeft finds texts with small English words. Names of runs, code and what is marked as English may have them.
+// englishLeft finds texts with small English words. Flags, names of runs, code and what is marked as
+// English may have them.
 const englishLeft = `(() => {
 	const out = [], walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 	while (walk.nextNode()) {
 		const at = walk.currentNode.parentElement, text = walk.currentNode.data.trim();
-		if (/\b(the|is|are|was|has|have|of|it|its|not|no|on|by|to|with|now|until)\b/.test(text) && at.checkVisibility() &&
+		if (/\b(the|is|are|was|has|have|of|it|its|not|no|on|by|to|with|now|until)\b/.test(text.replace(/--[a-z-]+/g, "")) && at.checkVisibility() &&
 			!at.closest("[lang=en], pre, code, kbd, textarea, .cm-editor, .log, a[href*='/runs/'], h1")) out.push(text.slice(0, 120));
 	}
 	return out;

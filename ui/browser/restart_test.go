@@ -22,12 +22,15 @@ func TestARunThatStartedOver(t *testing.T) {
 	x.read("started over", ".table tbody")
 
 	x.walk("/runs/1")
+	l.apply(node, &fsm.Observe{Token: token, Node: node, Outlook: &fsm.Outlook{Why: message.New("resume.only_weights"), Advice: message.New("resume.advice_weights")}})
+	x.read("cvlab resumable 1 --on-resume", "#run-if-interrupted")
 	x.read("cvlab get 1 --attempt 1", "#run-restart")
 	x.read("gpu-1:/home/ana/exp", ".timeline")
 	x.click("[name=on_resume]")
 	x.write("--from {checkpoint}")
 	x.press("Enter")
 	x.read("Arguments on resume saved", ".toasts")
+	x.read("cvlab adds --from {checkpoint}", "#run-if-interrupted")
 	x.submitUntouched("actions/option.tsx", "[name=on_resume]")
 	x.accessible()
 	x.pictures("started-over-run")
@@ -48,7 +51,8 @@ func TestARunThatStartedOver(t *testing.T) {
 		t.Errorf("on_resume is %q, and the device %+v", s.OnResume, s.Device)
 	}
 
-	l.resume(id)
+	l.apply(node, &fsm.Observe{Token: l.resume(id), Node: node, Takeover: &fsm.Takeover{Loaded: true, At: l.attempt(id).StartedAt, Inferred: true}})
+	x.read("Continued from the save of", ".timeline")
 	failAndRetry()
 	x.submitUntouched("pages/run/retry.tsx", "#retry-resources", "audit", "experiments.status", "experiments.class",
 		"experiments.end_index", "experiments.ended_at", "experiments.exit_code", "experiments.failures", "experiments.message",

@@ -3,6 +3,7 @@ package present
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -36,7 +37,11 @@ func (s *Presenter) Origin(a *fsm.Attempt) message.Message {
 	case !a.Restored.Missing.IsZero():
 		return message.New("resume.started_with_some_files", "how", howStarted(a), "attempt", r.Attempt, "missing", a.Restored.Missing)
 	}
-	return message.New("resume.started_with_files", "how", howStarted(a), "attempt", r.Attempt)
+	origin := message.New("resume.started_with_files", "how", howStarted(a), "attempt", r.Attempt)
+	if a.Restored.Furthest {
+		return message.New("resume.started_with_furthest", "origin", origin)
+	}
+	return origin
 }
 
 // howStarted returns "resumed" after proof, and otherwise "restarted".
@@ -47,47 +52,109 @@ func howStarted(a *fsm.Attempt) message.Message {
 	return message.New("resume.how_restarted")
 }
 
+// newestStarted returns the newest attempt of an experiment that has started, or nil.
+func (s *Presenter) newestStarted(e *fsm.Experiment) *fsm.Attempt {
+	a := s.View.Attempt(e.Token)
+	for a != nil && a.StartedAt.IsZero() {
+		a = s.View.Attempt(a.Previous)
+	}
+	return a
+}
+
+// restartState returns api.Restart.State.
+func restartState(a *fsm.Attempt) string {
+	if a.Takeover != nil && !a.Takeover.Loaded {
+		return api.StartedOver
+	}
+	return cmp.Or(verdict(a.Verdict), api.Restarted)
+}
+
 // Restart describes how the newest attempt that has started relates to the earlier ones. It returns
 // nil if it is the first, or if nothing was interrupted or left to continue.
 func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	if e.Attempts < 2 || e.Hidden {
 		return nil
 	}
-	a := s.View.Attempt(e.Token)
-	for a != nil && a.StartedAt.IsZero() {
-		a = s.View.Attempt(a.Previous)
-	}
+	a := s.newestStarted(e)
 	if a == nil || !a.Clean.IsZero() && a.Resumed == nil {
 		return nil
 	}
-	earlier, x := s.View.Predecessor(a), &api.Restart{State: cmp.Or(verdict(a.Verdict), api.Restarted), Doubtful: true}
-	if earlier != nil && a.Continues() && x.State != api.Resumed {
+	earlier, x := s.View.Predecessor(a), &api.Restart{State: restartState(a)}
+	x.Doubtful = x.State != api.Resumed || len(a.Caveats) > 0
+	mayHaveSaved := a.Takeover == nil || !a.Takeover.At.IsZero()
+	if earlier != nil && a.Continues() && x.State != api.Resumed && mayHaveSaved {
 		x.Fetch = fmt.Sprintf("cvlab get %d --attempt %d", e.ID, earlier.Number)
 	}
-	if all := s.View.Ancestors(a); earlier == nil && len(all) > 0 && all[0].Class.Infrastructure() && !all[0].Lacks {
-		earlier = all[0]
+	if all := s.View.Ancestors(a); earlier == nil && len(all) > 0 {
+		if interrupted := all[0].Class.Infrastructure() && !all[0].Lacks; interrupted || a.Takeover != nil {
+			earlier = all[0]
+		}
 	}
-	var parts []message.Message
-	switch {
-	case earlier == nil:
+	if earlier == nil {
 		return nil
-	case x.State == api.Resumed:
-		parts, x.Doubtful = append(parts, message.New("resume.state_resumed", "evidence", a.Evidence)), len(a.Caveats) > 0
-	case x.State == api.StartedOver:
-		parts = append(parts, message.New("resume.state_started_over", "evidence", a.Evidence))
-	default:
-		parts = append(parts, message.New("resume.state_restarted", "attempt", earlier.Number))
 	}
-	parts = append(parts, a.Caveats...)
+	parts := append([]message.Message{describeRestart(a, earlier)}, a.Caveats...)
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}
-	if own := s.View.Spec(e); x.State == api.StartedOver && own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18 {
-		try := cmp.Or(cmp.Or(a.Addition, &fsm.Addition{}).Try, fsm.UsualOnResume)
-		parts = append(parts, message.New("resume.try_on_resume", "experiment", e.ID, "args", cmdline.ShellWord(try)))
+	own := s.View.Spec(e)
+	lacksArguments := own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18
+	if x.State == api.StartedOver && mayHaveSaved && lacksArguments {
+		parts = append(parts, tryOnResume(e, cmp.Or(a.Addition, &fsm.Addition{}).Try))
 	}
 	x.Sentence = x.Codes.Say("sentence", message.All(parts))
 	return x
+}
+
+// describeRestart says whether an attempt has continued an earlier one, and how that is known.
+func describeRestart(a, earlier *fsm.Attempt) (m message.Message) {
+	switch state, t := restartState(a), a.Takeover; {
+	case state == api.Resumed:
+		return message.New("resume.state_resumed", "evidence", a.Evidence)
+	case a.Verdict == fsm.VerdictStartedOver:
+		return message.New("resume.state_started_over", "evidence", a.Evidence)
+	case t == nil, t.Loaded && t.At.IsZero():
+		return message.New("resume.state_restarted", "attempt", earlier.Number)
+	case t.Loaded:
+		m = message.New("resume.state_continues", "time", utcText(t.At))
+	case t.At.IsZero():
+		m = message.New("resume.state_started_over", "evidence", message.New("resume.takeover_none"))
+	default:
+		m = message.New("resume.state_started_over", "evidence", message.New("resume.takeover_ignored", "time", utcText(t.At)))
+	}
+	if a.Takeover.Inferred {
+		return message.New("resume.inferred", "statement", m)
+	}
+	return m
+}
+
+// utcText names its time zone, because the reader's is unknown.
+func utcText(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") }
+
+// tryOnResume suggests a value of on_resume, or the usual one if args is empty.
+func tryOnResume(e *fsm.Experiment, args string) message.Message {
+	return message.New("resume.try_on_resume", "experiment", e.ID, "args", cmdline.ShellWord(cmp.Or(args, fsm.UsualOnResume)))
+}
+
+func takeover(t *fsm.Takeover) *api.Takeover {
+	if t == nil {
+		return nil
+	}
+	return &api.Takeover{Loaded: t.Loaded, At: api.TimeOrNull(t.At), Inferred: t.Inferred}
+}
+
+// Interrupted reports whether an experiment's result comes from the training of several attempts.
+// If that is unknown, earlier metrics and inherited files count as a continued training.
+func (s *Presenter) Interrupted(e *fsm.Experiment) bool {
+	if e.Attempts < 2 || e.Hidden {
+		return false
+	}
+	a := s.newestStarted(e)
+	if a == nil || restartState(a) == api.StartedOver {
+		return false
+	}
+	continued := a.Takeover != nil || a.Verdict == fsm.VerdictResumed || a.Resumed != nil
+	return continued || a.Restored != nil && e.Earlier != nil
 }
 
 // Outside returns the places outside the run directory that an attempt has written to.

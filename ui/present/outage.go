@@ -1,7 +1,6 @@
 package present
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -33,7 +32,7 @@ func (s *Presenter) Outage(e *fsm.Experiment) *api.Outage {
 		x.OfflineAt = new(lost.Blamed().EndedAt)
 	}
 	if next != lost && !next.StartedAt.IsZero() {
-		x.State, x.Nodes, x.RestartedAt = cmp.Or(verdict(next.Verdict), api.Restarted), s.nodesOf(next), new(next.StartedAt)
+		x.State, x.Nodes, x.RestartedAt = restartState(next), s.nodesOf(next), new(next.StartedAt)
 	}
 	return x
 }

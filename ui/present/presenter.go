@@ -195,6 +195,7 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	asked := s.Spec(e)
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	d.Resumable, d.NewerDatasets = s.resumable(e), s.newerDatasets(e)
+	d.IfInterrupted = s.ifInterrupted(e)
 	s.parameters(e, &d)
 	if e.Data != nil {
 		d.DataHistory = d.Codes.SayAll("data_history", e.Data.History)

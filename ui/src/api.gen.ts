@@ -163,6 +163,7 @@ export interface Attempt {
   stalled?: boolean;
   started_at: string | null;
   state: string;
+  takeover?: Takeover | null;
   token: string;
   verdict?: string;
 }
@@ -612,6 +613,7 @@ export interface Detail {
   hidden: boolean;
   id: number;
   idle_gpu_seconds: number | null | null;
+  if_interrupted?: IfInterrupted | null;
   index: number;
   like?: number;
   loader_wait?: LoaderWait | null;
@@ -697,6 +699,7 @@ export interface Diff {
   code: CodeDiff;
   codes?: Codes;
   config: Array<DiffValue> | null;
+  interrupted?: string;
   machine: Array<DiffValue> | null;
   notes: Array<string> | null;
   parts: Array<ComparedPart> | null;
@@ -1110,6 +1113,12 @@ export interface IdentityProvider {
   redirects?: Array<string> | null;
   title: string;
   trust_email: boolean;
+}
+
+export interface IfInterrupted {
+  codes?: Codes;
+  command?: string;
+  sentence: string;
 }
 
 export interface ImportRequest {
@@ -2107,6 +2116,7 @@ export interface ResultRow {
   created_at: string;
   ended_at: string | null;
   id: number;
+  interrupted?: boolean;
   metrics: Record<string, Value>;
   name: string;
   node: string;
@@ -2211,6 +2221,8 @@ export interface RunAtRisk {
 }
 
 export interface RunComparison {
+  codes?: Codes;
+  interrupted?: string;
   parts: Array<ComparedPart> | null;
 }
 
@@ -2395,6 +2407,7 @@ export interface SecretsAnswer {
 export interface SeedGroup {
   best: number;
   deviation: number | null;
+  interrupted?: Array<number> | null;
   mean: number | null;
   mixed?: Array<string> | null;
   outcomes: Outcomes;
@@ -2648,10 +2661,17 @@ export interface TableRow {
   codes?: Codes;
   count: string;
   excluded: Record<string, Array<number> | null>;
+  interrupted?: Array<number> | null;
   labels: Array<string> | null;
   mixed?: Array<string> | null;
   runs: Array<number> | null;
   settings: Record<string, unknown>;
+}
+
+export interface Takeover {
+  at: string | null;
+  inferred: boolean;
+  loaded: boolean;
 }
 
 export interface Timeline {

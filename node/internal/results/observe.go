@@ -88,6 +88,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 			c.commitOnce(ctx, x, seen)
 		}
 		c.commitReceived(ctx, v, a, x)
+		c.commitOutlook(ctx, v, a, x, final)
 	}
 }
 

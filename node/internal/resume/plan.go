@@ -37,6 +37,9 @@ func Declared(words []string, facts *Facts, found *Checkpoints) *fsm.Addition {
 	return x
 }
 
+// kitFramework is reported for the agents of cvlab-kit that resume by themselves.
+const kitFramework = "cvlab-kit"
+
 // frameworkOptions holds the parameter through which each framework takes a checkpoint.
 var frameworkOptions = map[string]string{"lightning": "ckpt_path", "transformers": "resume_from_checkpoint", "ultralytics": "resume"}
 
@@ -44,38 +47,23 @@ var frameworkOptions = map[string]string{"lightning": "ckpt_path", "transformers
 // nothing, and explains why. It returns nil if no training was seen to save anything.
 func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 	t := facts.training()
-	if t == nil || len(facts.saves) == 0 || t.framework.Name == "cvlab-kit" {
+	if t == nil || len(found.byDigest) == 0 || t.framework.Name == kitFramework {
 		return nil
 	}
 	option, parameter, from := t.option(), frameworkOptions[t.framework.Name], found.withOptimizer()
-	try := t.suggestion()
-	decline := func(why message.Message) *fsm.Addition {
-		return &fsm.Addition{Note: message.New("resume.declined", "why", why, "args", cmdline.ShellWord(try)), Try: try}
+	if why := facts.doubt(t, from); !why.IsZero() {
+		try := t.suggestion()
+		note := message.New("resume.declined", "why", why, "args", cmdline.ShellWord(try))
+		if why.Code() == "resume.option_given" {
+			note = message.New("resume.already_given", "option", why.Text("option"), "args", cmdline.ShellWord(try))
+		}
+		return &fsm.Addition{Note: message.All(append([]message.Message{note}, facts.advice(t)...)), Try: try}
 	}
-	switch {
-	case len(found.byDigest) == 0:
-		return nil
-	case from.path == "" && !slices.ContainsFunc(facts.saves, func(s Fact) bool { return s.Optimizer }):
-		return decline(message.New("resume.only_weights"))
-	case from.path == "":
-		return decline(message.New("resume.only_unsuitable"))
-	case t.several:
-		return decline(message.New("resume.several_trainings"))
-	case parameter != "" && t.framework.Given:
-		return &fsm.Addition{Note: message.New("resume.already_given", "option", parameter, "args", cmdline.ShellWord(try)), Try: try}
-	case parameter != "":
+	if parameter != "" {
 		return &fsm.Addition{
 			Via: t.framework.Name, Program: t.framework.Program, Checkpoint: from.path, Automatic: true, Tentative: true,
 			Note: message.New("resume.added_framework", "args", quote([]string{parameter + "=" + from.path}), "framework", t.framework.Name),
 		}
-	case !option.Accepted:
-		return decline(message.New("resume.no_option"))
-	case option.Given:
-		return &fsm.Addition{Note: message.New("resume.already_given", "option", option.Name, "args", cmdline.ShellWord(try)), Try: try}
-	case option.Start != "":
-		return decline(message.New("resume.start_given", "option", option.Start))
-	case !option.Flag && !from.complete:
-		return decline(message.New("resume.split_checkpoint"))
 	}
 	word := option.Name
 	if !option.Flag {
@@ -85,6 +73,53 @@ func Automatic(facts *Facts, found *Checkpoints) *fsm.Addition {
 		Via: fsm.ViaOption, Args: []string{word}, Program: t.first.Program, Automatic: true, Tentative: true,
 		Note: message.New("resume.added_option", "args", quote([]string{word})),
 	}
+}
+
+// doubt returns why cvlab does not make a training continue from a checkpoint, or zero if it does.
+func (f *Facts) doubt(t *training, from saved) message.Message {
+	option, parameter := t.option(), frameworkOptions[t.framework.Name]
+	switch {
+	case f.savesOnlyWeights():
+		return message.New("resume.only_weights")
+	case from.path == "":
+		return message.New("resume.only_unsuitable")
+	case t.several:
+		return message.New("resume.several_trainings")
+	case parameter != "" && t.framework.Given:
+		return message.New("resume.option_given", "option", parameter)
+	case parameter != "":
+	case !option.Accepted:
+		return message.New("resume.no_option")
+	case option.Given:
+		return message.New("resume.option_given", "option", option.Name)
+	case option.Start != "":
+		return message.New("resume.start_given", "option", option.Start)
+	case !option.Flag && !from.complete:
+		return message.New("resume.split_checkpoint")
+	}
+	return message.Message{}
+}
+
+func (f *Facts) savesOnlyWeights() bool {
+	return !slices.ContainsFunc(f.saves, func(s Fact) bool { return s.Optimizer })
+}
+
+// advice returns what a user should know before following a training's suggestion.
+func (f *Facts) advice(t *training) (list []message.Message) {
+	var others []string
+	suggested := t.suggestion()
+	for _, o := range t.options {
+		if usage := usageOf(o); usage != suggested && !slices.Contains(others, usage) {
+			others = append(others, usage)
+		}
+	}
+	if len(others) > 0 {
+		list = append(list, message.New("resume.advice_options", "options", others[:min(len(others), maxCandidates)]))
+	}
+	if f.savesOnlyWeights() {
+		list = append(list, message.New("resume.advice_weights"))
+	}
+	return list
 }
 
 // FallBack returns the addition of an attempt that follows a rejected one.
@@ -112,14 +147,27 @@ func (t *training) option() (best Fact) {
 // suggestion returns the value of on_resume that is most likely to work.
 func (t *training) suggestion() string {
 	switch o := t.option(); {
-	case o.Flag:
-		return o.Name
 	case o.Name != "":
-		return o.Name + " {checkpoint}"
+		return usageOf(o)
 	case t.framework.Name == "lightning":
 		return "ckpt_path={checkpoint}"
 	}
 	return fsm.UsualOnResume
+}
+
+// Limits on the options that the state stores of a job's facts.
+const (
+	maxCandidates = 8
+	maxOptionName = 100 // bytes
+)
+
+// usageOf returns an option as it is written in on_resume.
+func usageOf(option Fact) string {
+	name := message.Clip(option.Name, maxOptionName)
+	if option.Flag {
+		return name
+	}
+	return name + " {checkpoint}"
 }
 
 func quote(words []string) string {

@@ -9,10 +9,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// successors returns the attempts that have started after a, oldest first.
+// successors returns the attempts that have started after a and are not abandoned, oldest first.
 func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
 	for other := range v.Attempts(a.Experiment) {
-		if other.Number > a.Number && !other.StartedAt.IsZero() {
+		if other.Number > a.Number && !other.StartedAt.IsZero() && !other.Abandoned {
 			later = append(later, other)
 		}
 	}
@@ -32,8 +32,8 @@ func passed(a *fsm.Attempt, later []*fsm.Attempt) bool {
 		if next.Restored == nil || next.Restored.Token != a.Token || !intact(next.Restored) {
 			return false
 		}
-		if next.Verdict != "" {
-			return next.Verdict == fsm.VerdictResumed
+		if next.Verdict != "" || next.IgnoredSave() {
+			return !next.IgnoredSave()
 		}
 		a = next
 	}
@@ -45,9 +45,20 @@ func holdsPublished(v fsm.View, a *fsm.Attempt) bool {
 	return slices.ContainsFunc(v.Checkpoints(a.Experiment), func(k *fsm.Checkpoint) bool { return k.Kept && k.Token == a.Token })
 }
 
+// isFurthest reports whether the attempts after a have started over, and not got as far.
+func isFurthest(v fsm.View, a *fsm.Attempt) bool {
+	e := v.Experiment(a.Experiment)
+	ancestors := v.Ancestors(&fsm.Attempt{Experiment: e.ID, Number: e.Attempts + 1})
+	if len(ancestors) == 0 || v.Version() < fsm.Version19 {
+		return false
+	}
+	furthest := v.Furthest(ancestors[0])
+	return furthest != nil && furthest.Token == a.Token
+}
+
 // Needed reports whether an unfinished experiment may resume from an attempt: one of the last two
-// that started, or a paused one that it has not passed. Of several such pauses it needs the newest,
-// and any after which it started over.
+// that started, the furthest, or a paused one that it has not passed. Of several such pauses it
+// needs the newest, and any after which it started over.
 func Needed(v fsm.View, token fsm.Token) bool {
 	a := v.Attempt(token)
 	if a == nil {
@@ -58,13 +69,13 @@ func Needed(v fsm.View, token fsm.Token) bool {
 	}
 	later := successors(v, a)
 	switch {
-	case len(later) < 2 || holdsPublished(v, a):
+	case len(later) < 2 || holdsPublished(v, a) || isFurthest(v, a):
 		return true
 	case a.Class != fsm.ClassPaused || passed(a, later):
 		return false
 	}
 	pausedAgain := slices.ContainsFunc(later, func(next *fsm.Attempt) bool { return next.Class == fsm.ClassPaused })
-	return !pausedAgain || later[0].Verdict == fsm.VerdictStartedOver
+	return !pausedAgain || later[0].IgnoredSave()
 }
 
 // Retired reports whether a later attempt has started and none will resume from this one, so that
@@ -74,9 +85,10 @@ func Retired(v fsm.View, token fsm.Token) bool {
 	if a == nil || len(successors(v, a)) == 0 || Needed(v, token) {
 		return false
 	}
-	// A retry of a failed experiment gets its newest published checkpoint.
+	// A retry gets the newest published checkpoint, and may get the files of the furthest attempt.
 	published := v.Checkpoints(a.Experiment)
-	return len(published) == 0 || published[0].Token != token || v.Experiment(a.Experiment).Status == fsm.Completed
+	servesRetry := len(published) > 0 && published[0].Token == token || isFurthest(v, a)
+	return !servesRetry || v.Experiment(a.Experiment).Status == fsm.Completed
 }
 
 // Superseded reports whether later attempts have passed a paused run, so that none can fall back on

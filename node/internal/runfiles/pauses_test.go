@@ -12,6 +12,7 @@ import (
 
 // playAttempts runs one attempt of an experiment per word, and returns their tokens. The letters
 // of a word are, in order: l lost files, r resumed, o started over, P paused, F failed, C completed.
+// A digit is the epoch that it reaches.
 func playAttempts(f *fixture.Replica, story string) (tokens []fsm.Token) {
 	spec := fsm.Spec{Project: "p", Command: []string{"train"}, Device: fsm.Device{Kind: fsm.DeviceCPU}, Retries: 9, Resumable: new(true)}
 	id, waiting := f.Must(&fsm.Submit{Spec: spec}).Experiments[0], f.Must(&fsm.Submit{Spec: spec}).Experiments[0]
@@ -31,6 +32,8 @@ func playAttempts(f *fixture.Replica, story string) (tokens []fsm.Token) {
 				f.Must(&fsm.ReportResume{Token: token, Node: fixture.NodeA, Verdict: fsm.VerdictResumed})
 			case 'o':
 				f.Must(&fsm.ReportResume{Token: token, Node: fixture.NodeA, Verdict: fsm.VerdictStartedOver})
+			case '3', '8':
+				f.Must(&fsm.Measure{Node: fixture.NodeA, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{Epoch: int(letter - '0')}}}})
 			case 'P':
 				f.Must(&fsm.RequestPause{Token: token, Experiment: waiting})
 				f.Must(&fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPaused})
@@ -56,6 +59,8 @@ func TestRetentionOfPauses(t *testing.T) {
 		"P P P .":   "--NN",
 		"P P rP .":  "SSNN",
 		"P oF F .":  "N-NN",
+		"8F o3F o3": "NNN",
+		"3F o8F o3": "-NN",
 		"P oC":      "--",
 		"P rF lr":   "-NN",
 		"F rF rF r": "--NN",

@@ -24,6 +24,7 @@ export function Comparison({ ids, version, hasParameters }: Props): JSX.Element 
   if (!answer) return error ? <p class="comparison bad" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p> : <Skeleton rows={5} />;
   return (
     <div class="comparison">
+      {ids.length > 1 && answer.interrupted && <p class="warn small" id="compared-interrupted"><Said of={answer} field="interrupted" /></p>}
       {answer.parts?.map((part) => <Part key={`${ids} ${part.kind}`} part={part} single={ids.length === 1} folded={!!hasParameters && part.kind === "parameters"} />)}
     </div>
   );

@@ -1,5 +1,6 @@
 import type { MeanTable } from "../api.gen";
 import { t } from "../i18n/i18n";
+import { InterruptedMark } from "./interrupted";
 import { Said } from "./said";
 
 /** The maximum number of rows displayed. */
@@ -23,7 +24,7 @@ export function Means({ table }: { table: MeanTable }) {
             {rows.slice(0, most).map((row, r) => (
               <tr key={r}>
                 {row.labels?.map((label, i) => <th key={i} scope="row">{label}</th>)}
-                <td><Said of={row} field="count" /></td>
+                <td><Said of={row} field="count" />{row.interrupted && <> <InterruptedMark n={row.interrupted.length} /></>}</td>
                 {row.cells?.map((cell, i) => <td key={`cell ${i}`} data-kind="metric">{cell.best ? <strong>{cell.text}</strong> : cell.text}</td>)}
               </tr>
             ))}

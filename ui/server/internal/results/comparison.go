@@ -43,7 +43,20 @@ func (s *Handlers) Comparison(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	return handler.Answer(w, http.StatusOK, api.RunComparison{Parts: s.compare(r.Context(), presenter, list)})
+	out := api.RunComparison{Parts: s.compare(r.Context(), presenter, list)}
+	out.Interrupted = out.Codes.Say("interrupted", interruptedNote(presenter, list...))
+	return handler.Answer(w, http.StatusOK, out)
+}
+
+// interruptedNote returns zero if none of the experiments was interrupted.
+func interruptedNote(p *present.Presenter, list ...*fsm.Experiment) message.Message {
+	var ids []uint64
+	for _, e := range list {
+		if p.Interrupted(e) && !slices.Contains(ids, e.ID) {
+			ids = append(ids, e.ID)
+		}
+	}
+	return message.All(analysis.InterruptedNotes(ids))
 }
 
 // compare compares experiments that the caller may read.
@@ -110,13 +123,13 @@ func caveats(v fsm.View, list []*fsm.Experiment, x api.ComparedPart, records []r
 	distinct := func(texts []string) []string { return slices.Compact(slices.Sorted(slices.Values(texts))) }
 	name := analysis.PartNames(x.Kind)[0]
 	if len(unrecorded) > 0 {
-		notes = append(notes, message.New("comparison.unrecorded", "part", name, "experiments", table.ListIDs(unrecorded)))
+		notes = append(notes, message.New("comparison.unrecorded", "part", name, "experiments", analysis.ListIDs(unrecorded)))
 	}
 	if len(unread) > 0 {
-		notes = append(notes, message.New("comparison.unread", "part", name, "experiments", table.ListIDs(unread), "error", failure))
+		notes = append(notes, message.New("comparison.unread", "part", name, "experiments", analysis.ListIDs(unread), "error", failure))
 	}
 	if len(guessed) > 0 {
-		notes = append(notes, message.New("comparison.guessed", "experiments", table.ListIDs(guessed)))
+		notes = append(notes, message.New("comparison.guessed", "experiments", analysis.ListIDs(guessed)))
 	}
 	switch {
 	case len(list) == 1:

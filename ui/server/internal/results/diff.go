@@ -46,6 +46,7 @@ func (s *Handlers) Diff(w http.ResponseWriter, r *http.Request) error {
 	if out.Code, err = s.Code.Diff(r, presenter, a, b); err != nil {
 		notes = append(notes, message.New("api.diff_code_failed", "error", err))
 	}
+	out.Interrupted = out.Codes.Say("interrupted", interruptedNote(presenter, a, b))
 	out.Notes = out.Codes.SayAll("notes", notes)
 	return handler.Answer(w, http.StatusOK, out)
 }

@@ -56,7 +56,7 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	setups := s.Setups(r.Context(), presenter, found)
 	for i, e := range found {
 		reached := analysis.ResultOf(e, out.Ranking)
-		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached)}
+		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e)}
 		settings[i], trials[i].Options = s.settings.of(presenter, e)
 	}
 	presenter.Actual(found, settings)
@@ -153,5 +153,6 @@ func resultOf(presenter *present.Presenter, e *fsm.Experiment, t analysis.Trial,
 	return api.ResultRow{
 		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(t.Outcome), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
 		Settings: settings, Metrics: x.Metrics, Setup: t.Setup, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
+		Interrupted: t.Interrupted,
 	}
 }

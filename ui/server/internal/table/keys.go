@@ -46,7 +46,7 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 	}
 	p.Actual(b.runs, lists)
 	for i, setup := range source.Setups(ctx, p, b.runs) {
-		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup}
+		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup, Interrupted: p.Interrupted(b.runs[i])}
 	}
 	settings := analysis.NewTable(trials)
 	var usual []string

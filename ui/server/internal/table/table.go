@@ -236,6 +236,7 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 				others = append(others, message.New("table.count", "count", n, "outcome", x.label))
 			}
 		}
+		row.Interrupted = settings.Interrupted(groups[g])
 		// Unlike notes, the count is visible in every format.
 		row.Mixed = settings.Mixed(groups[g])
 		if len(row.Mixed) > 0 {
@@ -249,9 +250,9 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 	}
 	for _, x := range kinds {
 		if ids := all[x.outcome]; len(ids) > 0 && b.averages(x.outcome) {
-			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", ListIDs(ids)))
+			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", analysis.ListIDs(ids)))
 		} else if len(ids) > 0 {
-			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", ListIDs(ids)))
+			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", analysis.ListIDs(ids)))
 		}
 	}
 	return groups
@@ -331,8 +332,9 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 		b.notes = append(b.notes, message.New("table.averaged", "keys", Offer(others)))
 	}
 	b.notes = append(b.notes, settings.MixedNotes(groups...)...)
+	b.notes = append(b.notes, analysis.InterruptedNotes(settings.Interrupted(slices.Concat(groups...)))...)
 	if ids := b.repeated(settings); ids != nil {
-		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", ListIDs(ids)))
+		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", analysis.ListIDs(ids)))
 	}
 	if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
 		b.notes = append(b.notes, message.New("table.single"))
@@ -367,19 +369,6 @@ func (b *builder) repeated(settings *analysis.Table) []uint64 {
 		}
 	}
 	return nil
-}
-
-// ListIDs formats the lowest of ids, and the number of the others.
-func ListIDs(ids []uint64) string {
-	const most = 10
-	var words []string
-	for _, id := range slices.Sorted(slices.Values(ids))[:min(len(ids), most)] {
-		words = append(words, fmt.Sprint("#", id))
-	}
-	if len(ids) > most {
-		words = append(words, fmt.Sprintf("… (+%d)", len(ids)-most))
-	}
-	return strings.Join(words, ", ")
 }
 
 // Offer shortens a list of names for a message.

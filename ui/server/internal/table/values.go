@@ -88,19 +88,19 @@ func (x *Values) Of(c Column) (values []float64, notes []message.Message) {
 		values = append(values, v)
 	}
 	if ids := gaps[final]; ids != nil {
-		notes = append(notes, message.New("table.final", "metric", c.Metric, "experiments", ListIDs(ids)))
+		notes = append(notes, message.New("table.final", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
 	}
 	if ids := gaps[notLogged]; ids != nil {
-		notes = append(notes, message.New("table.missing_metric", "metric", c.Metric, "experiments", ListIDs(ids)))
+		notes = append(notes, message.New("table.missing_metric", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
 	}
 	if ids := gaps[notAtStep]; ids != nil {
-		notes = append(notes, message.New("table.missing_at_step", "metric", c.Metric, "experiments", ListIDs(ids)))
+		notes = append(notes, message.New("table.missing_at_step", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
 	}
 	if ids := gaps[unread]; ids != nil {
-		notes = append(notes, message.New("table.missing_unread", "metric", c.Metric, "experiments", ListIDs(ids)))
+		notes = append(notes, message.New("table.missing_unread", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
 	}
 	if ids := gaps[notANumber]; ids != nil {
-		notes = append(notes, message.New("table.missing_nan", "metric", c.Metric, "experiments", ListIDs(ids)))
+		notes = append(notes, message.New("table.missing_nan", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
 	}
 	return values, notes
 }

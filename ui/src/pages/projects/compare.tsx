@@ -19,6 +19,7 @@ import { Comparison } from "../../parts/comparison";
 import { Empty } from "../../parts/empty";
 import { GoalCaveats } from "../../parts/goal";
 import { Icon } from "../../parts/icon";
+import { InterruptedMark } from "../../parts/interrupted";
 import { MenuButton } from "../../parts/menu";
 import { Refusal } from "../../parts/said";
 import { Skeleton } from "../../parts/skeleton";
@@ -134,7 +135,7 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                     <Row key={e.id} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(e.id)}>
                       <td>
                         <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button>
-                        <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare />
+                        <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare /> {e.interrupted && <InterruptedMark />}
                       </td>
                       <td class="name" title={e.name}>{e.name}</td>
                       {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""}><TraitCell x={x} e={e} goal={goal} best={best} /></td>)}

@@ -5,6 +5,7 @@ import { number, percent } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
 import { narrow } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
+import { InterruptedMark } from "../../parts/interrupted";
 import { MixedMark } from "./mixed";
 import { clonePath } from "./results";
 import { Scatter } from "./scatter";
@@ -48,7 +49,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
         </p>
         <p>
           {metric} <b class="best">{format(best.mean)}</b> {best.deviation !== null && `± ${format(best.deviation)}`}{" "}
-          <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <MixedMark parts={best.mixed} />
+          <span class="muted">{n > 1 ? t(a.seeds?.length ? "sweeps.mean.seeds" : "sweeps.mean", { n }) : t("sweeps.single")}</span> <MixedMark parts={best.mixed} /> <InterruptedMark n={best.interrupted?.length ?? 0} />
         </p>
         {a.tied && <p class="muted small">{best.mean === a.groups![1]?.mean ? rt("project.tie") : t("sweeps.tied")}</p>}
         <p class="muted small">{[t("sweeps.count.completed", { n: number(a.outcomes.completed) }), ...counted].join(" · ")}</p>

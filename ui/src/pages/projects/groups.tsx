@@ -4,6 +4,7 @@ import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { go } from "../../lib/router";
+import { InterruptedMark } from "../../parts/interrupted";
 import { Table, type Column } from "../../parts/table";
 import { drawnOf, type Group, type Grouping } from "./grouping";
 import { MixedMark, mixedParts } from "./mixed";
@@ -52,23 +53,25 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
       cell: (g) => <span title={g.name}>{i === 0 && sign(g)} {show(x.of(g.rows[0]!), false) || "–"}</span>,
     })),
     ...metrics.map((x, i): Column<Group> => ({ id: x.id, name: x.name, width: `${Math.max(224, widthOf(x.name, [], 320))}px`, cell: (g) => <span class="spread"><Whisker s={of(g, x)} {...scales[i]!} />{mean(g, x)}</span> })),
-    { id: "n", name: "n", cell: (g) => <span title={left(g)}>{number(g.completed.length)} <MixedMark parts={mixedParts(g.completed)} /> <span class={`small ${g.diverged || g.failed ? "warn" : "muted"}`}>{left(g)}</span></span> },
+    { id: "n", name: "n", cell: (g) => <span title={left(g)}>{number(g.completed.length)} <MixedMark parts={mixedParts(g.completed)} /> <InterruptedMark n={interrupted(g)} /> <span class={`small ${g.diverged || g.failed ? "warn" : "muted"}`}>{left(g)}</span></span> },
   ];
   const open = (g: Group) => (g.rows.length > 1 ? p.compare(g.rows) : go(`/runs/${g.rows[0]!.id}`));
   return (
-    <Split of={p} line={(i) => groups[i]?.name} runs={runs} grouped onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? (groups.some((g) => g.rows.length > g.completed.length || mixedParts(g.completed).length > 0) ? "140" : "50")), 74)}
+    <Split of={p} line={(i) => groups[i]?.name} runs={runs} grouped onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? (groups.some((g) => g.rows.length > g.completed.length || mixedParts(g.completed).length + interrupted(g) > 0) ? "140" : "50")), 74)}
       caption={t(members > runs.length ? "projects.drawn" : "projects.drawn.groups", { shown: runs.length, all: number(members), n: drawn.length })}>
       <Table label={t("projects.groups", { name: keys.map((x) => x.name).join(", ") })} columns={columns} rows={groups} id={(g) => g.name} selected={p.selected} empty={p.empty} open={open}
         menu={(g) => [{ text: t(g.rows.length > 1 ? "compare" : "open"), run: () => open(g) }, { text: t("projects.clone.best"), run: () => go(clonePath((g.completed[0] ?? g.rows[0]!).id)) }]}
         phone={{ high: 72, cell: (g) => (
           <div class="twoline">
             <span class="row">{sign(g)}<b class="clip">{g.name}</b></span>
-            <span class="clip2">{metrics[0] && mean(g, metrics[0])} <span class="muted">n = {g.completed.length} {left(g)}</span> <MixedMark parts={mixedParts(g.completed)} /></span>
+            <span class="clip2">{metrics[0] && mean(g, metrics[0])} <span class="muted">n = {g.completed.length} {left(g)}</span> <MixedMark parts={mixedParts(g.completed)} /> <InterruptedMark n={interrupted(g)} /></span>
           </div>
         ) }} />
     </Split>
   );
 }
+
+const interrupted = (g: Group): number => g.completed.filter((e) => e.interrupted).length;
 
 /** Counts, by outcome, the runs of a group that are excluded from its means. */
 function left(g: Group): string {

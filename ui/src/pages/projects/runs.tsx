@@ -3,10 +3,12 @@ import type { Detail, ResultRow, ResultTable } from "../../api.gen";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
 import { t } from "../../i18n/i18n";
+import { rt } from "../../i18n/results";
 import { age, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
 import { flagText } from "../../parts/result";
+import { InterruptedMark } from "../../parts/interrupted";
 import { Table, type Column } from "../../parts/table";
 import { ColorBy, coloringOf } from "./coloring";
 import type { Noted } from "./menus";
@@ -43,11 +45,11 @@ export function Runs(p: Props) {
 
   const goal = goalOf(p.ranking);
   const widths = useMemo(() => {
-    const some = p.rows.filter((e, i) => i % Math.ceil(p.rows.length / 200) === 0 || flagText(e.result));
-    return { name: widthOf("", some.map((e) => e.name), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
+    const some = p.rows.filter((e, i) => i % Math.ceil(p.rows.length / 200) === 0 || flagText(e.result) || e.interrupted);
+    return { name: widthOf("", some.map((e) => (e.interrupted ? `${e.name} ${rt("interrupted.mark")}` : e.name)), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
   }, [p.rows, p.shown, p.curves]);
   const cell = (x: Trait, e: ResultRow) => <TraitCell x={x} e={e} goal={goal} best={p.best} />;
-  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
+  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {e.interrupted && <><InterruptedMark /> </>}{(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
     { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
     name,
@@ -70,7 +72,7 @@ export function Runs(p: Props) {
         ]}
         phone={{ high: 72, cell: (e) => (
           <div class="twoline">
-            <span class="row">{colors.has(e.id) && <Sign color={colors.get(e.id)!} />}<b class="clip">#{e.id} {e.name}</b><span class="space" /><Outcome of={e} bare /></span>
+            <span class="row">{colors.has(e.id) && <Sign color={colors.get(e.id)!} />}<b class="clip">#{e.id} {e.name}</b><span class="space" />{e.interrupted && <InterruptedMark />}<Outcome of={e} bare /></span>
             <span class="muted clip2">{p.shown.map((x, i) => <span key={x.id}>{i > 0 && " · "}{x.name} {cell(x, e)}</span>)}</span>
           </div>
         ) }} />

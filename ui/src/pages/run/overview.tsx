@@ -21,7 +21,7 @@ import { Glance, type Known } from "./glance";
 import { Notes } from "./notes";
 import { Parameters } from "./parameters";
 import { Results } from "./results";
-import { pausedBefore, Resumability, type Controls } from "./slicing";
+import { pausedBefore, Resumability, TakeoverLine, type Controls } from "./slicing";
 import { Forecast } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
@@ -148,6 +148,7 @@ function Timeline({ run }: { run: Detail }) {
               <p class={a.state === "ended" ? look : ""}>{ending(a)}{a.ended_at && <span class="muted"> · {when(a.ended_at)}</span>}</p>
               {a.state === "ended" && (a !== all.at(-1) || !run.ended_at) && a.class !== "user error" && <p class="muted small"><Said of={a} field="sentence" how /></p>}
               {a.verdict && <p class={a.verdict === "resumed" ? "muted small" : "warn"}>{st(`verdict.${a.verdict as Verdict}`)}{a.evidence && <>: <Said of={a} field="evidence" /></>}</p>}
+              {a.takeover && a.verdict !== "started_over" && <TakeoverLine of={a.takeover} />}
               {a.added && <p class="muted small"><Said of={a} field="added" /></p>}
               {!!a.outside?.length && <p class="warn">{st("outside")} <code>{a.outside.join(", ")}</code></p>}
               {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}

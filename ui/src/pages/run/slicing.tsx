@@ -1,11 +1,12 @@
 import { useState } from "preact/hooks";
 import { choices, clearRecord, setResumable, type Choice, type Verdict } from "../../actions/resumable";
-import type { Attempt, Detail, Pause, Scheduling } from "../../api.gen";
+import type { Attempt, Detail, Pause, Scheduling, Takeover } from "../../api.gen";
 import { OptionForm } from "../../actions/option";
 import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
+import { Copy } from "../../parts/copy";
 import { when } from "../../lib/format";
 import { aboutRange, startText } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
@@ -28,9 +29,10 @@ function PauseReason({ of: p }: { of: Pause }) {
   return p.for ? <a href={`/runs/${p.for}`}><Said of={p} field="reason" /></a> : <Said of={p} field="reason" />;
 }
 
-/** The lines in a run's header about its pause, and about a program that started over. */
+/** The lines in a run's header about its pause, its restart, and what an interruption would do. */
 export function PauseNotices(controls: Controls) {
   const { run } = controls;
+  const outlook = run.if_interrupted;
   const startedOver = run.resumable.record === "started_over" && (!run.ended_at || run.attempts?.some((a) => a.verdict === "started_over"));
   return (
     <>
@@ -42,6 +44,12 @@ export function PauseNotices(controls: Controls) {
       )}
       {run.pausing && <p class="why" id="run-pausing"><Icon name="paused" size={14} /><span><PauseReason of={run.pausing} /></span></p>}
       {run.restart?.doubtful && <p class="why" id="run-restart"><Icon name="warning" size={14} /><span class="warn"><Said of={run.restart} field="sentence" /></span></p>}
+      {outlook && (
+        <p class="why" id="run-if-interrupted">
+          <Icon name={outlook.command ? "warning" : "pending"} size={14} />
+          <span><span class={outlook.command ? "warn" : "muted"}><Said of={outlook} field="sentence" /></span>{outlook.command && <Copy text={outlook.command} />}</span>
+        </p>
+      )}
       {startedOver && (
         <p class="why" id="run-started-over">
           <Icon name="warning" size={14} />
@@ -80,6 +88,12 @@ export function Resumability(controls: Controls) {
       {!!(run.spec.command?.length || run.spec.shell) && <OptionForm name="on_resume" path={`/api/queue/${run.id}`} value={`${run.spec.options.on_resume ?? ""}`} off={off} done={controls.refresh} />}
     </div>
   );
+}
+
+/** From which save an attempt continued, or that it loaded none. */
+export function TakeoverLine({ of: x }: { of: Takeover }) {
+  const text = st(`takeover.${x.loaded ? "loaded" : "none"}${x.at ? ".at" : ""}`, { time: x.at ? when(x.at) : "" });
+  return <p class={x.loaded ? "muted small" : "warn"}>{x.inferred ? st("takeover.inferred", { text }) : text}</p>;
 }
 
 /** Returns the paused attempt that an attempt continues, if any. */

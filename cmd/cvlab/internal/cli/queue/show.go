@@ -43,7 +43,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		case value == "":
 		case key == "status":
 			fmt.Fprintln(out, prefix+term.PaintStates(out, value))
-		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "outside"}, key): // unfolded, so that they can be copied
+		case slices.Contains([]string{"command", "script", "stdin", "directory", "added", "restart", "resuming", "outside"}, key): // unfolded, so that they can be copied
 			fmt.Fprintln(out, prefix+strings.ReplaceAll(term.PlainLines(strings.TrimRight(value, "\n")), "\n", "\n"+strings.Repeat(" ", 11)))
 		default:
 			term.PrintText(out, prefix, value)
@@ -66,6 +66,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("why", display.Note(d.Experiment))
 	line("outage", d.Outage.Text(time.Now()))
 	line("restart", restart)
+	line("resuming", cmp.Or(d.IfInterrupted, &api.IfInterrupted{}).Sentence)
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
 	display.PrintSource(ios, d.Experiment)
@@ -305,6 +306,8 @@ func origin(a api.Attempt, checkpoint string) string {
 	switch {
 	case a.Verdict == api.StartedOver:
 		return files + strings.TrimSuffix("started over instead of resuming: "+a.Evidence, ": ") + "; "
+	case a.Takeover != nil && (a.Resumed == nil || !a.Takeover.Loaded):
+		return files + takeoverText(a.Takeover) + "; "
 	case a.Resumed != nil && a.Verdict == api.Resumed:
 		return files + "resumed from " + checkpoint + "; "
 	case a.Resumed != nil:
@@ -321,6 +324,22 @@ func origin(a api.Attempt, checkpoint string) string {
 		return "restarted from the beginning; "
 	}
 	return ""
+}
+
+func takeoverText(t *api.Takeover) string {
+	text := "started over"
+	switch {
+	case t.Loaded && t.At != nil:
+		text = "continued from the save of " + clock(t.At)
+	case t.Loaded:
+		text = "continued from a save"
+	case t.At != nil:
+		text += " without loading the save of " + clock(t.At)
+	}
+	if t.Inferred {
+		text += " (inferred)"
+	}
+	return text
 }
 
 func clock(t *time.Time) string {

@@ -87,6 +87,9 @@ func printDiff(ios *term.IO, d api.Diff, patch bool) error {
 	if d.Code.More > 0 {
 		fmt.Fprintf(ios.Stdout, "and %d more files\n", d.Code.More)
 	}
+	if d.Interrupted != "" {
+		explanation = append(explanation, d.Interrupted)
+	}
 	for _, n := range append(explanation, unknown...) {
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(n))
 	}

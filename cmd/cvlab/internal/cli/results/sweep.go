@@ -223,6 +223,7 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 		if len(g.Mixed) > 0 {
 			count += " (different " + strings.Join(g.Mixed, ", ") + ")"
 		}
+		count += interruptedMark(ios.Stdout, g.Interrupted)
 		t.Row(spreadText(g.Spread), count, fmt.Sprint(g.Outcomes.Diverged), term.ID(g.Best), display.Params(g.Settings))
 	}
 	if err := t.Flush(); err != nil {

@@ -155,7 +155,7 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	out, marked := term.NewTable(w, header...), false
 	out.Keys = max(len(t.By), 1)
 	for _, row := range t.Rows {
-		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count))
+		cells := append(slices.Clone(row.Labels), row.Codes.In(l, "count", row.Count)+interruptedMark(w, row.Interrupted))
 		for _, cell := range row.Cells {
 			if cell.Best {
 				cell.Text, marked = cell.Text+" *", true
@@ -177,6 +177,15 @@ func printTable(w io.Writer, t api.MeanTable, l message.Language) error {
 	printSentences(w, t, l, "caption", t.Caption)
 	printSentences(w, t, l, "notes", t.Notes)
 	return nil
+}
+
+// interruptedMark follows the count of a group of runs. A pipe keeps its format, and gets only the
+// note that names those runs.
+func interruptedMark(w io.Writer, ids []uint64) string {
+	if len(ids) == 0 || !term.IsTerminal(w) {
+		return ""
+	}
+	return fmt.Sprintf(" (%d interrupted)", len(ids))
 }
 
 func printSentences(w io.Writer, t api.MeanTable, l message.Language, field string, texts []string) {

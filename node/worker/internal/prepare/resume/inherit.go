@@ -58,12 +58,17 @@ type inherited struct {
 	fresh   bool         // the user asked for a start without files and checkpoints
 	from    *fsm.Attempt // the newest attempt that supplied files
 	intact  bool         // its directory on this machine has exactly those files
-	bytes   int64
-	deleted []string // inputs that earlier attempts deleted
-	omitted []omission
-	shared  map[string]bool // paths that came from rank 0, on other ranks
-	facts   resume.Facts    // of from
+	// furthest is the attempt that is preferred to later ones, or zero.
+	furthest fsm.Token
+	bytes    int64
+	deleted  []string // inputs that earlier attempts deleted
+	omitted  []omission
+	shared   map[string]bool // paths that came from rank 0, on other ranks
+	facts    resume.Facts    // of from
 }
+
+// fromFurthest reports whether the files are those of an attempt that was preferred to later ones.
+func (x *inherited) fromFurthest() bool { return x.from != nil && x.from.Token == x.furthest }
 
 // gather decides how an attempt starts, and collects the files of its ancestors in gatheredDir.
 func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
@@ -90,6 +95,9 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 			ancestors = slices.DeleteFunc(ancestors, func(old *fsm.Attempt) bool { return a.Restored.Token.Less(old.Token) })
 		case !follows:
 			x.inPlace = h.source != nil && v.Version() >= fsm.Version17
+			if sources := v.Sources(a); sources[0].Token != ancestors[0].Token {
+				ancestors, x.furthest = sources, sources[0].Token
+			}
 		}
 		if err := h.clear(o); err != nil {
 			return err
@@ -245,7 +253,10 @@ func (h *Hook) placeGathered(ctx context.Context, o hook.Request, res *start) er
 	}
 	switch {
 	case !newest.IsZero():
-		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: missing}
+		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: missing, Furthest: x.fromFurthest()}
+		if x.fromFurthest() {
+			res.notes = append(res.notes, message.New("resume.furthest", "attempt", x.from.Number))
+		}
 		if res.unusable && missing.IsZero() {
 			res.Restored.Missing = res.Anew
 		}

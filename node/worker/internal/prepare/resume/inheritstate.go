@@ -12,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -70,12 +71,12 @@ func (h *Hook) collectRank(ctx context.Context, o hook.Request, ancestors []*fsm
 		if !partial {
 			return nil
 		}
-		ancestors = ancestors[slices.Index(ancestors, s.attempt)+1:]
+		ancestors = slices.DeleteFunc(slices.Clone(ancestors), func(old *fsm.Attempt) bool { return old.Number >= s.attempt.Number })
 	}
 }
 
-// choose restores the newest ancestor that has files. If damaged files were left out of it and the
-// one before has a version of any, it returns that one instead. It returns nil if all are lost.
+// choose restores the first ancestor that has files. If damaged files were left out of it and the
+// next has a version of any, it returns that one instead. It returns nil if all are lost.
 func (h *Hook) choose(ctx context.Context, o hook.Request, ancestors []*fsm.Attempt, rank int, x *inherited) (*restoredState, error) {
 	var damaged, empty *restoredState
 	for _, old := range ancestors {
@@ -99,6 +100,9 @@ func (h *Hook) choose(ctx context.Context, o hook.Request, ancestors []*fsm.Atte
 		}
 		x.omitted = append(x.omitted, omission{run: runs.Of(old), rank: rank, got: got})
 		switch {
+		case old.Token == x.furthest && slices.ContainsFunc(got.Missing, saves.MayResume):
+			// A later attempt with its checkpoint is worth more than the furthest without.
+			empty = s
 		case got.Complete && old.Restored != nil: // even if the job deleted all that it inherited
 			return s, nil
 		case s.empty():

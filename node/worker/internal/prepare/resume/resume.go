@@ -54,7 +54,7 @@ func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
 
 // fetchNewest tries the checkpoints that the attempt may go on from. It gives where the copy is, "" for none.
 func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res *start) (at string, from *fsm.Resumed, err error) {
-	list, must, err := h.origins(ctx, o)
+	list, must, err := h.origins(ctx, o, &res.inherited)
 	if err != nil {
 		return "", nil, err
 	}
@@ -86,7 +86,7 @@ func (h *Hook) fetchNewest(ctx context.Context, o hook.Request, dir string, res 
 
 // origins gives the checkpoints to try, newest first. Of a gang rank 0 decides, with its Start: the others go on from the same
 // one, must, or not at all.
-func (h *Hook) origins(ctx context.Context, o hook.Request) (list []*fsm.Checkpoint, must *fsm.Resumed, err error) {
+func (h *Hook) origins(ctx context.Context, o hook.Request, x *inherited) (list []*fsm.Checkpoint, must *fsm.Resumed, err error) {
 	v, a, err := o.Decided(ctx, h.Replica)
 	if err != nil {
 		return nil, nil, err
@@ -99,7 +99,9 @@ func (h *Hook) origins(ctx context.Context, o hook.Request) (list []*fsm.Checkpo
 		}
 	}
 	for _, k := range v.Checkpoints(o.Experiment.ID) {
-		if k.Token.Less(token) && v.Attempt(k.Token).Rejected.IsZero() && (must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}) {
+		from := v.Attempt(k.Token)
+		abandoned := from.Abandoned || x.fromFurthest() && x.furthest.Less(k.Token)
+		if k.Token.Less(token) && from.Rejected.IsZero() && !abandoned && (must == nil || *must == fsm.Resumed{Token: k.Token, Seq: k.Seq}) {
 			list = append(list, k)
 		}
 	}

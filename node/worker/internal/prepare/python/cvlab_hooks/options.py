@@ -21,6 +21,10 @@ SUGGESTED = "resume", "continue", "restore", "ckpt", "checkpoint", "load", "star
 # An option that overrides the position in a checkpoint.
 STARTS = "start_epoch", "start_iter", "start_step"
 TOTALS = "epochs", "num_epochs", "n_epochs", "max_epochs"
+MAX_SUGGESTED = 8
+
+# The further options that this process has reported. Some programs parse their arguments often.
+suggested: set[str] = set()
 
 
 def install(argparse: ModuleType) -> None:
@@ -100,7 +104,8 @@ def report(
     accepted = [name for name in ACCEPTED if name in usable]
     if not usable:
         return
-    name = accepted[0] if accepted else min(usable, key=lambda n: (not n.startswith("res"), len(n)))
+    usable.sort(key=lambda n: (not n.startswith("res"), len(n)))
+    name = (accepted or usable)[0]
     # The default counts too, since it may come from a config file. "auto" or True mean that the
     # program resumes by itself.
     chosen = value(name) not in (None, False, "", "none", "None") and not added
@@ -116,3 +121,10 @@ def report(
         start=options[starts[0]][0] if starts else "",
         total=totals[0] if totals and isinstance(totals[0], int) else 0,
     )
+    # A program may need several options, such as a path and a flag.
+    for other in [n for n in usable if n != name and n not in suggested][:MAX_SUGGESTED]:
+        suggested.add(other)
+        spelling, action = options[other]
+        facts.report(
+            "option", program=resume.identity(), name=spelling, flag=kind_of(action) == "flag"
+        )
