@@ -102,7 +102,9 @@ type Point struct {
 	// Value may be NaN or an infinity: that a training has diverged is worth knowing.
 	Value float64
 
-	line outputLine // set while the output is read; columns do not store it
+	// counter names what Step counts if that is not the training, but rows or calls.
+	counter string
+	line    outputLine // set while the output is read; columns do not store it
 }
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }

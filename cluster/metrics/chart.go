@@ -37,7 +37,7 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	parts := make([]Part, len(s.parts))
+	parts := make([]drawn, len(s.parts))
 	for i, p := range s.parts {
 		c, err := r.column(p)
 		if err != nil {
@@ -50,23 +50,15 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 		if err != nil {
 			return nil, fmt.Errorf("chart of %q: %w", s.Key, err)
 		}
-		if len(p.clock) > 0 {
-			for i := range buckets {
-				buckets[i].Wall = p.clock.at(buckets[i].To)
+		for i := range buckets {
+			b := &buckets[i]
+			if b.End -= p.skip; math.IsNaN(b.Wall) {
+				b.Wall = p.clock.at(b.To - p.steps)
 			}
 		}
-		parts[i] = Part{buckets, p.n}
+		parts[i] = drawn{buckets, p.len()}
 	}
-	return Join(parts, w.Want, w.Smoothing), nil
-}
-
-// column returns the column of a part, or ErrNoSeries if its file has been rewritten.
-func (r *Run) column(p part) (column, error) {
-	whole := r.columns[p.column]
-	if whole == nil || whole.n < p.n {
-		return column{}, ErrNoSeries
-	}
-	return column{dir: whole.dir, id: whole.id, n: p.n}, nil
+	return joinDrawn(parts, w.Want, w.Smoothing), nil
 }
 
 // Between visits the points of a series whose position, a step or an epoch, is from low to high.
@@ -75,7 +67,7 @@ func (r *Run) Between(s *Series, position func(Point) float64, low, high float64
 	defer r.mu.RUnlock()
 	for _, p := range s.parts {
 		c, err := r.column(p)
-		from, to := int64(0), p.n
+		from, to := p.skip, p.n
 		if err == nil && !s.Unsorted && !s.erratic {
 			if from, err = c.search(func(p Point) bool { return position(p) >= low }); err == nil {
 				to, err = c.search(func(p Point) bool { return position(p) > high })
@@ -102,16 +94,15 @@ func (r *Run) Points(s *Series, from, to int64) ([]Bucket, error) {
 	return r.points(s, from, to)
 }
 
-// Part is the chart of one of several consecutive pieces of a series. N is the total number of
-// points in the piece.
-type Part struct {
+// drawn is the chart of one part of a series. N is the total number of points in the part.
+type drawn struct {
 	Buckets []Bucket
 	N       int64
 }
 
-// Join merges the pieces of a series into one chart with at most want buckets. The moving average
+// joinDrawn merges the pieces of a series into one chart with at most want buckets. The moving average
 // carries over from one piece to the next.
-func Join(parts []Part, want int, smoothing float64) []Bucket {
+func joinDrawn(parts []drawn, want int, smoothing float64) []Bucket {
 	if len(parts) == 1 {
 		return parts[0].Buckets
 	}
@@ -178,8 +169,8 @@ func (c *column) smooth(buckets []Bucket, weight float64) error {
 	)
 	for i := range buckets {
 		b := &buckets[i]
-		if b.End-reach > at {
-			at, sum, total = b.End-reach, 0, 0
+		if from := max(b.End-reach, c.skip); from > at {
+			at, sum, total = from, 0, 0
 			if _, err := f.Seek(at*pointSize, io.SeekStart); err != nil {
 				return fmt.Errorf("smooth series: %w", err)
 			}

@@ -1,67 +1,91 @@
 package metrics
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
 )
 
-// clock says when a run was at which step, for files that tell no time themselves, as cvlab-kit's: each look at the file notes
-// its last step and when it was written. In between, steps are taken to have come evenly.
+// clock records when a file without timestamps was seen at which step. Steps between two sightings
+// are taken to have come evenly.
 type clock []sighted
 
-// sighted is one look.
+// sighted is the last step of a file and the time at which it was written.
 type sighted struct {
 	Step float64 `json:"s"`
-	At   float64 `json:"t"` // seconds since 1970
+	At   float64 `json:"t"` // Unix time in seconds
+	// Last is when the file was last written at that step, if that was later.
+	Last float64 `json:"l,omitempty"`
+	// Guessed is set if the file was not seen then, as at the start of an attempt.
+	Guessed bool `json:"g,omitempty"`
 }
 
-// maxSighted bounds a clock; beyond, every second look is forgotten.
+func (s sighted) end() float64 { return max(s.At, s.Last) }
+
+// maxSighted bounds a clock. Beyond it, every second sighting is dropped.
 const maxSighted = 2000
 
-// see notes a look. Steps that are seen again, by a run that went back, belong to the later time.
-func (c *clock) see(step, at float64) {
-	list := *c
-	if n := len(list); n > 0 && list[n-1].Step == step {
-		return // it was written again without anything new
+// with returns the clock with further sightings, without changing it. Steps that were seen again
+// after the run went back belong to the later time.
+func (c clock) with(more ...sighted) clock {
+	all := slices.Concat(c, more)
+	slices.SortStableFunc(all, func(a, b sighted) int { return cmp.Compare(a.At, b.At) })
+	list := all[:0]
+	for _, s := range all {
+		for len(list) > 0 && list[len(list)-1].Step > s.Step {
+			list = list[:len(list)-1]
+		}
+		if n := len(list); n == 0 || list[n-1].Step < s.Step {
+			list = append(list, s)
+		} else if s.end() > list[n-1].end() {
+			list[n-1].Last = s.end()
+		}
 	}
-	for len(list) > 0 && list[len(list)-1].Step > step {
-		list = list[:len(list)-1]
-	}
-	if len(list) >= maxSighted {
-		kept := list[:0:0]
-		for i := 0; i < len(list); i += 2 {
+	for len(list) > maxSighted {
+		last, kept := list[len(list)-1], list[:0]
+		for i := 0; i < len(list)-1; i += 2 {
 			kept = append(kept, list[i])
 		}
-		list = kept
+		list = append(kept, last)
 	}
-	*c = append(slices.Clip(list), sighted{step, at})
+	return list
 }
 
-// at gives when the run was at a step; NaN for steps that nobody saw coming.
+// after returns the index of the first sighting that includes a step.
+func (c clock) after(step float64) int {
+	return sort.Search(len(c), func(i int) bool { return c[i].Step >= step })
+}
+
+// at returns when the run was at a step, or NaN if nobody saw it coming.
 func (c clock) at(step float64) float64 {
-	i := sort.Search(len(c), func(i int) bool { return c[i].Step >= step })
-	switch {
-	case len(c) < 2 || i == len(c):
-		return math.NaN()
-	case c[i].Step == step:
-		return c[i].At
-	case i == 0:
+	i := c.after(step)
+	if len(c) < 2 || i == len(c) || c[i].Guessed || c[i].Step != step && (i == 0 || c[i-1].Guessed) {
 		return math.NaN()
 	}
-	a, b := c[i-1], c[i]
-	return a.At + (step-a.Step)/(b.Step-a.Step)*(b.At-a.At)
+	if c[i].Step == step {
+		return c[i].At
+	}
+	return c.estimate(step)
 }
 
-// step gives where the run was at a time, between the first look and the last.
-func (c clock) step(at float64) float64 {
-	i := sort.Search(len(c), func(i int) bool { return c[i].At > at })
-	switch i {
-	case 0:
-		return c[0].Step
-	case len(c):
-		return c[i-1].Step
+// estimate returns when a step was complete. Unlike at, it also relies on guessed sightings.
+func (c clock) estimate(step float64) float64 {
+	i := c.after(step)
+	switch {
+	case i == len(c):
+		return math.NaN()
+	case i == 0, c[i].Step == step:
+		return c[i].end()
 	}
 	a, b := c[i-1], c[i]
-	return a.Step + (at-a.At)/(b.At-a.At)*(b.Step-a.Step)
+	return b.At - (b.Step-step)/(b.Step-a.Step)*(b.At-min(a.end(), b.At))
+}
+
+// latest returns a time at which a step had certainly been written, or NaN.
+func (c clock) latest(step float64) float64 {
+	if i := c.after(step); i < len(c) {
+		return c[i].end()
+	}
+	return math.NaN()
 }

@@ -51,9 +51,10 @@ func TestTimesOfAWatchedRun(t *testing.T) {
 func TestClockStaysSmall(t *testing.T) {
 	needs.Slow(t)
 	var c clock
-	for i := range 100_000 {
-		c.see(float64(i), float64(10*i))
+	for i := 0; i < 100_000; i += 2 {
+		c = c.with(sighted{Step: float64(i), At: float64(10 * i)})
 	}
+	c = c.with(sighted{Step: 99_999, At: 999_990})
 	if len(c) > maxSighted+1 || c.at(0) != 0 || c.at(99_999) != 999_990 || math.Abs(c.at(50_001)-500_010) > 1e-6 {
 		t.Errorf("%d looks kept, step 50,001 at %v", len(c), c.at(50_001))
 	}

@@ -19,6 +19,9 @@ type column struct {
 	dir string
 	id  int
 	n   int64 // points
+	// skip, steps and epochs are those of the part that is read.
+	skip          int64
+	steps, epochs float64
 }
 
 const (
@@ -115,13 +118,29 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 	s.list = slices.Grow(s.list, int(to-from))[:to-from]
 	for i := range s.list {
 		if level == 0 {
-			s.list[i] = bucketOf(getPoint(s.data[i*pointSize:]))
+			s.list[i] = bucketOf(c.point(s.data[i*pointSize:]))
 		} else {
-			s.list[i] = getBucket(s.data[i*bucketSize:])
+			b := getBucket(s.data[i*bucketSize:])
+			b.From, b.To, b.MinStep, b.MaxStep = b.From+c.steps, b.To+c.steps, b.MinStep+c.steps, b.MaxStep+c.steps
+			s.list[i] = b
 		}
 		s.list[i].End = (from + int64(i) + 1) * width(level)
 	}
+	if level == 0 || from*width(level) >= c.skip {
+		return nil
+	}
+	var below scratch // the first record includes skipped points
+	if err := c.read(&below, level-1, c.skip/width(level-1), (from+1)*fan); err != nil {
+		return err
+	}
+	s.list[0] = shrink(below.list, 1)[0]
 	return nil
+}
+
+func (c *column) point(record []byte) Point {
+	p := getPoint(record)
+	p.Step, p.Epoch = p.Step+c.steps, p.Epoch+c.epochs
+	return p
 }
 
 // load fills the scratch's data with size bytes of a level's file.
@@ -141,19 +160,14 @@ func (c *column) load(s *scratch, level int, offset, size int64) error {
 	return nil
 }
 
-// before gives how many points were written before the first one at a step, or beyond it.
-func (c *column) before(step float64) (int64, error) {
-	return c.search(func(p Point) bool { return p.Step >= step })
-}
-
 // search returns the index of the first point that has reached a place, as sort.Search does.
 func (c *column) search(reached func(Point) bool) (int64, error) {
 	var err error
-	i := sort.Search(int(c.n), func(i int) (is bool) {
-		err = errors.Join(err, c.scan(int64(i), int64(i+1), func(p Point) { is = reached(p) }))
+	i := sort.Search(int(c.n-c.skip), func(i int) (is bool) {
+		err = errors.Join(err, c.scan(c.skip+int64(i), c.skip+int64(i+1), func(p Point) { is = reached(p) }))
 		return is
 	})
-	return int64(i), err
+	return c.skip + int64(i), err
 }
 
 // scan visits the points from (included) to (not included).
@@ -164,7 +178,7 @@ func (c *column) scan(from, to int64, visit func(Point)) error {
 			return err
 		}
 		for record := range slices.Chunk(s.data, pointSize) {
-			visit(getPoint(record))
+			visit(c.point(record))
 		}
 	}
 	return nil
@@ -179,7 +193,7 @@ func (c *column) sum() (all Bucket, t trail, err error) {
 	if all = list[0]; all.Finite == all.N {
 		return all, trail{First: all.From, Last: all.To, Finite: true}, nil
 	}
-	err = c.scan(0, c.n, t.see)
+	err = c.scan(c.skip, c.n, t.see)
 	return all, t, err
 }
 
@@ -237,7 +251,7 @@ func (c *column) chart(s *scratch, low, high float64, want int) ([]Bucket, error
 		level++
 	}
 	// A narrow window needs finer records. They are looked for only where the coarser ones were.
-	part := stretch{0, c.n}
+	part := stretch{c.skip, c.n}
 	for {
 		list, found, err := c.window(s, level, part, low, high, want)
 		if err != nil {
@@ -282,7 +296,7 @@ func (c *column) window(s *scratch, level int, in stretch, low, high float64, wa
 		}
 		at = max(at, to*width)
 	}
-	found.from = max(found.from, 0)
+	found.from = max(found.from, c.skip)
 	return list, found, nil
 }
 

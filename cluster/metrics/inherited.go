@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
@@ -15,7 +14,7 @@ import (
 
 // An attempt starts with the metrics files that were shipped with its code and, if it resumes in
 // place, with those of earlier attempts. The rows that those files came with are left out of its
-// series. Package curves joins the attempts and resolves steps that were trained twice.
+// series. History joins the attempts and resolves steps that were trained twice.
 
 // WithInputs is implemented by the Files of an attempt that may have inherited metrics files.
 type WithInputs interface {
@@ -82,6 +81,7 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 		return err
 	}
 	if was.Series == nil || f.Size > 8*MaxRewritten {
+		s.Replaced = !shipped && f.Size > 0 && f.Size < was.Size
 		return nil
 	}
 	now, values, err := prefixes(s.File, f, f.Size, was.Series)
@@ -92,15 +92,8 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 	if maps.Equal(now, was.Series) {
 		s.skip = now
 	}
-	s.Replaced = shipped && values > 0 && values < before
+	s.Replaced = values < before && (values > 0 || !shipped && f.Size > 0)
 	return err
-}
-
-// repeats reports whether the first values of a later attempt are exactly those of an earlier one.
-// The later attempt then rewrote the whole history, or trained again from the same seed.
-func repeats(earlier, later []float64) bool {
-	n := min(len(earlier), len(later))
-	return n > 0 && slices.Equal(earlier[:n], later[:n]) && slices.Min(later) != slices.Max(later)
 }
 
 // trainerState is the file in which Hugging Face's Trainer saves all that it has logged, including

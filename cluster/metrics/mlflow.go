@@ -145,7 +145,7 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 		}
 		p := Point{Step: v.Step, Epoch: math.NaN(), Wall: float64(v.Time.UnixMilli()) / 1000, Value: tidy(v.Value)}
 		if v.Counted {
-			counted[v.Name] = true
+			counted[v.Name], p.counter = true, v.Name
 		} else if v.Name == "epoch" && finite(p.Value) && len(epochs) < maxStoreEpochs {
 			epochs[p.Step] = p.Value
 		}

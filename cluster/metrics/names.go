@@ -31,8 +31,6 @@ type Series struct {
 	// Since is the step at which the series diverged: no value from there on is finite. It is NaN
 	// if the series has not diverged.
 	Since float64
-	// First holds the finite ones among the first values.
-	First []float64
 	// Stepped is set unless all steps are positions in epochs.
 	Stepped bool
 	// BestSoFar is set by Run.MarkBestSoFar.
@@ -41,33 +39,31 @@ type Series struct {
 	parts    []part
 	trail    trail
 	extremes []extreme
-}
-
-// part is a column, or a prefix of one, from which a series is read.
-type part struct {
-	column int
-	n      int64
-	clock  clock
+	spans    []span
 }
 
 // entry is one metric of one file, or of the event files of one directory.
 type entry struct {
 	Series
-	of   string // that file or directory
-	head head
+	of       string // that file or directory
+	latestOf string // the same in the latest attempt that had the metric
+	head     head
+	rows     string  // see key.Counter
+	shift    float64 // see pastEntry
 }
 
-// Series lists all series, sorted by key. A metric has the same name across files, runs and
+// Series lists the series of the attempt alone, sorted by key. A metric has the same name across files, runs and
 // attempts: a name never includes a time, host or process, and a metric written by two loggers is
 // listed once.
 func (r *Run) Series() []Series {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.seriesLocked()
+	return r.named(r.entries(), false)
 }
 
-func (r *Run) seriesLocked() []Series {
-	all := r.entries()
+// named chooses among the entries, as shown does, and gives them their final names.
+func (r *Run) named(all []*entry, printed bool) []Series {
+	all = r.shown(all, printed)
 	byName, byMetric := map[string][]*entry{}, map[string][]*entry{}
 	var kept []*entry
 	for _, e := range all {
@@ -126,21 +122,7 @@ func (r *Run) entries() []*entry {
 			events[dir] = events[dir] || slices.ContainsFunc(s.Keys, func(k key) bool { return splitIn(k.Name) != "" && !strings.HasSuffix(k.Name, "_vs_iterations") })
 		}
 	}
-	slices.SortFunc(files, func(a, b *source) int {
-		order := func(s *source) int {
-			if s.File == ownFile {
-				return -1
-			}
-			if isWandb(s.File) { // last, because W&B's own step only counts calls
-				return math.MaxInt
-			}
-			if isEvents(s.File) { // after a table beside it, which has the epochs
-				return 2*strings.Count(s.File, "/") + 1
-			}
-			return 2 * strings.Count(s.File, "/")
-		}
-		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.File, b.File))
-	})
+	slices.SortFunc(files, func(a, b *source) int { return compareFiles(a.File, b.File) })
 	var all []*entry
 	known := map[[2]string]*entry{}
 	for _, s := range files {
@@ -161,7 +143,7 @@ func (r *Run) entries() []*entry {
 				r.follow(&e.Series, k, s)
 				continue
 			}
-			e := &entry{of: of, head: k.Head, Series: Series{Key: k.Name, File: s.File, First: k.Head.finite()}}
+			e := &entry{of: of, latestOf: of, head: k.Head, rows: k.Counter, Series: Series{Key: k.Name, File: s.File}}
 			r.follow(&e.Series, k, s)
 			if prefix != "" && !strings.HasPrefix(k.Name, prefix) {
 				e.Key = prefix + k.Name
@@ -170,7 +152,26 @@ func (r *Run) entries() []*entry {
 			all = append(all, e)
 		}
 	}
-	return r.preferRuled(slices.DeleteFunc(all, func(e *entry) bool { return len(e.parts) == 0 }))
+	for _, e := range all {
+		e.spans = []span{{r.attempt.Number, e.File, int64(e.All.N)}}
+	}
+	return slices.DeleteFunc(all, func(e *entry) bool { return len(e.parts) == 0 })
+}
+
+// compareFiles orders files by their claim to a name.
+func compareFiles(a, b string) int {
+	order := func(file string) int {
+		switch {
+		case file == ownFile:
+			return -1
+		case isWandb(file): // last, because W&B's own step only counts calls
+			return math.MaxInt
+		case isEvents(file): // after a table beside it, which has the epochs
+			return 2*strings.Count(file, "/") + 1
+		}
+		return 2 * strings.Count(file, "/")
+	}
+	return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a, b))
 }
 
 // SystemFile is the file in a run directory where the node records GPU and machine usage during the
@@ -274,16 +275,6 @@ func (h *head) see(v float64) {
 	if len(*h) < headSize {
 		*h = append(*h, float32(v))
 	}
-}
-
-func (h head) finite() []float64 {
-	var list []float64
-	for _, v := range h {
-		if finite(float64(v)) {
-			list = append(list, float64(v))
-		}
-	}
-	return list
 }
 
 // same reports whether two series are the same metric written twice. One may lag behind the other.

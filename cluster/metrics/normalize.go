@@ -57,6 +57,7 @@ type label struct {
 
 // stream is the state of the records of one split.
 type stream struct {
+	name   string // of its row counter
 	rows   int
 	begun  int // the latest row in which a series started
 	tracks map[*label]*track
@@ -163,15 +164,17 @@ func (n *normalizer) evaluates() (only bool) {
 	return only
 }
 
-// place returns the position of the current record, which is the given row of its split.
-func (n *normalizer) place(by *datum, row int) Point {
-	p := Point{Step: float64(row), Epoch: math.NaN(), Wall: noTime()}
+// place returns the position of the current record, which is the latest row of s.
+func (n *normalizer) place(by *datum, s *stream) Point {
+	p := Point{Step: float64(s.rows), Epoch: math.NaN(), Wall: noTime()}
 	if n.wall > 0 {
 		p.Wall = n.wall
 	}
 	if by == nil {
 		if n.counted && n.evaluates() { // such as the test after the last epoch
 			p.Step, p.Epoch = n.at.Step, n.at.Epoch
+		} else {
+			p.counter = s.name
 		}
 		return p
 	}
@@ -207,7 +210,7 @@ func (n *normalizer) place(by *datum, row int) Point {
 func (n *normalizer) emit(sink Sink) {
 	s := n.streams[n.split]
 	if s == nil {
-		s = (&stream{tracks: map[*label]*track{}})
+		s = (&stream{name: "rows " + n.split, tracks: map[*label]*track{}})
 		if n.streams == nil {
 			n.streams = map[string]*stream{}
 		}
@@ -218,7 +221,7 @@ func (n *normalizer) emit(sink Sink) {
 	n.rows++
 	s.rows++
 	by := n.counter()
-	p := n.place(by, s.rows)
+	p := n.place(by, s)
 	for i := range n.data {
 		d := &n.data[i]
 		if d == by || d.hidden || d.epoch && n.printed {

@@ -48,20 +48,33 @@ func (k *key) noteLine(p Point) {
 
 // extreme is the minimum or maximum that one file has of a series.
 type extreme struct {
-	value float64
-	file  string
-	line  outputLine
+	Value   float64    `json:"value"`
+	Attempt int        `json:"attempt"`
+	File    string     `json:"file"`
+	Line    outputLine `json:"line,omitzero"`
 }
 
-// SourceOf returns where a series has the given extreme value. The line is unknown if the series
-// was cut before the extreme of its file.
-func (s *Series) SourceOf(value float64) fsm.RowSource {
+// SourceOf returns where a series has its first value at a step, which must be an extreme. The line
+// is unknown if the series was cut before the extreme of its file.
+func (r *Run) SourceOf(s *Series, step, value float64) fsm.RowSource {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	source := fsm.RowSource{File: s.File}
+	curve := (&curveReader{run: r, time: clock.latest}).curve(s)
+	for _, x := range s.spans {
+		source.Attempt, source.File = x.Attempt, x.File
+		if curve.At(x.N-1).Step >= step {
+			break
+		}
+		curve = curve.From(x.N)
+	}
 	for _, x := range s.extremes {
-		if x.value == value {
-			return fsm.RowSource{File: x.file, Line: x.line.Number, End: x.line.End}
+		if x.Value == value && x.Attempt == source.Attempt {
+			source.File, source.Line, source.End = x.File, x.Line.Number, x.Line.End
+			break
 		}
 	}
-	return fsm.RowSource{File: s.File}
+	return source
 }
 
 // maxLineText is the number of bytes of a line that LastLine returns.

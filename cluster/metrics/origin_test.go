@@ -24,12 +24,12 @@ func TestExtremesKnowTheirLines(t *testing.T) {
 		line int64
 		text string
 	}{0.9: {before + 1, best}, 0.1: {before + 3, "epoch 4 val_acc=0.1"}} {
-		at := s.SourceOf(value)
+		at := p.run.SourceOf(&s, 0, value)
 		if text := LastLine([]byte(output[:at.End])); at.Line != want.line || text != want.text {
 			t.Errorf("%v is in line %d, %q; want %v", value, at.Line, text, want)
 		}
 	}
-	if at := s.SourceOf(0.5); at != (fsm.RowSource{File: outputFile}) {
+	if at := p.run.SourceOf(&s, 0, 0.5); at != (fsm.RowSource{File: outputFile}) {
 		t.Errorf("a value that is no extreme has the source %+v", at)
 	}
 	if s.Stepped {

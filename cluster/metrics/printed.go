@@ -48,13 +48,17 @@ type printedReader struct {
 	partial  bool            // the latest batch of an evaluation was not its last
 	ownLine  []byte          // the latest line with a position; a label that it has is a logger's
 
+	// onEpoch, if set, receives each new epoch as a step, with the number of epochs as its value.
+	onEpoch func(Point)
+	marked  float64 // the latest such epoch
+
 	words      lexicon
 	table      printedTable
 	evaluation evaluation
 }
 
 func newPrintedReader() *printedReader {
-	return &printedReader{norm: normalizer{printed: true}, epoch: math.NaN(), step: math.NaN(), running: map[string]bool{}, words: lexicon{}}
+	return &printedReader{norm: normalizer{printed: true}, epoch: math.NaN(), step: math.NaN(), marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
 }
 
 // Feed consumes the next bytes of the output.
@@ -81,7 +85,9 @@ func (r *printedReader) finish(sink Sink) {
 func (r *printedReader) Flush(sink Sink) { r.finish(sink) }
 
 // Told implements reader.
-func (r *printedReader) Told() told { return told{Rows: r.norm.rows, Dropped: r.norm.keys.dropped} }
+func (r *printedReader) Told() told {
+	return told{Rows: r.norm.rows, Dropped: r.norm.keys.dropped, FromZero: r.fromZero}
+}
 
 // Patterns for the position of a line.
 var (
@@ -316,6 +322,10 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 			r.ahead = !l.has(func(v printedValue) bool { return v.result })
 		}
 		r.placed, r.indented, r.epochs = true, heading, max(r.epochs, float64(s.epochs))
+		if r.onEpoch != nil && r.epoch != r.marked {
+			r.marked = r.epoch
+			r.onEpoch(Point{Step: r.epoch, Epoch: r.epoch, Wall: noTime(), Value: float64(s.epochs)})
+		}
 		if s.exact {
 			return r.end, true
 		}

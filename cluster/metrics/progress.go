@@ -3,6 +3,8 @@ package metrics
 import (
 	"bytes"
 	"cmp"
+
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 )
 
 // Progress is how far a run has come.
@@ -31,9 +33,8 @@ type Tracker struct {
 	bar    counted // that stands for the whole run, while nothing names an epoch
 	inside bool    // bars begin anew in each epoch, so they say nothing of the whole
 
-	courses             Courses
-	numbered            bool // zero and one are known from an earlier attempt
-	pastEpochs, pastBar Past
+	bars     history.Scale
+	numbered bool // zero and one are known from an earlier attempt
 }
 
 // maxRest is how much of a line without an end is kept.
@@ -72,10 +73,11 @@ func (t *Tracker) Planned() int { return t.planned }
 func (t *Tracker) line(line []byte, epochs int) {
 	s, ok := readSign(line)
 	if !ok {
-		t.courses.addQuoted(line)
 		return
 	}
-	t.courses.add(s)
+	if !s.planned && (s.whole || s.epoch < 0) {
+		t.bars.Now.AddBar(s.bar.done, s.bar.all)
+	}
 	epochs = cmp.Or(t.planned, epochs)
 	switch {
 	case s.planned:
@@ -170,3 +172,40 @@ func (t *Tracker) alone(bar counted) {
 
 // grow keeps the fraction from going back.
 func (t *Tracker) grow(fraction float64) { t.fraction = min(1, max(t.fraction, fraction)) }
+
+// Bars returns how far the longest progress bar has come, here and in the earlier attempts.
+func (t *Tracker) Bars() history.Scale { return t.bars }
+
+// Continuing returns a Tracker for an attempt that continues others. first has read the output of
+// the attempt that started from scratch, which alone shows how the program counts, and last that
+// of the attempt that is being continued.
+func Continuing(first, last *Tracker) Tracker {
+	return Tracker{
+		zero: first.zero, one: first.one, numbered: first.epoch > 0, planned: first.planned, inside: first.inside,
+		bars: history.Scale{Past: history.Past{First: first.bars.Now, Last: last.bars.Now}},
+	}
+}
+
+// rebased converts the progress of a bar that counts only the remaining work.
+func (t *Tracker) rebased(p Progress) Progress {
+	bar := t.bars.Now
+	switch offset, _ := t.bars.Skipped(bar); {
+	case offset == 0:
+	case p.Epoch == 0:
+		p.Fraction = (offset + bar.Last()) / (offset + float64(bar.Total()))
+	case p.Epochs == bar.Total():
+		return p.After(offset)
+	}
+	return p
+}
+
+// After returns the progress of a run that has done some epochs before those that p counts.
+func (p Progress) After(done float64) Progress {
+	if p.Epoch > 0 {
+		p.Epoch += int(done)
+	}
+	if rest := float64(p.Epochs); rest > 0 {
+		p.Epochs, p.Fraction = int(done+rest), (done+p.Fraction*rest)/(done+rest)
+	}
+	return p
+}

@@ -25,6 +25,8 @@ type told struct {
 	Dropped int
 	// Long is the number of lines dropped because they are too long.
 	Long int
+	// FromZero is set if an output counts epochs from 0.
+	FromZero bool
 }
 
 // lineReader is the common part of the readers for line-based files.

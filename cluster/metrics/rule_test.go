@@ -158,6 +158,6 @@ func FuzzRule(f *testing.F) {
 		if whole, split := scanAll(rule, output, len(output)+1), scanAll(rule, output, 3); whole != split {
 			t.Errorf("whole: %s\nin pieces: %s", whole, split)
 		}
-		readAll(newRuledReader([]*Rule{rule}), []byte(output), 5)
+		readAll(newRuledReader([]*Rule{rule}, newPrintedReader()), []byte(output), 5)
 	})
 }

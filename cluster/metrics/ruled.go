@@ -29,6 +29,7 @@ func (r *Run) adoptRules() (changed bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.setRules(rules)
+	r.version++
 	return true, err
 }
 
@@ -39,14 +40,17 @@ func (r *Run) setRules(rules []string) {
 // isRuled reports whether a series was read by a rule.
 func (r *Run) isRuled(e *entry) bool { return e.File == outputFile && slices.Contains(r.ruled, e.Key) }
 
-// preferRuled removes the series that rules replace, and the guessed ones if files have metrics.
-func (r *Run) preferRuled(all []*entry) []*entry {
-	ruled, measured := map[string]bool{}, r.measured()
+// shown removes the series that rules replace, and either those that were guessed from the output
+// or, if printed is set or there are no others, those of the files.
+func (r *Run) shown(all []*entry, printed bool) []*entry {
+	ruled, measured := map[string]bool{}, false
 	for _, e := range all {
 		ruled[e.Key] = ruled[e.Key] || r.isRuled(e)
+		measured = measured || e.File != SystemFile && e.File != outputFile
 	}
+	printed = printed || !measured
 	return slices.DeleteFunc(all, func(e *entry) bool {
-		return !r.isRuled(e) && e.File != SystemFile && (ruled[e.Key] || measured && e.File == outputFile)
+		return !r.isRuled(e) && e.File != SystemFile && (ruled[e.Key] || e.Key == epochsKey || printed != (e.File == outputFile))
 	})
 }
 
@@ -67,9 +71,9 @@ type ruledReader struct {
 	guessedStep, guessedAt float64
 }
 
-func newRuledReader(rules []*Rule) *ruledReader {
+func newRuledReader(rules []*Rule, guess *printedReader) *ruledReader {
 	r := &ruledReader{
-		guess: newPrintedReader(), rules: rules, steps: make([]stepCount, len(rules)), counts: map[string]int{},
+		guess: guess, rules: rules, steps: make([]stepCount, len(rules)), counts: map[string]int{},
 		declared: Point{Step: math.NaN(), Epoch: math.NaN()}, guessedAt: math.NaN(),
 	}
 	for _, rule := range rules {
@@ -153,7 +157,7 @@ func (r *ruledReader) emit(name string, p Point, value float64) {
 	case finite(p.Epoch):
 		p.Step = p.Epoch
 	case !finite(at):
-		p.Step = float64(r.counts[name])
+		p.Step, p.counter = float64(r.counts[name]), name
 	case at == r.guessedAt:
 		p.Step, p.Epoch = r.guessedStep, r.guess.epoch
 	default:

@@ -2,22 +2,18 @@ package metrics
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"maps"
-	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -38,91 +34,40 @@ type Run struct {
 	rules  []string // with which the output was read
 	parsed []*Rule
 	ruled  []string // the metrics of rules
+
+	clocks   map[string]clock // by file
+	timeline timeline
+
+	attempt     Attempt
+	start       history.Start
+	past        *past // nil unless the attempt continues another
+	readsOutput atomic.Bool
+
+	version uint64 // counts the changes of all the above
+	history atomic.Pointer[versionedHistory]
 }
 
 // Open takes up the metrics of an attempt with its columns in cache. Columns that are damaged are
 // made anew by the next Update.
 func Open(files Files, cache string) (*Run, error) {
-	r := &Run{files: files, cache: cache, sources: map[string]*source{}, columns: map[int]*column{}}
+	r := &Run{files: files, cache: cache, sources: map[string]*source{}, columns: map[int]*column{}, clocks: map[string]clock{}}
+	r.timeline = timeline{offsets: map[string]int64{}, marks: map[string][]mark{}, recorded: map[string]float64{}, replaced: map[string]bool{}}
 	if err := r.load(); err != nil {
-		return r, r.forget()
+		r.rescueClocks()
+		if err := r.Reset(); err != nil {
+			return r, err
+		}
 	}
+	r.loadPast()
 	return r, nil
 }
 
-// forget drops all columns, so that everything is read again.
-func (r *Run) forget() error {
-	r.sources, r.columns, r.next = map[string]*source{}, map[int]*column{}, 0
-	if err := os.RemoveAll(r.cache); err != nil {
-		return fmt.Errorf("drop damaged metrics: %w", err)
-	}
-	return nil
-}
+// maxExtraOutput is the size up to which the output is read although the files have metrics.
+const maxExtraOutput = 16 << 20
 
-// saved is the index of the columns.
-type saved struct {
-	Next    int       `json:"next"`
-	Sources []*source `json:"sources"`
-	Rules   []string  `json:"rules,omitempty"`
-}
-
-// indexFile changes whenever the records or what the readers produce change. A binary that does not
-// find its own index rebuilds the columns.
-const indexFile = "index-3"
-
-func (r *Run) indexPath() string { return filepath.Join(r.cache, indexFile) }
-
-// load reads the index: a line with its checksum, then JSON.
-func (r *Run) load() error {
-	data, err := os.ReadFile(r.indexPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return errDamaged // columns without an index are of no use
-	}
-	if err != nil {
-		return err
-	}
-	var sum uint32
-	if len(data) < 9 {
-		return errDamaged
-	}
-	if _, err := fmt.Sscanf(string(data[:8]), "%08x", &sum); err != nil || sum != crc32.ChecksumIEEE(data[9:]) {
-		return errDamaged
-	}
-	var s saved
-	if err := json.Unmarshal(data[9:], &s); err != nil {
-		return errDamaged
-	}
-	r.next = s.Next
-	r.setRules(s.Rules)
-	for _, src := range s.Sources {
-		r.sources[src.File] = src
-		for _, k := range src.Keys {
-			c := &column{dir: r.cache, id: k.Column, n: k.N}
-			if err := c.trim(); err != nil {
-				return err
-			}
-			r.columns[k.Column] = c
-		}
-	}
-	return nil
-}
-
-func (r *Run) save() error {
-	s := saved{Next: r.next, Rules: r.rules}
-	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
-		s.Sources = append(s.Sources, r.sources[name])
-	}
-	data, err := json.Marshal(s)
-	if err != nil {
-		return fmt.Errorf("save metrics: %w", err)
-	}
-	data = append(fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(data)), data...)
-	// Not synced: what a power cut takes is read again from the run's files.
-	if err := errors.Join(os.MkdirAll(r.cache, 0o700), atomicfile.WriteCached(r.indexPath(), data, 0o600)); err != nil {
-		return fmt.Errorf("save metrics: %w", err)
-	}
-	return nil
-}
+// ReadOutput makes Update read the output even if the files have metrics, because its epochs and
+// values show how an attempt joins another. A Run with a past always does.
+func (r *Run) ReadOutput() { r.readsOutput.Store(true) }
 
 // Update reads what is new in the attempt's files, and says whether anything was. complete says that the attempt has ended,
 // so that a last line without an end is a line. A file that is written anew each time is read whole, but for at most a tenth
@@ -141,6 +86,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	r.mu.Lock()
 	r.left = left
 	r.mu.Unlock()
+	r.readTimeline(ctx)
 	changed, err = r.lookAtStores(ctx, files, now, complete)
 	adopted, rulesErr := r.adoptRules()
 	changed = changed || adopted
@@ -155,7 +101,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 			all = append(all, err)
 		}
 	}
-	if !r.measured() || len(r.ruled) > 0 { // it may print them
+	if r.needsOutput() || r.past != nil || r.readsOutput.Load() {
 		news, err := r.look(ctx, outputFile, now, complete)
 		changed = changed || news
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -166,6 +112,19 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 		all = append(all, r.save())
 	}
 	return changed, errors.Join(all...)
+}
+
+// needsOutput reports whether series may come from the output.
+func (r *Run) needsOutput() bool { return !r.measured() || len(r.ruled) > 0 }
+
+// skipsOutput reports whether an output is too long to be read only for a history.
+func (r *Run) skipsOutput(size int64) bool { return !r.needsOutput() && size > maxExtraOutput }
+
+// outputIsOutdated reports whether what was read of the output must be dropped. The past may show
+// that its epochs count from 0.
+func (r *Run) outputIsOutdated(size int64) bool {
+	old := r.sources[outputFile]
+	return r.skipsOutput(size) || old != nil && !old.FromZero && r.past != nil && r.past.FromZero
 }
 
 // measured says whether any file has metrics.
@@ -191,6 +150,17 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	defer f.Close()
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
+	if printed && r.outputIsOutdated(f.Size) {
+		if old != nil {
+			if err := r.drop(old, false); err != nil {
+				return false, err
+			}
+		}
+		if r.skipsOutput(f.Size) {
+			return old != nil, nil
+		}
+		old = nil
+	}
 	same := old != nil && old.Size == f.Size && old.Mtime == f.Modified.UnixNano() && old.Identity == identity &&
 		(!printed || old.Offset == f.Size)
 	if same && (!complete || old.Complete) || printed && (old == nil && f.Size == 0 || old != nil && old.Offset >= maxPrinted) {
@@ -205,18 +175,24 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			return false, nil
 		}
 		s, anew = newSource(name), true
-		if printed && len(r.parsed) > 0 {
-			s.reader = newRuledReader(r.parsed)
+		if printed {
+			s.readOutput(r.parsed, r.past != nil && r.past.FromZero)
 		}
-		s.Replaced = old != nil && old.Replaced
+		s.Replaced = old != nil && old.Replaced || r.timeline.replaced[name]
 		if err := s.skipInherited(ctx, r.files, f); err != nil {
 			return false, err
+		}
+		if s.Replaced && !r.timeline.replaced[name] {
+			r.timeline.replaced[name] = true
+			r.record(timelineEntry{File: name, Replaced: true})
 		}
 	}
 	began := time.Now()
 	if printed {
+		s.marks = r.outputMarks(ctx, f, s.Offset)
 		err = s.readPrinted(ctx, f, complete, r.store)
 	} else {
+		s.marks = r.timeline.marks[name]
 		err = s.read(f, f.Size, complete, r.store)
 	}
 	if err != nil {
@@ -226,7 +202,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	if s.Head, s.Tail, err = probe(f, s.Offset); err != nil {
 		return false, errors.Join(err, r.drop(s, anew))
 	}
-	r.sight(old, s, f.Modified)
+	r.sight(s, f.Modified, complete)
 	if old != nil {
 		if s != old {
 			s.Grown = old.Grown
@@ -240,26 +216,6 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		return true, r.replace(old, s)
 	}
 	return true, nil
-}
-
-// sight notes when the last step of a file without times was written. A file that was read anew goes on with the clock of before.
-func (r *Run) sight(old, s *source, written time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if old != nil && s != old {
-		s.Clock = old.Clock
-	}
-	last := math.Inf(-1)
-	for i := range s.Keys {
-		if !math.IsNaN(s.Keys[i].All.Wall) {
-			s.Clock = nil
-			return
-		}
-		last = max(last, s.Keys[i].All.To)
-	}
-	if !math.IsInf(last, 0) {
-		s.Clock.see(last, float64(written.UnixNano())/1e9)
-	}
 }
 
 // store writes what a source has waiting into its columns.
@@ -280,6 +236,7 @@ func (r *Run) store(s *source) error {
 		k.sum(points)
 	}
 	s.waiting = 0
+	r.version++
 	return nil
 }
 
@@ -287,6 +244,7 @@ func (r *Run) store(s *source) error {
 func (r *Run) replace(old, s *source) error {
 	r.mu.Lock()
 	r.sources[s.File] = s
+	r.version++
 	r.mu.Unlock()
 	if old == nil {
 		return nil
@@ -307,6 +265,7 @@ func (r *Run) drop(s *source, anew bool) error {
 func (r *Run) dropColumns(s *source) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.version++
 	var all []error
 	for _, k := range s.Keys {
 		if c := r.columns[k.Column]; c != nil {

@@ -3,6 +3,7 @@ package metrics
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 )
@@ -142,7 +143,7 @@ func readSign(line []byte) (s sign, ok bool) {
 		s.epoch, s.epochs = int(c.done), int(c.all)
 	} else if m := epochBracket().FindSubmatch(line); m != nil {
 		s.epoch, s.fromZero = number(m[2]), len(m[1]) == 0 && !bytes.Contains(line, []byte("]("))
-	} else if m := epochAlone().FindSubmatch(line); m != nil && string(m[2]) != "%" {
+	} else if m := epochAlone().FindSubmatch(line); m != nil && string(m[2]) != "%" && !isPerEpoch(line, m[0]) {
 		s.epoch, s.fromZero = number(m[1]), bytes.HasPrefix(m[2], []byte(":"))
 		if len(m[2]) > 0 && m[2][0] == '.' { // the number of completed epochs
 			part, _ := strconv.ParseFloat(string(m[2]), 64)
@@ -177,6 +178,16 @@ func readSign(line []byte) (s sign, ok bool) {
 		s.bar, _ = pair(barAfter(), line)
 	}
 	return s, s.bar.all > 0 && !preparing().Match(line)
+}
+
+// isPerEpoch reports whether a mention of an epoch in a line is the unit of a setting, as in
+// "batches per epoch: 500".
+func isPerEpoch(line, mention []byte) bool {
+	before, _, _ := bytes.Cut(line, mention)
+	before = bytes.ToLower(before[max(0, len(before)-len("iterations/")):])
+	return slices.ContainsFunc([]string{"per ", "per-", "each ", "every ", "steps/", "iters/", "iterations/", "batches/"}, func(word string) bool {
+		return bytes.HasSuffix(before, []byte(word))
+	})
 }
 
 func containsEpoch(line []byte) bool {

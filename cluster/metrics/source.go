@@ -38,11 +38,12 @@ type source struct {
 	Grown int    `json:"grown,omitempty"`
 	// Complete says that its last line was read although it had no end.
 	Complete bool `json:"complete,omitempty"`
-	// Clock is kept while the file tells no time.
-	Clock clock `json:"clock,omitempty"`
+	// FromZero is set if the output counts epochs from 0.
+	FromZero bool `json:"from_zero,omitempty"`
 	// Purge is the step from which this event file supersedes the earlier ones of its directory.
 	Purge *float64 `json:"purge,omitempty"`
-	// Replaced is set once a file that came with the code was seen with fewer rows than it had.
+	// Replaced is set once an inherited file was seen with fewer rows than it came with. All its
+	// rows are then the attempt's, even if they turn out the same.
 	Replaced bool `json:"replaced,omitempty"`
 
 	reader  reader
@@ -50,6 +51,9 @@ type source struct {
 	mlflow  *storeReader // instead of reader
 	rest    time.Time    // until then it is not read whole again
 	pending map[string][]Point
+	marks   []mark                 // of the file, in order
+	seen    []sighted              // at the marks that were read
+	step    float64                // of the latest point
 	waiting int                    // points in pending
 	skip    map[string]runs.Prefix // inherited points that are still to be dropped, by series
 }
@@ -71,6 +75,8 @@ type key struct {
 	Erratic  bool `json:"erratic,omitempty"`
 	// Stepped is set if a step is ever something other than a position in epochs.
 	Stepped bool `json:"stepped,omitempty"`
+	// Counter is the Point.counter that all of its points have, or "".
+	Counter string `json:"counter,omitempty"`
 	// MinLine and MaxLine are the lines of the output that first had the extremes.
 	MinLine outputLine `json:"min_line,omitzero"`
 	MaxLine outputLine `json:"max_line,omitzero"`
@@ -79,14 +85,21 @@ type key struct {
 }
 
 func newSource(name string) *source {
-	s := &source{File: name, pending: map[string][]Point{}}
-	if name == outputFile {
-		s.reader = newPrintedReader()
-	} else {
-		s.reader = newReader(name)
-	}
-	return s
+	return &source{File: name, reader: newReader(name), pending: map[string][]Point{}, step: math.NaN()}
 }
+
+// readOutput gives a new source the reader for a run's output.
+func (s *source) readOutput(rules []*Rule, fromZero bool) {
+	guess := newPrintedReader()
+	guess.fromZero, s.reader = fromZero, guess
+	if len(rules) > 0 {
+		s.reader = newRuledReader(rules, guess)
+	}
+	guess.onEpoch = func(p Point) { s.add(epochsKey, p) }
+}
+
+// epochsKey is the series of the epochs that the output names. It is never listed.
+const epochsKey = "\x00epochs"
 
 // key gives a series, which is new if nothing of it was read before.
 func (s *source) key(name string) *key {
@@ -104,8 +117,11 @@ func (k *key) sum(points []Point) {
 		k.noteLine(p)
 		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
 		if b := bucketOf(p); k.N == 0 {
-			k.All.Bucket = b
+			k.All.Bucket, k.Counter = b, p.counter
 		} else {
+			if p.counter != k.Counter {
+				k.Counter = ""
+			}
 			k.Unsorted = k.Unsorted || p.Step < k.All.To
 			k.Erratic = k.Erratic || p.Epoch < k.epoch || math.IsNaN(p.Epoch) != math.IsNaN(k.epoch)
 			k.All.add(&b)
@@ -175,19 +191,7 @@ func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 // too, whose end may be missing.
 func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*source) error) error {
 	buf := make([]byte, min(piece, max(size-s.Offset, 0)))
-	sink := func(name string, p Point) {
-		if name == purgeKey {
-			s.Purge = new(p.Step)
-			return
-		}
-		if left := s.skip[name].Values; left > 0 {
-			s.skip[name] = runs.Prefix{Values: left - 1}
-			return
-		}
-		p.line = s.line
-		s.pending[name] = append(s.pending[name], p)
-		s.waiting++
-	}
+	sink := s.add
 	for s.Offset < size {
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-s.Offset)], s.Offset)
 		if n == 0 {
@@ -196,8 +200,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 			}
 			return fmt.Errorf("read metrics: %w", err)
 		}
-		s.feed(buf[:n], sink)
-		s.Offset += int64(n)
+		s.feedMarked(buf[:n], sink)
 		if s.reader.Told().Kind == things {
 			s.Offset = size // whatever comes is no curve
 		}
@@ -211,8 +214,47 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 		s.reader.Flush(sink)
 	}
 	told := s.reader.Told()
+	s.FromZero = told.FromZero
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)
+}
+
+// add takes a point from the reader.
+func (s *source) add(name string, p Point) {
+	if name == purgeKey {
+		s.Purge = new(p.Step)
+		return
+	}
+	if left := s.skip[name].Values; left > 0 {
+		s.skip[name] = runs.Prefix{Values: left - 1}
+		return
+	}
+	if s.File == outputFile && len(s.marks) > 0 {
+		p.Wall = s.marks[0].at
+	}
+	p.line, s.step = s.line, p.Step
+	s.pending[name] = append(s.pending[name], p)
+	s.waiting++
+}
+
+// feedMarked passes the next bytes to the reader in pieces that end at the marks, so that each point
+// gets the time of the first mark after it.
+func (s *source) feedMarked(data []byte, sink Sink) {
+	for len(data) > 0 {
+		for len(s.marks) > 0 && s.marks[0].end <= s.Offset {
+			s.marks = s.marks[1:]
+		}
+		n := int64(len(data))
+		reachesMark := len(s.marks) > 0 && s.marks[0].end <= s.Offset+n
+		if reachesMark {
+			n = s.marks[0].end - s.Offset
+		}
+		s.feed(data[:n], sink)
+		s.Offset, data = s.Offset+n, data[n:]
+		if reachesMark && s.File != outputFile && finite(s.step) {
+			s.seen = append(s.seen, sighted{Step: s.step, At: s.marks[0].at})
+		}
+	}
 }
 
 // readPrinted reads a run's output in steps, because it may be endless: one step while the attempt

@@ -21,7 +21,8 @@ type wandbHistory struct {
 	latest map[string]float64
 	logged map[string]bool // metrics that have history
 	// last is W&B's own step, and the time and epoch, of the last row.
-	last Point
+	last    Point
+	counter string // see Point; set while W&B counts the steps itself
 	// summaries are held back, because a metric's summary is ignored if it has history.
 	summaries []namedPoint
 }
@@ -117,9 +118,10 @@ func (h *wandbHistory) axis(name string) string {
 // point places a value in the last row.
 func (h *wandbHistory) point(name string, v float64) Point {
 	p := h.last
+	p.counter = h.counter
 	axis := h.axis(name)
 	if step, ok := h.latest[axis]; ok && finite(step) {
-		p.Step = step
+		p.Step, p.counter = step, ""
 		if isWandbEpoch(axis) {
 			p.Epoch = step
 		}
@@ -274,7 +276,10 @@ func (r *wandbJournal) call(line []byte, sink Sink) {
 		}
 		r.inSplit(r.open, values, split)
 		r.rows++
-		r.stepped = c.Step != nil
+		r.stepped, r.counter = c.Step != nil, ""
+		if !r.stepped {
+			r.counter = "calls"
+		}
 		if c.Commit || len(r.open) > 2*MaxKeys {
 			r.emit(false, sink)
 		}

@@ -25,7 +25,7 @@ type Charts interface {
 	Reindex(ctx context.Context, node string) (api.Reindexed, error)
 }
 
-// MetricsRequest requests the series of one attempt.
+// MetricsRequest requests the series of one attempt, or of its history.
 type MetricsRequest struct {
 	Attempt *fsm.Attempt
 	// Keys selects the series. Empty means all.
@@ -39,26 +39,26 @@ type MetricsRequest struct {
 	System bool
 	// Smoothing is the weight of the moving average, from 0 (none) to metrics.MaxSmoothing.
 	Smoothing float64
-	// Before selects only the values written before the point where a later attempt resumed. Nil
-	// selects all.
-	Before *metrics.Cut
+	// History selects the attempt's values together with those of the attempts that it continues.
+	History bool
 	// Offset selects Points values from that index on, without downsampling, instead of a range of
 	// steps.
 	Offset *int64
 	// Rows selects the result rows for these goals instead of the series.
 	Rows []Goal
+	// Peaks adds to the rows when the program had the weights that they measure.
+	Peaks bool
 }
 
 // Curves holds the series of an attempt, with notes for users about its files.
 type Curves struct {
 	Series []api.MetricSeries `json:"series"`
 	Notes  []api.MetricNote   `json:"notes,omitempty"`
-	// First holds the first finite values of each series, by key.
-	First map[string][]float64 `json:"first,omitempty"`
-	// Shift is the step offset, by key, for a later attempt that restarts its step count. It is set
-	// only with MetricsRequest.Before.
-	Shift map[string]float64 `json:"shift,omitempty"`
-	// Rows holds the requested rows of this attempt, for the goals that have a value.
+	// Attempts holds the numbers of the attempts in a history, newest first. Incomplete is set if
+	// the files of one could not be read.
+	Attempts   []int `json:"attempts,omitempty"`
+	Incomplete bool  `json:"incomplete,omitempty"`
+	// Rows holds the requested rows, for the goals that have a value.
 	Rows []*ResultRow `json:"rows,omitempty"`
 }
 

@@ -1,3 +1,2 @@
-// Package curves reads the metrics of runs for the API, and joins the curves of an experiment that
-// was interrupted.
+// Package curves reads the metrics of runs for the API, and finds the row of their best step.
 package curves

@@ -7,24 +7,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/cluster/metrics"
 )
 
-// summaries returns the series of an attempt that logged the rows, starting at an epoch.
-func summaries(t *testing.T, epoch int, rows []string) (list []api.MetricSeries) {
+// attemptWith returns an attempt that logged the rows, starting at an epoch.
+func attemptWith(t *testing.T, epoch int, rows []string) *metrics.Run {
 	t.Helper()
 	lines := []string{"epoch,train_loss,val_loss,val_acc,tune_loss\n"}
 	for i, row := range rows {
 		lines = append(lines, fmt.Sprintf("%d,%s\n", epoch+i, row))
 	}
-	for _, s := range runWith(t, "metrics.csv", strings.Join(lines, "")).Series() {
-		list = append(list, SumSeries(&s))
-	}
-	for i, split := range fsm.Splits(Keys(list)) {
-		list[i].Split = split
-	}
-	return list
+	return runWith(t, "metrics.csv", strings.Join(lines, ""))
 }
 
 func TestInterruptionDoesNotChangeDivergence(t *testing.T) {
@@ -41,12 +34,17 @@ func TestInterruptionDoesNotChangeDivergence(t *testing.T) {
 		"a score":           {[]string{good, good}, []string{noScore, noScore}, nil},
 		"the next phase":    {[]string{good, good}, []string{tuning, tuning}, nil},
 	} {
-		for how, all := range map[string][]api.MetricSeries{
-			"uninterrupted": summaries(t, 1, append(c.before, c.after...)),
-			"resumed":       Join(summaries(t, 1, c.before), summaries(t, 1+len(c.before), c.after), MetricsRequest{}),
-		} {
+		resumed := attemptWith(t, 1+len(c.before), c.after)
+		if err := resumed.Continue(attemptWith(t, 1, c.before), "", false); err != nil {
+			t.Fatal(err)
+		}
+		for how, run := range map[string]*metrics.Run{"uninterrupted": attemptWith(t, 1, append(c.before, c.after...)), "resumed": resumed} {
+			all, err := ReadSeries(run, Everything(nil))
+			if err != nil {
+				t.Fatal(err)
+			}
 			var got []string
-			for _, s := range all {
+			for _, s := range all.Series {
 				if s.Diverged != nil {
 					got = append(got, fmt.Sprintf("%s at %v", s.Key, *s.Diverged))
 				}

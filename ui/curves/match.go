@@ -34,7 +34,7 @@ type matcher struct {
 	err             error
 }
 
-// readRow returns the row of a goal among the series of one attempt, or nil if the goal has no value.
+// readRow returns the row of a goal among the series of a run, or nil if the goal has no value.
 func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal) (*ResultRow, error) {
 	m := matcher{run: run}
 	for i := range all {
@@ -46,7 +46,7 @@ func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal
 		return nil, m.err
 	}
 	row := &ResultRow{Metric: of.Metric, Goal: of.Goal, Step: m.best.Step, Epoch: m.best.Epoch, Values: map[string]float64{of.Metric: m.best.Value}}
-	row.Source = m.goal.SourceOf(m.best.Value)
+	row.Source = run.SourceOf(m.goal, m.best.Step, m.best.Value)
 	for i := range all {
 		s := &all[i]
 		if s == m.goal || s.File == SystemFile || s.All.Finite == 0 {

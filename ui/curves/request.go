@@ -2,7 +2,7 @@ package curves
 
 import (
 	"context"
-	"fmt"
+	"math"
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -16,6 +16,23 @@ func Single(ctx context.Context, charts Charts, q MetricsRequest) (Curves, error
 	return got, err
 }
 
+// Joined returns the curves of an attempt's history: its own, and those of the work that it
+// continues.
+func Joined(ctx context.Context, charts Charts, q MetricsRequest) (Curves, error) {
+	q.History = !q.System
+	return Single(ctx, charts, q)
+}
+
+// Settle clears the extremes of series that have diverged, because their earlier values do not
+// represent the result of the training.
+func Settle(list []api.MetricSeries) {
+	for i := range list {
+		if list[i].Diverged != nil {
+			list[i].Least, list[i].Most = api.Number(math.NaN()), api.Number(math.NaN())
+		}
+	}
+}
+
 // resolved calls read, and finds the requested keys that the run lacks with fsm.MatchMetric. Such a
 // series keeps the requested key, so that saved views and reports find it.
 func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curves, error) {
@@ -25,7 +42,9 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 	if err != nil || q.System || len(missing) == 0 {
 		return got, err
 	}
-	all, err := read(everything(q.Attempt))
+	summaries := Everything(q.Attempt)
+	summaries.History = q.History
+	all, err := read(summaries)
 	if err != nil {
 		return got, err
 	}
@@ -49,31 +68,6 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 		}
 	}
 	return got, err
-}
-
-// page replaces the points of a joined series by a page of its values, which may span attempts.
-func (b *Before) page(ctx context.Context, charts Charts, s *api.MetricSeries, q MetricsRequest) error {
-	offset := *q.Offset
-	s.Steps, s.Values, s.Wall = nil, nil, nil
-	for _, p := range slices.Backward(b.pieces) {
-		one := everything(p.of)
-		one.Before, one.Keys, one.Offset, one.Points = p.before, []string{s.Key}, new(offset), q.Points-len(s.Steps)
-		if one.Points == 0 {
-			break
-		}
-		got, err := charts.Metrics(ctx, one)
-		if err != nil {
-			return fmt.Errorf("read the curves of attempt %d: %w", p.of.Number, err)
-		}
-		for _, x := range moved(got.Series, p.shift) {
-			s.Steps, s.Values, s.Wall = append(s.Steps, x.Steps...), append(s.Values, x.Values...), append(s.Wall, x.Wall...)
-			offset = max(0, offset-int64(x.Count))
-		}
-	}
-	if len(s.Wall) != len(s.Steps) {
-		s.Wall = nil
-	}
-	return nil
 }
 
 // WithoutGaps removes the points of a series at which nothing was measured.

@@ -1,6 +1,7 @@
 package curves
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -38,27 +40,30 @@ type ResultRow struct {
 	Final []string
 	// Source is where the goal's value was read, or zero if that is unknown.
 	Source fsm.RowSource
+	// Peaks has the steps with the goal's value, if they were requested.
+	Peaks []metrics.Peak
 }
 
-// wireRow is the form in which a node sends the row of one attempt.
+// wireRow is the form in which a node sends a row.
 type wireRow struct {
 	Goal
 	Step   fsm.Real           `json:"step"`
 	Epoch  fsm.Real           `json:"epoch"`
 	Values map[string]float64 `json:"values"`
 	Source fsm.RowSource      `json:"source,omitzero"`
+	Peaks  []metrics.Peak     `json:"peaks,omitempty"`
 }
 
 // MarshalJSON encodes an unknown step or epoch as null.
 func (r *ResultRow) MarshalJSON() ([]byte, error) {
-	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values, r.Source})
+	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values, r.Source, r.Peaks})
 }
 
 // UnmarshalJSON decodes the output of MarshalJSON.
 func (r *ResultRow) UnmarshalJSON(data []byte) error {
 	var w wireRow
 	err := json.Unmarshal(data, &w)
-	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values, Source: w.Source}
+	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values, Source: w.Source, Peaks: w.Peaks}
 	return err
 }
 
@@ -73,36 +78,35 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 	if a == nil || a.FilesDeleted || charts == nil || stored != nil && !a.Open() {
 		return stored, nil
 	}
-	row, err := computeRow(ctx, charts, v, a, Goal{metric, goal})
+	row, _, err := ComputeRow(ctx, charts, Everything(a), Goal{metric, goal})
 	if row == nil && stored != nil {
 		return stored, nil
 	}
 	return row, err
 }
 
-func computeRow(ctx context.Context, charts Charts, v fsm.View, a *fsm.Attempt, of Goal) (*ResultRow, error) {
-	q := everything(a)
-	own, err := charts.Metrics(ctx, q)
+// ComputeRow returns the row of a goal in the history that q requests, or nil, and that history's
+// series.
+func ComputeRow(ctx context.Context, charts Charts, q MetricsRequest, of Goal) (*ResultRow, []api.MetricSeries, error) {
+	got, err := charts.Metrics(ctx, q)
 	if err != nil {
-		return nil, fmt.Errorf("read the result row: %w", err)
+		return nil, nil, fmt.Errorf("read the result row: %w", err)
 	}
-	before := Earlier(ctx, charts, v, q, own)
-	if !before.Complete {
-		return nil, errIncomplete
+	if got.Incomplete {
+		return nil, nil, errIncomplete
 	}
-	all := before.Join(own.Series, q)
-	of.Metric = fsm.MatchMetric(of.Metric, Keys(all))
-	rows, err := before.Rows(ctx, charts, all, []Goal{of})
+	of.Metric = fsm.MatchMetric(of.Metric, Keys(got.Series))
+	rows, err := ReadRows(ctx, charts, q, got.Series, []Goal{of})
 	// After a timeout, the series may be those of only some of the run's files.
 	if err = errors.Join(err, ctx.Err()); err != nil || len(rows) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
-	return rows[0], nil
+	return rows[0], got.Series, nil
 }
 
-// everything requests the summaries of all series of an attempt.
-func everything(a *fsm.Attempt) MetricsRequest {
-	return MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
+// Everything requests the summaries of all series in the history of an attempt.
+func Everything(a *fsm.Attempt) MetricsRequest {
+	return MetricsRequest{Attempt: a, History: true, From: math.Inf(-1), To: math.Inf(1)}
 }
 
 // Keys returns the keys of the series.
@@ -114,42 +118,24 @@ func Keys(list []api.MetricSeries) []string {
 	return keys
 }
 
-// Rows returns the rows of an attempt together with those before it, given their joined series. A
-// goal without a value has no row.
-func (b *Before) Rows(ctx context.Context, charts Charts, all []api.MetricSeries, goals []Goal) ([]*ResultRow, error) {
-	var rows []*ResultRow
-	for _, p := range slices.Backward(b.pieces) { // oldest first, since the first best value counts
-		q := everything(p.of)
-		q.Before = p.before
-		for _, of := range goals {
-			if !slices.ContainsFunc(rows, func(r *ResultRow) bool { return r.Metric == of.Metric && r.Goal == of.Goal }) && finite(bestOf(all, of)) {
-				q.Rows = append(q.Rows, of)
-			}
-		}
-		if len(q.Rows) == 0 {
-			break
-		}
-		got, err := charts.Metrics(ctx, q)
-		if err != nil {
-			return rows, fmt.Errorf("read the result row of attempt %d: %w", p.of.Number, err)
-		}
-		for _, r := range got.Rows {
-			// A running attempt may have improved since its series were listed.
-			if !r.Goal.Better(bestOf(all, Goal{r.Metric, r.Goal}), r.Values[r.Metric]) {
-				if shift := p.shift[r.Metric]; shift != 0 { // its epochs have restarted, too
-					r.Step, r.Epoch = r.Step+shift, math.NaN()
-				}
-				if r.Source.File != "" { // nodes of earlier releases send none
-					r.Source.Attempt = p.of.Number
-				}
-				rows = append(rows, r)
-			}
-		}
+// ReadRows returns the rows of the history that q requests, given its series. A goal without a
+// value has no row.
+func ReadRows(ctx context.Context, charts Charts, q MetricsRequest, all []api.MetricSeries, goals []Goal) ([]*ResultRow, error) {
+	q.Rows = slices.DeleteFunc(slices.Clone(goals), func(of Goal) bool { return !finite(bestOf(all, of)) })
+	if len(q.Rows) == 0 {
+		return nil, nil
 	}
-	for _, r := range rows {
+	got, err := charts.Metrics(ctx, q)
+	if err != nil {
+		return nil, fmt.Errorf("read the result row: %w", err)
+	}
+	for _, r := range got.Rows {
+		if r.Source.File != "" { // nodes of earlier releases name no attempt, or no source at all
+			r.Source.Attempt = cmp.Or(r.Source.Attempt, q.Attempt.Number)
+		}
 		r.addFinal(all)
 	}
-	return rows, nil
+	return got.Rows, nil
 }
 
 // bestOf returns the best value of a goal, or NaN if it has none or has diverged.

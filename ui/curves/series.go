@@ -8,18 +8,25 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // ReadSeries returns the requested series of a run whose files are on this machine.
 func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
-	all := run.Series()
-	out := Curves{First: map[string][]float64{}}
-	if q.Before != nil {
-		var err error
-		if all, out.Shift, err = run.Before(*q.Before); err != nil && !errors.Is(err, metrics.ErrNoSeries) {
+	var out Curves
+	var all []metrics.Series
+	if q.History {
+		h, err := run.History()
+		if err != nil {
 			return Curves{}, fmt.Errorf("read series: %w", err)
 		}
+		all, out.Attempts = h.Series, h.Attempts
+		if h.Printed {
+			out.AddNote(message.New("metrics.files_lack_earlier"))
+		}
+	} else {
+		all = run.Series()
 	}
 	names := make([]string, len(all))
 	for i := range all {
@@ -30,6 +37,9 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 	splits := fsm.Splits(names)
 	for _, of := range q.Rows {
 		row, err := readRow(run, all, splits, of)
+		if row != nil && err == nil && q.Peaks {
+			row.Peaks, err = run.Peaks(all, of.Metric, of.Goal)
+		}
 		if err != nil {
 			return Curves{}, fmt.Errorf("read the result row: %w", err)
 		}
@@ -44,9 +54,6 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		run.MarkBestSoFar(all)
 	}
 	for i, s := range all {
-		if s.File != SystemFile {
-			out.First[s.Key] = s.First
-		}
 		if (s.File == SystemFile) != q.System || len(q.Keys) > 0 && !slices.Contains(q.Keys, s.Key) {
 			continue
 		}
@@ -64,7 +71,7 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		}
 		out.Series = append(out.Series, one)
 	}
-	if q.Before == nil && !q.System {
+	if !q.System {
 		for _, n := range run.Notes() {
 			note := api.MetricNote{Line: n.Line}
 			note.Text = note.Codes.Say("text", n.Text)
@@ -118,37 +125,6 @@ func draw(s *api.MetricSeries, buckets []metrics.Bucket, smoothed bool) {
 			s.Smooth = append(s.Smooth, api.Number(b.Smooth))
 		}
 	}
-}
-
-// partOfSeries is the inverse of draw, for a series that is joined with another.
-func partOfSeries(s *api.MetricSeries) metrics.Part {
-	p := metrics.Part{N: int64(s.Count), Buckets: make([]metrics.Bucket, len(s.Steps))}
-	each := uint32(1) // number of values per point
-	if s.Min != nil && len(s.Steps) > 0 {
-		each = max(2, uint32(s.Count/uint64(len(s.Steps))))
-	}
-	at := func(list []api.Number, i int) float64 {
-		if i < len(list) {
-			return float64(list[i])
-		}
-		return math.NaN()
-	}
-	first, span := float64(s.FirstStep), float64(s.LastStep-s.FirstStep)
-	for i := range s.Steps {
-		b := metrics.Bucket{From: at(s.Steps, i), To: at(s.Steps, i), Wall: at(s.Wall, i), Last: at(s.Values, i), N: each, Smooth: at(s.Smooth, i), End: int64(i + 1)}
-		b.Min, b.Max, b.Sum = b.Last, b.Last, b.Last
-		if s.Min != nil {
-			b.Min, b.Max, b.Sum = at(s.Min, i), at(s.Max, i), at(s.Mean, i)*float64(each)
-		}
-		if span > 0 && each > 1 {
-			b.End = int64(math.Round((b.To - first) / span * float64(p.N)))
-		}
-		if !math.IsNaN(b.Min) && !math.IsInf(b.Min, 0) {
-			b.Finite = each
-		}
-		p.Buckets[i] = b
-	}
-	return p
 }
 
 // Limits for a single request.

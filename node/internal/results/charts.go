@@ -20,6 +20,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
@@ -50,8 +51,6 @@ type Charts struct {
 	// Running returns the tokens of the attempts that have a supervisor on this machine.
 	Running func() []string
 
-	earlier earlierCurves
-
 	mu   sync.Mutex
 	open map[fsm.Token]*opened
 	far  map[uint64]metrics.Progress // of what runs here
@@ -74,6 +73,7 @@ type opened struct {
 	noted time.Time
 	used  time.Time
 
+	linking      linking
 	continuation continuation
 	observation  observation
 }
@@ -117,6 +117,7 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		}
 		o, err := c.of(a)
 		if err == nil {
+			_ = c.link(ctx, v, a, o) // it has logged the failure, and tries again
 			_, err = o.run.Update(ctx, time.Now(), false)
 		}
 		if err != nil && ctx.Err() == nil {
@@ -160,6 +161,7 @@ func (c *Charts) of(a *fsm.Attempt) (*opened, error) {
 	if err != nil {
 		return nil, err
 	}
+	run.Describe(describe(a), history.Start{})
 	if c.open == nil {
 		c.open = map[fsm.Token]*opened{}
 	}
@@ -210,13 +212,8 @@ func (c *Charts) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.C
 func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
 	query := url.Values{"token": {q.Attempt.Token.String()}, "key": q.Keys, "points": {strconv.Itoa(q.Points)}, "notes": {"true"},
 		"from": {formatStep(q.From)}, "to": {formatStep(q.To)}, "smoothing": {formatStep(q.Smoothing)}, "system": {strconv.FormatBool(q.System)}}
-	if q.Before != nil {
-		cut, err := json.Marshal(q.Before)
-		if err != nil {
-			return curves.Curves{}, fmt.Errorf("request metrics: %w", err)
-		}
-		query.Set("before", string(cut))
-	}
+	query.Set("whole", strconv.FormatBool(q.History))
+	query.Set("peaks", strconv.FormatBool(q.Peaks))
 	if q.Offset != nil {
 		query.Set("offset", strconv.FormatInt(*q.Offset, 10))
 	}
@@ -234,12 +231,12 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 	if (q.Offset != nil || len(q.Rows) > 0) && resp.Header.Get(rowsHeader) == "" {
 		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no rows: %w", q.Attempt.Node, errors.ErrUnsupported)
 	}
+	if (q.History && q.Attempt.Number > 1 || q.Peaks) && resp.Header.Get(historyHeader) == "" {
+		return curves.Curves{}, fmt.Errorf("request metrics from node %s: its version serves no history: %w", q.Attempt.Node, errors.ErrUnsupported)
+	}
 	var got curves.Curves
 	body := bufio.NewReader(resp.Body)
 	if first, err := body.Peek(1); err == nil && first[0] == '[' { // an older node gives only the series, and all of them
-		if q.Before != nil {
-			return got, fmt.Errorf("request metrics from node %s: its version cannot truncate series: %w", q.Attempt.Node, errors.ErrUnsupported)
-		}
 		err = json.NewDecoder(body).Decode(&got.Series)
 		if err != nil {
 			return got, fmt.Errorf("request metrics from node %s: %w", q.Attempt.Node, err)
@@ -260,12 +257,15 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	if err != nil {
 		return curves.Curves{}, err
 	}
-	var unread error
+	var incomplete, unread error
+	if q.History {
+		incomplete = c.link(ctx, c.Member.State().View(), q.Attempt, o)
+	}
 	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // the others are looked at all the time
 		if _, unread = o.run.Update(ctx, time.Now(), over); unread != nil {
 			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", unread)
 		}
-		if len(o.run.Series()) == 0 {
+		if h, _ := o.run.History(); len(o.run.Series()) == 0 && (!q.History || len(h.Series) == 0) {
 			if _, err := o.files.Find(ctx); err != nil {
 				return curves.Curves{}, fmt.Errorf("read metrics: %w", err)
 			}
@@ -281,6 +281,10 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	}
 	for _, m := range missing {
 		list.AddNote(m)
+	}
+	if incomplete != nil {
+		list.Incomplete = true
+		list.AddNote(incompleteNote(incomplete))
 	}
 	return list, nil
 }
@@ -311,11 +315,10 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
-	if cut := query.Get("before"); cut != "" {
-		if err := json.Unmarshal([]byte(cut), &q.Before); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
+	q.History, q.Peaks = query.Get("whole") == "true", query.Get("peaks") == "true"
+	if query.Has("before") { // an older node joins attempts itself, and then reads their files instead
+		http.Error(w, "this node does not truncate series", http.StatusNotImplemented)
+		return
 	}
 	if offset, err := strconv.ParseInt(query.Get("offset"), 10, 64); err == nil {
 		q.Offset = new(max(offset, 0))
@@ -325,6 +328,7 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		q.Rows = append(q.Rows, curves.Goal{Metric: metric, Goal: fsm.Goal(goal)})
 	}
 	w.Header().Set(rowsHeader, "true")
+	w.Header().Set(historyHeader, "true")
 	list, err := c.local(r.Context(), q)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -341,6 +345,9 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 // rowsHeader marks the response of a node that understands the parameters row and offset. An older
 // node ignores them, so its files are read instead.
 const rowsHeader = "X-Rows"
+
+// historyHeader is the same for the parameters whole and peaks.
+const historyHeader = "X-History"
 
 // errAway is why a machine was not asked.
 var errAway = errors.New("node is unreachable")

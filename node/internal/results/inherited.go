@@ -7,6 +7,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 )
 
 // inheritedRetry is how long a missing list of inherited files is not requested again from other
@@ -17,6 +18,7 @@ const inheritedRetry = 10 * time.Second
 type inheritedList struct {
 	mu    sync.Mutex
 	files map[string]runs.Input
+	saved time.Time // of the inherited file from which a program is most likely to resume
 	tried time.Time
 }
 
@@ -44,12 +46,26 @@ func (f runFiles) Inputs(ctx context.Context) map[string]runs.Input {
 		return nil // a damaged manifest counts as missing
 	}
 	l.files = map[string]runs.Input{}
+	top := 0
 	for name, input := range in.Files {
-		if metrics.Holds(name) {
+		switch rank := saves.ResumeRank(name); {
+		case metrics.Holds(name):
 			l.files[name] = input
+		case input.Supplied() || !saves.MayHoldProgress(name):
+		case rank > top, rank == top && input.Modified.After(l.saved):
+			top, l.saved = rank, input.Modified
 		}
 	}
 	return l.files
+}
+
+// newestSave returns when the inherited file was written from which the attempt is most likely to
+// resume, or zero. listed is false if it is unknown which files it has inherited.
+func (f runFiles) newestSave(ctx context.Context) (at time.Time, listed bool) {
+	listed = f.Inputs(ctx) != nil
+	f.inherited.mu.Lock()
+	defer f.inherited.mu.Unlock()
+	return f.inherited.saved, listed
 }
 
 // untouched reports whether a file is inherited and has not been written since.

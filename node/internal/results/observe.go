@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -30,8 +28,9 @@ type observation struct {
 	mu    sync.Mutex
 	facts resume.Facts
 	// sent holds the commands that are committed, although the replica may not show them yet.
-	sent    map[string]bool
-	retryAt time.Time
+	sent     map[string]bool
+	retryAt  time.Time
+	takeover *fsm.Takeover // the last one that was committed
 	// declared holds the outputs in the command, and outputsAt is when they are checked next.
 	declared  []string
 	outputsAt time.Time
@@ -46,11 +45,6 @@ const outputsEvery = 5 * time.Second
 
 // read adds the new facts. The caller holds mu.
 func (x *observation) read(ctx context.Context, files runFiles) {
-	// Many programs report none, and Open asks every machine for a file that is missing here.
-	name := filepath.Join(string(files.dir), runs.FactsFile)
-	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
-		return
-	}
 	if f, err := files.Open(ctx, runs.FactsFile); err == nil {
 		x.facts.Read(f, f.Size)
 		f.Close()
@@ -77,9 +71,12 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	x.read(ctx, o.files)
 	var found resume.Finding
 	if v.Predecessor(a) != nil && a.Rejected.IsZero() {
-		found = x.facts.Judge(a, o.compare(ctx, a))
+		found = x.facts.Judge(a, o.compare(a))
 	}
 	if final || time.Now().After(x.retryAt) {
+		if continued(v, a) != nil && v.Version() >= fsm.Version19 {
+			c.commitTakeover(ctx, a, x, c.takeoverOf(ctx, a, o, x.facts.Takeover(), cmp.Or(a.Verdict, found.Verdict)))
+		}
 		if found.Verdict != "" && a.Verdict == "" {
 			c.commitOnce(ctx, x, &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: found.Verdict, Evidence: found.Evidence})
 		}
@@ -92,24 +89,39 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	}
 }
 
+// commitTakeover commits a takeover that differs from the last one. The caller holds x.mu.
+func (c *Charts) commitTakeover(ctx context.Context, a *fsm.Attempt, x *observation, t *fsm.Takeover) {
+	if last := cmp.Or(x.takeover, a.Takeover); t == nil || last != nil && last.Loaded == t.Loaded && last.Inferred == t.Inferred && last.At.Equal(t.At) {
+		return
+	}
+	if c.commit(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Takeover: t}) {
+		x.takeover = t
+	}
+}
+
 // commitOnce commits a command unless it has done so before. The caller holds x.mu.
 func (c *Charts) commitOnce(ctx context.Context, x *observation, command fsm.Command) {
 	text, err := json.Marshal(command)
-	if err != nil || x.sent[string(text)] {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
-	defer cancel()
-	r, err := c.Commit(ctx, fsm.Entry{By: c.Self, At: time.Now().UTC(), Command: command})
-	c.Logger.InfoContext(ctx, "observed an attempt", "observation", string(text), "refused", r.Message, "error", err)
-	if err != nil {
-		x.retryAt = time.Now().Add(pastRetry)
+	if err != nil || x.sent[string(text)] || !c.commit(ctx, x, command) {
 		return
 	}
 	if x.sent == nil {
 		x.sent = map[string]bool{}
 	}
 	x.sent[string(text)] = true
+}
+
+// commit reports whether an observation has reached the log. The caller holds x.mu.
+func (c *Charts) commit(ctx context.Context, x *observation, command fsm.Command) bool {
+	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
+	defer cancel()
+	r, err := c.Commit(ctx, fsm.Entry{By: c.Self, At: time.Now().UTC(), Command: command})
+	text, _ := json.Marshal(command) // only for the log
+	c.Logger.InfoContext(ctx, "observed an attempt", "observation", string(text), "refused", r.Message, "error", err)
+	if err != nil {
+		x.retryAt = time.Now().Add(pastRetry)
+	}
+	return err == nil
 }
 
 // outside returns the paths on this machine's own disks that an attempt has newly been seen to
@@ -148,10 +160,16 @@ func changedSince(name string, t time.Time) bool {
 	return slices.ContainsFunc(entries, newer)
 }
 
-// noteReplacedBest records if an attempt has saved a best checkpoint without beating an earlier
-// attempt, as programs do that forget their best score when they resume.
-func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
-	if a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.Version18 {
+// noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its
+// history is that of an earlier attempt. Programs do so that forget their best score when they resume.
+func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, r *fsm.Results) {
+	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.Version18 {
+		return
+	}
+	row := curves.Expand(&r.Rows[0], r.Metrics)
+	h, _ := o.run.History() // it has no series after an error
+	peaks, err := o.run.Peaks(h.Series, row.Metric, row.Goal)
+	if err != nil || len(peaks) == 0 || peaks[len(peaks)-1].Attempt == a.Number {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
@@ -161,17 +179,9 @@ func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attemp
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	i := slices.IndexFunc(page.Files, func(f runs.File) bool { return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt) })
-	if err != nil || i < 0 {
-		return
-	}
-	own := seriesOf(o.run).Series
-	_, goals := summary(own, metrics.Progress{}, v.Version(), goalsOf(v, v.Spec(v.Experiment(a.Experiment))))
-	if len(goals) == 0 {
-		return
-	}
-	if best, value := curves.BestAttempt(ctx, c, v, a, goals[0]); best != nil && best.Token != a.Token {
-		caveat := message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, 200), "metric", goals[0].Metric,
-			"value", strconv.FormatFloat(value, 'g', 5, 64), "attempt", best.Number, "experiment", a.Experiment)
+	if err == nil && i >= 0 {
+		caveat := message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, 200), "metric", row.Metric,
+			"value", strconv.FormatFloat(row.Values[row.Metric], 'g', 5, 64), "attempt", peaks[0].Attempt, "experiment", a.Experiment)
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: caveat})
 	}
 }

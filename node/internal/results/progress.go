@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/health"
@@ -35,25 +36,34 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 		epochs = observed.Epochs
 	}
 	p, own = o.said.progress(ctx, o.files, epochs)
-	if known && (!own || p.Epoch != observed.Epoch) { // the output only adds the position in the epoch
+	h, _ := o.run.History() // it has no series after an error
+	switch {
+	case known && (!own || p.Epoch != observed.Epoch): // the output only adds the position in the epoch
 		p = observed
-	} else if !own {
-		p = fromMetrics(o.run.Series(), o.said.planned(), epochs)
+	case !own:
+		p = fromMetrics(h.Series, o.said.planned(), epochs)
+	case !known:
+		p = p.After(h.EarlierEpochs)
 	}
 	// Steps that do not exceed the epoch may be epochs themselves.
 	if p.Fraction == 0 && p.Epochs == 0 && total.steps > 0 {
-		if last := lastStep(o.run.Series()); last > float64(p.Epoch) && last <= float64(total.steps) {
+		if last := lastStep(h.Series); last > float64(p.Epoch) && last <= float64(total.steps) {
 			p.Fraction = last / float64(total.steps)
 		}
 	}
-	if past != nil && p == (metrics.Progress{}) {
-		if old := v.Predecessor(a); old == nil || old.Class != fsm.ClassNodeLost {
-			p = past.progress(epochs)
+	if past != nil && !own && !known && !slices.ContainsFunc(o.run.Series(), isLogged) {
+		if old := v.Predecessor(a); old != nil && old.Class == fsm.ClassNodeLost {
+			return metrics.Progress{}, false
+		}
+		if printed, ok := past.last.output.Now(); ok {
+			p = printed
 		}
 		return p, false
 	}
 	return p, true
 }
+
+func isLogged(s metrics.Series) bool { return s.File != metrics.SystemFile }
 
 func fromMetrics(series []metrics.Series, announced, configured int) metrics.Progress {
 	if p, ok := loggedEpoch(series, announced, configured); ok {
@@ -116,10 +126,10 @@ func (s *said) restart(tracker metrics.Tracker) {
 	s.tracker, s.offset = tracker, 0
 }
 
-func (s *said) courses() metrics.Courses {
+func (s *said) bars() history.Scale {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.tracker.Courses()
+	return s.tracker.Bars()
 }
 
 // planned returns the number of epochs that the output has announced, or 0.

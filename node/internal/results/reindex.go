@@ -13,7 +13,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // Reindex implements server.Charts.
@@ -72,14 +71,14 @@ func (c *Charts) reindexOf(ctx context.Context, node string) (api.Reindexed, err
 		if ctx.Err() != nil {
 			return found, ctx.Err()
 		}
-		anew, err := c.readAgain(ctx, v, a, &found)
+		o, err := c.readAgain(ctx, v, a, &found)
 		if err != nil {
 			return found, err
 		}
-		if anew == nil {
+		if o == nil {
 			continue
 		}
-		got := c.results(ctx, v, a, anew.series, anew.at)
+		got := c.results(ctx, v, a, o, c.progressNow(ctx, v, a, o))
 		if got == nil || sameButTail(got, e.Results) {
 			continue
 		}
@@ -103,14 +102,8 @@ func sameButTail(got, known *fsm.Results) bool {
 	return got.Equal(&plain)
 }
 
-// reread is what the files of a run say when they are read anew.
-type reread struct {
-	series curves.Curves
-	at     metrics.Progress
-}
-
 // readAgain drops what was derived from a run's files and reads them; nil if they are gone.
-func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, found *api.Reindexed) (*reread, error) {
+func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, found *api.Reindexed) (*opened, error) {
 	if _, err := c.filesOf(a).Find(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil, err
@@ -118,23 +111,22 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 		found.Missing++
 		return nil, nil
 	}
-	c.mu.Lock()
-	delete(c.open, a.Token)
-	err := os.RemoveAll(c.columns(a))
-	c.mu.Unlock()
-	if err != nil {
-		return nil, fmt.Errorf("drop derived metrics: %w", err)
-	}
 	o, err := c.of(a)
+	if err == nil {
+		err = o.run.Reset()
+	}
 	if err != nil {
 		return nil, err
 	}
+	o.said.restart(metrics.Tracker{})
+	o.continuation.forget()
+	_ = c.link(ctx, v, a, o) // results reports what is missing
 	if _, err := o.run.Update(ctx, time.Now(), true); err != nil && ctx.Err() == nil {
 		c.Logger.WarnContext(ctx, "could not read some metrics of a run", "token", a.Token.String(), "error", err)
 	}
 	found.Runs++
 	found.Series += len(o.run.Series())
-	return &reread{seriesOf(o.run), c.progressNow(ctx, v, a, o)}, nil
+	return o, nil
 }
 
 func (c *Charts) tell(ctx context.Context, m *fsm.Measure) error {

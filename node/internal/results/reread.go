@@ -104,6 +104,7 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 	output, err := o.files.Open(ctx, runs.Output)
 	if err == nil {
 		output.Close()
+		_ = c.link(ctx, v, a, o) // results reports what is missing
 		_, err = o.run.Update(ctx, time.Now(), !a.Open())
 	}
 	if a.Node != c.Self {
@@ -111,7 +112,7 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 	}
 	r := e.Results
 	if err == nil {
-		r = c.results(ctx, v, a, seriesOf(o.run), c.progressNow(ctx, v, a, o))
+		r = c.results(ctx, v, a, o, c.progressNow(ctx, v, a, o))
 	} else if !isGone(err) {
 		return fsm.Results{}, fmt.Errorf("read the output again: %w", err)
 	}

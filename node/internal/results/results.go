@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"maps"
-	"math"
-	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -32,34 +30,39 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	}
 	// Reading earlier attempts and committing a verdict have their own timeouts.
 	c.pastOf(ctx, v, a, o)
-	defer c.noteReplacedBest(ctx, v, a, o)
-	defer c.observe(ctx, v, a, o, true)
+	_ = c.link(ctx, v, a, o) // results tries again
 	limited, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
 	if _, err := o.run.Update(limited, time.Now(), true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
-	return c.results(limited, v, a, seriesOf(o.run), c.progressNow(limited, v, a, o))
-}
-
-// seriesOf lists what a run has measured, without the figures of its machine.
-func seriesOf(run *metrics.Run) curves.Curves {
-	c := curves.Curves{First: map[string][]float64{}}
-	all := run.Series()
-	run.MarkBestSoFar(all)
-	for _, s := range all {
-		if s.File != curves.SystemFile {
-			c.Series = append(c.Series, curves.SumSeries(&s))
-			c.First[s.Key] = s.First
-		}
+	at, timely := c.progressNow(limited, v, a, o), limited.Err() == nil
+	// The results depend on the takeover, which a short attempt has not recorded yet.
+	c.observe(ctx, v, a, o, true)
+	v = c.Member.State().View()
+	a = cmp.Or(v.Attempt(token), a)
+	r := c.results(ctx, v, a, o, at)
+	if r != nil && !timely {
+		r.Rules = "" // FollowRules reads the rest of the output
 	}
-	return c
+	c.noteReplacedBest(ctx, v, a, o, r)
+	return r
 }
 
-// results sums up what is known of an attempt, with the curves of those from which it went on; nil for nothing.
-func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own curves.Curves, at metrics.Progress) *fsm.Results {
-	before := c.earlier.of(ctx, c, v, a, own)
-	all, e := before.Join(own.Series, curves.MetricsRequest{}), v.Experiment(a.Experiment)
+// seriesOf lists the series in the history of a run, without the figures of its machine.
+func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
+	got, err := curves.ReadSeries(run, curves.Everything(nil))
+	return got.Series, err
+}
+
+// results sums up the history of an attempt. It returns nil if there is nothing to report.
+func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at metrics.Progress) *fsm.Results {
+	incomplete := c.link(ctx, v, a, o)
+	all, err := seriesOf(o.run)
+	if err != nil {
+		c.Logger.DebugContext(ctx, "could not read the history of a run", "token", a.Token.String(), "error", err)
+	}
+	e := v.Experiment(a.Experiment)
 	var goals []curves.Goal
 	if e != nil {
 		goals = goalsOf(v, v.Spec(e))
@@ -73,69 +76,15 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, own cu
 	if ctx.Err() == nil { // otherwise FollowRules reads the rest of the output
 		r.Rules = fsm.RulesTag(rules)
 	}
-	rows, err := before.Rows(ctx, c, all, goals)
+	rows, err := curves.ReadRows(ctx, openRun{run: o.run}, curves.Everything(a), all, goals)
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
 	}
 	addRows(r, rows, v.Version())
-	if !before.Complete && e != nil && e.Earlier != nil && a.Continues() {
+	if incomplete != nil && e != nil && e.Earlier != nil && a.Continues() && known(a) != history.StartedOver {
 		recall(r, e.Earlier)
 	}
 	return r
-}
-
-// earlierCurves remembers what attempts have measured before those that run here: their machines are asked once.
-type earlierCurves struct {
-	mu    sync.Mutex
-	known map[fsm.Token]earlierCurve
-}
-
-type earlierCurve struct {
-	first   map[string]beginning // of the later attempt's series, for which this was cut
-	verdict fsm.Verdict          // on that attempt
-	rules   string               // as a tag
-	before  curves.Before
-}
-
-// beginning is what decides how a series is joined with those before it.
-type beginning struct {
-	step   api.Number
-	values uint64 // as many as are looked at
-}
-
-// join gives the curves of an attempt with those before it; whole is false when these cannot be read now.
-func (k *earlierCurves) join(ctx context.Context, c *Charts, v fsm.View, a *fsm.Attempt, own curves.Curves) (all []api.MetricSeries, whole bool) {
-	before := k.of(ctx, c, v, a, own)
-	return before.Join(own.Series, curves.MetricsRequest{}), before.Complete
-}
-
-// of returns the curves that precede an attempt.
-func (k *earlierCurves) of(ctx context.Context, c *Charts, v fsm.View, a *fsm.Attempt, own curves.Curves) curves.Before {
-	if a.Previous.IsZero() {
-		return curves.Alone(a)
-	}
-	first := map[string]beginning{}
-	for _, s := range own.Series {
-		first[s.Key] = beginning{s.FirstStep, min(s.Count, 8)}
-	}
-	q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1)}
-	rules := fsm.RulesTag(rulesOf(v, a))
-	k.mu.Lock()
-	known, is := k.known[a.Token]
-	k.mu.Unlock()
-	if is && known.verdict == a.Verdict && known.rules == rules && maps.Equal(known.first, first) {
-		return known.before
-	}
-	before := curves.Earlier(ctx, c, v, q, own)
-	if before.Complete {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		if k.known == nil || len(k.known) >= maxOpened {
-			k.known = map[fsm.Token]earlierCurve{}
-		}
-		k.known[a.Token] = earlierCurve{first, a.Verdict, rules, before}
-	}
-	return before
 }
 
 // Reporter commits now and then what the attempts that run here have reached, so that lists know it when this machine is gone.
@@ -170,7 +119,7 @@ func (r *Reporter) report(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		if got := r.Charts.results(ctx, v, a, seriesOf(o.run), r.Charts.progressNow(ctx, v, a, o)); got != nil && !got.Equal(e.Results) {
+		if got := r.Charts.results(ctx, v, a, o, r.Charts.progressNow(ctx, v, a, o)); got != nil && !got.Equal(e.Results) {
 			c.Runs = append(c.Runs, fsm.Measured{Token: a.Token, Results: *got})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/runaccess"
@@ -29,10 +30,14 @@ type runFiles struct {
 	inherited *inheritedList
 	assigned  time.Time
 	rules     func() []string
+	record    func(line []byte)
 }
 
 // Rules implements metrics.WithRules.
 func (f runFiles) Rules() []string { return f.rules() }
+
+// Record implements metrics.Journal.
+func (f runFiles) Record(line []byte) { f.record(line) }
 
 // Began implements metrics.Dated.
 func (f runFiles) Began() time.Time { return f.assigned }
@@ -69,6 +74,9 @@ func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
 // Open implements metrics.Files. Metrics are visible to all readers of a run, so a file that they
 // may not read, such as a shell transcript, yields no metrics.
 func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
+	if f.lacks(path) {
+		return nil, fmt.Errorf("open %s: %w", path, fs.ErrNotExist)
+	}
 	file, err := f.runs.Open(ctx, f.run, path)
 	switch {
 	case errors.Is(err, runaccess.ErrDenied):
@@ -79,6 +87,16 @@ func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
 	return nil, message.Err("metrics.file_unreachable", "file", path).Because(errors.Join(errUnreachable, err))
 }
 
+// lacks reports whether a local run has never written one of the files that only some runs have.
+// Opening it would ask every machine.
+func (f runFiles) lacks(name string) bool {
+	if f.dir == "" || name != runs.FactsFile && name != runs.SavesFile && name != runs.ClockFile {
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(string(f.dir), name))
+	return errors.Is(err, fs.ErrNotExist) && fsutil.IsDir(string(f.dir))
+}
+
 func nameOf(a *fsm.Attempt) string {
 	return filepath.Join(strconv.FormatUint(a.Experiment, 10), strconv.Itoa(a.Number))
 }
@@ -86,6 +104,11 @@ func nameOf(a *fsm.Attempt) string {
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 	f := runFiles{runs: c.Files, run: runs.Of(a), inherited: new(inheritedList), assigned: a.AssignedAt}
 	f.rules = func() []string { return rulesOf(c.Member.State().View(), a) }
+	f.record = func(line []byte) {
+		if a.Node == c.Self && c.Running != nil && slices.Contains(c.Running(), a.Token.String()) {
+			_ = appendTo(c.RunsDir, a, runs.ClockFile, line) // the cache has the times too
+		}
+	}
 	if a.Node == c.Self {
 		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
 	}

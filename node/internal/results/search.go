@@ -111,12 +111,15 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	if err != nil {
 		return nil, err
 	}
+	if err := w.Charts.link(ctx, v, a, o); err != nil {
+		return nil, err // needs earlier attempts' values to compare at the right point
+	}
 	if _, err := o.run.Update(ctx, time.Now(), !a.Open()); err != nil {
 		return nil, err
 	}
-	all, whole := w.Charts.earlier.join(ctx, w.Charts, v, a, seriesOf(o.run))
-	if !whole {
-		return nil, nil // needs earlier attempts' values to compare at the right point
+	all, err := seriesOf(o.run)
+	if err != nil {
+		return nil, err
 	}
 	e, at := v.Experiment(a.Experiment), w.Charts.progressNow(ctx, v, a, o)
 	b := v.Batch(e.Batch)
@@ -130,7 +133,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		return report, nil
 	}
 	key := fsm.MatchMetric(s.Metric, curves.Keys(all))
-	got, _, err := curves.Joined(ctx, w.Charts, v, curves.MetricsRequest{Attempt: a, Keys: []string{key}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
+	got, err := curves.Joined(ctx, w.Charts, curves.MetricsRequest{Attempt: a, Keys: []string{key}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
 	if err != nil || len(got.Series) == 0 {
 		return nil, err
 	}

@@ -230,10 +230,9 @@ func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, d
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	_, err = run.Update(ctx, time.Now(), true)
-	all := seriesOf(run).Series
+	all, listErr := seriesOf(run)
 	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Spec{Project: project}))
-	alone := curves.Alone(&fsm.Attempt{Number: 1})
-	rows, rowsErr := alone.Rows(ctx, openRun{run: run}, all, goals)
+	rows, rowsErr := curves.ReadRows(ctx, openRun{run: run}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
 	addRows(r, rows, v.Version())
-	return r, errors.Join(err, rowsErr)
+	return r, errors.Join(err, listErr, rowsErr)
 }

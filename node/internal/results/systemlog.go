@@ -42,28 +42,36 @@ func noteSystem(runs string, a *fsm.Attempt, r gpu.Reading, now time.Time) error
 	if err != nil {
 		return fmt.Errorf("record system metrics: %w", err)
 	}
-	// The directory is the job's: whatever lies there under this name is followed nowhere and waited for never.
+	if err := appendTo(runs, a, curves.SystemFile, append(data, '\n')); err != nil {
+		return fmt.Errorf("record system metrics: %w", err)
+	}
+	return nil
+}
+
+// appendTo appends to a file in the directory of an attempt. The directory is the job's, so no link
+// is followed and no pipe is waited for.
+func appendTo(runs string, a *fsm.Attempt, name string, data []byte) error {
 	// The job may also have replaced the directory itself, so it is opened from the one above.
 	root, err := os.OpenRoot(filepath.Join(runs, strconv.FormatUint(a.Experiment, 10)))
 	if err != nil {
-		return fmt.Errorf("record system metrics: %w", err)
+		return err
 	}
 	defer root.Close()
 	own, err := root.OpenRoot(strconv.Itoa(a.Number))
 	if err != nil {
-		return fmt.Errorf("record system metrics: %w", err)
+		return err
 	}
 	defer own.Close()
-	f, err := own.OpenFile(curves.SystemFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
+	f, err := own.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o644)
 	if err != nil {
-		return fmt.Errorf("record system metrics: %w", err)
+		return err
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is not a regular file", curves.SystemFile)
+		err = fmt.Errorf("%s is not a regular file", name)
 	}
 	if err == nil {
-		_, err = f.Write(append(data, '\n'))
+		_, err = f.Write(data)
 	}
 	return errors.Join(err, f.Close())
 }

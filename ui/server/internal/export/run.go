@@ -173,7 +173,7 @@ func (x *run) writeCode(digest string) {
 // writeMetrics writes every value of the series of all attempts from which the last one resumed.
 func (x *run) writeMetrics(last *fsm.Attempt) {
 	q := curves.MetricsRequest{Attempt: last, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints}
-	all, _, err := curves.Joined(x.r.Context(), x.Charts, x.v, q)
+	all, err := curves.Joined(x.r.Context(), x.Charts, q)
 	for i := 0; i < len(all.Series) && err == nil; i++ {
 		s := &all.Series[i]
 		if s.Min == nil { // not downsampled
@@ -182,7 +182,7 @@ func (x *run) writeMetrics(last *fsm.Attempt) {
 		for s.Steps, s.Values = nil, nil; uint64(len(s.Steps)) < s.Count; {
 			var page curves.Curves
 			q.Keys, q.Offset = []string{s.Key}, new(int64(len(s.Steps)))
-			if page, _, err = curves.Joined(x.r.Context(), x.Charts, x.v, q); err != nil || len(page.Series) != 1 || len(page.Series[0].Steps) == 0 {
+			if page, err = curves.Joined(x.r.Context(), x.Charts, q); err != nil || len(page.Series) != 1 || len(page.Series[0].Steps) == 0 {
 				break
 			}
 			s.Steps, s.Values = append(s.Steps, page.Series[0].Steps...), append(s.Values, page.Series[0].Values...)

@@ -165,7 +165,7 @@ func (s *Handlers) Metrics(w http.ResponseWriter, r *http.Request) error {
 		return api.NewError(http.StatusNotFound, message.New("api.kit_run_not_found", "project", message.Clip(project, 100), "run", message.Clip(run, 100)), message.New("api.kit_list_runs"))
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: v["metrics"], From: math.Inf(-1), To: math.Inf(1), Points: cmp.Or(points, curves.MaxPoints)}
-	got, _, err := curves.Joined(r.Context(), s.Charts, presenter.View, q)
+	got, err := curves.Joined(r.Context(), s.Charts, q)
 	if errors.Is(err, runs.ErrLost) {
 		return api.NewError(http.StatusGone, message.Within(err))
 	}

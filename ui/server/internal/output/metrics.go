@@ -56,7 +56,7 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 		return handler.Answer(w, http.StatusOK, m)
 	}
 	m.Attempt = q.Attempt.Number
-	got, err := s.curves(r.Context(), of.presenter.View, &m, q, of.number == 0)
+	got, err := s.curves(r.Context(), &m, q, of.number == 0)
 	node := of.presenter.NodeName(q.Attempt.Node)
 	switch {
 	case q.Attempt.FilesDeleted:
@@ -74,13 +74,13 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 
 // curves fetches the curves of an attempt, joined with earlier attempts unless a specific one was
 // requested.
-func (s *Metrics) curves(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
+func (s *Metrics) curves(ctx context.Context, m *api.Metrics, q curves.MetricsRequest, whole bool) (curves.Curves, error) {
 	if !whole {
 		return curves.Single(ctx, s.Charts, q)
 	}
-	got, from, err := curves.Joined(ctx, s.Charts, v, q)
-	if len(from) > 1 {
-		m.Attempts = from
+	got, err := curves.Joined(ctx, s.Charts, q)
+	if len(got.Attempts) > 1 {
+		m.Attempts = got.Attempts
 	}
 	return got, err
 }

@@ -47,7 +47,7 @@ func (s ReportSource) Series(ctx context.Context, e *fsm.Experiment, keys []stri
 	if q.Attempt == nil {
 		return nil, nil
 	}
-	got, _, err := curves.Joined(ctx, s.charts, s.view, q)
+	got, err := curves.Joined(ctx, s.charts, q)
 	return got.Series, err
 }
 

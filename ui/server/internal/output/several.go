@@ -26,7 +26,7 @@ func (s *Metrics) FirstCurves(ctx context.Context, presenter *present.Presenter,
 // curvesOfAll reads the curves of several experiments concurrently. An unreachable machine affects
 // only its own experiments.
 func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter, experiments []*fsm.Experiment, q curves.MetricsRequest,
-	read func(context.Context, fsm.View, *api.Metrics, curves.MetricsRequest) error,
+	read func(context.Context, *api.Metrics, curves.MetricsRequest) error,
 ) []api.Metrics {
 	out := make([]api.Metrics, len(experiments))
 	var g sync.WaitGroup
@@ -45,7 +45,7 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 		g.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			if err := read(ctx, presenter.View, m, one); errors.Is(err, runs.ErrLost) {
+			if err := read(ctx, m, one); errors.Is(err, runs.ErrLost) {
 				m.Error = m.Codes.Say("error", message.Within(err))
 			} else if err != nil {
 				m.Error = m.Codes.Say("error", message.New("api.run_metrics_unavailable", "node", node))
@@ -57,16 +57,16 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 	return out
 }
 
-func (s *Metrics) draw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
-	got, err := s.curves(ctx, v, m, q, true)
+func (s *Metrics) draw(ctx context.Context, m *api.Metrics, q curves.MetricsRequest) error {
+	got, err := s.curves(ctx, m, q, true)
 	if err == nil {
 		m.Series, m.Notes = api.NonNil(got.Series), got.Notes
 	}
 	return err
 }
 
-func (s *Metrics) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q curves.MetricsRequest) error {
-	if err := s.draw(ctx, v, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
+func (s *Metrics) listAndDraw(ctx context.Context, m *api.Metrics, q curves.MetricsRequest) error {
+	if err := s.draw(ctx, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
 		return err
 	}
 	keys := make([]string, len(m.Series))
@@ -78,7 +78,7 @@ func (s *Metrics) listAndDraw(ctx context.Context, v fsm.View, m *api.Metrics, q
 	if at < 0 {
 		return nil
 	}
-	drawn, err := s.curves(ctx, v, m, q, true)
+	drawn, err := s.curves(ctx, m, q, true)
 	if err == nil && len(drawn.Series) == 1 {
 		m.Series[at] = drawn.Series[0]
 	}

@@ -86,7 +86,7 @@ func (s *Handlers) metricDiff(ctx context.Context, presenter *present.Presenter,
 		if attempt == nil {
 			continue
 		}
-		got, _, err := curves.Joined(ctx, s.Metrics.Charts, presenter.View, curves.MetricsRequest{Attempt: attempt, From: math.Inf(-1), To: math.Inf(1)})
+		got, err := curves.Joined(ctx, s.Metrics.Charts, curves.Everything(attempt))
 		if err != nil {
 			return nil, message.Err("api.diff_metrics_unavailable", "experiment", e.ID)
 		}

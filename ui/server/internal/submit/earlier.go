@@ -10,7 +10,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -19,7 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
-	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -43,7 +42,7 @@ func (s *Handlers) earlier(r *http.Request, submitted *fsm.Spec, resolved []fsm.
 		if slices.Contains(resolved, f) {
 			continue
 		}
-		if v.Experiment(f.Experiment).Status.Ended() || f.BestRun || f.BestCheckpoint || f.LastCheckpoint || isPattern(f.Path) {
+		if v.Experiment(f.Experiment).Status.Ended() || f.BestRun || f.BestCheckpoint || f.LastCheckpoint || pick.IsPattern(f.Path) {
 			var err error
 			if submitted.Files[i], err = c.choose(r.Context(), f); err != nil {
 				return err
@@ -69,32 +68,26 @@ func dropReasons(v fsm.View, s *fsm.Spec) {
 
 // chooser finds the files of earlier runs for one request.
 type chooser struct {
-	view   fsm.View
-	charts curves.Charts
-	log    *slog.Logger
-	// files has the caller's access, since errors list names. forJob has that of the new run.
-	files, forJob runaccess.Files
-	rankings      func(project string) *api.Ranking
-	origin        func(*fsm.Experiment) pathref.Origin
-	// download allows choices that are too uncertain for the input of a run: among the files of an
-	// unfinished run, and of a checkpoint that only may be the best.
-	download bool
-	// guesses names the guesses on which the choices rest.
-	guesses []message.Message
+	pick.Picker
+	log *slog.Logger
+	// forJob has the access of the new run.
+	forJob   runaccess.Files
+	rankings func(project string) *api.Ranking
+	origin   func(*fsm.Experiment) pathref.Origin
 }
 
 func (s *Handlers) chooser(r *http.Request) *chooser {
 	v, caller := s.View(r), handler.CallerOf(r)
 	return &chooser{
-		view: v, charts: s.Charts, log: s.Log, rankings: analysis.ProjectRankings(v),
-		files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller)), forJob: s.Gate.ForJob(caller.User),
+		Picker: pick.Picker{View: v, Charts: s.Charts, Files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller))},
+		log:    s.Log, rankings: analysis.ProjectRankings(v), forJob: s.Gate.ForJob(caller.User),
 		origin: func(e *fsm.Experiment) pathref.Origin { return s.Code.Origin(r, v.Spec(e).Code) },
 	}
 }
 
 // choose returns f with the run and the exact path that it stands for.
 func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierFile, err error) {
-	e := c.view.Experiment(f.Experiment)
+	e := c.View.Experiment(f.Experiment)
 	var why, more []message.Message
 	if f.BestRun {
 		if e, why, err = c.bestRun(e); err != nil {
@@ -103,18 +96,20 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	}
 	name, attempt := f.Path, 0
 	switch {
-	case !e.Status.Ended() && !c.download:
+	case !e.Status.Ended() && !c.Download:
 		err = api.NewError(http.StatusConflict, message.New("pick.run_unfinished", "experiment", e.ID, "source", spec.SourceOf(f)),
 			message.New("pick.hint_wait_run", "experiment", e.ID))
 	case e.FilesDeleted != nil:
 		err = api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 	case f.BestCheckpoint:
 		name, attempt, more, err = c.bestCheckpoint(ctx, e)
-		if !f.BestRun && e.ID == e.Batch && c.view.Batch(e.Batch).Count > 1 {
+		if !f.BestRun && e.ID == e.Batch && c.View.Batch(e.Batch).Count > 1 {
 			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
 		}
 	case f.LastCheckpoint:
-		name, more, err = c.lastCheckpoint(ctx, e)
+		if name, more, err = c.Last(ctx, e); err != nil {
+			err = c.unreadable(ctx, e, err)
+		}
 	default:
 		name, err = c.find(ctx, e, f.Path)
 		if name != f.Path {
@@ -122,7 +117,7 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 		}
 	}
 	if err == nil && name != f.Path {
-		_, err = mayHave(ctx, c.forJob, c.view, e.ID, name)
+		_, err = mayHave(ctx, c.forJob, c.View, e.ID, name)
 	}
 	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Attempt: attempt, Reason: message.All(append(why, more...))}, err
 }
@@ -131,48 +126,48 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 func (c *chooser) find(ctx context.Context, e *fsm.Experiment, pattern string) (string, error) {
 	spellings := c.origin(e).Spellings(pattern)
 	for _, name := range spellings {
-		if isPattern(name) {
+		if pick.IsPattern(name) {
 			continue
 		}
-		if found, refusal := mayHave(ctx, c.forJob, c.view, e.ID, name); found {
+		if found, refusal := mayHave(ctx, c.forJob, c.View, e.ID, name); found {
 			return name, refusal
 		}
 	}
 	if len(spellings) > 1 && !strings.HasPrefix(pattern, "code/") {
 		spellings = spellings[:1] // it matches the end of a path
 	}
-	all := listing{}
-	for _, a := range slices.Backward(slices.Collect(c.view.Attempts(e.ID))) {
-		files := listing{}
-		if err := files.add(ctx, c.files, a, time.Time{}); err != nil {
+	all := pick.Listing{}
+	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+		files := pick.Listing{}
+		if err := files.Add(ctx, c.Files, a, nil); err != nil {
 			return "", c.unreadable(ctx, e, err)
 		}
 		for _, name := range spellings {
-			if found := files.match(name); len(found) == 1 {
+			if found := files.Match(name); len(found) == 1 {
 				return found[0], nil
 			} else if len(found) > 1 {
-				return "", unusable(message.New("pick.ambiguous", "pattern", pattern, "count", len(found), "experiment", e.ID, "candidates", candidates(found)))
+				return "", pick.Unusable(message.New("pick.ambiguous", "pattern", pattern, "count", len(found), "experiment", e.ID, "candidates", pick.Candidates(found)))
 			}
 		}
 		maps.Copy(all, files)
 	}
 	hint := message.New("api.list_earlier_files", "experiment", e.ID)
 	if len(all) > 0 {
-		hint = message.New("pick.hint_candidates", "experiment", e.ID, "candidates", candidates(alternatives(all, pattern)))
+		hint = message.New("pick.hint_candidates", "experiment", e.ID, "candidates", pick.Candidates(alternatives(all, pattern)))
 	}
-	return "", unusable(message.New("api.earlier_file_not_found", "experiment", e.ID, "path", pattern), hint)
+	return "", pick.Unusable(message.New("api.earlier_file_not_found", "experiment", e.ID, "path", pattern), hint)
 }
 
 // alternatives returns the files that a pattern without a match may have meant: those with its
 // extension, or else the checkpoints, or else all.
-func alternatives(files listing, pattern string) []string {
+func alternatives(files pick.Listing, pattern string) []string {
 	if ext := path.Ext(pattern); ext != "" {
-		if alike := files.match("*" + ext); len(alike) > 0 {
+		if alike := files.Match("*" + ext); len(alike) > 0 {
 			return alike
 		}
 	}
-	if saved := newCheckpointNames().checkpoints(files, nil); len(saved) > 0 {
-		return pathsOf(saved)
+	if saved := pick.Checkpoints(files); len(saved) > 0 {
+		return saved
 	}
 	return slices.Sorted(maps.Keys(files))
 }
@@ -207,7 +202,7 @@ func attemptHas(ctx context.Context, files runaccess.Files, v fsm.View, a *fsm.A
 	for after, listed, more := "", 0, true; more; more = after != "" {
 		page, err := files.List(ctx, runs.Of(a), after, output.MaxFiles)
 		listed += len(page.Files)
-		if err != nil || listed > maxListed {
+		if err != nil || listed > pick.MaxListed {
 			return true, false, nil
 		}
 		i := slices.IndexFunc(page.Missing, below)
@@ -224,13 +219,12 @@ func (c *chooser) unreadable(ctx context.Context, e *fsm.Experiment, err error) 
 	if refusal := output.Refusal(err); refusal != nil {
 		return refusal
 	}
-	if errors.Is(err, errTooManyFiles) {
-		return unusable(message.New("pick.too_many", "experiment", e.ID, "limit", maxListed))
+	if _, is := errors.AsType[*api.Error](err); is {
+		return err
+	}
+	if errors.Is(err, pick.ErrTooManyFiles) {
+		return pick.Unusable(message.New("pick.too_many", "experiment", e.ID, "limit", pick.MaxListed))
 	}
 	c.log.DebugContext(ctx, "cannot search the files of an earlier run", "experiment", e.ID, "error", err)
 	return api.NewError(http.StatusConflict, message.New("pick.unreachable", "experiment", e.ID))
-}
-
-func unusable(what message.Message, hint ...message.Message) error {
-	return api.NewError(http.StatusUnprocessableEntity, what, hint...)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/sbatch"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/server/internal/datasets"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
@@ -102,7 +103,7 @@ func (s *Handlers) resolveSource(r *http.Request, made *spec.Result, snapshots *
 		found.Path = latest.Path
 		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.stale", "node", n.Name, "source", source, "time", latest.Taken.At.UTC().Format("2006-01-02 15:04 UTC"))})
 	case found.Path == "":
-		return nil, unusable(message.New("source.not_found", "node", n.Name, "environment", name))
+		return nil, pick.Unusable(message.New("source.not_found", "node", n.Name, "environment", name))
 	case len(found.Editable) > 0:
 		made.Warnings = append(made.Warnings, spec.Problem{Message: message.New("source.editable", "source", source, "paths", found.Editable), Hint: message.New("source.hint_editable")})
 	}
@@ -137,7 +138,7 @@ func (s *Handlers) takeSnapshot(r *http.Request, n *fsm.Node, order datasets.Sca
 		e.Type, e.Key, e.Scan, e.RetryAfter = api.TypeSnapshotPending, order.Key, &scan, 1
 		return scan, e
 	case scan.State != api.ScanDone:
-		return scan, unusable(message.New("source.failed", "source", source, "reason", scan.Codes.Of("error", scan.Error)))
+		return scan, pick.Unusable(message.New("source.failed", "source", source, "reason", scan.Codes.Of("error", scan.Error)))
 	}
 	return scan, s.CatchUp(r.Context(), scan.Index)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/secrets"
@@ -71,7 +72,7 @@ func mayExtend(v fsm.View, e *fsm.Experiment, s *fsm.Spec) error {
 	}
 	for _, f := range s.Files {
 		if source := v.Experiment(f.Experiment); source != nil && source.FilesDeleted != nil {
-			return unusable(present.FilesDeleted(source))
+			return pick.Unusable(present.FilesDeleted(source))
 		}
 	}
 	return diskAllows(v, e.User, e.Project)

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/present"
 )
 
@@ -151,7 +152,7 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 func datasetsInRun(s *fsm.Spec) error {
 	for _, in := range s.Inputs {
 		if (s.Code == "" || s.NeedsKit()) && strings.HasPrefix(in.Path, "../") {
-			return unusable(message.New("input.outside_run", "path", in.Path))
+			return pick.Unusable(message.New("input.outside_run", "path", in.Path))
 		}
 	}
 	return nil
@@ -162,7 +163,7 @@ func addSnapshots(v fsm.View, user string, s *fsm.Spec, ids []string) error {
 	for _, id := range ids {
 		t := v.Tree(id)
 		if t == nil || t.Kind != fsm.TreeEnvironment || t.User() != user {
-			return unusable(message.New("input.snapshot_unknown", "tree", message.Clip(id, 80)))
+			return pick.Unusable(message.New("input.snapshot_unknown", "tree", message.Clip(id, 80)))
 		}
 		s.Inputs = slices.DeleteFunc(s.Inputs, func(in fsm.Input) bool { return in.Kind == t.Kind && in.Path == t.Path })
 		s.Inputs = append(s.Inputs, fsm.Input{Tree: id, Kind: t.Kind, Path: t.Path, Optional: true})

@@ -1,4 +1,4 @@
-package submit
+package pick
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func TestLastCheckpoint(t *testing.T) {
 		"a/epoch_2.pt b/epoch_2.pt":                                        "",
 		"generator.pt discriminator.pt":                                    "",
 	} {
-		l, names := listing{}, newCheckpointNames()
+		l, names := Listing{}, newCheckpointNames()
 		for name := range strings.FieldsSeq(files) {
 			l[name] = ""
 		}

@@ -1,4 +1,4 @@
-package submit
+package pick
 
 import (
 	"context"
@@ -10,28 +10,33 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/runaccess"
-	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// maxListed is the number of an attempt's files above which they are not searched.
-const maxListed = 500_000
+// MaxListed is the number of an attempt's files above which they are not searched.
+const MaxListed = 500_000
 
-var errTooManyFiles = errors.New("too many files")
+// pageSize is the number of files that are listed at once.
+const pageSize = 10_000
 
-// listing holds the files and symbolic links of a run. It maps the path of a link to its target,
+// ErrTooManyFiles is returned for an attempt with more than MaxListed files.
+var ErrTooManyFiles = errors.New("too many files")
+
+// Listing holds the files and symbolic links of a run. It maps the path of a link to its target,
 // and that of a file to "".
-type listing map[string]string
+type Listing map[string]string
 
-// add adds the files of an attempt, except for cvlab's own records and unchanged shipped code.
-// It leaves out those that were written before since.
-func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt, since time.Time) error {
+// Add adds the files of an attempt, except for cvlab's own records and unchanged shipped code.
+// If keep is not nil, it selects among them.
+func (l Listing) Add(ctx context.Context, files runaccess.Files, a *fsm.Attempt, keep func(runs.File) bool) error {
+	if keep == nil {
+		keep = func(runs.File) bool { return true }
+	}
 	for cursor := ""; ; {
-		page, err := files.List(ctx, runs.Of(a), cursor, output.MaxFiles)
+		page, err := files.List(ctx, runs.Of(a), cursor, pageSize)
 		if errors.Is(err, fs.ErrNotExist) && a.StartedAt.IsZero() {
 			return nil
 		}
@@ -39,15 +44,17 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt,
 			return fmt.Errorf("list the files of attempt %d: %w", a.Number, err)
 		}
 		for _, f := range slices.Concat(page.Files, page.Missing) { // or another file would be chosen
-			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Input && !f.Modified.Before(since) {
+			if !strings.HasPrefix(f.Path, runs.Records+"/") && !f.Input && keep(f) {
 				l[f.Path] = ""
 			}
 		}
 		for _, link := range page.Links {
-			l[link.Path] = link.Target
+			if keep(link.File) {
+				l[link.Path] = link.Target
+			}
 		}
-		if len(l) > maxListed {
-			return errTooManyFiles
+		if len(l) > MaxListed {
+			return ErrTooManyFiles
 		}
 		cursor = page.Next
 		if cursor == "" {
@@ -57,17 +64,17 @@ func (l listing) add(ctx context.Context, files runaccess.Files, a *fsm.Attempt,
 }
 
 // distinct returns the paths in order, without links to another one of them.
-func (l listing) distinct(paths map[string]bool) []string {
+func (l Listing) distinct(paths map[string]bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(paths)), func(p string) bool { return paths[l[p]] })
 }
 
-// isPattern reports whether a path contains a wildcard.
-func isPattern(name string) bool { return strings.Contains(name, "*") }
+// IsPattern reports whether a path contains a wildcard.
+func IsPattern(name string) bool { return strings.Contains(name, "*") }
 
-// match returns the files and directories whose path ends with the pattern, in whole components.
+// Match returns the files and directories whose path ends with the pattern, in whole components.
 // * matches within a component and ** across components. All other characters are literal, because
 // brackets are common in checkpoint names. A directory stands for its contents.
-func (l listing) match(pattern string) []string {
+func (l Listing) Match(pattern string) []string {
 	// An exact path, also from the code directory, is never ambiguous.
 	for _, exact := range []string{pattern, "code/" + pattern} {
 		if _, ok := l[exact]; ok {
@@ -105,8 +112,8 @@ func (l listing) match(pattern string) []string {
 // maxCandidates is the number of paths that an error lists.
 const maxCandidates = 12
 
-// candidates formats paths for an error message.
-func candidates(paths []string) string {
+// Candidates formats paths for an error message.
+func Candidates(paths []string) string {
 	if more := len(paths) - maxCandidates; more > 0 {
 		return fmt.Sprintf("%s, … (+%d)", strings.Join(paths[:maxCandidates], ", "), more)
 	}

@@ -1,4 +1,4 @@
-package submit
+package pick
 
 import (
 	"math"
@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -40,7 +41,7 @@ func newCheckpointNames() checkpointNames {
 
 // checkpoints returns the checkpoints among a run's files. published lists those that the run has
 // published, which may have any name.
-func (n checkpointNames) checkpoints(l listing, published []string) []checkpoint {
+func (n checkpointNames) checkpoints(l Listing, published []string) []checkpoint {
 	found := map[string]bool{}
 	for name := range l {
 		if i := slices.IndexFunc(published, func(p string) bool { return subpath.Within(name, p) }); i >= 0 {
@@ -82,6 +83,8 @@ type peak struct {
 	final bool
 	// explicit is set if a user chose the goal.
 	explicit bool
+	// times says when the program had the weights with this value, for each step that has it.
+	times []metrics.Peak
 }
 
 // pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
@@ -112,7 +115,7 @@ func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (stri
 		return at[0].path, atWhy
 	case p != nil && p.final && len(marked)+len(at) == 0:
 		if last := filter(all, func(c checkpoint) bool { return n.final.MatchString(c.stem) }); len(last) == 1 {
-			return last[0].path, message.New("pick.at_end", "metric", p.metric, "value", figure(p.value))
+			return last[0].path, message.New("pick.at_end", "metric", p.metric, "value", Figure(p.value))
 		}
 	}
 	return "", message.Message{}
@@ -151,10 +154,10 @@ func (n checkpointNames) savedAt(all []checkpoint, p *peak) (at []checkpoint, wh
 		}
 	}
 	if len(at) > 0 {
-		return at, message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", figure(p.value)), true
+		return at, message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", Figure(p.value)), true
 	}
 	at, certain = n.savedInEpoch(byEpoch, p)
-	return at, message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", figure(p.value)), certain
+	return at, message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", Figure(p.value)), certain
 }
 
 // savedInEpoch is savedAt for names with an epoch. Scripts often count from 0 in names and from 1 in
@@ -208,6 +211,7 @@ func pathsOf(all []checkpoint) []string {
 	return paths
 }
 
-func figure(x float64) string { return strconv.FormatFloat(x, 'g', 5, 64) }
+// Figure formats the value of a metric for a message.
+func Figure(x float64) string { return strconv.FormatFloat(x, 'g', 5, 64) }
 
 func count(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

@@ -1,4 +1,4 @@
-package server
+package results
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -14,23 +15,21 @@ import (
 )
 
 // attempts runs an experiment whose attempts write the given files, each resuming from the last.
-func attempts(t *testing.T, files ...map[string]string) (writtenRuns, fsm.View, *fsm.Experiment) {
+func attempts(t *testing.T, files ...map[string]string) (*machine, *fsm.Experiment) {
 	t.Helper()
-	l := newLab(t)
-	runs := writtenRuns{t: t, dirs: map[fsm.Token]string{}}
-	id := l.submit("ana", fsm.Spec{Retries: 5, Device: fsm.Device{Kind: fsm.DeviceCPU}})
+	m := newMachine(t)
+	id := m.submit()
 	var resumed *fsm.Resumed
 	for _, written := range files {
-		token := l.apply(&fsm.Assign{Experiment: id, Node: nodeA}).Token
-		l.apply(&fsm.Start{Token: token, Node: nodeA, BootID: "b", Resumed: resumed})
+		a := m.start(id, resumed)
 		for name, text := range written {
-			runs.write(token, name, strings.ReplaceAll(text, " ", "\n")+"\n")
+			m.write(a, name, strings.ReplaceAll(text, " ", "\n")+"\n")
 		}
-		l.apply(&fsm.Publish{Token: token, Node: nodeA, Seq: 1, Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("a", 64)})
-		l.apply(&fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassPreempted})
-		resumed = &fsm.Resumed{Token: token, Seq: 1}
+		m.publish(a, 1, time.Time{})
+		m.interrupt(a)
+		resumed = &fsm.Resumed{Token: a.Token, Seq: 1}
 	}
-	return runs, l.state.View(), l.state.View().Experiment(id)
+	return m, m.View().Experiment(id)
 }
 
 func TestRowsHoldTheValuesOfTheBestStep(t *testing.T) {
@@ -92,8 +91,8 @@ func TestRowsHoldTheValuesOfTheBestStep(t *testing.T) {
 			"step 2: loss=8 val_acc=7",
 		},
 	} {
-		runs, v, e := attempts(t, c.attempts...)
-		row := new(curves.Rows).Fill(t.Context(), runs, v, []*fsm.Experiment{e}, "val_acc", fsm.Max)[e.ID]
+		m, e := attempts(t, c.attempts...)
+		row := new(curves.Rows).Fill(t.Context(), m.charts, m.View(), []*fsm.Experiment{e}, "val_acc", fsm.Max)[e.ID]
 		if row == nil {
 			t.Errorf("%s: no row", name)
 			continue
@@ -119,11 +118,11 @@ func TestRowsHoldTheValuesOfTheBestStep(t *testing.T) {
 
 // Pages hold every value of a resumed run, and may be requested under an earlier name.
 func TestPagesOfValues(t *testing.T) {
-	runs, v, e := attempts(t, map[string]string{"a.csv": "step,val/acc 1,1 2,2 2,3 3,0"}, map[string]string{"a.csv": "step,val/acc 3,4 4,5"})
+	m, e := attempts(t, map[string]string{"a.csv": "step,val/acc 1,1 2,2 2,3 3,0"}, map[string]string{"a.csv": "step,val/acc 3,4 4,5"})
 	var got []api.Number
 	for offset := int64(0); offset < 8; offset += 2 {
-		q := curves.MetricsRequest{Attempt: v.Attempt(e.Token), Keys: []string{"acc"}, From: math.Inf(-1), To: math.Inf(1), Points: 2, Offset: &offset}
-		page, _, err := curves.Joined(t.Context(), runs, v, q)
+		q := curves.MetricsRequest{Attempt: m.View().Attempt(e.Token), Keys: []string{"acc"}, From: math.Inf(-1), To: math.Inf(1), Points: 2, Offset: &offset}
+		page, err := curves.Joined(t.Context(), m.charts, q)
 		if err != nil || len(page.Series) != 1 {
 			t.Fatal(page, err)
 		}

@@ -1,4 +1,4 @@
-package server
+package results
 
 import (
 	"fmt"
@@ -44,7 +44,7 @@ func (r training) file() string {
 // A program that resumes from a checkpoint may restart its step count. If it did not load the
 // checkpoint, the restart is genuine.
 func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
-	began := float64(time.Now().Unix())
+	began := seconds(simulationStart)
 	whole := func(base, last int) string {
 		return fmt.Sprintf("loss: %d to %d, %d values, ", base, last, last-base+1)
 	}
@@ -86,49 +86,35 @@ func TestResumedRunsThatCountAgainHaveOneCurve(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t)
-			runs := writtenRuns{t: t, dirs: map[fsm.Token]string{}}
-			id := l.submit("ana", fsm.Spec{Retries: 5, Device: fsm.Device{Kind: fsm.DeviceCPU}})
-			var before *fsm.Attempt
+			m := newMachine(t)
+			id := m.submit()
+			var resumed *fsm.Resumed
 			for i, r := range []training{tt.first, tt.second, tt.third} {
-				from := began + []float64{0, 500, 900}[i]
-				at := func(seconds float64, c fsm.Command) fsm.Result {
-					t.Helper()
-					res, err := l.Commit(fsm.Entry{By: "machinery", At: time.Unix(int64(from+seconds), 0).UTC(), Command: c})
-					if err != nil || res.Refused() {
-						t.Fatal(c.Kind(), res.Message, err)
-					}
-					return res
-				}
-				token := at(0, &fsm.Assign{Experiment: id, Node: nodeA}).Token
-				start := &fsm.Start{Token: token, Node: nodeA, BootID: "b"}
-				if before != nil {
-					start.Resumed = &fsm.Resumed{Token: before.Token, Seq: 1}
-				}
-				at(0, start)
-				runs.write(token, "a.csv", r.file())
-				at(209, &fsm.Publish{
-					Token: token, Node: nodeA, Seq: 1, Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("a", 64),
-					Written: time.Unix(int64(from)+204, 0).UTC(), // after the 20th row
-				})
+				from := simulationStart.Add([]time.Duration{0, 500, 900}[i] * time.Second)
+				m.now = from
+				a := m.start(id, resumed)
+				m.now = from.Add(time.Duration(r.epochs) * 10 * time.Second)
+				m.write(a, "a.csv", r.file())
+				m.now = from.Add(300 * time.Second)
+				m.publish(a, 1, from.Add(204*time.Second)) // after the 20th row
 				// Evicts this attempt's first checkpoint.
 				for seq := range 2 * fsm.KeptCheckpoints * i {
-					at(220, &fsm.Publish{Token: token, Node: nodeA, Seq: uint64(seq + 2), Path: "a", Files: 1, Size: 1, Digest: strings.Repeat("b", 64)})
+					m.publish(a, uint64(seq+2), time.Time{})
 				}
-				at(300, &fsm.Finish{Token: token, Node: nodeA, Class: fsm.ClassPreempted})
-				before = l.state.View().Attempt(token)
+				m.interrupt(a)
+				resumed = &fsm.Resumed{Token: a.Token, Seq: 1}
 				if want := []string{"", tt.two, tt.three}[i]; want != "" {
-					checkCurve(t, l, runs, before, want)
+					checkCurve(t, m, m.View().Attempt(a.Token), want)
 				}
 			}
 		})
 	}
 }
 
-func checkCurve(t *testing.T, l *lab, runs writtenRuns, a *fsm.Attempt, want string) {
+func checkCurve(t *testing.T, m *machine, a *fsm.Attempt, want string) {
 	t.Helper()
 	q := curves.MetricsRequest{Attempt: a, From: math.Inf(-1), To: math.Inf(1), Points: 1000}
-	got, _, err := curves.Joined(t.Context(), runs, l.state.View(), q)
+	got, err := curves.Joined(t.Context(), m.charts, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +137,7 @@ func checkCurve(t *testing.T, l *lab, runs writtenRuns, a *fsm.Attempt, want str
 	whole := got.Series[0]
 	for _, keys := range [][]string{nil, {"loss"}} {
 		q.Keys, q.From, q.To = keys, float64(whole.Steps[len(whole.Steps)/3]), float64(whole.Steps[len(whole.Steps)*9/10])
-		part, _, err := curves.Joined(t.Context(), runs, l.state.View(), q)
+		part, err := curves.Joined(t.Context(), m.charts, q)
 		if err != nil || len(part.Series) == 0 {
 			t.Fatal(part, err)
 		}

@@ -1,0 +1,350 @@
+package history
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// Seam says how a series of the history goes on in the next attempt.
+type Seam struct {
+	// Keep is the number of the history's points that the attempt builds on. It abandons the rest.
+	Keep int64
+	// Skip is the number of the attempt's first points that are not new.
+	Skip int64
+	// Steps and Epochs are added to the attempt's positions, if its program counts them again.
+	Steps, Epochs float64
+}
+
+// joint is a series whose seam is being determined.
+type joint struct {
+	*Pair
+	Seam
+	next     Point // the attempt's first new point, if it has one
+	restarts bool  // its steps do not continue those of the history
+	done     bool
+}
+
+func (j *joint) hasNew() bool { return j.After.Len > j.Skip }
+
+// Join returns the seam of each series, for an attempt that continues the history.
+func Join(pairs []Pair, start Start) []Seam {
+	joints := map[*Pair]*joint{}
+	for _, log := range byLog(pairs) {
+		for _, j := range newJoints(log, start) {
+			joints[j.Pair] = j
+		}
+	}
+	saved := start.savedUntil(joints)
+	for _, log := range byLog(pairs) {
+		list := make([]*joint, len(log))
+		for i, p := range log {
+			list[i] = joints[p]
+		}
+		joinLog(list, saved)
+	}
+	seams := make([]Seam, len(pairs))
+	for i := range pairs {
+		seams[i] = joints[&pairs[i]].Seam
+	}
+	return seams
+}
+
+// newJoints finds the first new point of each series of a log, and whether its steps continue.
+func newJoints(log []*Pair, start Start) []*joint {
+	rewritten := repeatsStart(log)
+	list := make([]*joint, len(log))
+	for i, p := range log {
+		j := &joint{Pair: p, Seam: Seam{Keep: p.Before.Len}}
+		list[i] = j
+		switch {
+		case !p.complete():
+			continue
+		case rewritten:
+			// The history's points are preferred, because they have the true times.
+			saved := min(p.Before.upTo(start.Saved), p.After.Len)
+			for j.Skip < saved && same(p.Before.At(j.Skip), p.After.At(j.Skip)) {
+				j.Skip++
+			}
+			j.Keep, j.done = j.Skip, true
+			continue
+		case p.RowsAfter != "" && p.RowsBefore == "": // printed before any position
+			j.Skip = p.After.Len
+			continue
+		}
+		j.Skip = p.startup()
+		j.next = p.After.At(j.Skip)
+		j.restarts = !p.stepsContinue(j.next)
+		if !j.restarts {
+			j.Keep = p.Before.beforeStep(j.next.Step)
+			// Steps may count from the start of each epoch.
+			j.restarts = p.epochsContinue(j.next) && j.Keep < j.beforeEpoch() || j.continuesShifted(start)
+		}
+	}
+	return list
+}
+
+func same(a, b Point) bool {
+	return a.Step == b.Step && (a.Value == b.Value || math.IsNaN(a.Value) && math.IsNaN(b.Value))
+}
+
+// continuesShifted reports whether the attempt continues the count that an earlier one started
+// again, rather than that of the whole history.
+func (j *joint) continuesShifted(start Start) bool {
+	saved, shifted := j.Before.upTo(start.Saved), j.Before.beforeStep(j.next.Step+j.Shift)
+	return j.Shift > 0 && saved-j.Keep > max(saved-shifted, shifted-saved)
+}
+
+// beforeEpoch returns the number of the history's points before the epoch of the first new one.
+func (j *joint) beforeEpoch() int64 {
+	return j.Before.count(func(p Point) bool { return p.Epoch >= j.next.Epoch })
+}
+
+// extent is how much of the history the loaded save covers.
+type extent struct {
+	// until is the time of its last value. If exact is set, no later one belongs to it.
+	until float64
+	exact bool
+	// skipped is the result of Pair.skippedEpochs.
+	skipped float64
+}
+
+// count returns the number of a curve's points that the save covers.
+func (e extent) count(c Curve) int64 {
+	if e.exact {
+		return c.count(func(p Point) bool { return p.Wall > e.until })
+	}
+	return c.upTo(e.until)
+}
+
+// savedUntil returns the extent of the save. A value that was logged after the save but before the
+// next step measures the saved weights, and the next attempt does not log it again.
+func (s Start) savedUntil(joints map[*Pair]*joint) extent {
+	e := extent{until: s.Saved}
+	latest, abandoned := math.Inf(-1), math.Inf(1)
+	for _, j := range joints {
+		e.skipped = max(e.skipped, j.skippedEpochs())
+		if !j.complete() || !j.hasNew() || j.restarts || j.done {
+			continue
+		}
+		if j.Keep > 0 {
+			latest = max(latest, j.Before.At(j.Keep-1).Wall)
+		}
+		if j.Keep < j.Before.Len {
+			abandoned = min(abandoned, j.Before.At(j.Keep).Wall)
+		}
+	}
+	if rest, found := restAt(s.Rests, s.Saved); found && rest.Until > 0 {
+		e.until, e.exact = rest.Until, true
+		return e
+	}
+	// The series that continue show which save was loaded, which need not be the newest.
+	isInconsistent := !(latest <= e.until && e.until <= abandoned)
+	if isInconsistent && !math.IsInf(latest, 0) && !math.IsNaN(latest) {
+		e.until = latest
+	}
+	return e
+}
+
+// joinLog determines the seams of one log. Each series follows the densest result that shares its
+// counter, since that shows best where the attempt began.
+func joinLog(log []*joint, saved extent) {
+	slices.SortStableFunc(log, func(a, b *joint) int { return cmp.Compare(b.weight(), a.weight()) })
+	goesOn := slices.ContainsFunc(log, func(j *joint) bool { return j.complete() && j.hasNew() && !j.restarts })
+	for _, j := range log {
+		if goesOn && j.isRepeatedOnce(saved) {
+			j.Skip, j.restarts = 1, false
+			j.Keep, j.done = saved.count(j.Before), true
+		}
+	}
+	for _, lead := range log {
+		if lead.done || !lead.complete() || !lead.hasNew() {
+			continue
+		}
+		axis := []*joint{lead}
+		lead.done = true
+		for _, j := range log {
+			if !j.done && j.follows(lead, goesOn) {
+				j.done = true
+				axis = append(axis, j)
+			}
+		}
+		if lead.restarts {
+			countOn(axis, saved)
+			continue
+		}
+		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
+			axis[i].Keep = min(axis[i].Keep, axis[i].Before.beforeStep(lead.next.Step))
+		}
+	}
+	placeFinals(log)
+}
+
+func (j *joint) weight() int64 {
+	if j.Result && j.Before.Len > 0 {
+		return math.MaxUint32 + j.Before.Len
+	}
+	return j.Before.Len
+}
+
+// isRepeatedOnce reports whether the attempt has logged a value again that every start logs, such
+// as the number of parameters at step 0.
+func (j *joint) isRepeatedOnce(saved extent) bool {
+	isSingle := j.Before.Len == 1 || j.After.Len == 1
+	return j.restarts && isSingle && j.Skip == 0 && j.next.Step <= 0 && !j.epochsContinue(j.next) && saved.count(j.Before) > 0
+}
+
+// follows reports whether the steps of a series count the same thing as those of lead. goesOn is set
+// if the log has steps that continue.
+func (j *joint) follows(lead *joint, goesOn bool) bool {
+	switch {
+	case j.Before.Len == 0:
+		return lead.restarts && j.RowsAfter == lead.RowsAfter && (!goesOn || j.RowsAfter != "")
+	case j.hasNew() && j.restarts != lead.restarts, j.RowsBefore != lead.RowsBefore:
+		return false
+	}
+	behind := lead.Before.last().Step - j.Before.last().Step
+	return j.RowsBefore != "" || behind <= j.Before.gap() && -behind <= max(1, lead.Before.gap())
+}
+
+// countOn joins series whose counter the attempt has started again. The first one is their lead.
+func countOn(axis []*joint, saved extent) {
+	lead := axis[0]
+	lead.Keep = lead.saved(saved)
+	if lead.Keep == 0 {
+		for _, j := range axis {
+			j.Seam = Seam{Skip: j.Skip, Steps: renumbered(j.Pair, pairsOf(axis))}
+		}
+		return
+	}
+	kept := Curve{lead.Keep, lead.Before.At}
+	last := kept.last()
+	// end is the first abandoned step, and next is where the lead's new points belong.
+	end, next := math.Inf(1), Point{Step: last.Step + lead.stride(kept), Epoch: last.Epoch + 1}
+	if lead.Keep < lead.Before.Len {
+		next = lead.Before.At(lead.Keep)
+		end = next.Step
+	}
+	steps, epochs := next.Step-lead.next.Step, next.Epoch-lead.next.Epoch
+	if lead.RowsAfter != "" {
+		end, steps = countRows(axis, saved)
+	}
+	if math.IsNaN(epochs) || lead.epochsContinue(lead.next) {
+		epochs = 0
+	}
+	for _, j := range axis {
+		j.Keep, j.Steps, j.Epochs = j.Before.beforeStep(end), steps, epochs
+	}
+}
+
+func pairsOf(list []*joint) (pairs []*Pair) {
+	for _, j := range list {
+		pairs = append(pairs, j.Pair)
+	}
+	return pairs
+}
+
+// Abandon returns the seam of each series, for an attempt that starts over.
+func Abandon(pairs []Pair) []Seam {
+	seams := make([]Seam, len(pairs))
+	for _, log := range byLog(pairs) {
+		for i := range pairs {
+			if pairs[i].Log == log[0].Log {
+				seams[i].Steps = renumbered(&pairs[i], log)
+			}
+		}
+	}
+	return seams
+}
+
+// renumbered returns the shift that lets rows count from the beginning although they were appended
+// to abandoned ones.
+func renumbered(p *Pair, log []*Pair) float64 {
+	before, after := math.Inf(1), math.Inf(1)
+	for _, o := range log {
+		if p.RowsAfter != "" && o.RowsBefore == p.RowsAfter {
+			before = min(before, o.Before.At(0).Step)
+		}
+		if p.RowsAfter != "" && o.RowsAfter == p.RowsAfter {
+			after = min(after, o.After.At(0).Step)
+		}
+	}
+	if before < after && !math.IsInf(after, 1) {
+		return before - after
+	}
+	return 0
+}
+
+// saved returns the number of the history's points that the save covers. Epochs say that better
+// than times do, except within the epoch in which the attempt begins.
+func (j *joint) saved(e extent) int64 {
+	next := j.next
+	next.Epoch += e.skipped
+	if !j.epochsContinue(next) {
+		return e.count(j.Before)
+	}
+	whole := j.Before.count(func(p Point) bool { return p.Epoch >= next.Epoch })
+	begun := j.Before.count(func(p Point) bool { return p.Epoch > next.Epoch })
+	if inEpoch := e.count(j.Before); e.exact && inEpoch < begun {
+		return max(whole, inEpoch)
+	}
+	return whole
+}
+
+// stride returns how many steps lie between the kept points and the next one.
+func (j *joint) stride(kept Curve) float64 {
+	first, last := kept.At(0), kept.last()
+	switch n := kept.count(func(p Point) bool { return p.Epoch >= last.Epoch }); {
+	case n > 0 && n < kept.Len: // as between the last two epochs
+		return kept.At(n).Step - kept.At(n-1).Step
+	case first.Step > 0 && (n == 0 || first.Step == last.Step): // as before the first one
+		return first.Step
+	case first.Step < last.Step:
+		return kept.gap()
+	case j.After.Len > j.Skip+1:
+		return j.After.At(j.Skip+1).Step - j.next.Step
+	}
+	return 1
+}
+
+// countRows returns the first abandoned row of series that share a row counter, and the shift that
+// lets the attempt's rows follow without a gap.
+func countRows(axis []*joint, saved extent) (end, shift float64) {
+	lead := axis[0]
+	end, last, first := math.Inf(1), math.Inf(-1), math.Inf(1)
+	for _, j := range axis {
+		if j.After.Len > 0 {
+			first = min(first, j.After.At(0).Step)
+		}
+		if j.Before.Len == 0 {
+			continue
+		}
+		last, j.next.Epoch = max(last, j.Before.last().Step), lead.next.Epoch
+		// What an epoch logs after the lead's rows, such as an evaluation, belongs to those rows.
+		precedesLead := j.Before.At(0).Step <= lead.Before.At(0).Step
+		if n := j.saved(saved); precedesLead && n < j.Before.Len && j.Before.At(n).Step > lead.Before.At(lead.Keep-1).Step {
+			end = min(end, j.Before.At(n).Step)
+		}
+	}
+	end = min(end, last+1)
+	return end, end - first
+}
+
+// placeFinals handles new series that have no position in a log that has positions. If the attempt
+// has trained, they were printed while it started. Otherwise they are the final test.
+func placeFinals(log []*joint) {
+	lead := log[0]
+	if lead.Before.Len == 0 || lead.RowsBefore != "" {
+		return
+	}
+	trained := slices.ContainsFunc(log, func(j *joint) bool { return j.After.Len > 0 && j.RowsAfter == "" })
+	for _, j := range log {
+		switch {
+		case j.Before.Len > 0 || j.RowsAfter == "":
+		case trained:
+			j.Skip = j.After.Len
+		default:
+			j.Steps = lead.Before.last().Step - j.After.At(0).Step
+		}
+	}
+}

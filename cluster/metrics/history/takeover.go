@@ -1,0 +1,153 @@
+package history
+
+import (
+	"math"
+	"slices"
+)
+
+// Start is what is known about the start of an attempt, apart from its values.
+type Start struct {
+	// Saved is when the save was written that the attempt has loaded, or could have loaded.
+	Saved float64
+	// Offered is set if there was such a save, even if its time is unknown.
+	Offered bool
+	// Known is Undecided unless the hooks have seen, or the state records, what the attempt did.
+	Known Continuation
+	// Rests are those of the earlier attempts.
+	Rests []Rest
+}
+
+// Continuation is how an attempt relates to the work of earlier ones.
+type Continuation int
+
+// The values of Continuation.
+const (
+	Undecided   Continuation = iota
+	Continued                // it goes on from a save
+	StartedOver              // it trains from the beginning
+)
+
+// Decide returns whether an attempt has continued the history. It is Undecided until the attempt
+// has logged something that shows it.
+func Decide(pairs []Pair, start Start) Continuation {
+	switch {
+	case start.Known == Continued:
+		return Continued
+	case slices.ContainsFunc(pairs, goesOn): // even if the hooks have missed the load
+		return Continued
+	case start.Known == StartedOver:
+		return StartedOver
+	}
+	var logged, countsAgain bool
+	var near, far int
+	for _, log := range byLog(pairs) {
+		same := repeatsStart(log)
+		for _, p := range log {
+			if !p.complete() {
+				continue
+			}
+			if start.Offered && (same || p.Named) && p.replays(same) {
+				return Continued
+			}
+			if !p.begins() {
+				continue
+			}
+			logged = true
+			countsAgain = countsAgain || same || !math.IsNaN(p.After.last().Epoch)
+			switch share := p.resemblance(start); {
+			case same && p.Result, share < 0.5:
+				far++
+			case share >= 0.5:
+				near++
+			}
+		}
+	}
+	switch {
+	case !logged:
+		return Undecided
+	case !start.Offered, far > 0 && far >= near, near == 0 && countsAgain:
+		return StartedOver
+	}
+	return Continued
+}
+
+// goesOn reports whether the attempt begins at a later position than the history does.
+func goesOn(p Pair) bool {
+	if !p.complete() {
+		return false
+	}
+	if p.Named { // the first may be a mere mention, as in "resuming from epoch 5"
+		p.Before = p.Before.From(mentions(p.Before))
+	}
+	next := p.After.At(p.startup())
+	return p.stepsContinue(next) || p.epochsContinue(next) || p.skippedEpochs() > 0
+}
+
+func mentions(epochs Curve) int64 {
+	if epochs.Len > 1 && epochs.At(0).Step > epochs.At(1).Step {
+		return 1
+	}
+	return 0
+}
+
+// begins reports whether the attempt has logged enough of a series to show a start from the
+// beginning. A single value may just be an evaluation of the loaded model, or a constant.
+func (p *Pair) begins() bool {
+	first := p.After.At(0)
+	isPlaced := p.RowsAfter == "" || p.RowsBefore != ""
+	return isPlaced && (p.After.last().Step > first.Step || p.Result && first.Step == p.Before.At(0).Step)
+}
+
+// replays reports whether the attempt has gone through the history much faster than training did.
+// Unless the values are the same, that takes some seconds of evidence, since times are coarse.
+func (p *Pair) replays(same bool) bool {
+	last := min(p.Before.Len, p.After.Len) - 1
+	took := p.Before.At(last).Wall - p.Before.At(0).Wall
+	isFast := skipSpeedup*(p.After.At(last).Wall-p.After.At(0).Wall) < took
+	return isFast && (same || took > skipSpeedup && last >= 2)
+}
+
+// compared is the number of values by which the level of a curve is judged.
+const compared = 4
+
+// resemblance places the attempt's first results between those at the beginning of the history (0)
+// and those at the save (1). It returns NaN if these do not differ by more than their noise.
+func (p *Pair) resemblance(start Start) float64 {
+	if !p.Result {
+		return math.NaN()
+	}
+	saved := p.Before.upTo(start.Saved)
+	n := max(1, min(compared, p.After.Len, saved/2))
+	// The values that the attempt repeats are the best ones to compare with, if there are any.
+	end := min(p.Before.Len, saved+n)
+	began, _ := level(p.Before, 0, n)
+	was, _ := level(p.Before, end-n, end)
+	_, noise := level(p.Before, max(0, end-2*compared), end)
+	is, _ := level(p.After, 0, n)
+	if !(math.Abs(was-began) > 3*noise) {
+		return math.NaN()
+	}
+	return (is - began) / (was - began)
+}
+
+// level returns the mean of a range of values, and their noise around the trend.
+func level(c Curve, from, to int64) (mean, noise float64) {
+	var values []float64
+	for i := from; i < to; i++ {
+		if v := c.At(i).Value; !math.IsNaN(v) && !math.IsInf(v, 0) {
+			values = append(values, v)
+			mean += v
+		}
+	}
+	mean /= float64(len(values))
+	if len(values) < 3 {
+		return mean, 0
+	}
+	steps := float64(len(values) - 1)
+	trend := (values[len(values)-1] - values[0]) / steps
+	for i := range values[1:] {
+		off := values[i+1] - values[i] - trend
+		noise += off * off
+	}
+	return mean, math.Sqrt(noise / steps / 2)
+}

@@ -1,0 +1,322 @@
+package metrics
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// History is the training of which a Run is the latest attempt.
+type History struct {
+	Series []Series
+	// Attempts holds the numbers of the attempts that it includes, newest first.
+	Attempts []int
+	// Continuation is Undecided for a Run without a past.
+	Continuation history.Continuation
+	// Scale compares the progress of the attempt with that of its past.
+	Scale history.Scale
+	// EarlierEpochs is the number of epochs before the first one that the attempt has printed, if it
+	// counts them from the start of its process.
+	EarlierEpochs float64
+	// Printed is set if the series are from the output because the files lack the earlier attempts.
+	Printed bool
+}
+
+// junction is a history before its series are chosen and named.
+type junction struct {
+	entries      []*entry
+	continuation history.Continuation
+	pairs        []history.Pair
+	seams        []history.Seam
+}
+
+// Describe tells the Run which attempt it reads, and what is known about that attempt's start.
+func (r *Run) Describe(a Attempt, start history.Start) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sameSave := cmp.Compare(start.Saved, r.start.Saved) == 0 && start.Offered == r.start.Offered
+	if a != r.attempt || !sameSave || start.Known != r.start.Known {
+		r.attempt, r.start = a, start
+		r.version++
+	}
+}
+
+// History returns the series of the attempt together with those of its past.
+func (r *Run) History() (History, error) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	cached := r.history.Load()
+	if cached == nil || cached.version != r.version {
+		h, err := r.makeHistory()
+		if err != nil {
+			return History{}, fmt.Errorf("join the attempts: %w", err)
+		}
+		cached = &versionedHistory{h, r.version}
+		r.history.Store(cached)
+	}
+	h := cached.History
+	h.Series = slices.Clone(h.Series)
+	return h, nil
+}
+
+type versionedHistory struct {
+	History
+	version uint64
+}
+
+func (r *Run) makeHistory() (History, error) {
+	j, err := r.join()
+	if err != nil {
+		return History{}, err
+	}
+	h := History{Attempts: []int{r.attempt.Number}, Continuation: j.continuation, Printed: j.filesLackPast()}
+	if r.past != nil {
+		var took float64
+		for _, a := range r.past.Attempts {
+			took += a.Ended - a.Began
+		}
+		h.Scale = history.ScaleOf(j.pairs, time.Duration(took*float64(time.Second)))
+	}
+	for i, p := range j.pairs {
+		if p.Named {
+			h.EarlierEpochs = j.seams[i].Steps
+		}
+	}
+	h.Series = r.named(j.entries, h.Printed)
+	for i := range h.Series {
+		s := &h.Series[i]
+		for _, x := range s.spans {
+			s.File, h.Attempts = x.File, append(h.Attempts, x.Attempt)
+		}
+	}
+	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
+	h.Attempts = slices.Compact(h.Attempts)
+	return h, nil
+}
+
+// join joins the attempt's series with those of its past. The caller holds mu.
+func (r *Run) join() (junction, error) {
+	own := r.entries()
+	if r.past == nil {
+		return junction{entries: own}, nil
+	}
+	matches, logs := match(r.past.entries(), own)
+	read := curveReader{run: r, time: clock.estimate}
+	j := junction{pairs: make([]history.Pair, len(matches))}
+	for i, m := range matches {
+		e := cmp.Or(m.own, m.past)
+		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: worth(e.Key) <= 1}
+		if m.past != nil {
+			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series), m.past.rows, m.past.shift
+		}
+		if m.own != nil {
+			p.After, p.RowsAfter = read.curve(&m.own.Series), m.own.rows
+		}
+		// The epochs are unknown if the output is not read.
+		p.Named = p.Named && r.sources[outputFile] != nil
+		j.pairs[i] = p
+	}
+	start := r.start
+	for _, a := range r.past.Attempts {
+		if a.Began <= start.Saved {
+			start.Rests = a.Rests
+		}
+	}
+	j.continuation = history.Decide(j.pairs, start)
+	if j.continuation == history.Continued || j.continuation == history.Undecided && start.Offered {
+		j.seams = history.Join(j.pairs, start)
+	} else {
+		j.seams = history.Abandon(j.pairs)
+	}
+	for i, m := range matches {
+		e, err := r.joinEntry(m, j.seams[i], &read)
+		if err != nil {
+			return j, err
+		}
+		j.entries = append(j.entries, e)
+	}
+	j.entries = slices.DeleteFunc(j.entries, func(e *entry) bool { return len(e.parts) == 0 })
+	j.entries = append(j.entries, slices.DeleteFunc(own, func(e *entry) bool { return e.File != SystemFile })...)
+	slices.SortStableFunc(j.entries, func(a, b *entry) int { return compareFiles(a.File, b.File) })
+	return j, read.err
+}
+
+// joinEntry returns the entry that consists of the kept past of a series and its new points.
+func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry, error) {
+	if seam == (history.Seam{}) && m.own != nil {
+		return m.own, nil
+	}
+	first := cmp.Or(m.past, m.own) // it has given the series its name
+	e := &entry{of: first.of, latestOf: cmp.Or(m.own, m.past).latestOf, rows: first.rows, shift: first.shift, Series: Series{Key: first.Key, File: first.File}}
+	add := func(from *entry, lo, hi int64, shift history.Seam) error {
+		if from == nil || lo >= min(hi, int64(from.All.N)) {
+			return nil
+		}
+		e.Unsorted, e.erratic, e.Stepped = e.Unsorted || from.Unsorted, e.erratic || from.erratic, e.Stepped || from.Stepped
+		e.extremes = append(e.extremes, from.extremes...)
+		at := int64(0)
+		for _, x := range from.spans {
+			if n := min(hi, at+x.N) - max(lo, at); n > 0 {
+				e.spans = append(e.spans, span{x.Attempt, x.File, n})
+			}
+			at += x.N
+		}
+		return r.extendBy(&e.Series, from.parts, lo, hi, shift)
+	}
+	if err := cmp.Or(add(m.past, 0, seam.Keep, history.Seam{}), add(m.own, seam.Skip, math.MaxUint32, seam)); err != nil {
+		return nil, err
+	}
+	curve := read.curve(&e.Series)
+	for i := range min(curve.Len, headSize) {
+		e.head.see(curve.At(i).Value)
+	}
+	return e, nil
+}
+
+// filesLackPast reports whether the metrics files have only the values of the latest attempt, as a
+// table does that is written at the end, while the output has those of all.
+func (j *junction) filesLackPast() bool {
+	var printed, logged *entry
+	for _, e := range j.entries {
+		best := &logged
+		switch {
+		case e.File == SystemFile || worth(e.Key) > 1:
+			continue
+		case e.File == outputFile:
+			best = &printed
+		case e.spans[0].Attempt != e.spans[len(e.spans)-1].Attempt:
+			return false
+		}
+		if *best == nil || worth(e.Key) < worth((*best).Key) {
+			*best = e
+		}
+	}
+	if printed == nil || logged == nil || len(printed.spans) < 2 {
+		return false
+	}
+	own, n := printed.spans[len(printed.spans)-1], int64(logged.All.N)
+	return logged.spans[0].Attempt == own.Attempt && n > 1 && n >= own.N-1 && n <= own.N
+}
+
+// matched is one series in the past and in the attempt. One of them may be nil.
+type matched struct{ past, own *entry }
+
+// match finds the series of the past that the attempt's series continue. Programs often log each
+// start to a new directory, so paths need only be alike. logs maps the past's files to theirs.
+func match(past, own []*entry) (list []matched, logs map[string]string) {
+	own = slices.DeleteFunc(slices.Clone(own), func(e *entry) bool { return e.File == SystemFile })
+	partner, taken, logs := map[*entry]*entry{}, map[*entry]bool{}, map[string]string{}
+	for level, likeness := range []func(*entry) string{
+		func(e *entry) string { return e.latestOf },
+		func(e *entry) string { return withoutDigits(e.latestOf) },
+		func(e *entry) string { return logKind(e.File) },
+	} {
+		newest, used := map[[2]string]*entry{}, map[[2]string]bool{}
+		for _, e := range past {
+			id := [2]string{e.Key, likeness(e)}
+			newest[id], used[id] = e, used[id] || taken[e]
+		}
+		for _, e := range own {
+			// If one of several similar files goes on, the others are separate trainings.
+			if id := [2]string{e.Key, likeness(e)}; partner[e] == nil && newest[id] != nil && !used[id] {
+				partner[e], taken[newest[id]], used[id] = newest[id], true, true
+				if level > 0 {
+					logs[newest[id].latestOf] = e.latestOf
+				}
+			}
+		}
+	}
+	for _, e := range past {
+		if !taken[e] {
+			list = append(list, matched{past: e})
+		}
+	}
+	for _, e := range own {
+		list = append(list, matched{partner[e], e})
+	}
+	current := slices.Collect(maps.Values(logs))
+	maps.DeleteFunc(logs, func(of, _ string) bool { return slices.Contains(current, of) })
+	return list, logs
+}
+
+func withoutDigits(name string) string {
+	return strings.Join(strings.FieldsFunc(name, unicode.IsDigit), "")
+}
+
+// logKind returns what a file has in common with those that other starts of its program write.
+func logKind(file string) string {
+	switch rank, dir := wandbSource(file); {
+	case dir != "":
+		return fmt.Sprint("wandb ", rank)
+	case isEvents(file):
+		return "events"
+	}
+	return withoutDigits(path.Base(file))
+}
+
+// Peak is a point at which a series has its best value.
+type Peak struct {
+	Attempt int `json:"attempt"`
+	// At is a time by which the value was logged, or 0 if that is unknown.
+	At     float64        `json:"at,omitempty"`
+	Window history.Window `json:"window,omitzero"`
+}
+
+// maxPeaks is the number of equal best values that Peaks returns.
+const maxPeaks = 100
+
+// Peaks returns when the program had the weights with the best value of a series among all, in order.
+func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
+	i := slices.IndexFunc(all, func(s Series) bool { return s.Key == key && s.File != SystemFile })
+	if i < 0 {
+		return nil, nil
+	}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	s, read := &all[i], curveReader{run: r, time: clock.latest}
+	best, score, loss := s.All.Max, read.curve(s), read.curve(trainingLoss(all, s))
+	if goal == fsm.Min {
+		best = s.All.Min
+	}
+	attempts := []pastAttempt{{r.attempt, r.timeline.rests}}
+	if r.past != nil {
+		attempts = append(attempts, r.past.Attempts...)
+	}
+	var peaks []Peak
+	for _, x := range s.spans {
+		a := attempts[max(0, slices.IndexFunc(attempts, func(a pastAttempt) bool { return a.Number == x.Attempt }))]
+		own := history.Curve{Len: x.N, At: score.At}
+		for i := int64(0); i < x.N && len(peaks) < maxPeaks; i++ {
+			if p := own.At(i); p.Value == best {
+				peak := Peak{Attempt: x.Attempt}
+				if finite(p.Wall) {
+					peak.At, peak.Window = p.Wall, history.WindowOf(own, i, loss, a.Rests, a.Began, cmp.Or(a.Ended, math.MaxInt64))
+				}
+				peaks = append(peaks, peak)
+			}
+		}
+		score = score.From(x.N)
+	}
+	return peaks, read.err
+}
+
+// trainingLoss returns the training loss with the most values, other than score, or an empty series.
+func trainingLoss(all []Series, score *Series) *Series {
+	loss := new(Series)
+	for i := range all {
+		s := &all[i]
+		if s != score && s.All.N > loss.All.N && fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut() {
+			loss = s
+		}
+	}
+	return loss
+}

@@ -1,0 +1,222 @@
+package results
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/pick"
+	"github.com/deveronica/cvlab/ui/runaccess"
+)
+
+var programs = flag.Int("programs", 60, "number of programs that TestInterruptionsChangeNothing simulates")
+
+// runDirs serves the directories of attempts, as the archive does.
+type runDirs struct {
+	runaccess.Store
+	root string
+}
+
+func (d runDirs) of(run runs.Ref) string {
+	return filepath.Join(d.root, fmt.Sprint(run.Experiment), fmt.Sprint(run.Attempt))
+}
+
+func (d runDirs) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
+	return metrics.Dir(d.of(run)).Open(ctx, name)
+}
+
+func (d runDirs) List(_ context.Context, run runs.Ref, _ string, _ int) (page runs.Page, err error) {
+	err = fs.WalkDir(os.DirFS(d.of(run)), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		info, err := e.Info()
+		page.Files = append(page.Files, runs.File{Path: name, Size: info.Size(), Modified: info.ModTime()})
+		return err
+	})
+	return page, err
+}
+
+// machine runs simulated programs under a real state, and reads them as a node does.
+type machine struct {
+	*fixture.Replica
+	t      *testing.T
+	now    time.Time
+	dirs   runDirs
+	gate   *runaccess.Gate
+	charts *Charts
+}
+
+var simulationStart = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
+
+func newMachine(t *testing.T) *machine {
+	m := &machine{Replica: fixture.EmptyReplica(t), t: t, now: simulationStart, dirs: runDirs{root: t.TempDir()}}
+	m.commit(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
+	m.gate = runaccess.New(m.dirs, m.View, nil)
+	m.charts = &Charts{
+		Self: fixture.NodeA, Member: replicaMember{state: m.State}, Files: m.gate.Shared(), RunsDir: m.dirs.root, CacheDir: t.TempDir(), Logger: fixture.Quiet(),
+		Commit: func(_ context.Context, e fsm.Entry) (fsm.Result, error) { return m.commit(e.Command), nil },
+	}
+	return m
+}
+
+func (m *machine) commit(c fsm.Command) fsm.Result {
+	m.t.Helper()
+	r := m.ApplyEntry(fsm.Entry{By: "ana", At: m.now.UTC(), Command: c})
+	if r.Refused() {
+		m.t.Fatal(c.Kind(), r.Message)
+	}
+	return r
+}
+
+// train runs a program, which is killed after each of the numbers of lines, and returns its run.
+func (m *machine) train(p program, kills []int) *fsm.Experiment {
+	id := m.submit()
+	files, previous := map[string]simFile{}, fsm.Token{}
+	for i, left := range append(kills, 1<<30) {
+		m.now = m.now.Add(time.Minute)
+		token := m.commit(&fsm.Assign{Experiment: id, Node: fixture.NodeA}).Token
+		start := &fsm.Start{Token: token, Node: fixture.NodeA, BootID: "b"}
+		if newest := m.inherit(files); !newest.IsZero() {
+			start.Restored = &fsm.Restored{Token: previous, At: newest.UTC()}
+		}
+		m.commit(start)
+		run := &process{program: p, number: i + 1, now: m.now, files: files, left: left}
+		offered := files["last.pt"].modified
+		finished := run.run()
+		m.now, previous = run.now, token
+		m.store(m.View().Attempt(token), files)
+		if p.Hooks && run.steps > 0 && !offered.IsZero() {
+			m.commit(&fsm.Observe{Token: token, Node: fixture.NodeA, Takeover: &fsm.Takeover{Loaded: !run.loadedAt.IsZero(), At: offered.UTC()}})
+		}
+		end := &fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPreempted}
+		if finished {
+			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
+		}
+		if finished || left%2 == 0 { // otherwise its machine has died
+			end.Results = m.charts.Final(m.t.Context(), token)
+		}
+		if m.commit(end); finished {
+			break
+		}
+	}
+	return m.View().Experiment(id)
+}
+
+// inherit turns the files of an attempt into those with which the next one starts, and returns the
+// time of the newest.
+func (m *machine) inherit(files map[string]simFile) (newest time.Time) {
+	maps.DeleteFunc(files, func(name string, _ simFile) bool { return runs.Bookkeeping(name) })
+	in := runs.Inputs{Files: map[string]runs.Input{}}
+	for name, f := range files {
+		input := runs.Input{Origin: runs.FromAttempt, Size: int64(len(f.data)), Modified: f.modified}
+		if metrics.Holds(name) {
+			fixture.Must(m.t, metrics.Fingerprint(name, bytes.NewReader(f.data), &input, true))
+		}
+		if in.Files[name] = input; f.modified.After(newest) {
+			newest = f.modified
+		}
+	}
+	var manifest bytes.Buffer
+	fixture.Must(m.t, in.Write(&manifest))
+	files[runs.InputsFile] = simFile{manifest.Bytes(), m.now}
+	return newest
+}
+
+func (m *machine) store(a *fsm.Attempt, files map[string]simFile) {
+	for name, f := range files {
+		name = filepath.Join(m.dirs.of(runs.Of(a)), name)
+		fixture.Must(m.t, os.MkdirAll(filepath.Dir(name), 0o700))
+		fixture.Must(m.t, os.WriteFile(name, f.data, 0o600))
+		fixture.Must(m.t, os.Chtimes(name, f.modified, f.modified))
+	}
+}
+
+// report is what cvlab says about a run.
+type report struct {
+	Curves                map[string]string
+	Result, Step, BestHas float64
+	claims                bool // that the best checkpoint has the result
+}
+
+func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
+	q := curves.Everything(m.View().Attempt(e.Token))
+	q.Points = 1000
+	got, err := curves.Joined(m.t.Context(), m.charts, q)
+	fixture.Must(m.t, err)
+	r.Curves = map[string]string{}
+	for _, s := range got.Series {
+		if r.Curves[s.Key] = fmt.Sprint(s.Steps); withValues && s.Key != "epoch" {
+			r.Curves[s.Key] += fmt.Sprint(s.Values)
+		}
+	}
+	row := curves.Stored(e, "val_acc", fsm.Max)
+	if row == nil {
+		m.t.Fatalf("no result in %+v; curves: %v", e.Results, r.Curves)
+	}
+	r.Result, r.Step = row.Values["val_acc"], row.Step
+	picker := pick.Picker{View: m.View(), Charts: m.charts, Files: m.gate.ForUser("ana", false)}
+	name, attempt, why, err := picker.Best(m.t.Context(), e, &api.Ranking{Metric: "val_acc", Goal: "max"})
+	if err != nil {
+		m.t.Fatalf("%v; curves: %v", err, r.Curves)
+	}
+	var state saved
+	data, err := os.ReadFile(filepath.Join(m.dirs.of(runs.Ref{Experiment: e.ID, Attempt: map[bool]int{true: e.Attempts, false: attempt}[attempt == 0]}), name))
+	fixture.Must(m.t, err)
+	fixture.Must(m.t, json.Unmarshal(data, &state))
+	r.BestHas = state.Score
+	r.claims = slices.ContainsFunc(why, func(m message.Message) bool {
+		return strings.HasPrefix(m.Code(), "pick.at_") || m.Code() == "pick.of_attempt"
+	})
+	return r
+}
+
+// A program that is killed at any line, up to three times, has the curves, the result and the best
+// checkpoint of its undisturbed run. If it is not deterministic, the checkpoint has what is claimed.
+func TestInterruptionsChangeNothing(t *testing.T) {
+	for seed := range uint64(*programs) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(66, seed))
+			p, m := newProgram(random), newMachine(t)
+			var kills []int
+			for range 1 + random.IntN(3) {
+				kills = append(kills, random.IntN(p.Epochs*(p.Batches+3)*2/3))
+			}
+			defer func() {
+				if t.Failed() {
+					t.Logf("killed after %v lines: %+v", kills, p)
+				}
+			}()
+			want, got := m.report(m.train(p, nil), !p.Noisy), m.report(m.train(p, kills), !p.Noisy)
+			if want.BestHas != want.Result || got.claims && got.BestHas != got.Result {
+				t.Errorf("a best checkpoint lacks its result: %+v undisturbed, %+v interrupted", want, got)
+			}
+			if p.Noisy {
+				want = report{Curves: want.Curves, Result: got.Result, Step: got.Step, BestHas: got.BestHas}
+			}
+			if want.claims = got.claims; !cmp.Equal(want, got, cmp.AllowUnexported(report{})) {
+				t.Errorf("(-undisturbed +interrupted)\n%s", cmp.Diff(want, got, cmp.AllowUnexported(report{})))
+			}
+		})
+	}
+}

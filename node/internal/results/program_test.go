@@ -1,0 +1,325 @@
+package results
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
+)
+
+// program describes a simulated training script.
+type program struct {
+	Format string // printed, csv, jsonl, events or wandb
+	// Counter is what its steps count: epochs, global (batches), process (batches since the start
+	// of the process), epoch (batches of the epoch) or rows (it logs none).
+	Counter string
+	// Files says what a later attempt does with the log: append, new (directory) or rewrite.
+	Files string
+
+	Epochs, Base, Batches, EvalEvery, SaveEvery int
+
+	LogsEpoch, PrintsEpoch, EvaluatesFirst bool
+	SavesFirst, ForgetsBest, Numbered      bool
+	NeverLoads, Noisy, Hooks               bool
+
+	scores []float64
+}
+
+func oneOf[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
+
+func newProgram(r *rand.Rand) program {
+	chance := func(n int) bool { return r.IntN(n) == 0 }
+	p := program{
+		Format: oneOf(r, "printed", "csv", "jsonl", "events", "wandb"), Files: "new",
+		Counter: oneOf(r, "epochs", "global", "process", "epoch", "rows"),
+		Epochs:  6 + 2*r.IntN(3), Base: r.IntN(2), Batches: oneOf(r, 1, 3), EvalEvery: oneOf(r, 1, 1, 2), SaveEvery: 1 + r.IntN(3),
+		LogsEpoch: chance(2), PrintsEpoch: chance(2), SavesFirst: chance(4), ForgetsBest: chance(3), Numbered: chance(3),
+		NeverLoads: chance(8), Noisy: chance(3), Hooks: chance(2),
+	}
+	switch p.Format {
+	case "csv", "jsonl":
+		p.Files = oneOf(r, "append", "new", "rewrite")
+	case "events":
+		p.Counter = oneOf(r, "epochs", "global", "process")
+	case "wandb":
+		p.Counter = oneOf(r, "global", "process", "rows")
+	}
+	if p.Files == "rewrite" && p.Counter == "process" {
+		p.Counter = "global"
+	}
+	p.LogsEpoch = p.Counter == "epoch" || p.Counter != "rows" && p.LogsEpoch || p.Format == "wandb" && p.LogsEpoch
+	p.PrintsEpoch = p.PrintsEpoch && (p.Format != "printed" || p.Counter != "rows")
+	p.EvaluatesFirst = p.Format == "events" && p.Counter == "global" && chance(2)
+	for e := range p.Epochs { // with ties, and often a peak before the end
+		p.scores = append(p.scores, float64(min(40+10*e, 70)+r.IntN(6))/100)
+	}
+	return p
+}
+
+type simFile struct {
+	data     []byte
+	modified time.Time
+}
+
+// saved is the content of a checkpoint.
+type saved struct {
+	Done        int
+	Score, Best float64
+	Log         []byte // the metrics file, for a program that rewrites it
+}
+
+// process is one attempt of a program, in simulated time.
+type process struct {
+	program
+	number int
+	now    time.Time
+	files  map[string]simFile
+	// left is the number of lines after which it is killed.
+	left int
+
+	log      string
+	state    saved
+	loadedAt time.Time
+	steps    int
+	stepped  time.Time // the latest optimizer step
+	resting  bool
+}
+
+func (p *process) write(name string, data []byte) { p.files[name] = simFile{data, p.now} }
+
+func (p *process) add(name string, data []byte) {
+	p.write(name, slices.Concat(p.files[name].data, data))
+}
+
+func (p *process) addJSON(name string, value any) {
+	line, _ := json.Marshal(value)
+	p.add(name, append(line, '\n'))
+}
+
+func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1e3 }
+
+// line lets time pass for one line of the program, and reports whether it is still alive.
+func (p *process) line(took time.Duration) bool {
+	p.now, p.left = p.now.Add(took), p.left-1
+	return p.left >= 0
+}
+
+func (p *process) print(text string) {
+	if p.files[runs.OutputTimes].data == nil {
+		p.write(runs.OutputTimes, outlog.TimesHeader(outlog.Gap{}))
+	}
+	p.add(runs.Output, []byte(text+"\n"))
+	p.add(runs.OutputTimes, outlog.Mark{End: int64(len(p.files[runs.Output].data)), At: p.now}.Encode())
+}
+
+// record logs one value. done is the number of complete epochs, and batch counts from 1.
+func (p *process) record(name string, value float64, done, batch int) {
+	epoch := done + p.Base
+	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * p.steps, "epoch": 50 * batch}[p.Counter]
+	row := map[string]any{name: value}
+	if p.LogsEpoch || p.Counter == "epochs" && p.Format != "events" {
+		row["epoch"] = epoch
+	}
+	if p.Counter != "epochs" && p.Counter != "rows" && p.Format != "wandb" && p.Format != "events" {
+		row["step"] = step
+	}
+	switch p.Format {
+	case "printed":
+		p.printRow(row, name, batch)
+		return
+	case "events":
+		for _, tag := range slices.Sorted(maps.Keys(row)) {
+			p.add(p.log, scalarEvent(seconds(p.now), step, tag, map[bool]float64{true: value, false: float64(epoch)}[tag == name]))
+		}
+		return
+	case "wandb":
+		row["_timestamp"] = seconds(p.now)
+		call := map[string]any{"log": row, "commit": p.Counter == "rows"}
+		if p.Counter != "rows" {
+			call["step"] = step
+		}
+		p.addJSON(p.log, call)
+		return
+	case "jsonl":
+		p.addJSON(p.log, row)
+	case "csv":
+		p.addCells(row)
+	}
+	// The node sees each row, since they are seconds apart.
+	last := map[string]int{"epoch": 50 * (done*p.Batches + batch), "rows": strings.Count(string(p.files[p.log].data), "\n")}[p.Counter]
+	if p.Counter == "epoch" && p.Files == "new" {
+		last = 50 * p.steps
+	} else if p.Counter == "rows" && p.Format == "csv" {
+		last--
+	}
+	p.addJSON(runs.ClockFile, map[string]any{"file": p.log, "s": max(last, step), "t": seconds(p.now)})
+}
+
+func (p *process) printRow(row map[string]any, name string, batch int) {
+	var text string
+	if epoch, has := row["epoch"]; has {
+		text = fmt.Sprint("Epoch ", epoch, " ")
+	}
+	if step, has := row["step"]; has {
+		text += fmt.Sprint("step ", step, " ")
+	} else if text != "" && name == "train_loss" && p.Batches > 1 {
+		text += fmt.Sprintf("[%d/%d] ", batch, p.Batches)
+	}
+	p.print(fmt.Sprintf("%s%s: %.4f", text, name, row[name]))
+}
+
+func (p *process) addCells(row map[string]any) {
+	var names, cells []string
+	for _, name := range []string{"epoch", "step", "train_loss", "val_acc"} {
+		if value, has := row[name]; has {
+			names, cells = append(names, name), append(cells, fmt.Sprint(value))
+		} else if strings.Contains(name, "_") {
+			names, cells = append(names, name), append(cells, "")
+		}
+	}
+	if len(p.files[p.log].data) == 0 {
+		p.add(p.log, []byte(strings.Join(names, ",")+"\n"))
+	}
+	p.add(p.log, []byte(strings.Join(cells, ",")+"\n"))
+}
+
+// scalarEvent returns a record of a TensorBoard event file.
+func scalarEvent(wall float64, step int, tag string, v float64) []byte {
+	nested := func(to []byte, field protowire.Number, body []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(to, field, protowire.BytesType), body)
+	}
+	checked := func(to, data []byte) []byte {
+		crc := crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
+		return binary.LittleEndian.AppendUint32(append(to, data...), (crc>>15|crc<<17)+0xa282ead8)
+	}
+	value := protowire.AppendFixed32(protowire.AppendTag(nested(nil, 1, []byte(tag)), 2, protowire.Fixed32Type), math.Float32bits(float32(v)))
+	body := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), math.Float64bits(wall))
+	body = nested(protowire.AppendVarint(protowire.AppendTag(body, 2, protowire.VarintType), uint64(step)), 5, nested(nil, 1, value))
+	return checked(checked(nil, binary.LittleEndian.AppendUint64(nil, uint64(len(body)))), body)
+}
+
+// mark writes what the hooks record at a save, and at the step after it.
+func (p *process) mark(key string) {
+	files := map[string][2]float64{}
+	for _, name := range []string{p.log, runs.Output} {
+		if f, has := p.files[name]; has {
+			files[name] = [2]float64{float64(len(f.data)), seconds(f.modified)}
+		}
+	}
+	if p.resting = key == "at"; p.Hooks {
+		p.addJSON(runs.SavesFile, map[string]any{"since": seconds(p.stepped), key: seconds(p.now), "files": files})
+	}
+}
+
+func (p *process) save(name string) {
+	state := p.state
+	if p.Files == "rewrite" {
+		state.Log = p.files[p.log].data
+	}
+	data, _ := json.Marshal(state)
+	p.write(name, data)
+	p.mark("at")
+}
+
+func (p *process) saveState() {
+	if p.state.Done%p.SaveEvery == 0 {
+		p.save("last.pt")
+		if p.Numbered {
+			p.save(fmt.Sprintf("epoch_%d.pt", p.state.Done))
+		}
+	}
+}
+
+func (p *process) start() {
+	dir := "logs/" + p.now.Format("20060102_150405")
+	if p.Files != "new" {
+		dir = "logs"
+	}
+	p.log = map[string]string{
+		"csv": dir + "/metrics.csv", "jsonl": dir + "/log.jsonl", "events": fmt.Sprintf("%s/events.out.tfevents.%d.host", dir, p.now.Unix()),
+		"wandb": fmt.Sprintf("wandb/cvlab-0-%d-offline-run-%s-x%c.jsonl", p.now.Unix(), strings.TrimPrefix(dir, "logs/"), 'a'+p.number),
+	}[p.Format]
+	p.print("lr=0.1 epochs=10")
+	if f, has := p.files["last.pt"]; has && !p.NeverLoads {
+		_ = json.Unmarshal(f.data, &p.state)
+		p.loadedAt = f.modified
+		p.print("loaded last.pt")
+	}
+	if p.Files == "rewrite" {
+		if len(p.state.Log) < len(p.files[p.log].data) { // the node sees that
+			p.addJSON(runs.ClockFile, map[string]any{"file": p.log, "replaced": true})
+		}
+		p.write(p.log, p.state.Log)
+	}
+	if p.ForgetsBest {
+		p.state.Best = 0
+	}
+	if p.EvaluatesFirst {
+		p.record("val_acc", max(0.1, p.state.Score), 0, 0)
+	}
+}
+
+// run trains until the end or until it is killed, and reports whether it has finished.
+func (p *process) run() bool {
+	const instant = 20 * time.Millisecond
+	if !p.line(5 * time.Second) {
+		return false
+	}
+	p.start()
+	noise := 0.0
+	if p.Noisy {
+		noise = 0.001 * float64(p.number%3-1)
+	}
+	for done := p.state.Done; done < p.Epochs; done++ {
+		if p.PrintsEpoch && p.line(instant) {
+			p.print(fmt.Sprintf("Epoch %d/%d", done+p.Base, p.Epochs))
+		}
+		for batch := 1; batch <= p.Batches; batch++ {
+			if p.now = p.now.Add(time.Second / 10); p.resting && p.left > 0 {
+				p.mark("until")
+			}
+			if !p.line(20 * time.Second) {
+				return false
+			}
+			p.steps, p.stepped = p.steps+1, p.now.Add(-instant)
+			p.record("train_loss", math.Round(1e4*(1/float64(1+done*p.Batches+batch)+noise))/1e4, done, batch)
+		}
+		p.state.Done, p.state.Score = done+1, math.Round(1e4*(p.scores[done]+noise*float64(10*(done%3))))/1e4
+		// A value is lost for good if its program is killed between the save and the evaluation.
+		if !p.line(instant) {
+			return false
+		}
+		if p.SavesFirst && p.Files != "rewrite" {
+			p.saveState()
+		}
+		if p.state.Done%p.EvalEvery == 0 {
+			p.now = p.now.Add(3 * time.Second)
+			p.record("val_acc", p.state.Score, done, p.Batches)
+			if !p.line(instant) {
+				return false
+			}
+			if p.state.Score > p.state.Best {
+				p.state.Best = p.state.Score
+				p.save("best.pt")
+			}
+		}
+		if !p.line(instant) {
+			return false
+		}
+		if !p.SavesFirst || p.Files == "rewrite" {
+			p.saveState()
+		}
+	}
+	return true
+}

@@ -1,0 +1,230 @@
+package pick
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// Best returns a run's best checkpoint by a ranking, which may be nil, with the reasons for the
+// choice. attempt is 0 if the newest version of the file is meant.
+func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (name string, attempt int, why []message.Message, err error) {
+	attempts, files, err := c.lastTraining(ctx, e)
+	if err != nil {
+		return "", 0, nil, err
+	}
+	p, err := c.peak(ctx, e, r)
+	if err != nil {
+		return "", 0, nil, err
+	}
+	name, attempt, why = c.savedAtPeak(ctx, e, p)
+	if name == "" {
+		name, attempt, why = c.namedAtPeak(ctx, e, p)
+	}
+	if name == "" {
+		if name, why, err = c.bestByName(ctx, e, attempts, files, p); err != nil {
+			return "", 0, nil, err
+		}
+	}
+	if attempt != 0 {
+		why = append(why, message.New("pick.of_attempt", "attempt", attempt, "metric", p.metric, "value", Figure(p.value)))
+	}
+	return name, attempt, why, nil
+}
+
+// lastTraining returns the attempts since a run last started from scratch, newest first, and their
+// files.
+func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts []*fsm.Attempt, _ Listing, _ error) {
+	files := Listing{}
+	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+		if err := files.Add(ctx, c.Files, a, nil); err != nil {
+			return nil, nil, err
+		}
+		attempts = append(attempts, a)
+		if !a.StartedAt.IsZero() && a.Resumed == nil {
+			break
+		}
+	}
+	return attempts, files, nil
+}
+
+// checkpoints returns the checkpoints among a run's files, or an error if there are none.
+func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Listing) ([]checkpoint, error) {
+	var published []string
+	for _, k := range c.View.Checkpoints(e.ID) {
+		published = append(published, k.Path)
+	}
+	if all := names.checkpoints(files, published); len(all) > 0 {
+		return all, nil
+	}
+	return nil, Unusable(message.New("pick.no_checkpoints", "experiment", e.ID), message.New("api.list_earlier_files", "experiment", e.ID))
+}
+
+// bestByName picks from the files of some attempts by their names. p is nil for a run without a
+// result.
+func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*fsm.Attempt, files Listing, p *peak) (string, []message.Message, error) {
+	names := newCheckpointNames()
+	all, err := c.checkpoints(e, names, files)
+	if err != nil {
+		return "", nil, err
+	}
+	trainer, err := c.trainersBest(ctx, attempts, files, names)
+	if err != nil {
+		return "", nil, err
+	}
+	name, reason := names.pick(all, trainer, p)
+	if name == "" && c.Download && mayKeepBest(all) {
+		name, reason = all[0].path, message.New("pick.only_checkpoint")
+		c.Guesses = append(c.Guesses, message.New("pick.only_guessed"))
+	}
+	if name == "" {
+		what := message.New("pick.no_best", "experiment", e.ID)
+		if p != nil && !math.IsNaN(p.step) {
+			what = message.New("pick.no_best_at", "experiment", e.ID, "metric", p.metric, "step", count(p.step))
+		}
+		return "", nil, Unusable(what, message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
+	}
+	return name, c.reasonsByName(e, names, all, p, reason), nil
+}
+
+// reasonsByName returns the reasons for a best checkpoint that was picked by its name, and records
+// the guesses behind them.
+func (c *Picker) reasonsByName(e *fsm.Experiment, names checkpointNames, all []checkpoint, p *peak, reason message.Message) []message.Message {
+	why, isTimed := []message.Message{reason}, p != nil && len(p.times) > 0 && p.times[0].Window.Observed
+	if isTimed {
+		why = append(why, message.New("pick.saved_elsewhen", "metric", p.metric, "value", Figure(p.value)))
+	}
+	if !strings.HasPrefix(reason.Code(), "pick.at_") { // the training has marked it
+		return why
+	}
+	if !p.explicit {
+		c.GuessGoal(p.metric, e)
+	}
+	if _, _, certain := names.savedAt(all, p); !certain && reason.Code() == "pick.at_epoch" {
+		c.Guesses = append(c.Guesses, message.New("pick.epoch_guessed"))
+	}
+	return why
+}
+
+// peak returns the point at which a run's goal was best, or nil if the run has no result.
+func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*peak, error) {
+	last := c.View.Attempt(e.Token)
+	if r == nil || last == nil {
+		return nil, nil
+	}
+	q := curves.Everything(last)
+	q.Peaks = true
+	row, series, err := curves.ComputeRow(ctx, c.Charts, q, curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
+	if row == nil {
+		// The state may have the result although the files of an attempt are gone.
+		if row = curves.Stored(e, r.Metric, fsm.Goal(r.Goal)); row == nil {
+			return nil, err
+		}
+	}
+	p := peakOf(row, series)
+	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
+	return p, nil
+}
+
+// peakOf locates a result row within the run's series.
+func peakOf(row *curves.ResultRow, series []api.MetricSeries) *peak {
+	p := &peak{times: row.Peaks, metric: row.Metric, value: row.Values[row.Metric], step: row.Step, epoch: row.Epoch, firstEpoch: math.NaN(), lastEpoch: math.NaN()}
+	i := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == row.Metric })
+	if i < 0 {
+		return p
+	}
+	first, last := float64(series[i].FirstStep), float64(series[i].LastStep)
+	p.final = true
+	for _, s := range series {
+		p.final = p.final && float64(s.LastStep) <= p.step
+		if s.File == series[i].File && p.step == p.epoch { // the goal may skip epochs
+			first, last = min(first, float64(s.FirstStep)), max(last, float64(s.LastStep))
+		}
+	}
+	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })
+	switch {
+	case j >= 0 && !math.IsNaN(p.epoch):
+		p.firstEpoch, p.lastEpoch = math.Ceil(float64(series[j].Least)), float64(series[j].Most)
+	case p.step == p.epoch:
+		p.firstEpoch, p.lastEpoch = first, last
+	case math.IsNaN(p.epoch) && first <= 1 && last-first+1 == float64(series[i].Count):
+		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value, epoch).
+		p.epoch, p.firstEpoch, p.lastEpoch = p.step, first, last
+	}
+	return p
+}
+
+const (
+	// trainerHead is the number of bytes read of a trainer_state.json. Its keys are sorted, so the
+	// best checkpoint precedes the log history.
+	trainerHead = 16 << 10
+	// maxTrainers is the number of output directories whose trainer_state.json is read.
+	maxTrainers = 32
+)
+
+// trainersBest returns the best_model_checkpoint of each Hugging Face Trainer in a run.
+func (c *Picker) trainersBest(ctx context.Context, attempts []*fsm.Attempt, files Listing, names checkpointNames) ([]string, error) {
+	type state struct {
+		path string
+		step float64
+	}
+	newest := map[string]state{} // by output directory
+	for name := range files {
+		if path.Base(name) != "trainer_state.json" {
+			continue
+		}
+		dir, step := path.Dir(name), math.Inf(1)
+		if n := numberIn(names.number, path.Base(dir)); saves.IsModelDir(dir) && !math.IsNaN(n) {
+			dir, step = path.Dir(dir), n
+		}
+		if step >= newest[dir].step {
+			newest[dir] = state{name, step}
+		}
+	}
+	if len(newest) > maxTrainers {
+		return nil, nil
+	}
+	field := regexp.MustCompile(`"best_model_checkpoint"\s*:\s*("(?:[^"\\]|\\.)*")`)
+	var best []string
+	for dir, s := range newest {
+		head, err := c.head(ctx, attempts, s.path)
+		if err != nil {
+			return nil, err
+		}
+		var name string
+		if m := field.FindSubmatch(head); m != nil && json.Unmarshal(m[1], &name) == nil {
+			best = append(best, path.Join(dir, path.Base(name))) // name is a path on the run's machine
+		}
+	}
+	return best, nil
+}
+
+// head returns the beginning of a file from the first attempt that has it.
+func (c *Picker) head(ctx context.Context, attempts []*fsm.Attempt, name string) ([]byte, error) {
+	for _, a := range attempts {
+		file, err := c.Files.Open(ctx, runs.Of(a), name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		head, err := io.ReadAll(io.LimitReader(file, trainerHead))
+		return head, errors.Join(err, file.Close())
+	}
+	return nil, nil
+}

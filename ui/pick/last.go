@@ -1,0 +1,50 @@
+package pick
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Last returns the checkpoint that a run saved last, with the reason for the choice.
+func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
+	_, files, err := c.lastTraining(ctx, e)
+	if err != nil {
+		return "", nil, err
+	}
+	names := newCheckpointNames()
+	all, err := c.checkpoints(e, names, files)
+	if err != nil {
+		return "", nil, err
+	}
+	name, why := names.last(all)
+	if name == "" {
+		return "", nil, Unusable(message.New("pick.no_last", "experiment", e.ID),
+			message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
+	}
+	return name, []message.Message{why}, nil
+}
+
+// last returns the last of the checkpoints by their names and the reason for choosing it, or "" if
+// it cannot be identified.
+func (n checkpointNames) last(all []checkpoint) (string, message.Message) {
+	if len(all) == 1 {
+		return all[0].path, message.New("pick.only_checkpoint")
+	}
+	all = filter(all, func(c checkpoint) bool { return !n.best.MatchString(c.stem) })
+	if named := filter(all, func(c checkpoint) bool { return n.final.MatchString(c.stem) }); len(named) == 1 {
+		return named[0].path, message.New("pick.named_last")
+	}
+	byNumbers := func(a, b checkpoint) int {
+		return slices.Compare([]float64{a.step, a.epoch, a.number}, []float64{b.step, b.epoch, b.number})
+	}
+	all = filter(all, func(c checkpoint) bool { return !math.IsNaN(c.step) || !math.IsNaN(c.epoch) || !math.IsNaN(c.number) })
+	slices.SortFunc(all, byNumbers)
+	if i := len(all) - 1; i == 0 || i > 0 && byNumbers(all[i-1], all[i]) != 0 {
+		return all[i].path, message.New("pick.highest_number")
+	}
+	return "", message.Message{}
+}

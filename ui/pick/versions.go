@@ -1,0 +1,196 @@
+package pick
+
+import (
+	"context"
+	"math"
+	"regexp"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// This file finds the version of a checkpoint that was saved where a run's history is best. Each
+// attempt keeps its own version of a file that a later one has replaced.
+
+// version is a checkpoint as one attempt has left it.
+type version struct {
+	checkpoint
+	attempt *fsm.Attempt
+	peak    *metrics.Peak // at which it was saved
+}
+
+// savedAtPeak returns the checkpoint that was written while the program had its best weights, or ""
+// if no single one is known. attempt is 0 if the last attempt has that version.
+func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message) {
+	if p == nil {
+		return "", 0, nil
+	}
+	names, last := newCheckpointNames(), c.View.Attempt(e.Token)
+	found, trainer := c.versionsAt(ctx, e, last, p, names)
+	for i := range p.times {
+		a := c.attempt(e, p.times[i].Attempt)
+		if a != nil && a != last && (i == 0 || p.times[i-1].Attempt != a.Number) {
+			earlier, marked := c.versionsAt(ctx, e, a, p, names)
+			found, trainer = append(found, earlier...), append(trainer, marked...)
+		}
+	}
+	if found = names.preferred(found, trainer, p, last); len(found) != 1 {
+		return "", 0, nil
+	}
+	v := found[0]
+	switch {
+	case slices.Contains(trainer, v.path):
+		why = append(why, message.New("pick.trainer"))
+	case names.best.MatchString(v.stem):
+		why = append(why, message.New("pick.named_best"))
+	case !p.explicit:
+		c.GuessGoal(p.metric, e)
+	}
+	if at, _, certain := names.savedAt([]checkpoint{v.checkpoint}, p); len(why) == 0 && !v.peak.Window.Observed && (len(at) == 0 || !certain) {
+		c.Guesses = append(c.Guesses, message.New("pick.time_guessed"))
+	}
+	if v.attempt != last {
+		attempt = v.attempt.Number
+	}
+	return v.path, attempt, append(why, p.place(v.peak))
+}
+
+// place states that a file was saved at one of the steps with the best value.
+func (p *peak) place(at *metrics.Peak) message.Message {
+	switch value := Figure(p.value); {
+	case at != &p.times[0]:
+		return message.New("pick.at_equal", "metric", p.metric, "value", value)
+	case p.step == p.epoch || !math.IsNaN(p.epoch) && math.Abs(p.step-p.epoch) <= 1:
+		return message.New("pick.at_epoch", "epoch", count(p.epoch), "metric", p.metric, "value", value)
+	default:
+		return message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", value)
+	}
+}
+
+// attempt returns an attempt by its number, or nil if its files cannot be chosen.
+func (c *Picker) attempt(e *fsm.Experiment, number int) *fsm.Attempt {
+	for a := range c.View.Attempts(e.ID) {
+		if a.Number == number && !a.FilesDeleted && (a.Token == e.Token || c.View.Version() >= fsm.Version18) {
+			return a
+		}
+	}
+	return nil
+}
+
+// smallestShare is the least size of a model relative to the largest checkpoint of its run. Smaller
+// files that are saved with it hold something else, such as predictions.
+const smallestShare = 8
+
+// notModel matches the names of files that are saved beside a model, in its format.
+var notModel = regexp.MustCompile(`optim|sched|scaler|rng|pred|feat|embed|logit|output|sample|result|metric`)
+
+// versionsAt returns the checkpoints of an attempt that were written at a peak, and those that its
+// Trainers have recorded as the best. An attempt that cannot be read has none.
+func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attempt, p *peak, names checkpointNames) (found []version, trainer []string) {
+	if !slices.ContainsFunc(p.times, func(x metrics.Peak) bool { return x.Window.To > 0 }) {
+		return nil, nil
+	}
+	var models []runs.File
+	var largest int64
+	files := Listing{}
+	err := files.Add(ctx, c.Files, a, func(f runs.File) bool {
+		if _, isModel := saves.Model(f.Path); isModel {
+			largest = max(largest, f.Size)
+		}
+		if slices.ContainsFunc(p.times, func(x metrics.Peak) bool { return x.Window.Contains(metrics.Seconds(f.Modified)) }) {
+			models = append(models, f)
+		}
+		return true
+	})
+	if err != nil {
+		return nil, nil
+	}
+	for i := range p.times {
+		written := Listing{}
+		for _, f := range models {
+			stem, _ := saves.Model(f.Path)
+			isModel := !notModel.MatchString(stem) && (names.best.MatchString(stem) || f.Size >= largest/smallestShare)
+			if isModel && p.times[i].Window.Contains(metrics.Seconds(f.Modified)) {
+				written[f.Path] = files[f.Path]
+			}
+		}
+		all, _ := c.checkpoints(e, names, written) // there may be none
+		for _, k := range all {
+			found = append(found, version{k, a, &p.times[i]})
+		}
+	}
+	trainer, _ = c.trainersBest(ctx, []*fsm.Attempt{a}, files, names) // it only breaks ties
+	return found, trainer
+}
+
+// averaged matches the names of averaged weights, and of their scores.
+var averaged = regexp.MustCompile(`(?i)(?:^|[^a-z])(?:ema|swa)(?:$|[^a-z])`)
+
+// preferred narrows down versions that all have the best score to those that a user would expect.
+func (n checkpointNames) preferred(list []version, trainer []string, p *peak, last *fsm.Attempt) []version {
+	narrow := func(keep func(version) bool) {
+		if slices.ContainsFunc(list, keep) {
+			list = slices.DeleteFunc(list, func(v version) bool { return !keep(v) })
+		}
+	}
+	narrow(func(v version) bool { return averaged.MatchString(v.stem) == averaged.MatchString(p.metric) })
+	narrow(func(v version) bool { return slices.Contains(trainer, v.path) })
+	narrow(func(v version) bool { return n.best.MatchString(v.stem) })
+	for i := range p.times {
+		narrow(func(v version) bool { return v.peak == &p.times[i] })
+	}
+	narrow(func(v version) bool { return v.attempt == last })
+	all := make([]checkpoint, len(list))
+	for i, v := range list {
+		all[i] = v.checkpoint
+	}
+	named, _, _ := n.savedAt(all, p)
+	narrow(func(v version) bool { return slices.Contains(pathsOf(named), v.path) })
+	narrow(func(v version) bool { return !math.IsNaN(v.step) || !math.IsNaN(v.epoch) || !math.IsNaN(v.number) })
+	narrow(func(v version) bool { return n.final.MatchString(v.stem) })
+	return slices.CompactFunc(list, func(a, b version) bool { return a.stem == b.stem }) // copies
+}
+
+// namedAtPeak picks by name among the files that the attempt with the best value has written since
+// then, because a later attempt may have replaced them with worse ones. It is for peaks whose window
+// the hooks have not seen.
+func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message) {
+	if p == nil || len(p.times) == 0 || p.times[0].Window.Observed || e.Attempts < 2 {
+		return "", 0, nil
+	}
+	const late = 2 // seconds by which the time of a value may follow its save
+	at, names := p.times[0], newCheckpointNames()
+	a, since := c.attempt(e, at.Attempt), at.At-late
+	if at.Window.To > 0 {
+		since = min(since, at.Window.From)
+	}
+	own, written := Listing{}, map[string]runs.File{}
+	if a == nil || own.Add(ctx, c.Files, a, func(f runs.File) bool {
+		isOwn := !f.Modified.Before(a.StartedAt) && (metrics.Seconds(f.Modified) >= since || !a.Open() && at.Window.To == 0)
+		if isOwn {
+			written[f.Path] = f
+		}
+		return isOwn
+	}) != nil {
+		return "", 0, nil
+	}
+	all, _ := c.checkpoints(e, names, own)                           // there may be none
+	trainer, _ := c.trainersBest(ctx, []*fsm.Attempt{a}, own, names) // the last attempt's are read next
+	plain := filter(all, func(k checkpoint) bool { return averaged.MatchString(k.stem) == averaged.MatchString(p.metric) })
+	name, reason := names.pick(plain, trainer, p)
+	if name == "" {
+		return "", 0, nil
+	}
+	kept := Listing{}
+	_ = kept.Add(ctx, c.Files, c.View.Attempt(e.Token), func(f runs.File) bool { // or the earlier copy is used
+		return f.Modified.Equal(written[f.Path].Modified) && f.Size == written[f.Path].Size
+	})
+	if _, isKept := kept[name]; !isKept && a.Token != e.Token {
+		attempt = a.Number
+	}
+	return name, attempt, c.reasonsByName(e, names, all, p, reason)
+}
