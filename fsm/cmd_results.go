@@ -38,12 +38,15 @@ type Metric struct {
 	Unmeasured bool `json:"unmeasured,omitempty" since:"17"`
 	// Pattern is set if the values suggest that the series does not measure the model.
 	Pattern Pattern `json:"pattern,omitempty" since:"18"`
+	// Former holds the names under which earlier releases reported the same series.
+	Former []string `json:"former,omitempty" since:"19"`
 }
 
 // Limits of Results.
 const (
 	MaxMetrics    = 20
 	MaxRows       = 4
+	MaxFormer     = 4       // names of one metric
 	MaxMetricName = 100     // bytes
 	MaxSourceFile = 1 << 10 // bytes
 	MaxTail       = 4 << 10 // bytes
@@ -90,6 +93,7 @@ func (r *Results) Equal(o *Results) bool {
 		}) &&
 		slices.EqualFunc(r.Metrics, o.Metrics, func(a, b Metric) bool {
 			return a.Name == b.Name && a.Unmeasured == b.Unmeasured && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
+				slices.Equal(a.Former, b.Former) &&
 				a.Pattern == b.Pattern && (a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
 		})
 }
@@ -108,6 +112,11 @@ func (e *Experiment) begins(version int) {
 	e.Results, e.FilesDeleted = nil, nil
 }
 
+// InvalidMetricName reports whether Results cannot hold a name.
+func InvalidMetricName(name string) bool {
+	return name == "" || len(name) > MaxMetricName || !utf8.ValidString(name)
+}
+
 // malformed says what is wrong with results, "" if nothing is.
 func (r *Results) malformed() message.Message {
 	switch {
@@ -120,7 +129,8 @@ func (r *Results) malformed() message.Message {
 	}
 	seen := map[string]bool{}
 	for _, m := range r.Metrics {
-		if m.Name == "" || len(m.Name) > MaxMetricName || !utf8.ValidString(m.Name) || seen[m.Name] {
+		badFormer := len(m.Former) > MaxFormer || slices.ContainsFunc(m.Former, InvalidMetricName)
+		if InvalidMetricName(m.Name) || seen[m.Name] || badFormer {
 			return message.New("state.metric_name_invalid", "most", MaxMetricName)
 		}
 		seen[m.Name] = true

@@ -18,7 +18,8 @@ func (r *Results) Names() []string {
 	return names
 }
 
-// Find returns the metric that name refers to according to MatchMetric, or nil. r may be nil.
+// Find returns the metric that has or had a name, or else the one that MatchMetric finds, or nil.
+// r may be nil.
 func (r *Results) Find(name string) *Metric {
 	if r == nil {
 		return nil
@@ -28,12 +29,37 @@ func (r *Results) Find(name string) *Metric {
 	}
 	i := index(name)
 	if i < 0 {
+		if m := r.Renamed(name); m != nil {
+			return m
+		}
 		i = index(MatchMetric(name, r.Names()))
 	}
 	if i < 0 {
 		return nil
 	}
 	return &r.Metrics[i]
+}
+
+// Renamed returns the metric that an earlier release reported under a name, preferably in the same
+// case. It returns nil if there is none, or if a metric has that name now. r may be nil.
+func (r *Results) Renamed(name string) *Metric {
+	if r == nil {
+		return nil
+	}
+	for _, is := range []func(string) bool{
+		func(other string) bool { return other == name },
+		func(other string) bool { return strings.EqualFold(other, name) },
+	} {
+		if slices.ContainsFunc(r.Metrics, func(m Metric) bool { return is(m.Name) }) {
+			return nil
+		}
+		for i := range r.Metrics {
+			if slices.ContainsFunc(r.Metrics[i].Former, is) {
+				return &r.Metrics[i]
+			}
+		}
+	}
+	return nil
 }
 
 // Measured reports whether the metric has ever had a finite value, as far as that is known.

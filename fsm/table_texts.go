@@ -51,7 +51,12 @@ func (m texts) ofResults(r *Results) {
 	}
 	r.Metrics = slices.Clone(r.Metrics) // a decoder leaves room for more
 	for i := range r.Metrics {
-		m.share(&r.Metrics[i].Name)
+		metric := &r.Metrics[i]
+		m.share(&metric.Name)
+		metric.Former = slices.Clone(metric.Former)
+		for j := range metric.Former {
+			m.share(&metric.Former[j])
+		}
 	}
 	r.Rows = slices.Clone(r.Rows)
 	for i := range r.Rows {

@@ -77,7 +77,8 @@ import (
 //	   an attempt on a lost machine ends at the last contact, and its expiry is audited;
 //	   an experiment's datasets can be replaced, and access to them is checked at every start
 //	19 an attempt records the save from which it continued, how far it got, and while it runs, what
-//	   an interruption would do; attempts that started over are abandoned for one that got further
+//	   an interruption would do; attempts that started over are abandoned for one that got further;
+//	   a metric keeps the names that earlier releases gave it
 const (
 	Oldest    = 1
 	Version2  = 2
