@@ -27,7 +27,8 @@ type past struct {
 	Attempts []pastAttempt `json:"attempts"` // oldest first
 	Entries  []pastEntry   `json:"entries"`
 	// FromZero is set if the output counts epochs from 0, which only the first attempt shows.
-	FromZero bool `json:"from_zero,omitempty"`
+	FromZero bool         `json:"from_zero,omitempty"`
+	Former   []formerName `json:"former,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -143,7 +144,7 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &past{FromZero: r.sources[outputFile] != nil && r.sources[outputFile].FromZero}
+	p := &past{FromZero: r.sources[outputFile] != nil && r.sources[outputFile].FromZero, Former: r.formerNames()}
 	if r.past != nil && j.continuation != history.StartedOver {
 		p.Attempts, p.Partial = slices.Clone(r.past.Attempts), r.past.Partial
 		p.FromZero = p.FromZero || r.past.FromZero
@@ -162,6 +163,21 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 		p.Entries = append(p.Entries, x)
 	}
 	return p, nil
+}
+
+// formerNames returns the former names of the series in the outputs of the attempt and its past.
+func (r *Run) formerNames() (list []formerName) {
+	if r.past != nil {
+		list = slices.Clone(r.past.Former)
+	}
+	if output := r.sources[outputFile]; output != nil {
+		for _, name := range output.Former {
+			if !slices.Contains(list, name) {
+				list = append(list, name)
+			}
+		}
+	}
+	return list
 }
 
 // copyEntry copies the points of an entry to a column, and joins the clocks of its parts.

@@ -55,6 +55,7 @@ type printedReader struct {
 	words      lexicon
 	table      printedTable
 	evaluation evaluation
+	former     formerReaders
 }
 
 func newPrintedReader() *printedReader {
@@ -86,7 +87,7 @@ func (r *printedReader) Flush(sink Sink) { r.finish(sink) }
 
 // Told implements reader.
 func (r *printedReader) Told() told {
-	return told{Rows: r.norm.rows, Dropped: r.norm.keys.dropped, FromZero: r.fromZero}
+	return told{Rows: r.norm.rows, Dropped: r.norm.keys.dropped, FromZero: r.fromZero, Former: r.former.names}
 }
 
 // Patterns for the position of a line.
@@ -285,6 +286,9 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink Sink) 
 		if !n.keys.known[key] && len(n.keys.known) >= v.limit() {
 			n.keys.dropped++
 			continue
+		}
+		if !n.keys.known[key] {
+			r.former.note(l, v, key, own)
 		}
 		if own {
 			r.running[key] = true

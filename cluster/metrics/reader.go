@@ -27,6 +27,8 @@ type told struct {
 	Long int
 	// FromZero is set if an output counts epochs from 0.
 	FromZero bool
+	// Former lists the series that earlier releases named differently. It only grows.
+	Former []formerName
 }
 
 // lineReader is the common part of the readers for line-based files.

@@ -235,6 +235,9 @@ func (r *Run) store(s *source) error {
 		}
 		k.sum(points)
 	}
+	if s.File == outputFile {
+		s.Former = s.reader.Told().Former
+	}
 	s.waiting = 0
 	r.version++
 	return nil

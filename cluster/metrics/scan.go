@@ -12,6 +12,7 @@ import (
 
 // printedLine holds the named numbers in a line of output.
 type printedLine struct {
+	text     []byte // nil for a row of a table
 	values   []printedValue
 	tag      string // split that applies to the whole line, as in "[val] epoch 1 acc=0.9"
 	tagEnd   int    // offset after the tag
@@ -31,6 +32,8 @@ type printedValue struct {
 	// label says what was evaluated, as in "[Set5] PSNR: 30". It is weak if only a colon follows it.
 	label string
 	weak  bool
+	// from and to are the offsets of the text after the name, which holds the number.
+	from, to int
 }
 
 // has reports whether any value satisfies f.
@@ -67,7 +70,6 @@ var (
 type lineScanner struct {
 	printedLine
 	words lexicon
-	text  []byte
 
 	phrase   []*word // the latest words, between which there are only spaces
 	begin    int     // offset of the phrase
@@ -88,7 +90,7 @@ type lineScanner struct {
 
 // scanLine returns the named numbers in a line.
 func scanLine(text []byte, words lexicon) printedLine {
-	s := lineScanner{printedLine: printedLine{bestAt: -1}, words: words, text: text}
+	s := lineScanner{printedLine: printedLine{text: text, bestAt: -1}, words: words}
 	for at := 0; ; {
 		skip := bytes.IndexFunc(text[at:], func(r rune) bool { return unicode.IsLetter(r) || r == '_' })
 		if skip < 0 {
@@ -207,6 +209,7 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	}
 	v.value, _ = value(bytes.ReplaceAll(number, []byte(","), nil), false)
 	v.average = v.value
+	v.from, v.to = len(s.text)-len(rest), len(s.text)-len(after)
 	if m[5] != nil {
 		v.average, _ = value(m[5], false)
 		v.running = true

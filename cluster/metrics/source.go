@@ -45,6 +45,8 @@ type source struct {
 	// Replaced is set once an inherited file was seen with fewer rows than it came with. All its
 	// rows are then the attempt's, even if they turn out the same.
 	Replaced bool `json:"replaced,omitempty"`
+	// Former lists the series that earlier releases named differently.
+	Former []formerName `json:"former,omitempty"`
 
 	reader  reader
 	line    outputLine   // of the output, the one being read
