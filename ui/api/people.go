@@ -288,6 +288,8 @@ type Reindexed struct {
 	// Series are the metrics found in them; Changed how many runs have other results now than the lists had.
 	Series  int `json:"series"`
 	Changed int `json:"changed"`
+	// Renamed lists the metric names that those runs no longer have.
+	Renamed []Rename `json:"renamed,omitempty"`
 	// Missing are ended runs whose files are gone, Strangers directories of runs that the state does not know.
 	Missing   int `json:"missing"`
 	Strangers int `json:"strangers"`

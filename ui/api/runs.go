@@ -172,6 +172,8 @@ type MetricSeries struct {
 	Gaps uint64 `json:"gaps,omitempty"`
 	// Name is the run's own name for the series, if it was requested under another Key.
 	Name string `json:"name,omitempty"`
+	// Former holds the names under which earlier releases reported the series.
+	Former []string `json:"former,omitempty"`
 	// Split is train, validation or test. It is omitted if it is unknown.
 	Split fsm.Split `json:"split,omitempty"`
 	// InEpochs reports that its steps count epochs, and are fractional within an epoch.

@@ -186,7 +186,7 @@ func resultRow(r *api.Result) string {
 
 // metricNames returns only the first few metric names, since a run may report twenty.
 func metricNames(e api.Experiment) []string {
-	names := slices.Sorted(maps.Keys(e.Metrics))
+	names := slices.Sorted(maps.Keys(e.OwnMetrics()))
 	return names[:min(len(names), 6)]
 }
 

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -33,8 +32,8 @@ func Settle(list []api.MetricSeries) {
 	}
 }
 
-// resolved calls read, and finds the requested keys that the run lacks with fsm.MatchMetric. Such a
-// series keeps the requested key, so that saved views and reports find it.
+// resolved calls read, and finds the requested keys that the run lacks with Resolve. Such a series
+// keeps the requested key, so that saved views and reports find it.
 func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curves, error) {
 	got, err := read(q)
 	have := Keys(got.Series)
@@ -48,10 +47,10 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 	if err != nil {
 		return got, err
 	}
-	names, own := Keys(all.Series), map[string]string{}
+	own := map[string]string{}
 	q.Keys = nil
 	for _, key := range missing {
-		own[key] = fsm.MatchMetric(key, names)
+		own[key] = Resolve(key, all.Series)
 		if own[key] != "" {
 			q.Keys = append(q.Keys, own[key])
 		}

@@ -95,7 +95,7 @@ func ComputeRow(ctx context.Context, charts Charts, q MetricsRequest, of Goal) (
 	if got.Incomplete {
 		return nil, nil, errIncomplete
 	}
-	of.Metric = fsm.MatchMetric(of.Metric, Keys(got.Series))
+	of.Metric = Resolve(of.Metric, got.Series)
 	rows, err := ReadRows(ctx, charts, q, got.Series, []Goal{of})
 	// After a timeout, the series may be those of only some of the run's files.
 	if err = errors.Join(err, ctx.Err()); err != nil || len(rows) == 0 {

@@ -45,6 +45,16 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 			Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(splits[i]),
 		}
 	}
+	// Saved copies of the Python client look up the exact key.
+	for _, m := range e.Results.Metrics {
+		for _, name := range m.Former {
+			if _, taken := x.Metrics[name]; !taken {
+				alias := x.Metrics[m.Name]
+				alias.AliasOf = m.Name
+				x.Metrics[name] = alias
+			}
+		}
+	}
 	x.Result = Result(e, s.Ranking(e), nil)
 }
 

@@ -132,7 +132,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 		}
 		return report, nil
 	}
-	key := fsm.MatchMetric(s.Metric, curves.Keys(all))
+	key := curves.Resolve(s.Metric, all)
 	got, err := curves.Joined(ctx, w.Charts, curves.MetricsRequest{Attempt: a, Keys: []string{key}, From: math.Inf(-1), To: math.Inf(1), Points: curves.MaxPoints})
 	if err != nil || len(got.Series) == 0 {
 		return nil, err
@@ -177,7 +177,7 @@ func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progre
 			s.Metric, s.Goal = r.Metric, r.Goal
 		}
 	}
-	values := counts[fsm.MatchMetric(s.Metric, names)]
+	values := counts[curves.Resolve(s.Metric, all)]
 	if s.Stop != "" && s.FirstCheck == 0 && farEnough && values > 0 {
 		inAll := float64(values)
 		switch {

@@ -43,7 +43,7 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 	byName, direction := fsm.GuessMetric(names)
 	guesses := []curves.Goal{{Metric: guess.Metric, Goal: guess.Goal}, {Metric: byName, Goal: direction}}
 	for _, g := range slices.Concat(goals, guesses) {
-		g.Metric = fsm.MatchMetric(g.Metric, names)
+		g.Metric = curves.Resolve(g.Metric, all)
 		if g.Metric != "" {
 			keys = append(keys, g.Metric)
 			if (g.Goal == fsm.Min || g.Goal == fsm.Max) && !slices.Contains(own, g) {
@@ -164,13 +164,14 @@ func perBatch(s *api.MetricSeries, all []api.MetricSeries) bool {
 func metricOf(s *api.MetricSeries, all []api.MetricSeries, version int) fsm.Metric {
 	if s.Diverged == nil {
 		m := fsm.Metric{Name: s.Key, Last: fsm.Real(s.Last), Min: fsm.Real(s.Least), Max: fsm.Real(s.Most)}
+		m.Former = storable(s.Former, version)
 		if version >= fsm.Version18 {
 			m.Pattern = patternOf(s, all)
 		}
 		return m
 	}
 	nan := fsm.Real(math.NaN())
-	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan}
+	m := fsm.Metric{Name: s.Key, Last: nan, Min: nan, Max: nan, Former: storable(s.Former, version)}
 	if version >= fsm.Version3 {
 		m.Diverged = (*float64)(s.Diverged)
 	}

@@ -25,8 +25,11 @@ export function stepOf({ step, epoch }: Result): number | null {
   return inEpochs ? null : step;
 }
 
+/** Returns the names of a run's metrics, without those that earlier releases gave them. */
+export const metricNames = (e: Pick<Experiment, "metrics">): string[] => Object.keys(e.metrics).filter((name) => !e.metrics[name]!.alias_of);
+
 /** The run's goal metric or, if it has none, any metric that is not a counter. */
-export const mainMetric = (e: Experiment): string | undefined => e.result?.ranking.metric ?? Object.keys(e.metrics).find((n) => !/^(epoch|step|lr)$/.test(n));
+export const mainMetric = (e: Experiment): string | undefined => e.result?.ranking.metric ?? metricNames(e).find((n) => !/^(epoch|step|lr)$/.test(n));
 
 /** Headline is the one value that a list shows for a run: its best, or else a last value. */
 export function Headline({ of: e, metric }: { of: Experiment; metric: string }) {

@@ -83,6 +83,7 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 		Run: presenter.Detail(x.e), Script: presenter.Spec(x.e).Script, Parts: []api.ExportedPart{},
 	}
 	record.Run.Checkpoints = []api.Checkpoint{} // their paths are not masked, and the files follow
+	record.Run.Metrics = record.Run.OwnMetrics()
 	if x.e.Results != nil {
 		record.Results = new(*x.e.Results)
 		record.Results.Tail = record.Run.Tail

@@ -30,12 +30,14 @@ func (s *Metrics) Reindex(w http.ResponseWriter, r *http.Request) error {
 		return nil // the reader is gone
 	}
 	out := api.ReindexAnswer{Nodes: []api.Reindexed{}}
+	visible := s.View(r)
 	var mu sync.Mutex
 	var g sync.WaitGroup
 	for id, name := range makers(s.Cluster.State().View()) {
 		g.Go(func() {
 			got, err := s.Charts.Reindex(r.Context(), id)
 			got.Node, got.Name = id, name
+			got.Renamed = slices.DeleteFunc(got.Renamed, func(x api.Rename) bool { return visible.HidesProject(x.Project) })
 			if err != nil {
 				why := message.New("api.reindex_no_answer")
 				if got.Away {

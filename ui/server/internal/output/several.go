@@ -69,12 +69,8 @@ func (s *Metrics) listAndDraw(ctx context.Context, m *api.Metrics, q curves.Metr
 	if err := s.draw(ctx, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
 		return err
 	}
-	keys := make([]string, len(m.Series))
-	for i := range m.Series {
-		keys[i] = m.Series[i].Key
-	}
-	q.Keys = []string{fsm.MatchMetric(q.Keys[0], keys)}
-	at := slices.Index(keys, q.Keys[0])
+	q.Keys = []string{curves.Resolve(q.Keys[0], m.Series)}
+	at := slices.Index(curves.Keys(m.Series), q.Keys[0])
 	if at < 0 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -14,8 +15,11 @@ import (
 const maxNearest = 5
 
 // goalWarnings returns a warning if a project's goal is set but none of its runs has that metric.
-func goalWarnings(p *api.Project) []api.Problem {
-	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments || fsm.MatchMetric(p.Metric, p.Metrics) != "" {
+func goalWarnings(p *api.Project, runs []*fsm.Experiment) []api.Problem {
+	if p.Metric == "" || p.Rereading > 0 || p.Counts[fsm.Pending] == p.Experiments {
+		return nil
+	}
+	if fsm.MatchMetric(analysis.CurrentName(runs, p.Metric), p.Metrics) != "" {
 		return nil
 	}
 	hint := message.New("rules.add_rule", "metric", p.Metric)

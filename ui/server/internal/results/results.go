@@ -77,7 +77,7 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		out.Runs[i].Result = present.Result(e, ranking, rows[e.ID])
 	}
 	resolve := r.URL.Query()["resolve"]
-	describeMetrics(&out, resolve[:min(len(resolve), maxResolved)])
+	describeMetrics(&out, shown, resolve[:min(len(resolve), maxResolved)])
 	if r.URL.Query().Get("points") != "" {
 		out.Curves = s.Metrics.FirstCurves(r.Context(), presenter, shown, cmp.Or(out.Ranking, &api.Ranking{}).Metric, points)
 	}
@@ -152,7 +152,7 @@ func resultOf(presenter *present.Presenter, e *fsm.Experiment, t analysis.Trial,
 	x := presenter.Experiment(e)
 	return api.ResultRow{
 		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(t.Outcome), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
-		Settings: settings, Metrics: x.Metrics, Setup: t.Setup, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
+		Settings: settings, Metrics: x.OwnMetrics(), Setup: t.Setup, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
 		Interrupted: t.Interrupted,
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
@@ -81,7 +82,7 @@ func requestedRanking(query url.Values, usual *api.Ranking) (*api.Ranking, error
 const maxResolved = 500
 
 // describeMetrics fills in a table's Goals, and its Resolved for the given names.
-func describeMetrics(t *api.ResultTable, resolve []string) {
+func describeMetrics(t *api.ResultTable, runs []*fsm.Experiment, resolve []string) {
 	t.Goals, t.Resolved = map[string]string{}, map[string]string{}
 	for i := range t.Runs {
 		for name := range t.Runs[i].Metrics {
@@ -93,12 +94,12 @@ func describeMetrics(t *api.ResultTable, resolve []string) {
 	names := slices.Collect(maps.Keys(t.Goals))
 	maps.DeleteFunc(t.Goals, func(_, goal string) bool { return goal == "" })
 	if t.Ranking != nil {
-		if name := fsm.MatchMetric(t.Ranking.Metric, names); name != "" {
+		if name := fsm.MatchMetric(analysis.CurrentName(runs, t.Ranking.Metric), names); name != "" {
 			t.Goals[name] = t.Ranking.Goal
 		}
 	}
 	for _, asked := range resolve {
-		if name := fsm.MatchMetric(asked, names); name != "" {
+		if name := fsm.MatchMetric(analysis.CurrentName(runs, asked), names); name != "" {
 			t.Resolved[asked] = name
 		}
 	}

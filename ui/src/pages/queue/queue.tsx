@@ -16,6 +16,7 @@ import { sweepPage } from "../../live/sweeps";
 import type { Status } from "../../parts/badge";
 import { Empty } from "../../parts/empty";
 import { MenuButton } from "../../parts/menu";
+import { metricNames } from "../../parts/result";
 import { countsOf } from "../../parts/sweep";
 import { Skeleton } from "../../parts/skeleton";
 import { Table, type Key } from "../../parts/table";
@@ -115,7 +116,7 @@ export default function Queue() {
   const failures = useMemo(() => found.filter(fresh).length, [found, fresh]);
   const picked = useMemo(() => listed.filter((e) => selected.value.has(e.id)), [listed, selected.value]);
   const swept = useMemo(() => new Set(found.slice(0, 500).flatMap((e) => Object.keys(e.params))), [found]);
-  const extra = useMemo(() => [...new Set(found.slice(0, 500).flatMap((e) => [...Object.keys(e.params), ...Object.keys(e.metrics)]))].sort().slice(0, 30), [found]);
+  const extra = useMemo(() => [...new Set(found.slice(0, 500).flatMap((e) => [...Object.keys(e.params), ...metricNames(e)]))].sort().slice(0, 30), [found]);
 
   const sweepOf = (id: number): Known => ({ id, all: sweeps.get(id) ?? [] });
   const unfold = (r: Row, on = !unfolded.includes(r.e.sweep!)) => {

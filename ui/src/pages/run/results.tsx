@@ -4,7 +4,7 @@ import { rt } from "../../i18n/results";
 import { latest, number, value } from "../../lib/format";
 import { useRead } from "../../live/read";
 import { GoalCaveats } from "../../parts/goal";
-import { Fallback, Flag, stepOf } from "../../parts/result";
+import { Fallback, Flag, metricNames, stepOf } from "../../parts/result";
 import { chosenValues, ValuesSelect } from "../../parts/values";
 import { byImportance, mainCharts } from "./order";
 
@@ -38,7 +38,7 @@ function valueIn(r: Result, name: string): string {
 
 /** MainValues shows the most important metrics in the page's head. */
 export function MainValues({ run, goal }: { run: Detail; goal: string }) {
-  const names = mainCharts(Object.keys(run.metrics), goal).flat().slice(0, 4);
+  const names = mainCharts(metricNames(run), goal).flat().slice(0, 4);
   if (names.length === 0) return null;
   const row = rowOf(run);
   const values = chosenValues(!!row);
@@ -68,7 +68,7 @@ function Named({ name, text }: { name: string; text: string }) {
 
 /** Results is the table of all metrics: at the best step, at the end, and their extremes. */
 export function Results({ run, goal }: { run: Detail; goal: string }) {
-  const names = byImportance(Object.keys(run.metrics), goal);
+  const names = byImportance(metricNames(run), goal);
   if (names.length === 0) return null;
   const row = rowOf(run);
   const heads = [...(row ? [t("result.values.result")] : []), t("last"), t("run.min"), t("run.max")];

@@ -3,7 +3,6 @@ package queue
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -146,7 +145,7 @@ func figure(sort string) (column string, of func(api.Experiment) string) {
 			kind = string(fsm.GuessGoal(key))
 		}
 		return column, func(e api.Experiment) string {
-			v, is := e.Metrics[fsm.MatchMetric(key, slices.Collect(maps.Keys(e.Metrics)))]
+			v, is := e.Metric(key)
 			switch {
 			case !is:
 				return ""

@@ -18,7 +18,7 @@ func printResultRow(ios *term.IO, e api.Experiment) error {
 		return nil
 	}
 	r := e.Result
-	names := slices.AppendSeq(slices.Collect(maps.Keys(e.Metrics)), maps.Keys(r.Values))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(e.OwnMetrics())), maps.Keys(r.Values))
 	slices.Sort(names)
 	fmt.Fprintln(ios.Stdout)
 	t := term.NewTable(ios.Stdout, "METRIC", "SPLIT", "AT BEST STEP", "LAST")
@@ -36,7 +36,7 @@ func printResultRow(ios *term.IO, e api.Experiment) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if r.Partial && len(e.Metrics) > 1 {
+	if r.Partial && len(e.OwnMetrics()) > 1 {
 		ios.Hint("The other values at the best step are unknown, because the run's files could not be read.")
 	}
 	return nil

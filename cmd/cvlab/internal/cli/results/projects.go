@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -201,7 +200,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	var tied []uint64
 	for _, e := range page.Experiments {
 		value := "-"
-		if v, known := e.Metrics[fsm.MatchMetric(by.Metric, slices.Collect(maps.Keys(e.Metrics)))]; known {
+		if v, known := e.Metric(by.Metric); known {
 			reached := map[string]api.Number{"min": v.Min, "max": v.Max}[by.Goal]
 			value = display.Number(reached)
 			if x.Top != nil && float64(reached) == x.Top.Value {
@@ -260,11 +259,26 @@ func filesOfProject(x api.Project) string {
 
 func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
 	t := term.NewTable(ios.Stdout, "NODE", "RUNS", "SERIES", "CHANGED", "MISSING FILES", "UNKNOWN RUNS", "ERROR").Reword()
+	var renamed []api.Rename
 	for _, n := range found.Nodes {
 		if n.Away {
 			n.Error = cmp.Or(n.Error, "offline; its runs were read from copies")
 		}
 		t.Row(n.Name, fmt.Sprint(n.Runs), fmt.Sprint(n.Series), fmt.Sprint(n.Changed), fmt.Sprint(n.Missing), fmt.Sprint(n.Strangers), cmp.Or(n.Error, "-"))
+		for _, r := range n.Renamed {
+			renamed = api.AddRename(renamed, r)
+		}
 	}
-	return t.Flush()
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	for _, r := range renamed {
+		change := fmt.Sprintf("%s → %s", r.From, r.To)
+		if r.To == "" {
+			change = r.From + " is no longer read"
+		}
+		line := fmt.Sprintf("%s (%s in project %s)", change, term.Count(r.Runs, "run"), r.Project)
+		fmt.Fprintln(display.Aside(ios), term.Plain(line))
+	}
+	return nil
 }
