@@ -26,7 +26,9 @@ run = lab.submit(["sh", "-c", "echo hello; printf 'step,loss\\n1,0.5\\n2,0.25\\n
 assert run.status == "completed" and run.ended, run
 assert run.logs() == "hello\n", run.logs()
 assert run.metrics("loss").values == [0.5, 0.25] and list(run.metrics()) == ["loss"], run.metrics()
-assert run.value("loss", "max") == 0.5 and math.isnan(run.value("acc")), run.data["metrics"]
+with warnings.catch_warnings(record=True) as warned:
+    assert run.value("loss", "max") == 0.5 and math.isnan(run.value("acc")), run.data["metrics"]
+assert "it has loss" in str(warned[-1].message), warned
 assert run.download("best.pt", "weights").read_text() == "weights" and "best.pt" in [f.path for f in run.files()]
 assert run.tag("a", "b").untag("a").note("한글").tags == ["b"] and run.data["notes"] == "한글"
 

@@ -133,6 +133,7 @@ class Run:
     ended = property(lambda self: self.status in ENDED, doc="Whether the run has reached a final status.")
     stalled = property(lambda self: bool((self.data.get("progress") or {}).get("stall")), doc="Whether the run has stopped making progress.")
     _path = property(lambda self: f"/api/queue/{self.id}")
+    _names = property(lambda self: [name for name, v in self.data["metrics"].items() if "alias_of" not in v])
 
     @property
     def paused(self) -> bool:
@@ -247,8 +248,21 @@ class Run:
         return self
 
     def value(self, metric: str, which: str = "last") -> float:
-        """Returns the last, min or max value of a metric, or nan if there is none."""
-        return _number(self.data["metrics"].get(metric, {}).get(which))
+        """Returns the last, min or max value of a metric, or nan if there is none.
+
+        It accepts the same names as metrics(), and warns if the run has only other metrics.
+        """
+        listed = self.data["metrics"]
+        if metric in listed or not listed:
+            return _number(listed.get(metric, {}).get(which))
+        try:  # the record lists only the main metrics
+            series = self.lab.request("GET", self._path + "/metrics", {"points": 0, "key": metric})["series"]
+        except (Refused, ConnectionError):
+            series = []
+        if not series:
+            warnings.warn(f"found no metric {metric!r} in run {self.id}; it has {', '.join(self._names)}", stacklevel=2)
+            return float("nan")
+        return _number({"last": series[0]["last"], "min": series[0]["least"], "max": series[0]["most"]}.get(which))
 
     @overload
     def metrics(self, name: str, points: int = ...) -> Curve: ...
@@ -393,7 +407,7 @@ class Sweep(Sequence[Run]):
         if values not in ("last", "result", "best") or values == "last" and (metric or goal):
             raise ValueError('values is "last", "result" or "best"; metric and goal need one of the latter two')
         if values == "last":
-            return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r.data["metrics"]}} for r in self.runs]
+            return [{"id": r.id, "status": r.status, **r.params, **{name: r.value(name) for name in r._names}} for r in self.runs]
         ranked, params, rows = self._ranked(metric, goal), {r.id: r.params for r in self.refresh()}, []
         for row in sorted(ranked["runs"], key=lambda row: row["id"]):
             result, goals = _result(row["result"]), ranked["goals"] or {}
