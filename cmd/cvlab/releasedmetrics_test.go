@@ -2,7 +2,10 @@ package main
 
 import (
 	"encoding/csv"
+	"encoding/json"
 	"maps"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -46,7 +50,58 @@ func TestReleasedMetricNamesStay(t *testing.T) {
 			l.waitStatus(m, ids[input], fsm.Completed)
 			m.wantMetricNames(input, ids[input], released[input])
 		}
+		t.Run("former names", func(t *testing.T) { m.wantFormerNames(t, ids) })
 	})
+}
+
+// formerNames asks for names that release 636ba69a or e41a3922 read. Its argument maps inputs to runs.
+const formerNames = `
+import json, sys
+import cvlab_client as saved, current
+
+ids = json.loads(sys.argv[1])
+for input, values in {
+    "average": {"PSNR": 22.5},
+    "segmentation": {"validation/IoU": 0.5, "validation/accuracy": 0.875},
+    "adversarial": {"loss": 0.625, "loss.1": 1.25},
+    "several-words": {"loss": 0.5, "loss.1": 0.25, "acc": 0.9},
+    "depth": {"rmse": 4.5},
+}.items():
+    id = ids["printed-" + input]
+    for lab in saved.Lab(), current.Lab():
+        run = lab.run(id)
+        listed, = lab.runs(project=run.project)
+        for name, last in values.items():
+            assert run.value(name) == listed.value(name) == run.metrics(name).values[-1] == last, (name, run.data)
+            assert name not in run.metrics(), name
+
+run = current.Lab().run(ids["tensorboard-beside-a-table"])
+assert run.value("train/metrics/mAP50(B)", "max") == 0.25, run.data
+`
+
+// wantFormerNames checks names of still earlier releases, with the Python client of 636ba69a.
+func (m *machine) wantFormerNames(t *testing.T, ids map[string]uint64) {
+	l := m.lab
+	const project = "printed-adversarial"
+	shown := m.must("project", "set", project, "--metric", "loss.1", "--goal", "min", "--json")
+	if p := decodeJSON[api.Project](t, []byte(shown)); len(p.Warnings) > 0 || p.Top == nil || p.Top.Value != 1.25 {
+		t.Errorf("with a former name as its goal, the project is %s", shown)
+	}
+	m.expect(t, 0, say("table --project "+project+" --metric loss.1"), "G_loss")
+	if shown := m.must("show", word(ids[project])); strings.Contains(shown, "loss.1") {
+		t.Errorf("show lists a former name:\n%s", shown)
+	}
+
+	releaseOf(t, "17").extract(t, "client", l.dir)
+	l.must(os.WriteFile(filepath.Join(l.dir, "current.py"), []byte(m.must("example", "client")), 0o644))
+	runs, err := json.Marshal(ids)
+	l.must(err)
+	python := exec.CommandContext(t.Context(), needs.Python(t, "json"), "-c", formerNames, string(runs))
+	python.Dir = l.dir
+	python.Env = append(processes.Environment(), "CVLAB_SERVER_URL=http://"+m.HTTP, "CVLAB_TOKEN="+l.tokenOf("ana"), "HOME="+l.dir)
+	if out, err := python.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
 }
 
 func (m *machine) wantMetricNames(input string, id uint64, want metricNames) {
