@@ -2,9 +2,7 @@ package metrics
 
 import (
 	"bufio"
-	"encoding/binary"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -66,15 +65,7 @@ func bigFiles() map[string]func(w *bufio.Writer, scale float64) {
 		},
 		"events.out.tfevents.1.host": func(w *bufio.Writer, scale float64) { // 100 MB of scalars
 			for i := range int(2e6 * scale) {
-				value := append([]byte{0x0a, 10}, "train/loss"...)
-				value = binary.LittleEndian.AppendUint32(append(value, 0x15), math.Float32bits(float32(i%100)))
-				body := binary.LittleEndian.AppendUint64([]byte{0x09}, math.Float64bits(1.7e9+float64(i)))
-				body = binary.AppendUvarint(append(body, 0x10), uint64(i))
-				body = append(append(body, 0x2a, byte(len(value)+2), 0x0a, byte(len(value))), value...)
-				head := binary.LittleEndian.AppendUint64(nil, uint64(len(body)))
-				head = binary.LittleEndian.AppendUint32(head, maskedCRC(head))
-				_, _ = w.Write(append(head, body...))
-				_, _ = w.Write(binary.LittleEndian.AppendUint32(nil, maskedCRC(body)))
+				_, _ = w.Write(eventtest.File(eventtest.Event(1.7e9+float64(i), int64(i), eventtest.Scalar{Tag: "train/loss", Value: float64(i % 100)})))
 			}
 		},
 		outputFile: func(w *bufio.Writer, scale float64) { // 100 MB of progress bars

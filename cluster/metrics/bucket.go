@@ -3,6 +3,8 @@ package metrics
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // Bucket is what stands on one spot of a chart: some points of a series that follow each other. No peak is lost in it.
@@ -28,9 +30,9 @@ func (b *Bucket) Mean() float64 {
 	return b.Sum / float64(b.Finite)
 }
 
-func bucketOf(p Point) Bucket {
+func bucketOf(p formats.Point) Bucket {
 	b := Bucket{From: p.Step, To: p.Step, Wall: p.Wall, Min: math.NaN(), MinStep: p.Step, Max: math.NaN(), MaxStep: p.Step, Last: p.Value, N: 1}
-	if finite(p.Value) {
+	if formats.Finite(p.Value) {
 		b.Min, b.Max, b.Sum, b.Finite = p.Value, p.Value, p.Value, 1
 	}
 	return b
@@ -69,10 +71,12 @@ func putFloats(to []byte, list ...float64) []byte {
 	return to
 }
 
-func putPoint(to []byte, p Point) []byte { return putFloats(to, p.Step, p.Wall, p.Value, p.Epoch) }
+func putPoint(to []byte, p formats.Point) []byte {
+	return putFloats(to, p.Step, p.Wall, p.Value, p.Epoch)
+}
 
-func getPoint(b []byte) Point {
-	return Point{Step: getFloat(b), Wall: getFloat(b[8:]), Value: getFloat(b[16:]), Epoch: getFloat(b[24:])}
+func getPoint(b []byte) formats.Point {
+	return formats.Point{Step: getFloat(b), Wall: getFloat(b[8:]), Value: getFloat(b[16:]), Epoch: getFloat(b[24:])}
 }
 
 func getFloat(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }
@@ -89,59 +93,4 @@ func getBucket(b []byte) Bucket {
 		Max: getFloat(b[40:]), MaxStep: getFloat(b[48:]), Last: getFloat(b[56:]), Sum: getFloat(b[64:]),
 		Finite: uint32(counts >> 32), N: uint32(counts),
 	}
-}
-
-// Point is one value of one series.
-type Point struct {
-	// Step is the run's own count: epochs or batches, whatever the file says.
-	Step float64
-	// Epoch is the epoch in which the value was measured, as the file counts it. It is NaN if unknown.
-	Epoch float64
-	// Wall is in seconds since 1970 UTC, NaN where the file tells no time.
-	Wall float64
-	// Value may be NaN or an infinity: that a training has diverged is worth knowing.
-	Value float64
-
-	// counter names what Step counts if that is not the training, but rows or calls.
-	counter string
-	line    outputLine // set while the output is read; columns do not store it
-}
-
-func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
-
-// Sink takes what a Reader has read. A key is a series' name within its file.
-type Sink func(key string, p Point)
-
-// noTime marks a file that tells no time.
-func noTime() float64 { return math.NaN() }
-
-// Limits of what one file may make.
-const (
-	// MaxKeys is how many series one file may have; a config dumped into a metrics file by mistake has more.
-	MaxKeys = 1000
-	// MaxKey is the length of a series' name in bytes.
-	MaxKey = 256
-	// maxLine is the length of a line in bytes. A longer one is skipped whole.
-	maxLine = 1 << 20
-)
-
-// keySet lets in the first MaxKeys keys.
-type keySet struct {
-	known   map[string]bool
-	dropped int
-}
-
-func (k *keySet) allows(key string) bool {
-	if k.known[key] {
-		return true
-	}
-	if key == "" || len(key) > MaxKey || len(k.known) >= MaxKeys {
-		k.dropped++
-		return false
-	}
-	if k.known == nil {
-		k.known = map[string]bool{}
-	}
-	k.known[key] = true
-	return true
 }

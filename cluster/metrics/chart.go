@@ -7,6 +7,8 @@ import (
 	"io"
 	"math"
 	"os"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // ErrNoSeries is returned by Chart for a key that the run does not have.
@@ -62,19 +64,19 @@ func (r *Run) Draw(s Series, w Window) ([]Bucket, error) {
 }
 
 // Between visits the points of a series whose position, a step or an epoch, is from low to high.
-func (r *Run) Between(s *Series, position func(Point) float64, low, high float64, visit func(Point)) error {
+func (r *Run) Between(s *Series, position func(formats.Point) float64, low, high float64, visit func(formats.Point)) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, p := range s.parts {
 		c, err := r.column(p)
 		from, to := p.skip, p.n
 		if err == nil && !s.Unsorted && !s.erratic {
-			if from, err = c.search(func(p Point) bool { return position(p) >= low }); err == nil {
-				to, err = c.search(func(p Point) bool { return position(p) > high })
+			if from, err = c.search(func(p formats.Point) bool { return position(p) >= low }); err == nil {
+				to, err = c.search(func(p formats.Point) bool { return position(p) > high })
 			}
 		}
 		if err == nil {
-			err = c.scan(from, to, func(p Point) {
+			err = c.scan(from, to, func(p formats.Point) {
 				if at := position(p); at >= low && at <= high {
 					visit(p)
 				}
@@ -183,7 +185,7 @@ func (c *column) smooth(buckets []Bucket, weight float64) error {
 				return fmt.Errorf("smooth series: %w", err)
 			}
 			for i := 16; i < len(data); i += pointSize {
-				if v := getFloat(data[i:]); finite(v) {
+				if v := getFloat(data[i:]); formats.Finite(v) {
 					sum, total = sum*weight+v, total*weight+1
 				}
 			}

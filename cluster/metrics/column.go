@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sort"
 	"strconv"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // column is one series on disk: a file of points, and above it files in which each record stands for fan records of the file
@@ -53,7 +55,7 @@ func width(level int) int64 {
 }
 
 // append writes points and the levels above them. After an error the files may be longer than n says; trim mends that.
-func (c *column) append(points []Point) error {
+func (c *column) append(points []formats.Point) error {
 	data := make([]byte, 0, len(points)*pointSize)
 	for _, p := range points {
 		data = putPoint(data, p)
@@ -137,7 +139,7 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 	return nil
 }
 
-func (c *column) point(record []byte) Point {
+func (c *column) point(record []byte) formats.Point {
 	p := getPoint(record)
 	p.Step, p.Epoch = p.Step+c.steps, p.Epoch+c.epochs
 	return p
@@ -161,17 +163,17 @@ func (c *column) load(s *scratch, level int, offset, size int64) error {
 }
 
 // search returns the index of the first point that has reached a place, as sort.Search does.
-func (c *column) search(reached func(Point) bool) (int64, error) {
+func (c *column) search(reached func(formats.Point) bool) (int64, error) {
 	var err error
 	i := sort.Search(int(c.n-c.skip), func(i int) (is bool) {
-		err = errors.Join(err, c.scan(c.skip+int64(i), c.skip+int64(i+1), func(p Point) { is = reached(p) }))
+		err = errors.Join(err, c.scan(c.skip+int64(i), c.skip+int64(i+1), func(p formats.Point) { is = reached(p) }))
 		return is
 	})
 	return c.skip + int64(i), err
 }
 
 // scan visits the points from (included) to (not included).
-func (c *column) scan(from, to int64, visit func(Point)) error {
+func (c *column) scan(from, to int64, visit func(formats.Point)) error {
 	var s scratch
 	for ; from < to; from += scanPiece {
 		if err := c.load(&s, 0, from*pointSize, min(to-from, scanPiece)*pointSize); err != nil {

@@ -9,16 +9,18 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // walk makes a random walk with a few peaks that stand out by far.
-func walk(n int, seed uint64) []Point {
+func walk(n int, seed uint64) []formats.Point {
 	rnd := rand.New(rand.NewPCG(seed, 1))
-	points := make([]Point, n)
+	points := make([]formats.Point, n)
 	v := 0.0
 	for i := range points {
 		v += rnd.NormFloat64()
-		points[i] = Point{Step: float64(i + 1), Wall: 1e9 + float64(i), Value: v}
+		points[i] = formats.Point{Step: float64(i + 1), Wall: 1e9 + float64(i), Value: v}
 		if rnd.IntN(1000) == 0 {
 			points[i].Value += 1e6 * rnd.Float64()
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -92,7 +94,7 @@ func TestGoalOfPrintedOutput(t *testing.T) {
 		{"a summary after batches", "Epoch: [0][1/2] Acc 0.9\n * Acc 0.5\n", "summary/Acc"},
 	} {
 		series := map[string]bool{}
-		newPrintedReader().Feed([]byte(c.text), func(key string, _ Point) { series[key] = true })
+		printed.NewReader(nil, false, nil).Feed([]byte(c.text), func(key string, _ formats.Point) { series[key] = true })
 		if got, _ := fsm.GuessMetric(slices.Collect(maps.Keys(series))); got != c.want {
 			t.Errorf("%s: the goal is %q, want %q", c.name, got, c.want)
 		}
@@ -114,9 +116,9 @@ func TestTextTableWithoutAStep(t *testing.T) {
 
 // A full bar before the first epoch counted something else, such as the dataset's files.
 func TestProgressAfterADataBar(t *testing.T) {
-	var tracker Tracker
+	var tracker printed.Tracker
 	tracker.Read([]byte("100%|####| 50/50 [00:01<00:00, 50it/s]\nEpoch 1/2:  50%|##  | 4/8 [00:01<00:01]"), false, 0)
-	if got, _ := tracker.Now(); got != (Progress{Epoch: 1, Epochs: 2, Fraction: 0.25}) {
+	if got, _ := tracker.Now(); got != (printed.Progress{Epoch: 1, Epochs: 2, Fraction: 0.25}) {
 		t.Errorf("progress is %+v", got)
 	}
 }
@@ -128,6 +130,6 @@ func BenchmarkPrinted(b *testing.B) {
 		"Validation: loss 0.5 mean IoU 0.25\n"))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
-		newPrintedReader().Feed(text, func(string, Point) {})
+		printed.NewReader(nil, false, nil).Feed(text, func(string, formats.Point) {})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -50,16 +51,16 @@ func (d Dir) Find(context.Context) (found []runs.File, err error) {
 			return fs.SkipAll
 		}
 		if e.IsDir() {
-			if name != top && !mlflow.InMetrics(name+"/") && (skipped(e.Name()) || ownedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
+			if name != top && !mlflow.InMetrics(name+"/") && (formats.Skipped(e.Name()) || formats.OwnedByWandb(name) || strings.Count(name, "/") >= maxDirs) {
 				return fs.SkipDir
 			}
-			if name != top && e.Name() == checkpointDir {
+			if name != top && e.Name() == formats.CheckpointDir {
 				tops = append(tops, name)
 				return fs.SkipDir
 			}
 			return nil
 		}
-		if e.Type().IsRegular() && Holds(name) {
+		if e.Type().IsRegular() && formats.Holds(name) {
 			if info, err := e.Info(); err == nil {
 				found = append(found, runs.File{Path: name, Size: info.Size(), Modified: info.ModTime()})
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -25,7 +26,7 @@ func TestShippedTablesAreNoMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	files, err := Dir(dir).Find(t.Context())
-	if got, _ := mostLikely(files); !slices.Equal(got, []string{"code/out/metrics.csv"}) || err != nil {
+	if got, _ := formats.MostLikely(files); !slices.Equal(got, []string{"code/out/metrics.csv"}) || err != nil {
 		t.Errorf("found %q, %v", got, err)
 	}
 }

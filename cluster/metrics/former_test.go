@@ -3,6 +3,9 @@ package metrics
 import (
 	"maps"
 	"testing"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 )
 
 func TestFormerNames(t *testing.T) {
@@ -22,8 +25,8 @@ func TestFormerNames(t *testing.T) {
 		"Epoch 1 top acc: 0.5\nEpoch 2 acc: 0.25":   {},
 		"epoch 1 train: acc=0.9 | val: acc=0.8":     {},
 	} {
-		r, points := newPrintedReader(), map[string]bool{}
-		r.Feed([]byte(text+"\n"), func(key string, _ Point) { points[key] = true })
+		r, points := printed.NewReader(nil, false, nil), map[string]bool{}
+		r.Feed([]byte(text+"\n"), func(key string, _ formats.Point) { points[key] = true })
 		var series []Series
 		for key := range points {
 			series = append(series, Series{Key: key, File: outputFile})

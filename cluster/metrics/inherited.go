@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -96,15 +97,11 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 	return err
 }
 
-// trainerState is the file in which Hugging Face's Trainer saves all that it has logged, including
-// what it logged before it resumed.
-const trainerState = "trainer_state.json"
-
 // covers reports whether e is a Trainer's whole history of a metric of which o, written by another
 // logger, has only the part since the Trainer resumed, or also the steps that it then repeated.
 func (e *entry) covers(o *entry) bool {
 	// The Trainer's closing train_loss is not its loss.
-	if path.Base(e.File) != trainerState || e.Key == "train_loss" != strings.HasSuffix(o.Key, "train_loss") {
+	if path.Base(e.File) != formats.TrainerState || e.Key == "train_loss" != strings.HasSuffix(o.Key, "train_loss") {
 		return false
 	}
 	return e.All.From < o.All.From || e.All.From == o.All.From && len(e.head) > 0 && len(o.head) > 0 && e.head[0] == o.head[0]

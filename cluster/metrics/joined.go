@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -114,7 +115,7 @@ func (r *Run) join() (junction, error) {
 	j := junction{pairs: make([]history.Pair, len(matches))}
 	for i, m := range matches {
 		e := cmp.Or(m.own, m.past)
-		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: worth(e.Key) <= 1}
+		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
 		if m.past != nil {
 			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series), m.past.rows, m.past.shift
 		}
@@ -185,25 +186,25 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 // filesLackPast reports whether the metrics files have only the values of the latest attempt, as a
 // table does that is written at the end, while the output has those of all.
 func (j *junction) filesLackPast() bool {
-	var printed, logged *entry
+	var fromOutput, logged *entry
 	for _, e := range j.entries {
 		best := &logged
 		switch {
-		case e.File == SystemFile || worth(e.Key) > 1:
+		case e.File == SystemFile || formats.Worth(e.Key) > 1:
 			continue
 		case e.File == outputFile:
-			best = &printed
+			best = &fromOutput
 		case e.spans[0].Attempt != e.spans[len(e.spans)-1].Attempt:
 			return false
 		}
-		if *best == nil || worth(e.Key) < worth((*best).Key) {
+		if *best == nil || formats.Worth(e.Key) < formats.Worth((*best).Key) {
 			*best = e
 		}
 	}
-	if printed == nil || logged == nil || len(printed.spans) < 2 {
+	if fromOutput == nil || logged == nil || len(fromOutput.spans) < 2 {
 		return false
 	}
-	own, n := printed.spans[len(printed.spans)-1], int64(logged.All.N)
+	own, n := fromOutput.spans[len(fromOutput.spans)-1], int64(logged.All.N)
 	return logged.spans[0].Attempt == own.Attempt && n > 1 && n >= own.N-1 && n <= own.N
 }
 
@@ -254,10 +255,10 @@ func withoutDigits(name string) string {
 
 // logKind returns what a file has in common with those that other starts of its program write.
 func logKind(file string) string {
-	switch rank, dir := wandbSource(file); {
+	switch rank, dir := formats.WandbSource(file); {
 	case dir != "":
 		return fmt.Sprint("wandb ", rank)
-	case isEvents(file):
+	case formats.IsEvents(file):
 		return "events"
 	}
 	return withoutDigits(path.Base(file))
@@ -298,7 +299,7 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 		for i := int64(0); i < x.N && len(peaks) < maxPeaks; i++ {
 			if p := own.At(i); p.Value == best {
 				peak := Peak{Attempt: x.Attempt}
-				if finite(p.Wall) {
+				if formats.Finite(p.Wall) {
 					peak.At, peak.Window = p.Wall, history.WindowOf(own, i, loss, a.Rests, a.Began, cmp.Or(a.Ended, math.MaxInt64))
 				}
 				peaks = append(peaks, peak)

@@ -8,17 +8,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // Data beyond a limit is dropped, and the user is notified.
 func TestWhatIsLeftOutIsSaid(t *testing.T) {
 	names, row := []string{"step"}, []string{"1"}
-	for i := range MaxKeys + 1 {
+	for i := range formats.MaxKeys + 1 {
 		names, row = append(names, fmt.Sprint("loss", i)), append(row, "0.5")
 	}
 	wide := strings.Join(names, ",") + "\n" + strings.Join(row, ",") + "\n"
 	many := map[string]string{}
-	for i := range MaxFiles + 2 {
+	for i := range formats.MaxFiles + 2 {
 		many[fmt.Sprintf("metrics%d.csv", i)] = fmt.Sprintf("step,loss%d\n1,%d\n", i, i)
 	}
 	for name, tt := range map[string]struct {
@@ -26,12 +28,12 @@ func TestWhatIsLeftOutIsSaid(t *testing.T) {
 		series int
 		code   string
 	}{
-		"series": {map[string]string{"a.csv": wide}, MaxKeys, "metrics.too_many_series"},
-		"lines":  {map[string]string{"a.jsonl": `{"step": 1, "loss": 1}` + "\n" + `{"step": 2, "loss": 2, "text": "` + strings.Repeat("x", maxLine) + "\"}\n"}, 1, "metrics.long_lines"},
+		"series": {map[string]string{"a.csv": wide}, formats.MaxKeys, "metrics.too_many_series"},
+		"lines":  {map[string]string{"a.jsonl": `{"step": 1, "loss": 1}` + "\n" + `{"step": 2, "loss": 2, "text": "` + strings.Repeat("x", formats.MaxLine) + "\"}\n"}, 1, "metrics.long_lines"},
 		"one value": {
-			map[string]string{"history.json": "{\n\"loss\": [\n" + strings.Repeat("0.12345678901234567890123456789012345678901234567890,\n", maxDocument/50) + "0\n]}\n"}, 0, "metrics.long_document",
+			map[string]string{"history.json": "{\n\"loss\": [\n" + strings.Repeat("0.12345678901234567890123456789012345678901234567890,\n", 32<<20/50) + "0\n]}\n"}, 0, "metrics.long_document",
 		},
-		"files":      {many, MaxFiles, "metrics.too_many_files"},
+		"files":      {many, formats.MaxFiles, "metrics.too_many_files"},
 		"all's well": {map[string]string{"a.csv": "step,loss\n1,2\n"}, 1, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

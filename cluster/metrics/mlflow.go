@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -33,7 +34,7 @@ const (
 // of the store in which nothing is left to read.
 type storeReader struct {
 	mlflow.Reader
-	keys keySet
+	keys formats.KeySet
 }
 
 // lookAtStores reads what is new in the MLflow stores among files.
@@ -93,9 +94,9 @@ func (r *Run) lookAtStore(ctx context.Context, deadline time.Time, store *mlflow
 	notes := r.storeNotes(ctx, s)
 	switch {
 	case complete && late:
-		notes = append(notes, Note{Text: message.New("mlflow.too_slow", "file", s.File, "seconds", int(finalStoreTime.Seconds()))})
+		notes = append(notes, formats.Note{Text: message.New("mlflow.too_slow", "file", s.File, "seconds", int(finalStoreTime.Seconds()))})
 	case complete && damaged:
-		notes = append(notes, Note{Text: message.New("mlflow.damaged", "file", s.File, "reason", message.Clip(damage.Err.Error(), 100))})
+		notes = append(notes, formats.Note{Text: message.New("mlflow.damaged", "file", s.File, "reason", message.Clip(damage.Err.Error(), 100))})
 	}
 	r.mu.Lock()
 	s.Notes, s.Complete, s.rest = notes, complete, now.Add(min(10*time.Since(began), 10*liveStoreTime))
@@ -140,13 +141,13 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 	}
 	defer setEpochs()
 	err = s.mlflow.Read(ctx, r.files.Open, store, complete, func(v mlflow.Value) error {
-		if !s.mlflow.keys.allows(v.Name) {
+		if !s.mlflow.keys.Allows(v.Name) {
 			return nil
 		}
-		p := Point{Step: v.Step, Epoch: math.NaN(), Wall: float64(v.Time.UnixMilli()) / 1000, Value: tidy(v.Value)}
+		p := formats.Point{Step: v.Step, Epoch: math.NaN(), Wall: float64(v.Time.UnixMilli()) / 1000, Value: formats.Tidy(v.Value)}
 		if v.Counted {
-			counted[v.Name], p.counter = true, v.Name
-		} else if v.Name == "epoch" && finite(p.Value) && len(epochs) < maxStoreEpochs {
+			counted[v.Name], p.Counter = true, v.Name
+		} else if v.Name == "epoch" && formats.Finite(p.Value) && len(epochs) < maxStoreEpochs {
 			epochs[p.Step] = p.Value
 		}
 		s.pending[v.Name] = append(s.pending[v.Name], p)
@@ -162,14 +163,14 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 }
 
 // storeNotes explains which values of a store are not shown.
-func (r *Run) storeNotes(ctx context.Context, s *source) []Note {
-	notes := s.leftOut(told{Dropped: s.mlflow.keys.dropped + s.mlflow.Dropped})
+func (r *Run) storeNotes(ctx context.Context, s *source) []formats.Note {
+	notes := s.leftOut(formats.Findings{Dropped: s.mlflow.keys.Dropped + s.mlflow.Dropped})
 	if bad := s.mlflow.BadLine; bad.Line > 0 {
-		notes = append(notes, Note{Line: bad.Line, Text: message.New("mlflow.bad_line", "file", bad.File, "line", bad.Line)})
+		notes = append(notes, formats.Note{Line: bad.Line, Text: message.New("mlflow.bad_line", "file", bad.File, "line", bad.Line)})
 	}
 	// The values of earlier attempts are not lost: those attempts show them.
 	if s.mlflow.Skipped > 0 && !r.inheritedStore(ctx, s.File) {
-		notes = append(notes, Note{Text: message.New("mlflow.earlier", "file", s.File, "values", s.mlflow.Skipped)})
+		notes = append(notes, formats.Note{Text: message.New("mlflow.earlier", "file", s.File, "values", s.mlflow.Skipped)})
 	}
 	return notes
 }

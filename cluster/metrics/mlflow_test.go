@@ -12,6 +12,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/internal/mlflow"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -234,10 +235,10 @@ func TestMLflowFileStoreHasManyFilesAndColumns(t *testing.T) {
 	m.want(false, "acc: 0=0.5 3=0.6", "mlflow.bad_line")
 	m.append(id, "metrics/acc", "5 4\n")
 	m.want(false, "acc: 0=0.5 3=0.6 4=0.75", "mlflow.bad_line")
-	for i := range 2 * MaxFiles {
+	for i := range 2 * formats.MaxFiles {
 		m.log(id, fmt.Sprint("iou/class", i), 1, float64(i))
 	}
-	if m.read(true); len(m.run.Series()) != 2*MaxFiles+1 {
+	if m.read(true); len(m.run.Series()) != 2*formats.MaxFiles+1 {
 		t.Errorf("%d series", len(m.run.Series()))
 	}
 }

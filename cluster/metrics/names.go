@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // Series is the summary of one series of a run, for listings.
@@ -64,8 +66,8 @@ func (r *Run) Series() []Series {
 }
 
 // named chooses among the entries, as shown does, and gives them their final names.
-func (r *Run) named(all []*entry, printed bool) []Series {
-	all = r.shown(all, printed)
+func (r *Run) named(all []*entry, fromOutput bool) []Series {
+	all = r.shown(all, fromOutput)
 	byName, byMetric := map[string][]*entry{}, map[string][]*entry{}
 	var kept []*entry
 	for _, e := range all {
@@ -79,7 +81,7 @@ func (r *Run) named(all []*entry, printed bool) []Series {
 			if o := byMetric[metric][i]; path.Base(o.File) == path.Base(e.File) && e.All.N > o.All.N {
 				e.Key = o.Key
 				*o = *e
-			} else if path.Base(o.File) == trainerState && e.All.From == o.All.From && e.All.To > o.All.To {
+			} else if path.Base(o.File) == formats.TrainerState && e.All.From == o.All.From && e.All.To > o.All.To {
 				// The Trainer saves its state only with a checkpoint.
 				e.Key, e.File, e.of = o.Key, o.File, o.of
 				*o = *e
@@ -87,7 +89,7 @@ func (r *Run) named(all []*entry, printed bool) []Series {
 			continue
 		}
 		// A table keeps its names if the event files beside it have other values, such as one per batch.
-		if isEvents(e.File) && slices.ContainsFunc(byName[e.Key], func(o *entry) bool { return path.Dir(o.File) == e.of && o.File != ownFile }) {
+		if formats.IsEvents(e.File) && slices.ContainsFunc(byName[e.Key], func(o *entry) bool { return path.Dir(o.File) == e.of && o.File != ownFile }) {
 			e.Key = "events/" + e.Key
 		}
 		byMetric[metric] = append(byMetric[metric], e)
@@ -120,17 +122,17 @@ func (r *Run) entries() []*entry {
 			continue
 		}
 		files = append(files, s)
-		if isEvents(s.File) {
+		if formats.IsEvents(s.File) {
 			dir := path.Dir(s.File)
-			events[dir] = events[dir] || slices.ContainsFunc(s.Keys, func(k key) bool { return splitIn(k.Name) != "" && !strings.HasSuffix(k.Name, "_vs_iterations") })
+			events[dir] = events[dir] || slices.ContainsFunc(s.Keys, func(k key) bool { return formats.SplitIn(k.Name) != "" && !strings.HasSuffix(k.Name, "_vs_iterations") })
 		}
 	}
 	slices.SortFunc(files, func(a, b *source) int { return compareFiles(a.File, b.File) })
 	var all []*entry
 	known := map[[2]string]*entry{}
 	for _, s := range files {
-		of, prefix := wandbRunOf(s.File), ""
-		if isEvents(s.File) {
+		of, prefix := formats.WandbRunOf(s.File), ""
+		if formats.IsEvents(s.File) {
 			of = path.Dir(s.File)
 			prefix = eventPrefix(of, events)
 		}
@@ -167,9 +169,9 @@ func compareFiles(a, b string) int {
 		switch {
 		case file == ownFile:
 			return -1
-		case isWandb(file): // last, because W&B's own step only counts calls
+		case formats.IsWandb(file): // last, because W&B's own step only counts calls
 			return math.MaxInt
-		case isEvents(file): // after a table beside it, which has the epochs
+		case formats.IsEvents(file): // after a table beside it, which has the epochs
 			return 2*strings.Count(file, "/") + 1
 		}
 		return 2 * strings.Count(file, "/")
@@ -184,8 +186,6 @@ const SystemFile = "system.jsonl"
 // ownFile is the file to which the logging library for training scripts writes metrics.
 const ownFile = "metrics.jsonl"
 
-func isEvents(file string) bool { return strings.Contains(file, ".tfevents.") }
-
 // eventPrefix returns the name prefix for a directory of event files: its path relative to an
 // ancestor with event files, as created by torch's add_scalars, or its dataset split, as with
 // Keras. A directory is not a split if its tags name their own: Ultralytics writes to "train".
@@ -199,10 +199,10 @@ func eventPrefix(dir string, events map[string]bool) string {
 			break
 		}
 	}
-	split := splitWord(path.Base(dir))
+	split := formats.SplitWord(path.Base(dir))
 	labeled := split != "" && !events[dir]
 	for other := range events { // a sibling for another split removes all doubt
-		labeled = labeled || split != "" && other != dir && path.Dir(other) == path.Dir(dir) && splitWord(path.Base(other)) != ""
+		labeled = labeled || split != "" && other != dir && path.Dir(other) == path.Dir(dir) && formats.SplitWord(path.Base(other)) != ""
 	}
 	if labeled {
 		return path.Base(dir) + "/"
@@ -246,7 +246,7 @@ func distinguish(list []*entry) {
 	words := make([][]string, len(list))
 	for i, e := range list {
 		of := e.of
-		if !isEvents(e.File) {
+		if !formats.IsEvents(e.File) {
 			of = strings.TrimSuffix(of, path.Ext(of))
 		}
 		words[i] = slices.DeleteFunc(strings.Split(of, "/"), passing)
@@ -263,7 +263,7 @@ func distinguish(list []*entry) {
 			}
 		}
 		// Next to train2, train is the name of a run rather than a split.
-		if splitWord(prefix) == "" || !slices.ContainsFunc(slices.Concat(words...), func(w string) bool { return w != prefix && strings.TrimRight(w, "-0123456789") == prefix }) {
+		if formats.SplitWord(prefix) == "" || !slices.ContainsFunc(slices.Concat(words...), func(w string) bool { return w != prefix && strings.TrimRight(w, "-0123456789") == prefix }) {
 			e.Key = prefix + "/" + e.Key
 		}
 	}
@@ -283,9 +283,9 @@ func (h *head) see(v float64) {
 // same reports whether two series are the same metric written twice. One may lag behind the other.
 func (e *entry) same(o *entry) bool {
 	n := min(len(e.head), len(o.head))
-	rounded := isEvents(e.File) != isEvents(o.File) // Ultralytics' table has five digits or decimals
+	rounded := formats.IsEvents(e.File) != formats.IsEvents(o.File) // Ultralytics' table has five digits or decimals
 	equal := func(a, b float32) bool {
-		return a == b || a != a && b != b || rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && finite(float64(a))
+		return a == b || a != a && b != b || rounded && math.Abs(float64(a-b)) <= max(6e-6, 6e-5*math.Abs(float64(a))) && formats.Finite(float64(a))
 	}
 	if n == 0 || e.All.N == o.All.N && !equal(float32(e.All.Last), float32(o.All.Last)) {
 		return false
@@ -312,4 +312,35 @@ func (h *head) UnmarshalText(text []byte) error {
 		*h = append(*h, math.Float32frombits(binary.LittleEndian.Uint32(b)))
 	}
 	return nil
+}
+
+// distinguishWandb renames the W&B series among those that share a name, and returns the others.
+// The first run of the lowest rank keeps the name, so that a goal finds it, unless another log has
+// the name.
+func distinguishWandb(list []*entry) (others []*entry) {
+	if len(list) < 2 {
+		return list
+	}
+	others = slices.DeleteFunc(slices.Clone(list), func(e *entry) bool { return formats.IsWandb(e.File) })
+	runs, lowest := map[int]int{}, -1
+	for _, e := range list { // sorted by rank and time
+		rank, dir := formats.WandbSource(e.File)
+		if dir == "" {
+			continue
+		}
+		if lowest < 0 {
+			lowest = rank
+		}
+		runs[rank]++
+		if runs[rank] > 1 {
+			e.Key = fmt.Sprintf("run%d/%s", runs[rank], e.Key)
+		}
+		if rank != lowest {
+			e.Key = fmt.Sprintf("rank%d/%s", rank, e.Key)
+		}
+		if len(others) > 0 {
+			e.Key = "wandb/" + e.Key
+		}
+	}
+	return others
 }

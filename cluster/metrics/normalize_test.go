@@ -9,14 +9,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 )
 
 // placed lists the series that a reader produces, with each point as step=value or
 // step@epoch=value.
-func placed(r reader, text string, piece int) string {
+func placed(r formats.Reader, text string, piece int) string {
 	series := map[string]string{}
-	sink := func(key string, p Point) {
+	sink := func(key string, p formats.Point) {
 		if series[key] += fmt.Sprintf(" %.4g", p.Step); !math.IsNaN(p.Epoch) {
 			series[key] += fmt.Sprintf("@%v", p.Epoch)
 		}
@@ -34,12 +37,35 @@ func placed(r reader, text string, piece int) string {
 	return strings.Join(lines, "\n")
 }
 
+func pointsOf(r formats.Reader, data []byte, piece int) []string {
+	var got []string
+	sink := func(key string, p formats.Point) {
+		line := fmt.Sprintf("%s %v %v", key, p.Step, p.Value)
+		if !math.IsNaN(p.Wall) {
+			line += fmt.Sprintf(" at %.3f", p.Wall)
+		}
+		got = append(got, line)
+	}
+	for chunk := range slices.Chunk(data, piece) {
+		r.Feed(chunk, sink)
+	}
+	r.Flush(sink)
+	return got
+}
+
+func readerOf(file string) formats.Reader {
+	if file == outputFile {
+		return printed.NewReader(nil, false, nil)
+	}
+	return formats.NewReader(file)
+}
+
 // checkPlaced checks the points of a file, and that the names which release e41a3922 showed for it
 // still resolve.
 func checkPlaced(t *testing.T, file, text, want string, renamed map[string]string) {
 	t.Helper()
 	for _, piece := range []int{5, len(text)} {
-		if diff := cmp.Diff(strings.TrimSpace(want), placed(newSource(file).reader, text, piece)); diff != "" {
+		if diff := cmp.Diff(strings.TrimSpace(want), placed(readerOf(file), text, piece)); diff != "" {
 			t.Fatalf("in pieces of %d (-want +got)\n%s", piece, diff)
 		}
 	}
@@ -224,20 +250,20 @@ func scalarEvents(t *testing.T, lines ...string) string {
 	var bodies [][]byte
 	for _, line := range lines {
 		var step int64
-		var s scalarOf
-		if _, err := fmt.Sscan(line, &step, &s.tag, &s.value); err != nil {
+		var s eventtest.Scalar
+		if _, err := fmt.Sscan(line, &step, &s.Tag, &s.Value); err != nil {
 			t.Fatal(err)
 		}
-		bodies = append(bodies, event(1.8e9, step, []scalarOf{s}))
+		bodies = append(bodies, eventtest.Event(1.8e9, step, s))
 	}
-	return string(eventFile(bodies...))
+	return string(eventtest.File(bodies...))
 }
 
 func TestEpochsOfEvents(t *testing.T) {
 	for _, tag := range []string{"epoch", "train/epoch"} {
 		file := scalarEvents(t, "9 val_acc 0.5", "9 "+tag+" 0", "15 weight_decay 0.25", "19 "+tag+" 1", "19 val_acc 0.75")
 		want := tag + ": 9@0=0 19@1=1\nval_acc: 9@0=0.5 19@1=0.75\nweight_decay: 15=0.25"
-		if got := placed(new(eventReader), file, len(file)); got != want {
+		if got := placed(formats.NewReader("events.out.tfevents.1"), file, len(file)); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
@@ -300,10 +326,10 @@ func FuzzPrinted(f *testing.F) {
 	f.Add("Class  Box(P  mAP50): 9%\n all 1 0.5\n| epoch | loss |\n| 1 | 2 |\nx: AP,AP50,AR\nx: 1,2,3\n", 3)
 	f.Add("Task: segm\n(AP) @[ IoU=0.5 | area=all | maxDets=1 ] = 0.5\nTest: [1/4] EPE 1 (2)\nAUC at step 1: 0.5", 3)
 	f.Fuzz(func(t *testing.T, text string, piece int) {
-		if piece < 1 || len(text) > maxRest {
+		if piece < 1 || len(text) > 8<<10 {
 			return
 		}
-		if diff := cmp.Diff(placed(newPrintedReader(), text, len(text)+1), placed(newPrintedReader(), text, piece)); diff != "" {
+		if diff := cmp.Diff(placed(printed.NewReader(nil, false, nil), text, len(text)+1), placed(printed.NewReader(nil, false, nil), text, piece)); diff != "" {
 			t.Fatalf("in pieces of %d\n%s", piece, diff)
 		}
 	})

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -12,7 +14,7 @@ func TestExtremesKnowTheirLines(t *testing.T) {
 	const best = "epoch 2 val_acc=0.9"
 	// The best line straddles two pieces, and is redrawn by a progress bar.
 	head := "starting\r\n\nepoch 1 val_acc=0.5\n"
-	filler := strings.Repeat("-\n", (piece-len(head))/2-4)
+	filler := strings.Repeat("-\n", (formats.PieceSize-len(head))/2-4)
 	output := head + filler + "loading\r\x1b[32m" + best + "\x1b[0m\r\nepoch 3 val_acc=0.9\nepoch 4 val_acc=0.1"
 	p := newPlace(t)
 	p.write(runs.Output, output)
@@ -25,7 +27,7 @@ func TestExtremesKnowTheirLines(t *testing.T) {
 		text string
 	}{0.9: {before + 1, best}, 0.1: {before + 3, "epoch 4 val_acc=0.1"}} {
 		at := p.run.SourceOf(&s, 0, value)
-		if text := LastLine([]byte(output[:at.End])); at.Line != want.line || text != want.text {
+		if text := printed.LastLine([]byte(output[:at.End])); at.Line != want.line || text != want.text {
 			t.Errorf("%v is in line %d, %q; want %v", value, at.Line, text, want)
 		}
 	}
@@ -35,7 +37,7 @@ func TestExtremesKnowTheirLines(t *testing.T) {
 	if s.Stepped {
 		t.Error("its steps are not known to be epochs")
 	}
-	if text := LastLine([]byte(strings.Repeat("한", maxLineText))); len(text) > maxLineText+len("...") {
+	if text := printed.LastLine([]byte(strings.Repeat("한", 500))); len(text) > 500+len("...") {
 		t.Errorf("a line of %d bytes", len(text))
 	}
 }

@@ -3,6 +3,7 @@ package metrics
 import (
 	"math"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 )
 
@@ -73,7 +74,7 @@ func (r *Run) supersede(s *Series, step float64) {
 		if err != nil {
 			return // drawing the series reports the error
 		}
-		n, err := c.search(func(p Point) bool { return p.Step >= step })
+		n, err := c.search(func(p formats.Point) bool { return p.Step >= step })
 		if kept += n; err != nil || n < p.n {
 			break
 		}
@@ -160,7 +161,7 @@ func (cr *curveReader) read(p part, from int64) []history.Point {
 	list := make([]history.Point, 0, min(curveBlock, p.len()-from))
 	c, err := cr.run.column(p)
 	if err == nil {
-		err = c.scan(p.skip+from, p.skip+from+int64(cap(list)), func(x Point) {
+		err = c.scan(p.skip+from, p.skip+from+int64(cap(list)), func(x formats.Point) {
 			if math.IsNaN(x.Wall) {
 				x.Wall = cr.time(p.clock, x.Step-p.steps)
 			}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 )
 
@@ -27,8 +28,8 @@ type past struct {
 	Attempts []pastAttempt `json:"attempts"` // oldest first
 	Entries  []pastEntry   `json:"entries"`
 	// FromZero is set if the output counts epochs from 0, which only the first attempt shows.
-	FromZero bool         `json:"from_zero,omitempty"`
-	Former   []formerName `json:"former,omitempty"`
+	FromZero bool                 `json:"from_zero,omitempty"`
+	Former   []formats.FormerName `json:"former,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -165,28 +166,13 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 	return p, nil
 }
 
-// formerNames returns the former names of the series in the outputs of the attempt and its past.
-func (r *Run) formerNames() (list []formerName) {
-	if r.past != nil {
-		list = slices.Clone(r.past.Former)
-	}
-	if output := r.sources[outputFile]; output != nil {
-		for _, name := range output.Former {
-			if !slices.Contains(list, name) {
-				list = append(list, name)
-			}
-		}
-	}
-	return list
-}
-
 // copyEntry copies the points of an entry to a column, and joins the clocks of its parts.
 func (r *Run) copyEntry(e *entry, to *pastEntry, into *column) error {
 	for _, p := range e.parts {
 		c, err := r.column(p)
 		for from := p.skip; err == nil && from < p.n; from += maxWaiting {
-			var points []Point
-			err = c.scan(from, min(from+maxWaiting, p.n), func(x Point) { points = append(points, x) })
+			var points []formats.Point
+			err = c.scan(from, min(from+maxWaiting, p.n), func(x formats.Point) { points = append(points, x) })
 			if err == nil {
 				to.Clock = to.Clock.extended(p, points, r.attempt.Began)
 				to.sum(points)
@@ -202,7 +188,7 @@ func (r *Run) copyEntry(e *entry, to *pastEntry, into *column) error {
 
 // extended returns the clock with the sightings of a part that concern some of its points. Points
 // before the part's first sighting are spread over the time since began.
-func (c clock) extended(p part, points []Point, began float64) clock {
+func (c clock) extended(p part, points []formats.Point, began float64) clock {
 	first, last := points[0].Step-p.steps, points[len(points)-1].Step-p.steps
 	if len(p.clock) == 0 || !math.IsNaN(points[0].Wall) {
 		return c
@@ -213,7 +199,7 @@ func (c clock) extended(p part, points []Point, began float64) clock {
 		own = slices.Insert(slices.Clone(own), 0, sighted{Step: first - gap, At: began, Guessed: true})
 	}
 	add := func(s sighted) {
-		if s.Step += p.steps; finite(s.At) && (len(c) == 0 || c[len(c)-1].Step < s.Step) {
+		if s.Step += p.steps; formats.Finite(s.At) && (len(c) == 0 || c[len(c)-1].Step < s.Step) {
 			c = append(c, s)
 		}
 	}

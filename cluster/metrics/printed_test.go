@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -47,24 +48,19 @@ func TestPrintedMetrics(t *testing.T) {
 				t.Errorf("beside a file: %s", got)
 			}
 			for _, piece := range []int{1, 7} {
-				if diff := cmp.Diff(readAll(newPrintedReader(), []byte(c.text), len(c.text)+1), readAll(newPrintedReader(), []byte(c.text), piece)); diff != "" {
+				if diff := cmp.Diff(pointsOf(printed.NewReader(nil, false, nil), []byte(c.text), len(c.text)+1), pointsOf(printed.NewReader(nil, false, nil), []byte(c.text), piece)); diff != "" {
 					t.Errorf("in pieces of %d\n%s", piece, diff)
 				}
 			}
 		})
 	}
-	long := newPrintedReader()
-	readAll(long, []byte(strings.Repeat("x", 1<<20)), 1000)
-	if cap(long.rest) > 2*maxRest {
-		t.Errorf("holds %d bytes of a line without an end", cap(long.rest))
-	}
 }
 
 // A bar that has only a percentage tells how far its epoch is.
 func TestProgressOfAPercentBar(t *testing.T) {
-	var tracker Tracker
+	var tracker printed.Tracker
 	tracker.Read([]byte("Epoch [1/4] ━━━━━━ 100%\n  train_loss: 2.305\nEpoch [2/4] ━━━╺━━ 50%"), false, 0)
-	if got, ok := tracker.Now(); !ok || got != (Progress{Epoch: 2, Epochs: 4, Fraction: 0.375}) {
+	if got, ok := tracker.Now(); !ok || got != (printed.Progress{Epoch: 2, Epochs: 4, Fraction: 0.375}) {
 		t.Errorf("progress is %+v, %v", got, ok)
 	}
 }

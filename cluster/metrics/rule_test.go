@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -31,13 +33,13 @@ func ruleCases() []struct{ name, rule, text, want string } {
 		{"one bar for all epochs", "E{epoch} ... acc={a}", "E1 acc=1\rE1 acc=0.5\rE2 acc=0.75", "a:0.5 epoch:1|a:0.75 epoch:2"},
 		{"a heading", `masks:\niou {m}`, "boxes:\niou 1\nmasks:\n\nwait\niou 9\riou 2\niou 3\n", "m:2"},
 		{"a repeated heading", "Test {epoch}\nall {} {ap}", "Test 1\nTest 2\ncat 5 6\nall 10 0.5\n", "ap:0.5 epoch:2"},
-		{"long lines", "a ... a ... a ... b={b}!", strings.Repeat("a b=1 ", 20_000) + "\n" + strings.Repeat("a ", 20_000) + "b=2!\n" + strings.Repeat("a ", maxLine) + "b=3!\n", "b:2"},
+		{"long lines", "a ... a ... a ... b={b}!", strings.Repeat("a b=1 ", 20_000) + "\n" + strings.Repeat("a ", 20_000) + "b=2!\n" + strings.Repeat("a ", formats.MaxLine) + "b=3!\n", "b:2"},
 	}
 }
 
-func scanAll(rule *Rule, text string, piece int) string {
+func scanAll(rule *printed.Rule, text string, piece int) string {
 	var found []string
-	s := NewRuleScanner([]*Rule{rule}, func(_ []byte, matches []RuleMatch) {
+	s := printed.NewRuleScanner([]*printed.Rule{rule}, func(_ []byte, matches []printed.RuleMatch) {
 		for _, m := range matches {
 			found = append(found, strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(m.Values), "map["), "]"))
 		}
@@ -52,7 +54,7 @@ func scanAll(rule *Rule, text string, piece int) string {
 
 func TestRulesMatch(t *testing.T) {
 	for _, c := range ruleCases() {
-		rule, err := ParseRule(c.rule)
+		rule, err := printed.ParseRule(c.rule)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		} else if got := scanAll(rule, c.text, 7); got != c.want {
@@ -67,12 +69,12 @@ func TestInvalidRules(t *testing.T) {
 		"a {x}{y}": "rules.adjacent", "{epoch}/{epoch}": "rules.repeated", strings.Repeat("a", 501): "rules.too_long",
 		"a {" + strings.Repeat("b", 101) + "}": "rules.long_name",
 	} {
-		_, err := ParseRule(rule)
+		_, err := printed.ParseRule(rule)
 		if got, is := errors.AsType[*message.Error](err); !is || got.Code() != want {
 			t.Errorf("%q: got %v, want %s", rule, err, want)
 		}
 	}
-	if _, err := ParseRule(ExampleRule); err != nil {
+	if _, err := printed.ParseRule(printed.ExampleRule); err != nil {
 		t.Error(err)
 	}
 }
@@ -148,7 +150,7 @@ func FuzzRule(f *testing.F) {
 		f.Add(c.rule, c.text[:min(len(c.text), 200)])
 	}
 	f.Fuzz(func(t *testing.T, text, output string) {
-		rule, err := ParseRule(text)
+		rule, err := printed.ParseRule(text)
 		if err != nil {
 			if message.Of(err).Code() == "" || errors.Unwrap(err) != nil {
 				t.Fatalf("unexplained error: %v", errors.Unwrap(err))
@@ -158,6 +160,6 @@ func FuzzRule(f *testing.F) {
 		if whole, split := scanAll(rule, output, len(output)+1), scanAll(rule, output, 3); whole != split {
 			t.Errorf("whole: %s\nin pieces: %s", whole, split)
 		}
-		readAll(newRuledReader([]*Rule{rule}, newPrintedReader()), []byte(output), 5)
+		pointsOf(printed.NewReader([]*printed.Rule{rule}, false, nil), []byte(output), 5)
 	})
 }

@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -32,7 +34,7 @@ type Run struct {
 	left    int // files of metrics that are not read, since there are too many
 
 	rules  []string // with which the output was read
-	parsed []*Rule
+	parsed []*printed.Rule
 	ruled  []string // the metrics of rules
 
 	clocks   map[string]clock // by file
@@ -82,7 +84,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 	if err != nil {
 		return false, fmt.Errorf("find metrics: %w", err)
 	}
-	names, left := mostLikely(files)
+	names, left := formats.MostLikely(files)
 	r.mu.Lock()
 	r.left = left
 	r.mu.Unlock()
@@ -139,8 +141,8 @@ func (r *Run) measured() bool {
 
 // look reads one file if it has changed.
 func (r *Run) look(ctx context.Context, name string, now time.Time, complete bool) (bool, error) {
-	path, printed := name, name == outputFile
-	if printed {
+	path, isOutput := name, name == outputFile
+	if isOutput {
 		path = runs.Output
 	}
 	f, err := r.files.Open(ctx, path)
@@ -150,7 +152,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	defer f.Close()
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
-	if printed && r.outputIsOutdated(f.Size) {
+	if isOutput && r.outputIsOutdated(f.Size) {
 		if old != nil {
 			if err := r.drop(old, false); err != nil {
 				return false, err
@@ -162,8 +164,8 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		old = nil
 	}
 	same := old != nil && old.Size == f.Size && old.Mtime == f.Modified.UnixNano() && old.Identity == identity &&
-		(!printed || old.Offset == f.Size)
-	if same && (!complete || old.Complete) || printed && (old == nil && f.Size == 0 || old != nil && old.Offset >= maxPrinted) {
+		(!isOutput || old.Offset == f.Size)
+	if same && (!complete || old.Complete) || isOutput && (old == nil && f.Size == 0 || old != nil && old.Offset >= maxPrinted) {
 		return false, nil
 	}
 	s, anew, rows := old, false, 0
@@ -175,8 +177,8 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			return false, nil
 		}
 		s, anew = newSource(name), true
-		if printed {
-			s.readOutput(r.parsed, r.past != nil && r.past.FromZero)
+		if isOutput {
+			s.reader = printed.NewReader(r.parsed, r.past != nil && r.past.FromZero, func(p formats.Point) { s.add(epochsKey, p) })
 		}
 		s.Replaced = old != nil && old.Replaced || r.timeline.replaced[name]
 		if err := s.skipInherited(ctx, r.files, f); err != nil {
@@ -188,7 +190,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		}
 	}
 	began := time.Now()
-	if printed {
+	if isOutput {
 		s.marks = r.outputMarks(ctx, f, s.Offset)
 		err = s.readPrinted(ctx, f, complete, r.store)
 	} else {
@@ -280,17 +282,17 @@ func (r *Run) dropColumns(s *source) error {
 }
 
 // Notes tells what people should know of the run's files: why a table gave no curve, or not the expected one.
-func (r *Run) Notes() []Note {
+func (r *Run) Notes() []formats.Note {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	var all []Note
+	var all []formats.Note
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		if name != outputFile || !r.measured() {
 			all = append(all, r.sources[name].Notes...)
 		}
 	}
 	if r.left > 0 {
-		all = append(all, Note{Text: message.New("metrics.too_many_files", "left", r.left, "limit", MaxFiles)})
+		all = append(all, formats.Note{Text: message.New("metrics.too_many_files", "left", r.left, "limit", formats.MaxFiles)})
 	}
 	return all
 }

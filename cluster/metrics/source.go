@@ -11,8 +11,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// outputFile is the file name that represents a run's output.
+const outputFile = "output"
+
+const (
+	// maxPrinted is the number of output bytes scanned for metrics.
+	maxPrinted = 512 << 20
+	// printedStep is the number of bytes that one update scans of a running attempt's output.
+	printedStep = 8 << 20
 )
 
 // source is one metrics file and how far it has been read. It is kept on disk beside the columns.
@@ -32,10 +44,10 @@ type source struct {
 	Keys    []key `json:"keys,omitempty"`
 	Dropped int   `json:"dropped,omitempty"`
 	// Kind, Rows and Notes are what the reader thinks of the file. Grown is how many looks found more rows than the one before.
-	Kind  kind   `json:"kind,omitempty"`
-	Rows  int    `json:"rows,omitempty"`
-	Notes []Note `json:"notes,omitempty"`
-	Grown int    `json:"grown,omitempty"`
+	Kind  formats.Kind   `json:"kind,omitempty"`
+	Rows  int            `json:"rows,omitempty"`
+	Notes []formats.Note `json:"notes,omitempty"`
+	Grown int            `json:"grown,omitempty"`
 	// Complete says that its last line was read although it had no end.
 	Complete bool `json:"complete,omitempty"`
 	// FromZero is set if the output counts epochs from 0.
@@ -46,13 +58,13 @@ type source struct {
 	// rows are then the attempt's, even if they turn out the same.
 	Replaced bool `json:"replaced,omitempty"`
 	// Former lists the series that earlier releases named differently.
-	Former []formerName `json:"former,omitempty"`
+	Former []formats.FormerName `json:"former,omitempty"`
 
-	reader  reader
-	line    outputLine   // of the output, the one being read
-	mlflow  *storeReader // instead of reader
-	rest    time.Time    // until then it is not read whole again
-	pending map[string][]Point
+	reader  formats.Reader
+	line    formats.OutputLine // of the output, the one being read
+	mlflow  *storeReader       // instead of reader
+	rest    time.Time          // until then it is not read whole again
+	pending map[string][]formats.Point
 	marks   []mark                 // of the file, in order
 	seen    []sighted              // at the marks that were read
 	step    float64                // of the latest point
@@ -80,24 +92,14 @@ type key struct {
 	// Counter is the Point.counter that all of its points have, or "".
 	Counter string `json:"counter,omitempty"`
 	// MinLine and MaxLine are the lines of the output that first had the extremes.
-	MinLine outputLine `json:"min_line,omitzero"`
-	MaxLine outputLine `json:"max_line,omitzero"`
+	MinLine formats.OutputLine `json:"min_line,omitzero"`
+	MaxLine formats.OutputLine `json:"max_line,omitzero"`
 
 	epoch float64 // of the last point
 }
 
 func newSource(name string) *source {
-	return &source{File: name, reader: newReader(name), pending: map[string][]Point{}, step: math.NaN()}
-}
-
-// readOutput gives a new source the reader for a run's output.
-func (s *source) readOutput(rules []*Rule, fromZero bool) {
-	guess := newPrintedReader()
-	guess.fromZero, s.reader = fromZero, guess
-	if len(rules) > 0 {
-		s.reader = newRuledReader(rules, guess)
-	}
-	guess.onEpoch = func(p Point) { s.add(epochsKey, p) }
+	return &source{File: name, reader: formats.NewReader(name), pending: map[string][]formats.Point{}, step: math.NaN()}
 }
 
 // epochsKey is the series of the epochs that the output names. It is never listed.
@@ -114,14 +116,14 @@ func (s *source) key(name string) *key {
 }
 
 // sum adds points to the summary of the series.
-func (k *key) sum(points []Point) {
+func (k *key) sum(points []formats.Point) {
 	for _, p := range points {
 		k.noteLine(p)
 		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
 		if b := bucketOf(p); k.N == 0 {
-			k.All.Bucket, k.Counter = b, p.counter
+			k.All.Bucket, k.Counter = b, p.Counter
 		} else {
-			if p.counter != k.Counter {
+			if p.Counter != k.Counter {
 				k.Counter = ""
 			}
 			k.Unsorted = k.Unsorted || p.Step < k.All.To
@@ -158,8 +160,7 @@ const (
 	// alwaysWhole is the size up to which a changed file is read from its beginning: cvlab-kit writes its table anew for each
 	// row and fills in cells of before, which no checksum of two places can see.
 	alwaysWhole = 1 << 20
-	// piece is how much is read at once, and maxWaiting how many points are held before they are stored.
-	piece      = 256 << 10
+	// maxWaiting is how many points are held before they are stored.
 	maxWaiting = 1 << 16
 )
 
@@ -192,7 +193,7 @@ func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 // read takes what is new in the file up to size and gives it to store in pieces. A file that is complete gives its last line
 // too, whose end may be missing.
 func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*source) error) error {
-	buf := make([]byte, min(piece, max(size-s.Offset, 0)))
+	buf := make([]byte, min(formats.PieceSize, max(size-s.Offset, 0)))
 	sink := s.add
 	for s.Offset < size {
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-s.Offset)], s.Offset)
@@ -203,7 +204,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 			return fmt.Errorf("read metrics: %w", err)
 		}
 		s.feedMarked(buf[:n], sink)
-		if s.reader.Told().Kind == things {
+		if s.reader.Told().Kind == formats.KindThings {
 			s.Offset = size // whatever comes is no curve
 		}
 		if s.waiting >= maxWaiting {
@@ -222,8 +223,8 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 }
 
 // add takes a point from the reader.
-func (s *source) add(name string, p Point) {
-	if name == purgeKey {
+func (s *source) add(name string, p formats.Point) {
+	if name == formats.PurgeKey {
 		s.Purge = new(p.Step)
 		return
 	}
@@ -234,14 +235,14 @@ func (s *source) add(name string, p Point) {
 	if s.File == outputFile && len(s.marks) > 0 {
 		p.Wall = s.marks[0].at
 	}
-	p.line, s.step = s.line, p.Step
+	p.Line, s.step = s.line, p.Step
 	s.pending[name] = append(s.pending[name], p)
 	s.waiting++
 }
 
 // feedMarked passes the next bytes to the reader in pieces that end at the marks, so that each point
 // gets the time of the first mark after it.
-func (s *source) feedMarked(data []byte, sink Sink) {
+func (s *source) feedMarked(data []byte, sink formats.Sink) {
 	for len(data) > 0 {
 		for len(s.marks) > 0 && s.marks[0].end <= s.Offset {
 			s.marks = s.marks[1:]
@@ -253,7 +254,7 @@ func (s *source) feedMarked(data []byte, sink Sink) {
 		}
 		s.feed(data[:n], sink)
 		s.Offset, data = s.Offset+n, data[n:]
-		if reachesMark && s.File != outputFile && finite(s.step) {
+		if reachesMark && s.File != outputFile && formats.Finite(s.step) {
 			s.seen = append(s.seen, sighted{Step: s.step, At: s.marks[0].at})
 		}
 	}
@@ -273,19 +274,19 @@ func (s *source) readPrinted(ctx context.Context, f *runs.Reader, complete bool,
 }
 
 // leftOut says what of the file was not read because it goes beyond a limit.
-func (s *source) leftOut(t told) (list []Note) {
+func (s *source) leftOut(t formats.Findings) (list []formats.Note) {
 	if t.Dropped > 0 {
-		most := MaxKeys
+		most := formats.MaxKeys
 		if s.File == outputFile {
-			most = maxPrintedKeys
+			most = printed.MaxSeries
 		}
-		list = append(list, Note{Text: message.New("metrics.too_many_series", "file", s.File, "limit", most, "length", MaxKey)})
+		list = append(list, formats.Note{Text: message.New("metrics.too_many_series", "file", s.File, "limit", most, "length", formats.MaxKey)})
 	}
 	if t.Long > 0 {
-		list = append(list, Note{Text: message.New("metrics.long_lines", "file", s.File, "lines", t.Long, "limit", maxLine>>20)})
+		list = append(list, formats.Note{Text: message.New("metrics.long_lines", "file", s.File, "lines", t.Long, "limit", formats.MaxLine>>20)})
 	}
 	if s.File == outputFile && s.Offset >= maxPrinted {
-		list = append(list, Note{Text: message.New("metrics.output_long", "limit", maxPrinted>>20)})
+		list = append(list, formats.Note{Text: message.New("metrics.output_long", "limit", maxPrinted>>20)})
 	}
 	return list
 }
@@ -294,4 +295,6 @@ func (s *source) leftOut(t told) (list []Note) {
 const grownEnough = 2
 
 // drawn says whether the file's series are curves.
-func (s *source) drawn() bool { return s.Kind == curves || s.Kind == maybe && s.Grown >= grownEnough }
+func (s *source) drawn() bool {
+	return s.Kind == formats.KindCurves || s.Kind == formats.KindMaybe && s.Grown >= grownEnough
+}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
@@ -102,7 +103,7 @@ func (r *Run) addTimeline(entries []timelineEntry) {
 		}
 	}
 	for name, list := range seen {
-		if len(r.clocks) < MaxKeys {
+		if len(r.clocks) < formats.MaxKeys {
 			r.clocks[name] = r.clocks[name].with(list...)
 		}
 	}
@@ -185,7 +186,7 @@ func (s *source) lastUntimed() (last float64, untimed bool) {
 			last = max(last, s.Keys[i].All.To)
 		}
 	}
-	return last, finite(last)
+	return last, formats.Finite(last)
 }
 
 // clockCounts reports whether the file's clock counts the steps of a series. It follows the highest

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
 )
 
 // brief lists every series with its points, and the notes about the files.
@@ -38,9 +41,9 @@ func TestFilesOfTools(t *testing.T) {
 	scalars := func(first int, tag string, values ...float64) string {
 		var bodies [][]byte
 		for i, v := range values {
-			bodies = append(bodies, event(1.8e9+float64(i), int64(first+i), []scalarOf{{tag, v, false}}))
+			bodies = append(bodies, eventtest.Event(1.8e9+float64(i), int64(first+i), eventtest.Scalar{Tag: tag, Value: v}))
 		}
-		return string(eventFile(bodies...))
+		return string(eventtest.File(bodies...))
 	}
 	for _, c := range []struct {
 		name  string
@@ -203,13 +206,13 @@ func TestDiverged(t *testing.T) {
 		"a.csv": "step,loss\n1,0.5\n2,nan\n3,nan\n", "b.csv": "step,loss\n1,0.5\n2,NaN\n3,-nan(ind)\n", "c.csv": "step,loss\n1,0.5\n2,tensor(nan)\n3,inf\n",
 		"a.jsonl": "{\"step\":1,\"loss\":0.5}\n{\"step\":2,\"loss\":NaN}\n{\"step\":3,\"loss\":Infinity}\n", "b.jsonl": "{\"step\":1,\"loss\":0.5}\n{\"step\":2,\"loss\":\"NaN\"}\n{\"step\":3,\"loss\":\"nan\"}\n",
 		"c.jsonl":                 "{\"step\":1,\"loss\":0.5}\n{\"step\":2,\"loss\":null}\n{\"step\":3,\"loss\":null}\n",
-		"events.out.tfevents.1.h": string(eventFile(event(1, 1, []scalarOf{{"loss", 0.5, false}}), event(2, 2, []scalarOf{{"loss", math.NaN(), false}}), event(3, 3, []scalarOf{{"loss", math.NaN(), true}}))),
+		"events.out.tfevents.1.h": string(eventtest.File(eventtest.Event(1, 1, eventtest.Scalar{Tag: "loss", Value: 0.5}), eventtest.Event(2, 2, eventtest.Scalar{Tag: "loss", Value: math.NaN()}), eventtest.Event(3, 3, eventtest.Scalar{Tag: "loss", Value: math.NaN(), Tensor: true}))),
 	} {
 		p := newPlace(t)
 		p.write(file, text)
 		p.end()
 		s := p.run.Series()
-		if len(s) != 1 || finite(s[0].All.Last) || s[0].Since != 2 || s[0].All.To != 3 || s[0].All.N != 3 {
+		if len(s) != 1 || formats.Finite(s[0].All.Last) || s[0].Since != 2 || s[0].All.To != 3 || s[0].All.N != 3 {
 			t.Errorf("%s: %+v", file, s)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -24,8 +25,8 @@ type trail struct {
 }
 
 // see appends a point.
-func (t *trail) see(p Point) {
-	if finite(p.Value) {
+func (t *trail) see(p formats.Point) {
+	if formats.Finite(p.Value) {
 		t.add(trail{First: p.Step, Last: p.Step, Finite: true})
 	} else {
 		t.add(trail{Tail: 1, Since: p.Step, Infinite: !math.IsNaN(p.Value)})

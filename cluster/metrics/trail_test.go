@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -69,18 +70,18 @@ func TestGapsAreNotDivergence(t *testing.T) {
 
 func TestOverlappingEventFiles(t *testing.T) {
 	loss := func(wall float64, step int64, v float64) []byte {
-		return event(wall, step, []scalarOf{{"loss", v, false}})
+		return eventtest.Event(wall, step, eventtest.Scalar{Tag: "loss", Value: v})
 	}
 	// An Event whose session_log has the status START.
-	purge := protowire.AppendBytes(protowire.AppendTag(event(10, 3, nil), 7, protowire.BytesType), []byte{8, 1})
-	first := eventFile(loss(1, 1, 9), loss(2, 2, 8), loss(3, 3, 7), event(3, 3, []scalarOf{{"acc", 1, false}}), loss(4, 4, 1))
+	purge := protowire.AppendBytes(protowire.AppendTag(eventtest.Event(10, 3), 7, protowire.BytesType), []byte{8, 1})
+	first := eventtest.File(loss(1, 1, 9), loss(2, 2, 8), loss(3, 3, 7), eventtest.Event(3, 3, eventtest.Scalar{Tag: "acc", Value: 1}), loss(4, 4, 1))
 	for name, c := range map[string]struct {
 		second []byte
 		want   string
 	}{
-		"purge_step":          {eventFile(purge, loss(11, 4, 5)), "loss: 1=9 2=8 4=5\n"},
-		"resumed without it":  {eventFile(loss(11, 3, 6), loss(12, 4, 5)), "acc: 3=1\nloss: 1=9 2=8 3=6 4=5\n"},
-		"evaluated once more": {eventFile(loss(11, 4, 5)), "acc: 3=1\nloss: 1=9 2=8 3=7 4=1 4=5\n"},
+		"purge_step":          {eventtest.File(purge, loss(11, 4, 5)), "loss: 1=9 2=8 4=5\n"},
+		"resumed without it":  {eventtest.File(loss(11, 3, 6), loss(12, 4, 5)), "acc: 3=1\nloss: 1=9 2=8 3=6 4=5\n"},
+		"evaluated once more": {eventtest.File(loss(11, 4, 5)), "acc: 3=1\nloss: 1=9 2=8 3=7 4=1 4=5\n"},
 	} {
 		p := newPlace(t)
 		p.write("events.out.tfevents.1.h", string(first))

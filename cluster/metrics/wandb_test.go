@@ -11,6 +11,18 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+)
+
+// The layout of a .wandb file.
+const (
+	logMagic, logBlock, logHead           = ":W&B\xe1\xbe\x00", 32 << 10, 7
+	logFull, logFirst, logMiddle, logLast = 1, 2, 3, 4
+
+	fieldHistory, fieldSummary, fieldConfig, fieldMetric, fieldRun, fieldExit = 2, 3, 5, 12, 17, 18
+	fieldItems, fieldNestedKey, fieldValue                                    = 1, 2, 16
+	fieldMetricGlob, fieldMetricAxis, fieldRunID, fieldRunConfig              = 2, 4, 1, 4
 )
 
 func protoField(num protowire.Number, parts ...string) string {
@@ -24,23 +36,23 @@ func wandbRecord(kind protowire.Number, items ...string) string {
 		key, value, _ := strings.Cut(item, "=")
 		var parts []string
 		for _, k := range strings.Fields(key) {
-			parts = append(parts, protoField(wbNestedKey, k))
+			parts = append(parts, protoField(fieldNestedKey, k))
 		}
-		body = append(body, protoField(wbItems, append(parts, protoField(wbValue, value))...))
+		body = append(body, protoField(fieldItems, append(parts, protoField(fieldValue, value))...))
 	}
 	return protoField(kind, body...)
 }
 
 // wandbFile splits records into chunks and blocks.
 func wandbFile(records ...string) string {
-	out := []byte(wandbMagic)
+	out := []byte(logMagic)
 	for _, rest := range records {
 		for first := true; first || rest != ""; first = false {
-			if room := wandbBlock - len(out)%wandbBlock; room < chunkHead {
+			if room := logBlock - len(out)%logBlock; room < logHead {
 				out = append(out, make([]byte, room)...)
 			}
-			n := min(len(rest), wandbBlock-len(out)%wandbBlock-chunkHead)
-			kind := map[[2]bool]byte{{true, true}: chunkFull, {true, false}: chunkFirst, {false, false}: chunkMiddle, {false, true}: chunkLast}[[2]bool{first, n == len(rest)}]
+			n := min(len(rest), logBlock-len(out)%logBlock-logHead)
+			kind := map[[2]bool]byte{{true, true}: logFull, {true, false}: logFirst, {false, false}: logMiddle, {false, true}: logLast}[[2]bool{first, n == len(rest)}]
 			chunk := append([]byte{kind}, rest[:n]...)
 			out = binary.LittleEndian.AppendUint32(out, crc32.ChecksumIEEE(chunk))
 			out = append(binary.LittleEndian.AppendUint16(out, uint16(n)), chunk...)
@@ -69,11 +81,11 @@ func wandbScript() (journal, file string) {
 `
 	first := []string{"_step=0", "_runtime=1", "val/acc=0.10000000149011612", "epoch=7", "train loss=2", `note="text"`, `pred _type="image-file"`, "pred width=8"}
 	return journal, wandbFile(
-		protoField(wbMetric, protoField(wbMetricGlob, "val/*"), protoField(wbMetricAxis, "epoch")),
-		wandbRecord(wbSummary, first...), wandbRecord(wbHistory, first...),
-		wandbRecord(wbHistory, "_step=1", "val/acc=0.5", "x=NaN"),
-		wandbRecord(wbHistory, "_step=10", "x=2", "done=true"),
-		wandbRecord(wbSummary, "test/acc=0.75", "x=100", "x max=2", "_wandb runtime=3"),
+		protoField(fieldMetric, protoField(fieldMetricGlob, "val/*"), protoField(fieldMetricAxis, "epoch")),
+		wandbRecord(fieldSummary, first...), wandbRecord(fieldHistory, first...),
+		wandbRecord(fieldHistory, "_step=1", "val/acc=0.5", "x=NaN"),
+		wandbRecord(fieldHistory, "_step=10", "x=2", "done=true"),
+		wandbRecord(fieldSummary, "test/acc=0.75", "x=100", "x max=2", "_wandb runtime=3"),
 	)
 }
 
@@ -81,7 +93,7 @@ func TestWandbJournalAndFileAgree(t *testing.T) {
 	journal, file := wandbScript()
 	want := []string{"epoch 0 7", "train.loss 0 2", "val/acc 7 0.1", "val/acc 7 0.5", "x 1 NaN", "done 10 1", "x 10 2", "test/acc 10 0.75"}
 	for name, text := range map[string]string{someJournal: journal, someWandb: file} {
-		if diff := cmp.Diff(want, readAll(newReader(name), []byte(text), len(text))); diff != "" {
+		if diff := cmp.Diff(want, pointsOf(formats.NewReader(name), []byte(text), len(text))); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", name, diff)
 		}
 	}
@@ -93,7 +105,7 @@ func TestWandbRunsInADirectory(t *testing.T) {
 	}
 	loss := func(v int) string { return fmt.Sprintf(`{"log":{"loss":%d},"commit":true}`+"\n", v) }
 	row := func(step, v int) string {
-		return wandbFile(wandbRecord(wbHistory, fmt.Sprint("_step=", step), fmt.Sprint("loss=", v)))
+		return wandbFile(wandbRecord(fieldHistory, fmt.Sprint("_step=", step), fmt.Sprint("loss=", v)))
 	}
 	for name, c := range map[string]struct {
 		files map[string]string
@@ -110,7 +122,7 @@ func TestWandbRunsInADirectory(t *testing.T) {
 		}, "loss: 0=1\nrank1/loss: 0=2\nrun2/loss: 0=3\n"},
 		"splits in a value": {map[string]string{
 			someJournal:                 `{"log":{"phase":"train","loss":1},"step":2}` + "\n" + `{"log":{"phase":"val","loss":3},"step":2}` + "\n",
-			"wandb/run-1-b/run-b.wandb": wandbFile(wandbRecord(wbHistory, "_step=4", `split="test"`, "acc=5")),
+			"wandb/run-1-b/run-b.wandb": wandbFile(wandbRecord(fieldHistory, "_step=4", `split="test"`, "acc=5")),
 		}, "test/acc: 4=5\ntrain/loss: 2=1\nval/loss: 2=3\n"},
 		"another log keeps its steps": {map[string]string{someJournal: loss(5), "a/b/metrics.csv": "step,loss\n7,5\n"}, "loss: 7=5\n"},
 		"another log keeps its name":  {map[string]string{someJournal: loss(1), "a/b/metrics.csv": "step,loss\n1,5\n"}, "loss: 1=5\nwandb/loss: 0=1\n"},
@@ -141,23 +153,23 @@ func TestDamagedWandbFile(t *testing.T) {
 	for i := range 3000 {
 		items := []string{fmt.Sprint("_step=", i), fmt.Sprint("loss=", i)}
 		if i == 1500 {
-			items = append(items, `text="`+strings.Repeat("x", 3*wandbBlock)+`"`)
+			items = append(items, `text="`+strings.Repeat("x", 3*logBlock)+`"`)
 		}
-		records, want = append(records, wandbRecord(wbHistory, items...)), append(want, fmt.Sprintf("loss %d %d", i, i))
+		records, want = append(records, wandbRecord(fieldHistory, items...)), append(want, fmt.Sprintf("loss %d %d", i, i))
 	}
 	file := []byte(wandbFile(records...))
-	for _, size := range []int{1000, wandbBlock, len(file)} {
-		if got := readAll(newReader(someWandb), file, size); !slices.Equal(got, want) {
+	for _, size := range []int{1000, logBlock, len(file)} {
+		if got := pointsOf(formats.NewReader(someWandb), file, size); !slices.Equal(got, want) {
 			t.Errorf("in pieces of %d: %d points, want %d", size, len(got), len(want))
 		}
 	}
-	r := newReader(someWandb)
-	if got := readAll(r, file[:len(file)-3], piece); !slices.Equal(got, want[:len(want)-1]) || len(r.Told().Notes) > 0 {
+	r := formats.NewReader(someWandb)
+	if got := pointsOf(r, file[:len(file)-3], formats.PieceSize); !slices.Equal(got, want[:len(want)-1]) || len(r.Told().Notes) > 0 {
 		t.Errorf("truncated: %d points, notes %v", len(got), r.Told().Notes)
 	}
-	file[wandbBlock-2000] ^= 1
-	r = newReader(someWandb)
-	if got := readAll(r, file, piece); len(got) < len(want)-60 || len(got) == len(want) || len(r.Told().Notes) != 1 {
+	file[logBlock-2000] ^= 1
+	r = formats.NewReader(someWandb)
+	if got := pointsOf(r, file, formats.PieceSize); len(got) < len(want)-60 || len(got) == len(want) || len(r.Told().Notes) != 1 {
 		t.Errorf("damaged: %d points, notes %v", len(got), r.Told().Notes)
 	}
 }
@@ -166,26 +178,17 @@ func FuzzWandb(f *testing.F) {
 	journal, file := wandbScript()
 	f.Add([]byte(journal), 7)
 	f.Add([]byte(file), 3)
-	f.Add([]byte(wandbRecord(wbHistory, "_step=1", "a b=2")+wandbRecord(wbConfig, "lr=0.1")), 1)
-	f.Add([]byte(protoField(wbRun, protoField(wbRunID, "a"), wandbRecord(wbRunConfig, "a=[1]"))+protoField(wbExit)), 1)
+	f.Add([]byte(wandbRecord(fieldHistory, "_step=1", "a b=2")+wandbRecord(fieldConfig, "lr=0.1")), 1)
+	f.Add([]byte(protoField(fieldRun, protoField(fieldRunID, "a"), wandbRecord(fieldRunConfig, "a=[1]"))+protoField(fieldExit)), 1)
 	f.Fuzz(func(t *testing.T, data []byte, size int) {
 		if size < 1 || len(data) > 1<<17 {
 			return
 		}
-		readAll(newReader(someJournal), data, size)
+		pointsOf(formats.NewReader(someJournal), data, size)
 		// The second form has valid checksums, so the input reaches the decoder.
 		for _, file := range [][]byte{data, []byte(wandbFile(string(data)))} {
-			var whole, pieces []string
-			new(wandbRecords).feed(file, func(record []byte) { whole = append(whole, string(record)) })
-			var records wandbRecords
-			for chunk := range slices.Chunk(file, size) {
-				records.feed(chunk, func(record []byte) { pieces = append(pieces, string(record)) })
-			}
-			if !slices.Equal(whole, pieces) {
-				t.Fatalf("%q in pieces of %d, but %q at once", pieces, size, whole)
-			}
-			readAll(newReader(someWandb), file, size)
-			if _, err := ReadWandbRun(t.Context(), bytes.NewReader(file)); err != nil && bytes.HasPrefix(file, []byte(wandbMagic)) {
+			pointsOf(formats.NewReader(someWandb), file, size)
+			if _, err := formats.ReadWandbRun(t.Context(), bytes.NewReader(file)); err != nil && bytes.HasPrefix(file, []byte(logMagic)) {
 				t.Fatal(err)
 			}
 		}

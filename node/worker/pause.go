@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
@@ -40,7 +40,7 @@ type pauser struct {
 	replica   *replica.Replica
 	processes Processes
 	saved     func(runs.Ref) saves.Saved         // Options.Saved
-	progress  func() map[uint64]metrics.Progress // Options.Progress
+	progress  func() map[uint64]printed.Progress // Options.Progress
 	logger    *slog.Logger
 }
 
@@ -164,9 +164,9 @@ func (p *pauser) savedBy(a *fsm.Attempt) saves.Saved {
 	return p.saved(runs.OfRank(a, a.Rank(p.replica.ID())))
 }
 
-func (p *pauser) progressOf(a *fsm.Attempt) metrics.Progress {
+func (p *pauser) progressOf(a *fsm.Attempt) printed.Progress {
 	if p.progress == nil {
-		return metrics.Progress{}
+		return printed.Progress{}
 	}
 	return p.progress()[a.Experiment]
 }

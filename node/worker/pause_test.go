@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
@@ -24,7 +24,7 @@ type pausing struct {
 
 	mu    sync.Mutex
 	saved saves.Saved
-	at    metrics.Progress
+	at    printed.Progress
 }
 
 // tellPause runs a story about an attempt on the given machines, which has run for 10 seconds.
@@ -34,8 +34,8 @@ func tellPause(t *testing.T, nodes []string, do func(t *testing.T, p *pausing)) 
 		p := &pausing{lab: l}
 		l.adjust = func(o *Options) {
 			o.Saved = func(runs.Ref) (s saves.Saved) { p.change(func() { s = p.saved }); return s }
-			o.Progress = func() (all map[uint64]metrics.Progress) {
-				p.change(func() { all = map[uint64]metrics.Progress{1: p.at} })
+			o.Progress = func() (all map[uint64]printed.Progress) {
+				p.change(func() { all = map[uint64]printed.Progress{1: p.at} })
 				return all
 			}
 			o.Results = func(context.Context, fsm.Token) (r *fsm.Results) {
@@ -80,7 +80,7 @@ func (p *pausing) save() {
 	p.after(time.Second)
 }
 
-func (p *pausing) reach(at metrics.Progress) { p.change(func() { p.at = at }) }
+func (p *pausing) reach(at printed.Progress) { p.change(func() { p.at = at }) }
 
 // exitAfterSignal ends the job as a supervisor that has delivered SIGUSR1 records it.
 func (p *pausing) exitAfterSignal(code int) {
@@ -190,7 +190,7 @@ func TestPause(t *testing.T) {
 		},
 		"lets a run finish after its last checkpoint": func(_ *testing.T, p *pausing) {
 			p.request()
-			p.reach(metrics.Progress{Epoch: 10, Epochs: 10, Fraction: 0.9})
+			p.reach(printed.Progress{Epoch: 10, Epochs: 10, Fraction: 0.9})
 			p.save()
 			p.after(2 * time.Second)
 			p.wantRunning()
@@ -225,9 +225,9 @@ func TestExitAfterThePauseSignal(t *testing.T) {
 		"exits with an error":       {func(*pausing) {}, 1, fsm.ClassPaused},
 		"exits after a withdrawal":  {(*pausing).withdraw, 0, fsm.ClassPaused},
 		"exits after a restart":     {func(p *pausing) { p.withdraw(); p.restart() }, 0, fsm.ClassPaused},
-		"exits with the next epoch": {func(p *pausing) { p.after(2 * time.Minute); p.reach(metrics.Progress{Epoch: 4, Epochs: 10}) }, 0, fsm.ClassPaused},
-		"finishes":                  {func(p *pausing) { p.reach(metrics.Progress{Epoch: 10, Epochs: 10, Fraction: 1}) }, 0, fsm.ClassCompleted},
-		"trains all other epochs":   {func(p *pausing) { p.reach(metrics.Progress{Epoch: 10, Epochs: 10, Fraction: 0.9}) }, 0, fsm.ClassCompleted},
+		"exits with the next epoch": {func(p *pausing) { p.after(2 * time.Minute); p.reach(printed.Progress{Epoch: 4, Epochs: 10}) }, 0, fsm.ClassPaused},
+		"finishes":                  {func(p *pausing) { p.reach(printed.Progress{Epoch: 10, Epochs: 10, Fraction: 1}) }, 0, fsm.ClassCompleted},
+		"trains all other epochs":   {func(p *pausing) { p.reach(printed.Progress{Epoch: 10, Epochs: 10, Fraction: 0.9}) }, 0, fsm.ClassCompleted},
 		"saves, and finishes later": {func(p *pausing) { p.withdraw(); p.save(); p.after(leaveTime + time.Second) }, 0, fsm.ClassCompleted},
 		"saves, and fails later":    {func(p *pausing) { p.withdraw(); p.save(); p.after(leaveTime + time.Second) }, 1, fsm.ClassUserError},
 		"ignores it, and finishes":  {func(p *pausing) { p.after(leaveTime + time.Second) }, 0, fsm.ClassCompleted},
@@ -235,7 +235,7 @@ func TestExitAfterThePauseSignal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tellPause(t, nil, func(_ *testing.T, p *pausing) {
 				p.machine.change(func() { p.machine.listens = 1 })
-				p.reach(metrics.Progress{Epoch: 3, Epochs: 10, Fraction: 0.2})
+				p.reach(printed.Progress{Epoch: 3, Epochs: 10, Fraction: 0.2})
 				p.request()
 				c.story(p)
 				p.exitAfterSignal(c.code)

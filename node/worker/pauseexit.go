@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -19,7 +19,7 @@ const leaveTime = 5 * time.Minute
 // since the daemon started.
 type asked struct {
 	mark
-	progress metrics.Progress
+	progress printed.Progress
 	answered time.Time // when the first later checkpoint was seen
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -64,7 +64,7 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 
 // reportsEpoch reports whether an output shows that training has begun.
 func reportsEpoch(output []byte) bool {
-	var tracker metrics.Tracker
+	var tracker printed.Tracker
 	tracker.Read(output, false, 0)
 	at, _ := tracker.Now()
 	return at.Epoch > 0

@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor"
@@ -91,7 +91,7 @@ type Options struct {
 	// checkpoints allow a pause.
 	Saved func(runs.Ref) saves.Saved
 	// Progress returns how far the running experiments are, by ID. It may be nil.
-	Progress func() map[uint64]metrics.Progress
+	Progress func() map[uint64]printed.Progress
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody
 	// knows.
 	Results func(ctx context.Context, token fsm.Token) *fsm.Results

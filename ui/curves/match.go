@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -15,8 +16,8 @@ import (
 // step with every call.
 const fewSteps = 4
 
-func stepOf(p metrics.Point) float64  { return p.Step }
-func epochOf(p metrics.Point) float64 { return p.Epoch }
+func stepOf(p formats.Point) float64  { return p.Step }
+func epochOf(p formats.Point) float64 { return p.Epoch }
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
@@ -28,7 +29,7 @@ type matcher struct {
 	run  *metrics.Run
 	goal *metrics.Series
 	// best and last are points of the goal. previous is the step of the evaluation before best.
-	best, last      metrics.Point
+	best, last      formats.Point
 	previous        float64
 	atStep, inEpoch place
 	err             error
@@ -66,9 +67,9 @@ func readRow(run *metrics.Run, all []metrics.Series, splits []fsm.Split, of Goal
 }
 
 // visit visits the finite points of a series in a range.
-func (m *matcher) visit(s *metrics.Series, position func(metrics.Point) float64, low, high float64, visit func(metrics.Point)) {
+func (m *matcher) visit(s *metrics.Series, position func(formats.Point) float64, low, high float64, visit func(formats.Point)) {
 	if m.err == nil {
-		m.err = m.run.Between(s, position, low, high, func(p metrics.Point) {
+		m.err = m.run.Between(s, position, low, high, func(p formats.Point) {
 			if finite(p.Value) {
 				visit(p)
 			}
@@ -83,19 +84,19 @@ func (m *matcher) locate(goal fsm.Goal) bool {
 		value, step = m.goal.All.Min, m.goal.All.MinStep
 	}
 	found := false
-	count := func(at *place, p metrics.Point) {
+	count := func(at *place, p formats.Point) {
 		at.count++
 		if !found && p.Step == step && p.Value == value {
 			m.best, at.index, found = p, at.count-1, true
 		}
 	}
-	m.visit(m.goal, stepOf, step, step, func(p metrics.Point) { count(&m.atStep, p) })
+	m.visit(m.goal, stepOf, step, step, func(p formats.Point) { count(&m.atStep, p) })
 	if found && !math.IsNaN(m.best.Epoch) {
 		found = false
-		m.visit(m.goal, epochOf, m.best.Epoch, m.best.Epoch, func(p metrics.Point) { count(&m.inEpoch, p) })
+		m.visit(m.goal, epochOf, m.best.Epoch, m.best.Epoch, func(p formats.Point) { count(&m.inEpoch, p) })
 	}
 	m.previous, m.last = math.Inf(-1), m.end(m.goal)
-	m.visit(m.goal, stepOf, math.Inf(-1), below(step), func(p metrics.Point) { m.previous = max(m.previous, p.Step) })
+	m.visit(m.goal, stepOf, math.Inf(-1), below(step), func(p formats.Point) { m.previous = max(m.previous, p.Step) })
 	return found && m.err == nil
 }
 
@@ -103,14 +104,14 @@ func below(v float64) float64 { return math.Nextafter(v, math.Inf(-1)) }
 func above(v float64) float64 { return math.Nextafter(v, math.Inf(1)) }
 
 // end returns the last finite point of a series.
-func (m *matcher) end(s *metrics.Series) metrics.Point {
-	last := metrics.Point{Step: s.LastStep, Epoch: math.NaN()}
-	m.visit(s, stepOf, s.LastStep, s.LastStep, func(p metrics.Point) { last = p })
+func (m *matcher) end(s *metrics.Series) formats.Point {
+	last := formats.Point{Step: s.LastStep, Epoch: math.NaN()}
+	m.visit(s, stepOf, s.LastStep, s.LastStep, func(p formats.Point) { last = p })
 	return last
 }
 
 // match returns the point of a series that belongs to the goal's best value.
-func (m *matcher) match(s *metrics.Series, split fsm.Split) (metrics.Point, bool) {
+func (m *matcher) match(s *metrics.Series, split fsm.Split) (formats.Point, bool) {
 	// A running value, such as the training loss, is logged at its own interval. Any other value is
 	// the outcome of one evaluation.
 	running := split == fsm.SplitTrain || split == fsm.SplitUnknown && (fsm.IsLoss(s.Key) || fsm.GuessGoal(s.Key) == "")
@@ -146,7 +147,7 @@ func (m *matcher) match(s *metrics.Series, split fsm.Split) (metrics.Point, bool
 
 // sharesSteps reports whether the steps of a series count the same thing as those of the goal. One
 // may count batches and the other epochs.
-func (m *matcher) sharesSteps(s *metrics.Series, end metrics.Point) bool {
+func (m *matcher) sharesSteps(s *metrics.Series, end formats.Point) bool {
 	// In trackers' files, each series has its own steps.
 	if s.File == m.goal.File && !strings.Contains(s.File, ".tfevents.") && !strings.Contains(s.File, "mlflow") {
 		// mmengine counts validations in epochs and training in iterations, in one file.
@@ -166,10 +167,10 @@ func (m *matcher) sharesSteps(s *metrics.Series, end metrics.Point) bool {
 // pick returns one of the points in a range that do not belong to another epoch. If they are as
 // many as the goal's, it is the corresponding one. Otherwise it is the last of a running value and
 // the first of an evaluation, which may be repeated with another model after training.
-func (m *matcher) pick(s *metrics.Series, position func(metrics.Point) float64, low, high float64, at place, running bool) (metrics.Point, bool) {
-	var first, same, last metrics.Point
+func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, low, high float64, at place, running bool) (formats.Point, bool) {
+	var first, same, last formats.Point
 	n := 0
-	m.visit(s, position, low, high, func(p metrics.Point) {
+	m.visit(s, position, low, high, func(p formats.Point) {
 		if p.Epoch > m.best.Epoch || p.Epoch <= m.best.Epoch-1 {
 			return
 		}

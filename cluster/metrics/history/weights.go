@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -12,7 +13,8 @@ type Rest struct {
 	Until float64 `json:"until,omitempty"`
 }
 
-// restAt returns the rest that includes a time. rests must be in order.
+// restAt returns the last rest that began by some time, and whether it includes that time. rests
+// must be in order.
 func restAt(rests []Rest, at float64) (Rest, bool) {
 	for _, rest := range slices.Backward(rests) {
 		if rest.Since <= at {
@@ -52,12 +54,13 @@ func WindowOf(score Curve, i int64, loss Curve, rests []Rest, began, ended float
 	if !(previous < at && at < next) {
 		return Window{}
 	}
-	if rest, found := restAt(rests, at); found {
-		w := Window{From: rest.Since, To: rest.Until, Observed: true}
-		if w.To == 0 {
-			w.To = ended
-		}
-		if !w.Contains(previous) && !w.Contains(next) {
+	// Output that passes through a pipe or a terminal may get its time only after the next step.
+	rest, found := restAt(rests, at)
+	isSparse := min(at-previous, next-at) > 2*resolution
+	if found || isSparse && rest.Until >= at-resolution {
+		w := Window{From: rest.Since, To: cmp.Or(rest.Until, ended), Observed: true}
+		differs := func(j int64) bool { return j < 0 || j >= score.Len || score.At(j).Value != score.At(i).Value }
+		if !(w.Contains(previous) && differs(i-1) || w.Contains(next) && differs(i+1)) {
 			return w
 		}
 	}

@@ -5,23 +5,23 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/stall"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-func newRunReport(id uint64, p metrics.Progress) runReport {
+func newRunReport(id uint64, p printed.Progress) runReport {
 	return runReport{
 		Experiment: id, Epoch: p.Epoch, Epochs: p.Epochs, Permille: int(math.Round(1000 * p.Fraction)),
 		Whole: int64(math.Ceil(p.Speed.Whole.Seconds())), Since: int64(p.Speed.Since.Seconds()), Timed: p.Speed.Epochs, Silent: p.Speed.Silent,
 	}
 }
 
-func (r runReport) progress() metrics.Progress {
-	speed := metrics.Speed{Whole: time.Duration(r.Whole) * time.Second, Since: time.Duration(r.Since) * time.Second, Epochs: r.Timed, Silent: r.Silent}
-	return metrics.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: float64(r.Permille) / 1000, Speed: speed}
+func (r runReport) progress() printed.Progress {
+	speed := printed.Speed{Whole: time.Duration(r.Whole) * time.Second, Since: time.Duration(r.Since) * time.Second, Epochs: r.Timed, Silent: r.Silent}
+	return printed.Progress{Epoch: r.Epoch, Epochs: r.Epochs, Fraction: float64(r.Permille) / 1000, Speed: speed}
 }
 
 // runHealth returns the report's measurements of runs for the estimator, and its stalled attempts.
@@ -43,7 +43,7 @@ func (b Report) runHealth() (runs map[uint64]sched.RunHealth, stalled []fsm.Toke
 }
 
 // ShowProgress converts progress to its API form. The remaining time is left to the estimator.
-func ShowProgress(p metrics.Progress) stall.Measured {
+func ShowProgress(p printed.Progress) stall.Measured {
 	x := stall.Measured{Progress: api.Progress{Epoch: p.Epoch, Epochs: p.Epochs, Fraction: p.Fraction}}
 	if !p.Speed.Silent {
 		x.Whole = p.Speed.Whole.Seconds()

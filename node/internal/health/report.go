@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
@@ -95,7 +95,7 @@ type runReport struct {
 	Epoch      int    `json:"e,omitempty"`
 	Epochs     int    `json:"t,omitempty"`
 	Permille   int    `json:"p,omitempty"`
-	// The remaining fields are those of metrics.Speed, in seconds. Older nodes send a remaining time
+	// The remaining fields are those of printed.Speed, in seconds. Older nodes send a remaining time
 	// as "l" instead.
 	Whole  int64 `json:"w,omitempty"`
 	Since  int64 `json:"s,omitempty"`
@@ -142,7 +142,7 @@ func (g GPUReport) foreign() bool { return len(g.Foreign) > 0 && !g.Foreign[0].H
 const mib = 1 << 20
 
 // tell adds the progress of the local runs, ordered by experiment ID.
-func (b *Report) tell(far map[uint64]metrics.Progress) {
+func (b *Report) tell(far map[uint64]printed.Progress) {
 	for _, id := range slices.Sorted(maps.Keys(far)) {
 		if p := far[id]; len(b.Runs) < maxRuns {
 			b.Runs = append(b.Runs, newRunReport(id, p))

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/fsm"
@@ -274,7 +274,7 @@ func TestHealthReportsOnePerSecond(t *testing.T) {
 			return NodeAlerts{}
 		}
 		wait := fixture.Go(func() {
-			if err := (&Reporter{Member: m, Monitor: m, Disk: m, Outside: none(), Progress: func() map[uint64]metrics.Progress { return nil }, Starting: func() map[fsm.Token]time.Duration { return nil }, Alerts: said, Logger: fixture.Quiet()}).Run(ctx); !errors.Is(err, context.Canceled) {
+			if err := (&Reporter{Member: m, Monitor: m, Disk: m, Outside: none(), Progress: func() map[uint64]printed.Progress { return nil }, Starting: func() map[fsm.Token]time.Duration { return nil }, Alerts: said, Logger: fixture.Quiet()}).Run(ctx); !errors.Is(err, context.Canceled) {
 				t.Errorf("ended with %v", err)
 			}
 		})

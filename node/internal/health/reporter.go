@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
@@ -20,7 +20,7 @@ type Reporter struct {
 	Monitor  measurer
 	Disk     disk
 	Outside  *Outside
-	Progress func() map[uint64]metrics.Progress // how far what runs here is
+	Progress func() map[uint64]printed.Progress // how far what runs here is
 	Starting func() map[fsm.Token]time.Duration // how what is not started here gets on
 	Alerts   func() NodeAlerts
 	Inputs   InputSource              // may be nil

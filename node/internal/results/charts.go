@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
@@ -53,7 +54,7 @@ type Charts struct {
 
 	mu   sync.Mutex
 	open map[fsm.Token]*opened
-	far  map[uint64]metrics.Progress // of what runs here
+	far  map[uint64]printed.Progress // of what runs here
 }
 
 // member is the part of the cluster member that Charts uses.
@@ -68,7 +69,7 @@ type opened struct {
 	files runFiles
 	run   *metrics.Run
 	said  said
-	pace  metrics.Pace // only look uses it, as noted
+	pace  printed.Pace // only look uses it, as noted
 	// noted is when the run's system figures were written last.
 	noted time.Time
 	used  time.Time
@@ -107,7 +108,7 @@ func (c *Charts) Run(ctx context.Context) error {
 // look says whether anything is assigned here.
 func (c *Charts) look(ctx context.Context) (any bool) {
 	v := c.Member.State().View()
-	far := map[uint64]metrics.Progress{}
+	far := map[uint64]printed.Progress{}
 	for a := range v.Open(c.Self) {
 		any = true
 		e := v.Experiment(a.Experiment)

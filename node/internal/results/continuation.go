@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
@@ -45,7 +45,7 @@ type past struct {
 // recording is the progress of one ended attempt.
 type recording struct {
 	attempt *fsm.Attempt
-	output  metrics.Tracker
+	output  printed.Tracker
 }
 
 // pastOf returns the past of an attempt, or nil if it has none or that cannot be read now.
@@ -65,7 +65,7 @@ func (c *Charts) pastOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *open
 		return nil
 	}
 	k.past = p
-	o.said.restart(metrics.Continuing(&p.first.output, &p.last.output))
+	o.said.restart(printed.Continuing(&p.first.output, &p.last.output))
 	return p
 }
 
@@ -74,13 +74,13 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 	for old := v.Predecessor(a); old != nil; old = v.Predecessor(old) {
 		chain = append(chain, old)
 	}
-	first, err := c.record(ctx, chain[len(chain)-1], epochs, metrics.Tracker{})
+	first, err := c.record(ctx, chain[len(chain)-1], epochs, printed.Tracker{})
 	if err != nil {
 		return nil, err
 	}
 	p := &past{first: first, last: first}
 	for i := 1; i < len(chain)-1; i++ {
-		if p.last, err = c.record(ctx, chain[i], epochs, metrics.Continuing(&first.output, &first.output)); err != nil {
+		if p.last, err = c.record(ctx, chain[i], epochs, printed.Continuing(&first.output, &first.output)); err != nil {
 			return nil, err
 		}
 		if _, reports := p.last.output.Now(); reports || i > maxSilent {
@@ -101,7 +101,7 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 }
 
 // record reads the beginning and the end of an attempt's output.
-func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker metrics.Tracker) (*recording, error) {
+func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker printed.Tracker) (*recording, error) {
 	output := said{tracker: tracker}
 	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the output of attempt %d: %w", a.Number, err)

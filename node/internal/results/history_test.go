@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -130,7 +131,7 @@ func (m *machine) inherit(files map[string]simFile) (newest time.Time) {
 	in := runs.Inputs{Files: map[string]runs.Input{}}
 	for name, f := range files {
 		input := runs.Input{Origin: runs.FromAttempt, Size: int64(len(f.data)), Modified: f.modified}
-		if metrics.Holds(name) {
+		if formats.Holds(name) {
 			fixture.Must(m.t, metrics.Fingerprint(name, bytes.NewReader(f.data), &input, true))
 		}
 		if in.Files[name] = input; f.modified.After(newest) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 )
@@ -49,7 +49,7 @@ func (f runFiles) Inputs(ctx context.Context) map[string]runs.Input {
 	top := 0
 	for name, input := range in.Files {
 		switch rank := saves.ResumeRank(name); {
-		case metrics.Holds(name):
+		case formats.Holds(name):
 			l.files[name] = input
 		case input.Supplied() || !saves.MayHoldProgress(name):
 		case rank > top, rank == top && input.Modified.After(l.saved):

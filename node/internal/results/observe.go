@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
@@ -52,11 +52,11 @@ func (x *observation) read(ctx context.Context, files runFiles) {
 }
 
 // progress returns the epoch that a framework has reported, if it has a total.
-func (x *observation) progress() (metrics.Progress, bool) {
+func (x *observation) progress() (printed.Progress, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	epoch, epochs := x.facts.Epoch()
-	return metrics.Progress{Epoch: epoch, Epochs: epochs, Fraction: float64(epoch-1) / float64(max(1, epochs))}, epoch > 0 && epoch <= epochs
+	return printed.Progress{Epoch: epoch, Epochs: epochs, Fraction: float64(epoch-1) / float64(max(1, epochs))}, epoch > 0 && epoch <= epochs
 }
 
 // observe commits what is new about an attempt of this machine: whether it has resumed, and where

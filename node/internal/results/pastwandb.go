@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
@@ -48,7 +48,7 @@ type wandbTree struct {
 
 // wandbPart is one run directory. An online run has one for each time it was started.
 type wandbPart struct {
-	*metrics.WandbRun
+	*formats.WandbRun
 	file     string
 	modified time.Time
 }
@@ -131,7 +131,7 @@ func (w *wandbTree) read(ctx context.Context, file string) (wandbPart, error) {
 		return wandbPart{}, err
 	}
 	defer f.Close()
-	run, err := metrics.ReadWandbRun(ctx, f)
+	run, err := formats.ReadWandbRun(ctx, f)
 	if err != nil {
 		return wandbPart{}, err
 	}
@@ -162,7 +162,7 @@ func (w *wandbTree) run(parts []wandbPart) *pastRun {
 	}
 	r.class, r.message = wandbOutcome(last.WandbRun)
 	name := cmp.Or(validName(last.ID), "wandb")
-	var settings []metrics.WandbSetting
+	var settings []formats.WandbSetting
 	for _, p := range parts {
 		name, settings = cmp.Or(validName(p.Name), name), append(settings, p.Config...)
 		dir := path.Dir(p.file)
@@ -184,7 +184,7 @@ func (w *wandbTree) run(parts []wandbPart) *pastRun {
 }
 
 // wandbOutcome returns how a run ended. W&B records Ctrl-C as exit code 255.
-func wandbOutcome(run *metrics.WandbRun) (fsm.Class, string) {
+func wandbOutcome(run *formats.WandbRun) (fsm.Class, string) {
 	switch {
 	case !run.Exited:
 		return fsm.ClassUserError, "W&B recorded no exit state: the run was killed, or its file is truncated"
@@ -236,7 +236,7 @@ func validName(text string) string {
 }
 
 // wandbConfig returns the final config as YAML.
-func wandbConfig(settings []metrics.WandbSetting) (string, error) {
+func wandbConfig(settings []formats.WandbSetting) (string, error) {
 	if len(settings) == 0 {
 		return "", nil
 	}

@@ -1,19 +1,15 @@
 package results
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
+	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
@@ -139,9 +135,11 @@ func (p *process) record(name string, value float64, done, batch int) {
 		p.printRow(row, name, batch)
 		return
 	case "events":
-		for _, tag := range slices.Sorted(maps.Keys(row)) {
-			p.add(p.log, scalarEvent(seconds(p.now), step, tag, map[bool]float64{true: value, false: float64(epoch)}[tag == name]))
+		scalars := []eventtest.Scalar{{Tag: name, Value: value}}
+		if p.LogsEpoch {
+			scalars = append(scalars, eventtest.Scalar{Tag: "epoch", Value: float64(epoch)})
 		}
+		p.add(p.log, eventtest.File(eventtest.Event(seconds(p.now), int64(step), scalars...)))
 		return
 	case "wandb":
 		row["_timestamp"] = seconds(p.now)
@@ -192,21 +190,6 @@ func (p *process) addCells(row map[string]any) {
 		p.add(p.log, []byte(strings.Join(names, ",")+"\n"))
 	}
 	p.add(p.log, []byte(strings.Join(cells, ",")+"\n"))
-}
-
-// scalarEvent returns a record of a TensorBoard event file.
-func scalarEvent(wall float64, step int, tag string, v float64) []byte {
-	nested := func(to []byte, field protowire.Number, body []byte) []byte {
-		return protowire.AppendBytes(protowire.AppendTag(to, field, protowire.BytesType), body)
-	}
-	checked := func(to, data []byte) []byte {
-		crc := crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
-		return binary.LittleEndian.AppendUint32(append(to, data...), (crc>>15|crc<<17)+0xa282ead8)
-	}
-	value := protowire.AppendFixed32(protowire.AppendTag(nested(nil, 1, []byte(tag)), 2, protowire.Fixed32Type), math.Float32bits(float32(v)))
-	body := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), math.Float64bits(wall))
-	body = nested(protowire.AppendVarint(protowire.AppendTag(body, 2, protowire.VarintType), uint64(step)), 5, nested(nil, 1, value))
-	return checked(checked(nil, binary.LittleEndian.AppendUint64(nil, uint64(len(body)))), body)
 }
 
 // mark writes what the hooks record at a save, and at the step after it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/health"
@@ -22,13 +23,13 @@ import (
 // progressNow derives an attempt's progress from its output, or else from its metrics. Until an
 // attempt that continues another reports any, it has the other's, unless the other was lost with its
 // machine and so could not save how far it got.
-func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) metrics.Progress {
+func (c *Charts) progressNow(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) printed.Progress {
 	p, _ := c.progressOf(ctx, v, a, o)
 	return p
 }
 
 // progressOf is like progressNow, and also reports whether the progress is the attempt's own.
-func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p metrics.Progress, own bool) {
+func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) (p printed.Progress, own bool) {
 	total, past := o.observation.totalsOf(v, a), c.pastOf(ctx, v, a, o)
 	epochs := total.epochs
 	observed, known := o.observation.progress()
@@ -53,10 +54,10 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 	}
 	if past != nil && !own && !known && !slices.ContainsFunc(o.run.Series(), isLogged) {
 		if old := v.Predecessor(a); old != nil && old.Class == fsm.ClassNodeLost {
-			return metrics.Progress{}, false
+			return printed.Progress{}, false
 		}
-		if printed, ok := past.last.output.Now(); ok {
-			p = printed
+		if last, ok := past.last.output.Now(); ok {
+			p = last
 		}
 		return p, false
 	}
@@ -65,7 +66,7 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 
 func isLogged(s metrics.Series) bool { return s.File != metrics.SystemFile }
 
-func fromMetrics(series []metrics.Series, announced, configured int) metrics.Progress {
+func fromMetrics(series []metrics.Series, announced, configured int) printed.Progress {
 	if p, ok := loggedEpoch(series, announced, configured); ok {
 		return p
 	}
@@ -75,12 +76,12 @@ func fromMetrics(series []metrics.Series, announced, configured int) metrics.Pro
 // said scans the output of an attempt for progress information.
 type said struct {
 	mu      sync.Mutex
-	tracker metrics.Tracker
+	tracker printed.Tracker
 	offset  int64
 }
 
 // progress reads the new output, and returns the progress that it shows.
-func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (metrics.Progress, bool) {
+func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (printed.Progress, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_ = s.read(ctx, files, epochs) // the next call tries again
@@ -120,7 +121,7 @@ func (s *said) read(ctx context.Context, files metrics.Files, epochs int) error 
 }
 
 // restart makes the next read start at the beginning, with another tracker.
-func (s *said) restart(tracker metrics.Tracker) {
+func (s *said) restart(tracker printed.Tracker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tracker, s.offset = tracker, 0
@@ -141,13 +142,13 @@ func (s *said) planned() int {
 
 // loggedEpoch derives a run's progress from the epoch that it logs beside its steps, as Lightning
 // does. Programs that announce their epochs count from 0, which a resumed attempt does not reveal.
-func loggedEpoch(series []metrics.Series, announced, configured int) (metrics.Progress, bool) {
+func loggedEpoch(series []metrics.Series, announced, configured int) (printed.Progress, bool) {
 	i := slices.IndexFunc(series, func(s metrics.Series) bool { return s.Key == "epoch" })
 	if i < 0 || !(series[i].All.Max >= 0 && series[i].All.Max < math.MaxInt32) {
-		return metrics.Progress{}, false
+		return printed.Progress{}, false
 	}
 	done := series[i].All.Max
-	p := metrics.Progress{Epoch: int(math.Ceil(done)), Epochs: cmp.Or(announced, configured)}
+	p := printed.Progress{Epoch: int(math.Ceil(done)), Epochs: cmp.Or(announced, configured)}
 	if done == math.Trunc(done) && (announced > 0 || series[i].All.Min == 0) {
 		p.Epoch++
 	}
@@ -160,16 +161,16 @@ func loggedEpoch(series []metrics.Series, announced, configured int) (metrics.Pr
 }
 
 // reached derives a run's progress from the last step of its metrics, treating steps as epochs.
-func reached(series []metrics.Series, epochs int) metrics.Progress {
+func reached(series []metrics.Series, epochs int) printed.Progress {
 	last := lastStep(series)
 	if last < 1 || last > float64(epochs) {
-		return metrics.Progress{}
+		return printed.Progress{}
 	}
-	return metrics.Progress{Epoch: int(last), Epochs: epochs, Fraction: last / float64(epochs)}
+	return printed.Progress{Epoch: int(last), Epochs: epochs, Fraction: last / float64(epochs)}
 }
 
 // Here returns the progress of the experiments that run on this machine.
-func (c *Charts) Here() map[uint64]metrics.Progress {
+func (c *Charts) Here() map[uint64]printed.Progress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.far

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"
@@ -123,7 +123,7 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 	if err != nil {
 		return nil, err
 	}
-	o.said.restart(metrics.Tracker{})
+	o.said.restart(printed.Tracker{})
 	o.continuation.forget()
 	_ = c.link(ctx, v, a, o) // results reports what is missing
 	if _, err := o.run.Update(ctx, time.Now(), true); err != nil && ctx.Err() == nil {

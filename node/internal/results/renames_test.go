@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -26,7 +26,7 @@ func TestReindexKeepsNames(t *testing.T) {
 		{Name: "acc", Last: 7, Min: 6, Max: 7},
 		{Name: "momentum", Last: 9, Min: 9, Max: 9},
 	}}
-	got, _ := summary(all, metrics.Progress{}, fsm.Newest, nil)
+	got, _ := summary(all, printed.Progress{}, fsm.Newest, nil)
 	want := []api.Rename{
 		{From: "loss.1", To: "G_loss", Runs: 1},
 		{From: "fold0/a.csv:dice", To: "fold0/dice", Runs: 1},
@@ -46,11 +46,11 @@ func TestReindexKeepsNames(t *testing.T) {
 		t.Errorf("acc is %s in lists, but val/acc in charts", m.Name)
 	}
 
-	again, _ := summary(all, metrics.Progress{}, fsm.Newest, nil)
+	again, _ := summary(all, printed.Progress{}, fsm.Newest, nil)
 	if renames := keepNames(again, got, all, fsm.Newest); renames != nil || !again.Equal(got) {
 		t.Errorf("a second reindex gives %+v and %+v", renames, again)
 	}
-	older, _ := summary(all, metrics.Progress{}, fsm.Version18, nil)
+	older, _ := summary(all, printed.Progress{}, fsm.Version18, nil)
 	keepNames(older, known, all, fsm.Version18)
 	if slices.ContainsFunc(older.Metrics, func(m fsm.Metric) bool { return m.Former != nil }) {
 		t.Errorf("an older cluster gets %+v", older)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
@@ -127,7 +127,7 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 // ruledGoals returns the ruled metrics among names as goals without a direction, which a summary
 // keeps however many series a run has.
 func ruledGoals(rules, names []string) (goals []curves.Goal) {
-	for _, name := range metrics.RuledMetrics(rules) {
+	for _, name := range printed.RuledMetrics(rules) {
 		if slices.Contains(names, name) && len(goals) < maxRuledResults {
 			goals = append(goals, curves.Goal{Metric: name})
 		}

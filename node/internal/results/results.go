@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -56,7 +57,7 @@ func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
 }
 
 // results sums up the history of an attempt. It returns nil if there is nothing to report.
-func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at metrics.Progress) *fsm.Results {
+func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at printed.Progress) *fsm.Results {
 	incomplete := c.link(ctx, v, a, o)
 	all, err := seriesOf(o.run)
 	if err != nil {

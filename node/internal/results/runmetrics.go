@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
@@ -66,7 +67,7 @@ func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
 		}
 		after = page.Next
 		all := slices.Concat(page.Files, page.Missing) // opening a missing file reports it by name
-		found = append(found, slices.DeleteFunc(all, func(x runs.File) bool { return !metrics.Holds(x.Path) })...)
+		found = append(found, slices.DeleteFunc(all, func(x runs.File) bool { return !formats.Holds(x.Path) })...)
 	}
 	return found, nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis/search"
 	"github.com/deveronica/cvlab/ui/api"
@@ -160,7 +160,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 // settled returns a sweep's search with the metric and the first check filled in, as far as one
 // trial determines them, and the number of values that the trial has for the metric. Neither is
 // chosen before a tenth of the training, because validation may not have run until then.
-func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at metrics.Progress, completed bool) (*fsm.Search, uint64) {
+func settled(v fsm.View, b *fsm.Batch, all []api.MetricSeries, at printed.Progress, completed bool) (*fsm.Search, uint64) {
 	s := *b.Spec.Search
 	farEnough := completed || at.Epochs > 0 && at.Epoch >= 2 && at.Fraction >= firstCheckShare
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool { return len(s.Key) > fsm.MaxMetricName })

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -24,7 +24,7 @@ func TestSearchWaitsForAValidationMetric(t *testing.T) {
 		"no change yet":           {api.MetricSeries{Key: "val_acc", Count: 4, LastStep: 4}, 0.6, ""},
 	} {
 		b := &fsm.Batch{Spec: fsm.Spec{Project: "p", Search: &fsm.Search{}}}
-		s, _ := settled(fsm.New().View(), b, []api.MetricSeries{loss, c.other}, metrics.Progress{Epoch: 4, Epochs: 20, Fraction: c.fraction}, false)
+		s, _ := settled(fsm.New().View(), b, []api.MetricSeries{loss, c.other}, printed.Progress{Epoch: 4, Epochs: 20, Fraction: c.fraction}, false)
 		if s.Metric != c.want {
 			t.Errorf("%s: the search uses %q, want %q", name, s.Metric, c.want)
 		}

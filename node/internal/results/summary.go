@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -30,7 +32,7 @@ func goalsOf(v fsm.View, s *fsm.Spec) []curves.Goal {
 
 // summary returns what lists show of a run, or nil for nothing. It also returns the goals whose rows
 // are worth storing: the given ones under the run's own names, and the guessed ones.
-func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
+func summary(all []api.MetricSeries, at printed.Progress, version int, goals []curves.Goal) (*fsm.Results, []curves.Goal) {
 	all = slices.DeleteFunc(slices.Clone(all), func(s api.MetricSeries) bool {
 		unmeasured := s.Diverged == nil && s.Gaps == s.Count
 		return unmeasured || s.Key == "" || len(s.Key) > fsm.MaxMetricName || !utf8.ValidString(s.Key)
@@ -57,7 +59,7 @@ func summary(all []api.MetricSeries, at metrics.Progress, version int, goals []c
 		chosen[key] = true
 	}
 	rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return chosen[name] })
-	keys = append(keys, metrics.Choose(rest, fsm.MaxMetrics-len(chosen))...)
+	keys = append(keys, formats.Choose(rest, fsm.MaxMetrics-len(chosen))...)
 	// One class of many must not become the goal because the others are not stored.
 	for stored, _ := fsm.GuessMetric(keys); stored != "" && !chosen[stored]; stored, _ = fsm.GuessMetric(keys) {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return key == stored })
@@ -126,7 +128,7 @@ func losses(all []api.MetricSeries) []string {
 			}
 		}
 	}
-	return append(metrics.Choose(training, 1), metrics.Choose(diverged, 1)...)
+	return append(formats.Choose(training, 1), formats.Choose(diverged, 1)...)
 }
 
 // constantValues is the number of equal values from which a series counts as constant.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -61,7 +61,7 @@ func thinned(class string, points []point) api.PRCurve {
 // are not curves.
 func (t *table) readyCurves() (curves []api.PRCurve) {
 	precision, recall, class := t.column("precision precisions prec 정밀도"), t.column("recall recalls rec 재현율"), t.column("class classname classid category label name model 클래스")
-	if precision < 0 || recall < 0 || slices.ContainsFunc(t.header, metrics.IsStep) || t.column("support fold seed") >= 0 {
+	if precision < 0 || recall < 0 || slices.ContainsFunc(t.header, formats.IsStep) || t.column("support fold seed") >= 0 {
 		return nil
 	}
 	var names []string

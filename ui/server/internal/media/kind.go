@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
@@ -80,7 +80,7 @@ func IsResult(f runs.File) bool {
 // IsTrainingLog reports whether a table is a log such as metrics.csv, which is shown as charts and
 // not as media. It calls open only for a table with the name of a log, to look for a step column.
 func IsTrainingLog(f runs.File, open func() (*runs.Reader, error)) bool {
-	if KindOf(f.Path) != api.MediaTable || !metrics.NamedLikeLog(f.Path) {
+	if KindOf(f.Path) != api.MediaTable || !formats.NamedLikeLog(f.Path) {
 		return false
 	}
 	file, err := open()
@@ -89,9 +89,9 @@ func IsTrainingLog(f runs.File, open func() (*runs.Reader, error)) bool {
 	}
 	defer func() { _ = file.Close() }()
 	start, _ := io.ReadAll(io.LimitReader(file, maxHeader)) // a partial header is still examined
-	header, _, _ := strings.Cut(string(metrics.Text(start)), "\n")
+	header, _, _ := strings.Cut(string(formats.Text(start)), "\n")
 	return slices.ContainsFunc(strings.FieldsFunc(header, func(r rune) bool { return strings.ContainsRune(",;\t", r) }), func(column string) bool {
-		return metrics.IsStep(strings.Trim(column, "\" \r"))
+		return formats.IsStep(strings.Trim(column, "\" \r"))
 	})
 }
 

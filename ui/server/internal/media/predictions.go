@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -170,7 +170,7 @@ func (p *predictions) read(t *table, actual, predicted, weight int, scores []int
 // lastStep returns the rows of the last epoch if each epoch appends its predictions to the table,
 // and adds a note about it.
 func (t *table) lastStep(rows []row) []row {
-	column := slices.IndexFunc(t.header, metrics.IsStep)
+	column := slices.IndexFunc(t.header, formats.IsStep)
 	if i := t.column("epoch"); i >= 0 { // a step may count validation batches
 		column = i
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -91,7 +91,7 @@ func (t *table) leaveOut(r row, why message.Message) {
 }
 
 func parseTable(file string, data []byte) *table {
-	text := norm.NFC.Bytes(metrics.Text(data))
+	text := norm.NFC.Bytes(formats.Text(data))
 	sep := separatorOf(text)
 	t := &table{file: file, decimalComma: sep != ',', leftOut: map[int]bool{}, rows: split(text, sep, math.MaxInt)}
 	// Titles and comments above the table have fewer cells than its rows, although a spreadsheet
@@ -188,7 +188,7 @@ func split(text []byte, sep rune, limit int) (rows []row) {
 // number parses a cell as a finite number. 85% is 0.85.
 func (t *table) number(cell string) (float64, bool) {
 	text, percent := strings.CutSuffix(cell, "%")
-	v, ok := metrics.Number(text, t.decimalComma)
+	v, ok := formats.Number(text, t.decimalComma)
 	if percent {
 		v /= 100
 	}

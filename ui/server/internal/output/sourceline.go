@@ -3,7 +3,7 @@ package output
 import (
 	"context"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -26,5 +26,5 @@ func (s *Logs) LineOf(ctx context.Context, v fsm.View, e *fsm.Experiment, at fsm
 	if err != nil || c.Next != at.End {
 		return ""
 	}
-	return metrics.LastLine(c.Data)
+	return printed.LastLine(c.Data)
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -45,14 +45,14 @@ func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.Ru
 	return handler.Answer(w, http.StatusOK, preview)
 }
 
-func ruleExample() message.Message { return message.New("rules.example", "rule", metrics.ExampleRule) }
+func ruleExample() message.Message { return message.New("rules.example", "rule", printed.ExampleRule) }
 
-func parseRules(texts []string) (rules []*metrics.Rule, err error) {
+func parseRules(texts []string) (rules []*printed.Rule, err error) {
 	if len(texts) > fsm.MaxRules {
 		return nil, message.Err("rules.too_many", "limit", fsm.MaxRules, "length", fsm.MaxRuleLength)
 	}
 	for _, text := range texts {
-		rule, err := metrics.ParseRule(text)
+		rule, err := printed.ParseRule(text)
 		if err != nil {
 			return nil, message.Err("rules.invalid", "rule", message.Clip(text, 60), "problem", message.Of(err))
 		}
@@ -64,13 +64,13 @@ func parseRules(texts []string) (rules []*metrics.Rule, err error) {
 // ruledGoal returns the metric that a project's goal gets from a change of its rules, and reports
 // whether that differs from the current one. A goal that a user chose never changes.
 func ruledGoal(p *fsm.Project, add, remove []string) (metric string, changes bool) {
-	metric = metrics.RuledGoal(fsm.Retag(p.Rules, add, remove))
+	metric = printed.RuledGoal(fsm.Retag(p.Rules, add, remove))
 	return metric, metric != p.Metric && (p.MetricOfRule || p.Metric == "" && len(add) > 0)
 }
 
 // patchRules adds the rules of a patch to c, with the goal that follows from them. It returns the
 // added rules.
-func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]*metrics.Rule, error) {
+func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]*printed.Rule, error) {
 	c.AddRules, c.RemoveRules = *cmp.Or(p.AddRules, new([]string)), *cmp.Or(p.RemoveRules, new([]string))
 	c.RemoveRules = slices.DeleteFunc(c.RemoveRules, func(rule string) bool { return !slices.Contains(current.Rules, rule) })
 	rules, err := parseRules(c.AddRules)
@@ -83,7 +83,7 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]
 	}
 	goal := cmp.Or(*cmp.Or(c.Goal, new(fsm.Goal)), fsm.GuessGoal(metric))
 	if goal == "" {
-		if slices.Contains(metrics.RuledMetrics(c.AddRules), metric) {
+		if slices.Contains(printed.RuledMetrics(c.AddRules), metric) {
 			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("rules.no_direction", "metric", metric), message.New("rules.give_direction"))
 		}
 		metric = "" // the goal's rule was removed
@@ -93,7 +93,7 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]
 }
 
 // preview searches the output of a project's newest runs.
-func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, rules []*metrics.Rule) api.RulesPreview {
+func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, rules []*printed.Rule) api.RulesPreview {
 	ctx, cancel := context.WithTimeout(ctx, previewTime)
 	defer cancel()
 	out := api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}}
@@ -101,7 +101,7 @@ func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, 
 		out.Rules = append(out.Rules, api.RulePreview{Rule: text, Samples: []api.RuleSample{}})
 	}
 	for _, a := range previewAttempts(v, q) {
-		scanner := metrics.NewRuleScanner(rules, func(_ []byte, matches []metrics.RuleMatch) {
+		scanner := printed.NewRuleScanner(rules, func(_ []byte, matches []printed.RuleMatch) {
 			for _, m := range matches {
 				addSample(&out.Rules[m.Rule], a.Experiment, m)
 			}
@@ -148,7 +148,7 @@ func previewAttempts(v fsm.View, q api.RulesRequest) (list []*fsm.Attempt) {
 }
 
 // scanOutput passes an attempt's output to a scanner, masked as it is for the reader of metrics.
-func (s *Handlers) scanOutput(ctx context.Context, a *fsm.Attempt, scanner *metrics.RuleScanner) error {
+func (s *Handlers) scanOutput(ctx context.Context, a *fsm.Attempt, scanner *printed.RuleScanner) error {
 	f, err := s.Gate.Shared().Open(ctx, runs.Of(a), runs.Output)
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func (s *Handlers) scanOutput(ctx context.Context, a *fsm.Attempt, scanner *metr
 }
 
 // addSample counts a match, and keeps it if it is among the first or is the latest.
-func addSample(p *api.RulePreview, experiment uint64, m metrics.RuleMatch) {
+func addSample(p *api.RulePreview, experiment uint64, m printed.RuleMatch) {
 	text := strings.TrimSpace(strings.ToValidUTF8(string(m.Text), "?"))
 	sample := api.RuleSample{Experiment: experiment, Line: m.Line, Text: message.Clip(text, sampleLength), Values: map[string]api.Number{}}
 	for name, value := range m.Values {

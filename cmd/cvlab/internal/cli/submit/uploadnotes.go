@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
@@ -31,7 +31,7 @@ func (u upload) notes(s *ship.Snapshot) []string {
 			notes = append(notes, fmt.Sprintf(format, ship.List(slices.Compact(names))))
 		}
 	}
-	if origin.Start != "" && !metrics.Holds(origin.Start+"/metrics.csv") {
+	if origin.Start != "" && !formats.Holds(origin.Start+"/metrics.csv") {
 		add("metrics files below %s are not read; to get curves, write them to $CVLAB_RUN_DIR or pass --code .", []string{origin.Start})
 	}
 	moved, kept := u.absolutePaths(origin)

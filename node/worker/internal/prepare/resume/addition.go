@@ -108,7 +108,7 @@ func chooseAddition(o hook.Request, v fsm.View, a *fsm.Attempt, res *start, foun
 			return nil, fmt.Errorf("expand on_resume: %w", err)
 		}
 		return resume.Declared(words, facts, found), nil
-	case slices.ContainsFunc(ancestors, resumedByItself):
+	case slices.ContainsFunc(ancestors, (*fsm.Attempt).ResumedByItself):
 		return nil, nil
 	}
 	x := resume.Automatic(facts, found)
@@ -116,10 +116,6 @@ func chooseAddition(o hook.Request, v fsm.View, a *fsm.Attempt, res *start, foun
 		return nil, nil
 	}
 	return x, nil
-}
-
-func resumedByItself(a *fsm.Attempt) bool {
-	return a.Verdict == fsm.VerdictResumed && (a.Addition == nil || a.Addition.Via == "")
 }
 
 // restoredFiles returns the files of a manifest that earlier attempts have written.

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
@@ -86,7 +87,7 @@ func fingerprint(dir string, files map[string]runs.Input) error {
 	left := int64(maxParsedBytes)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		f := files[name]
-		if f.Link || !metrics.Holds(name) {
+		if f.Link || !formats.Holds(name) {
 			continue
 		}
 		parse := f.Size <= min(left, metrics.MaxRewritten)

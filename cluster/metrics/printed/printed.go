@@ -1,0 +1,382 @@
+// Package printed reads the output of a run: the values in its lines, by guessing or by a project's
+// rules, and its progress.
+package printed
+
+import (
+	"bytes"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+)
+
+// MaxSeries is the maximum number of series taken from the output, apart from evaluations.
+const MaxSeries = 50
+
+// printedReader extracts named numbers from the output of a run that writes no metrics file. A line
+// that has no epoch or step of its own belongs to the preceding one that does:
+//
+//	step 250: train loss 2.11, val loss 2.24
+//	Epoch 3/10
+//	val Loss: 0.41 Acc: 0.9
+type printedReader struct {
+	lineBuffer
+	drawn []byte // previous version, if a progress bar redraws it
+	norm  formats.Normalizer
+
+	placed   bool    // a line had an epoch or step
+	epoch    float64 // NaN if unknown
+	epochs   float64
+	end      float64 // step at the end of the epoch, in epochs
+	step     float64 // latest step in this epoch; NaN if the program counts only epochs
+	ahead    bool    // the epoch was announced before its steps
+	fromZero bool
+	batches  float64         // per epoch, according to Keras
+	indented bool            // all lines since the epoch's heading were indented
+	source   bool            // the next line is source code in a traceback
+	section  string          // split named by a heading, such as "Validation:"
+	running  map[string]bool // names printed with a position of their own
+	begun    bool            // an evaluation is under way, although no line had a position
+	partial  bool            // the latest batch of an evaluation was not its last
+	ownLine  []byte          // the latest line with a position; a label that it has is a logger's
+
+	onEpoch func(formats.Point)
+	marked  float64 // the latest epoch that onEpoch has received
+
+	words      lexicon
+	table      printedTable
+	evaluation evaluation
+	former     formerReaders
+}
+
+func newPrintedReader() *printedReader {
+	return &printedReader{norm: formats.Normalizer{Printed: true}, epoch: math.NaN(), step: math.NaN(), marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
+}
+
+// NewReader returns a reader for an output. fromZero says that it counts epochs from 0, which only
+// the first attempt of a run shows. onEpoch, if not nil, receives each new epoch as a step, with
+// the number of epochs as its value.
+func NewReader(rules []*Rule, fromZero bool, onEpoch func(formats.Point)) formats.Reader {
+	r := newPrintedReader()
+	r.fromZero, r.onEpoch = fromZero, onEpoch
+	if len(rules) > 0 {
+		return newRuledReader(rules, r)
+	}
+	return r
+}
+
+// Feed consumes the next bytes of the output.
+func (r *printedReader) Feed(data []byte, sink formats.Sink) {
+	redraw := func() {
+		if len(bytes.TrimSpace(r.rest)) > 0 {
+			r.drawn, r.rest = r.rest, r.drawn[:0]
+		}
+	}
+	r.split(data, maxRest, redraw, func() { r.finish(sink) })
+}
+
+// finish parses the final version of a line.
+func (r *printedReader) finish(sink formats.Sink) {
+	line := r.rest
+	if len(bytes.TrimSpace(line)) == 0 {
+		line = r.drawn
+	}
+	r.line(line, sink)
+	r.drawn = r.drawn[:0]
+}
+
+// Flush parses any data after the last newline. The output must be complete.
+func (r *printedReader) Flush(sink formats.Sink) { r.finish(sink) }
+
+// Told implements reader.
+func (r *printedReader) Told() formats.Findings {
+	return formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
+}
+
+// Patterns for the position of a line.
+var (
+	// Epoch [1/100], Epoch 3, Epoch: 3, but not the setting "epoch: 3"
+	epochHeading = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^Epoch: \d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
+	})
+	stepped = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*([1-9]\d{0,2}(?:,\d{3}){1,3}|\d{1,12})(?:$|[^.\dms]|\.\D)`)
+	})
+	// Best: 29.3 @epoch 2, where the epoch is not that of the line
+	bestPosition = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)(?:@ ?|\bat |\bin |best[ _])(?:epoch|iter|step)`)
+	})
+	// [50/1500] at the start of a line, in a program that names no epochs
+	leadingCount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[\s*(\d{1,12})/(\d{1,12})\]`) })
+	// 50/50 [===] and 50/50 - 1s from Keras
+	lead = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
+	})
+	// [====>...] Loss: 0.5 | Acc: 90% (90/100) 50/50, where the count follows the bar
+	afterBar = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[[=>.]{4}.*? (\d{1,12})/(\d{1,12})(?: |$)`) })
+	// [ 50/196], batch 3/20, | 200/ 2983 batches, and the count of a tqdm bar; the last in the line
+	batchCount = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^.*(?:[\[|]|\bbatch:?)\s*(\d{1,12})\s*/\s*(\d{1,12})\s*(?:[\](\[,|:]|batches|[a-z]|$)`)
+	})
+)
+
+func (r *printedReader) line(text []byte, sink formats.Sink) {
+	if bytes.ContainsAny(text, "\x1b\b") {
+		text = escapes().ReplaceAll(text, nil)
+	}
+	trimmed, source := bytes.TrimSpace(text), r.source
+	r.source = bytes.HasPrefix(trimmed, []byte(`File "`))
+	if len(trimmed) == 0 || source || r.source {
+		return
+	}
+	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
+	if r.tabulated(text, sink) || !r.placed && !r.begun && !mayBegin(text) || bytes.Contains(text, []byte("Namespace(")) {
+		return
+	}
+	l := scanLine(text, r.words)
+	if len(l.values) == 0 {
+		if l.mentions && r.table.head(text, r.words) && r.table.classes {
+			r.evaluation.restart()
+		}
+		if l.tag == "" && !containsEpoch(text) {
+			return
+		}
+	}
+	if l.bestAt >= 0 && bestPosition().Match(text[l.bestAt:]) {
+		text = text[:max(l.bestAt, l.tagEnd)]
+	}
+	at, own := r.end, false
+	batch, evaluates := r.stepOfEvaluation(text, &l)
+	if !evaluates {
+		at, own = r.place(text, &l)
+	}
+	if own {
+		r.ownLine = append(r.ownLine[:0], text[:min(len(text), maxSign)]...)
+	}
+	if own || !r.placed && l.has(printedValue.isLoss) {
+		r.section = ""
+	}
+	r.followSection(text, &l)
+	if !evaluates {
+		batch, evaluates = r.batchOfEvaluation(text, &l)
+	}
+	// The values of single validation batches are not results. After the last, averages are.
+	if evaluates {
+		r.evaluation.restart()
+		r.section, r.begun, r.partial = l.tag, true, batch.done < batch.all
+	} else if !own && formats.HeldOut(r.section) && r.partial {
+		// The report of a batch may take several lines. An asterisk marks the summary.
+		evaluates = l.has(func(v printedValue) bool { return v.running }) && !bytes.Contains(text, []byte("* "))
+	}
+	if evaluates {
+		if r.partial {
+			return
+		}
+		for i := range l.values {
+			l.values[i].value = l.values[i].average
+		}
+	}
+	if !own && !r.indented {
+		l.values = r.results(&l)
+	}
+	r.record(&l, at, own, sink)
+}
+
+// followSection applies the latest heading's split to a line without one. A line that has a split
+// but no values becomes the new heading.
+func (r *printedReader) followSection(text []byte, l *printedLine) {
+	if l.tag == "" && !l.has(func(v printedValue) bool { return formats.SplitIn(v.name) != "" }) {
+		l.tag, l.tagEnd = r.section, 0
+		return
+	}
+	r.section = ""
+	// Before the first position, "test:" is a key of a config, but "Evaluating" is a heading.
+	if len(l.values) == 0 && (r.placed || formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))) {
+		r.section, r.begun = l.tag, true
+	}
+}
+
+// stepOfEvaluation returns the counter of a line such as "step 10/88" below the heading of an
+// evaluation, if it does not count up to the same number as the training's steps.
+func (r *printedReader) stepOfEvaluation(text []byte, l *printedLine) (counted, bool) {
+	if !formats.HeldOut(r.section) || l.tag != "" || containsEpoch(text) {
+		return counted{}, false
+	}
+	c, is := pair(inEpoch(), text)
+	training, known := pair(inEpoch(), r.ownLine)
+	return c, is && known && c.all != training.all && stepped().Match(text)
+}
+
+// batchOfEvaluation returns the counter of a line that reports one batch of an evaluation.
+func (r *printedReader) batchOfEvaluation(text []byte, l *printedLine) (counted, bool) {
+	if !formats.HeldOut(l.tag) && !l.has(func(v printedValue) bool { return v.running && formats.HeldOut(formats.SplitIn(v.name)) }) {
+		return counted{}, false
+	}
+	c, is := pair(batchCount(), text[l.tagEnd:])
+	return c, is && c != (counted{done: r.epoch, all: r.epochs}) && !stepped().Match(text)
+}
+
+// tabulated reads a line that is a row of a table or of COCO's summary, and reports whether it is.
+func (r *printedReader) tabulated(text []byte, sink formats.Sink) bool {
+	l, is := r.table.coco(text)
+	var counter []byte
+	if !is {
+		l, counter, is = r.table.row(text)
+	}
+	if !is {
+		return false
+	}
+	at, own := r.end, false
+	if counter != nil {
+		if at, own = r.place(counter, &l); !own {
+			return false
+		}
+		r.section = ""
+	}
+	if l.tag == "" || strings.HasPrefix(r.section, "test") {
+		l.tag = r.section
+	}
+	r.record(&l, at, own, sink)
+	return true
+}
+
+// mayBegin reports whether a line may have a position or a split. It is much faster than scanLine,
+// and many programs print nothing of the kind.
+func mayBegin(text []byte) bool {
+	text = bytes.ToLower(text)
+	return slices.ContainsFunc([]string{"epoch", "step", "iter", "updates", "train", "val", "test", "][", "map", "mae", "에", "검증", "테스트"}, func(word string) bool { return bytes.Contains(text, []byte(word)) })
+}
+
+// results returns the values of a line without a position, if it reports results.
+func (r *printedReader) results(l *printedLine) []printedValue {
+	evaluates := func(v printedValue) bool {
+		return formats.SplitIn(formats.Qualified(l.tag, "/", v.name)) != "" && v.result
+	}
+	if !r.placed { // settings are printed first
+		if !l.has(evaluates) {
+			return nil
+		}
+		return slices.DeleteFunc(l.values, func(v printedValue) bool { return !v.result })
+	}
+	if l.has(func(v printedValue) bool {
+		return evaluates(v) || v.decimal && (v.result || formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name))))
+	}) {
+		return l.values
+	}
+	return nil
+}
+
+// record passes the values of a line to the normalizer. at is their position in epochs.
+func (r *printedReader) record(l *printedLine, at float64, own bool, sink formats.Sink) {
+	n := &r.norm
+	if len(l.values) > 0 {
+		r.evaluation.enter(l, [3]float64{at, r.step, r.epoch}, r.placed)
+	}
+	for _, v := range l.values {
+		if v.label != "" && (own && !v.weak || !own && !bytes.Contains(r.ownLine, []byte(v.label))) {
+			v.name = v.label + "/" + v.name
+		}
+		v.name = r.evaluation.qualify(l, v)
+		key := n.Key(l.tag, v.name)
+		if !own && r.running[key] && formats.SplitIn(key) == "" { // it may be the validation's
+			v.name, key = "summary/"+key, "summary/"+key
+		}
+		if !own && r.placed && v.score() {
+			suffix, keep := r.evaluation.repeated(key, v.value)
+			if !keep {
+				continue
+			}
+			v.name, key = v.name+suffix, key+suffix
+		}
+		if !n.Keys.Known[key] && len(n.Keys.Known) >= v.limit() {
+			n.Keys.Dropped++
+			continue
+		}
+		if !n.Keys.Known[key] {
+			r.former.note(l, v, key, own)
+		}
+		if own {
+			r.running[key] = true
+		}
+		n.Data = append(n.Data, formats.Datum{Label: n.Label(v.name), Value: v.value})
+	}
+	if len(n.Data) == 0 {
+		return
+	}
+	n.Split = l.tag
+	if !math.IsNaN(r.step) {
+		n.Number(n.Label("step"), r.step)
+	} else if r.placed {
+		n.Number(n.Label("global_step"), at)
+	}
+	n.Number(n.Label("epoch"), r.epoch)
+	n.Emit(sink)
+}
+
+// place updates the reader's position from a line. It returns the line's position in epochs, which
+// is fractional within an epoch, and reports whether the line has a position of its own.
+func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
+	s, is := readSign(text)
+	is = is && s.epoch >= 0 && !s.planned
+	if is {
+		heading := epochHeading().Match(text) || r.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`))
+		if !heading && len(l.values) == 0 {
+			return r.end, false
+		}
+		if epoch := float64(s.epoch); s.exact {
+			r.epoch = epoch - 1 + s.bar.part()
+			r.end, r.step = r.epoch, math.NaN()
+		} else if epoch != r.epoch {
+			r.epoch, r.end, r.step, r.batches = epoch, epoch, math.NaN(), 0
+			r.ahead = !l.has(func(v printedValue) bool { return v.result })
+		}
+		r.placed, r.indented, r.epochs = true, heading, max(r.epochs, float64(s.epochs))
+		if r.onEpoch != nil && r.epoch != r.marked {
+			r.marked = r.epoch
+			r.onEpoch(formats.Point{Step: r.epoch, Epoch: r.epoch, Wall: formats.NoTime(), Value: float64(s.epochs)})
+		}
+		if s.exact {
+			return r.end, true
+		}
+	}
+	c := s.bar
+	if !is || c.all == 0 {
+		if len(l.values) == 0 {
+			return r.end, is
+		}
+		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || l.has(func(v printedValue) bool { return v.decimal })) {
+			r.placed, r.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil)))
+			if !is && !r.ahead {
+				r.epoch = math.NaN()
+			}
+			return r.end, true
+		}
+		if c, is := pair(leadingCount(), text); is && r.epochs == 0 && math.IsNaN(r.epoch) && l.has(printedValue.isLoss) {
+			r.placed, r.step = true, c.done
+			return r.end, true
+		}
+		var keras bool
+		if c, keras = pair(lead(), text); !keras {
+			c, keras = pair(afterBar(), text)
+		}
+		if !keras {
+			c, _ = pair(batchCount(), text)
+		} else if r.batches == 0 {
+			r.batches = c.all
+		} else if c.all != r.batches { // an evaluation, such as model.evaluate
+			return r.end, false
+		}
+		if c.all == 0 || math.IsNaN(r.epoch) || is && c == (counted{done: r.epoch, all: r.epochs}) || !is && formats.HeldOut(l.tag+r.section) {
+			return r.end, is
+		}
+	}
+	r.fromZero = r.fromZero || s.fromZero || r.epoch == 0
+	r.end, r.step = r.epoch, math.NaN()
+	if r.fromZero {
+		r.end++
+	}
+	return r.end - 1 + c.part(), true
+}
