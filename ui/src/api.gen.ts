@@ -1444,6 +1444,7 @@ export interface MetricSeries {
   diverged?: number | null | null;
   file: string;
   first_step: number | null;
+  former?: Array<string> | null;
   gaps?: number;
   in_epochs?: boolean;
   key: string;
@@ -1843,9 +1844,17 @@ export interface Reindexed {
   missing: number;
   name: string;
   node: string;
+  renamed?: Array<Rename> | null;
   runs: number;
   series: number;
   strangers: number;
+}
+
+export interface Rename {
+  from: string;
+  project: string;
+  runs: number;
+  to: string;
 }
 
 export interface Replica {
@@ -2944,6 +2953,7 @@ export interface UsersAnswer {
 }
 
 export interface Value {
+  alias_of?: string;
   diverged?: number | null | null;
   last: number | null;
   max: number | null;
