@@ -12,7 +12,7 @@ type Restored struct {
 	Codes   Codes  `json:"codes,omitzero"`
 }
 
-// Takeover says whether an attempt continued from a save of the earlier ones.
+// Takeover reports whether an attempt continued from a save of the earlier ones.
 type Takeover struct {
 	Loaded bool `json:"loaded"`
 	// At is when the loaded save was written, or else the newest one that the attempt has ignored.

@@ -106,7 +106,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	return x
 }
 
-// describeRestart says whether an attempt has continued an earlier one, and how that is known.
+// describeRestart reports whether an attempt has continued an earlier one, and how that is known.
 func describeRestart(a, earlier *fsm.Attempt) (m message.Message) {
 	switch state, t := restartState(a), a.Takeover; {
 	case state == api.Resumed:

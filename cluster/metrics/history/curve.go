@@ -8,7 +8,7 @@ import (
 // Point is one logged value. Epoch is NaN if it is unknown.
 type Point struct{ Step, Epoch, Wall, Value float64 }
 
-// Curve gives access to the values of a series, in the order in which they were logged.
+// Curve holds the values of a series, in the order in which they were logged.
 type Curve struct {
 	Len int64
 	At  func(i int64) Point

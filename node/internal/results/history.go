@@ -48,7 +48,7 @@ type linking struct {
 // errPastUnread means that the earlier attempts have not been read completely yet.
 var errPastUnread = errors.New("the earlier attempts are still being read")
 
-// link gives an attempt's Run the history that it continues. It returns why that is incomplete.
+// link passes to an attempt's Run the history that it continues. It returns why that is incomplete.
 func (c *Charts) link(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) error {
 	earlier := continued(v, a)
 	if earlier == nil {

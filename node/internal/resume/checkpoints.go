@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/saves"
@@ -28,6 +29,9 @@ type File struct {
 
 	info fs.FileInfo
 }
+
+// Modified returns the time at which a file that Find has identified was last written.
+func (f File) Modified() time.Time { return f.info.ModTime() }
 
 // Checkpoints are the files from which an attempt may continue. Its methods open files, so they
 // must be called with the permissions of the job.
@@ -164,6 +168,22 @@ func (c *Checkpoints) withOptimizer() saved {
 		}
 	}
 	return saved{}
+}
+
+// Outside returns the newest checkpoint outside the run directory, and the newest there that is
+// named best.
+func (c *Checkpoints) Outside() (files []File) {
+	taken := map[bool]bool{} // by whether the file is named best
+	for _, save := range slices.Backward(c.saves) {
+		for _, f := range c.byDigest[save.Digest] {
+			isBest := saves.IsBest(f.Path)
+			if save.Weights && !subpath.Within(f.Path, c.root) && !taken[isBest] {
+				taken[isBest] = true
+				files = append(files, f)
+			}
+		}
+	}
+	return files
 }
 
 // name returns the path of a file without the run directory, whose name must not affect a guess.

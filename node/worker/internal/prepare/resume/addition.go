@@ -57,11 +57,19 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 				return fmt.Errorf("prepare the check of the first step: %w", err)
 			}
 		}
+		if x != nil && x.Via == fsm.ViaCommand && !appendArguments(job, x.Args) && x.Program == "" && !readsArguments(&o.Spec) {
+			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
+		}
+		addsNothing := x == nil || x.Via == ""
+		if addsNothing && !slices.ContainsFunc(v.Ancestors(a), (*fsm.Attempt).ResumedByItself) {
+			notes, err := backUp(o, found.Outside())
+			if err != nil {
+				return err
+			}
+			res.notes = append(res.notes, notes...)
+		}
 		if x == nil {
 			return nil
-		}
-		if x.Via == fsm.ViaCommand && !appendArguments(job, x.Args) && x.Program == "" && !readsArguments(&o.Spec) {
-			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
 		}
 		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
 		plan, err := json.Marshal(hookPlan{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms()})
