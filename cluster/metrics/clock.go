@@ -82,6 +82,23 @@ func (c clock) estimate(step float64) float64 {
 	return b.At - (b.Step-step)/(b.Step-a.Step)*(b.At-min(a.end(), b.At))
 }
 
+// opened is like latest for a value that is the first of its step.
+func (c clock) opened(step float64) float64 {
+	if i := c.after(step); i < len(c) {
+		return c[i].At
+	}
+	return math.NaN()
+}
+
+// reached is like estimate for steps that count batches. Such a step is complete when it first
+// appears, although the next batch may be logged with the same number.
+func (c clock) reached(step float64) float64 {
+	if i := c.after(step); i < len(c) && c[i].Step == step {
+		return c[i].At
+	}
+	return c.estimate(step)
+}
+
 // latest returns a time at which a step had certainly been written, or NaN.
 func (c clock) latest(step float64) float64 {
 	if i := c.after(step); i < len(c) {

@@ -78,6 +78,7 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 		if shipped && f.Size == was.Size {
 			return nil // written again: the same seed gave the same values
 		}
+		s.inherited = was.Size
 		s.skip, _, err = prefixes(s.File, f, was.Size, nil)
 		return err
 	}

@@ -111,16 +111,16 @@ func (r *Run) join() (junction, error) {
 		return junction{entries: own}, nil
 	}
 	matches, logs := match(r.past.entries(), own)
-	read := curveReader{run: r, time: clock.estimate}
+	read := curveReader{run: r}
 	j := junction{pairs: make([]history.Pair, len(matches))}
 	for i, m := range matches {
 		e := cmp.Or(m.own, m.past)
 		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
 		if m.past != nil {
-			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series), m.past.rows, m.past.shift
+			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series, timeOf(&m.past.Series)), m.past.rows, m.past.shift
 		}
 		if m.own != nil {
-			p.After, p.RowsAfter = read.curve(&m.own.Series), m.own.rows
+			p.After, p.RowsAfter = read.curve(&m.own.Series, timeOf(&m.own.Series)), m.own.rows
 		}
 		// The epochs are unknown if the output is not read.
 		p.Named = p.Named && r.sources[outputFile] != nil
@@ -151,6 +151,14 @@ func (r *Run) join() (junction, error) {
 	return j, read.err
 }
 
+// timeOf returns how to estimate the time of a series' step.
+func timeOf(s *Series) stepTime {
+	if countsBatches := s.Stepped && s.All.From > 1; countsBatches {
+		return clock.reached
+	}
+	return clock.estimate
+}
+
 // joinEntry returns the entry that consists of the kept past of a series and its new points.
 func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry, error) {
 	if seam == (history.Seam{}) && m.own != nil {
@@ -176,7 +184,7 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 	if err := cmp.Or(add(m.past, 0, seam.Keep, history.Seam{}), add(m.own, seam.Skip, math.MaxUint32, seam)); err != nil {
 		return nil, err
 	}
-	curve := read.curve(&e.Series)
+	curve := read.curve(&e.Series, clock.estimate)
 	for i := range min(curve.Len, headSize) {
 		e.head.see(curve.At(i).Value)
 	}
@@ -283,8 +291,12 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	s, read := &all[i], curveReader{run: r, time: clock.latest}
-	best, score, loss := s.All.Max, read.curve(s), read.curve(trainingLoss(all, s))
+	s, losses := &all[i], trainingLoss(all, &all[i])
+	read, scored := curveReader{run: r}, clock.latest
+	if losses.All.N > 0 && s.All.To > losses.All.To { // a loss at the step of a score is the next batch's
+		scored = clock.opened
+	}
+	best, score, loss := s.All.Max, read.curve(s, scored), read.curve(losses, clock.latest)
 	if goal == fsm.Min {
 		best = s.All.Min
 	}

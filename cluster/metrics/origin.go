@@ -51,7 +51,7 @@ func (r *Run) SourceOf(s *Series, step, value float64) fsm.RowSource {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	source := fsm.RowSource{File: s.File}
-	curve := (&curveReader{run: r, time: clock.latest}).curve(s)
+	curve := (&curveReader{run: r}).curve(s, clock.latest)
 	for _, x := range s.spans {
 		source.Attempt, source.File = x.Attempt, x.File
 		if curve.At(x.N-1).Step >= step {

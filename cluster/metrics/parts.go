@@ -130,12 +130,13 @@ const curveBlock = 256
 // no valid points, so the caller must check err.
 type curveReader struct {
 	run *Run
-	// time returns the time of a step whose point has none.
-	time func(c clock, step float64) float64
-	err  error
+	err error
 }
 
-func (cr *curveReader) curve(s *Series) history.Curve {
+// stepTime returns the time of a step whose point has none.
+type stepTime func(c clock, step float64) float64
+
+func (cr *curveReader) curve(s *Series, time stepTime) history.Curve {
 	parts, blocks := s.parts, map[[2]int64][]history.Point{}
 	curve := history.Curve{At: func(i int64) history.Point {
 		at := 0
@@ -147,7 +148,7 @@ func (cr *curveReader) curve(s *Series) history.Curve {
 			if len(blocks) >= 64 {
 				clear(blocks)
 			}
-			blocks[block] = cr.read(parts[at], block[1]*curveBlock)
+			blocks[block] = cr.read(parts[at], block[1]*curveBlock, time)
 		}
 		return blocks[block][i%curveBlock]
 	}}
@@ -157,13 +158,13 @@ func (cr *curveReader) curve(s *Series) history.Curve {
 	return curve
 }
 
-func (cr *curveReader) read(p part, from int64) []history.Point {
+func (cr *curveReader) read(p part, from int64, time stepTime) []history.Point {
 	list := make([]history.Point, 0, min(curveBlock, p.len()-from))
 	c, err := cr.run.column(p)
 	if err == nil {
 		err = c.scan(p.skip+from, p.skip+from+int64(cap(list)), func(x formats.Point) {
 			if math.IsNaN(x.Wall) {
-				x.Wall = cr.time(p.clock, x.Step-p.steps)
+				x.Wall = time(p.clock, x.Step-p.steps)
 			}
 			list = append(list, history.Point{Step: x.Step, Epoch: x.Epoch, Wall: x.Wall, Value: x.Value})
 		})

@@ -70,6 +70,8 @@ type source struct {
 	step    float64                // of the latest point
 	waiting int                    // points in pending
 	skip    map[string]runs.Prefix // inherited points that are still to be dropped, by series
+	// inherited is the size that the file came with, if the attempt appends to it.
+	inherited int64
 }
 
 // key is one series of a file.
@@ -248,6 +250,12 @@ func (s *source) feedMarked(data []byte, sink formats.Sink) {
 			s.marks = s.marks[1:]
 		}
 		n := int64(len(data))
+		if s.Offset < s.inherited {
+			n = min(n, s.inherited-s.Offset)
+		} else if r, is := s.reader.(formats.Restarter); is && s.inherited > 0 {
+			r.Restart()
+			s.inherited = 0
+		}
 		reachesMark := len(s.marks) > 0 && s.marks[0].end <= s.Offset+n
 		if reachesMark {
 			n = s.marks[0].end - s.Offset

@@ -16,6 +16,12 @@ type Reader interface {
 	Told() Findings
 }
 
+// Restarter is implemented by the readers of files to which several processes may append.
+type Restarter interface {
+	// Restart says that another process wrote what follows. Its steps are counted on their own.
+	Restart()
+}
+
 // PieceSize is the number of bytes that a reader is fed at once, unless the file has no more.
 const PieceSize = 256 << 10
 
@@ -50,6 +56,9 @@ func (r *lineReader) Feed(data []byte, sink Sink) {
 
 // Flush parses any data after the last newline. The file must be complete.
 func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(line, sink) }) }
+
+// Restart implements Restarter.
+func (r *lineReader) Restart() { r.norm.steps = StepCount{} }
 
 // Told implements reader.
 func (r *lineReader) Told() Findings {

@@ -30,6 +30,21 @@ func (c Curve) beforeStep(step float64) int64 {
 	return c.count(func(p Point) bool { return p.Step >= step })
 }
 
+// before returns the number of points that precede p. At p's own step, those are the points of an
+// earlier epoch.
+func (c Curve) before(p Point) int64 {
+	return c.count(func(q Point) bool { return q.Step > p.Step || (q.Step == p.Step && !(q.Epoch < p.Epoch)) })
+}
+
+// notAfter returns the number of points that are not known to follow a point of another series. An
+// evaluation often has the step of the next epoch's first batch, and yet precedes it.
+func (c Curve) notAfter(p Point) int64 {
+	return c.count(func(q Point) bool {
+		isLater := q.Epoch > p.Epoch || q.Wall > p.Wall
+		return q.Step > p.Step || (q.Step == p.Step && isLater)
+	})
+}
+
 // gap returns the distance between the last two steps. For a single point, that is its step.
 func (c Curve) gap() float64 {
 	last := c.last().Step
@@ -119,13 +134,18 @@ func (p *Pair) skippedEpochs() float64 {
 
 // repeatsStart reports whether the attempt's first results are exactly those of the history. It has
 // then either written the history again or trained from the same seed.
-func repeatsStart(pairs []*Pair) (same bool) {
+func repeatsStart(pairs []*Pair, start Start) (same bool) {
 	for _, p := range pairs {
-		if p.Result && p.complete() {
-			if a, b := p.Before.At(0), p.After.At(0); a.Step != b.Step || a.Value != b.Value {
-				return false
-			}
+		if !p.Result || !p.complete() {
+			continue
+		}
+		a, b := p.Before.At(0), p.After.At(0)
+		followsSave := start.Saved > 0 && p.Before.upTo(start.Saved) == 0 // so it is measured again
+		switch {
+		case a.Step == b.Step && a.Value == b.Value:
 			same = true
+		case !followsSave:
+			return false
 		}
 	}
 	return same

@@ -52,7 +52,7 @@ func Join(pairs []Pair, start Start) []Seam {
 
 // newJoints finds the first new point of each series of a log, and whether its steps continue.
 func newJoints(log []*Pair, start Start) []*joint {
-	rewritten := repeatsStart(log)
+	rewritten := repeatsStart(log, start)
 	list := make([]*joint, len(log))
 	for i, p := range log {
 		j := &joint{Pair: p, Seam: Seam{Keep: p.Before.Len}}
@@ -76,7 +76,7 @@ func newJoints(log []*Pair, start Start) []*joint {
 		j.next = p.After.At(j.Skip)
 		j.restarts = !p.stepsContinue(j.next)
 		if !j.restarts {
-			j.Keep = p.Before.beforeStep(j.next.Step)
+			j.Keep = j.beforeNext(0, 0)
 			// Steps may count from the start of each epoch.
 			j.restarts = p.epochsContinue(j.next) && j.Keep < j.beforeEpoch() || j.continuesShifted(start)
 		}
@@ -93,6 +93,20 @@ func same(a, b Point) bool {
 func (j *joint) continuesShifted(start Start) bool {
 	saved, shifted := j.Before.upTo(start.Saved), j.Before.beforeStep(j.next.Step+j.Shift)
 	return j.Shift > 0 && saved-j.Keep > max(saved-shifted, shifted-saved)
+}
+
+// beforeNext returns the number of the history's points before the first new one, once that has
+// been shifted.
+func (j *joint) beforeNext(steps, epochs float64) int64 {
+	return j.Before.before(Point{Step: j.next.Step + steps, Epoch: j.next.Epoch + epochs})
+}
+
+// keptWith returns the number of the history's points that stay if lead abandons its own from a step.
+func (j *joint) keptWith(lead *joint, step float64) int64 {
+	if j.RowsBefore == "" && lead.Keep < lead.Before.Len && lead.Before.At(lead.Keep).Step == step {
+		return j.Before.notAfter(lead.Before.At(lead.Keep))
+	}
+	return j.Before.beforeStep(step)
 }
 
 // beforeEpoch returns the number of the history's points before the epoch of the first new one.
@@ -150,7 +164,9 @@ func (s Start) savedUntil(joints map[*Pair]*joint) extent {
 // counter, since that shows best where the attempt began.
 func joinLog(log []*joint, saved extent) {
 	slices.SortStableFunc(log, func(a, b *joint) int { return cmp.Compare(b.weight(), a.weight()) })
-	goesOn := slices.ContainsFunc(log, func(j *joint) bool { return j.complete() && j.hasNew() && !j.restarts })
+	continues := func(j *joint) bool { return j.complete() && j.hasNew() && !j.restarts }
+	goesOn := slices.ContainsFunc(log, continues)
+	stepsGoOn := slices.ContainsFunc(log, func(j *joint) bool { return continues(j) && !j.Named })
 	for _, j := range log {
 		if goesOn && j.isRepeatedOnce(saved) {
 			j.Skip, j.restarts = 1, false
@@ -164,7 +180,7 @@ func joinLog(log []*joint, saved extent) {
 		axis := []*joint{lead}
 		lead.done = true
 		for _, j := range log {
-			if !j.done && j.follows(lead, goesOn) {
+			if !j.done && j.follows(lead, stepsGoOn) {
 				j.done = true
 				axis = append(axis, j)
 			}
@@ -174,7 +190,7 @@ func joinLog(log []*joint, saved extent) {
 			continue
 		}
 		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
-			axis[i].Keep = min(axis[i].Keep, axis[i].Before.beforeStep(lead.next.Step))
+			axis[i].Keep = min(axis[i].Keep, axis[i].keptWith(lead, lead.next.Step))
 		}
 	}
 	placeFinals(log)
@@ -232,9 +248,13 @@ func countOn(axis []*joint, saved extent) {
 	if math.IsNaN(epochs) || lead.epochsContinue(lead.next) {
 		epochs = 0
 	}
-	for _, j := range axis {
-		j.Keep, j.Steps, j.Epochs = j.Before.beforeStep(end), steps, epochs
+	for _, j := range axis[1:] {
+		j.Keep, j.Steps, j.Epochs = j.keptWith(lead, end), steps, epochs
+		if j.complete() && j.hasNew() && j.RowsAfter == "" && j.next.Step+steps == end {
+			j.Keep = min(j.Keep, j.beforeNext(steps, epochs))
+		}
 	}
+	lead.Keep, lead.Steps, lead.Epochs = lead.Before.beforeStep(end), steps, epochs
 }
 
 func pairsOf(list []*joint) (pairs []*Pair) {

@@ -41,7 +41,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 	var logged, countsAgain bool
 	var near, far int
 	for _, log := range byLog(pairs) {
-		same := repeatsStart(log)
+		same := repeatsStart(log, start)
 		for _, p := range log {
 			if !p.complete() {
 				continue
@@ -117,6 +117,10 @@ func (p *Pair) resemblance(start Start) float64 {
 		return math.NaN()
 	}
 	saved := p.Before.upTo(start.Saved)
+	if saved == 1 && p.Before.Len == 1 && p.After.Len > 1 { // only the attempt shows how fast it changes
+		first := p.After.At(0).Value
+		return math.Abs(first-p.Before.At(0).Value) / math.Abs(p.After.At(1).Value-first)
+	}
 	n := max(1, min(compared, p.After.Len, saved/2))
 	// The values that the attempt repeats are the best ones to compare with, if there are any.
 	end := min(p.Before.Len, saved+n)

@@ -104,6 +104,9 @@ func (m *machine) train(p program, kills []int) *fsm.Experiment {
 		m.commit(start)
 		run := &process{program: p, number: i + 1, now: m.now, files: files, left: left}
 		offered := files["last.pt"].modified
+		if offered.IsZero() {
+			offered = files["best.pt"].modified
+		}
 		finished := run.run()
 		m.now, previous = run.now, token
 		m.store(m.View().Attempt(token), files)
@@ -214,6 +217,10 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 			}
 			if p.Noisy {
 				want = report{Curves: want.Curves, Result: got.Result, Step: got.Step, BestHas: got.BestHas}
+			}
+			// If it is killed before it copies such a save to best.pt, only the hooks know its score.
+			if p.SavesFirst && !p.Hooks && !got.claims {
+				want.BestHas = got.BestHas
 			}
 			if want.claims = got.claims; !cmp.Equal(want, got, cmp.AllowUnexported(report{})) {
 				t.Errorf("(-undisturbed +interrupted)\n%s", cmp.Diff(want, got, cmp.AllowUnexported(report{})))

@@ -28,6 +28,9 @@ type program struct {
 	LogsEpoch, PrintsEpoch, EvaluatesFirst bool
 	SavesFirst, ForgetsBest, Numbered      bool
 	NeverLoads, Noisy, Hooks               bool
+	// CountsAfter is set if it logs a batch before counting it. An evaluation then has the step of
+	// the next epoch's first batch.
+	CountsAfter bool
 
 	scores []float64
 }
@@ -60,6 +63,8 @@ func newProgram(r *rand.Rand) program {
 	for e := range p.Epochs { // with ties, and often a peak before the end
 		p.scores = append(p.scores, float64(min(40+10*e, 70)+r.IntN(6))/100)
 	}
+	hasSteps := p.Counter != "epoch" && p.Counter != "rows" && p.Format != "wandb"
+	p.CountsAfter = hasSteps && (p.Format != "events" || !p.LogsEpoch) && chance(3) // or one step has two epochs
 	return p
 }
 
@@ -90,6 +95,7 @@ type process struct {
 	steps    int
 	stepped  time.Time // the latest optimizer step
 	resting  bool
+	replaced bool // it has written a shorter log than it found
 }
 
 func (p *process) write(name string, data []byte) { p.files[name] = simFile{data, p.now} }
@@ -121,8 +127,11 @@ func (p *process) print(text string) {
 
 // record logs one value. done is the number of complete epochs, and batch counts from 1.
 func (p *process) record(name string, value float64, done, batch int) {
-	epoch := done + p.Base
-	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * p.steps, "epoch": 50 * batch}[p.Counter]
+	epoch, steps := done+p.Base, p.steps
+	if p.CountsAfter && name == "train_loss" {
+		batch, steps = batch-1, steps-1
+	}
+	step := map[string]int{"epochs": epoch, "global": 50 * (done*p.Batches + batch), "process": 50 * steps, "epoch": 50 * batch}[p.Counter]
 	row := map[string]any{name: value}
 	if p.LogsEpoch || p.Counter == "epochs" && p.Format != "events" {
 		row["epoch"] = epoch
@@ -156,7 +165,7 @@ func (p *process) record(name string, value float64, done, batch int) {
 	}
 	// The node sees each row, since they are seconds apart.
 	last := map[string]int{"epoch": 50 * (done*p.Batches + batch), "rows": strings.Count(string(p.files[p.log].data), "\n")}[p.Counter]
-	if p.Counter == "epoch" && p.Files == "new" {
+	if p.Counter == "epoch" && !p.replaced {
 		last = 50 * p.steps
 	} else if p.Counter == "rows" && p.Format == "csv" {
 		last--
@@ -241,6 +250,7 @@ func (p *process) start() {
 	}
 	if p.Files == "rewrite" {
 		if len(p.state.Log) < len(p.files[p.log].data) { // the node sees that
+			p.replaced = true
 			p.addJSON(runs.ClockFile, map[string]any{"file": p.log, "replaced": true})
 		}
 		p.write(p.log, p.state.Log)
