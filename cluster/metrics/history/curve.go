@@ -141,8 +141,9 @@ func repeatsStart(pairs []*Pair, start Start) (same bool) {
 		}
 		a, b := p.Before.At(0), p.After.At(0)
 		followsSave := start.Saved > 0 && p.Before.upTo(start.Saved) == 0 // so it is measured again
+		countsRows := p.RowsBefore != "" && p.RowsAfter != ""
 		switch {
-		case a.Step == b.Step && a.Value == b.Value:
+		case a.Value == b.Value && (a.Step == b.Step || countsRows):
 			same = true
 		case !followsSave:
 			return false

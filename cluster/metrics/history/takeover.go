@@ -49,7 +49,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 			if start.Offered && (same || p.Named) && p.replays(same) {
 				return Continued
 			}
-			if !p.begins() {
+			if repeats := same && p.Result; !repeats && !p.begins() {
 				continue
 			}
 			logged = true

@@ -152,7 +152,8 @@ func (o *opened) compare(a *fsm.Attempt) resume.Progress {
 	}
 	// A counter may start again although the values go on. The hooks warn of epochs that do.
 	isObserved := a.Takeover != nil && !a.Takeover.Inferred
-	onlyCountsAgain := h.Continuation == history.Continued && !(isObserved && scale.Epochs)
+	namesEpochs := isObserved && scale.Epochs
+	onlyCountsAgain := h.Continuation == history.Continued && !namesEpochs
 	if found == history.StartedOver && (onlyCountsAgain || !k.past.saved) {
 		return resume.Progress{}
 	}
