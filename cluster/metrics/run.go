@@ -226,7 +226,14 @@ func (r *Run) store(s *source) error {
 	defer r.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.pending)) {
 		points := s.pending[name]
-		delete(s.pending, name)
+		if moreFollow := s.waiting >= maxWaiting; moreFollow && 4*len(points) >= cap(points) {
+			s.pending[name] = points[:0] // growing it again would take a tenth of the time
+		} else {
+			delete(s.pending, name)
+		}
+		if len(points) == 0 {
+			continue
+		}
 		k := s.key(name)
 		if k.Column == 0 {
 			r.next++
