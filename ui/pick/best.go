@@ -31,7 +31,9 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 	if err != nil {
 		return "", 0, nil, err
 	}
-	name, attempt, why = c.savedAtPeak(ctx, e, p)
+	if name, attempt, why, err = c.savedAtPeak(ctx, e, p); err != nil {
+		return "", 0, nil, err
+	}
 	if name == "" {
 		name, attempt, why = c.namedAtPeak(ctx, e, p)
 	}

@@ -2,6 +2,8 @@ package pick
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"math"
 	"regexp"
 	"slices"
@@ -25,21 +27,27 @@ type version struct {
 
 // savedAtPeak returns the checkpoint that was written while the program had its best weights, or ""
 // if no single one is known. attempt is 0 if the last attempt has that version.
-func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message) {
+func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message, err error) {
 	if p == nil {
-		return "", 0, nil
+		return "", 0, nil, nil
 	}
 	names, last := newCheckpointNames(), c.View.Attempt(e.Token)
-	found, trainer := c.versionsAt(ctx, e, last, p, names)
+	found, trainer, err := c.versionsAt(ctx, e, last, p, names)
+	if err != nil {
+		return "", 0, nil, err
+	}
 	for i := range p.times {
 		a := c.attempt(e, p.times[i].Attempt)
 		if a != nil && a != last && (i == 0 || p.times[i-1].Attempt != a.Number) {
-			earlier, marked := c.versionsAt(ctx, e, a, p, names)
+			earlier, marked, err := c.versionsAt(ctx, e, a, p, names)
+			if err != nil {
+				return "", 0, nil, err
+			}
 			found, trainer = append(found, earlier...), append(trainer, marked...)
 		}
 	}
 	if found = names.preferred(found, trainer, p, last); len(found) != 1 {
-		return "", 0, nil
+		return "", 0, nil, nil
 	}
 	v := found[0]
 	switch {
@@ -56,7 +64,7 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	if v.attempt != last {
 		attempt = v.attempt.Number
 	}
-	return v.path, attempt, append(why, p.place(v.peak))
+	return v.path, attempt, append(why, p.place(v.peak)), nil
 }
 
 // place states that a file was saved at one of the steps with the best value.
@@ -89,10 +97,10 @@ const smallestShare = 8
 var notModel = regexp.MustCompile(`optim|sched|scaler|rng|pred|feat|embed|logit|output|sample|result|metric`)
 
 // versionsAt returns the checkpoints of an attempt that were written at a peak, and those that its
-// Trainers have recorded as the best. An attempt that cannot be read has none.
-func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attempt, p *peak, names checkpointNames) (found []version, trainer []string) {
+// Trainers have recorded as the best. An attempt whose files are gone has none.
+func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attempt, p *peak, names checkpointNames) (found []version, trainer []string, _ error) {
 	if !slices.ContainsFunc(p.times, func(x metrics.Peak) bool { return x.Window.To > 0 }) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var models []runs.File
 	var largest int64
@@ -107,7 +115,7 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 		return true
 	})
 	if err != nil {
-		return nil, nil
+		return nil, nil, unlessGone(err)
 	}
 	for i := range p.times {
 		written := Listing{}
@@ -124,7 +132,16 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 		}
 	}
 	trainer, _ = c.trainersBest(ctx, []*fsm.Attempt{a}, files, names) // it only breaks ties
-	return found, trainer
+	return found, trainer, nil
+}
+
+// unlessGone returns an error unless it says that files no longer exist. While a machine is only
+// unreachable, a worse checkpoint must not take the place of the one that it has.
+func unlessGone(err error) error {
+	if errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // averaged matches the names of averaged weights, and of their scores.

@@ -13,11 +13,15 @@ type Rest struct {
 	Until float64 `json:"until,omitempty"`
 }
 
+// precision is by how much two records of one time may differ, because they were rounded. A small
+// file is written within the same tick of the kernel's clock as the step before it.
+const precision = 1e-5
+
 // restAt returns the last rest that began by some time, and whether it includes that time. rests
 // must be in order.
 func restAt(rests []Rest, at float64) (Rest, bool) {
 	for _, rest := range slices.Backward(rests) {
-		if rest.Since <= at {
+		if rest.Since <= at+precision {
 			return rest, rest.Until == 0 || at <= rest.Until
 		}
 	}
@@ -34,7 +38,9 @@ type Window struct {
 }
 
 // Contains reports whether a time lies in the window.
-func (w Window) Contains(at float64) bool { return w.To > 0 && w.From <= at && at <= w.To }
+func (w Window) Contains(at float64) bool {
+	return w.To > 0 && w.From <= at+precision && at <= w.To
+}
 
 // resolution is by how much the time of a value may be late, since files are sampled.
 const resolution = 1.0
