@@ -53,3 +53,15 @@ func TestRowOfAFileWithTwoCounters(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
+
+// Printed batches have fractional steps, which must not pass for one value just before each score.
+func TestRowHasTheLastBatchOfItsEpoch(t *testing.T) {
+	run := runWith(t, "metrics.csv", "step,epoch,train_loss,val_acc\n0.25,0,4,\n0.75,0,3,\n1,0,,50\n1.25,1,2,\n1.75,1,1,\n2,1,,60\n")
+	got, err := ReadSeries(run, MetricsRequest{Rows: []Goal{{"val_acc", fsm.Max}}})
+	if err != nil || len(got.Rows) != 1 {
+		t.Fatalf("rows %v, error %v", got.Rows, err)
+	}
+	if loss := got.Rows[0].Values["train_loss"]; loss != 1 {
+		t.Errorf("the loss is %v, want 1", loss)
+	}
+}
