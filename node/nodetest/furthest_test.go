@@ -60,4 +60,9 @@ func TestAHintContinuesTheFurthestAttempt(t *testing.T) {
 	if !marked || table.Rows[0].Count != "1" || !strings.HasPrefix(diff.Interrupted, note) {
 		t.Errorf("the comparison has the note %q, and the table is %+v", diff.Interrupted, table)
 	}
+	report, err := c.PreviewReport(t.Context(), fmt.Sprintf("```table\nruns: %d\n```", id))
+	fixture.Must(t, err)
+	if notes := strings.Join(report.Blocks[0].Notes, " "); !strings.Contains(notes, note) {
+		t.Errorf("a report's table has the notes %q", notes)
+	}
 }

@@ -34,8 +34,12 @@ func (p *page) fill(ctx context.Context, b *block) {
 	bestFirst(all, b.Ranking)
 	shown := all[:min(len(all), b.top)]
 	b.Total = len(all)
+	var interrupted []uint64
 	for _, e := range shown {
 		p.notePrivate(e)
+		if p.presenter.Interrupted(e) {
+			interrupted = append(interrupted, e.ID)
+		}
 		b.Runs = append(b.Runs, api.ReportRun{
 			ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
 			Diverged: analysis.ResultOf(e, b.Ranking).Diverged, StartedAt: api.TimeOrNull(e.StartedAt),
@@ -52,7 +56,7 @@ func (p *page) fill(ctx context.Context, b *block) {
 	case api.BlockPictures:
 		b.Count = max(b.Count, 1)
 	}
-	b.Notes = b.Codes.SayAll("notes", notes)
+	b.Notes = b.Codes.SayAll("notes", append(notes, analysis.InterruptedNotes(interrupted)...))
 }
 
 // selected returns the readable experiments that meet all conditions of a block, and notes about
