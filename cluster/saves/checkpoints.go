@@ -41,7 +41,7 @@ func (c *Checkpoints) Observe(files []runs.File, now time.Time) (runs.File, bool
 		if g < note {
 			continue
 		}
-		if p := pattern(f.Path); f.Size > 0 && !f.Modified.Before(series[p].Modified) {
+		if p := Pattern(f.Path); f.Size > 0 && !f.Modified.Before(series[p].Modified) {
 			series[p], grades[p], top = f, g, max(top, g)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"path"
 	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // content is what an extension reveals about a file.
@@ -51,7 +53,7 @@ const (
 // gradeOf classifies a file. Stopping a run after it has written predictions or its best weights
 // would lose work, so those rank below everything that a program resumes from.
 func gradeOf(name string) grade {
-	if IsMedia(name) || IsStream(name) || isSource(name) {
+	if IsMedia(name) || IsStream(name) || isSource(name) || runs.IsBackup(name) {
 		return unrelated
 	}
 	dir, base := path.Split(name)
@@ -93,6 +95,9 @@ func IsCheckpoint(name string) bool {
 // MayResume reports whether a file is named like something that a program resumes from.
 func MayResume(name string) bool { return gradeOf(name) >= note }
 
+// IsFullState reports whether a file is named like the whole state of a training, such as last.pt.
+func IsFullState(name string) bool { return gradeOf(name) == fullState }
+
 // MayHoldProgress is the widest test, for decisions that would discard work if they overlooked a
 // checkpoint.
 func MayHoldProgress(name string) bool { return gradeOf(name) != unrelated }
@@ -101,7 +106,7 @@ func MayHoldProgress(name string) bool { return gradeOf(name) != unrelated }
 // reports whether models are loaded from such files.
 func Model(name string) (stem string, ok bool) {
 	stem, holds := splitExt(name)
-	return stem, holds >= arrays && stem != "training_args"
+	return stem, holds >= arrays && stem != "training_args" && !runs.IsBackup(name)
 }
 
 // IsBest reports whether a file, or its directory, is named like the best checkpoint of a run.

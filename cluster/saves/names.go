@@ -64,8 +64,8 @@ func isCached(dir string) bool {
 	})
 }
 
-// pattern replaces the numbers in a path, so that successive saves have the same result.
-func pattern(name string) string {
+// Pattern replaces the numbers in a path, so that successive saves have the same result.
+func Pattern(name string) string {
 	out := make([]byte, 0, len(name))
 	for i := range len(name) {
 		switch c := name[i]; {

@@ -171,6 +171,9 @@ func (g *grant) check(name string) error {
 		if (o.name == runs.Output || o.name == runs.OutputTimes) && g.view.Spec(o.experiment).Interactive {
 			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
 		}
+		if runs.IsBackup(o.name) {
+			return message.Err("api.backup_private", "user", o.experiment.User).Because(ErrDenied)
+		}
 		// While a run is open, its copy of the code includes git data and the file list, which may
 		// reveal such files.
 		if credential.IsFile(o.name) || strings.HasPrefix(o.name, codeDir+".git/") || strings.HasPrefix(o.name, codeDir+api.CodeOwnFiles) {

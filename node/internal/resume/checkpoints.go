@@ -18,6 +18,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
@@ -27,17 +28,22 @@ type File struct {
 	Path string // as the job sees it
 	Real string // as the node does
 
-	info fs.FileInfo
+	info   fs.FileInfo
+	digest string // empty unless this experiment has saved the content
 }
 
 // Modified returns the time at which a file that Find has identified was last written.
 func (f File) Modified() time.Time { return f.info.ModTime() }
 
+// Size returns the size of such a file.
+func (f File) Size() int64 { return f.info.Size() }
+
 // Checkpoints are the files from which an attempt may continue. Its methods open files, so they
 // must be called with the permissions of the job.
 type Checkpoints struct {
 	root     string // the run directory, as the job sees it
-	files    []File
+	files    []File // restored, or saved outside by this experiment
+	outside  []File // in the outside directories, whoever has written them
 	saves    []Fact
 	byDigest map[string][]File
 }
@@ -63,14 +69,18 @@ func Find(facts *Facts, root string, restored []File) *Checkpoints {
 		if f.info == nil || !utf8.ValidString(f.Path) {
 			continue
 		}
-		if i < len(restored) {
+		if sizes[f.Size()] {
+			if digest, err := identify(f); err == nil && digests[digest] {
+				f.digest = digest
+				c.byDigest[digest] = append(c.byDigest[digest], f)
+			}
+		}
+		isOutside := i >= len(restored)
+		if isOutside {
+			c.outside = append(c.outside, f)
+		}
+		if !isOutside || f.digest != "" {
 			c.files = append(c.files, f)
-		}
-		if !sizes[f.info.Size()] {
-			continue
-		}
-		if digest, err := identify(f); err == nil && digests[digest] {
-			c.byDigest[digest] = append(c.byDigest[digest], f)
 		}
 	}
 	return c
@@ -170,24 +180,13 @@ func (c *Checkpoints) withOptimizer() saved {
 	return saved{}
 }
 
-// Outside returns the newest checkpoint outside the run directory, and the newest there that is
-// named best.
-func (c *Checkpoints) Outside() (files []File) {
-	taken := map[bool]bool{} // by whether the file is named best
-	for _, save := range slices.Backward(c.saves) {
-		for _, f := range c.byDigest[save.Digest] {
-			isBest := saves.IsBest(f.Path)
-			if save.Weights && !subpath.Within(f.Path, c.root) && !taken[isBest] {
-				taken[isBest] = true
-				files = append(files, f)
-			}
-		}
-	}
-	return files
-}
-
 // name returns the path of a file without the run directory, whose name must not affect a guess.
-func (c *Checkpoints) name(f File) string { return strings.TrimPrefix(f.Path, c.root+"/") }
+func (c *Checkpoints) name(f File) string {
+	if name, inside := strings.CutPrefix(f.Path, c.root+"/"); inside && !runs.IsBackup(name) {
+		return name
+	}
+	return ShortName(f.Path)
+}
 
 // Newest returns the value of {checkpoint:glob}, or "" if there is none. Without a glob it prefers
 // observed optimizer state, and otherwise judges by the names of the files.
@@ -224,7 +223,7 @@ func (c *Checkpoints) Newest(glob string) string {
 	return ""
 }
 
-// candidates returns the restored files, and those that an absolute glob names elsewhere.
+// candidates returns the experiment's files, and those that an absolute glob names elsewhere.
 func (c *Checkpoints) candidates(glob string) []File {
 	files := slices.Clone(c.files)
 	if !path.IsAbs(glob) || subpath.Within(glob, c.root) {
@@ -234,7 +233,7 @@ func (c *Checkpoints) candidates(glob string) []File {
 		names, _ := filepath.Glob(pattern) // the submission has checked it
 		for _, name := range names {
 			if info := regular(name); info != nil && utf8.ValidString(name) {
-				files = append(files, File{name, name, info})
+				files = append(files, File{Path: name, Real: name, info: info})
 			}
 		}
 	}

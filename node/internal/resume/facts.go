@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -74,6 +75,10 @@ type Fact struct {
 	// Dir is a directory outside the run directory to which the program has saved.
 	Dir string `json:"dir,omitempty"`
 
+	// Modified identifies the version of the file Name that was copied before Attempt.
+	Modified time.Time `json:"modified,omitzero"`
+	Attempt  int       `json:"attempt,omitempty"`
+
 	// Values are all the parameters that Program has parsed so far.
 	Values []spec.Parameter `json:"values,omitempty"`
 }
@@ -90,6 +95,7 @@ const (
 	kindSaved     = "saved"     // torch.save has written a checkpoint
 	kindBest      = "best"      // a framework ranks the file Name first
 	kindOutput    = "output"    // a checkpoint was saved outside the run directory
+	kindBackup    = "backup"    // the node has copied such a checkpoint
 
 	kindParameters = "parameters" // argparse or Hydra has produced values
 )
@@ -234,6 +240,8 @@ func (f *Facts) Carry(found *Checkpoints) []byte {
 		list = append(t.options, t.framework, t.first)
 	}
 	list = append(list, f.newestRanks()...)
+	backups := f.of(kindBackup, true)
+	list = append(list, backups[max(0, len(backups)-carriedBackups):]...)
 	dirs := f.allOutputs()
 	for _, dir := range dirs[max(0, len(dirs)-carriedSaves):] {
 		list = append(list, Fact{Kind: kindOutput, Dir: dir})

@@ -124,9 +124,11 @@ func (j *job) copyRanks(ctx context.Context, name string) (size int64, err error
 	return size, err
 }
 
-// isLeftover reports whether a path is in the earlier attempt's own copy for CVLAB_PREVIOUS_DIR,
-// which is large and never inherited.
-func isLeftover(path string) bool { return subpath.Within(path, ".cvlab-previous") }
+// isLeftover reports whether a path is in the earlier attempt's backups, or in its own copy for
+// CVLAB_PREVIOUS_DIR. They are large and never inherited.
+func isLeftover(path string) bool {
+	return runs.IsBackup(path) || subpath.Within(path, ".cvlab-previous")
+}
 
 func (j *job) copy(ctx context.Context, name string, size int64, write func(into string) (archive.Restored, error)) error {
 	defer j.area.writing.Add(-size)

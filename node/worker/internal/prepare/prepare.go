@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/resources"
@@ -70,6 +71,8 @@ type Config struct {
 	Restorer resume.Restorer
 	// Share returns an attempt's share of this machine. If nil, jobs get no weight and no limit.
 	Share func(a *fsm.Attempt, s *fsm.Spec) resources.Share
+	// Budget is that of the disk with the run directories. If nil, no space is kept free.
+	Budget *diskbudget.Budget
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
 }
@@ -122,7 +125,10 @@ type Preparer struct {
 
 // New returns a Preparer. If checkpoints is nil, no attempt resumes.
 func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID string, logger *slog.Logger) *Preparer {
-	n := &hook.Node{NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger, Trees: cfg.Trees, CheckMounts: cfg.CheckMounts}
+	n := &hook.Node{
+		NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger,
+		Trees: cfg.Trees, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts,
+	}
 	users, layers := accounts.New(n, cfg.Login), &layer.Maker{Node: n}
 	return &Preparer{
 		Node: n, cfg: cfg, checkpoints: checkpoints, layers: layers,

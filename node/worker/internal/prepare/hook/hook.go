@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -116,6 +117,8 @@ type Node struct {
 	Dirs             *layout.Layout
 	Logger           *slog.Logger
 	Trees            Trees
+	// Budget is that of the disk with the run directories. If nil, no space is kept free.
+	Budget *diskbudget.Budget
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.
 	CheckMounts func(ctx context.Context, user *account.Account, mounts []executor.Mount) error
 }

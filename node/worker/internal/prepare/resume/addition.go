@@ -40,11 +40,6 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 	facts := &res.inherited.facts
 	return job.Account.Try(func() error {
 		found := resume.Find(facts, o.Place.Visible, restoredFiles(o, res.inputs))
-		if carried := facts.Carry(found); len(carried) > 0 {
-			if err := os.WriteFile(filepath.Join(o.Place.Real, runs.FactsFile), carried, 0o644); err != nil {
-				return fmt.Errorf("pass on what was observed of earlier attempts: %w", err)
-			}
-		}
 		x := a.Addition // of rank 0
 		if a.Rank(h.Replica.ID()) <= 0 {
 			if x, err = chooseAddition(o, v, a, res, found); err != nil {
@@ -60,13 +55,13 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 		if x != nil && x.Via == fsm.ViaCommand && !appendArguments(job, x.Args) && x.Program == "" && !readsArguments(&o.Spec) {
 			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
 		}
-		addsNothing := x == nil || x.Via == ""
-		if addsNothing && !slices.ContainsFunc(v.Ancestors(a), (*fsm.Attempt).ResumedByItself) {
-			notes, err := backUp(o, found.Outside())
-			if err != nil {
-				return err
+		if err := h.backUp(ctx, o, v, x, found, res); err != nil {
+			return err
+		}
+		if carried := facts.Carry(found); len(carried) > 0 {
+			if err := os.WriteFile(filepath.Join(o.Place.Real, runs.FactsFile), carried, 0o644); err != nil {
+				return fmt.Errorf("pass on what was observed of earlier attempts: %w", err)
 			}
-			res.notes = append(res.notes, notes...)
 		}
 		if x == nil {
 			return nil

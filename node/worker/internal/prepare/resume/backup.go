@@ -1,37 +1,136 @@
 package resume
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"syscall"
 
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
-// backUp copies checkpoints from outside the run directory into it, and returns a note for each.
-// cvlab has no other copy of them, and an attempt that starts over is likely to overwrite them. The
-// copies end with .bak, so that none is taken for the run's best or last checkpoint.
-func backUp(o hook.Request, files []resume.File) (notes []message.Message, err error) {
-	dir := fmt.Sprint("backup-", o.Attempt.Number)
-	for _, f := range files {
-		name := filepath.Join(dir, filepath.Base(f.Path)+".bak")
-		to := filepath.Join(o.Place.Real, name)
-		if _, err := os.Lstat(to); err == nil { // the attempt was prepared before
+// backUp copies the checkpoints outside the run directory that an attempt with the addition x may
+// overwrite. A failed copy prevents the start only if the attempt is likely to start over.
+func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Addition, found *resume.Checkpoints, res *start) error {
+	if v.Version() < fsm.Version19 { // older nodes would take the copies for public results
+		return nil
+	}
+	facts := &res.inherited.facts
+	risk := riskOf(o, v, x)
+	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
+	for _, f := range found.AtRisk(facts, risk) {
+		b := resume.Backup{Original: f.Path, Modified: f.Modified(), Attempt: o.Attempt.Number}
+		archive.Progress(ctx, archive.ReadingTime(f.Size()))
+		switch err := h.copyDurably(ctx, f, filepath.Join(o.Place.Real, b.Path())); {
+		case err == nil:
+			facts.AddBackup(b)
+			res.notes = append(res.notes, message.New("resume.backed_up", "path", f.Path, "command", b.Fetch(o.Experiment.ID)))
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // it was another run's
+		case expectsResume:
+			res.notes = append(res.notes, message.New("resume.not_backed_up", "path", f.Path, "error", err))
+		default:
+			// The originals are intact, and each further try would leave more copies.
+			err = errors.Join(err, os.RemoveAll(filepath.Join(o.Place.Real, runs.BackupPath(b.Attempt, ""))))
+			return message.Err("resume.backup_failed", "path", f.Path, "error", err).Because(err)
+		}
+	}
+	return nil
+}
+
+func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) resume.Risk {
+	r := resume.Risk{Declared: spec.OutputsOf(&o.Spec, o.Experiment.Ordinal)}
+	for old := range v.Attempts(o.Experiment.ID) {
+		if old.Number >= o.Attempt.Number || old.StartedAt.IsZero() {
 			continue
 		}
-		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-			return nil, fmt.Errorf("back up %s: %w", f.Path, err)
+		if r.From.IsZero() {
+			r.From = old.AssignedAt.Add(-clockSkew)
 		}
-		if err := fsutil.CopyFile(f.Real, to, 0o644, (*os.File).Sync); err != nil {
-			return nil, fmt.Errorf("back up %s: %w", f.Path, err)
+		r.To = old.EndedAt.Add(clockSkew)
+		sameArguments := via(old.Addition) == via(x) && (via(x) != fsm.ViaCommand || old.OnResume == o.Spec.OnResume)
+		if sameArguments && old.Verdict != "" {
+			r.Resumes = old.Verdict == fsm.VerdictResumed
 		}
-		if err := os.Chtimes(to, f.Modified(), f.Modified()); err != nil { // or it would count as a new save
-			return nil, fmt.Errorf("back up %s: %w", f.Path, err)
-		}
-		notes = append(notes, message.New("resume.backed_up", "path", f.Path, "copy", name, "experiment", o.Experiment.ID))
 	}
-	return notes, nil
+	return r
+}
+
+// via returns how x is added, or "" if nothing is.
+func via(x *fsm.Addition) string {
+	if x == nil {
+		return ""
+	}
+	return x.Via
+}
+
+// copyDurably makes a copy that survives a power cut, which the original's replacement may too.
+func (h *Hook) copyDurably(ctx context.Context, f resume.File, to string) error {
+	dir := filepath.Dir(to)
+	// An interrupted preparation may have left a part of the copy.
+	if err := errors.Join(atomicfile.MkdirAll(dir, 0o700), os.RemoveAll(to)); err != nil {
+		return err
+	}
+	if h.Budget != nil && h.Budget.Claim(ctx, diskbudget.Run, f.Size()) > 0 {
+		return syscall.ENOSPC
+	}
+	if err := fsutil.CopyFile(f.Real, to, 0o600, (*os.File).Sync); err != nil {
+		return err
+	}
+	return errors.Join(os.Chtimes(to, f.Modified(), f.Modified()), atomicfile.SyncDir(dir))
+}
+
+// gatherOverwritten adds the outside checkpoints of the furthest attempt to gatheredDir, from the
+// backups of the attempt after it. It reports false if there are some that the program cannot be
+// given: it would then load those of a later attempt, and needs that one's other files.
+func (h *Hook) gatherOverwritten(ctx context.Context, o hook.Request, v fsm.View, furthest *fsm.Attempt) (bool, error) {
+	attempts := slices.Collect(v.Attempts(furthest.Experiment))
+	next := attempts[slices.IndexFunc(attempts, func(a *fsm.Attempt) bool {
+		return a.Number > furthest.Number && !a.StartedAt.IsZero() // there is one that started over
+	})]
+	dir := filepath.Join(h.path(o, fetchedDir), "backups")
+	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+		return false, err
+	}
+	_, err := h.source.Restore(ctx, runs.Of(next), dir, func(name string) bool { return !runs.IsBackup(name) })
+	if errors.Is(err, archive.ErrWrite) {
+		return false, err
+	}
+	if err != nil {
+		return !furthest.SavesElsewhere(), ctx.Err()
+	}
+	hasState := false
+	err = walkFiles(dir, func(name string, _ fs.FileInfo) error {
+		hasState = hasState || saves.MayResume(resume.ShortName(name))
+		return nil
+	})
+	switch {
+	case err != nil || !hasState:
+		return true, err
+	case !takesOwnCheckpoint(o) || len(o.Attempt.Gang) > 0:
+		return false, nil
+	}
+	return true, moveInto(dir, h.path(o, gatheredDir))
+}
+
+// takesOwnCheckpoint reports whether on_resume has a placeholder that can match a file of the run.
+func takesOwnCheckpoint(o hook.Request) bool {
+	words, _ := spec.OnResumeWords(&o.Spec, o.Experiment.Ordinal, o.Place.Visible) // Prestart reports it
+	return slices.ContainsFunc(words, func(word string) bool {
+		match := spec.CheckpointPlaceholder().FindStringSubmatch(word)
+		return match != nil && !path.IsAbs(match[1])
+	})
 }

@@ -95,9 +95,6 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 			ancestors = slices.DeleteFunc(ancestors, func(old *fsm.Attempt) bool { return a.Restored.Token.Less(old.Token) })
 		case !follows:
 			x.inPlace = h.source != nil && v.Version() >= fsm.Version17
-			if sources := v.Sources(a); sources[0].Token != ancestors[0].Token {
-				ancestors, x.furthest = sources, sources[0].Token
-			}
 		}
 		if err := h.clear(o); err != nil {
 			return err
@@ -105,7 +102,21 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 		if !x.inPlace {
 			return nil
 		}
-		return h.collect(ctx, o, ancestors, x)
+		if sources := v.Sources(a); !follows && sources[0].Token != ancestors[0].Token {
+			usable, err := h.gatherOverwritten(ctx, o, v, sources[0])
+			if err != nil {
+				return fmt.Errorf("restore the checkpoints of attempt %d: %w", sources[0].Number, err)
+			}
+			if usable {
+				ancestors, x.furthest = sources, sources[0].Token
+			} else {
+				res.notes = append(res.notes, message.New("resume.furthest_overwritten", "attempt", sources[0].Number))
+			}
+		}
+		if err := h.collect(ctx, o, ancestors, x); err != nil || x.from != nil || follows {
+			return err
+		}
+		return h.dropStaging(o) // backups are of no use without the facts of their attempt
 	})
 }
 
@@ -209,7 +220,7 @@ func isOwn(path string, s *fsm.Spec) bool {
 	case s.Code != "" && subpath.Within(path, layout.CodeDir+"/.git"):
 		return true
 	}
-	return runs.Bookkeeping(path) || slices.Contains(strings.Split(path, "/"), "__pycache__")
+	return runs.Bookkeeping(path) || runs.IsBackup(path) || slices.Contains(strings.Split(path, "/"), "__pycache__")
 }
 
 // place moves the gathered files into the run directory, and sets CVLAB_PREVIOUS_DIR.

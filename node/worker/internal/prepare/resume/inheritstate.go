@@ -105,6 +105,8 @@ func (h *Hook) choose(ctx context.Context, o hook.Request, ancestors []*fsm.Atte
 			empty = s
 		case got.Complete && old.Restored != nil: // even if the job deleted all that it inherited
 			return s, nil
+		case old.Token == x.furthest && fsutil.IsDir(h.path(o, gatheredDir)): // its backups are there
+			return s, nil
 		case s.empty():
 			empty = cmp.Or(empty, s)
 		case len(got.Broken) > 0:

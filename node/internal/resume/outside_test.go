@@ -1,0 +1,62 @@
+package resume
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+func TestAtRisk(t *testing.T) {
+	// A file is NAME:SPAN:KIND, oldest first. The hooks saw it saved with an optimizer (o), with only
+	// weights (w), or not at all (-). Span 0 precedes the run.
+	for _, c := range []struct{ files, unproven, proven, again string }{
+		{"best.pt:1:o last.pt:2:o", "best.pt last.pt", "best.pt", "last.pt"},
+		{"best_acc.pt:1:w best_f1.pt:2:w", "best_acc.pt best_f1.pt", "best_acc.pt best_f1.pt", ""},
+		{"e1.pt:1:o e2.pt:2:o e3.pt:3:o", "e3.pt", "", "e3.pt"},
+		{"rank0.pt:1:o rank1.pt:1:o", "rank0.pt rank1.pt", "", "rank0.pt rank1.pt"},
+		{"G.pth:1:w D.pth:1:w optim.pth:1:o", "D.pth G.pth optim.pth", "D.pth G.pth", "optim.pth"},
+		{"model.pt:1:o last.pt:2:o", "last.pt model.pt", "model.pt", "last.pt"},
+		{"teacher.pt:0:- log.txt:1:- last.pt:1:-", "last.pt", "", "last.pt"},
+		{"seed1.pt:1:o seed2.pt:2:-", "seed1.pt seed2.pt", "seed2.pt", "seed1.pt"},
+		{"checkpoint-5/optimizer.pt:1:o", "", "", ""},
+	} {
+		dir, facts := t.TempDir()+"/out", &Facts{}
+		for file := range strings.FieldsSeq(c.files) {
+			parts := strings.Split(file, ":")
+			name := filepath.Join(dir, parts[0])
+			fixture.WriteFiles(t, dir, map[string]string{parts[0]: file})
+			fixture.Must(t, os.Chtimes(name, time.Time{}, time.Unix(int64(parts[1][0]-'0'), 0)))
+			facts.add(Fact{Kind: kindOutput, Dir: filepath.Dir(name)})
+			if parts[2] != "-" {
+				digest := fmt.Sprintf("%x", sha256.Sum256([]byte(file)))
+				facts.add(Fact{Kind: kindSaved, Digest: digest, Size: int64(len(file)), Span: parts[1], Optimizer: parts[2] == "o"})
+			}
+		}
+		found := Find(facts, "/run", nil)
+		want := func(resumes bool, want string) []File {
+			t.Helper()
+			files := found.AtRisk(facts, Risk{From: time.Unix(1, 0), To: time.Unix(9, 0), Resumes: resumes})
+			var names []string
+			for _, f := range files {
+				names = append(names, strings.TrimPrefix(f.Path, dir+"/"))
+			}
+			if slices.Sort(names); strings.Join(names, " ") != want {
+				t.Errorf("%s: copies %v, want %s", c.files, names, want)
+			}
+			return files
+		}
+		want(true, c.proven)
+		for _, f := range want(false, c.unproven) {
+			facts.AddBackup(Backup{Original: f.Path, Modified: f.Modified(), Attempt: 2})
+		}
+		facts = factsOf(string(facts.Carry(found)))
+		want(false, c.again)
+	}
+}
