@@ -56,9 +56,12 @@ func (v View) RulesTags() map[string]string {
 	return tags
 }
 
-// FromCopies is appended to Results.Rules if the files were read while their machine was away.
-// Copies may be incomplete, so that machine reads its own files when it returns.
+// FromCopies is appended to Results.Rules if the machine of an attempt was away when the run was
+// read. Copies may be incomplete, so the run is read again when that machine returns.
 const FromCopies = "+copies"
+
+// IsProvisional reports whether results are marked with FromCopies. r may be nil.
+func (r *Results) IsProvisional() bool { return r != nil && strings.HasSuffix(r.Rules, FromCopies) }
 
 // ReadWith returns the value of Results.Rules, or "" if the experiment has no results.
 func (e *Experiment) ReadWith() string {

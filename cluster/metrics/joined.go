@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // History is the training of which a Run is the latest attempt.
@@ -30,6 +31,8 @@ type History struct {
 	EarlierEpochs float64
 	// Printed is set if the series are from the output because the files lack the earlier attempts.
 	Printed bool
+	// Skipped names the evaluations that no attempt has logged, if there are any.
+	Skipped message.Message
 }
 
 // junction is a history before its series are chosen and named.
@@ -101,7 +104,8 @@ func (r *Run) makeHistory() (History, error) {
 	}
 	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
 	h.Attempts = slices.Compact(h.Attempts)
-	return h, nil
+	h.Skipped, err = r.skippedNote(h.Series)
+	return h, err
 }
 
 // join joins the attempt's series with those of its past. The caller holds mu.

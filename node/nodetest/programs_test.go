@@ -221,19 +221,7 @@ func programsContinue(t *testing.T, python string) {
 			t.Errorf("the best checkpoint is that of epoch %s", l.Output(id))
 		}
 	})
-	t.Run("a start from the beginning that overwrites outside output", func(t *testing.T) {
-		t.Parallel()
-		l, out := lab.in(t), t.TempDir()
-		d := l.run("outside.py --output_dir "+out, api.AddRequest{OnResume: fsm.OnResumeNone})
-		const backup = "backup-2/last.pt.bak"
-		if at, err := l.Client().Locate(t.Context(), fmt.Sprint(d.ID, ":best")); err == nil || !strings.Contains(l.Output(d.ID), backup) {
-			t.Errorf("the best checkpoint is %+v, and the output:\n%s", at, l.Output(d.ID))
-		}
-		id := l.submit("admin", python+` -c 'import torch; print(torch.load("m")["epoch"])'`, api.AddRequest{Files: map[string]string{"m": fmt.Sprint(d.ID, "/", backup)}})
-		if l.WaitStatus(id, fsm.Completed); !strings.HasSuffix("\n"+l.Output(id), "\n3\n") {
-			t.Errorf("the copy is that of epoch %s", l.Output(id))
-		}
-	})
+	outsideCheckpointsSurvive(t, lab, weights)
 	t.Run("output outside the run directory", func(t *testing.T) {
 		t.Parallel()
 		l, out := lab.in(t), t.TempDir()

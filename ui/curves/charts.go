@@ -55,9 +55,10 @@ type Curves struct {
 	Series []api.MetricSeries `json:"series"`
 	Notes  []api.MetricNote   `json:"notes,omitempty"`
 	// Attempts holds the numbers of the attempts in a history, newest first. Incomplete is set if
-	// the files of one could not be read.
+	// some of their files could not be read, and Pending if those are worth waiting for.
 	Attempts   []int `json:"attempts,omitempty"`
 	Incomplete bool  `json:"incomplete,omitempty"`
+	Pending    bool  `json:"pending,omitempty"`
 	// Rows holds the requested rows, for the goals that have a value.
 	Rows []*ResultRow `json:"rows,omitempty"`
 }

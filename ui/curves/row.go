@@ -67,8 +67,12 @@ func (r *ResultRow) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// errIncomplete means that the best step may be in an earlier attempt whose files are unreachable.
-var errIncomplete = errors.New("the curves of an earlier attempt are unavailable")
+// These errors mean that the best step may be in a file that could not be read.
+var (
+	// ErrIncomplete is for files that are lost, or that the run has probably not continued.
+	ErrIncomplete = errors.New("some curves of the run are missing")
+	errPending    = errors.New("some curves of the run are unreachable")
+)
 
 // Row returns an experiment's result row for a goal. It returns nil if the run has no value for the
 // goal. The row of a run that has ended comes from the state, if it is stored there. Any other row
@@ -79,6 +83,9 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 		return stored, nil
 	}
 	row, _, err := ComputeRow(ctx, charts, Everything(a), Goal{metric, goal})
+	if err != nil {
+		row = nil
+	}
 	if row == nil && stored != nil {
 		return stored, nil
 	}
@@ -86,22 +93,28 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 }
 
 // ComputeRow returns the row of a goal in the history that q requests, or nil, and that history's
-// series.
+// series. With ErrIncomplete, they are those of the files that could be read.
 func ComputeRow(ctx context.Context, charts Charts, q MetricsRequest, of Goal) (*ResultRow, []api.MetricSeries, error) {
 	got, err := charts.Metrics(ctx, q)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the result row: %w", err)
 	}
-	if got.Incomplete {
-		return nil, nil, errIncomplete
+	if got.Pending {
+		return nil, nil, errPending
 	}
 	of.Metric = Resolve(of.Metric, got.Series)
 	rows, err := ReadRows(ctx, charts, q, got.Series, []Goal{of})
 	// After a timeout, the series may be those of only some of the run's files.
-	if err = errors.Join(err, ctx.Err()); err != nil || len(rows) == 0 {
+	if err = errors.Join(err, ctx.Err()); err != nil {
 		return nil, nil, err
 	}
-	return rows[0], got.Series, nil
+	if got.Incomplete {
+		err = ErrIncomplete
+	}
+	if len(rows) == 0 {
+		return nil, nil, err
+	}
+	return rows[0], got.Series, err
 }
 
 // Everything requests the summaries of all series in the history of an attempt.

@@ -25,6 +25,9 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		if h.Printed {
 			out.AddNote(message.New("metrics.files_lack_earlier"))
 		}
+		if !h.Skipped.IsZero() {
+			out.AddNote(h.Skipped)
+		}
 	} else {
 		all = run.Series()
 	}

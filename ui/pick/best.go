@@ -23,6 +23,7 @@ import (
 // Best returns a run's best checkpoint by a ranking, which may be nil, with the reasons for the
 // choice. attempt is 0 if the newest version of the file is meant.
 func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (name string, attempt int, why []message.Message, err error) {
+	c.lacksFiles = false
 	attempts, files, err := c.lastTraining(ctx, e)
 	if err != nil {
 		return "", 0, nil, err
@@ -31,16 +32,21 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 	if err != nil {
 		return "", 0, nil, err
 	}
-	if name, attempt, why, err = c.savedAtPeak(ctx, e, p); err != nil {
+	lacksValues := c.lacksFiles
+	name, attempt, why, err = c.savedAtPeak(ctx, e, p)
+	isProven := name != "" && !lacksValues
+	if name == "" && err == nil {
+		name, attempt, why, err = c.namedAtPeak(ctx, e, p)
+	}
+	if name == "" && err == nil {
+		name, why, err = c.bestByName(ctx, e, attempts, files, p)
+	}
+	if err != nil {
 		return "", 0, nil, err
 	}
-	if name == "" {
-		name, attempt, why = c.namedAtPeak(ctx, e, p)
-	}
-	if name == "" {
-		if name, why, err = c.bestByName(ctx, e, attempts, files, p); err != nil {
-			return "", 0, nil, err
-		}
+	if c.lacksFiles && !isProven {
+		why = append(why, message.New("pick.files_missing", "experiment", e.ID))
+		c.Doubtful = true
 	}
 	if attempt != 0 {
 		why = append(why, message.New("pick.of_attempt", "attempt", attempt, "metric", p.metric, "value", Figure(p.value)))
@@ -53,7 +59,11 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts []*fsm.Attempt, _ Listing, _ error) {
 	files := Listing{}
 	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
-		if err := files.Add(ctx, c.Files, a, nil); err != nil {
+		err := files.Add(ctx, c.Files, a, nil)
+		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
+			break
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 		attempts = append(attempts, a)
@@ -73,7 +83,11 @@ func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Lis
 	if all := names.checkpoints(files, published); len(all) > 0 {
 		return all, nil
 	}
-	return nil, Unusable(message.New("pick.no_checkpoints", "experiment", e.ID), message.New("api.list_earlier_files", "experiment", e.ID))
+	hint := message.New("api.list_earlier_files", "experiment", e.ID)
+	if a := c.View.Attempt(e.Token); a != nil && len(a.Outside) > 0 {
+		hint = message.New("pick.hint_outside", "experiment", e.ID)
+	}
+	return nil, Unusable(message.New("pick.no_checkpoints", "experiment", e.ID), hint)
 }
 
 // bestByName picks from the files of some attempts by their names. p is nil for a run without a
@@ -131,11 +145,17 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	q := curves.Everything(last)
 	q.Peaks = true
 	row, series, err := curves.ComputeRow(ctx, c.Charts, q, curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
-	if row == nil {
-		// The state may have the result although the files of an attempt are gone.
-		if row = curves.Stored(e, r.Metric, fsm.Goal(r.Goal)); row == nil {
-			return nil, err
+	if c.unlessGone(err) != nil {
+		return nil, err
+	}
+	// The state may have the result although the files with it are gone.
+	if stored := curves.Stored(e, r.Metric, fsm.Goal(r.Goal)); stored != nil {
+		if row == nil || (err != nil && row.Goal.Better(stored.Values[stored.Metric], row.Values[row.Metric])) {
+			row, series = stored, nil
 		}
+	}
+	if row == nil {
+		return nil, nil
 	}
 	p := peakOf(row, series)
 	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed

@@ -24,6 +24,10 @@ type Picker struct {
 	Download bool
 	// Guesses names the guesses on which the choices rest.
 	Guesses []message.Message
+	// Doubtful is set if the reasons for a choice say that a better file may have existed.
+	Doubtful bool
+
+	lacksFiles bool // some that the current choice needed are gone
 }
 
 // GuessGoal records that a choice rests on a goal metric that no user has set.

@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // This file finds the version of a checkpoint that was saved where a run's history is best. Each
@@ -86,6 +87,7 @@ func (c *Picker) attempt(e *fsm.Experiment, number int) *fsm.Attempt {
 			return a
 		}
 	}
+	c.lacksFiles = true
 	return nil
 }
 
@@ -115,7 +117,7 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 		return true
 	})
 	if err != nil {
-		return nil, nil, unlessGone(err)
+		return nil, nil, c.unlessGone(err)
 	}
 	for i := range p.times {
 		written := Listing{}
@@ -135,13 +137,18 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 	return found, trainer, nil
 }
 
-// unlessGone returns an error unless it says that files no longer exist. While a machine is only
-// unreachable, a worse checkpoint must not take the place of the one that it has.
-func unlessGone(err error) error {
-	if errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) {
+// unlessGone returns an error unless it says that files no longer exist, which it records. While a
+// machine is only unreachable, a worse checkpoint must not take the place of the one that it has.
+func (c *Picker) unlessGone(err error) error {
+	if isGone(err) {
+		c.lacksFiles = true
 		return nil
 	}
 	return err
+}
+
+func isGone(err error) bool {
+	return errors.Is(err, runs.ErrLost) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, curves.ErrIncomplete)
 }
 
 // averaged matches the names of averaged weights, and of their scores.
@@ -175,32 +182,36 @@ func (n checkpointNames) preferred(list []version, trainer []string, p *peak, la
 // namedAtPeak picks by name among the files that the attempt with the best value has written since
 // then, because a later attempt may have replaced them with worse ones. It is for peaks whose window
 // the hooks have not seen.
-func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message) {
+func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (name string, attempt int, why []message.Message, err error) {
 	if p == nil || len(p.times) == 0 || p.times[0].Window.Observed || e.Attempts < 2 {
-		return "", 0, nil
+		return "", 0, nil, nil
 	}
 	const late = 2 // seconds by which the time of a value may follow its save
 	at, names := p.times[0], newCheckpointNames()
 	a, since := c.attempt(e, at.Attempt), at.At-late
+	if a == nil {
+		return "", 0, nil, nil
+	}
 	if at.Window.To > 0 {
 		since = min(since, at.Window.From)
 	}
 	own, written := Listing{}, map[string]runs.File{}
-	if a == nil || own.Add(ctx, c.Files, a, func(f runs.File) bool {
+	err = own.Add(ctx, c.Files, a, func(f runs.File) bool {
 		isOwn := !f.Modified.Before(a.StartedAt) && (metrics.Seconds(f.Modified) >= since || !a.Open() && at.Window.To == 0)
 		if isOwn {
 			written[f.Path] = f
 		}
 		return isOwn
-	}) != nil {
-		return "", 0, nil
+	})
+	if err != nil {
+		return "", 0, nil, c.unlessGone(err)
 	}
 	all, _ := c.checkpoints(e, names, own)                           // there may be none
 	trainer, _ := c.trainersBest(ctx, []*fsm.Attempt{a}, own, names) // the last attempt's are read next
 	plain := filter(all, func(k checkpoint) bool { return averaged.MatchString(k.stem) == averaged.MatchString(p.metric) })
 	name, reason := names.pick(plain, trainer, p)
 	if name == "" {
-		return "", 0, nil
+		return "", 0, nil, nil
 	}
 	kept := Listing{}
 	_ = kept.Add(ctx, c.Files, c.View.Attempt(e.Token), func(f runs.File) bool { // or the earlier copy is used
@@ -209,5 +220,5 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	if _, isKept := kept[name]; !isKept && a.Token != e.Token {
 		attempt = a.Number
 	}
-	return name, attempt, c.reasonsByName(e, names, all, p, reason)
+	return name, attempt, c.reasonsByName(e, names, all, p, reason), nil
 }

@@ -83,7 +83,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	x.Doubtful = x.State != api.Resumed || len(a.Caveats) > 0
 	mayHaveSaved := a.Takeover == nil || !a.Takeover.At.IsZero()
 	if earlier != nil && a.Continues() && x.State != api.Resumed && mayHaveSaved {
-		x.Fetch = fmt.Sprintf("cvlab get %d --attempt %d", e.ID, earlier.Number)
+		x.Fetch = fmt.Sprintf("cvlab get %d --attempt %d", e.ID, cmp.Or(s.View.Furthest(earlier), earlier).Number)
 	}
 	if all := s.View.Ancestors(a); earlier == nil && len(all) > 0 {
 		if interrupted := all[0].Class.Infrastructure() && !all[0].Lacks; interrupted || a.Takeover != nil {
@@ -94,8 +94,14 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		return nil
 	}
 	parts := append([]message.Message{describeRestart(a, earlier)}, a.Caveats...)
+	if e.Results.IsProvisional() {
+		parts, x.Doubtful = append(parts, message.New("resume.result_provisional")), true
+	}
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
+	}
+	if x.State == api.StartedOver && len(earlier.Outside) > 0 && earlier.Node == a.Node && a.Takeover != nil {
+		parts = append(parts, message.New("resume.fetch_outside", "experiment", e.ID))
 	}
 	own := s.View.Spec(e)
 	lacksArguments := own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18

@@ -259,6 +259,9 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 		return curves.Curves{}, err
 	}
 	var incomplete, unread error
+	if q.Peaks { // a user is waiting for a file, perhaps just after its machine has returned
+		c.retryLinks(q.Attempt.Experiment)
+	}
 	if q.History {
 		incomplete = c.link(ctx, c.Member.State().View(), q.Attempt, o)
 	}
@@ -284,8 +287,13 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 		list.AddNote(m)
 	}
 	if incomplete != nil {
-		list.Incomplete = true
 		list.AddNote(incompleteNote(incomplete))
+	}
+	list.Incomplete = incomplete != nil
+	list.Pending = isPending(q.Attempt, incomplete)
+	if q.Peaks && len(missing) > 0 { // the choice of a checkpoint does not show the notes
+		list.Incomplete = true
+		list.Pending = list.Pending || errors.Is(unread, errUnreachable)
 	}
 	return list, nil
 }

@@ -50,6 +50,37 @@ var errPastUnread = errors.New("the earlier attempts are still being read")
 
 // link passes to an attempt's Run the history that it continues. It returns why that is incomplete.
 func (c *Charts) link(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) error {
+	err := c.updatePast(ctx, v, a, o)
+	if known(a) == history.StartedOver { // its history has nothing of the earlier attempts
+		return nil
+	}
+	return err
+}
+
+// isPending reports whether an error of link concerns work that an attempt has probably continued,
+// and that may become readable.
+func isPending(a *fsm.Attempt, err error) bool {
+	return err != nil && !isGone(err) && mayContinue(a)
+}
+
+func mayContinue(a *fsm.Attempt) bool { return a.Continues() || known(a) == history.Continued }
+
+// retryLinks makes the next link of each attempt of an experiment read what is missing at once.
+func (c *Charts) retryLinks(experiment uint64) {
+	for a := range c.Member.State().View().Attempts(experiment) {
+		c.mu.Lock()
+		o := c.open[a.Token]
+		c.mu.Unlock()
+		if o != nil {
+			o.linking.mu.Lock()
+			o.linking.retry.at = time.Time{}
+			o.linking.mu.Unlock()
+		}
+	}
+}
+
+// updatePast copies the history that an attempt may continue, unless its Run has all of that.
+func (c *Charts) updatePast(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) error {
 	earlier := continued(v, a)
 	if earlier == nil {
 		o.run.Describe(describe(a), history.Start{})
@@ -168,12 +199,14 @@ func (c *Charts) takeoverOf(ctx context.Context, a *fsm.Attempt, o *opened, obse
 	h, _ := o.run.History() // it is undecided after an error
 	at, _ := c.saveOf(ctx, a, o)
 	loaded := h.Continuation == history.Continued || verdict == fsm.VerdictResumed
+	_, knowsPast := o.run.PastTag()
+	isUndecided := h.Continuation == history.Undecided || !knowsPast
 	switch {
 	case observed != nil && observed.Loaded:
 		return &fsm.Takeover{Loaded: true, At: cmp.Or(observed.At, at).UTC()}
 	case observed != nil && (a.Takeover == nil || !loaded): // the values may yet refute it
 		return &fsm.Takeover{At: at.UTC()}
-	case !loaded && h.Continuation == history.Undecided && verdict == "":
+	case !loaded && isUndecided && verdict == "":
 		return nil
 	}
 	return &fsm.Takeover{Loaded: loaded, At: at.UTC(), Inferred: true}
@@ -183,6 +216,9 @@ func (c *Charts) takeoverOf(ctx context.Context, a *fsm.Attempt, o *opened, obse
 func incompleteNote(err error) message.Message {
 	if errors.Is(err, runs.ErrLost) {
 		return message.Within(err)
+	}
+	if isGone(err) {
+		return message.New("metrics.earlier_gone")
 	}
 	return message.New("metrics.earlier_missing")
 }

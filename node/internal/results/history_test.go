@@ -35,7 +35,8 @@ var programs = flag.Int("programs", 60, "number of programs that TestInterruptio
 // runDirs serves the directories of attempts, as the archive does.
 type runDirs struct {
 	runaccess.Store
-	root string
+	root    string
+	failing map[int]error // by attempt
 }
 
 func (d runDirs) of(run runs.Ref) string {
@@ -43,10 +44,16 @@ func (d runDirs) of(run runs.Ref) string {
 }
 
 func (d runDirs) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
+	if err := d.failing[run.Attempt]; err != nil {
+		return nil, err
+	}
 	return metrics.Dir(d.of(run)).Open(ctx, name)
 }
 
 func (d runDirs) List(_ context.Context, run runs.Ref, _ string, _ int) (page runs.Page, err error) {
+	if err := d.failing[run.Attempt]; err != nil {
+		return page, err
+	}
 	err = fs.WalkDir(os.DirFS(d.of(run)), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
@@ -71,7 +78,7 @@ type machine struct {
 var simulationStart = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
 
 func newMachine(t *testing.T) *machine {
-	m := &machine{Replica: fixture.EmptyReplica(t), t: t, now: simulationStart, dirs: runDirs{root: t.TempDir()}}
+	m := &machine{Replica: fixture.EmptyReplica(t), t: t, now: simulationStart, dirs: runDirs{root: t.TempDir(), failing: map[int]error{}}}
 	m.commit(&fsm.Found{Version: fsm.Newest, Cluster: "c", Name: "lab", Node: fixture.Machine(fixture.NodeA, "a")})
 	m.gate = runaccess.New(m.dirs, m.View, nil)
 	m.charts = &Charts{
@@ -159,6 +166,7 @@ func (m *machine) store(a *fsm.Attempt, files map[string]simFile) {
 // report is what cvlab says about a run.
 type report struct {
 	Curves                map[string]string
+	Gap                   string
 	Result, Step, BestHas float64
 	claims                bool // that the best checkpoint has the result
 }
@@ -168,6 +176,11 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	q.Points = 1000
 	got, err := curves.Joined(m.t.Context(), m.charts, q)
 	fixture.Must(m.t, err)
+	for _, note := range got.Notes {
+		if gap, _, _ := strings.Cut(note.Text, ":"); strings.Contains(gap, "has a gap") {
+			r.Gap = gap
+		}
+	}
 	r.Curves = map[string]string{}
 	for _, s := range got.Series {
 		if r.Curves[s.Key] = fmt.Sprint(s.Steps); withValues && s.Key != "epoch" {
@@ -226,5 +239,21 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 				t.Errorf("(-undisturbed +interrupted)\n%s", cmp.Diff(want, got, cmp.AllowUnexported(report{})))
 			}
 		})
+	}
+}
+
+func TestAnInterruptedEvaluationIsNamed(t *testing.T) {
+	for _, format := range []string{"printed", "csv", "jsonl", "events"} {
+		m, p := newMachine(t), peaksEarly(true)
+		p.Format, p.Files = format, "new"
+		p.SavesFirst, p.DiesEvaluating = true, 3
+		e := m.train(p, []int{1000})
+		if caveats := m.View().Attempt(e.Token).Caveats; !strings.Contains(message.All(caveats).String(), "gap at step 3") {
+			t.Errorf("%s: the caveats are %v", format, caveats)
+		}
+		got := m.report(e, false)
+		if got.Gap != "val_acc has a gap at step 3" || got.Curves["val_acc"] != "[1 2 4 5 6]" || got.BestHas != 0.9 {
+			t.Errorf("%s: %+v", format, got)
+		}
 	}
 }

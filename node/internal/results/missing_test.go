@@ -43,6 +43,8 @@ type replicaMember struct {
 
 func (m replicaMember) State() *fsm.State { return m.state }
 
+func (replicaMember) Leader() (string, bool) { return "", false }
+
 func TestMissingMetricsAreNamed(t *testing.T) {
 	for want, cause := range map[string]error{"val.csv of experiment 1 is lost": runs.ErrLost, "val.csv is unreachable": io.EOF} {
 		f, dir := fixture.NewReplica(t), t.TempDir()

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/resume"
-	"github.com/deveronica/cvlab/ui/curves"
 )
 
 // observation holds what the Python hooks of a running attempt have reported.
@@ -158,30 +156,4 @@ func changedSince(name string, t time.Time) bool {
 	defer dir.Close()
 	entries, _ := dir.Readdir(1000) // those that could be read
 	return slices.ContainsFunc(entries, newer)
-}
-
-// noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its
-// history is that of an earlier attempt. Programs do so that forget their best score when they resume.
-func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, r *fsm.Results) {
-	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || v.Predecessor(a) == nil || v.Version() < fsm.Version18 {
-		return
-	}
-	row := curves.Expand(&r.Rows[0], r.Metrics)
-	h, _ := o.run.History() // it has no series after an error
-	peaks, err := o.run.Peaks(h.Series, row.Metric, row.Goal)
-	if err != nil || len(peaks) == 0 || peaks[len(peaks)-1].Attempt == a.Number {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
-	defer cancel()
-	page, err := c.Files.List(ctx, runs.Of(a), "", 10_000)
-	x := &o.observation
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	i := slices.IndexFunc(page.Files, func(f runs.File) bool { return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt) })
-	if err == nil && i >= 0 {
-		caveat := message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, 200), "metric", row.Metric,
-			"value", strconv.FormatFloat(row.Values[row.Metric], 'g', 5, 64), "attempt", peaks[0].Attempt, "experiment", a.Experiment)
-		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: caveat})
-	}
 }

@@ -31,6 +31,8 @@ type program struct {
 	// CountsAfter is set if it logs a batch before counting it. An evaluation then has the step of
 	// the next epoch's first batch.
 	CountsAfter bool
+	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
+	DiesEvaluating int
 
 	scores []float64
 }
@@ -295,6 +297,9 @@ func (p *process) run() bool {
 		}
 		if p.SavesFirst && p.Files != "rewrite" {
 			p.saveState()
+		}
+		if p.number == 1 && p.state.Done == p.DiesEvaluating {
+			return false
 		}
 		if p.state.Done%p.EvalEvery == 0 {
 			p.now = p.now.Add(3 * time.Second)

@@ -25,8 +25,9 @@ const (
 	maxRuledResults = 12
 )
 
-// FollowRules recomputes results that were read with other rules than their project has, until ctx
-// ends. Results record their rules, so a machine that was offline finds its work when it returns.
+// FollowRules recomputes results that were read with other rules than their project has, or while a
+// machine was away, until ctx ends. Results record both, so a machine that was offline finds its work
+// when it returns.
 func (c *Charts) FollowRules(ctx context.Context) error {
 	tick := time.NewTicker(rereadEvery)
 	defer tick.Stop()
@@ -88,6 +89,12 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string
 			c.Logger.DebugContext(ctx, "could not read a run with its project's rules", "token", a.Token.String(), "error", err)
 			continue
 		}
+		if r.IsProvisional() {
+			tag = tags[e.Project] + fsm.FromCopies
+		}
+		if tag == e.ReadWith() { // an earlier attempt is still unreachable
+			continue
+		}
 		r.Rules = tag
 		batch.Runs = append(batch.Runs, fsm.Measured{Token: a.Token, Results: r})
 	}
@@ -121,7 +128,11 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 	if r == nil {
 		return fsm.Results{}, nil
 	}
-	return *r, nil
+	got := *r
+	if err != nil { // reading again would not help
+		got.Rules = ""
+	}
+	return got, nil
 }
 
 // ruledGoals returns the ruled metrics among names as goals without a direction, which a summary

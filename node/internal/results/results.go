@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
@@ -44,8 +44,9 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	a = cmp.Or(v.Attempt(token), a)
 	r := c.results(ctx, v, a, o, at)
 	if r != nil && !timely {
-		r.Rules = "" // FollowRules reads the rest of the output
+		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
 	}
+	c.noteMissingValues(ctx, v, a, o)
 	c.noteReplacedBest(ctx, v, a, o, r)
 	return r
 }
@@ -77,12 +78,15 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	if ctx.Err() == nil { // otherwise FollowRules reads the rest of the output
 		r.Rules = fsm.RulesTag(rules)
 	}
+	if incomplete != nil && !isGone(incomplete) && v.Version() >= fsm.Version18 {
+		r.Rules += fsm.FromCopies // FollowRules reads the earlier attempts when it can
+	}
 	rows, err := curves.ReadRows(ctx, openRun{run: o.run}, curves.Everything(a), all, goals)
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
 	}
 	addRows(r, rows, v.Version())
-	if incomplete != nil && e != nil && e.Earlier != nil && a.Continues() && known(a) != history.StartedOver {
+	if incomplete != nil && e != nil && e.Earlier != nil && mayContinue(a) {
 		recall(r, e.Earlier)
 	}
 	return r

@@ -47,7 +47,7 @@ func (s *Handlers) locate(r *http.Request) (api.Located, error) {
 	if !e.Status.Ended() {
 		why = append(why, message.New("pick.so_far", "experiment", e.ID))
 	}
-	out := api.Located{Experiment: e.ID, Attempt: cmp.Or(f.Attempt, e.Attempts), Path: f.Path, Guessed: len(c.Guesses) > 0}
+	out := api.Located{Experiment: e.ID, Attempt: cmp.Or(f.Attempt, e.Attempts), Path: f.Path, Guessed: len(c.Guesses) > 0 || c.Doubtful}
 	out.Reason = out.Codes.Say("reason", message.All(why))
 	link := url.URL{Path: api.QueuePath(e.ID, "/files/"+f.Path)}
 	query := url.Values{}

@@ -1,0 +1,45 @@
+package metrics
+
+import (
+	"strconv"
+
+	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// maxSkipped is the number of steps that a note lists.
+const maxSkipped = 20
+
+// skippedNote names the evaluations that interruptions have cost a history, by its first series that
+// lacks any. It returns zero if none is known. The caller holds mu.
+func (r *Run) skippedNote(all []Series) (message.Message, error) {
+	read := curveReader{run: r}
+	for i := range all {
+		s := &all[i]
+		if len(s.spans) < 2 || s.Unsorted || !isEvaluation(s.Key) {
+			continue
+		}
+		var starts []int64
+		var points int64
+		for _, x := range s.spans[:len(s.spans)-1] {
+			points += x.N
+			starts = append(starts, points)
+		}
+		var steps []string
+		for _, step := range history.Skipped(read.curve(s, clock.estimate), starts) {
+			steps = append(steps, strconv.FormatFloat(step, 'f', -1, 64))
+		}
+		if len(steps) > 0 {
+			return message.New("metrics.skipped", "metric", s.Key, "steps", steps[:min(len(steps), maxSkipped)]), read.err
+		}
+	}
+	return message.Message{}, read.err
+}
+
+// isEvaluation excludes the values of batches, whose spacing may differ between two epochs.
+func isEvaluation(key string) bool {
+	split := fsm.SplitOf(key, nil)
+	isScore := fsm.GuessGoal(key) != "" && !fsm.IsLoss(key)
+	return split.HeldOut() || (split == fsm.SplitUnknown && isScore)
+}

@@ -1,0 +1,97 @@
+package results
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/node/internal/resume"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// maxNamedPath is the length at which a caveat cuts off a path.
+const maxNamedPath = 500
+
+// noteMissingValues records that the result of an attempt lacks earlier values for good.
+func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
+	if a.Node != c.Self || v.Version() < fsm.Version18 || !mayContinue(a) {
+		return
+	}
+	h, _ := o.run.History() // it names no gap after an error
+	caveat := h.Skipped
+	if isGone(c.link(ctx, v, a, o)) {
+		caveat = message.New("metrics.earlier_gone")
+	}
+	if caveat.IsZero() {
+		return
+	}
+	x := &o.observation
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: caveat})
+}
+
+// noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its
+// history is that of an earlier attempt. Programs do so that forget their best score when they resume.
+func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, r *fsm.Results) {
+	if r == nil || len(r.Rows) == 0 || a.Node != c.Self || continued(v, a) == nil || v.Version() < fsm.Version18 {
+		return
+	}
+	row := curves.Expand(&r.Rows[0], r.Metrics)
+	h, _ := o.run.History() // it has no series after an error
+	peaks, err := o.run.Peaks(h.Series, row.Metric, row.Goal)
+	if err != nil || len(peaks) == 0 || peaks[len(peaks)-1].Attempt == a.Number {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, pastTimeout)
+	defer cancel()
+	page, _ := c.Files.List(limited, runs.Of(a), "", 10_000) // it is empty after an error
+	x := &o.observation
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	best := peaks[0].Attempt
+	value := strconv.FormatFloat(row.Values[row.Metric], 'g', 5, 64)
+	isNewBest := func(f runs.File) bool { return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt) }
+	seen := &fsm.Observe{Token: a.Token, Node: c.Self}
+	if i := slices.IndexFunc(page.Files, isNewBest); i >= 0 {
+		seen.Caveat = message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, maxNamedPath),
+			"metric", row.Metric, "value", value, "attempt", best, "experiment", a.Experiment)
+	} else if b, found := replacedOutside(limited, &x.facts, best); found {
+		seen.Caveat = message.New("resume.best_backed_up", "path", message.Clip(b.Original, maxNamedPath),
+			"metric", row.Metric, "value", value, "attempt", best, "command", message.Clip(b.Fetch(a.Experiment), 2*maxNamedPath))
+	} else {
+		return
+	}
+	c.commitOnce(ctx, x, seen)
+}
+
+// replacedOutside returns the first copy after an attempt of a best checkpoint outside the run
+// directory, unless the original is known to be unchanged.
+func replacedOutside(ctx context.Context, facts *resume.Facts, attempt int) (resume.Backup, bool) {
+	for _, b := range facts.Backups() {
+		if b.Attempt > attempt && facts.IsBest(resume.ShortName(b.Original)) && !isUnchanged(ctx, b) {
+			return b, true
+		}
+	}
+	return resume.Backup{}, false
+}
+
+// isUnchanged reports false when ctx ends, because a file server may never answer.
+func isUnchanged(ctx context.Context, b resume.Backup) bool {
+	answer := make(chan bool, 1)
+	go func() {
+		info, err := os.Stat(b.Original)
+		answer <- err == nil && b.IsOf(info)
+	}()
+	select {
+	case unchanged := <-answer:
+		return unchanged
+	case <-ctx.Done():
+		return false
+	}
+}
