@@ -84,7 +84,13 @@ func (r *printedReader) finish(sink formats.Sink) {
 	if len(bytes.TrimSpace(line)) == 0 {
 		line = r.drawn
 	}
-	r.line(line, sink)
+	if parts := splitJoined(line); parts != nil {
+		for _, part := range parts {
+			r.line(part, sink)
+		}
+	} else {
+		r.line(line, sink)
+	}
 	r.drawn = r.drawn[:0]
 }
 
