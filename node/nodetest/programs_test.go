@@ -168,6 +168,8 @@ func programsContinue(t *testing.T, python string) {
 		"a launcher":                 {"ranks.py --start exec", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
 		"numbered ranks":             {"ranks.py --start numbered", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
 		"a rank with more arguments": {"ranks.py --start child", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"ranks that share a file":    {"ranks.py --start exec --rank_1_saves last.pt", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
+		"a rank with its own file":   {"ranks.py --start exec --rank_1_saves 1.pt", "", `--resume=\S+/last.pt,`, api.Resumed, eachOnce, 0},
 		"its own load_state_dict":    {"optimizers.py --how own-load", "", `--resume=`, api.Resumed, eachOnce, 0},
 		"a wrapped optimizer":        {"optimizers.py --how wrapper", "", `--resume=`, api.Resumed, eachOnce, 0},
 		"a pickled optimizer":        {"optimizers.py --how pickled", "", `--resume=`, api.Resumed, eachOnce, 0},

@@ -154,8 +154,16 @@ type saved struct {
 // withOptimizer returns the newest checkpoint that was saved with optimizer state. Its path is ""
 // if there is none.
 func (c *Checkpoints) withOptimizer() saved {
+	// In many programs every rank writes the same file, and any of them may be the last.
+	ofRank0 := map[uint32]bool{}
+	for _, save := range c.saves {
+		if save.Rank == 0 && save.Target != 0 {
+			ofRank0[save.Target] = true
+		}
+	}
 	for _, save := range slices.Backward(c.saves) {
-		if !save.Optimizer || save.Rank != 0 {
+		isShard := save.Rank != 0 && !ofRank0[save.Target]
+		if !save.Optimizer || isShard {
 			continue
 		}
 		// Of several names for one content, the shortest is the one that stays, such as last.pt.

@@ -60,6 +60,8 @@ type Fact struct {
 	Size      int64  `json:"size,omitempty"`
 	Optimizer bool   `json:"optimizer,omitempty"`
 	Weights   bool   `json:"weights,omitempty"`
+	// Target is a checksum of the path that a save was written to, or 0 if that is unknown.
+	Target uint32 `json:"target,omitempty"`
 	// At is the time of a save, in Unix seconds. Span is equal for the saves that follow the same
 	// number of steps in the same attempt. Release b8f37b99 reported neither.
 	At   float64 `json:"at,omitempty"`

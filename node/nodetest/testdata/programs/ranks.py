@@ -6,7 +6,7 @@ import sys
 
 import torch
 
-from common import Training, parse
+from common import EPOCHS, Training, parse
 
 
 def train(rank, args):
@@ -19,6 +19,8 @@ def train(rank, args):
     epochs = [None, None]
     torch.distributed.all_gather_object(epochs, training.epoch)
     assert epochs[0] == epochs[1] or args.forgetful or args.stale, "only one rank has resumed"
+    if args.rank_1_saves:
+        train_together(rank, training, args.rank_1_saves)
     if rank > 0:
         training.step()
         torch.distributed.barrier()
@@ -31,6 +33,22 @@ def train(rank, args):
             torch.distributed.barrier()
 
 
+def train_together(rank, training, name):
+    """Rank 1 saves after rank 0, with other content."""
+    if rank == 0:
+        for _ in training.epochs():
+            torch.save(training.state(), "last.pt")
+            torch.distributed.barrier()
+            torch.distributed.barrier()
+    while training.epoch < (3 if os.environ["CVLAB_ATTEMPT"] == "1" else EPOCHS):
+        training.step()
+        torch.distributed.barrier()
+        torch.save({**training.state(), "rank": "1"}, name)
+        torch.distributed.barrier()
+    sys.stdout.flush()
+    os._exit(0)
+
+
 def start(*arguments, **variables):
     return subprocess.Popen([sys.executable, *sys.argv, *arguments], env={**os.environ, **variables})
 
@@ -38,12 +56,14 @@ def start(*arguments, **variables):
 if __name__ == "__main__":
     is_launcher = "RANK" not in os.environ and "--rank" not in sys.argv
     if "exec" in sys.argv and is_launcher:
-        sys.exit(max(rank.wait() for rank in [start(RANK=r) for r in "01"]))
+        sys.exit(max(abs(rank.wait()) for rank in [start(RANK=r) for r in "01"]))
     if "numbered" in sys.argv and is_launcher:
         sys.exit(max(rank.wait() for rank in [start("--rank", r) for r in "01"]))
     number = {"type": int, "default": os.environ.get("RANK", 0)}
     a_rank = {"type": int}
-    args = parse(resume={}, start={}, rank=number, forgetful=a_rank, stale=a_rank, job={})
+    args = parse(
+        resume={}, start={}, rank=number, forgetful=a_rank, stale=a_rank, job={}, rank_1_saves={}
+    )
     if args.start == "spawn":
         torch.multiprocessing.spawn(train, (args,), nprocs=2)
     elif args.start == "child" and is_launcher:  # as Lightning does with Hydra

@@ -20,6 +20,7 @@ import pickle
 import sys
 import time
 import zipfile
+import zlib
 from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import IO, Any, Callable, NamedTuple
@@ -79,11 +80,19 @@ class Files:
         at = spans.saved(began)
         if not content.optimizers and self.plain_saves > MAX_PLAIN_FILES:
             return
-        size, digest = identify(target)
+        try:
+            size, digest = identify(target)
+        except (zipfile.BadZipFile, EOFError, OSError):
+            if process.world_size() <= 1:
+                raise
+            size, digest = 0, ""  # another rank is writing the same file, and will report it
+        name: Any = target if is_path(target) else getattr(target, "name", None)
+        path = os.path.realpath(os.fsdecode(name)) if is_path(name) else ""
         facts.report(
             "saved",
             digest=digest,
             size=size,
+            target=zlib.crc32(os.fsencode(path)),
             at=at,
             span=f"{process.attempt} {spans.steps}",
             counters=counters(value) if content.optimizers else {},
@@ -91,9 +100,8 @@ class Files:
             weights=content.weights,
             stateless=content.stateless,
         )
-        path = target if is_path(target) else getattr(target, "name", None)
-        if is_path(path):
-            facts.report_output(os.fsdecode(path))  # type: ignore[arg-type]
+        if path:
+            facts.report_output(path)
 
     def loaded(self, value: object, source: Any) -> None:
         reads_data = self.plain_loads >= MAX_PLAIN_FILES
