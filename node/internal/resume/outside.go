@@ -27,6 +27,8 @@ type Risk struct {
 	From, To time.Time
 	// Resumes is set if an earlier attempt has resumed with the same arguments.
 	Resumes bool
+	// Paused is set if the previous attempt was paused, which may happen every half hour.
+	Paused bool
 }
 
 const (
@@ -39,7 +41,7 @@ const (
 )
 
 // AtRisk returns the files outside the run directory that need a copy: the newest save of each
-// series of names, unless the attempt is known to continue from it.
+// series of names. As inside it, the state at a pause is not kept if the run continues from it.
 func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (files []File) {
 	type series struct {
 		dir, pattern string
@@ -47,6 +49,7 @@ func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (files []File) {
 	}
 	newest := map[series]Fact{}
 	guessed := 0
+	keepsState := !r.Resumes || !r.Paused
 	for _, f := range c.ownOutside(r) {
 		save := facts.lastSave(f.digest)
 		key := series{path.Dir(f.Path), saves.Pattern(path.Base(f.Path)), f.digest != ""}
@@ -64,7 +67,7 @@ func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (files []File) {
 		// A hint looks for the newest state in the attempt that has started over, so an earlier copy
 		// of that is not enough.
 		isState := facts.isNewestState(f, save)
-		if (isState && !r.Resumes) || (!isState && !facts.hasBackup(f)) {
+		if (isState && keepsState) || (!isState && !facts.hasBackup(f)) {
 			files = append(files, f)
 		}
 	}
@@ -137,8 +140,8 @@ func (f *Facts) isNewestState(file File, save Fact) bool {
 	switch name := ShortName(file.Path); {
 	case f.IsBest(name):
 		return false
-	case saves.IsFullState(name):
-		return true
+	case save.Digest == "":
+		return saves.IsFullState(name)
 	}
 	return save.Optimizer && save.Span == f.saves[len(f.saves)-1].Span
 }

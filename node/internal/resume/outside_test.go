@@ -16,13 +16,14 @@ import (
 func TestAtRisk(t *testing.T) {
 	// A file is NAME:SPAN:KIND, oldest first. The hooks saw it saved with an optimizer (o), with only
 	// weights (w), or not at all (-). Span 0 precedes the run.
-	for _, c := range []struct{ files, unproven, proven, again string }{
+	for _, c := range []struct{ files, crashed, paused, again string }{
 		{"best.pt:1:o last.pt:2:o", "best.pt last.pt", "best.pt", "last.pt"},
 		{"best_acc.pt:1:w best_f1.pt:2:w", "best_acc.pt best_f1.pt", "best_acc.pt best_f1.pt", ""},
 		{"e1.pt:1:o e2.pt:2:o e3.pt:3:o", "e3.pt", "", "e3.pt"},
 		{"rank0.pt:1:o rank1.pt:1:o", "rank0.pt rank1.pt", "", "rank0.pt rank1.pt"},
 		{"G.pth:1:w D.pth:1:w optim.pth:1:o", "D.pth G.pth optim.pth", "D.pth G.pth", "optim.pth"},
 		{"model.pt:1:o last.pt:2:o", "last.pt model.pt", "model.pt", "last.pt"},
+		{"checkpoint.pt:2:w last.pt:2:o", "checkpoint.pt last.pt", "checkpoint.pt", "last.pt"},
 		{"teacher.pt:0:- log.txt:1:- last.pt:1:-", "last.pt", "", "last.pt"},
 		{"seed1.pt:1:o seed2.pt:2:-", "seed1.pt seed2.pt", "seed2.pt", "seed1.pt"},
 		{"checkpoint-5/optimizer.pt:1:o", "", "", ""},
@@ -40,9 +41,9 @@ func TestAtRisk(t *testing.T) {
 			}
 		}
 		found := Find(facts, "/run", nil)
-		want := func(resumes bool, want string) []File {
+		want := func(paused bool, want string) []File {
 			t.Helper()
-			files := found.AtRisk(facts, Risk{From: time.Unix(1, 0), To: time.Unix(9, 0), Resumes: resumes})
+			files := found.AtRisk(facts, Risk{From: time.Unix(1, 0), To: time.Unix(9, 0), Resumes: true, Paused: paused})
 			var names []string
 			for _, f := range files {
 				names = append(names, strings.TrimPrefix(f.Path, dir+"/"))
@@ -52,8 +53,8 @@ func TestAtRisk(t *testing.T) {
 			}
 			return files
 		}
-		want(true, c.proven)
-		for _, f := range want(false, c.unproven) {
+		want(true, c.paused)
+		for _, f := range want(false, c.crashed) {
 			facts.AddBackup(Backup{Original: f.Path, Modified: f.Modified(), Attempt: 2})
 		}
 		facts = factsOf(string(facts.Carry(found)))

@@ -61,6 +61,7 @@ func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) resume.Risk {
 			r.From = old.AssignedAt.Add(-clockSkew)
 		}
 		r.To = old.EndedAt.Add(clockSkew)
+		r.Paused = old.Class == fsm.ClassPaused
 		sameArguments := via(old.Addition) == via(x) && (via(x) != fsm.ViaCommand || old.OnResume == o.Spec.OnResume)
 		if sameArguments && old.Verdict != "" {
 			r.Resumes = old.Verdict == fsm.VerdictResumed
