@@ -1,6 +1,9 @@
 package history
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Skipped returns the first missing step at each place where an evenly spaced curve has lost values
 // to an interruption. A program that saves before it evaluates, or before it flushes its log, does
@@ -10,18 +13,25 @@ func Skipped(c Curve, starts []int64) (steps []float64) {
 	if len(starts) == 0 || intervals < 2 {
 		return nil
 	}
+	intervalTo := func(i int64) float64 { return c.At(i).Step - c.At(i-1).Step }
 	covered := c.last().Step - c.At(0).Step
 	for _, i := range starts {
-		covered -= c.At(i).Step - c.At(i-1).Step
-	}
-	spacing := covered / float64(intervals)
-	if spacing < 1 || spacing != math.Trunc(spacing) {
-		return nil
+		covered -= intervalTo(i)
 	}
 	for _, i := range starts {
-		before := c.At(i - 1).Step
-		if n := (c.At(i).Step - before) / spacing; n >= 2 && n == math.Trunc(n) {
-			steps = append(steps, before+spacing)
+		// A first or final evaluation may be closer to its neighbor than the others are.
+		var spacing float64
+		for j := max(1, i-sampled); j < min(c.Len, i+sampled); j++ {
+			if !slices.Contains(starts, j) {
+				spacing = max(spacing, intervalTo(j))
+			}
+		}
+		jumpsElsewhere := covered > spacing*float64(intervals)
+		if spacing < 1 || jumpsElsewhere {
+			continue
+		}
+		if n := intervalTo(i) / spacing; n >= 2 && n == math.Trunc(n) {
+			steps = append(steps, c.At(i-1).Step+spacing)
 		}
 	}
 	return steps
