@@ -53,16 +53,31 @@ func appendPaths(all []pathref.PathMention, key string, v *yamldoc.Value) []path
 // Outputs returns the absolute paths to which a spec probably writes its results. It is narrower
 // than pathref.IsOutput, which also covers caches and checkpoints that may only be read.
 func Outputs(s *fsm.Spec) (paths []string) {
+	for _, name := range outputReadings(s) {
+		shorter := slices.IndexFunc(paths, func(p string) bool { return strings.HasPrefix(name, p+" ") })
+		switch {
+		case shorter < 0:
+			paths = append(paths, name)
+		case slices.Contains(s.Command, name):
+			paths[shorter] = name
+		}
+	}
+	return paths
+}
+
+// outputReadings is like Outputs, but has both readings of a path that may contain spaces.
+func outputReadings(s *fsm.Spec) (paths []string) {
 	for _, m := range PathsOf(s) {
-		longer := slices.ContainsFunc(paths, func(p string) bool { return m.Path == p || strings.HasPrefix(m.Path, p+" ") })
-		if m.Result() && !longer && !subpath.Within(m.Path, "/dev") && !subpath.Within(m.Path, "/proc") {
+		isSpecial := subpath.Within(m.Path, "/dev") || subpath.Within(m.Path, "/proc")
+		if m.Result() && !isSpecial && !slices.Contains(paths, m.Path) {
 			paths = append(paths, m.Path)
 		}
 	}
 	return paths
 }
 
-// OutputsOf is like Outputs for one experiment, with its values in place of their placeholders.
+// OutputsOf is like Outputs for one experiment, with its values in place of their placeholders. It
+// has both readings of a path that may contain spaces, since a machine can tell which one exists.
 func OutputsOf(s *fsm.Spec, ordinal int) []string {
 	own := *s
 	if argv, err := Argv(s, ordinal, ""); err == nil && len(argv) > 0 {
@@ -71,5 +86,5 @@ func OutputsOf(s *fsm.Spec, ordinal int) []string {
 			own.Config = ""
 		}
 	}
-	return Outputs(&own)
+	return outputReadings(&own)
 }

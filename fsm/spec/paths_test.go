@@ -38,4 +38,8 @@ func TestOutputs(t *testing.T) {
 	if got := Outputs(s); !slices.Equal(got, []string{"/exp/a", "/exp/b"}) {
 		t.Errorf("got %q", got)
 	}
+	s.Command = []string{"sh", "-c", "train --out /exp/a --lr 1", "--log-dir", "/exp/my logs"}
+	if got := Outputs(s); !slices.Equal(got, []string{"/exp/a", "/exp/my logs"}) {
+		t.Errorf("got %q", got)
+	}
 }

@@ -67,7 +67,7 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 // Without the hooks, the output directory in the command is searched.
 func TestBackupsOfAnyProgramArePrivate(t *testing.T) {
 	t.Parallel()
-	l, out := newSharedLab(t, 24), t.TempDir()
+	l, out := newSharedLab(t, 24), t.TempDir()+"/내 실험"
 	ana, ben := newPerson(t, l.Node, "ana"), newPerson(t, l.Node, "ben")
 	script := `for d in a b; do mkdir -p "$2/$d"; echo $d$CVLAB_ATTEMPT >"$2/$d/model.h5"; done; [ $CVLAB_ATTEMPT = 3 ]`
 	added, err := ana.Add(t.Context(), api.AddRequest{Retries: new(2), Command: []string{"sh", "-c", script, "sh", "--output_dir", out}})

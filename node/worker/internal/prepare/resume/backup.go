@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -53,6 +54,11 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 
 func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) resume.Risk {
 	r := resume.Risk{Declared: spec.OutputsOf(&o.Spec, o.Experiment.Ordinal)}
+	for i, name := range r.Declared {
+		if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
+			r.Declared[i] = filepath.Join("/", hook.EnvMap(o.Job.Env)["HOME"], rest)
+		}
+	}
 	for old := range v.Attempts(o.Experiment.ID) {
 		if old.Number >= o.Attempt.Number || old.StartedAt.IsZero() {
 			continue

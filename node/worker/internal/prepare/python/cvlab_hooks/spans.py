@@ -154,6 +154,8 @@ def observe_safetensors(module: ModuleType) -> None:
         result = plain(*args, **kwargs)
         if spans.steps:
             spans.saved(began)
+            with Guard("record a checkpoint"):
+                facts.report_output(args[1] if len(args) > 1 else kwargs["filename"])
         return result
 
     vars(module)["save_file"] = save_file
