@@ -15,6 +15,7 @@ import (
 // A run that writes no metrics file gets curves from the values that it prints with its epochs.
 func TestPrintedMetrics(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
+		{"a file in a note of cvlab", "cvlab: kept a copy of /x/step=90-val_acc=0.91-v1.ckpt, (--attempt 2)\nstep 100 loss=0.5\n", "loss: 100=0.5\n"},
 		{"Keras by hand", "Epoch 1/3 - loss: 0.5 - acc: 0.25\nEpoch 2/3 - loss: 0.25 - acc: 0.5\n", "acc: 1=0.25 2=0.5\nloss: 1=0.5 2=0.25\n"},
 		{"signs of equality", "epoch 5 loss=0.3 val_acc=0.8\nsaved, size=100\nepoch 6 loss=nan val_acc=0.1, 12.5s\n", "loss: 5=0.3 6=NaN diverged at 6\nval_acc: 5=0.8 6=0.1\n"},
 		{"only words", "epoch 1/100 loss 0.0035 lr 1e-3\nepoch 2/100 loss 0.0025 lr 1e-3\n", "loss: 1=0.0035 2=0.0025\nlr: 1=0.001 2=0.001\n"},

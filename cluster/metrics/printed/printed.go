@@ -135,7 +135,8 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	}
 	trimmed, source := bytes.TrimSpace(text), r.source
 	r.source = bytes.HasPrefix(trimmed, []byte(`File "`))
-	if len(trimmed) == 0 || source || r.source {
+	isNote := bytes.HasPrefix(text, []byte("cvlab: ")) // it may name a file such as val_acc=0.9.ckpt
+	if len(trimmed) == 0 || source || r.source || isNote {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
