@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -44,6 +45,17 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 		l.wantEpoch(d.ID, backup, 2)
 		if at, err := l.Client().Locate(t.Context(), fmt.Sprint(d.ID, ":last")); err == nil {
 			t.Errorf("the last checkpoint is %+v", at)
+		}
+	})
+	t.Run("outside, Keras", func(t *testing.T) {
+		t.Parallel()
+		l, name := lab.in(t), t.TempDir()+"/model.keras"
+		simulated, err := filepath.Abs("testdata/programs/simulated")
+		fixture.Must(t, err)
+		script := fmt.Sprintf(`cd %s; %s -B -c 'import keras; keras.Model().save(%q)'; [ $CVLAB_ATTEMPT = 2 ]`, simulated, l.python, name)
+		id := l.submit("ana", script, api.AddRequest{Retries: new(1)})
+		if l.WaitStatus(id, fsm.Completed); !strings.Contains(l.Output(id), runs.BackupPath(2, name)) {
+			t.Errorf("no copy is named in:\n%s", l.Output(id))
 		}
 	})
 	// An absolute path names the file of attempt 2, so the history must continue that one.

@@ -25,6 +25,7 @@ PATCHES = {
     "argparse": ("options", "install"),
     "cvlabkit.core.creator": ("kit", "install"),
     "hydra._internal.hydra": ("parameters", "observe_hydra"),
+    "keras": ("keras", "install"),
     "lightning.pytorch.trainer.trainer": ("frameworks", "adapt_lightning"),
     "pytorch_lightning.trainer.trainer": ("frameworks", "adapt_lightning"),
     "safetensors.torch": ("spans", "observe_safetensors"),
