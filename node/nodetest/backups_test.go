@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/api"
@@ -108,5 +109,35 @@ func TestBackupsOfAnyProgramArePrivate(t *testing.T) {
 	}
 	if read(ana, 3, runs.BackupPath(2, out+"/a/model.h5")) == "a1\n" {
 		t.Error("attempt 3 has inherited a backup")
+	}
+}
+
+func TestBackupsOfPathsThatOnlyTheProgramKnows(t *testing.T) {
+	t.Parallel()
+	l := newSharedLab(t, 24)
+	ana := newPerson(t, l.Node, "ana")
+	dir := t.TempDir()
+	fixture.WriteFiles(t, dir, map[string]string{
+		"job.sh": "OUT=" + dir + "/shell\nmkdir -p $OUT; echo 1 >$OUT/yolo.weights\n$1 ${0%.sh}.py\n[ $CVLAB_ATTEMPT = 2 ]",
+		"job.py": `
+import os, pathlib, tempfile
+out = pathlib.Path(__file__).parent
+(out / 'q "표".npy').write_text("1")
+with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as file:
+    file.write("1")
+os.replace(file.name, out / "agent.zip")
+(out / "native").mkdir(exist_ok=True)
+os.system(f"echo 1 >{out}/native/net.h5")
+`,
+	})
+	added, err := ana.Add(t.Context(), api.AddRequest{Retries: new(1), Command: []string{"sh", dir + "/job.sh", needs.Python(t, "sys")}})
+	fixture.Must(t, err)
+	id := l.WaitStatus(added.Experiments[0].ID, fsm.Completed).ID
+	for _, name := range []string{"shell/yolo.weights", `q "표".npy`, "agent.zip", "native/net.h5"} {
+		file, _, err := ana.OpenFile(t.Context(), client.FilesQuery{ID: id}, runs.BackupPath(2, dir+"/"+name), 0)
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", name, err, l.Output(id))
+		}
+		file.Close()
 	}
 }

@@ -52,33 +52,30 @@ func (c *Charts) noteReplacedBest(ctx context.Context, v fsm.View, a *fsm.Attemp
 	page, _ := c.Files.List(limited, runs.Of(a), "", 10_000) // it is empty after an error
 	x := &o.observation
 	x.mu.Lock()
-	defer x.mu.Unlock()
-
 	best := peaks[0].Attempt
+	i := slices.IndexFunc(page.Files, func(f runs.File) bool {
+		return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt)
+	})
+	backups := slices.DeleteFunc(x.facts.Backups(), func(b resume.Backup) bool {
+		return b.Attempt <= best || b.Evidence == resume.Mentioned || !x.facts.IsBest(resume.ShortName(b.Original))
+	})
+	x.mu.Unlock()
+
 	value := strconv.FormatFloat(row.Values[row.Metric], 'g', 5, 64)
-	isNewBest := func(f runs.File) bool { return x.facts.IsBest(f.Path) && !f.Input && f.Modified.After(a.StartedAt) }
 	seen := &fsm.Observe{Token: a.Token, Node: c.Self}
-	if i := slices.IndexFunc(page.Files, isNewBest); i >= 0 {
+	if i >= 0 {
 		seen.Caveat = message.New("resume.best_replaced", "path", message.Clip(page.Files[i].Path, maxNamedPath),
 			"metric", row.Metric, "value", value, "attempt", best, "experiment", a.Experiment)
-	} else if b, found := replacedOutside(limited, &x.facts, best); found {
+	} else if j := slices.IndexFunc(backups, func(b resume.Backup) bool { return !isUnchanged(limited, b) }); j >= 0 {
+		b := backups[j]
 		seen.Caveat = message.New("resume.best_backed_up", "path", message.Clip(b.Original, maxNamedPath),
 			"metric", row.Metric, "value", value, "attempt", best, "command", message.Clip(b.Fetch(a.Experiment), 2*maxNamedPath))
 	} else {
 		return
 	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	c.commitOnce(ctx, x, seen)
-}
-
-// replacedOutside returns the first copy after an attempt of a best checkpoint outside the run
-// directory, unless the original is known to be unchanged.
-func replacedOutside(ctx context.Context, facts *resume.Facts, attempt int) (resume.Backup, bool) {
-	for _, b := range facts.Backups() {
-		if b.Attempt > attempt && facts.IsBest(resume.ShortName(b.Original)) && !isUnchanged(ctx, b) {
-			return b, true
-		}
-	}
-	return resume.Backup{}, false
 }
 
 // isUnchanged reports false when ctx ends, because a file server may never answer.

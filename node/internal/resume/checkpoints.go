@@ -27,6 +27,8 @@ import (
 type File struct {
 	Path string // as the job sees it
 	Real string // as the node does
+	// Evidence is set for the files of a Search, and for those that AtRisk returns.
+	Evidence Evidence
 
 	info   fs.FileInfo
 	digest string // empty unless this experiment has saved the content
@@ -45,6 +47,8 @@ type Checkpoints struct {
 	files    []File // restored, or saved outside by this experiment
 	outside  []File // in the outside directories, whoever has written them
 	saves    []Fact
+	sizes    map[int64]bool // of the saves
+	digests  map[string]bool
 	byDigest map[string][]File
 }
 
@@ -53,9 +57,9 @@ type Checkpoints struct {
 // only content that this one has saved counts.
 func Find(facts *Facts, root string, restored []File) *Checkpoints {
 	c := &Checkpoints{root: root, saves: facts.saves, byDigest: map[string][]File{}}
-	sizes, digests := map[int64]bool{}, map[string]bool{}
+	c.sizes, c.digests = map[int64]bool{}, map[string]bool{}
 	for _, save := range facts.saves {
-		sizes[save.Size], digests[save.Digest] = true, true
+		c.sizes[save.Size], c.digests[save.Digest] = true, true
 	}
 	all := slices.Clone(restored)
 	for _, dir := range facts.allOutputs() {
@@ -69,11 +73,8 @@ func Find(facts *Facts, root string, restored []File) *Checkpoints {
 		if f.info == nil || !utf8.ValidString(f.Path) {
 			continue
 		}
-		if sizes[f.Size()] {
-			if digest, err := identify(f); err == nil && digests[digest] {
-				f.digest = digest
-				c.byDigest[digest] = append(c.byDigest[digest], f)
-			}
+		if f.digest = c.digestOf(f); f.digest != "" {
+			c.byDigest[f.digest] = append(c.byDigest[f.digest], f)
 		}
 		isOutside := i >= len(restored)
 		if isOutside {
@@ -84,6 +85,17 @@ func Find(facts *Facts, root string, restored []File) *Checkpoints {
 		}
 	}
 	return c
+}
+
+// digestOf returns the digest of a file if this experiment has saved its content, and otherwise "".
+func (c *Checkpoints) digestOf(f File) string {
+	if !c.sizes[f.Size()] {
+		return ""
+	}
+	if digest, err := identify(f); err == nil && c.digests[digest] {
+		return digest
+	}
+	return ""
 }
 
 func regular(name string) fs.FileInfo {

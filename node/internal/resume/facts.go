@@ -80,6 +80,7 @@ type Fact struct {
 	// Modified identifies the version of the file Name that was copied before Attempt.
 	Modified time.Time `json:"modified,omitzero"`
 	Attempt  int       `json:"attempt,omitempty"`
+	Evidence Evidence  `json:"evidence,omitempty"`
 
 	// Values are all the parameters that Program has parsed so far.
 	Values []spec.Parameter `json:"values,omitempty"`

@@ -1,18 +1,13 @@
 package resume
 
 import (
-	"fmt"
-	"io/fs"
+	"cmp"
 	"path"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
-	"time"
-	"unicode/utf8"
 
-	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
-	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
@@ -21,10 +16,9 @@ import (
 
 // Risk describes the attempt that may overwrite the checkpoints.
 type Risk struct {
-	// Declared holds the output paths in its command.
-	Declared []string
-	// From and To enclose the run times of the earlier attempts.
-	From, To time.Time
+	Period
+	// Found holds the files of a Search.
+	Found []File
 	// Resumes is set if an earlier attempt has resumed with the same arguments.
 	Resumes bool
 	// Paused is set if the previous attempt was paused, which may happen every half hour.
@@ -32,89 +26,152 @@ type Risk struct {
 }
 
 const (
-	// maxGuessed bounds the files that are chosen by name and time, since they may be another run's.
-	maxGuessed = 8
-	// maxSearched bounds the entries that are visited below a declared output.
-	maxSearched = 20_000
-	// carriedBackups is how many records of copies are passed on to the next attempt.
-	carriedBackups = 256
+	// maxExtra and maxExtraBytes bound the extra files, which may be a dataset or another run's.
+	maxExtra      = 100
+	maxExtraBytes = 1 << 30
 )
 
-// AtRisk returns the files outside the run directory that need a copy: the newest save of each
-// series of names. As inside it, the state at a pause is not kept if the run continues from it.
-func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (files []File) {
+// maxGuessed bounds the needed files that may be another run's.
+var maxGuessed = map[Evidence]int{Nearby: 8, Mentioned: 2}
+
+// Copies sorts the files that an attempt may overwrite.
+type Copies struct {
+	// Needed has the newest save of each series of checkpoints.
+	Needed []File
+	// Extra has the other files that fit the limits, and Left the rest.
+	Extra, Left []File
+}
+
+// AtRisk returns the files outside the run directory that have no copy yet. Names only decide which
+// come first. As inside it, the state at a pause is not kept if the run continues from it.
+func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (copies Copies) {
 	type series struct {
-		dir, pattern string
-		observed     bool
+		name     string
+		evidence Evidence
 	}
 	newest := map[series]Fact{}
-	guessed := 0
-	keepsState := !r.Resumes || !r.Paused
+	counts := map[Evidence]int{}
+	isRoutine := r.Resumes && r.Paused
+	var others []File
 	for _, f := range c.ownOutside(r) {
+		name := ShortName(f.Path)
 		save := facts.lastSave(f.digest)
-		key := series{path.Dir(f.Path), saves.Pattern(path.Base(f.Path)), f.digest != ""}
+		key := series{seriesOf(f.Path), f.Evidence}
 		first, isOlder := newest[key]
 		isShard := save.Span != "" && save.Span == first.Span
-		if isOlder && !isShard {
+		if (isOlder && !isShard) || inNumberedSave(name) {
+			if !r.Resumes || facts.IsBest(name) { // a resumed program goes on to higher numbers
+				others = append(others, f)
+			}
 			continue
 		}
 		newest[key] = save
-		if !key.observed {
-			if guessed++; guessed > maxGuessed {
-				continue
+		isLikely := saves.IsCheckpoint(name) && counts[f.Evidence] < maxGuessed[f.Evidence]
+		if f.Evidence != Observed && !isLikely {
+			if !isRoutine || facts.IsBest(name) {
+				others = append(others, f)
 			}
+			continue
 		}
+		counts[f.Evidence]++
 		// A hint looks for the newest state in the attempt that has started over, so an earlier copy
 		// of that is not enough.
 		isState := facts.isNewestState(f, save)
-		if (isState && keepsState) || (!isState && !facts.hasBackup(f)) {
+		if (isState && !isRoutine) || (!isState && !facts.hasBackup(f)) {
+			copies.Needed = append(copies.Needed, f)
+		}
+	}
+	copies.addOthers(facts, others)
+	return copies
+}
+
+// addOthers fills Extra and Left. Earlier copies count towards the limits, or each attempt would
+// copy another part of a dataset.
+func (c *Copies) addOthers(facts *Facts, files []File) {
+	// Series take turns, so that a long one cannot displace a single file.
+	turn := map[string]int{}
+	length := map[string]int{}
+	for _, f := range files {
+		series := seriesOf(f.Path)
+		turn[f.Path] = length[series]
+		length[series]++
+	}
+	slices.SortStableFunc(files, func(a, b File) int {
+		return cmp.Or(turn[a.Path]-turn[b.Path], cmp.Compare(a.Evidence, b.Evidence))
+	})
+	var count, bytes int64
+	for _, f := range files {
+		fits := count < maxExtra && bytes+f.Size() <= maxExtraBytes && !inNumberedSave(ShortName(f.Path))
+		if fits {
+			count++
+			bytes += f.Size()
+		}
+		switch {
+		case facts.hasBackup(f):
+		case fits:
+			c.Extra = append(c.Extra, f)
+		default:
+			c.Left = append(c.Left, f)
+		}
+	}
+}
+
+// variant matches the numbers in a name that tell models apart, and do not count progress.
+var variant = regexp.MustCompile(`(?i)(?:fold|split|seed|run|trial|task|stage|top)[-_=]?\d+`)
+
+// seriesOf returns a text that is equal for the successive saves of one model.
+func seriesOf(name string) string {
+	dir, base := path.Split(name)
+	return dir + saves.Pattern(base) + strings.Join(variant.FindAllString(base, -1), "/")
+}
+
+// inNumberedSave reports whether a file is part of a directory such as checkpoint-500. That is only
+// replaced by one with as much progress, and a partial copy would be useless.
+func inNumberedSave(name string) bool {
+	dir, base := path.Split(name)
+	isRolling := saves.IsBest(name) || strings.Contains(base, "last") || strings.Contains(base, "latest")
+	return saves.IsModelDir(path.Clean(dir)) && saves.WholeSave(name) != name && !isRolling
+}
+
+// ownOutside returns the outside files that may be the run's, each with its strongest evidence,
+// newest first.
+func (c *Checkpoints) ownOutside(r Risk) []File {
+	isOneSave := map[string]bool{} // by directory
+	for _, f := range c.outside {
+		if f.digest != "" && optimizerFile.MatchString(path.Base(f.Path)) {
+			isOneSave[path.Dir(f.Path)] = true
+		}
+	}
+	var files []File
+	for _, f := range c.outside {
+		mayBeOwn := r.wrote(f.info) && mayBeModel(f.Path)
+		switch {
+		case f.digest != "", mayBeOwn && isOneSave[path.Dir(f.Path)]:
+			f.Evidence = Observed
+		case mayBeOwn:
+			f.Evidence = Nearby
+		default:
+			continue
+		}
+		files = append(files, f)
+	}
+	for _, f := range r.Found {
+		// If the hooks know the run's saves, other files in their formats are those of other runs.
+		_, isKnownFormat := saves.Model(f.Path)
+		mayBeOwn := len(c.byDigest) == 0 || (!isKnownFormat && saves.IsCheckpoint(path.Base(f.Path)))
+		if f.digest = c.digestOf(f); f.digest != "" { // the program has copied a save there
+			f.Evidence = Observed
+		}
+		if f.digest != "" || mayBeOwn {
 			files = append(files, f)
 		}
 	}
-	return files
-}
-
-// ownOutside returns the outside files that the hooks have seen saved, and those whose names and
-// times suggest it, newest first. The hooks miss other formats, and records that a crash has lost.
-func (c *Checkpoints) ownOutside(r Risk) []File {
-	files := slices.Clone(c.outside)
-	if len(files) == 0 && len(c.byDigest) == 0 {
-		for _, dir := range r.Declared {
-			files = append(files, checkpointsBelow(dir)...)
-		}
-	}
-	files = slices.DeleteFunc(files, func(f File) bool {
-		name := ShortName(f.Path)
-		isRecent := !f.Modified().Before(r.From) && !f.Modified().After(r.To)
-		isOwn := f.digest != "" || (isRecent && saves.IsCheckpoint(name))
-		// A directory such as checkpoint-500 is only replaced by one with as much progress.
-		isNumbered := saves.WholeSave(name) != name && !saves.IsBest(name)
-		return !isOwn || isNumbered || subpath.Within(f.Path, c.root)
+	files = slices.DeleteFunc(files, func(f File) bool { return subpath.Within(f.Path, c.root) })
+	slices.SortFunc(files, func(a, b File) int {
+		return cmp.Or(strings.Compare(a.Path, b.Path), cmp.Compare(a.Evidence, b.Evidence))
 	})
+	files = slices.CompactFunc(files, func(a, b File) bool { return a.Path == b.Path })
 	slices.SortStableFunc(files, func(a, b File) int { return b.Modified().Compare(a.Modified()) })
-	return files
-}
-
-// checkpointsBelow returns the files at or below a path that are named like checkpoints.
-func checkpointsBelow(top string) (files []File) {
-	top, err := filepath.EvalSymlinks(top)
-	if err != nil { // it may be on another machine
-		return nil
-	}
-	left := maxSearched
-	// Unreadable entries are skipped, so the walk cannot fail.
-	_ = filepath.WalkDir(top, func(name string, _ fs.DirEntry, _ error) error {
-		if left--; left < 0 {
-			return fs.SkipAll
-		}
-		if !saves.IsCheckpoint(ShortName(name)) || !utf8.ValidString(name) {
-			return nil
-		}
-		if info := regular(name); info != nil {
-			files = append(files, File{Path: name, Real: name, info: info})
-		}
-		return nil
-	})
 	return files
 }
 
@@ -144,41 +201,4 @@ func (f *Facts) isNewestState(file File, save Fact) bool {
 		return saves.IsFullState(name)
 	}
 	return save.Optimizer && save.Span == f.saves[len(f.saves)-1].Span
-}
-
-// Backup is the copy of an outside file that was made before an attempt.
-type Backup struct {
-	Original string
-	Modified time.Time
-	Attempt  int
-}
-
-// Path returns the name of the copy among the files of its attempt.
-func (b Backup) Path() string { return runs.BackupPath(b.Attempt, b.Original) }
-
-// Fetch returns the command that downloads the copy.
-func (b Backup) Fetch(experiment uint64) string {
-	return fmt.Sprintf("cvlab get %d %s --attempt %d", experiment, cmdline.ShellWord(b.Path()), b.Attempt)
-}
-
-// IsOf reports whether the original still has the version that was copied.
-func (b Backup) IsOf(original fs.FileInfo) bool { return b.Modified.Equal(original.ModTime()) }
-
-// AddBackup records a copy.
-func (f *Facts) AddBackup(b Backup) {
-	f.add(Fact{Kind: kindBackup, Earlier: true, Name: b.Original, Modified: b.Modified, Attempt: b.Attempt})
-}
-
-// Backups returns the copies of this attempt and the earlier ones, oldest first.
-func (f *Facts) Backups() (list []Backup) {
-	for _, fact := range f.of(kindBackup, true) {
-		list = append(list, Backup{Original: fact.Name, Modified: fact.Modified, Attempt: fact.Attempt})
-	}
-	return list
-}
-
-func (f *Facts) hasBackup(file File) bool {
-	return slices.ContainsFunc(f.Backups(), func(b Backup) bool {
-		return b.Original == file.Path && b.IsOf(file.info)
-	})
 }

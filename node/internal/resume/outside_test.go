@@ -26,6 +26,12 @@ func TestAtRisk(t *testing.T) {
 		{"checkpoint.pt:2:w last.pt:2:o", "checkpoint.pt last.pt", "checkpoint.pt", "last.pt"},
 		{"teacher.pt:0:- log.txt:1:- last.pt:1:-", "last.pt", "", "last.pt"},
 		{"seed1.pt:1:o seed2.pt:2:-", "seed1.pt seed2.pt", "seed2.pt", "seed1.pt"},
+		{"best_top1.pt:1:w best_top5.pt:2:w", "best_top1.pt best_top5.pt", "best_top1.pt best_top5.pt", ""},
+		{"best_1.pt:1:w best_2.pt:2:w", "best_1.pt best_2.pt", "best_1.pt best_2.pt", ""},
+		{"fold1.pt:1:w fold2.pt:2:w", "fold1.pt fold2.pt", "fold1.pt fold2.pt", ""},
+		{"resnet_epoch100/model.pt:1:o", "resnet_epoch100/model.pt", "", "resnet_epoch100/model.pt"},
+		{"epoch100/last.pt:1:o", "epoch100/last.pt", "", "epoch100/last.pt"},
+		{"params.npz:1:-", "params.npz", "", ""},
 		{"checkpoint-5/optimizer.pt:1:o", "", "", ""},
 	} {
 		dir, facts := t.TempDir()+"/out", &Facts{}
@@ -43,7 +49,8 @@ func TestAtRisk(t *testing.T) {
 		found := Find(facts, "/run", nil)
 		want := func(paused bool, want string) []File {
 			t.Helper()
-			files := found.AtRisk(facts, Risk{From: time.Unix(1, 0), To: time.Unix(9, 0), Resumes: true, Paused: paused})
+			copies := found.AtRisk(facts, Risk{Period: Period{time.Unix(1, 0), time.Unix(9, 0)}, Resumes: true, Paused: paused})
+			files := slices.Concat(copies.Needed, copies.Extra)
 			var names []string
 			for _, f := range files {
 				names = append(names, strings.TrimPrefix(f.Path, dir+"/"))
@@ -59,5 +66,34 @@ func TestAtRisk(t *testing.T) {
 		}
 		facts = factsOf(string(facts.Carry(found)))
 		want(false, c.again)
+	}
+}
+
+// Before a start-over, every file is copied or named, and the limits hold for all attempts together.
+func TestAtRiskAccountsForEveryFile(t *testing.T) {
+	dir := t.TempDir()
+	files := map[string]string{"params.npz": "x", "features.npz": "x", "checkpoint-5/model.pt": "x"}
+	for i := range 2 * maxExtra {
+		files[fmt.Sprintf("model_%d.pkl", i)] = "x"
+	}
+	fixture.WriteFiles(t, dir, files)
+	fixture.Must(t, os.Truncate(dir+"/features.npz", maxExtraBytes+1))
+	fixture.Must(t, os.Chtimes(dir+"/params.npz", time.Time{}, time.Unix(1, 0)))
+	risk := Risk{Period: Period{To: time.Now().Add(time.Hour)}}
+	Search{Period: risk.Period, Declared: []string{dir}}.Each(func(f File) { risk.Found = append(risk.Found, f) }, func() bool { return false })
+	facts := &Facts{}
+	found := Find(facts, "/run", nil)
+	c := found.AtRisk(facts, risk)
+	if len(c.Needed) != 1 || len(c.Extra) != maxExtra || len(c.Left) != len(files)-1-maxExtra {
+		t.Fatalf("%d needed, %d extra, %d left", len(c.Needed), len(c.Extra), len(c.Left))
+	}
+	if !slices.ContainsFunc(c.Extra, func(f File) bool { return f.Path == dir+"/params.npz" }) {
+		t.Error("the series has displaced an older file")
+	}
+	for _, f := range slices.Concat(c.Needed, c.Extra) {
+		facts.AddBackup(Backup{Original: f.Path, Modified: f.Modified(), Attempt: 2})
+	}
+	if again := found.AtRisk(facts, risk); len(again.Needed)+len(again.Extra) > 0 || len(again.Left) != len(c.Left) {
+		t.Errorf("the next attempt copies %v and %v", again.Needed, again.Extra)
 	}
 }

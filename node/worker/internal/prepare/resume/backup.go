@@ -8,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -30,35 +29,58 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 	if v.Version() < fsm.Version19 { // older nodes would take the copies for public results
 		return nil
 	}
-	facts := &res.inherited.facts
 	risk := riskOf(o, v, x)
+	if risk.From.IsZero() { // no attempt has started
+		return nil
+	}
+	var err error
+	if risk.Found, err = search(ctx, o.Job.Account, h.searchOf(o, risk.Period, res.inputs)); err != nil {
+		res.notes = append(res.notes, message.New("resume.search_unfinished", "error", err))
+	}
 	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
-	for _, f := range found.AtRisk(facts, risk) {
-		b := resume.Backup{Original: f.Path, Modified: f.Modified(), Attempt: o.Attempt.Number}
+	return h.copyAll(ctx, o, found.AtRisk(&res.inherited.facts, risk), expectsResume, res)
+}
+
+// maxBackupNotes is how many copies get a line of their own in the log.
+const maxBackupNotes = 6
+
+// copyAll makes the copies, and notes which files have one and which have not.
+func (h *Hook) copyAll(ctx context.Context, o hook.Request, copies resume.Copies, expectsResume bool, res *start) error {
+	all := resume.Backup{Attempt: o.Attempt.Number}
+	left := copies.Left
+	copied := 0
+	for i, f := range slices.Concat(copies.Needed, copies.Extra) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		b := resume.Backup{Original: f.Path, Modified: f.Modified(), Attempt: all.Attempt, Evidence: f.Evidence}
 		archive.Progress(ctx, archive.ReadingTime(f.Size()))
 		switch err := h.copyDurably(ctx, f, filepath.Join(o.Place.Real, b.Path())); {
 		case err == nil:
-			facts.AddBackup(b)
-			res.notes = append(res.notes, message.New("resume.backed_up", "path", f.Path, "command", b.Fetch(o.Experiment.ID)))
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // it was another run's
-		case expectsResume:
+			res.inherited.facts.AddBackup(b)
+			if copied++; copied <= maxBackupNotes {
+				res.notes = append(res.notes, message.New("resume.backed_up", "path", f.Path, "command", b.Fetch(o.Experiment.ID)))
+			}
+		case i >= len(copies.Needed), f.Evidence == resume.Mentioned:
+			left = append(left, f)
+		case expectsResume, errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // or it is another run's
 			res.notes = append(res.notes, message.New("resume.not_backed_up", "path", f.Path, "error", err))
 		default:
 			// The originals are intact, and each further try would leave more copies.
-			err = errors.Join(err, os.RemoveAll(filepath.Join(o.Place.Real, runs.BackupPath(b.Attempt, ""))))
+			err = errors.Join(err, os.RemoveAll(filepath.Join(o.Place.Real, all.Path())))
 			return message.Err("resume.backup_failed", "path", f.Path, "error", err).Because(err)
 		}
+	}
+	if copied > maxBackupNotes {
+		res.notes = append(res.notes, message.New("resume.backed_up_all", "count", copied, "command", all.Fetch(o.Experiment.ID)))
+	}
+	if len(left) > 0 {
+		res.notes = append(res.notes, message.New("resume.left_without_backup", "count", len(left), "path", left[0].Path))
 	}
 	return nil
 }
 
-func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) resume.Risk {
-	r := resume.Risk{Declared: spec.OutputsOf(&o.Spec, o.Experiment.Ordinal)}
-	for i, name := range r.Declared {
-		if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
-			r.Declared[i] = filepath.Join("/", hook.EnvMap(o.Job.Env)["HOME"], rest)
-		}
-	}
+func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) (r resume.Risk) {
 	for old := range v.Attempts(o.Experiment.ID) {
 		if old.Number >= o.Attempt.Number || old.StartedAt.IsZero() {
 			continue
@@ -94,7 +116,7 @@ func (h *Hook) copyDurably(ctx context.Context, f resume.File, to string) error 
 	if h.Budget != nil && h.Budget.Claim(ctx, diskbudget.Run, f.Size()) > 0 {
 		return syscall.ENOSPC
 	}
-	if err := fsutil.CopyFile(f.Real, to, 0o600, (*os.File).Sync); err != nil {
+	if err := fsutil.CopyFile(f.Real, to, 0o600, func(out *os.File) error { return out.Sync() }); err != nil {
 		return err
 	}
 	return errors.Join(os.Chtimes(to, f.Modified(), f.Modified()), atomicfile.SyncDir(dir))
@@ -112,25 +134,46 @@ func (h *Hook) gatherOverwritten(ctx context.Context, o hook.Request, v fsm.View
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return false, err
 	}
-	_, err := h.source.Restore(ctx, runs.Of(next), dir, func(name string) bool { return !runs.IsBackup(name) })
+	_, err := h.source.Restore(ctx, runs.Of(next), dir, func(name string) bool { return !runs.IsBackup(name) && name != runs.FactsFile })
 	if errors.Is(err, archive.ErrWrite) {
 		return false, err
 	}
 	if err != nil {
 		return !furthest.SavesElsewhere(), ctx.Err()
 	}
-	hasState := false
-	err = walkFiles(dir, func(name string, _ fs.FileInfo) error {
-		hasState = hasState || saves.MayResume(resume.ShortName(name))
-		return nil
-	})
+	hasState, hadOther, err := keepObserved(dir)
 	switch {
-	case err != nil || !hasState:
-		return true, err
+	case err != nil:
+		return false, err
+	case !hasState:
+		return !hadOther || !furthest.SavesElsewhere(), nil
 	case !takesOwnCheckpoint(o) || len(o.Attempt.Gang) > 0:
 		return false, nil
 	}
 	return true, moveInto(dir, h.path(o, gatheredDir))
+}
+
+// keepObserved leaves only the run's own saves among restored backups, so that it never continues
+// another run. It reports whether a program may resume from a remaining file, and from a removed one.
+func keepObserved(dir string) (hasState, hadOther bool, _ error) {
+	facts, err := takeFacts(dir)
+	if err != nil {
+		return false, false, err
+	}
+	isObserved := map[string]bool{}
+	for _, b := range facts.Backups() {
+		isObserved[b.Path()] = b.Evidence == resume.Observed
+	}
+	err = walkFiles(dir, func(name string, _ fs.FileInfo) error {
+		isState := saves.MayResume(resume.ShortName(name))
+		if isObserved[name] {
+			hasState = hasState || isState
+			return nil
+		}
+		hadOther = hadOther || isState
+		return os.Remove(filepath.Join(dir, name))
+	})
+	return hasState, hadOther, err
 }
 
 // takesOwnCheckpoint reports whether on_resume has a placeholder that can match a file of the run.

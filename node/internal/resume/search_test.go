@@ -1,0 +1,67 @@
+package resume
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+func TestSearch(t *testing.T) {
+	dir := t.TempDir()
+	want := map[string]Evidence{
+		"python/q.npy":             Mentioned,
+		"disk/a/model.json":        Mentioned,
+		"home/computed/net.h5":     Mentioned,
+		"home/내 실험/7/table":        Mentioned,
+		"declared/a/last.ckpt":     Nearby,
+		"home/내 실험/7/yolo.weights": Mentioned,
+		"scratch/exp/params.npz":   Mentioned,
+		"linked/best.pkl":          Mentioned,
+	}
+	files := map[string]string{
+		"python/train.py": "Path(__file__).parent, os.environ['DISK'], Path.home()",
+		"train.sh":        "\ufeff# OUT=" + dir + "/comment\r\nOUT=\"$HOME/내 실험/$SEED\"\r\ncp p ${SCRATCH}/exp ~/.cache " + dir + "/node /tmp\r\n",
+	}
+	for name := range strings.FieldsSeq(`python/notes.txt python/a.log declared/old.pt declared/1.png comment/last.pt
+		home/.cache/model.pt node/runs/last.pt node/data/images-ubyte`) {
+		files[name] = "x"
+	}
+	for name := range want {
+		files[name] = "x"
+	}
+	fixture.WriteFiles(t, dir, files)
+	fixture.Must(t, os.Chtimes(dir+"/declared/old.pt", time.Time{}, time.Unix(1, 0)))
+	fixture.Must(t, os.Symlink(dir+"/linked", dir+"/node/outputs"))
+	s := Search{
+		Period:   Period{From: time.Unix(2, 0), To: time.Now().Add(time.Hour)},
+		Declared: []string{dir + "/declared", dir + "/absent"},
+		Sources:  []string{dir + "/train.sh", dir + "/python/train.py", dir + "/node/outputs"},
+		Env:      map[string]string{"HOME": dir + "/home", "DISK": dir + "/disk", "UNUSED": dir + "/comment", "SCRATCH": dir + "/scratch"},
+		NodeDir:  dir + "/node",
+	}
+	var risk Risk
+	s.Each(func(f File) { risk.Found = append(risk.Found, f) }, func() bool { return false })
+	check := func(found *Checkpoints, want map[string]Evidence) {
+		t.Helper()
+		got := map[string]Evidence{}
+		for _, f := range found.ownOutside(risk) {
+			got[strings.TrimPrefix(f.Path, dir+"/")] = f.Evidence
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("found %v, want %v", got, want)
+		}
+	}
+	check(Find(&Facts{}, "/run", nil), want)
+
+	// A PyTorch program has copied its save out of the run directory.
+	fixture.WriteFiles(t, dir, map[string]string{"node/last.pt": "y", "declared/a/last.ckpt": "y"})
+	facts := &Facts{saves: []Fact{{Size: 1, Digest: fmt.Sprintf("%x", sha256.Sum256([]byte("y")))}}}
+	found := Find(facts, "/run", []File{{Path: "/run/last.pt", Real: dir + "/node/last.pt"}})
+	check(found, map[string]Evidence{"declared/a/last.ckpt": Observed, "linked/best.pkl": Mentioned})
+}

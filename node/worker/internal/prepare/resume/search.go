@@ -1,0 +1,79 @@
+package resume
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/node/internal/resume"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+)
+
+// searchTime bounds a search, because code may name a file server that is down and not needed.
+const searchTime = 15 * time.Second
+
+// searchOf returns where an attempt's predecessors may have written outside the run directory.
+func (h *Hook) searchOf(o hook.Request, period resume.Period, inputs *runs.Inputs) resume.Search {
+	s := resume.Search{
+		Period:    period,
+		Env:       hook.EnvMap(o.Job.Env),
+		NodeDir:   filepath.Dir(h.Dirs.RealRuns()),
+		Declared:  spec.OutputsOf(&o.Spec, o.Experiment.Ordinal),
+		Mentioned: []string{o.Job.Dir},
+	}
+	for _, m := range spec.PathsOf(&o.Spec) {
+		s.Mentioned = append(s.Mentioned, m.Path)
+	}
+	for _, word := range slices.Concat(o.Job.Argv, strings.Fields(strings.Join(o.Job.Argv, " "))) {
+		if !filepath.IsAbs(word) {
+			word = filepath.Join(o.Job.Dir, word)
+		}
+		s.Sources = append(s.Sources, word)
+	}
+	var code, others []string
+	for name, f := range inputs.Files {
+		switch name := filepath.Join(o.Place.Real, runs.UnescapePath(name)); {
+		case f.Origin != runs.FromSubmission:
+		case resume.IsCode(name):
+			code = append(code, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	slices.Sort(code)
+	slices.Sort(others)
+	s.Sources = slices.Concat(s.Sources, code, others)
+	return s
+}
+
+// search runs a search as a user. After an error, it returns the files found until then.
+func search(ctx context.Context, user *account.Account, s resume.Search) (files []resume.File, _ error) {
+	archive.Progress(ctx, searchTime)
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	found := make(chan resume.File)
+	done := make(chan error, 1)
+	send := func(f resume.File) {
+		select {
+		case found <- f:
+		case <-ctx.Done():
+		}
+	}
+	go func() { done <- user.Do(func() { s.Each(send, func() bool { return ctx.Err() != nil }) }) }()
+	for ctx.Err() == nil {
+		select {
+		case f := <-found:
+			files = append(files, f)
+		case err := <-done:
+			return files, err
+		case <-ctx.Done():
+		}
+	}
+	return files, ctx.Err()
+}
