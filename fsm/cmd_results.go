@@ -24,6 +24,8 @@ type Results struct {
 	Tail string `json:"tail,omitempty"`
 	// Rules is the RulesTag of the reading rules with which the output was read.
 	Rules string `json:"rules,omitempty" since:"18"`
+	// Incomplete is set if the values of an earlier attempt are lost.
+	Incomplete bool `json:"incomplete,omitempty" since:"19"`
 }
 
 // Metric is the last and the extreme values of one series. One that has diverged has none of them: what it was once ranks nowhere.
@@ -83,7 +85,7 @@ func (r *Results) Equal(o *Results) bool {
 	if r == nil || o == nil {
 		return r == o
 	}
-	if r.Rules != o.Rules {
+	if r.Rules != o.Rules || r.Incomplete != o.Incomplete {
 		return false
 	}
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&

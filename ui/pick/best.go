@@ -24,15 +24,15 @@ import (
 // choice. attempt is 0 if the newest version of the file is meant.
 func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (name string, attempt int, why []message.Message, err error) {
 	c.lacksFiles = false
-	attempts, files, err := c.lastTraining(ctx, e)
-	if err != nil {
-		return "", 0, nil, err
-	}
 	p, err := c.peak(ctx, e, r)
 	if err != nil {
 		return "", 0, nil, err
 	}
 	lacksValues := c.lacksFiles
+	attempts, files, err := c.lastTraining(ctx, e)
+	if err != nil {
+		return "", 0, nil, err
+	}
 	name, attempt, why, err = c.savedAtPeak(ctx, e, p)
 	isProven := name != "" && !lacksValues
 	if name == "" && err == nil {
@@ -61,6 +61,7 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts 
 	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
 		err := files.Add(ctx, c.Files, a, nil)
 		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
+			c.lacksFiles = true
 			break
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 // Last returns the checkpoint that a run saved last, with the reason for the choice.
 func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
+	c.lacksFiles = false
 	_, files, err := c.lastTraining(ctx, e)
 	if err != nil {
 		return "", nil, err
@@ -24,6 +25,10 @@ func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (string, []message
 	if name == "" {
 		return "", nil, Unusable(message.New("pick.no_last", "experiment", e.ID),
 			message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
+	}
+	if c.lacksFiles {
+		c.Doubtful = true
+		return name, []message.Message{why, message.New("pick.files_missing", "experiment", e.ID)}, nil
 	}
 	return name, []message.Message{why}, nil
 }

@@ -97,6 +97,10 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	if e.Results.IsProvisional() {
 		parts, x.Doubtful = append(parts, message.New("resume.result_provisional")), true
 	}
+	if e.Results != nil && e.Results.Incomplete {
+		parts = append(parts, message.New("metrics.earlier_gone"))
+		x.Doubtful = true
+	}
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}

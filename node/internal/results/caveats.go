@@ -16,23 +16,19 @@ import (
 // maxNamedPath is the length at which a caveat cuts off a path.
 const maxNamedPath = 500
 
-// noteMissingValues records that the result of an attempt lacks earlier values for good.
+// noteMissingValues records the evaluations that an interruption has cost.
 func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened) {
 	if a.Node != c.Self || v.Version() < fsm.Version18 || !mayContinue(a) {
 		return
 	}
 	h, _ := o.run.History() // it names no gap after an error
-	caveat := h.Skipped
-	if isGone(c.link(ctx, v, a, o)) {
-		caveat = message.New("metrics.earlier_gone")
-	}
-	if caveat.IsZero() {
+	if h.Skipped.IsZero() {
 		return
 	}
 	x := &o.observation
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: caveat})
+	c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: h.Skipped})
 }
 
 // noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its

@@ -81,6 +81,7 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	if incomplete != nil && !isGone(incomplete) && v.Version() >= fsm.Version18 {
 		r.Rules += fsm.FromCopies // FollowRules reads the earlier attempts when it can
 	}
+	r.Incomplete = isGone(incomplete) && mayContinue(a) && v.Version() >= fsm.Version19
 	rows, err := curves.ReadRows(ctx, openRun{run: o.run}, curves.Everything(a), all, goals)
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)

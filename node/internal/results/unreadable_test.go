@@ -76,12 +76,15 @@ func TestResultAndBestWaitForAnUnreachableAttempt(t *testing.T) {
 }
 
 func TestResultAndBestNameALostAttempt(t *testing.T) {
-	m := newMachine(t)
-	m.dirs.failing[1] = runs.ErrLost
-	id := m.train(peaksEarly(true), afterPeak).ID
-	m.wantResult(id, 0.7, "no longer exist")
-	if _, warns, err := m.best(id); !warns || err != nil {
-		t.Errorf("warning %t, %v", warns, err)
+	for _, duringTheRun := range []error{runs.ErrLost, io.ErrClosedPipe} {
+		m := newMachine(t)
+		m.dirs.failing[1] = duringTheRun
+		id := m.train(peaksEarly(true), afterPeak).ID
+		m.dirs.failing[1] = runs.ErrLost
+		if _, warns, err := m.best(id); !warns || err != nil {
+			t.Errorf("warning %t, %v", warns, err)
+		}
+		m.wantResult(id, 0.7, "no longer exist")
 	}
 }
 
