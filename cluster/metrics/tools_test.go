@@ -185,6 +185,7 @@ func TestTextAsPeopleSaveIt(t *testing.T) {
 
 		{"no header", "a.csv", "1,0.5\n2,0.25\n", "a.csv, line 1: found numbers instead of column names, so the table is not charted; add a header such as step,loss\n"},
 		{"decimal commas between commas", "a.csv", "step,loss\n1,0,5\n2,0,25\n", "a.csv, line 2: 3 values for 2 columns, so the table is not charted; if you use decimal commas, separate the columns with semicolons\n"},
+		{"a plain log", "info.log", "2020-01-01 03:06:28,512 - train - INFO - Net(\n  (conv1): Conv2d(1, 10, kernel_size=(5, 5), stride=(1, 1))\n", ""},
 		{"a unit", "a.csv", "step,acc\n1,90pt\n2,0.5\n", "acc: 2=0.5\na.csv, line 2: skipped \"90pt\" in column acc, which is not a number\n"},
 		{"a damaged step", "a.csv", "step,loss\n1,2\nx,3\n", "loss: 1=2\na.csv, line 3: \"x\" is not a valid step, so the line is skipped\n"},
 		{"a damaged line of JSON", "m.jsonl", "{\"step\":1,\"loss\":2}\n{\"step\":2,\"lo\n{\"step\":3,\"loss\":1}\n", "loss: 1=2 3=1\nm.jsonl, line 2: skipped invalid JSON\n"},

@@ -168,7 +168,9 @@ func (r *tableReader) begin(line []byte) bool {
 		r.sep, r.comma = ';', true
 	} else if sep == ',' && len(bytes.Join(cells[min(len(names), len(cells)):], nil)) > 0 {
 		r.kind = KindThings
-		r.notes.add(r.text.n, message.New("metrics.more_cells", "file", r.notes.file, "line", r.text.n, "cells", len(cells), "names", len(names)))
+		if !r.strict || numbersOnly(line) { // a plain log has commas too
+			r.notes.add(r.text.n, message.New("metrics.more_cells", "file", r.notes.file, "line", r.text.n, "cells", len(cells), "names", len(names)))
+		}
 		return false
 	}
 	r.head(names)
