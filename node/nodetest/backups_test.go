@@ -128,11 +128,17 @@ with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as file:
 os.replace(file.name, out / "agent.zip")
 (out / "native").mkdir(exist_ok=True)
 os.system(f"echo 1 >{out}/native/net.h5")
+for epoch in range(5):
+    print("epoch", epoch, "val_acc", epoch / 10)
 `,
 	})
 	added, err := ana.Add(t.Context(), api.AddRequest{Retries: new(1), Command: []string{"sh", dir + "/job.sh", needs.Python(t, "sys")}})
 	fixture.Must(t, err)
-	id := l.WaitStatus(added.Experiments[0].ID, fsm.Completed).ID
+	d := l.WaitStatus(added.Experiments[0].ID, fsm.Completed)
+	if d.Restart == nil || !strings.Contains(d.Restart.Sentence, "may have been overwritten") {
+		t.Errorf("the run does not point to its copies: %+v", d.Restart)
+	}
+	id := d.ID
 	for _, name := range []string{"shell/yolo.weights", `q "표".npy`, "agent.zip", "native/net.h5"} {
 		file, _, err := ana.OpenFile(t.Context(), client.FilesQuery{ID: id}, runs.BackupPath(2, dir+"/"+name), 0)
 		if err != nil {

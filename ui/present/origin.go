@@ -104,9 +104,6 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}
-	if x.State == api.StartedOver && len(earlier.Outside) > 0 && earlier.Node == a.Node && a.Takeover != nil {
-		parts = append(parts, message.New("resume.fetch_outside", "experiment", e.ID))
-	}
 	own := s.View.Spec(e)
 	lacksArguments := own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18
 	if x.State == api.StartedOver && mayHaveSaved && lacksArguments {

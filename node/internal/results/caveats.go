@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -29,6 +30,18 @@ func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attem
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: h.Skipped})
+}
+
+// noteBackups points to the copies of outside files once an attempt is known to have started over.
+// The caller holds x.mu.
+func (c *Charts) noteBackups(ctx context.Context, a *fsm.Attempt, x *observation, final bool) {
+	t := cmp.Or(x.takeover, a.Takeover)
+	if t == nil || t.Loaded || len(x.facts.Backups()) == 0 {
+		return
+	}
+	if isSettled := !t.Inferred || final || a.Verdict == fsm.VerdictStartedOver; isSettled {
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: message.New("resume.fetch_outside", "experiment", a.Experiment)})
+	}
 }
 
 // noteReplacedBest records if an attempt has saved a best checkpoint although the best result of its

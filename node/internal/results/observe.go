@@ -82,6 +82,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		if v.Version() >= fsm.Version18 && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
 			c.commitOnce(ctx, x, seen)
 		}
+		c.noteBackups(ctx, a, x, final)
 		c.commitReceived(ctx, v, a, x)
 		c.commitOutlook(ctx, v, a, x, final)
 	}
