@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )
@@ -29,7 +30,9 @@ func TestRanksTrainOneModel(t *testing.T) {
 	h.eventually(30*time.Second, "the first leads", func() bool { return first.cluster().Leader != nil })
 	second.start([]string{"CVLAB_JOIN_TOKEN=" + strings.TrimSpace(first.must("token", "create", "--join"))}, "join", first.Host.Addr())
 	h.eventually(30*time.Second, "the second has joined", func() bool { return len(first.cluster().Nodes) == 2 && second.cluster().Leader != nil })
-	script, err := filepath.Abs("testdata/ranks.py")
+	// In its own place, the script would bring the whole repository into every run.
+	script := filepath.Join(t.TempDir(), "ranks.py")
+	err := fsutil.CopyFile("testdata/ranks.py", script, 0o644, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
