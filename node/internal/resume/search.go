@@ -94,6 +94,9 @@ func (w walker) below(top string, evidence Evidence, matches func(string) bool) 
 	if err != nil { // it may be on another machine
 		return
 	}
+	if subpath.Within(w.Env["HOME"], top) { // even as an output, it has other files
+		matches = mayBeModel
+	}
 	isExcluded := func(name string) bool { return evidence == Mentioned && w.isUnrelated(name) }
 	if mayBeOutput(top) && !isExcluded(top) {
 		w.visit(top, evidence)

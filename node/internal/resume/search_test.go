@@ -26,10 +26,10 @@ func TestSearch(t *testing.T) {
 	}
 	files := map[string]string{
 		"python/train.py": "Path(__file__).parent, os.environ['DISK'], Path.home()",
-		"train.sh":        "\ufeff# OUT=" + dir + "/comment\r\nOUT=\"$HOME/내 실험/$SEED\"\r\ncp p ${SCRATCH}/exp ~/.cache " + dir + "/node /tmp\r\n",
+		"train.sh":        "\ufeff# OUT=" + dir + "/comment\r\nOUT=\"$HOME/내 실험/$SEED\"\r\ncp p ${SCRATCH}/exp ~/.cache " + dir + "/node /tmp >$HOME/log_$SEED\r\n",
 	}
 	for name := range strings.FieldsSeq(`python/notes.txt python/a.log declared/old.pt declared/1.png comment/last.pt
-		home/.cache/model.pt node/runs/last.pt node/data/images-ubyte`) {
+		home/.cache/model.pt home/thesis.tex node/runs/last.pt node/data/images-ubyte`) {
 		files[name] = "x"
 	}
 	for name := range want {
@@ -64,4 +64,26 @@ func TestSearch(t *testing.T) {
 	facts := &Facts{saves: []Fact{{Size: 1, Digest: fmt.Sprintf("%x", sha256.Sum256([]byte("y")))}}}
 	found := Find(facts, "/run", []File{{Path: "/run/last.pt", Real: dir + "/node/last.pt"}})
 	check(found, map[string]Evidence{"declared/a/last.ckpt": Observed, "linked/best.pkl": Mentioned})
+}
+
+// BenchmarkSearch reads a project that names a dataset with 100 images for each of its sources.
+func BenchmarkSearch(b *testing.B) {
+	for _, sources := range []int{200, 2000} {
+		b.Run(fmt.Sprint(sources), func(b *testing.B) {
+			dir := b.TempDir()
+			code := strings.Repeat("x = load('"+dir+"/images') / 255\n"+strings.Repeat("y = model(x)\n", 100), 8)
+			s := Search{NodeDir: dir + "/node", Env: map[string]string{"HOME": dir}}
+			for i := range sources {
+				files := map[string]string{fmt.Sprintf("node/%d.py", i): code}
+				for j := range 100 {
+					files[fmt.Sprintf("images/%d/%d.jpg", i, j)] = ""
+				}
+				fixture.WriteFiles(b, dir, files)
+				s.Sources = append(s.Sources, fmt.Sprintf("%s/node/%d.py", dir, i))
+			}
+			for b.Loop() {
+				s.Each(func(f File) { b.Fatal("found", f.Path) }, func() bool { return false })
+			}
+		})
+	}
 }
