@@ -1,8 +1,10 @@
 package metrics
 
 import (
+	"path"
 	"strconv"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -17,7 +19,7 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 	read := curveReader{run: r}
 	for i := range all {
 		s := &all[i]
-		if len(s.spans) < 2 || s.Unsorted || !isEvaluation(s.Key) {
+		if r.past == nil || len(s.spans) == 0 || s.Unsorted || !isEvaluation(s.Key) {
 			continue
 		}
 		var starts []int64
@@ -26,8 +28,12 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 			points += x.N
 			starts = append(starts, points)
 		}
+		curve := read.curve(s, clock.estimate)
+		if path.Base(s.File) == formats.TrainerState { // it repeats the history, without times
+			starts = history.Jumps(curve, len(r.past.Attempts))
+		}
 		var steps []string
-		for _, step := range history.Skipped(read.curve(s, clock.estimate), starts) {
+		for _, step := range history.Skipped(curve, starts) {
 			steps = append(steps, strconv.FormatFloat(step, 'f', -1, 64))
 		}
 		if len(steps) > 0 {

@@ -36,3 +36,25 @@ func Skipped(c Curve, starts []int64) (steps []float64) {
 	}
 	return steps
 }
+
+// Jumps returns the points that follow an unusually long interval, for an evenly spaced curve that
+// does not show where its attempts began. It returns nil if the interruptions cannot explain them.
+func Jumps(c Curve, interruptions int) (starts []int64) {
+	if c.Len < 2 {
+		return nil
+	}
+	intervals := make([]float64, c.Len-1)
+	for i := range c.Len - 1 {
+		intervals[i] = c.At(i+1).Step - c.At(i).Step
+	}
+	usual := slices.Sorted(slices.Values(intervals))[len(intervals)/2]
+	for i := range c.Len - 1 {
+		if intervals[i] >= 2*usual {
+			starts = append(starts, i+1)
+		}
+	}
+	if len(starts) > interruptions {
+		return nil
+	}
+	return starts
+}

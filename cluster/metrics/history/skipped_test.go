@@ -33,3 +33,13 @@ func TestSkipped(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedInARewrittenLog(t *testing.T) {
+	steps := []float64{10, 20, 30, 50, 60, 80, 90, 90}
+	curve := Curve{int64(len(steps)), func(i int64) Point { return Point{Step: steps[i]} }}
+	for interruptions, want := range map[int][]float64{1: nil, 2: {40, 70}} {
+		if got := Skipped(curve, Jumps(curve, interruptions)); !slices.Equal(got, want) {
+			t.Errorf("after %d interruptions: got %v, want %v", interruptions, got, want)
+		}
+	}
+}
