@@ -78,7 +78,7 @@ type versionedHistory struct {
 }
 
 func (r *Run) makeHistory() (History, error) {
-	j, err := r.join()
+	j, err := r.join(false)
 	if err != nil {
 		return History{}, err
 	}
@@ -109,7 +109,7 @@ func (r *Run) makeHistory() (History, error) {
 }
 
 // join joins the attempt's series with those of its past. The caller holds mu.
-func (r *Run) join() (junction, error) {
+func (r *Run) join(superseded bool) (junction, error) {
 	own := r.entries()
 	if r.past == nil {
 		return junction{entries: own}, nil
@@ -117,20 +117,27 @@ func (r *Run) join() (junction, error) {
 	matches, logs := match(r.past.entries(), own)
 	read := curveReader{run: r}
 	j := junction{pairs: make([]history.Pair, len(matches))}
+	printsPositions := slices.ContainsFunc(r.past.Entries, func(e pastEntry) bool { return e.File == outputFile && e.Counter == "" })
 	for i, m := range matches {
 		e := cmp.Or(m.own, m.past)
 		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
 		if m.past != nil {
 			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series, timeOf(&m.past.Series)), m.past.rows, m.past.shift
+			p.UnplacedBefore = m.past.unplaced
 		}
 		if m.own != nil {
 			p.After, p.RowsAfter = read.curve(&m.own.Series, timeOf(&m.own.Series)), m.own.rows
+			p.UnplacedAfter = m.own.unplaced
+		}
+		if isUnplaced := p.RowsBefore != "" && p.RowsAfter != ""; isUnplaced && printsPositions && e.File == outputFile && !r.isRuled(e) {
+			p.UnplacedAfter = p.After.Len
 		}
 		// The epochs are unknown if the output is not read.
 		p.Named = p.Named && r.sources[outputFile] != nil
 		j.pairs[i] = p
 	}
 	start := r.start
+	start.Superseded = superseded
 	for _, a := range r.past.Attempts {
 		if a.Began <= start.Saved {
 			start.Rests = a.Rests
@@ -170,6 +177,11 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 	}
 	first := cmp.Or(m.past, m.own) // it has given the series its name
 	e := &entry{of: first.of, latestOf: cmp.Or(m.own, m.past).latestOf, rows: first.rows, shift: first.shift, Series: Series{Key: first.Key, File: first.File}}
+	e.unplaced = min(first.unplaced, seam.Keep)
+	if getsPositions := e.rows != "" && m.own != nil && m.own.unplaced > 0 && seam.Skip > 0; getsPositions {
+		e.rows = ""
+		e.unplaced = seam.Keep
+	}
 	add := func(from *entry, lo, hi int64, shift history.Seam) error {
 		if from == nil || lo >= min(hi, int64(from.All.N)) {
 			return nil

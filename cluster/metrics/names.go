@@ -53,6 +53,7 @@ type entry struct {
 	latestOf string // the same in the latest attempt that had the metric
 	head     head
 	rows     string  // see key.Counter
+	unplaced int64   // see key
 	shift    float64 // see pastEntry
 }
 
@@ -148,7 +149,7 @@ func (r *Run) entries() []*entry {
 				r.follow(&e.Series, k, s)
 				continue
 			}
-			e := &entry{of: of, latestOf: of, head: k.Head, rows: k.Counter, Series: Series{Key: k.Name, File: s.File}}
+			e := &entry{of: of, latestOf: of, head: k.Head, rows: k.Counter, unplaced: k.Unplaced, Series: Series{Key: k.Name, File: s.File}}
 			r.follow(&e.Series, k, s)
 			if prefix != "" && !strings.HasPrefix(k.Name, prefix) {
 				e.Key = prefix + k.Name

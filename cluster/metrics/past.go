@@ -129,7 +129,7 @@ func (p *past) entries() []*entry {
 	list := make([]*entry, len(p.Entries))
 	for i := range p.Entries {
 		x := &p.Entries[i]
-		e := &entry{of: x.Of, latestOf: x.LatestOf, head: x.Head, rows: x.Counter, shift: x.Shift}
+		e := &entry{of: x.Of, latestOf: x.LatestOf, head: x.Head, rows: x.Counter, unplaced: x.Unplaced, shift: x.Shift}
 		e.Series = Series{Key: x.Name, File: x.File, Unsorted: x.Unsorted, erratic: x.Erratic, Stepped: x.Stepped, extremes: x.Extremes, spans: x.Spans}
 		e.extend(part{column: -x.Column, n: x.N, clock: x.Clock}, &x.All.Bucket, x.Trail)
 		list[i] = e
@@ -141,7 +141,7 @@ func (p *past) entries() []*entry {
 func (r *Run) copyHistory(dir string) (*past, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	j, err := r.join()
+	j, err := r.join(true)
 	if err != nil {
 		return nil, err
 	}
@@ -160,6 +160,7 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 			return nil, err
 		}
 		x.Counter, x.Stepped, x.Shift = e.rows, e.Stepped, cmp.Or(e.parts[len(e.parts)-1].steps, e.shift)
+		x.Unplaced = e.unplaced
 		x.Extremes = slices.DeleteFunc(slices.Clone(e.extremes), func(x extreme) bool { return x.Value != e.All.Min && x.Value != e.All.Max })
 		p.Entries = append(p.Entries, x)
 	}

@@ -93,6 +93,8 @@ type key struct {
 	Stepped bool `json:"stepped,omitempty"`
 	// Counter is the Point.counter that all of its points have, or "".
 	Counter string `json:"counter,omitempty"`
+	// Unplaced is the number of points with such a counter before the first one with a position.
+	Unplaced int64 `json:"unplaced,omitempty"`
 	// MinLine and MaxLine are the lines of the output that first had the extremes.
 	MinLine formats.OutputLine `json:"min_line,omitzero"`
 	MaxLine formats.OutputLine `json:"max_line,omitzero"`
@@ -126,6 +128,9 @@ func (k *key) sum(points []formats.Point) {
 			k.All.Bucket, k.Counter = b, p.Counter
 		} else {
 			if p.Counter != k.Counter {
+				if p.Counter == "" {
+					k.Unplaced = k.N
+				}
 				k.Counter = ""
 			}
 			k.Unsorted = k.Unsorted || p.Step < k.All.To

@@ -81,6 +81,9 @@ type Pair struct {
 	// RowsBefore and RowsAfter are set if the steps only count rows or calls, and so say nothing
 	// about the training. Series that share such a counter have the same name there.
 	RowsBefore, RowsAfter string
+	// UnplacedBefore and UnplacedAfter count the values that precede the first one with a position,
+	// such as an evaluation before training. Their steps mean nothing.
+	UnplacedBefore, UnplacedAfter int64
 	// Shift is what was added to the steps of the latest attempt in Before.
 	Shift float64
 	// Result is set for a series that measures the model, such as a loss.

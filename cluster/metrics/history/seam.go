@@ -29,6 +29,7 @@ func (j *joint) hasNew() bool { return j.After.Len > j.Skip }
 
 // Join returns the seam of each series, for an attempt that continues the history.
 func Join(pairs []Pair, start Start) []Seam {
+	pairs, startup := withoutStartup(pairs, start)
 	joints := map[*Pair]*joint{}
 	for _, log := range byLog(pairs) {
 		for _, j := range newJoints(log, start) {
@@ -42,10 +43,13 @@ func Join(pairs []Pair, start Start) []Seam {
 			list[i] = joints[p]
 		}
 		joinLog(list, saved)
+		placeFinals(list, start)
 	}
 	seams := make([]Seam, len(pairs))
 	for i := range pairs {
 		seams[i] = joints[&pairs[i]].Seam
+		seams[i].Keep += startup[i].Keep
+		seams[i].Skip += startup[i].Skip
 	}
 	return seams
 }
@@ -193,7 +197,6 @@ func joinLog(log []*joint, saved extent) {
 			axis[i].Keep = min(axis[i].Keep, axis[i].keptWith(lead, lead.next.Step))
 		}
 	}
-	placeFinals(log)
 }
 
 func (j *joint) weight() int64 {
@@ -352,7 +355,7 @@ func countRows(axis []*joint, saved extent) (end, shift float64) {
 
 // placeFinals handles new series that have no position in a log that has positions. If the attempt
 // has trained, they were printed while it started. Otherwise they are the final test.
-func placeFinals(log []*joint) {
+func placeFinals(log []*joint, start Start) {
 	lead := log[0]
 	if lead.Before.Len == 0 || lead.RowsBefore != "" {
 		return
@@ -361,7 +364,7 @@ func placeFinals(log []*joint) {
 	for _, j := range log {
 		switch {
 		case j.Before.Len > 0 || j.RowsAfter == "":
-		case trained:
+		case trained, start.Superseded:
 			j.Skip = j.After.Len
 		default:
 			j.Steps = lead.Before.last().Step - j.After.At(0).Step

@@ -13,6 +13,8 @@ type Start struct {
 	Offered bool
 	// Known is Undecided unless the hooks have seen, or the state records, what the attempt did.
 	Known Continuation
+	// Superseded is set if another attempt follows, so that this one has no final test.
+	Superseded bool
 	// Rests are those of the earlier attempts.
 	Rests []Rest
 }
@@ -30,6 +32,7 @@ const (
 // Decide returns whether an attempt has continued the history. It is Undecided until the attempt
 // has logged something that shows it.
 func Decide(pairs []Pair, start Start) Continuation {
+	pairs, _ = withoutStartup(pairs, start)
 	switch {
 	case start.Known == Continued:
 		return Continued
@@ -54,8 +57,9 @@ func Decide(pairs []Pair, start Start) Continuation {
 			}
 			logged = true
 			countsAgain = countsAgain || same || !math.IsNaN(p.After.last().Epoch)
+			repeatsOnlyValue := p.Before.Len == 1 && p.After.Len == 1 && p.Before.At(0).Value == p.After.At(0).Value
 			switch share := p.resemblance(start); {
-			case same && p.Result, share < 0.5:
+			case p.Result && (same || repeatsOnlyValue), share < 0.5:
 				far++
 			case share >= 0.5:
 				near++

@@ -228,6 +228,9 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 			if want.BestHas != want.Result || got.claims && got.BestHas != got.Result {
 				t.Errorf("a best checkpoint lacks its result: %+v undisturbed, %+v interrupted", want, got)
 			}
+			if p.Rechecks == "loaded" { // with no training left, that evaluation passes for a final test
+				delete(got.Curves, "val_loss")
+			}
 			if p.Noisy {
 				want = report{Curves: want.Curves, Result: got.Result, Step: got.Step, BestHas: got.BestHas}
 			}

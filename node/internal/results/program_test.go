@@ -31,6 +31,9 @@ type program struct {
 	// CountsAfter is set if it logs a batch before counting it. An evaluation then has the step of
 	// the next epoch's first batch.
 	CountsAfter bool
+	// Rechecks says how it logs an evaluation before it trains: loaded (printed without a position, after
+	// a load), always (the same at every start), again (at the step of the save) or "".
+	Rechecks string
 	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
 	DiesEvaluating int
 
@@ -67,6 +70,13 @@ func newProgram(r *rand.Rand) program {
 	}
 	hasSteps := p.Counter != "epoch" && p.Counter != "rows" && p.Format != "wandb"
 	p.CountsAfter = hasSteps && (p.Format != "events" || !p.LogsEpoch) && chance(3) // or one step has two epochs
+	if p.Format == "printed" && p.Counter != "rows" {
+		p.Rechecks = oneOf(r, "", "loaded", "always")
+	}
+	countsOn := p.Counter == "global" || p.Counter == "epochs"
+	if countsOn && p.Files != "rewrite" && !p.EvaluatesFirst && chance(3) {
+		p.Rechecks = "again"
+	}
 	return p
 }
 
@@ -262,6 +272,17 @@ func (p *process) start() {
 	}
 	if p.EvaluatesFirst {
 		p.record("val_acc", max(0.1, p.state.Score), 0, 0)
+	}
+	switch loaded := p.state.Done > 0; {
+	case p.Rechecks == "always", p.Rechecks == "loaded" && loaded:
+		p.print("val_loss: 1.5000")
+		p.print(fmt.Sprintf("val_acc: %.4f", max(0.1, p.state.Score)))
+	case p.Rechecks == "again" && loaded && p.state.Done%p.EvalEvery == 0:
+		score := p.state.Score
+		if p.Noisy && p.Counter == "global" && p.Batches > 1 { // it draws other samples
+			score += 0.0005
+		}
+		p.record("val_acc", score, p.state.Done-1, p.Batches)
 	}
 }
 

@@ -1,0 +1,44 @@
+package history
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+)
+
+// A job can log anything, and the daemon must not read beyond a curve because of it.
+func TestSeamsOfArbitraryCurvesAreInRange(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	number := func() float64 { return []float64{0, 1, 2, 3, math.NaN()}[r.IntN(5)] }
+	series := func(least int) (c Curve, rows string, unplaced int64) {
+		points := make([]Point, least+r.IntN(4))
+		for i := range points {
+			points[i] = Point{Step: float64(i + r.IntN(3)), Epoch: number(), Wall: number(), Value: number()}
+		}
+		c = Curve{int64(len(points)), func(i int64) Point { return points[i] }}
+		if c.Len > 0 && r.IntN(4) == 0 {
+			rows = "rows"
+		}
+		if r.IntN(3) == 0 {
+			unplaced = r.Int64N(c.Len + 1)
+		}
+		return c, rows, unplaced
+	}
+	for range 100_000 {
+		pairs := make([]Pair, 1+r.IntN(3))
+		for i := range pairs {
+			p := &pairs[i]
+			p.Before, p.RowsBefore, p.UnplacedBefore = series(0)
+			p.After, p.RowsAfter, p.UnplacedAfter = series(max(0, 1-int(p.Before.Len)))
+			p.Result = r.IntN(4) > 0
+			p.Named = !p.Result && r.IntN(2) == 0
+		}
+		start := Start{Saved: number(), Offered: r.IntN(2) == 0}
+		Decide(pairs, start)
+		for i, seam := range append(Join(pairs, start), Abandon(pairs)...) {
+			if p := pairs[i%len(pairs)]; seam.Keep > p.Before.Len || seam.Skip > p.After.Len {
+				t.Fatalf("%+v for %+v", seam, p)
+			}
+		}
+	}
+}
