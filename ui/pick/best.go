@@ -106,7 +106,11 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 	name, reason := names.pick(all, trainer, p)
 	if name == "" && c.Download && mayKeepBest(all) {
 		name, reason = all[0].path, message.New("pick.only_checkpoint")
-		c.Guesses = append(c.Guesses, message.New("pick.only_guessed"))
+		if p.isTimed() { // the reasons say that it is from another step
+			c.Doubtful = true
+		} else {
+			c.Guesses = append(c.Guesses, message.New("pick.only_guessed"))
+		}
 	}
 	if name == "" {
 		what := message.New("pick.no_best", "experiment", e.ID)
@@ -121,11 +125,15 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 // reasonsByName returns the reasons for a best checkpoint that was picked by its name, and records
 // the guesses behind them.
 func (c *Picker) reasonsByName(e *fsm.Experiment, names checkpointNames, all []checkpoint, p *peak, reason message.Message) []message.Message {
-	why, isTimed := []message.Message{reason}, p != nil && len(p.times) > 0 && p.times[0].Window.Observed
-	if isTimed {
+	why := []message.Message{reason}
+	if p.isTimed() {
 		why = append(why, message.New("pick.saved_elsewhen", "metric", p.metric, "value", Figure(p.value)))
 	}
 	if !strings.HasPrefix(reason.Code(), "pick.at_") { // the training has marked it
+		// An interruption may have come between the best evaluation and its save.
+		if p != nil && !p.isTimed() && e.Attempts > 1 && reason.Code() == "pick.named_best" {
+			why = append(why, message.New("pick.score_unknown"))
+		}
 		return why
 	}
 	if !p.explicit {
@@ -136,6 +144,9 @@ func (c *Picker) reasonsByName(e *fsm.Experiment, names checkpointNames, all []c
 	}
 	return why
 }
+
+// isTimed reports whether the hooks have seen when the program had its best weights. p may be nil.
+func (p *peak) isTimed() bool { return p != nil && len(p.times) > 0 && p.times[0].Window.Observed }
 
 // peak returns the point at which a run's goal was best, or nil if the run has no result.
 func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*peak, error) {
