@@ -94,6 +94,9 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		return nil
 	}
 	parts := append([]message.Message{describeRestart(a, earlier)}, a.Caveats...)
+	if a.Verdict == fsm.VerdictStartedOver && a.Takeover != nil && a.Takeover.Loaded {
+		parts = append(parts, message.New("resume.trained_longer"))
+	}
 	if e.Results.IsProvisional() {
 		parts, x.Doubtful = append(parts, message.New("resume.result_provisional")), true
 	}

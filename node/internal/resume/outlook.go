@@ -26,6 +26,9 @@ func Foresee(facts *Facts, known *fsm.Outlook, list func() []runs.File) *fsm.Out
 		if t != nil {
 			x.Try, x.Observed = t.suggestion(), !t.several
 		}
+		if t == nil || len(t.options) == 0 {
+			x.Advice = message.New("resume.advice_example")
+		}
 		return x
 	}
 	return known

@@ -31,7 +31,7 @@ func TestForesee(t *testing.T) {
 		want  string
 	}{
 		{nil, "log.txt", nil, "unknown"},
-		{nil, "last.pt", nil, "resume.unobserved --resume {checkpoint}"},
+		{nil, "last.pt", nil, "resume.unobserved --resume {checkpoint} --resume is only an example, so replace it with the program's own option"},
 		{[]string{option, step}, "log.txt", nil, "unknown"},
 		{[]string{option, step, full}, "", nil, "unknown"},
 		{[]string{option, flag, step, full}, "best.pt last.pt", nil, "adds --resume"},
@@ -43,7 +43,8 @@ func TestForesee(t *testing.T) {
 		{[]string{given, step, full}, "last.pt", nil, "resume.option_given --resume {checkpoint}"},
 		{[]string{option, step, part}, "optimizer.pt", nil, "resume.split_checkpoint --resume {checkpoint}"},
 		{[]string{option, step, part}, "s/optimizer.bin s/random_states_0.pkl", nil, "adds --resume"},
-		{[]string{path, flag, path, flag, step, full}, "last.pt", nil, "resume.no_option --ckpt {checkpoint} the program also has --continue, and may need several options, such as a path and a flag"},
+		{[]string{path, flag, step, full}, "last.pt", nil, "resume.no_option --ckpt {checkpoint} --continue"},
+		{[]string{flag, path, flag, path, step, full}, "last.pt", nil, "resume.no_option --continue the program also has --ckpt {checkpoint}, and may need several options, such as a path and a flag"},
 		{[]string{option, step, weights}, "last.pt", nil, "resume.only_weights --resume {checkpoint} if it loads only weights, it may repeat its whole schedule and train for too long"},
 	} {
 		x := Foresee(factsOf(c.facts...), c.known, func() (files []runs.File) {

@@ -109,12 +109,15 @@ func (f *Facts) advice(t *training) (list []message.Message) {
 	var others []string
 	suggested := t.suggestion()
 	for _, o := range t.options {
-		if usage := usageOf(o); usage != suggested && !slices.Contains(others, usage) {
+		if usage := usageOf(o); !slices.Contains(strings.Fields(suggested), o.Name) && !slices.Contains(others, usage) {
 			others = append(others, usage)
 		}
 	}
 	if len(others) > 0 {
 		list = append(list, message.New("resume.advice_options", "options", others[:min(len(others), maxCandidates)]))
+	}
+	if len(t.options) == 0 && suggested == fsm.UsualOnResume {
+		list = append(list, message.New("resume.advice_example"))
 	}
 	if f.savesOnlyWeights() {
 		list = append(list, message.New("resume.advice_weights"))
@@ -146,7 +149,10 @@ func (t *training) option() (best Fact) {
 
 // suggestion returns the value of on_resume that is most likely to work.
 func (t *training) suggestion() string {
+	flag := slices.IndexFunc(t.options, func(o Fact) bool { return o.Flag && strings.HasPrefix(o.Name, "--continue") })
 	switch o := t.option(); {
+	case o.Name != "" && !o.Accepted && !o.Flag && flag >= 0: // the path alone may load only weights
+		return usageOf(o) + " " + usageOf(t.options[flag])
 	case o.Name != "":
 		return usageOf(o)
 	case t.framework.Name == "lightning":
