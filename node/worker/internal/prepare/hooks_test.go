@@ -180,3 +180,45 @@ print(open("facts").readlines()[-1])
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+// The stub buffers as tensorboardX does.
+func TestEventsAreWrittenAtOnce(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "tensorboardX/__init__.py"), "")
+	write(t, filepath.Join(dir, "tensorboardX/record_writer.py"), `
+class RecordWriter:
+    def __init__(self, path): self._writer = open(path, "wb")
+    def write(self, data): self._writer.write(data)
+    def flush(self): self._writer.flush()
+`)
+	out, err := pythonOfARun(t, barePreparer(t, Kit{}), needs.Python(t, "sys"), dir, `
+import os
+from tensorboardX.record_writer import RecordWriter
+os.mkdir("s3:")
+for path in "events", "s3://events":
+    writer = RecordWriter(path)
+    writer.write(b"abc")
+    print(os.path.getsize(path))
+`, nil)
+	if err != nil || out != "3\n0\n" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestOnlyPathsAreSuggestedForACheckpoint(t *testing.T) {
+	t.Parallel()
+	out, err := pythonOfARun(t, barePreparer(t, Kit{}), needs.Python(t, "sys"), t.TempDir(), `
+import argparse, os
+from cvlab_hooks import facts, process
+process.facts_path = os.path.abspath("facts")
+p = argparse.ArgumentParser()
+for name in "--checkpoint_key", "--checkpointing_steps", "--checkpoint-path":
+    p.add_argument(name)
+p.parse_args()
+print(*(fact["name"] for fact in facts.read("option")))
+`, nil)
+	if err != nil || out != "--checkpoint-path\n" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -31,6 +31,8 @@ PATCHES = {
     "safetensors.torch": ("spans", "observe_safetensors"),
     "submitit.local.local": ("launchers", "explain_submitit"),
     "subprocess": ("devices", "confine_children"),
+    "tensorboard.summary.writer.record_writer": ("events", "install"),
+    "tensorboardX.record_writer": ("events", "install"),
     "torch.distributed": ("ports", "install"),
     "torch.optim.optimizer": ("optimizers", "install"),
     "torch.serialization": ("checkpoints", "install"),

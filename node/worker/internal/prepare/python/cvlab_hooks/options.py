@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 ACCEPTED = "resume", "resume_from_checkpoint", "auto_resume"
 # Options that begin with one of these are only suggested to the user.
 SUGGESTED = "resume", "continue", "restore", "ckpt", "checkpoint", "load", "start_checkpoint"
+# Those with a value must also end like a path, unlike --checkpoint_key.
+PATHS = *SUGGESTED, "path", "file", "dir", "from", "model", "weights", "state", "net"
 # An option that overrides the position in a checkpoint.
 STARTS = "start_epoch", "start_iter", "start_step"
 TOTALS = "epochs", "num_epochs", "n_epochs", "max_epochs"
@@ -101,6 +103,7 @@ def report(
         return any(word.partition("=")[0] in options[name][1].option_strings for word in words)
 
     usable = [n for n in options if n.startswith(SUGGESTED + ACCEPTED) and kind_of(options[n][1])]
+    usable = [n for n in usable if n.endswith(PATHS) or kind_of(options[n][1]) == "flag"]
     accepted = [name for name in ACCEPTED if name in usable]
     if not usable:
         return
