@@ -20,7 +20,7 @@ const (
 
 // extensions lists the formats in which programs save checkpoints.
 var extensions = map[string]content{
-	".pt": tensors, ".pth": tensors, ".pyth": tensors, ".ckpt": tensors, ".safetensors": tensors,
+	".pt": tensors, ".pth": tensors, ".pyth": tensors, ".th": tensors, ".ckpt": tensors, ".safetensors": tensors,
 	".pt.tar": tensors, ".pth.tar": tensors, ".ckpt.tar": tensors, ".distcp": tensors,
 	".keras": tensors, ".weights": tensors, ".weights.h5": tensors, ".msgpack": tensors, ".pdparams": tensors,
 	".bin": arrays, ".h5": arrays, ".hdf5": arrays,
