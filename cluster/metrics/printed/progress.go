@@ -72,7 +72,7 @@ func (t *Tracker) Planned() int { return t.planned }
 
 func (t *Tracker) line(line []byte, epochs int) {
 	s, ok := readSign(line)
-	if !ok {
+	if !ok || (!s.planned && bytes.Contains(line, []byte("Namespace("))) { // epoch=10 is a setting there
 		return
 	}
 	if !s.planned && (s.whole || s.epoch < 0) {

@@ -26,6 +26,7 @@ func TestProgress(t *testing.T) {
 		{tail: " 30%|███       | 3/10 [00:01<00:02]", want: Progress{Fraction: 0.3}},
 		{tail: "Epoch [9/2]", none: true},
 		{tail: "loss 0.5\n", none: true},
+		{tail: "Namespace(gpu=0, epoch=10, lr=0.1)\nEpoch 2: loss 0.5\n", want: Progress{Epoch: 2}},
 		{tail: "", none: true},
 
 		// tqdm over epochs
