@@ -44,7 +44,7 @@ func secondAttempt(t *testing.T, then func(fsm.Token) []fsm.Command) (*Presenter
 func TestRestartFollowsTheTakeover(t *testing.T) {
 	const (
 		fetch = "; fetch the earlier checkpoint with: cvlab get 1 --attempt 1"
-		hint  = "; to make later attempts continue, try: cvlab resumable 1 --on-resume '--resume {checkpoint}'"
+		hint  = "; to make later attempts continue, check the program's options and try: cvlab resumable 1 --on-resume '--resume {checkpoint}'"
 	)
 	at := time.Date(2026, 3, 1, 9, 4, 30, 0, time.UTC)
 	for _, c := range []struct {

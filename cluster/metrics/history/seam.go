@@ -16,6 +16,18 @@ type Seam struct {
 	Steps, Epochs float64
 }
 
+// Rewinds reports whether a seam abandons values from before an observed save, because the program
+// counts on from an earlier position than it had saved. Repeating just the saved epoch is common.
+func (s Seam) Rewinds(p Pair, start Start) bool {
+	_, isObserved := restAt(start.Rests, start.Saved)
+	isRewritten := s.Skip == s.Keep
+	if !isObserved || isRewritten || s.Keep+1 >= p.Before.Len {
+		return false
+	}
+	first, second := p.Before.At(s.Keep), p.Before.At(s.Keep+1)
+	return second.Wall < start.Saved && second.Step > first.Step && second.Epoch != first.Epoch
+}
+
 // joint is a series whose seam is being determined.
 type joint struct {
 	*Pair
@@ -190,7 +202,7 @@ func joinLog(log []*joint, saved extent) {
 			}
 		}
 		if lead.restarts {
-			countOn(axis, saved)
+			countOn(axis, saved, firstStride(log))
 			continue
 		}
 		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
@@ -227,7 +239,7 @@ func (j *joint) follows(lead *joint, goesOn bool) bool {
 }
 
 // countOn joins series whose counter the attempt has started again. The first one is their lead.
-func countOn(axis []*joint, saved extent) {
+func countOn(axis []*joint, saved extent, fallback float64) {
 	lead := axis[0]
 	lead.Keep = lead.saved(saved)
 	if lead.Keep == 0 {
@@ -239,7 +251,7 @@ func countOn(axis []*joint, saved extent) {
 	kept := Curve{lead.Keep, lead.Before.At}
 	last := kept.last()
 	// end is the first abandoned step, and next is where the lead's new points belong.
-	end, next := math.Inf(1), Point{Step: last.Step + lead.stride(kept), Epoch: last.Epoch + 1}
+	end, next := math.Inf(1), Point{Step: last.Step + cmp.Or(lead.stride(kept), fallback), Epoch: last.Epoch + 1}
 	if lead.Keep < lead.Before.Len {
 		next = lead.Before.At(lead.Keep)
 		end = next.Step
@@ -314,7 +326,7 @@ func (j *joint) saved(e extent) int64 {
 	return whole
 }
 
-// stride returns how many steps lie between the kept points and the next one.
+// stride returns how many steps lie between the kept points and the next one, or 0 if unknown.
 func (j *joint) stride(kept Curve) float64 {
 	first, last := kept.At(0), kept.last()
 	switch n := kept.count(func(p Point) bool { return p.Epoch >= last.Epoch }); {
@@ -327,7 +339,18 @@ func (j *joint) stride(kept Curve) float64 {
 	case j.After.Len > j.Skip+1:
 		return j.After.At(j.Skip+1).Step - j.next.Step
 	}
-	return 1
+	return 0
+}
+
+// firstStride returns the steps of an epoch, for a log that has only one value of each result.
+func firstStride(log []*joint) float64 {
+	stride := 1.0
+	for _, j := range log {
+		if j.Result && j.restarts && j.Before.Len == 1 && log[0].Before.Len == 1 {
+			stride = max(stride, j.Before.last().Step)
+		}
+	}
+	return stride
 }
 
 // countRows returns the first abandoned row of series that share a row counter, and the shift that

@@ -75,6 +75,9 @@ func WindowOf(score Curve, i int64, loss Curve, rests []Rest, began, ended float
 		return Window{}
 	}
 	w := Window{From: at - (at-previous)/2, To: at + interval/4}
+	if !found { // the hooks have seen a step after the last save
+		w.From = max(w.From, rest.Until)
+	}
 	if n := loss.count(func(p Point) bool { return p.Wall >= at-resolution }); n > 0 {
 		w.From = max(w.From, min(at-resolution, (loss.At(n-1).Wall+at)/2))
 	}

@@ -12,3 +12,10 @@ func TestWindowContainsAFileOfItsFirstTick(t *testing.T) {
 		t.Errorf("the window is %+v", w)
 	}
 }
+
+func TestInferredWindowExcludesASaveBeforeAnObservedStep(t *testing.T) {
+	score := Curve{Len: 3, At: func(i int64) Point { return Point{Wall: float64(100 * (i + 1))} }}
+	if w := WindowOf(score, 1, Curve{}, []Rest{{Since: 180, Until: 182}}, 0, 400); w.Contains(181) || !w.Contains(201) {
+		t.Errorf("the window is %+v", w)
+	}
+}

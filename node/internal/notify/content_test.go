@@ -189,7 +189,7 @@ func TestPausesInTheText(t *testing.T) {
 		}
 	}
 	const restart = "started over: it is back at epoch 1; fetch the earlier checkpoint with: cvlab get 5 --attempt 1; " +
-		"to make later attempts continue, try: cvlab resumable 5 --on-resume '--resume {checkpoint}'"
+		"to make later attempts continue, check the program's options and try: cvlab resumable 5 --on-resume '--resume {checkpoint}'"
 	want := []string{`started-over: Run 5 started over: resnet
 Project cats, submitted by ana
 Attempt 2 started from scratch instead of resuming, so your runs of train.py are no longer paused.

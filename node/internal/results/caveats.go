@@ -23,13 +23,15 @@ func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attem
 		return
 	}
 	h, _ := o.run.History() // it names no gap after an error
-	if h.Skipped.IsZero() {
-		return
-	}
 	x := &o.observation
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: h.Skipped})
+	if !h.Skipped.IsZero() {
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: h.Skipped})
+	}
+	if h.Rewound && a.Takeover != nil && !a.Takeover.Inferred {
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: message.New("resume.rewound", "experiment", a.Experiment)})
+	}
 }
 
 // noteBackups points to the copies of outside files once an attempt is known to have started over.

@@ -166,6 +166,7 @@ func (m *machine) store(a *fsm.Attempt, files map[string]simFile) {
 // report is what cvlab says about a run.
 type report struct {
 	Curves                map[string]string
+	Rewound               bool
 	Gap                   string
 	Result, Step, BestHas float64
 	claims                bool // that the best checkpoint has the result
@@ -181,6 +182,11 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 			r.Gap = gap
 		}
 	}
+	o, err := m.charts.of(q.Attempt)
+	fixture.Must(m.t, err)
+	h, err := o.run.History()
+	fixture.Must(m.t, err)
+	r.Rewound = h.Rewound
 	r.Curves = map[string]string{}
 	for _, s := range got.Series {
 		if r.Curves[s.Key] = fmt.Sprint(s.Steps); withValues && s.Key != "epoch" {
@@ -257,6 +263,16 @@ func TestAnInterruptedEvaluationIsNamed(t *testing.T) {
 		got := m.report(e, false)
 		if got.Gap != "val_acc has a gap at step 3" || got.Curves["val_acc"] != "[1 2 4 5 6]" || got.BestHas != 0.9 {
 			t.Errorf("%s: %+v", format, got)
+		}
+	}
+}
+
+func TestAProgramThatCountsFromAnEarlierEpochIsNamed(t *testing.T) {
+	for epochs, want := range map[int]bool{1: false, 3: true} {
+		m, p := newMachine(t), peaksEarly(true)
+		p.Rewinds = epochs
+		if got := m.report(m.train(p, []int{21}), false); got.Rewound != want {
+			t.Errorf("%d epochs earlier: %+v", epochs, got)
 		}
 	}
 }

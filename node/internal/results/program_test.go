@@ -34,6 +34,8 @@ type program struct {
 	// Rechecks says how it logs an evaluation before it trains: loaded (printed without a position, after
 	// a load), always (the same at every start), again (at the step of the save) or "".
 	Rechecks string
+	// Rewinds is the number of epochs by which it misjudges the position of a save.
+	Rewinds int
 	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
 	DiesEvaluating int
 
@@ -257,6 +259,7 @@ func (p *process) start() {
 	p.print("lr=0.1 epochs=10")
 	if f, has := p.files["last.pt"]; has && !p.NeverLoads {
 		_ = json.Unmarshal(f.data, &p.state)
+		p.state.Done -= p.Rewinds
 		p.loadedAt = f.modified
 		p.print("loaded last.pt")
 	}
