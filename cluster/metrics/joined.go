@@ -43,6 +43,7 @@ type junction struct {
 	pairs        []history.Pair
 	seams        []history.Seam
 	rewound      bool
+	cutShort     string // a series whose seam hides a gap, in this attempt or an earlier one
 }
 
 // Describe tells the Run which attempt it reads, and what is known about that attempt's start.
@@ -107,6 +108,9 @@ func (r *Run) makeHistory() (History, error) {
 	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
 	h.Attempts = slices.Compact(h.Attempts)
 	h.Skipped, err = r.skippedNote(h.Series)
+	if h.Skipped.IsZero() && j.cutShort != "" && !h.Printed {
+		h.Skipped = message.New("metrics.cut_short", "metric", j.cutShort)
+	}
 	return h, err
 }
 
@@ -148,6 +152,7 @@ func (r *Run) join(superseded bool) (junction, error) {
 	j.continuation = history.Decide(j.pairs, start)
 	if j.continuation == history.Continued || j.continuation == history.Undecided && start.Offered {
 		j.seams = history.Join(j.pairs, start)
+		j.cutShort = r.past.CutShort
 	} else {
 		j.seams = history.Abandon(j.pairs)
 	}
@@ -157,8 +162,12 @@ func (r *Run) join(superseded bool) (junction, error) {
 			return j, err
 		}
 		j.entries = append(j.entries, e)
-		if j.continuation == history.Continued && isEvaluation(e.Key) && j.seams[i].Rewinds(j.pairs[i], start) {
-			j.rewound = true
+		if j.continuation != history.Continued || !isEvaluation(e.Key) {
+			continue
+		}
+		j.rewound = j.rewound || j.seams[i].Rewinds(j.pairs[i], start)
+		if e.File != outputFile && j.seams[i].HidesGap(j.pairs[i], start) {
+			j.cutShort = e.Key
 		}
 	}
 	j.entries = slices.DeleteFunc(j.entries, func(e *entry) bool { return len(e.parts) == 0 })

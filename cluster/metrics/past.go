@@ -30,6 +30,8 @@ type past struct {
 	// FromZero is set if the output counts epochs from 0, which only the first attempt shows.
 	FromZero bool                 `json:"from_zero,omitempty"`
 	Former   []formats.FormerName `json:"former,omitempty"`
+	// CutShort is as in junction.
+	CutShort string `json:"cut_short,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -150,6 +152,7 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 		p.Attempts, p.Partial = slices.Clone(r.past.Attempts), r.past.Partial
 		p.FromZero = p.FromZero || r.past.FromZero
 	}
+	p.CutShort = j.cutShort
 	p.Attempts = append(p.Attempts, pastAttempt{r.attempt, r.timeline.rests})
 	for _, e := range j.entries {
 		if e.File == SystemFile {

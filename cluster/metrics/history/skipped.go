@@ -58,3 +58,16 @@ func Jumps(c Curve, interruptions int) (starts []int64) {
 	}
 	return starts
 }
+
+// HidesGap reports whether a series without a lasting counter ends a whole interval before the save.
+// Its last values were then probably still in a buffer, and its steps cannot show that.
+func (s Seam) HidesGap(p Pair, start Start) bool {
+	const jitter = 10 // seconds
+	isRenumbered := p.RowsBefore != "" || s.Steps != 0
+	if !isRenumbered || s.Skip > 0 || s.Keep < 2 || s.Keep < p.Before.Len {
+		return false
+	}
+	last := p.Before.last().Wall
+	interval := last - p.Before.At(s.Keep-2).Wall
+	return interval > 0 && start.Saved-last > max(jitter, 0.95*interval)
+}

@@ -276,3 +276,16 @@ func TestAProgramThatCountsFromAnEarlierEpochIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsLostInABufferAreNamed(t *testing.T) {
+	for format, counter := range map[string]string{"csv": "rows", "jsonl": "process", "events": "process"} {
+		m, p := newMachine(t), peaksEarly(true)
+		p.Format = format
+		p.Counter = counter
+		p.Files = "append"
+		p.Flushes = 3
+		if got := m.report(m.train(p, []int{17, 5}), false); got.Gap != "val_acc probably has a gap" {
+			t.Errorf("%s: %+v", format, got)
+		}
+	}
+}

@@ -36,6 +36,8 @@ type program struct {
 	Rechecks string
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
 	Rewinds int
+	// Flushes is the number of epochs whose values reach the file in the first attempt, or 0 for all.
+	Flushes int
 	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
 	DiesEvaluating int
 
@@ -141,6 +143,9 @@ func (p *process) print(text string) {
 
 // record logs one value. done is the number of complete epochs, and batch counts from 1.
 func (p *process) record(name string, value float64, done, batch int) {
+	if p.number == 1 && p.Flushes > 0 && done >= p.Flushes {
+		return
+	}
 	epoch, steps := done+p.Base, p.steps
 	if p.CountsAfter && name == "train_loss" {
 		batch, steps = batch-1, steps-1
