@@ -172,8 +172,9 @@ func TestSSH(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "--sim-gpus", "1", "--cpu-slots", "2")
 	entry, works := l.machines[0], l.machines[1]
-	ana := newSSHUser(entry, "ana", "--gpus", "1", "--device", works.Name, "--env", "COLOR=deep blue")
-	ana.must("run", "--no-code", "--device", works.Name, "--gpus", "1", "--env", "COLOR=green", "--",
+	home := "HOME=" + t.TempDir() // so that login shells skip the profile of whoever runs the test
+	ana := newSSHUser(entry, "ana", "--gpus", "1", "--device", works.Name, "--env", home, "--env", "COLOR=deep blue")
+	ana.must("run", "--no-code", "--device", works.Name, "--gpus", "1", "--env", home, "--env", "COLOR=green", "--",
 		"sh", "-c", identity+` > "$0/job"; exec sleep 600`, l.witness)
 
 	// The first connection waits for the run to start.

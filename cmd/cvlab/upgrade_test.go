@@ -201,7 +201,14 @@ func TestUpgrade(t *testing.T) {
 	}
 
 	// This binary identifies itself as cvlab, but exits immediately when run as a node.
-	_, errs, code := asked.cvlabWithin(5*time.Minute, "upgrade", l.programFile("broken", fmt.Appendf(nil, script, fsm.Oldest, fsm.Newest)))
+	broken := l.programFile("broken", fmt.Appendf(nil, script, fsm.Oldest, fsm.Newest))
+	var errs string
+	var code int
+	// A probe that began while m3 was stopped may still report it as offline.
+	l.eventually(5*time.Minute, "the upgrade to begin", func() bool {
+		_, errs, code = asked.cvlabWithin(5*time.Minute, "upgrade", broken)
+		return !strings.Contains(errs, "a voter is offline")
+	})
 	if code != exitFailed || !strings.Contains(errs, "rolled back to the previous binary") || !strings.Contains(errs, "Not yet upgraded") {
 		t.Fatalf("a program that does not run: exit code %d, said %q", code, errs)
 	}
