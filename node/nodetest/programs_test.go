@@ -181,7 +181,7 @@ func programsContinue(t *testing.T, python string) {
 		"a wrapper":                  {"wrapper.sh", "from={checkpoint:*2.pt}", `epoch 2.pt`, api.Resumed, "1 2 3 3 4 5 6", 0},
 		"a word instead of a path":   {"named.py", "--resume latest", `added --resume latest`, api.Resumed, eachOnce, 0},
 		"disabled":                   {"path.py", "none", `^$`, api.StartedOver, fromStart, 0},
-		"misleading names":           {"misleading.py", "", `no resume option.*--on-resume '--resume_evolve`, api.StartedOver, fromStart, 0},
+		"misleading names":           {"misleading.py", "", `no resume option.*--resume is only an example`, api.StartedOver, fromStart, 0},
 		"only weights":               {"weights.py", "", `no optimizer state`, api.StartedOver, fromStart, 0},
 		"a start epoch":              {"path.py --start_epoch 0", "", `--start_epoch would override`, api.StartedOver, fromStart, 0},
 		"several trainings":          {"folds.py", "", `several trainings`, api.StartedOver, fromStart, 0},
