@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 )
 
 // column is one series on disk: a file of points, and above it files in which each record stands for fan records of the file
@@ -21,8 +22,9 @@ type column struct {
 	dir string
 	id  int
 	n   int64 // points
-	// skip, steps and epochs are those of the part that is read.
+	// skip, at, steps and epochs are those of the part that is read.
 	skip          int64
+	at            *history.Point
 	steps, epochs float64
 }
 
@@ -123,6 +125,9 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 			s.list[i] = bucketOf(c.point(s.data[i*pointSize:]))
 		} else {
 			b := getBucket(s.data[i*bucketSize:])
+			if c.at != nil {
+				b.From, b.To, b.MinStep, b.MaxStep = c.at.Step, c.at.Step, c.at.Step, c.at.Step
+			}
 			b.From, b.To, b.MinStep, b.MaxStep = b.From+c.steps, b.To+c.steps, b.MinStep+c.steps, b.MaxStep+c.steps
 			s.list[i] = b
 		}
@@ -141,6 +146,9 @@ func (c *column) read(s *scratch, level int, from, to int64) error {
 
 func (c *column) point(record []byte) formats.Point {
 	p := getPoint(record)
+	if c.at != nil {
+		p.Step, p.Epoch = c.at.Step, c.at.Epoch
+	}
 	p.Step, p.Epoch = p.Step+c.steps, p.Epoch+c.epochs
 	return p
 }

@@ -144,7 +144,9 @@ func (r *Run) join(superseded bool) (junction, error) {
 	}
 	start := r.start
 	start.Superseded = superseded
+	start.Began = []float64{r.attempt.Began}
 	for _, a := range r.past.Attempts {
+		start.Began = append(start.Began, a.Began)
 		if a.Began <= start.Saved {
 			start.Rests = a.Rests
 		}
@@ -166,7 +168,8 @@ func (r *Run) join(superseded bool) (junction, error) {
 			continue
 		}
 		j.rewound = j.rewound || j.seams[i].Rewinds(j.pairs[i], start)
-		if e.File != outputFile && j.seams[i].HidesGap(j.pairs[i], start) {
+		hasGap := j.seams[i].HidesGap(j.pairs[i], start) || history.LacksBeginning(j.pairs[i], j.pairs, start)
+		if hasGap && e.File != outputFile {
 			j.cutShort = e.Key
 		}
 	}
@@ -192,7 +195,7 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 	first := cmp.Or(m.past, m.own) // it has given the series its name
 	e := &entry{of: first.of, latestOf: cmp.Or(m.own, m.past).latestOf, rows: first.rows, shift: first.shift, Series: Series{Key: first.Key, File: first.File}}
 	e.unplaced = min(first.unplaced, seam.Keep)
-	if getsPositions := e.rows != "" && m.own != nil && m.own.unplaced > 0 && seam.Skip > 0; getsPositions {
+	if getsPositions := seam.Placed > 0 || (seam.Skip > 0 && m.own.unplaced > 0); getsPositions && e.rows != "" {
 		e.rows = ""
 		e.unplaced = seam.Keep
 	}
@@ -204,14 +207,23 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		e.extremes = append(e.extremes, from.extremes...)
 		at := int64(0)
 		for _, x := range from.spans {
-			if n := min(hi, at+x.N) - max(lo, at); n > 0 {
+			switch n, last := min(hi, at+x.N)-max(lo, at), len(e.spans)-1; {
+			case n <= 0:
+			case last >= 0 && e.spans[last].Attempt == x.Attempt:
+				e.spans[last].N += n
+			default:
 				e.spans = append(e.spans, span{x.Attempt, x.File, n})
 			}
 			at += x.N
 		}
 		return r.extendBy(&e.Series, from.parts, lo, hi, shift)
 	}
-	if err := cmp.Or(add(m.past, 0, seam.Keep, history.Seam{}), add(m.own, seam.Skip, math.MaxUint32, seam)); err != nil {
+	err := cmp.Or(
+		add(m.past, 0, seam.Keep, history.Seam{}),
+		add(m.own, seam.Skip, seam.Placed, seam),
+		add(m.own, max(seam.Skip, seam.Placed), math.MaxUint32, history.Seam{Steps: seam.Steps, Epochs: seam.Epochs}),
+	)
+	if err != nil {
 		return nil, err
 	}
 	curve := read.curve(&e.Series, clock.estimate)

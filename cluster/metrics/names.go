@@ -44,6 +44,7 @@ type Series struct {
 	trail    trail
 	extremes []extreme
 	spans    []span
+	unplaced int64 // see key
 }
 
 // entry is one metric of one file, or of the event files of one directory.
@@ -53,7 +54,6 @@ type entry struct {
 	latestOf string // the same in the latest attempt that had the metric
 	head     head
 	rows     string  // see key.Counter
-	unplaced int64   // see key
 	shift    float64 // see pastEntry
 }
 
@@ -149,7 +149,7 @@ func (r *Run) entries() []*entry {
 				r.follow(&e.Series, k, s)
 				continue
 			}
-			e := &entry{of: of, latestOf: of, head: k.Head, rows: k.Counter, unplaced: k.Unplaced, Series: Series{Key: k.Name, File: s.File}}
+			e := &entry{of: of, latestOf: of, head: k.Head, rows: k.Counter, Series: Series{Key: k.Name, File: s.File, unplaced: k.Unplaced}}
 			r.follow(&e.Series, k, s)
 			if prefix != "" && !strings.HasPrefix(k.Name, prefix) {
 				e.Key = prefix + k.Name

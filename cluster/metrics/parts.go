@@ -14,7 +14,9 @@ type part struct {
 	skip, n int64 // the points from index skip to index n
 	// steps and epochs are added to the positions of its points.
 	steps, epochs float64
-	clock         clock
+	// at replaces those positions first, unless it is nil.
+	at    *history.Point
+	clock clock
 }
 
 func (p part) len() int64 { return p.n - p.skip }
@@ -25,7 +27,7 @@ func (r *Run) column(p part) (column, error) {
 	if whole == nil || whole.n < p.n {
 		return column{}, ErrNoSeries
 	}
-	return column{dir: whole.dir, id: whole.id, n: p.n, skip: p.skip, steps: p.steps, epochs: p.epochs}, nil
+	return column{dir: whole.dir, id: whole.id, n: p.n, skip: p.skip, steps: p.steps, epochs: p.epochs, at: p.at}, nil
 }
 
 // extend appends a part to a series.
@@ -46,6 +48,9 @@ func (r *Run) extendBy(s *Series, parts []part, from, to int64, shift history.Se
 		length := p.len()
 		p.skip, p.n = p.skip+max(from, 0), p.skip+min(to, length)
 		p.steps, p.epochs = p.steps+shift.Steps, p.epochs+shift.Epochs
+		if shift.Placed > 0 {
+			p.at = &shift.At
+		}
 		from, to = from-length, to-length
 		if p.len() <= 0 {
 			continue

@@ -131,8 +131,9 @@ func (p *past) entries() []*entry {
 	list := make([]*entry, len(p.Entries))
 	for i := range p.Entries {
 		x := &p.Entries[i]
-		e := &entry{of: x.Of, latestOf: x.LatestOf, head: x.Head, rows: x.Counter, unplaced: x.Unplaced, shift: x.Shift}
+		e := &entry{of: x.Of, latestOf: x.LatestOf, head: x.Head, rows: x.Counter, shift: x.Shift}
 		e.Series = Series{Key: x.Name, File: x.File, Unsorted: x.Unsorted, erratic: x.Erratic, Stepped: x.Stepped, extremes: x.Extremes, spans: x.Spans}
+		e.unplaced = x.Unplaced
 		e.extend(part{column: -x.Column, n: x.N, clock: x.Clock}, &x.All.Bucket, x.Trail)
 		list[i] = e
 	}

@@ -19,16 +19,18 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 	read := curveReader{run: r}
 	for i := range all {
 		s := &all[i]
-		if r.past == nil || len(s.spans) == 0 || s.Unsorted || !isEvaluation(s.Key) {
+		goesBack := s.Unsorted && s.unplaced == 0
+		if r.past == nil || len(s.spans) == 0 || goesBack || !isEvaluation(s.Key) {
 			continue
 		}
 		var starts []int64
-		var points int64
+		points := -s.unplaced
 		for _, x := range s.spans[:len(s.spans)-1] {
-			points += x.N
-			starts = append(starts, points)
+			if points += x.N; points > 0 {
+				starts = append(starts, points)
+			}
 		}
-		curve := read.curve(s, clock.estimate)
+		curve := read.curve(s, clock.estimate).From(s.unplaced)
 		if path.Base(s.File) == formats.TrainerState { // it repeats the history, without times
 			starts = history.Jumps(curve, len(r.past.Attempts))
 		}

@@ -14,6 +14,9 @@ type Seam struct {
 	Skip int64
 	// Steps and Epochs are added to the attempt's positions, if its program counts them again.
 	Steps, Epochs float64
+	// Placed is the number of the attempt's first points that had no position, and get that of At.
+	Placed int64
+	At     Point
 }
 
 // Rewinds reports whether a seam abandons values from before an observed save, because the program
@@ -62,6 +65,7 @@ func Join(pairs []Pair, start Start) []Seam {
 		seams[i] = joints[&pairs[i]].Seam
 		seams[i].Keep += startup[i].Keep
 		seams[i].Skip += startup[i].Skip
+		seams[i].Placed, seams[i].At = startup[i].Placed, startup[i].At
 	}
 	return seams
 }
@@ -300,7 +304,7 @@ func renumbered(p *Pair, log []*Pair) float64 {
 		if p.RowsAfter != "" && o.RowsBefore == p.RowsAfter {
 			before = min(before, o.Before.At(0).Step)
 		}
-		if p.RowsAfter != "" && o.RowsAfter == p.RowsAfter {
+		if p.RowsAfter != "" && (o.RowsAfter == p.RowsAfter || o.UnplacedAfter > 0) {
 			after = min(after, o.After.At(0).Step)
 		}
 	}

@@ -36,7 +36,10 @@ func TestSeamsOfArbitraryCurvesAreInRange(t *testing.T) {
 		start := Start{Saved: number(), Offered: r.IntN(2) == 0}
 		Decide(pairs, start)
 		for i, seam := range append(Join(pairs, start), Abandon(pairs)...) {
-			if p := pairs[i%len(pairs)]; seam.Keep > p.Before.Len || seam.Skip > p.After.Len {
+			p := pairs[i%len(pairs)]
+			seam.HidesGap(p, start)
+			LacksBeginning(p, pairs, start)
+			if seam.Keep > p.Before.Len || max(seam.Skip, seam.Placed) > p.After.Len {
 				t.Fatalf("%+v for %+v", seam, p)
 			}
 		}

@@ -59,15 +59,48 @@ func Jumps(c Curve, interruptions int) (starts []int64) {
 	return starts
 }
 
+// jitter is the time, in seconds, below which missing values are not suspected.
+const jitter = 10
+
+// LacksBeginning reports whether the history has nothing of a series' file, although it had worked
+// long enough for a value. All of the file was then probably still in a buffer.
+func LacksBeginning(p Pair, all []Pair, start Start) bool {
+	hasLog := func(o Pair) bool { return o.Before.Len > 0 && o.Log == p.Log }
+	if p.Before.Len > 0 || p.After.Len < 2 || slices.ContainsFunc(all, hasLog) {
+		return false
+	}
+	// A table that is written at the end may have the whole history.
+	beginsEarly := p.RowsAfter == "" && p.After.At(0).Step <= p.After.gap()
+	if beginsEarly && slices.ContainsFunc(all, goesOn) {
+		return false
+	}
+	const margin = 1.5 // for the program's startup
+	began := start.beganBy(start.Saved)
+	return began > 0 && start.Saved-began > max(jitter, margin*start.meanInterval(p.After))
+}
+
 // HidesGap reports whether a series without a lasting counter ends a whole interval before the save.
 // Its last values were then probably still in a buffer, and its steps cannot show that.
 func (s Seam) HidesGap(p Pair, start Start) bool {
-	const jitter = 10 // seconds
-	isRenumbered := p.RowsBefore != "" || s.Steps != 0
-	if !isRenumbered || s.Skip > 0 || s.Keep < 2 || s.Keep < p.Before.Len {
+	if s.Skip > 0 || s.Keep == 0 || s.Keep < p.Before.Len {
 		return false
 	}
 	last := p.Before.last().Wall
-	interval := last - p.Before.At(s.Keep-2).Wall
-	return interval > 0 && start.Saved-last > max(jitter, 0.95*interval)
+	interval := last - p.Before.At(max(0, s.Keep-2)).Wall
+	if interval == 0 { // one value is left, or the last ones were written together
+		interval = max(start.meanInterval(p.Before), start.meanInterval(p.After))
+	}
+	isRenumbered := p.RowsBefore != "" || s.Steps != 0
+	silence := start.Saved - max(last, start.beganBy(start.Saved))
+	return isRenumbered && interval > 0 && silence > max(jitter, 0.95*interval)
+}
+
+// meanInterval returns the time per value in the last attempt of a curve.
+func (s Start) meanInterval(c Curve) float64 {
+	if c.Len == 0 {
+		return 0
+	}
+	began := s.beganBy(c.last().Wall)
+	earlier := c.count(func(p Point) bool { return p.Wall >= began })
+	return (c.last().Wall - began) / float64(c.Len-earlier)
 }

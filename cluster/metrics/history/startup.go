@@ -12,38 +12,22 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 	seams := make([]Seam, len(pairs))
 	seamOf := map[*Pair]*Seam{}
 	for i := range pairs {
-		p := &pairs[i]
-		seams[i] = p.dropUnplaced()
-		seamOf[p] = &seams[i]
+		seamOf[&pairs[i]] = &seams[i]
 	}
 	for _, log := range byLog(pairs) {
+		opening := openingOf(log, start)
+		for _, p := range log {
+			*seamOf[p] = p.settleUnplaced(opening)
+		}
+		if opening.trained {
+			continue
+		}
 		for _, p := range reevaluated(log, start) {
 			p.After = p.After.From(1)
 			seamOf[p].Skip++
 		}
 	}
 	return pairs, seams
-}
-
-// maxStartup is how often a program evaluates before it trains. Further values without a position
-// are those of a training that names none.
-const maxStartup = 2
-
-func (p *Pair) dropUnplaced() Seam {
-	seam := Seam{Keep: p.UnplacedBefore, Skip: p.UnplacedAfter}
-	if p.RowsBefore != "" && seam.Skip > 0 { // the history has no position yet
-		seam.Keep = p.Before.Len
-	}
-	if max(seam.Keep, seam.Skip) > maxStartup {
-		return Seam{}
-	}
-	if p.Before = p.Before.From(seam.Keep); p.Before.Len == 0 {
-		p.RowsBefore = ""
-	}
-	if p.After = p.After.From(seam.Skip); p.After.Len == 0 {
-		p.RowsAfter = ""
-	}
-	return seam
 }
 
 // maxWitnesses is the number of a log's densest results that may show whether it has trained.

@@ -15,6 +15,8 @@ type Start struct {
 	Known Continuation
 	// Superseded is set if another attempt follows, so that this one has no final test.
 	Superseded bool
+	// Began holds the start times of the earlier attempts and of this one.
+	Began []float64
 	// Rests are those of the earlier attempts.
 	Rests []Rest
 }
@@ -42,7 +44,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 		return StartedOver
 	}
 	var logged, countsAgain bool
-	var near, far int
+	var near, far int64 // votes, by the number of values that they rest on
 	for _, log := range byLog(pairs) {
 		same := repeatsStart(log, start)
 		for _, p := range log {
@@ -60,9 +62,9 @@ func Decide(pairs []Pair, start Start) Continuation {
 			repeatsOnlyValue := p.Before.Len == 1 && p.After.Len == 1 && p.Before.At(0).Value == p.After.At(0).Value
 			switch share := p.resemblance(start); {
 			case p.Result && (same || repeatsOnlyValue), share < 0.5:
-				far++
+				far += p.Before.Len
 			case share >= 0.5:
-				near++
+				near += p.Before.Len
 			}
 		}
 	}

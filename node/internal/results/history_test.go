@@ -210,7 +210,7 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	r.BestHas = state.Score
 	r.claims = slices.ContainsFunc(why, func(m message.Message) bool {
 		return strings.HasPrefix(m.Code(), "pick.at_") || m.Code() == "pick.of_attempt"
-	})
+	}) && !slices.ContainsFunc(why, func(m message.Message) bool { return m.Code() == "pick.score_unknown" })
 	return r
 }
 
@@ -283,9 +283,28 @@ func TestRowsLostInABufferAreNamed(t *testing.T) {
 		p.Format = format
 		p.Counter = counter
 		p.Files = "append"
-		p.Flushes = 3
-		if got := m.report(m.train(p, []int{17, 5}), false); got.Gap != "val_acc probably has a gap" {
-			t.Errorf("%s: %+v", format, got)
+		for _, p.Flushes = range []int{3, 1, -1} {
+			if got := m.report(m.train(p, []int{17, 9}), false); got.Gap != "val_acc probably has a gap" {
+				t.Errorf("%s, %d epochs flushed: %+v", format, p.Flushes, got)
+			}
 		}
+	}
+}
+
+// The best epoch may be the one whose values the next attempt prints before it names any epoch.
+func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
+	m, p := newMachine(t), peaksEarly(true)
+	p.Counter, p.Batches = "rows", 3
+	for _, p.EpochLast = range []string{"alone", "loss"} {
+		want := m.report(m.train(p, nil), true)
+		for kill := 7; kill < 36; kill += 4 {
+			if diff := cmp.Diff(want, m.report(m.train(p, []int{kill}), true), cmp.AllowUnexported(report{})); diff != "" {
+				t.Errorf("%s, killed after %d lines:\n%s", p.EpochLast, kill, diff)
+			}
+		}
+	}
+	p.EpochLast, p.SavesFirst, p.DiesEvaluating = "alone", true, 3
+	if got := m.report(m.train(p, []int{1000}), false); got.Gap != "val_acc has a gap at step 2" {
+		t.Errorf("an interrupted evaluation: %+v", got)
 	}
 }

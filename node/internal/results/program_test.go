@@ -34,9 +34,12 @@ type program struct {
 	// Rechecks says how it logs an evaluation before it trains: loaded (printed without a position, after
 	// a load), always (the same at every start), again (at the step of the save) or "".
 	Rechecks string
+	// EpochLast is set if it prints an epoch only when that is over: alone, or with its loss.
+	EpochLast string
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
 	Rewinds int
-	// Flushes is the number of epochs whose values reach the file in the first attempt, or 0 for all.
+	// Flushes is the number of epochs whose values reach the file in the first attempt. It is 0 for
+	// all, and -1 for none.
 	Flushes int
 	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
 	DiesEvaluating int
@@ -80,6 +83,9 @@ func newProgram(r *rand.Rand) program {
 	countsOn := p.Counter == "global" || p.Counter == "epochs"
 	if countsOn && p.Files != "rewrite" && !p.EvaluatesFirst && chance(3) {
 		p.Rechecks = "again"
+	}
+	if p.Format == "printed" && p.Counter == "rows" {
+		p.EpochLast = oneOf(r, "", "alone", "loss")
 	}
 	return p
 }
@@ -143,7 +149,10 @@ func (p *process) print(text string) {
 
 // record logs one value. done is the number of complete epochs, and batch counts from 1.
 func (p *process) record(name string, value float64, done, batch int) {
-	if p.number == 1 && p.Flushes > 0 && done >= p.Flushes {
+	if p.number == 1 && p.Flushes != 0 && done >= p.Flushes {
+		return
+	}
+	if p.EpochLast == "loss" && name == "train_loss" {
 		return
 	}
 	epoch, steps := done+p.Base, p.steps
@@ -330,9 +339,18 @@ func (p *process) run() bool {
 		if p.number == 1 && p.state.Done == p.DiesEvaluating {
 			return false
 		}
-		if p.state.Done%p.EvalEvery == 0 {
+		evaluates := p.state.Done%p.EvalEvery == 0
+		if evaluates {
 			p.now = p.now.Add(3 * time.Second)
 			p.record("val_acc", p.state.Score, done, p.Batches)
+		}
+		switch p.EpochLast {
+		case "alone":
+			p.print(fmt.Sprintf("Epoch %d/%d finished", done+p.Base, p.Epochs))
+		case "loss":
+			p.print(fmt.Sprintf("Epoch %d train_loss: %.4f", done+p.Base, 1/float64(2+done)))
+		}
+		if evaluates {
 			if !p.line(instant) {
 				return false
 			}
