@@ -58,7 +58,7 @@ func (n *Node) Run(ctx context.Context) error {
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,
-			CheckMounts: n.runner.CheckMounts, Share: guard.Share, Budget: staged.Budget,
+			CheckMounts: n.runner.CheckMounts, Share: guard.Share, Budget: staged.Budget, OpenFile: n.gate.Shared().Open,
 			ServerURL: n.URL(), AccessToken: func(attempt fsm.Token) (string, error) { return signin.NewAttemptToken(n.id, attempt) },
 			RunsDir: filepath.Join(n.o.DataDir, "runs"), NodeName: n.o.Name, NodeUser: localtoken.Account(), Kit: n.o.Kit, Code: n.code, CodeDir: filepath.Join(n.o.DataDir, "code"),
 		},

@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"encoding/hex"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -24,6 +25,14 @@ func (l programLab) wantEpoch(id uint64, name string, epoch int) {
 	if got := l.Output(reader); !strings.HasSuffix("\n"+got, fmt.Sprintf("\n%d\n", epoch)) {
 		l.t.Errorf("%s is of epoch %s, want %d", name, got, epoch)
 	}
+}
+
+// wantBackup checks that an attempt has a copy of an outside file.
+func wantBackup(t *testing.T, c *client.Client, id uint64, attempt int, original string) {
+	t.Helper()
+	file, _, err := c.OpenFile(t.Context(), client.FilesQuery{ID: id, Attempt: attempt}, runs.BackupPath(attempt, original), 0)
+	fixture.Must(t, err)
+	file.Close()
 }
 
 // outsideCheckpointsSurvive overwrites checkpoints outside the run directory in each way.
@@ -73,6 +82,9 @@ func outsideCheckpointsSurvive(t *testing.T, lab programLab, weights string) {
 			if l.epochs(id) != epochs || l.weights(id) != weights || isFurthest != (epochs != fromStart) {
 				t.Errorf("trained the epochs %s, want %s; attempt 3 %s:\n%s", l.epochs(id), epochs, d.Attempts[2].Origin, l.Output(id))
 			}
+			if isFurthest {
+				wantBackup(t, l.Client(), id, 2, out+"/last.pt")
+			}
 		})
 	}
 }
@@ -116,7 +128,7 @@ func TestBackupsOfPathsThatOnlyTheProgramKnows(t *testing.T) {
 	t.Parallel()
 	l := newSharedLab(t, 24)
 	ana := newPerson(t, l.Node, "ana")
-	dir := t.TempDir()
+	dir, library := t.TempDir(), t.TempDir()
 	fixture.WriteFiles(t, dir, map[string]string{
 		"job.sh": "OUT=" + dir + "/shell\nmkdir -p $OUT; echo 1 >$OUT/yolo.weights\n$1 ${0%.sh}.py\n[ $CVLAB_ATTEMPT = 2 ]",
 		"job.py": `
@@ -128,6 +140,9 @@ with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as file:
 os.replace(file.name, out / "agent.zip")
 (out / "native").mkdir(exist_ok=True)
 os.system(f"echo 1 >{out}/native/net.h5")
+unnamed = pathlib.Path(bytes.fromhex("` + hex.EncodeToString([]byte(library)) + `").decode(), "model.pkl")
+unnamed.write_text("1")
+print("Saved", unnamed)
 for epoch in range(5):
     print("epoch", epoch, "val_acc", epoch / 10)
 `,
@@ -138,12 +153,8 @@ for epoch in range(5):
 	if d.Restart == nil || !strings.Contains(d.Restart.Sentence, "may have been overwritten") {
 		t.Errorf("the run does not point to its copies: %+v", d.Restart)
 	}
-	id := d.ID
 	for _, name := range []string{"shell/yolo.weights", `q "표".npy`, "agent.zip", "native/net.h5"} {
-		file, _, err := ana.OpenFile(t.Context(), client.FilesQuery{ID: id}, runs.BackupPath(2, dir+"/"+name), 0)
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", name, err, l.Output(id))
-		}
-		file.Close()
+		wantBackup(t, ana.Client, d.ID, 2, dir+"/"+name)
 	}
+	wantBackup(t, ana.Client, d.ID, 2, library+"/model.pkl")
 }

@@ -87,6 +87,12 @@ func Find(facts *Facts, root string, restored []File) *Checkpoints {
 	return c
 }
 
+// AreUnknown reports whether nothing shows where the program saves, if it does.
+func (c *Checkpoints) AreUnknown() bool {
+	isSave := func(f File) bool { return mayBeModel(f.Path) }
+	return len(c.saves) == 0 && len(c.outside) == 0 && !slices.ContainsFunc(c.files, isSave)
+}
+
 // digestOf returns the digest of a file if this experiment has saved its content, and otherwise "".
 func (c *Checkpoints) digestOf(f File) string {
 	if !c.sizes[f.Size()] {

@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"cmp"
 	"io"
 	"maps"
 	"os"
@@ -22,10 +23,10 @@ const (
 	maxSourceBytes = 256 << 10
 )
 
-// mentions returns Mentioned, followed by the paths in the sources, and which follow a word such as
-// mkdir or save_dir.
+// mentions returns Mentioned, followed by the paths in the output and the sources, and which follow
+// a word such as mkdir or save_dir.
 func (s Search) mentions() (paths []string, isOutput map[string]bool) {
-	paths = slices.Clone(s.Mentioned)
+	paths = slices.Concat(s.Mentioned, s.printedPaths())
 	isOutput = map[string]bool{}
 	sources := slices.Clone(s.Sources)
 	for _, name := range s.Mentioned {
@@ -50,6 +51,24 @@ func (s Search) mentions() (paths []string, isOutput map[string]bool) {
 	return paths, isOutput
 }
 
+// printedPaths returns the directories that the output names, or names a model in.
+func (s Search) printedPaths() (paths []string) {
+	for _, m := range pathref.AbsolutePaths("", s.Output) {
+		uncolored, _, _ := strings.Cut(m.Path, "\x1b")
+		name := s.expandHome(strings.TrimRight(uncolored, "."))
+		if mayBeModel(name) && regular(name) != nil { // the best one may be beside it
+			name = path.Dir(name)
+		}
+		if len(paths) >= maxPerSource || !mayBeOutput(name) || slices.Contains(paths, name) {
+			continue
+		}
+		if info, err := os.Stat(name); err == nil && info.IsDir() {
+			paths = append(paths, name)
+		}
+	}
+	return paths
+}
+
 // pathsIn returns the paths in a source, and the directories from which it may compute others.
 func (s Search) pathsIn(source string) []pathref.PathMention {
 	if info, err := os.Stat(source); err == nil && info.IsDir() { // such as a link to an output disk
@@ -70,6 +89,7 @@ func (s Search) pathsIn(source string) []pathref.PathMention {
 	}
 	addIfUsed(path.Dir(source), "__file__", "dirname")
 	addIfUsed(s.Env["HOME"], "home()", `"~"`, `'~'`, "~/$", "~/{")
+	addIfUsed(cmp.Or(s.Env["TMPDIR"], "/tmp"), "gettempdir")
 	for _, variable := range slices.Sorted(maps.Keys(s.Env)) {
 		addIfUsed(s.Env[variable], `"`+variable+`"`, `'`+variable+`'`)
 	}
@@ -84,7 +104,10 @@ func (s Search) codeAt(dir string) (names []string) {
 	if s.isUnrelated(dir) {
 		return nil
 	}
-	for _, entry := range firstEntries(dir) {
+	for i, entry := range entries(dir) {
+		if i >= maxListed {
+			break
+		}
 		if IsCode(entry.Name()) {
 			names = append(names, path.Join(dir, entry.Name()))
 		}

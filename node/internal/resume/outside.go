@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -19,6 +20,8 @@ type Risk struct {
 	Period
 	// Found holds the files of a Search.
 	Found []File
+	// Worked is the run time of the earlier attempts.
+	Worked time.Duration
 	// Resumes is set if an earlier attempt has resumed with the same arguments.
 	Resumes bool
 	// Paused is set if the previous attempt was paused, which may happen every half hour.
@@ -66,7 +69,8 @@ func (c *Checkpoints) AtRisk(facts *Facts, r Risk) (copies Copies) {
 			continue
 		}
 		newest[key] = save
-		isLikely := saves.IsCheckpoint(name) && counts[f.Evidence] < maxGuessed[f.Evidence]
+		savesElsewhere := f.Evidence == Mentioned && len(c.byDigest) > 0
+		isLikely := saves.IsCheckpoint(name) && !savesElsewhere && counts[f.Evidence] < maxGuessed[f.Evidence]
 		if f.Evidence != Observed && !isLikely {
 			if !isRoutine || facts.IsBest(name) {
 				others = append(others, f)
@@ -155,10 +159,15 @@ func (c *Checkpoints) ownOutside(r Risk) []File {
 		}
 		files = append(files, f)
 	}
+	isSavedName := map[string]bool{}
+	for _, f := range c.files {
+		if f.digest != "" {
+			isSavedName[saves.Pattern(path.Base(f.Path))] = true
+		}
+	}
 	for _, f := range r.Found {
-		// If the hooks know the run's saves, other files in their formats are those of other runs.
-		_, isKnownFormat := saves.Model(f.Path)
-		mayBeOwn := len(c.byDigest) == 0 || (!isKnownFormat && saves.IsCheckpoint(path.Base(f.Path)))
+		// A file with the name of an observed save, but other content, is another run's.
+		mayBeOwn := !isSavedName[saves.Pattern(path.Base(f.Path))]
 		if f.digest = c.digestOf(f); f.digest != "" { // the program has copied a save there
 			f.Evidence = Observed
 		}

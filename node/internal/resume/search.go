@@ -2,14 +2,10 @@ package resume
 
 import (
 	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -22,7 +18,7 @@ type Evidence int
 const (
 	Observed  Evidence = iota // the hooks saw its content saved
 	Nearby                    // it is beside the run's saves, or below an output in the command
-	Mentioned                 // it is below another path that the command or the code names
+	Mentioned                 // it is below another path that the command, code or output names
 )
 
 // Period encloses the run times of the earlier attempts.
@@ -44,29 +40,27 @@ type Search struct {
 	Env map[string]string
 	// NodeDir is the directory of the node, which has other runs and their downloads.
 	NodeDir string
+	// UID is the user of the job.
+	UID int
+	// Output is what the previous attempt printed. It may name a path that only a library knows.
+	Output string
 }
-
-// Limits of a Search.
-const (
-	maxSearched = 20_000 // entries below one path
-	maxListed   = 10_000 // entries of one directory
-)
 
 // Each calls yield with each file, possibly several times, until stopped reports true. It must be
 // called with the permissions of the job.
 func (s Search) Each(yield func(File), stopped func() bool) {
-	w := walker{Search: s, yield: yield, stopped: stopped, visited: map[string]bool{}}
+	w := walker{Search: s, yield: yield, stopped: stopped, finished: map[string]bool{}}
 	for _, name := range s.Declared {
-		w.below(name, Nearby, mayBeOutput)
+		w.search(place{path: name, evidence: Nearby, isOutput: true})
 	}
 	paths, isOutput := s.mentions()
 	for _, name := range paths {
 		if isOutput[name] {
-			w.below(name, Mentioned, mayBeOutput)
+			w.search(place{path: name, evidence: Mentioned, isOutput: true})
 		}
 	}
 	for _, name := range paths {
-		w.below(name, Mentioned, mayBeModel)
+		w.search(place{path: name, evidence: Mentioned})
 	}
 }
 
@@ -74,74 +68,9 @@ func (s Search) Each(yield func(File), stopped func() bool) {
 func (s Search) isUnrelated(name string) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
 	isSystem := slices.Contains([]string{"", "bin", "dev", "etc", "lib", "proc", "sys", "usr"}, first)
-	isCommon := slices.Contains([]string{"/home", "/tmp", "/var", "/var/tmp"}, name)
-	isHidden := strings.Contains(name, "/.")
-	return isSystem || isCommon || isHidden || subpath.Within(name, s.NodeDir)
-}
-
-// walker is the state of one search.
-type walker struct {
-	Search
-	yield   func(File)
-	stopped func() bool
-	visited map[string]bool
-}
-
-// below visits a file, or the matching files below a directory. Directories that changed during the
-// run come first, so that a dataset beside them does not exhaust the limit.
-func (w walker) below(top string, evidence Evidence, matches func(string) bool) {
-	top, err := filepath.EvalSymlinks(w.expandHome(top))
-	if err != nil { // it may be on another machine
-		return
-	}
-	if subpath.Within(w.Env["HOME"], top) { // even as an output, it has other files
-		matches = mayBeModel
-	}
-	isExcluded := func(name string) bool { return evidence == Mentioned && w.isUnrelated(name) }
-	if mayBeOutput(top) && !isExcluded(top) {
-		w.visit(top, evidence)
-	}
-	for queue, left := []string{top}, maxSearched; len(queue) > 0 && left > 0 && !w.stopped(); {
-		dir := queue[0]
-		queue = queue[1:]
-		if w.visited[dir] || isExcluded(dir) {
-			continue
-		}
-		w.visited[dir] = true
-		var changed []string
-		for _, entry := range firstEntries(dir) {
-			left--
-			switch name := path.Join(dir, entry.Name()); {
-			case strings.HasPrefix(entry.Name(), "."):
-			case entry.IsDir():
-				if info, err := entry.Info(); err == nil && w.wrote(info) {
-					changed = append(changed, name)
-				} else {
-					queue = append(queue, name)
-				}
-			case matches(name):
-				w.visit(name, evidence)
-			}
-		}
-		queue = slices.Insert(queue, 0, changed...)
-	}
-}
-
-// firstEntries lists a part of a directory, or nothing if it cannot be read.
-func firstEntries(dir string) []fs.DirEntry {
-	file, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if err != nil {
-		return nil
-	}
-	defer file.Close()
-	entries, _ := file.ReadDir(maxListed) // those that could be read
-	return entries
-}
-
-func (w walker) visit(name string, evidence Evidence) {
-	if info := regular(name); info != nil && w.wrote(info) && utf8.ValidString(name) {
-		w.yield(File{Path: name, Real: name, Evidence: evidence, info: info})
-	}
+	isTooWide := name == "/home" || name == "/var"
+	hasDownloads := strings.Contains(name, "/.cache/huggingface") || strings.Contains(name, "/.cache/torch")
+	return isSystem || isTooWide || hasDownloads || subpath.Within(name, s.NodeDir)
 }
 
 // mayBeOutput reports whether a file in an output directory is worth a copy.

@@ -181,7 +181,7 @@ print(open("facts").readlines()[-1])
 	}
 }
 
-// The stub buffers as tensorboardX does.
+// The fake writer buffers as tensorboardX does.
 func TestEventsAreWrittenAtOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

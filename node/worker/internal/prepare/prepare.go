@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
@@ -65,6 +66,8 @@ type Config struct {
 	CodeDir string
 	// Trees provides datasets and environment snapshots. If nil, no attempt that needs one starts.
 	Trees hook.Trees
+	// OpenFile opens a file of an earlier attempt, on any machine. It may be nil.
+	OpenFile func(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error)
 	// Earlier fetches files of earlier runs.
 	Earlier code.Earlier
 	// Restorer fetches the files of earlier attempts. If nil, no attempt resumes in place.
@@ -127,7 +130,7 @@ type Preparer struct {
 func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID string, logger *slog.Logger) *Preparer {
 	n := &hook.Node{
 		NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger,
-		Trees: cfg.Trees, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts,
+		Trees: cfg.Trees, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts, OpenFile: cfg.OpenFile,
 	}
 	users, layers := accounts.New(n, cfg.Login), &layer.Maker{Node: n}
 	return &Preparer{

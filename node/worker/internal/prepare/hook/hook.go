@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
@@ -117,6 +118,8 @@ type Node struct {
 	Dirs             *layout.Layout
 	Logger           *slog.Logger
 	Trees            Trees
+	// OpenFile opens a file of an earlier attempt, on any machine. It may be nil.
+	OpenFile func(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error)
 	// Budget is that of the disk with the run directories. If nil, no space is kept free.
 	Budget *diskbudget.Budget
 	// CheckMounts returns an error if a job of user cannot get the mounts. If nil, no job can.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -23,6 +24,9 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
+// worthSaving is the run time after which a program may be expected to have saved somewhere.
+const worthSaving = 5 * time.Minute
+
 // backUp copies the checkpoints outside the run directory that an attempt with the addition x may
 // overwrite. A failed copy prevents the start only if the attempt is likely to start over.
 func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Addition, found *resume.Checkpoints, res *start) error {
@@ -33,8 +37,13 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 	if risk.From.IsZero() { // no attempt has started
 		return nil
 	}
+	s := h.searchOf(o, risk.Period, res)
+	if found.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {
+		s.Mentioned = append(s.Mentioned, "~/") // where libraries save by default
+		res.notes = append(res.notes, message.New("resume.saves_unknown"))
+	}
 	var err error
-	if risk.Found, err = search(ctx, o.Job.Account, h.searchOf(o, risk.Period, res.inputs)); err != nil {
+	if risk.Found, err = search(ctx, o.Job.Account, s); err != nil {
 		res.notes = append(res.notes, message.New("resume.search_unfinished", "error", err))
 	}
 	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
@@ -89,6 +98,7 @@ func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) (r resume.Risk) {
 			r.From = old.AssignedAt.Add(-clockSkew)
 		}
 		r.To = old.EndedAt.Add(clockSkew)
+		r.Worked += old.EndedAt.Sub(old.StartedAt)
 		r.Paused = old.Class == fsm.ClassPaused
 		sameArguments := via(old.Addition) == via(x) && (via(x) != fsm.ViaCommand || old.OnResume == o.Spec.OnResume)
 		if sameArguments && old.Verdict != "" {

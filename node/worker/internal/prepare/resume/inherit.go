@@ -65,6 +65,7 @@ type inherited struct {
 	omitted  []omission
 	shared   map[string]bool // paths that came from rank 0, on other ranks
 	facts    resume.Facts    // of from
+	output   string          // of from, without its middle
 }
 
 // fromFurthest reports whether the files are those of an attempt that was preferred to later ones.

@@ -2,6 +2,8 @@ package resume
 
 import (
 	"context"
+	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -19,13 +22,18 @@ import (
 const searchTime = 15 * time.Second
 
 // searchOf returns where an attempt's predecessors may have written outside the run directory.
-func (h *Hook) searchOf(o hook.Request, period resume.Period, inputs *runs.Inputs) resume.Search {
+func (h *Hook) searchOf(o hook.Request, period resume.Period, res *start) resume.Search {
 	s := resume.Search{
 		Period:    period,
 		Env:       hook.EnvMap(o.Job.Env),
 		NodeDir:   filepath.Dir(h.Dirs.RealRuns()),
 		Declared:  spec.OutputsOf(&o.Spec, o.Experiment.Ordinal),
 		Mentioned: []string{o.Job.Dir},
+		Output:    res.inherited.output,
+		UID:       os.Getuid(),
+	}
+	if o.Job.Account != nil {
+		s.UID = int(o.Job.Account.UID)
 	}
 	for _, m := range spec.PathsOf(&o.Spec) {
 		s.Mentioned = append(s.Mentioned, m.Path)
@@ -37,7 +45,7 @@ func (h *Hook) searchOf(o hook.Request, period resume.Period, inputs *runs.Input
 		s.Sources = append(s.Sources, word)
 	}
 	var code, others []string
-	for name, f := range inputs.Files {
+	for name, f := range res.inputs.Files {
 		switch name := filepath.Join(o.Place.Real, runs.UnescapePath(name)); {
 		case f.Origin != runs.FromSubmission:
 		case resume.IsCode(name):
@@ -50,6 +58,26 @@ func (h *Hook) searchOf(o hook.Request, period resume.Period, inputs *runs.Input
 	slices.Sort(others)
 	s.Sources = slices.Concat(s.Sources, code, others)
 	return s
+}
+
+// outputEnds returns the beginning and the end of an attempt's output, as far as they can be read
+// without delay.
+func (h *Hook) outputEnds(ctx context.Context, a *fsm.Attempt) string {
+	const size = 128 << 10
+	if a == nil || h.OpenFile == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	file, err := h.OpenFile(ctx, runs.Of(a), runs.Output)
+	if err != nil {
+		return ""
+	}
+	defer file.Close()
+	head := io.NewSectionReader(file, 0, size)
+	tail := io.NewSectionReader(file, max(size, file.Size-size), size)
+	text, _ := io.ReadAll(io.MultiReader(head, tail))
+	return string(text)
 }
 
 // search runs a search as a user. After an error, it returns the files found until then.
