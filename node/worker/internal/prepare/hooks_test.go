@@ -213,12 +213,12 @@ import argparse, os
 from cvlab_hooks import facts, process
 process.facts_path = os.path.abspath("facts")
 p = argparse.ArgumentParser()
-for name in "--checkpoint_key", "--checkpointing_steps", "--checkpoint-path":
+for name in "--checkpoint_key", "--checkpointing_steps", "--checkpoint-path", "-resume":
     p.add_argument(name)
 p.parse_args()
 print(*(fact["name"] for fact in facts.read("option")))
 `, nil)
-	if err != nil || out != "--checkpoint-path\n" {
+	if err != nil || out != "-resume --checkpoint-path\n" {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

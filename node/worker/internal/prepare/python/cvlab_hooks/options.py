@@ -39,7 +39,7 @@ def install(argparse: ModuleType) -> None:
         added: list[str] = []
         is_command_line = False
         with Guard("observe the program's options"):
-            options = long_options(self)
+            options = options_of(self)
             if isinstance(args, (list, tuple, type(None))):
                 words = sys.argv[1:] if args is None else list(args)
             is_command_line = all(word in sys.argv for word in words)
@@ -61,12 +61,12 @@ def install(argparse: ModuleType) -> None:
     argparse.ArgumentParser.parse_known_args = parse_known_args
 
 
-def long_options(parser: ArgumentParser) -> dict[str, tuple[str, Action]]:
+def options_of(parser: ArgumentParser) -> dict[str, tuple[str, Action]]:
     """Return the spelling and the action of each option, by its name with underscores."""
     return {
-        spelling[2:].replace("-", "_"): (spelling, action)
+        spelling.lstrip("-").replace("-", "_"): (spelling, action)
         for spelling, action in parser._option_string_actions.items()
-        if spelling.startswith("--")
+        if "-" + spelling not in parser._option_string_actions
     }
 
 
@@ -104,7 +104,7 @@ def report(
 
     usable = [n for n in options if n.startswith(SUGGESTED + ACCEPTED) and kind_of(options[n][1])]
     usable = [n for n in usable if n.endswith(PATHS) or kind_of(options[n][1]) == "flag"]
-    accepted = [name for name in ACCEPTED if name in usable]
+    accepted = [n for n in ACCEPTED if n in usable and options[n][0].startswith("--")]
     if not usable:
         return
     usable.sort(key=lambda n: (not n.startswith("res"), len(n)))
