@@ -19,6 +19,8 @@ const (
 	// PerBatch is a score without a split that is printed as often as the loss of each batch, and
 	// so measures the training.
 	PerBatch Pattern = "per_batch"
+	// Partial is a summary of only the last attempt, beside a series that covers all of them.
+	Partial Pattern = "partial"
 )
 
 // refutes reports whether the values of a metric rule out a pattern that another run has shown. An
@@ -41,7 +43,7 @@ type Ranking struct {
 // candidate is what a set of runs shows about one metric.
 type candidate struct {
 	measured int     // runs with a value
-	pattern  Pattern // BestSoFar prevails, since such a series may also be constant
+	pattern  Pattern // Partial prevails, and then BestSoFar, since those are harder to refute
 }
 
 // GuessRanking guesses the goal of the runs with the given results, which may include nil.
@@ -83,7 +85,7 @@ func candidatesOf(runs []*Results) map[string]candidate {
 			if m.Measured() {
 				c.measured++
 			}
-			if c.pattern == "" || m.Pattern == BestSoFar {
+			if c.pattern == "" || m.Pattern == Partial || (m.Pattern == BestSoFar && c.pattern != Partial) {
 				c.pattern = m.Pattern
 			}
 			all[m.Name] = c

@@ -94,7 +94,7 @@ func TestGoalOfPrintedOutput(t *testing.T) {
 		{"a summary after batches", "Epoch: [0][1/2] Acc 0.9\n * Acc 0.5\n", "summary/Acc"},
 	} {
 		series := map[string]bool{}
-		printed.NewReader(nil, false, nil).Feed([]byte(c.text), func(key string, _ formats.Point) { series[key] = true })
+		printed.NewReader(printed.Options{}).Feed([]byte(c.text), func(key string, _ formats.Point) { series[key] = true })
 		if got, _ := fsm.GuessMetric(slices.Collect(maps.Keys(series))); got != c.want {
 			t.Errorf("%s: the goal is %q, want %q", c.name, got, c.want)
 		}
@@ -130,6 +130,6 @@ func BenchmarkPrinted(b *testing.B) {
 		"Validation: loss 0.5 mean IoU 0.25\n"))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
-		printed.NewReader(nil, false, nil).Feed(text, func(string, formats.Point) {})
+		printed.NewReader(printed.Options{}).Feed(text, func(string, formats.Point) {})
 	}
 }

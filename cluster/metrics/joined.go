@@ -3,13 +3,9 @@ package metrics
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
-	"path"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
@@ -107,7 +103,11 @@ func (r *Run) makeHistory() (History, error) {
 	}
 	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
 	h.Attempts = slices.Compact(h.Attempts)
+	markPartial(h.Series, r.attempt.Number)
 	h.Skipped, err = r.skippedNote(h.Series)
+	if i := slices.IndexFunc(h.Series, func(s Series) bool { return s.Partial }); i >= 0 && h.Skipped.IsZero() {
+		h.Skipped = message.New("metrics.partial", "metric", h.Series[i].Key, "attempt", r.attempt.Number)
+	}
 	if h.Skipped.IsZero() && j.cutShort != "" && !h.Printed {
 		h.Skipped = message.New("metrics.cut_short", "metric", j.cutShort)
 	}
@@ -142,17 +142,12 @@ func (r *Run) join(superseded bool) (junction, error) {
 		p.Named = p.Named && r.sources[outputFile] != nil
 		j.pairs[i] = p
 	}
-	start := r.start
-	start.Superseded = superseded
-	start.Began = []float64{r.attempt.Began}
-	for _, a := range r.past.Attempts {
-		start.Began = append(start.Began, a.Began)
-		if a.Began <= start.Saved {
-			start.Rests = a.Rests
-		}
-	}
+	start := r.fullStart(superseded)
 	j.continuation = history.Decide(j.pairs, start)
-	if j.continuation == history.Continued || j.continuation == history.Undecided && start.Offered {
+	mayContinue := j.continuation == history.Undecided && start.Offered
+	// The next attempt may append to the abandoned rows, and needs them to renumber its own.
+	passesOn := superseded && !start.Offered && !slices.ContainsFunc(j.pairs, func(p history.Pair) bool { return p.Result && p.After.Len > 0 })
+	if j.continuation == history.Continued || mayContinue || passesOn {
 		j.seams = history.Join(j.pairs, start)
 		j.cutShort = r.past.CutShort
 	} else {
@@ -177,6 +172,20 @@ func (r *Run) join(superseded bool) (junction, error) {
 	j.entries = append(j.entries, slices.DeleteFunc(own, func(e *entry) bool { return e.File != SystemFile })...)
 	slices.SortStableFunc(j.entries, func(a, b *entry) int { return compareFiles(a.File, b.File) })
 	return j, read.err
+}
+
+// fullStart returns r.start, with what the past knows.
+func (r *Run) fullStart(superseded bool) history.Start {
+	start := r.start
+	start.Superseded = superseded
+	for _, a := range r.past.Attempts {
+		start.Began = append(start.Began, a.Began)
+		if a.Began <= start.Saved {
+			start.Rests = a.Rests
+		}
+	}
+	start.Began = append(start.Began, r.attempt.Began)
+	return start
 }
 
 // timeOf returns how to estimate the time of a series' step.
@@ -256,60 +265,4 @@ func (j *junction) filesLackPast() bool {
 	}
 	own, n := fromOutput.spans[len(fromOutput.spans)-1], int64(logged.All.N)
 	return logged.spans[0].Attempt == own.Attempt && n > 1 && n >= own.N-1 && n <= own.N
-}
-
-// matched is one series in the past and in the attempt. One of them may be nil.
-type matched struct{ past, own *entry }
-
-// match finds the series of the past that the attempt's series continue. Programs often log each
-// start to a new directory, so paths need only be alike. logs maps the past's files to theirs.
-func match(past, own []*entry) (list []matched, logs map[string]string) {
-	own = slices.DeleteFunc(slices.Clone(own), func(e *entry) bool { return e.File == SystemFile })
-	partner, taken, logs := map[*entry]*entry{}, map[*entry]bool{}, map[string]string{}
-	for level, likeness := range []func(*entry) string{
-		func(e *entry) string { return e.latestOf },
-		func(e *entry) string { return withoutDigits(e.latestOf) },
-		func(e *entry) string { return logKind(e.File) },
-	} {
-		newest, used := map[[2]string]*entry{}, map[[2]string]bool{}
-		for _, e := range past {
-			id := [2]string{e.Key, likeness(e)}
-			newest[id], used[id] = e, used[id] || taken[e]
-		}
-		for _, e := range own {
-			// If one of several similar files goes on, the others are separate trainings.
-			if id := [2]string{e.Key, likeness(e)}; partner[e] == nil && newest[id] != nil && !used[id] {
-				partner[e], taken[newest[id]], used[id] = newest[id], true, true
-				if level > 0 {
-					logs[newest[id].latestOf] = e.latestOf
-				}
-			}
-		}
-	}
-	for _, e := range past {
-		if !taken[e] {
-			list = append(list, matched{past: e})
-		}
-	}
-	for _, e := range own {
-		list = append(list, matched{partner[e], e})
-	}
-	current := slices.Collect(maps.Values(logs))
-	maps.DeleteFunc(logs, func(of, _ string) bool { return slices.Contains(current, of) })
-	return list, logs
-}
-
-func withoutDigits(name string) string {
-	return strings.Join(strings.FieldsFunc(name, unicode.IsDigit), "")
-}
-
-// logKind returns what a file has in common with those that other starts of its program write.
-func logKind(file string) string {
-	switch rank, dir := formats.WandbSource(file); {
-	case dir != "":
-		return fmt.Sprint("wandb ", rank)
-	case formats.IsEvents(file):
-		return "events"
-	}
-	return withoutDigits(path.Base(file))
 }

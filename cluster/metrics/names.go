@@ -39,6 +39,8 @@ type Series struct {
 	Stepped bool
 	// BestSoFar is set by Run.MarkBestSoFar.
 	BestSoFar bool
+	// Partial is set in a History for a series that repeats only the last attempt's part of another.
+	Partial bool
 
 	parts    []part
 	trail    trail

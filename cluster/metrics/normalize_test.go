@@ -55,7 +55,7 @@ func pointsOf(r formats.Reader, data []byte, piece int) []string {
 
 func readerOf(file string) formats.Reader {
 	if file == outputFile {
-		return printed.NewReader(nil, false, nil)
+		return printed.NewReader(printed.Options{})
 	}
 	return formats.NewReader(file)
 }
@@ -329,7 +329,7 @@ func FuzzPrinted(f *testing.F) {
 		if piece < 1 || len(text) > 8<<10 {
 			return
 		}
-		if diff := cmp.Diff(placed(printed.NewReader(nil, false, nil), text, len(text)+1), placed(printed.NewReader(nil, false, nil), text, piece)); diff != "" {
+		if diff := cmp.Diff(placed(printed.NewReader(printed.Options{}), text, len(text)+1), placed(printed.NewReader(printed.Options{}), text, piece)); diff != "" {
 			t.Fatalf("in pieces of %d\n%s", piece, diff)
 		}
 	})

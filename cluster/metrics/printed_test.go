@@ -49,7 +49,7 @@ func TestPrintedMetrics(t *testing.T) {
 				t.Errorf("beside a file: %s", got)
 			}
 			for _, piece := range []int{1, 7} {
-				if diff := cmp.Diff(pointsOf(printed.NewReader(nil, false, nil), []byte(c.text), len(c.text)+1), pointsOf(printed.NewReader(nil, false, nil), []byte(c.text), piece)); diff != "" {
+				if diff := cmp.Diff(pointsOf(printed.NewReader(printed.Options{}), []byte(c.text), len(c.text)+1), pointsOf(printed.NewReader(printed.Options{}), []byte(c.text), piece)); diff != "" {
 					t.Errorf("in pieces of %d\n%s", piece, diff)
 				}
 			}

@@ -160,6 +160,6 @@ func FuzzRule(f *testing.F) {
 		if whole, split := scanAll(rule, output, len(output)+1), scanAll(rule, output, 3); whole != split {
 			t.Errorf("whole: %s\nin pieces: %s", whole, split)
 		}
-		pointsOf(printed.NewReader([]*printed.Rule{rule}, false, nil), []byte(output), 5)
+		pointsOf(printed.NewReader(printed.Options{Rules: []*printed.Rule{rule}}), []byte(output), 5)
 	})
 }

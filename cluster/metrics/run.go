@@ -178,7 +178,12 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		}
 		s, anew = newSource(name), true
 		if isOutput {
-			s.reader = printed.NewReader(r.parsed, r.past != nil && r.past.FromZero, func(p formats.Point) { s.add(epochsKey, p) })
+			s.reader = printed.NewReader(printed.Options{
+				Rules:     r.parsed,
+				FromZero:  r.past != nil && r.past.FromZero,
+				MayResume: r.attempt.Number > 1,
+				OnEpoch:   func(p formats.Point) { s.add(epochsKey, p) },
+			})
 		}
 		s.Replaced = old != nil && old.Replaced || r.timeline.replaced[name]
 		if err := s.skipInherited(ctx, r.files, f); err != nil {

@@ -181,6 +181,8 @@ type MetricSeries struct {
 	// BestSoFar reports that it is the running maximum or minimum of another series. It is set only
 	// if all series are requested without points.
 	BestSoFar bool `json:"best_so_far,omitempty"`
+	// Partial reports that it seems to repeat only the last attempt's part of another series.
+	Partial bool `json:"partial,omitempty"`
 	// Last and LastStep describe the newest value that is not a gap. Least and Most are the
 	// extremes, with their steps. A series that has diverged has no extremes.
 	Last      Number `json:"last"`

@@ -1458,6 +1458,7 @@ export interface MetricSeries {
   most: number | null;
   most_step: number | null;
   name?: string;
+  partial?: boolean;
   smooth?: Array<number | null> | null;
   split?: string;
   steps?: Array<number | null> | null;

@@ -90,6 +90,8 @@ type Pair struct {
 	Result bool
 	// Named is set for the epochs that the output names. Its values are their total, or 0.
 	Named bool
+
+	trained bool // see opening
 }
 
 func (p *Pair) complete() bool { return p.Before.Len > 0 && p.After.Len > 0 }
@@ -97,7 +99,7 @@ func (p *Pair) complete() bool { return p.Before.Len > 0 && p.After.Len > 0 }
 // startup returns 1 if the attempt's first value was logged before its training went on, such as an
 // evaluation of the loaded model at step 0, and otherwise 0.
 func (p *Pair) startup() int64 {
-	if p.Before.Len < 2 || p.After.Len < 2 || p.RowsAfter != "" {
+	if p.Before.Len < 2 || p.After.Len < 2 || p.RowsAfter != "" || p.trained {
 		return 0
 	}
 	first, second := p.After.At(0), p.After.At(1)

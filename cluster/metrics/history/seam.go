@@ -43,8 +43,8 @@ type joint struct {
 func (j *joint) hasNew() bool { return j.After.Len > j.Skip }
 
 // Join returns the seam of each series, for an attempt that continues the history.
-func Join(pairs []Pair, start Start) []Seam {
-	pairs, startup := withoutStartup(pairs, start)
+func Join(all []Pair, start Start) []Seam {
+	pairs, startup := withoutStartup(all, start)
 	joints := map[*Pair]*joint{}
 	for _, log := range byLog(pairs) {
 		for _, j := range newJoints(log, start) {
@@ -63,6 +63,10 @@ func Join(pairs []Pair, start Start) []Seam {
 	seams := make([]Seam, len(pairs))
 	for i := range pairs {
 		seams[i] = joints[&pairs[i]].Seam
+		if before := pairs[i].Before; pairs[i].trained { // saved values may share that position
+			upTo := before.count(func(p Point) bool { return p.Step > startup[i].At.Step })
+			seams[i].Keep = max(seams[i].Keep, min(upTo, saved.count(all[i].Before)-startup[i].Keep))
+		}
 		seams[i].Keep += startup[i].Keep
 		seams[i].Skip += startup[i].Skip
 		seams[i].Placed, seams[i].At = startup[i].Placed, startup[i].At
@@ -134,52 +138,6 @@ func (j *joint) beforeEpoch() int64 {
 	return j.Before.count(func(p Point) bool { return p.Epoch >= j.next.Epoch })
 }
 
-// extent is how much of the history the loaded save covers.
-type extent struct {
-	// until is the time of its last value. If exact is set, no later one belongs to it.
-	until float64
-	exact bool
-	// skipped is the result of Pair.skippedEpochs.
-	skipped float64
-}
-
-// count returns the number of a curve's points that the save covers.
-func (e extent) count(c Curve) int64 {
-	if e.exact {
-		return c.count(func(p Point) bool { return p.Wall > e.until })
-	}
-	return c.upTo(e.until)
-}
-
-// savedUntil returns the extent of the save. A value that was logged after the save but before the
-// next step measures the saved weights, and the next attempt does not log it again.
-func (s Start) savedUntil(joints map[*Pair]*joint) extent {
-	e := extent{until: s.Saved}
-	latest, abandoned := math.Inf(-1), math.Inf(1)
-	for _, j := range joints {
-		e.skipped = max(e.skipped, j.skippedEpochs())
-		if !j.complete() || !j.hasNew() || j.restarts || j.done {
-			continue
-		}
-		if j.Keep > 0 {
-			latest = max(latest, j.Before.At(j.Keep-1).Wall)
-		}
-		if j.Keep < j.Before.Len {
-			abandoned = min(abandoned, j.Before.At(j.Keep).Wall)
-		}
-	}
-	if rest, found := restAt(s.Rests, s.Saved); found && rest.Until > 0 {
-		e.until, e.exact = rest.Until, true
-		return e
-	}
-	// The series that continue show which save was loaded, which need not be the newest.
-	isInconsistent := !(latest <= e.until && e.until <= abandoned)
-	if isInconsistent && !math.IsInf(latest, 0) && !math.IsNaN(latest) {
-		e.until = latest
-	}
-	return e
-}
-
 // joinLog determines the seams of one log. Each series follows the densest result that shares its
 // counter, since that shows best where the attempt began.
 func joinLog(log []*joint, saved extent) {
@@ -188,7 +146,8 @@ func joinLog(log []*joint, saved extent) {
 	goesOn := slices.ContainsFunc(log, continues)
 	stepsGoOn := slices.ContainsFunc(log, func(j *joint) bool { return continues(j) && !j.Named })
 	for _, j := range log {
-		if goesOn && j.isRepeatedOnce(saved) {
+		isUntrained := log[0].After.Len == 0 && log[0].Before.Len > j.Before.Len
+		if (goesOn || isUntrained) && j.isRepeatedOnce(saved, log[0]) {
 			j.Skip, j.restarts = 1, false
 			j.Keep, j.done = saved.count(j.Before), true
 		}
@@ -224,9 +183,14 @@ func (j *joint) weight() int64 {
 
 // isRepeatedOnce reports whether the attempt has logged a value again that every start logs, such
 // as the number of parameters at step 0.
-func (j *joint) isRepeatedOnce(saved extent) bool {
-	isSingle := j.Before.Len == 1 || j.After.Len == 1
-	return j.restarts && isSingle && j.Skip == 0 && j.next.Step <= 0 && !j.epochsContinue(j.next) && saved.count(j.Before) > 0
+func (j *joint) isRepeatedOnce(saved extent, lead *joint) bool {
+	if !j.restarts || j.Skip > 0 || j.next.Step > 0 || j.epochsContinue(j.next) || saved.count(j.Before) == 0 {
+		return false
+	}
+	if isSingle := j.Before.Len == 1 || j.After.Len == 1; isSingle {
+		return true
+	}
+	return j.Result && lead.hasNew() && !lead.restarts && j.After.At(1).Step >= lead.next.Step
 }
 
 // follows reports whether the steps of a series count the same thing as those of lead. goesOn is set
@@ -350,7 +314,7 @@ func (j *joint) stride(kept Curve) float64 {
 func firstStride(log []*joint) float64 {
 	stride := 1.0
 	for _, j := range log {
-		if j.Result && j.restarts && j.Before.Len == 1 && log[0].Before.Len == 1 {
+		if j.Result && (j.restarts || !j.hasNew()) && j.Before.Len == 1 && log[0].Before.Len == 1 {
 			stride = max(stride, j.Before.last().Step)
 		}
 	}

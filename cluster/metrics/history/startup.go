@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -18,6 +19,10 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 		opening := openingOf(log, start)
 		for _, p := range log {
 			*seamOf[p] = p.settleUnplaced(opening)
+			if p.mentionsSavedEpoch(start) {
+				p.After = p.After.From(1)
+				seamOf[p].Skip++
+			}
 		}
 		if opening.trained {
 			continue
@@ -28,6 +33,22 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 		}
 	}
 	return pairs, seams
+}
+
+// mentionsSavedEpoch reports whether the attempt went on from its first epoch too soon to have
+// trained it.
+func (p *Pair) mentionsSavedEpoch(start Start) bool {
+	if !p.Named || p.Before.Len == 0 || p.After.Len < 2 {
+		return false
+	}
+	first, second := p.After.At(0), p.After.At(1)
+	took := max(resolution, second.Wall-first.Wall)
+	usual := cmp.Or(start.shortestInterval(p.Before).Wall, start.Saved-p.Before.last().Wall)
+	if p.Before.Len > 1 { // every start may print such a line
+		usual = min(usual, p.Before.At(1).Wall-p.Before.At(0).Wall)
+	}
+	mayStartOver := first.Step <= p.Before.At(0).Step && took > resolution // on a faster machine
+	return usual > skipSpeedup*took && first.Step < second.Step && !mayStartOver
 }
 
 // maxWitnesses is the number of a log's densest results that may show whether it has trained.
@@ -101,6 +122,6 @@ func (p *Pair) startsAfter(score *Pair, step float64, start Start) bool {
 	countsEpochs := math.Abs(next.Step-next.Epoch) <= 1
 	countsBatches := (beginsEarlier && isSame) || (isDenser && !countsEpochs)
 	cameFirst := next.Wall < first.Wall
-	isSaved := score.Before.upTo(start.Saved) > score.Before.beforeStep(step)
+	isSaved := start.extent().count(score.Before) > score.Before.beforeStep(step)
 	return countsBatches && !cameFirst && isSaved && saved >= kept
 }

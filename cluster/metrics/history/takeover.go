@@ -15,7 +15,7 @@ type Start struct {
 	Known Continuation
 	// Superseded is set if another attempt follows, so that this one has no final test.
 	Superseded bool
-	// Began holds the start times of the earlier attempts and of this one.
+	// Began holds the start times of the earlier attempts and of this one, in order.
 	Began []float64
 	// Rests are those of the earlier attempts.
 	Rests []Rest
@@ -71,7 +71,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 	switch {
 	case !logged:
 		return Undecided
-	case !start.Offered, far > 0 && far >= near, near == 0 && countsAgain:
+	case !start.Offered, far > near, near == 0 && countsAgain:
 		return StartedOver
 	}
 	return Continued
@@ -101,7 +101,7 @@ func mentions(epochs Curve) int64 {
 func (p *Pair) begins() bool {
 	first := p.After.At(0)
 	isPlaced := p.RowsAfter == "" || p.RowsBefore != ""
-	return isPlaced && (p.After.last().Step > first.Step || p.Result && first.Step == p.Before.At(0).Step)
+	return isPlaced && !p.trained && (p.After.last().Step > first.Step || p.Result && first.Step == p.Before.At(0).Step)
 }
 
 // replays reports whether the attempt has gone through the history much faster than training did.

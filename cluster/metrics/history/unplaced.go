@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"math"
+	"slices"
 )
 
 // This file handles the values that an attempt prints before its first position. They either measure
@@ -29,19 +30,20 @@ type opening struct {
 	at Point
 	// trained is set if the attempt has trained before its last unplaced value.
 	trained bool
-	// hadPositions and hasPositions say whether the history and the attempt have printed any.
-	hadPositions, hasPositions bool
+	// hadPositions is set if the history has printed any.
+	hadPositions bool
 }
 
 func openingOf(log []*Pair, start Start) opening {
 	marks := positionsOf(log)
 	before, after := marks.placed()
-	o := opening{hadPositions: before.Len > 0, hasPositions: after.Len > 0}
+	o := opening{hadPositions: before.Len > 0}
 	if !o.hadPositions {
 		return o
 	}
-	if !o.hasPositions {
+	if after.Len == 0 {
 		o.at = before.At(max(0, before.upTo(start.Saved)-1))
+		o.trained = slices.ContainsFunc(log, func(p *Pair) bool { return p.RowsAfter != "" && p.After.Len > maxStartup && p.Before.Len > 0 })
 		return o
 	}
 	next := after.At(0)
@@ -127,14 +129,14 @@ func (p *Pair) settleUnplaced(o opening) Seam {
 	isFirstOfSeries := p.Before.Len == 0 && o.trained
 	isBetweenPositions := p.UnplacedBefore > 0 || p.UnplacedAfter > 0 || (before.Len > 0 && seam.Skip > 0)
 	countsRows := !o.hadPositions && max(seam.Keep, seam.Skip) > maxStartup
-	if countsRows || (!isBetweenPositions && !isFirstOfSeries) {
+	if countsRows || (!isBetweenPositions && !isFirstOfSeries && !p.Named) {
 		return Seam{}
 	}
+	p.trained = o.trained
 	p.Before = before
 	p.RowsBefore, p.RowsAfter = "", ""
 	p.UnplacedBefore, p.UnplacedAfter = 0, 0
-	isTraining := !o.hasPositions && seam.Skip > maxStartup
-	if seam.Skip > 0 && (o.trained || isTraining) {
+	if o.trained {
 		p.After = p.After.withPosition(seam.Skip, o.at)
 		return Seam{Keep: seam.Keep, Placed: seam.Skip, At: o.at}
 	}

@@ -43,6 +43,9 @@ type printedReader struct {
 	partial  bool            // the latest batch of an evaluation was not its last
 	ownLine  []byte          // the latest line with a position; a label that it has is a logger's
 
+	mayResume bool
+	announced int // the number of lines that said where it resumes
+
 	onEpoch func(formats.Point)
 	marked  float64 // the latest epoch that onEpoch has received
 
@@ -56,14 +59,23 @@ func newPrintedReader() *printedReader {
 	return &printedReader{norm: formats.Normalizer{Printed: true}, epoch: math.NaN(), step: math.NaN(), marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
 }
 
-// NewReader returns a reader for an output. fromZero says that it counts epochs from 0, which only
-// the first attempt of a run shows. onEpoch, if not nil, receives each new epoch as a step, with
-// the number of epochs as its value.
-func NewReader(rules []*Rule, fromZero bool, onEpoch func(formats.Point)) formats.Reader {
+// Options configure a reader.
+type Options struct {
+	Rules []*Rule
+	// FromZero says that the output counts epochs from 0, which only a run's first attempt shows.
+	FromZero bool
+	// MayResume is set for the later attempts.
+	MayResume bool
+	// OnEpoch, if not nil, receives each new epoch as a step, with the number of epochs as its value.
+	OnEpoch func(formats.Point)
+}
+
+// NewReader returns a reader for an output.
+func NewReader(o Options) formats.Reader {
 	r := newPrintedReader()
-	r.fromZero, r.onEpoch = fromZero, onEpoch
-	if len(rules) > 0 {
-		return newRuledReader(rules, r)
+	r.fromZero, r.mayResume, r.onEpoch = o.FromZero, o.MayResume, o.OnEpoch
+	if len(o.Rules) > 0 {
+		return newRuledReader(o.Rules, r)
 	}
 	return r
 }
@@ -157,7 +169,7 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	}
 	at, own := r.end, false
 	batch, evaluates := r.stepOfEvaluation(text, &l)
-	if !evaluates {
+	if !evaluates && !r.announces(text, &l) {
 		at, own = r.place(text, &l)
 	}
 	if own {
@@ -262,7 +274,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 	evaluates := func(v printedValue) bool {
 		return formats.SplitIn(formats.Qualified(l.tag, "/", v.name)) != "" && v.result
 	}
-	if !r.placed { // settings are printed first
+	if !r.placed && r.announced == 0 { // settings are printed first
 		if !l.has(evaluates) {
 			return nil
 		}

@@ -189,6 +189,9 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	r.Rewound = h.Rewound
 	r.Curves = map[string]string{}
 	for _, s := range got.Series {
+		if s.Key == "test_acc" { // the step of a final test means nothing
+			s.Steps = nil
+		}
 		if r.Curves[s.Key] = fmt.Sprint(s.Steps); withValues && s.Key != "epoch" {
 			r.Curves[s.Key] += fmt.Sprint(s.Values)
 		}
@@ -306,5 +309,24 @@ func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
 	p.EpochLast, p.SavesFirst, p.DiesEvaluating = "alone", true, 3
 	if got := m.report(m.train(p, []int{1000}), false); got.Gap != "val_acc has a gap at step 2" {
 		t.Errorf("an interrupted evaluation: %+v", got)
+	}
+}
+
+// Before it exits, timm lists the epochs of its own process, under names that make a likelier goal.
+func TestASummaryOfTheLastAttemptIsNotTheResult(t *testing.T) {
+	entry := func(epoch int, score float64) string {
+		return fmt.Sprintf("{\n \"epoch\": %d,\n \"validation\": {\n  \"top1\": %.2f\n }\n},\n", epoch, score)
+	}
+	for kill, list := range map[int]string{17: entry(5, 0.7) + entry(6, 0.6), 21: entry(6, 0.6)} {
+		m, p := newMachine(t), peaksEarly(true)
+		p.Ends = list
+		e := m.train(p, []int{kill})
+		if summary := e.Results.Find("validation/top1"); summary == nil || summary.Pattern != fsm.Partial {
+			t.Errorf("killed after %d lines: %+v", kill, e.Results.Metrics)
+		}
+		caveats := message.All(m.View().Attempt(e.Token).Caveats).String()
+		if goal := fsm.GuessRanking(e.Results).Metric; goal != "val_acc" || !strings.Contains(caveats, "only attempt 2") {
+			t.Errorf("the goal is %s, with the caveats: %s", goal, caveats)
+		}
 	}
 }

@@ -36,6 +36,8 @@ type program struct {
 	Rechecks string
 	// EpochLast is set if it prints an epoch only when that is over: alone, or with its loss.
 	EpochLast string
+	// Announces is what it prints after a load, Saving at each save, and Ends after the training.
+	Announces, Saving, Ends string
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
 	Rewinds int
 	// Flushes is the number of epochs whose values reach the file in the first attempt. It is 0 for
@@ -87,6 +89,13 @@ func newProgram(r *rand.Rand) program {
 	if p.Format == "printed" && p.Counter == "rows" {
 		p.EpochLast = oneOf(r, "", "alone", "loss")
 	}
+	p.Announces = oneOf(r, "loaded last.pt", "=> loaded checkpoint 'last.pt' (epoch SAVED)", "Resuming from epoch NEXT",
+		"Checkpoint of epoch SAVED restored, best acc BEST", "start_epoch: NEXT", "Resumed: epoch SAVED, acc SCORE", "Last epoch SAVED")
+	if p.Format != "printed" && chance(4) {
+		p.Announces = "Picking up after epoch SAVED" // a wording that the reader does not know
+	}
+	p.Saving = oneOf(r, "", "", "Saving checkpoint at epoch SAVED")
+	p.Ends = oneOf(r, "", "test_acc: 0.6600", "Best epoch 3")
 	return p
 }
 
@@ -145,6 +154,16 @@ func (p *process) print(text string) {
 	}
 	p.add(runs.Output, []byte(text+"\n"))
 	p.add(runs.OutputTimes, outlog.Mark{End: int64(len(p.files[runs.Output].data)), At: p.now}.Encode())
+}
+
+// say prints a line with placeholders, unless it is empty.
+func (p *process) say(text string) {
+	if text != "" {
+		p.print(strings.NewReplacer(
+			"SAVED", fmt.Sprint(p.state.Done+p.Base-1), "NEXT", fmt.Sprint(p.state.Done+p.Base),
+			"SCORE", fmt.Sprint(p.state.Score), "BEST", fmt.Sprint(p.state.Best),
+		).Replace(text))
+	}
 }
 
 // record logs one value. done is the number of complete epochs, and batch counts from 1.
@@ -254,6 +273,7 @@ func (p *process) save(name string) {
 
 func (p *process) saveState() {
 	if p.state.Done%p.SaveEvery == 0 {
+		p.say(p.Saving)
 		p.save("last.pt")
 		if p.Numbered {
 			p.save(fmt.Sprintf("epoch_%d.pt", p.state.Done))
@@ -275,7 +295,7 @@ func (p *process) start() {
 		_ = json.Unmarshal(f.data, &p.state)
 		p.state.Done -= p.Rewinds
 		p.loadedAt = f.modified
-		p.print("loaded last.pt")
+		p.say(p.Announces)
 	}
 	if p.Files == "rewrite" {
 		if len(p.state.Log) < len(p.files[p.log].data) { // the node sees that
@@ -366,5 +386,6 @@ func (p *process) run() bool {
 			p.saveState()
 		}
 	}
+	p.say(p.Ends)
 	return true
 }

@@ -136,6 +136,8 @@ const constantValues = 3
 
 func patternOf(s *api.MetricSeries, all []api.MetricSeries) fsm.Pattern {
 	switch {
+	case s.Partial:
+		return fsm.Partial
 	case s.BestSoFar:
 		return fsm.BestSoFar
 	// Several processes may each print one final evaluation at the same step.

@@ -1,0 +1,44 @@
+package metrics
+
+import (
+	"math"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// markPartial sets Partial for the series that repeat only the last attempt's part of another, as
+// the summary does that a process prints before it exits.
+func markPartial(all []Series, attempt int) {
+	var whole, own []*Series
+	for i := range all {
+		switch s := &all[i]; {
+		case len(s.spans) == 0 || s.spans[len(s.spans)-1].Attempt != attempt || !isEvaluation(s.Key):
+		case len(s.spans) == 1:
+			own = append(own, s)
+		default:
+			whole = append(whole, s)
+		}
+	}
+	for _, s := range own {
+		s.Partial = slices.ContainsFunc(whole, s.repeatsEndOf)
+	}
+}
+
+// repeatsEndOf reports whether s has the best value that another series had in its last attempt.
+func (s *Series) repeatsEndOf(whole *Series) bool {
+	const rounding = 1e-4
+	end := whole.spans[len(whole.spans)-1]
+	goal := fsm.GuessGoal(s.Key)
+	isFinalTest := s.All.N == 1 && (end.N > 1 || fsm.SplitOf(s.Key, nil) == fsm.SplitTest)
+	if goal == "" || goal != fsm.GuessGoal(whole.Key) || isFinalTest {
+		return false
+	}
+	best := s.All.Max
+	if goal == fsm.Min {
+		best = s.All.Min
+	}
+	return slices.ContainsFunc(whole.extremes, func(x extreme) bool {
+		return x.Attempt == end.Attempt && math.Abs(x.Value-best) <= rounding*math.Abs(best)
+	})
+}
