@@ -145,8 +145,9 @@ func (r *Run) join(superseded bool) (junction, error) {
 	start := r.fullStart(superseded)
 	j.continuation = history.Decide(j.pairs, start)
 	mayContinue := j.continuation == history.Undecided && start.Offered
+	hasResults := slices.ContainsFunc(j.pairs, func(p history.Pair) bool { return p.Result && p.After.Len > 0 })
 	// The next attempt may append to the abandoned rows, and needs them to renumber its own.
-	passesOn := superseded && !start.Offered && !slices.ContainsFunc(j.pairs, func(p history.Pair) bool { return p.Result && p.After.Len > 0 })
+	passesOn := superseded && !start.Offered && !hasResults
 	if j.continuation == history.Continued || mayContinue || passesOn {
 		j.seams = history.Join(j.pairs, start)
 		j.cutShort = r.past.CutShort

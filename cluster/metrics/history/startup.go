@@ -47,7 +47,9 @@ func (p *Pair) mentionsSavedEpoch(start Start) bool {
 	if p.Before.Len > 1 { // every start may print such a line
 		usual = min(usual, p.Before.At(1).Wall-p.Before.At(0).Wall)
 	}
-	mayStartOver := first.Step <= p.Before.At(0).Step && took > resolution // on a faster machine
+	mayBeFaster := took > resolution
+	loadedNone := !start.Offered || start.Known == StartedOver
+	mayStartOver := first.Step <= p.Before.At(0).Step && (mayBeFaster || loadedNone)
 	return usual > skipSpeedup*took && first.Step < second.Step && !mayStartOver
 }
 

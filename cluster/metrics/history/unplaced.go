@@ -24,6 +24,12 @@ func (p *Pair) placed() (before, after Curve) {
 	return before, after
 }
 
+// opensWithBatches reports whether the attempt has too many unplaced values for evaluations.
+func (p *Pair) opensWithBatches() bool {
+	_, after := p.placed()
+	return p.Before.Len > 0 && p.After.Len-after.Len > maxStartup
+}
+
 // opening describes the start of a log in an attempt.
 type opening struct {
 	// at is the last position that an undisturbed run would have printed by then.
@@ -41,9 +47,10 @@ func openingOf(log []*Pair, start Start) opening {
 	if !o.hadPositions {
 		return o
 	}
+	hasBatches := slices.ContainsFunc(log, (*Pair).opensWithBatches)
 	if after.Len == 0 {
 		o.at = before.At(max(0, before.upTo(start.Saved)-1))
-		o.trained = slices.ContainsFunc(log, func(p *Pair) bool { return p.RowsAfter != "" && p.After.Len > maxStartup && p.Before.Len > 0 })
+		o.trained = hasBatches
 		return o
 	}
 	next := after.At(0)
@@ -63,7 +70,11 @@ func openingOf(log []*Pair, start Start) opening {
 	}
 	savedAt := o.at.Step + old.Step*max(0, start.Saved-o.at.Wall)/old.Wall
 	measuredAt := next.Step - own.Step*(next.Wall-lastValue)/own.Wall
-	o.trained = lastValue <= next.Wall && measuredAt-savedAt > own.Step/2
+	margin := own.Step / 2
+	if hasBatches { // the save may lie within that epoch
+		margin = own.Step / 10
+	}
+	o.trained = lastValue <= next.Wall && measuredAt-savedAt > margin
 	if !marks.Named {
 		return o
 	}
