@@ -1,6 +1,7 @@
 package printed
 
 import (
+	"bytes"
 	"regexp"
 	"strings"
 	"sync"
@@ -30,6 +31,11 @@ func (r *printedReader) announces(text []byte, l *printedLine) bool {
 		return false
 	}
 	text = text[:min(len(text), maxSign)]
+	lower := bytes.ToLower(text)
+	namesStep := bytes.Contains(lower, []byte("step")) || bytes.Contains(lower, []byte("iter"))
+	if !namesStep && !containsEpoch(text) { // the patterns are slow
+		return false
+	}
 	mayBeBatch := l.has(printedValue.isLoss) && !completedLoad().Match(text) // "load: 0.1 step 5 loss 2"
 	if mayBeBatch || !announcement().Match(text) {
 		return false
