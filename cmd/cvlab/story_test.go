@@ -371,20 +371,28 @@ func TestEnvironment(t *testing.T) {
 	dir := filepath.Join(l.dir, "d")
 	cmd, cancel := u.command("up", "--data", dir, "--http", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--gossip", "127.0.0.1:0")
 	defer cancel()
-	var said bytes.Buffer
-	cmd.Stdout = &said
+	output, err := os.Create(filepath.Join(l.dir, "output"))
+	l.must(err)
+	defer output.Close()
+	said := func() string {
+		text, err := os.ReadFile(output.Name())
+		l.must(err)
+		return string(text)
+	}
+	cmd.Stdout = output
 	l.must(cmd.Start())
 	l.eventually(30*time.Second, "the node to be led", func() bool {
 		out, _, code := newPerson(t).cvlab("cluster", "--data", dir)
 		return code == 0 && strings.Contains(out, "leader   lab-pc-7")
 	})
+	l.eventually(30*time.Second, "the greeting", func() bool { return strings.Contains(said(), "cvlab run") })
 	l.must(cmd.Process.Signal(syscall.SIGTERM))
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("a node told to end ends with %v", err)
 	}
 	for _, w := range []string{"cluster  lab-pc-7", "node     lab-pc-7", "cvlab join 127.0.0.1:", "CVLAB_JOIN_TOKEN=", "/login?code=", "cvlab run"} {
-		if !strings.Contains(said.String(), w) {
-			t.Errorf("up does not say %q:\n%s", w, said.String())
+		if !strings.Contains(said(), w) {
+			t.Errorf("up does not say %q:\n%s", w, said())
 		}
 	}
 }
