@@ -86,3 +86,13 @@ func mayBeModel(name string) bool {
 	isTextModel := saves.IsText(name) && strings.Contains(path.Base(name), "model")
 	return isTextModel || slices.Contains(otherFormats, path.Ext(name)) || saves.MayHoldProgress(ShortName(name))
 }
+
+// hasModelFormat is the test in hidden directories, where names such as "state" are common.
+func hasModelFormat(name string) bool {
+	ext := path.Ext(name)
+	if slices.Contains([]string{".joblib", ".pickle", ".pkl"}, ext) { // tokens are pickled too
+		return saves.IsCheckpoint(ShortName(name))
+	}
+	_, isModel := saves.Model(name)
+	return isModel || slices.Contains(otherFormats, ext)
+}

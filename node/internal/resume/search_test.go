@@ -23,7 +23,7 @@ func TestSearch(t *testing.T) {
 		"home/내 실험/7/yolo.weights": Mentioned,
 		"scratch/exp/params.npz":   Mentioned,
 		"home/.cache/model.pt":     Mentioned,
-		"home/.agent/q.pkl":        Mentioned,
+		"home/.agent/best.pkl":     Mentioned,
 		"tmp/7.pkl":                Mentioned,
 		"library/best.h5":          Mentioned,
 		"library/last.h5":          Mentioned,
@@ -35,6 +35,7 @@ func TestSearch(t *testing.T) {
 		"train.sh":        "\ufeff# OUT=" + dir + "/comment\r\nOUT=\"$HOME/내 실험/$SEED\"\r\ncp p ${SCRATCH}/exp ~/.cache ~/.netrc " + dir + "/node $T/$SEED.pkl >$HOME/log_$SEED\r\n",
 	}
 	for name := range strings.FieldsSeq(`python/notes.txt python/a.log declared/old.pt declared/1.png comment/last.pt
+		home/.cache/app/last-notes home/.app/state.json home/.app/token.pickle
 		home/.netrc home/.cache/token tmp/ticket home/thesis.tex node/runs/last.pt node/data/images-ubyte`) {
 		files[name] = "x"
 	}

@@ -36,6 +36,12 @@ type place struct {
 	isOutput bool
 }
 
+// mayBePrivate reports whether a place may hold the state and credentials of other applications.
+func (p place) mayBePrivate() bool {
+	isDeclared := p.evidence == Nearby && p.isOutput
+	return !isDeclared && strings.Contains(p.path, "/.")
+}
+
 // search visits the files of a place. Directories that changed during the run come first, so that a
 // dataset beside them does not exhaust the limit.
 func (w walker) search(top place) {
@@ -47,9 +53,8 @@ func (w walker) search(top place) {
 	if isGuess && w.isUnrelated(top.path) {
 		return
 	}
-	mayHaveSecrets := isGuess && strings.Contains(top.path, "/.")
-	w.visit(place{top.path, top.evidence, !mayHaveSecrets})
-	if mayHaveSecrets || subpath.Within(w.Env["HOME"], top.path) {
+	w.visit(place{top.path, top.evidence, true})
+	if top.mayBePrivate() || subpath.Within(w.Env["HOME"], top.path) {
 		top.isOutput = false
 	}
 	left := maxSearched
@@ -116,7 +121,9 @@ func (w walker) owns(entry fs.DirEntry) bool {
 
 func (w walker) visit(file place) {
 	matches := mayBeModel
-	if file.isOutput {
+	if file.mayBePrivate() {
+		matches = hasModelFormat
+	} else if file.isOutput {
 		matches = mayBeOutput
 	}
 	if !matches(file.path) || !utf8.ValidString(file.path) {
