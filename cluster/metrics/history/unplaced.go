@@ -132,7 +132,7 @@ func (s Start) shortestInterval(c Curve) (shortest Point) {
 	return shortest
 }
 
-// settleUnplaced gives the attempt's unplaced values a position if they are new, and otherwise
+// settleUnplaced assigns a position to the attempt's unplaced values if they are new, and otherwise
 // removes them. It also removes those of the history.
 func (p *Pair) settleUnplaced(o opening) Seam {
 	before, after := p.placed()
