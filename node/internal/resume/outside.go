@@ -1,11 +1,14 @@
 package resume
 
 import (
+	"archive/zip"
 	"cmp"
+	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/saves"
@@ -166,12 +169,12 @@ func (c *Checkpoints) ownOutside(r Risk) []File {
 		}
 	}
 	for _, f := range r.Found {
-		// A file with the name of an observed save, but other content, is another run's.
-		mayBeOwn := !isSavedName[saves.Pattern(path.Base(f.Path))]
 		if f.digest = c.digestOf(f); f.digest != "" { // the program has copied a save there
 			f.Evidence = Observed
 		}
-		if f.digest != "" || mayBeOwn {
+		// The hooks have seen this run's calls of torch.save, but not an export with the same name.
+		isAnotherRuns := f.digest == "" && isSavedName[saves.Pattern(path.Base(f.Path))] && isTorchSave(f)
+		if !isAnotherRuns {
 			files = append(files, f)
 		}
 	}
@@ -182,6 +185,23 @@ func (c *Checkpoints) ownOutside(r Risk) []File {
 	files = slices.CompactFunc(files, func(a, b File) bool { return a.Path == b.Path })
 	slices.SortStableFunc(files, func(a, b File) int { return b.Modified().Compare(a.Modified()) })
 	return files
+}
+
+// isTorchSave reports whether torch.save has written a file. TorchScript adds its code and constants.
+func isTorchSave(f File) bool {
+	file, err := os.OpenFile(f.Real, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	archive, err := zip.NewReader(file, f.Size())
+	if err != nil {
+		return false
+	}
+	has := func(name string) bool {
+		return slices.ContainsFunc(archive.File, func(x *zip.File) bool { return path.Base(x.Name) == name })
+	}
+	return has("data.pkl") && !has("constants.pkl")
 }
 
 // ShortName returns the last two elements of an outside file's path. The others, such as /data, must

@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"archive/zip"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -95,5 +96,33 @@ func TestAtRiskAccountsForEveryFile(t *testing.T) {
 	}
 	if again := found.AtRisk(facts, risk); len(again.Needed)+len(again.Extra) > 0 || len(again.Left) != len(c.Left) {
 		t.Errorf("the next attempt copies %v and %v", again.Needed, again.Extra)
+	}
+}
+
+func zipOf(t *testing.T, names ...string) string {
+	var content strings.Builder
+	w := zip.NewWriter(&content)
+	for _, name := range names {
+		_, err := w.Create(name)
+		fixture.Must(t, err)
+	}
+	fixture.Must(t, w.Close())
+	return content.String()
+}
+
+func TestAnExportWithTheNameOfASaveIsCopied(t *testing.T) {
+	own, dir := t.TempDir(), t.TempDir()
+	fixture.WriteFiles(t, own, map[string]string{"model.pt": "x"})
+	fixture.WriteFiles(t, dir, map[string]string{
+		"export/model.pt": zipOf(t, "model/data.pkl", "model/constants.pkl"),
+		"other/model.pt":  zipOf(t, "model/data.pkl"),
+	})
+	facts := &Facts{}
+	facts.add(Fact{Kind: kindSaved, Digest: fmt.Sprintf("%x", sha256.Sum256([]byte("x"))), Size: 1})
+	risk := Risk{Period: Period{To: time.Now().Add(time.Hour)}}
+	Search{Period: risk.Period, Declared: []string{dir}}.Each(func(f File) { risk.Found = append(risk.Found, f) }, func() bool { return false })
+	c := Find(facts, own, []File{{Path: own + "/model.pt", Real: own + "/model.pt"}}).AtRisk(facts, risk)
+	if all := slices.Concat(c.Needed, c.Extra); len(all) != 1 || all[0].Path != dir+"/export/model.pt" {
+		t.Errorf("copies %v", all)
 	}
 }

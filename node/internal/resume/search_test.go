@@ -42,6 +42,7 @@ func TestSearch(t *testing.T) {
 	for name := range want {
 		files[name] = "x"
 	}
+	files["declared/b/last.ckpt"] = zipOf(t, "last/data.pkl")
 	fixture.WriteFiles(t, dir, files)
 	fixture.Must(t, os.Chtimes(dir+"/declared/old.pt", time.Time{}, time.Unix(1, 0)))
 	fixture.Must(t, os.Symlink(dir+"/linked", dir+"/node/outputs"))
