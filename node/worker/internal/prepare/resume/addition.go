@@ -37,7 +37,9 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 	if err != nil {
 		return err
 	}
-	res.inherited.output = h.outputEnds(ctx, res.inherited.from)
+	if v.Version() >= fsm.Version19 { // for backUp
+		res.inherited.output = h.outputEnds(ctx, res.inherited.from)
+	}
 	facts := &res.inherited.facts
 	return job.Account.Try(func() error {
 		found := resume.Find(facts, o.Place.Visible, restoredFiles(o, res.inputs))

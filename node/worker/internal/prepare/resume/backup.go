@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -24,9 +23,6 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )
 
-// worthSaving is the run time after which a program may be expected to have saved somewhere.
-const worthSaving = 5 * time.Minute
-
 // backUp copies the checkpoints outside the run directory that an attempt with the addition x may
 // overwrite. A failed copy prevents the start only if the attempt is likely to start over.
 func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Addition, found *resume.Checkpoints, res *start) error {
@@ -37,15 +33,7 @@ func (h *Hook) backUp(ctx context.Context, o hook.Request, v fsm.View, x *fsm.Ad
 	if risk.From.IsZero() { // no attempt has started
 		return nil
 	}
-	s := h.searchOf(o, risk.Period, res)
-	if found.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {
-		s.Mentioned = append(s.Mentioned, "~/") // where libraries save by default
-		res.notes = append(res.notes, message.New("resume.saves_unknown"))
-	}
-	var err error
-	if risk.Found, err = search(ctx, o.Job.Account, s); err != nil {
-		res.notes = append(res.notes, message.New("resume.search_unfinished", "error", err))
-	}
+	risk.Found = h.findOutside(ctx, o, risk, found, res)
 	expectsResume := risk.Resumes || via(x) != "" || res.Resumed != nil
 	return h.copyAll(ctx, o, found.AtRisk(&res.inherited.facts, risk), expectsResume, res)
 }

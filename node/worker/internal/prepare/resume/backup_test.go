@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 func TestMain(m *testing.M) {
@@ -100,5 +101,22 @@ func TestAHintNeverTakesAGuessedBackup(t *testing.T) {
 	must(t, err)
 	if left, _ := filepath.Glob(dir + "/*/out/*/*"); !hasState || !slices.Equal(left, []string{filepath.Join(dir, own.Path())}) {
 		t.Errorf("kept %v; a state: %t", left, hasState)
+	}
+}
+
+func TestTheHomeDirectoryIsSearchedAfterLongWorkWithoutASave(t *testing.T) {
+	for worked, want := range map[time.Duration]bool{time.Minute: false, worthSaving: true} {
+		home, dir := t.TempDir(), t.TempDir()
+		save := home + "/results/model.h5"
+		write(t, save, "x")
+		o := secondAttempt(dir)
+		o.Job.Env = []string{"HOME=" + home}
+		res := &start{inputs: &runs.Inputs{}}
+		h := New(&hook.Node{Dirs: &layout.Layout{}}, nil, nil, nil)
+		risk := resume.Risk{Period: resume.Period{To: time.Now().Add(time.Hour)}, Worked: worked}
+		found := h.findOutside(t.Context(), o, risk, &resume.Checkpoints{}, res)
+		if (len(found) == 1 && found[0].Path == save) != want || (len(res.notes) == 1) != want {
+			t.Errorf("after %s: found %v, with the notes %v", worked, found, res.notes)
+		}
 	}
 }

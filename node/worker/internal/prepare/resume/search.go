@@ -13,6 +13,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -20,6 +21,23 @@ import (
 
 // searchTime bounds a search, because code may name a file server that is down and not needed.
 const searchTime = 15 * time.Second
+
+// worthSaving is the run time after which a program may be expected to have saved somewhere.
+const worthSaving = 5 * time.Minute
+
+// findOutside returns the outside files that earlier attempts may have written, and notes any doubt.
+func (h *Hook) findOutside(ctx context.Context, o hook.Request, risk resume.Risk, known *resume.Checkpoints, res *start) []resume.File {
+	s := h.searchOf(o, risk.Period, res)
+	if known.AreUnknown() && res.Resumed == nil && risk.Worked >= worthSaving {
+		s.Mentioned = append(s.Mentioned, "~/") // where libraries save by default
+		res.notes = append(res.notes, message.New("resume.saves_unknown"))
+	}
+	files, err := search(ctx, o.Job.Account, s)
+	if err != nil {
+		res.notes = append(res.notes, message.New("resume.search_unfinished", "error", err))
+	}
+	return files
+}
 
 // searchOf returns where an attempt's predecessors may have written outside the run directory.
 func (h *Hook) searchOf(o hook.Request, period resume.Period, res *start) resume.Search {
