@@ -26,8 +26,8 @@ type History struct {
 	EarlierEpochs float64
 	// Printed is set if the series are from the output because the files lack the earlier attempts.
 	Printed bool
-	// Skipped names the evaluations that no attempt has logged, if there are any.
-	Skipped message.Message
+	// Warnings name the evaluations that no attempt has logged, and the partial series.
+	Warnings []message.Message
 	// Rewound is set if the attempt has replaced several evaluations that precede its save.
 	Rewound bool
 }
@@ -103,14 +103,11 @@ func (r *Run) makeHistory() (History, error) {
 	}
 	slices.SortFunc(h.Attempts, func(a, b int) int { return b - a })
 	h.Attempts = slices.Compact(h.Attempts)
-	markPartial(h.Series, r.attempt.Number)
-	h.Skipped, err = r.skippedNote(h.Series)
-	if i := slices.IndexFunc(h.Series, func(s Series) bool { return s.Partial }); i >= 0 && h.Skipped.IsZero() {
-		h.Skipped = message.New("metrics.partial", "metric", h.Series[i].Key, "attempt", r.attempt.Number)
+	gap, err := r.skippedNote(h.Series)
+	if gap.IsZero() && j.cutShort != "" && !h.Printed {
+		gap = message.New("metrics.cut_short", "metric", j.cutShort)
 	}
-	if h.Skipped.IsZero() && j.cutShort != "" && !h.Printed {
-		h.Skipped = message.New("metrics.cut_short", "metric", j.cutShort)
-	}
+	h.Warnings = slices.DeleteFunc([]message.Message{gap, markPartial(h.Series, r.attempt.Number)}, message.Message.IsZero)
 	return h, err
 }
 

@@ -3,13 +3,15 @@ package metrics
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // markPartial sets Partial for the series that repeat only the last attempt's part of another, as
-// the summary does that a process prints before it exits.
-func markPartial(all []Series, attempt int) {
+// the summary does that a process prints before it exits. It returns a warning if there are any.
+func markPartial(all []Series, attempt int) message.Message {
 	var whole, own []*Series
 	for i := range all {
 		switch s := &all[i]; {
@@ -20,9 +22,16 @@ func markPartial(all []Series, attempt int) {
 			whole = append(whole, s)
 		}
 	}
+	var names []string
 	for _, s := range own {
-		s.Partial = slices.ContainsFunc(whole, s.repeatsEndOf)
+		if s.Partial = slices.ContainsFunc(whole, s.repeatsEndOf); s.Partial {
+			names = append(names, s.Key)
+		}
 	}
+	if len(names) == 0 {
+		return message.Message{}
+	}
+	return message.New("metrics.partial", "metric", message.Clip(strings.Join(names, ", "), 500), "attempt", attempt)
 }
 
 // repeatsEndOf reports whether s has the best value that another series had in its last attempt.

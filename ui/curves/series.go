@@ -25,8 +25,8 @@ func ReadSeries(run *metrics.Run, q MetricsRequest) (Curves, error) {
 		if h.Printed {
 			out.AddNote(message.New("metrics.files_lack_earlier"))
 		}
-		if !h.Skipped.IsZero() {
-			out.AddNote(h.Skipped)
+		for _, warning := range h.Warnings {
+			out.AddNote(warning)
 		}
 	} else {
 		all = run.Series()

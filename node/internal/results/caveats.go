@@ -26,8 +26,8 @@ func (c *Charts) noteMissingValues(ctx context.Context, v fsm.View, a *fsm.Attem
 	x := &o.observation
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !h.Skipped.IsZero() {
-		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: h.Skipped})
+	for _, warning := range h.Warnings {
+		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: warning})
 	}
 	if h.Rewound && a.Takeover != nil && !a.Takeover.Inferred {
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Caveat: message.New("resume.rewound", "experiment", a.Experiment)})
