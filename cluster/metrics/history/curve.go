@@ -141,7 +141,7 @@ func (p *Pair) skippedEpochs() float64 {
 // then either written the history again or trained from the same seed.
 func repeatsStart(pairs []*Pair, start Start) (same bool) {
 	for _, p := range pairs {
-		if !p.Result || !p.complete() {
+		if !p.Result || !p.complete() || p.trained {
 			continue
 		}
 		a, b := p.Before.At(0), p.After.At(0)

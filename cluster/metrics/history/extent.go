@@ -10,7 +10,7 @@ type extent struct {
 	// until is the time of its last value. If exact is set, no later one belongs to it.
 	until float64
 	exact bool
-	// resting is when the next attempt began, if the hooks had seen no step since the save, or 0.
+	// resting is a time until which the program is known not to have trained on, or 0.
 	resting float64
 	// skipped is the result of Pair.skippedEpochs.
 	skipped float64
@@ -21,10 +21,20 @@ func (e extent) count(c Curve) int64 {
 	if e.exact {
 		return c.count(func(p Point) bool { return p.Wall > e.until })
 	}
-	if c.Len == 1 && c.At(0).Wall < e.resting { // upTo needs an interval
+	if c.Len == 1 && c.At(0).Wall <= e.resting { // upTo needs an interval
 		return 1
 	}
 	return c.upTo(e.until)
+}
+
+// withoutNextBatch excludes what is printed right after the step that ends an exact extent. File
+// times lag by a tick of the kernel's clock, so that line can seem to precede the step.
+func (e extent) withoutNextBatch(saved float64) extent {
+	const tick = 0.01
+	if e.exact {
+		e.until = max(e.until-tick, (saved+e.until)/2)
+	}
+	return e
 }
 
 // extent returns what the save covers by times alone.
@@ -59,6 +69,9 @@ func (s Start) savedUntil(joints map[*Pair]*joint) extent {
 	}
 	if e.exact {
 		return e
+	}
+	if goesOnAtOnce := abandoned-e.until < (e.until-latest)/4; goesOnAtOnce && !math.IsInf(latest, 0) {
+		e.resting = max(e.resting, abandoned)
 	}
 	// The series that continue show which save was loaded, which need not be the newest.
 	isInconsistent := !(latest <= e.until && e.until <= abandoned)

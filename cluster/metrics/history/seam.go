@@ -65,7 +65,11 @@ func Join(all []Pair, start Start) []Seam {
 		seams[i] = joints[&pairs[i]].Seam
 		if before := pairs[i].Before; pairs[i].trained { // saved values may share that position
 			upTo := before.count(func(p Point) bool { return p.Step > startup[i].At.Step })
-			seams[i].Keep = max(seams[i].Keep, min(upTo, saved.count(all[i].Before)-startup[i].Keep))
+			covered := saved
+			if hasBatches := startup[i].Placed > 1; hasBatches {
+				covered = saved.withoutNextBatch(start.Saved)
+			}
+			seams[i].Keep = max(seams[i].Keep, min(upTo, covered.count(all[i].Before)-startup[i].Keep))
 		}
 		seams[i].Keep += startup[i].Keep
 		seams[i].Skip += startup[i].Skip
@@ -98,7 +102,8 @@ func newJoints(log []*Pair, start Start) []*joint {
 		}
 		j.Skip = p.startup()
 		j.next = p.After.At(j.Skip)
-		j.restarts = !p.stepsContinue(j.next)
+		wasPlaced := p.trained && j.next.Step >= p.Before.At(0).Step // by settleUnplaced
+		j.restarts = !wasPlaced && !p.stepsContinue(j.next)
 		if !j.restarts {
 			j.Keep = j.beforeNext(0, 0)
 			// Steps may count from the start of each epoch.
@@ -146,12 +151,14 @@ func joinLog(log []*joint, saved extent) {
 	goesOn := slices.ContainsFunc(log, continues)
 	stepsGoOn := slices.ContainsFunc(log, func(j *joint) bool { return continues(j) && !j.Named })
 	for _, j := range log {
-		isUntrained := log[0].After.Len == 0 && log[0].Before.Len > j.Before.Len
-		if (goesOn || isUntrained) && j.isRepeatedOnce(saved, log[0]) {
+		// A shifted lead counts from 0 in each process.
+		isFirstBatch := j == log[0] && j.Result && j.Before.Len > 2 && j.After.Len == 1 && j.Shift > 0 && !stepsGoOn
+		if (goesOn || j.precedesTraining(log)) && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
 			j.Skip, j.restarts = 1, false
 			j.Keep, j.done = saved.count(j.Before), true
 		}
 	}
+	cutRewritten(log)
 	for _, lead := range log {
 		if lead.done || !lead.complete() || !lead.hasNew() {
 			continue
@@ -170,6 +177,28 @@ func joinLog(log []*joint, saved extent) {
 		}
 		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
 			axis[i].Keep = min(axis[i].Keep, axis[i].keptWith(lead, lead.next.Step))
+		}
+	}
+}
+
+// precedesTraining reports whether the attempt has yet to log one of the densest series of a log.
+func (j *joint) precedesTraining(log []*joint) bool {
+	return slices.ContainsFunc(log[:min(len(log), 2)], func(o *joint) bool {
+		n := o.Before.Len
+		isAsDense := n == j.Before.Len && n > 1 && j.RowsAfter == ""
+		return o.After.Len == 0 && n == log[0].Before.Len && (n > j.Before.Len || isAsDense)
+	})
+}
+
+// cutRewritten ends the series that a rewritten table lacks at the row where its lead ends.
+func cutRewritten(log []*joint) {
+	lead := log[0]
+	if !lead.done || lead.RowsBefore == "" || lead.Keep == lead.Before.Len {
+		return
+	}
+	for _, j := range log {
+		if j.After.Len == 0 && j.RowsBefore == lead.RowsBefore {
+			j.Keep = j.Before.beforeStep(lead.Before.At(lead.Keep).Step)
 		}
 	}
 }
@@ -316,6 +345,9 @@ func firstStride(log []*joint) float64 {
 	for _, j := range log {
 		if j.Result && (j.restarts || !j.hasNew()) && j.Before.Len == 1 && log[0].Before.Len == 1 {
 			stride = max(stride, j.Before.last().Step)
+		}
+		if isNew := j.Before.Len == 0 && j.After.Len == 1; isNew && j.Result && j.RowsAfter == "" {
+			stride = max(stride, j.After.At(0).Step)
 		}
 	}
 	return stride

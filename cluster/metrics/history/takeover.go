@@ -57,6 +57,10 @@ func Decide(pairs []Pair, start Start) Continuation {
 			if repeats := same && p.Result; !repeats && !p.begins() {
 				continue
 			}
+			// One row cannot show whether it was trained again or rewritten from the save.
+			if start.Offered && same && p.After.Len == 1 && p.Before.Len > 1 && p.Before.upTo(start.Saved) == 1 {
+				continue
+			}
 			logged = true
 			countsAgain = countsAgain || same || !math.IsNaN(p.After.last().Epoch)
 			repeatsOnlyValue := p.Before.Len == 1 && p.After.Len == 1 && p.Before.At(0).Value == p.After.At(0).Value

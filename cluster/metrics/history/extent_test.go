@@ -1,0 +1,21 @@
+package history
+
+import "testing"
+
+// AugMix prints a batch right after its step, and an epoch after its batches and its save.
+func TestTheBatchAfterASaveIsAbandoned(t *testing.T) {
+	curve := func(points ...Point) Curve {
+		return Curve{int64(len(points)), func(i int64) Point { return points[i] }}
+	}
+	at := func(epoch, wall float64) Point { return Point{Step: epoch, Epoch: epoch, Wall: wall, Value: 1 / wall} }
+	seams := Join([]Pair{
+		{Named: true, Before: curve(at(1, 10), at(2, 20)), After: curve(at(3, 60), at(4, 70))},
+		{
+			Result: true, Before: curve(at(1, 10), at(1, 15), at(2, 20), at(2, 20.497)),
+			UnplacedAfter: 3, After: curve(at(1, 51), at(2, 54), at(3, 57), at(3, 60)),
+		},
+	}, Start{Saved: 19.99, Offered: true, Began: []float64{1, 45}, Rests: []Rest{{Since: 19, Until: 20.5}}})
+	if got := seams[1]; got.Keep != 3 || got.Placed != 3 {
+		t.Errorf("%+v", got)
+	}
+}
