@@ -30,6 +30,8 @@ type past struct {
 	// FromZero is set if the output counts epochs from 0, which only the first attempt shows.
 	FromZero bool                 `json:"from_zero,omitempty"`
 	Former   []formats.FormerName `json:"former,omitempty"`
+	// Forms is as in formats.Findings, and sorted.
+	Forms []string `json:"forms,omitempty"`
 	// CutShort is as in junction.
 	CutShort string `json:"cut_short,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
@@ -148,7 +150,11 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &past{FromZero: r.sources[outputFile] != nil && r.sources[outputFile].FromZero, Former: r.formerNames()}
+	output := cmp.Or(r.sources[outputFile], &source{})
+	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms)}
+	if r.past != nil {
+		p.Forms = union(p.Forms, r.past.Forms)
+	}
 	if r.past != nil && j.continuation != history.StartedOver {
 		p.Attempts, p.Partial = slices.Clone(r.past.Attempts), r.past.Partial
 		p.FromZero = p.FromZero || r.past.FromZero

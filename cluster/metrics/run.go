@@ -64,13 +64,6 @@ func Open(files Files, cache string) (*Run, error) {
 	return r, nil
 }
 
-// maxExtraOutput is the size up to which the output is read although the files have metrics.
-const maxExtraOutput = 16 << 20
-
-// ReadOutput makes Update read the output even if the files have metrics, because its epochs and
-// values show how an attempt joins another. A Run with a past always does.
-func (r *Run) ReadOutput() { r.readsOutput.Store(true) }
-
 // Update reads what is new in the attempt's files, and says whether anything was. complete says that the attempt has ended,
 // so that a last line without an end is a line. A file that is written anew each time is read whole, but for at most a tenth
 // of the time.
@@ -104,7 +97,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 		}
 	}
 	if r.needsOutput() || r.past != nil || r.readsOutput.Load() {
-		news, err := r.look(ctx, outputFile, now, complete)
+		news, err := r.lookAtOutput(ctx, now, complete)
 		changed = changed || news
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			all = append(all, err)
@@ -114,19 +107,6 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 		all = append(all, r.save())
 	}
 	return changed, errors.Join(all...)
-}
-
-// needsOutput reports whether series may come from the output.
-func (r *Run) needsOutput() bool { return !r.measured() || len(r.ruled) > 0 }
-
-// skipsOutput reports whether an output is too long to be read only for a history.
-func (r *Run) skipsOutput(size int64) bool { return !r.needsOutput() && size > maxExtraOutput }
-
-// outputIsOutdated reports whether what was read of the output must be dropped. The past may show
-// that its epochs count from 0.
-func (r *Run) outputIsOutdated(size int64) bool {
-	old := r.sources[outputFile]
-	return r.skipsOutput(size) || old != nil && !old.FromZero && r.past != nil && r.past.FromZero
 }
 
 // measured says whether any file has metrics.
@@ -152,6 +132,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	defer f.Close()
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
+	known := r.earlierOutput()
 	if isOutput && r.outputIsOutdated(f.Size) {
 		if old != nil {
 			if err := r.drop(old, false); err != nil {
@@ -178,12 +159,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		}
 		s, anew = newSource(name), true
 		if isOutput {
-			s.reader = printed.NewReader(printed.Options{
-				Rules:     r.parsed,
-				FromZero:  r.past != nil && r.past.FromZero,
-				MayResume: r.attempt.Number > 1,
-				OnEpoch:   func(p formats.Point) { s.add(epochsKey, p) },
-			})
+			s.readAsOutput(r.parsed, known)
 		}
 		s.Replaced = old != nil && old.Replaced || r.timeline.replaced[name]
 		if err := s.skipInherited(ctx, r.files, f); err != nil {

@@ -36,6 +36,12 @@ type Findings struct {
 	Long int
 	// FromZero is set if an output counts epochs from 0.
 	FromZero bool
+	// Forms describes the lines in which an output names the position of its training.
+	Forms []string
+	// Mistaken has the further forms that were recognized too late. The output must be read again.
+	Mistaken []string
+	// OnlyEvaluates is set if an output has results, and mentions an epoch without training.
+	OnlyEvaluates bool
 	// Former lists the series that earlier releases named differently. It only grows.
 	Former []FormerName
 }

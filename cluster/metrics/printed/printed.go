@@ -5,10 +5,8 @@ package printed
 import (
 	"bytes"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
@@ -24,27 +22,19 @@ const MaxSeries = 50
 //	val Loss: 0.41 Acc: 0.9
 type printedReader struct {
 	lineBuffer
+	position
 	drawn []byte // previous version, if a progress bar redraws it
 	norm  formats.Normalizer
 
-	placed   bool    // a line had an epoch or step
-	epoch    float64 // NaN if unknown
-	epochs   float64
-	end      float64 // step at the end of the epoch, in epochs
-	step     float64 // latest step in this epoch; NaN if the program counts only epochs
-	ahead    bool    // the epoch was announced before its steps
-	fromZero bool
-	batches  float64         // per epoch, according to Keras
-	indented bool            // all lines since the epoch's heading were indented
-	source   bool            // the next line is source code in a traceback
-	section  string          // split named by a heading, such as "Validation:"
-	running  map[string]bool // names printed with a position of their own
-	begun    bool            // an evaluation is under way, although no line had a position
-	partial  bool            // the latest batch of an evaluation was not its last
-	ownLine  []byte          // the latest line with a position; a label that it has is a logger's
+	source  bool            // the next line is source code in a traceback
+	section string          // split named by a heading, such as "Validation:"
+	running map[string]bool // names printed with a position of their own
+	begun   bool            // an evaluation is under way, although no line had a position
+	partial bool            // the latest batch of an evaluation was not its last
+	ownLine []byte          // the latest line with a position; a label that it has is a logger's
 
-	mayResume bool
-	announced int // the number of lines that said where it resumes
+	forms     forms
+	announced bool // forms has rejected a line
 
 	onEpoch func(formats.Point)
 	marked  float64 // the latest epoch that onEpoch has received
@@ -56,24 +46,33 @@ type printedReader struct {
 }
 
 func newPrintedReader() *printedReader {
-	return &printedReader{norm: formats.Normalizer{Printed: true}, epoch: math.NaN(), step: math.NaN(), marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
+	return &printedReader{norm: formats.Normalizer{Printed: true}, position: position{epoch: math.NaN(), step: math.NaN()}, marked: math.NaN(), running: map[string]bool{}, words: lexicon{}}
 }
 
 // Options configure a reader.
 type Options struct {
-	Rules []*Rule
-	// FromZero says that the output counts epochs from 0, which only a run's first attempt shows.
-	FromZero bool
-	// MayResume is set for the later attempts.
-	MayResume bool
+	Rules   []*Rule
+	Earlier Earlier
 	// OnEpoch, if not nil, receives each new epoch as a step, with the number of epochs as its value.
 	OnEpoch func(formats.Point)
+}
+
+// Earlier is what earlier attempts, or an earlier reading, have shown about an output.
+type Earlier struct {
+	// MayResume is set if earlier attempts have trained, so that Forms should be complete.
+	MayResume bool `json:"may_resume,omitempty"`
+	// FromZero says that the output counts epochs from 0, which only a run's first attempt shows.
+	FromZero bool `json:"from_zero,omitempty"`
+	// Forms and OnlyEvaluates are as in formats.Findings.
+	Forms         []string `json:"forms,omitempty"`
+	OnlyEvaluates bool     `json:"only_evaluates,omitempty"`
 }
 
 // NewReader returns a reader for an output.
 func NewReader(o Options) formats.Reader {
 	r := newPrintedReader()
-	r.fromZero, r.mayResume, r.onEpoch = o.FromZero, o.MayResume, o.OnEpoch
+	r.fromZero, r.onEpoch = o.Earlier.FromZero, o.OnEpoch
+	r.forms.earlier = o.Earlier
 	if len(o.Rules) > 0 {
 		return newRuledReader(o.Rules, r)
 	}
@@ -111,35 +110,11 @@ func (r *printedReader) Flush(sink formats.Sink) { r.finish(sink) }
 
 // Told implements reader.
 func (r *printedReader) Told() formats.Findings {
-	return formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
+	t := formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
+	t.Forms, t.Mistaken = r.forms.found()
+	t.OnlyEvaluates = t.Rows > 0 && r.forms.onlyEvaluates()
+	return t
 }
-
-// Patterns for the position of a line.
-var (
-	// Epoch [1/100], Epoch 3, Epoch: 3, but not the setting "epoch: 3"
-	epochHeading = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^Epoch: \d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
-	})
-	stepped = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*([1-9]\d{0,2}(?:,\d{3}){1,3}|\d{1,12})(?:$|[^.\dms]|\.\D)`)
-	})
-	// Best: 29.3 @epoch 2, where the epoch is not that of the line
-	bestPosition = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(?:@ ?|\bat |\bin |best[ _])(?:epoch|iter|step)`)
-	})
-	// [50/1500] at the start of a line, in a program that names no epochs
-	leadingCount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[\s*(\d{1,12})/(\d{1,12})\]`) })
-	// 50/50 [===] and 50/50 - 1s from Keras
-	lead = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^\s*(\d{1,12})/(\d{1,12})\s*(?:\[|-|[━╸╺─])`)
-	})
-	// [====>...] Loss: 0.5 | Acc: 90% (90/100) 50/50, where the count follows the bar
-	afterBar = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*\[[=>.]{4}.*? (\d{1,12})/(\d{1,12})(?: |$)`) })
-	// [ 50/196], batch 3/20, | 200/ 2983 batches, and the count of a tqdm bar; the last in the line
-	batchCount = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)^.*(?:[\[|]|\bbatch:?)\s*(\d{1,12})\s*/\s*(\d{1,12})\s*(?:[\](\[,|:]|batches|[a-z]|$)`)
-	})
-)
 
 func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if bytes.ContainsAny(text, "\x1b\b") {
@@ -169,7 +144,7 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	}
 	at, own := r.end, false
 	batch, evaluates := r.stepOfEvaluation(text, &l)
-	if !evaluates && !r.announces(text, &l) {
+	if !evaluates {
 		at, own = r.place(text, &l)
 	}
 	if own {
@@ -274,7 +249,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 	evaluates := func(v printedValue) bool {
 		return formats.SplitIn(formats.Qualified(l.tag, "/", v.name)) != "" && v.result
 	}
-	if !r.placed && r.announced == 0 { // settings are printed first
+	if !r.placed && !r.announced { // settings are printed first
 		if !l.has(evaluates) {
 			return nil
 		}
@@ -325,6 +300,12 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 	if len(n.Data) == 0 {
 		return
 	}
+	isTrainingLoss := func(v printedValue) bool {
+		return v.isLoss() && !formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name)))
+	}
+	if r.forms.losses < trainingLosses && l.has(isTrainingLoss) {
+		r.forms.losses++
+	}
 	n.Split = l.tag
 	if !math.IsNaN(r.step) {
 		n.Number(n.Label("step"), r.step)
@@ -333,69 +314,4 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 	}
 	n.Number(n.Label("epoch"), r.epoch)
 	n.Emit(sink)
-}
-
-// place updates the reader's position from a line. It returns the line's position in epochs, which
-// is fractional within an epoch, and reports whether the line has a position of its own.
-func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
-	s, is := readSign(text)
-	is = is && s.epoch >= 0 && !s.planned
-	if is {
-		heading := epochHeading().Match(text) || r.placed && bytes.HasPrefix(bytes.TrimSpace(text), []byte(`"epoch":`))
-		if !heading && len(l.values) == 0 {
-			return r.end, false
-		}
-		if epoch := float64(s.epoch); s.exact {
-			r.epoch = epoch - 1 + s.bar.part()
-			r.end, r.step = r.epoch, math.NaN()
-		} else if epoch != r.epoch {
-			r.epoch, r.end, r.step, r.batches = epoch, epoch, math.NaN(), 0
-			r.ahead = !l.has(func(v printedValue) bool { return v.result })
-		}
-		r.placed, r.indented, r.epochs = true, heading, max(r.epochs, float64(s.epochs))
-		if r.onEpoch != nil && r.epoch != r.marked {
-			r.marked = r.epoch
-			r.onEpoch(formats.Point{Step: r.epoch, Epoch: r.epoch, Wall: formats.NoTime(), Value: float64(s.epochs)})
-		}
-		if s.exact {
-			return r.end, true
-		}
-	}
-	c := s.bar
-	if !is || c.all == 0 {
-		if len(l.values) == 0 {
-			return r.end, is
-		}
-		if m := stepped().FindSubmatch(text); m != nil && (is || !r.placed || l.has(func(v printedValue) bool { return v.decimal })) {
-			r.placed, r.step = true, float64(number(bytes.ReplaceAll(m[1], []byte(","), nil)))
-			if !is && !r.ahead {
-				r.epoch = math.NaN()
-			}
-			return r.end, true
-		}
-		if c, is := pair(leadingCount(), text); is && r.epochs == 0 && math.IsNaN(r.epoch) && l.has(printedValue.isLoss) {
-			r.placed, r.step = true, c.done
-			return r.end, true
-		}
-		var keras bool
-		if c, keras = pair(lead(), text); !keras {
-			c, keras = pair(afterBar(), text)
-		}
-		if !keras {
-			c, _ = pair(batchCount(), text)
-		} else if r.batches == 0 {
-			r.batches = c.all
-		} else if c.all != r.batches { // an evaluation, such as model.evaluate
-			return r.end, false
-		}
-		if c.all == 0 || math.IsNaN(r.epoch) || is && c == (counted{done: r.epoch, all: r.epochs}) || !is && formats.HeldOut(l.tag+r.section) {
-			return r.end, is
-		}
-	}
-	r.fromZero = r.fromZero || s.fromZero || r.epoch == 0
-	r.end, r.step = r.epoch, math.NaN()
-	if r.fromZero {
-		r.end++
-	}
-	return r.end - 1 + c.part(), true
 }

@@ -29,6 +29,7 @@ type Tracker struct {
 	exact         bool // lines tell parts of epochs, so bars need not
 	fraction      float64
 	planned       int // the number of epochs that the program announced
+	remark        int // the only epoch so far, if its line may just refer to it
 
 	bar    counted // that stands for the whole run, while nothing names an epoch
 	inside bool    // bars begin anew in each epoch, so they say nothing of the whole
@@ -85,6 +86,7 @@ func (t *Tracker) line(line []byte, epochs int) {
 	case s.whole: // a bar over epochs, or over all steps
 		t.whole(s.bar)
 	case s.epoch >= 0:
+		t.dropRemark(s, line)
 		t.named(s, epochs)
 	case t.exact:
 	case t.epoch > 0:
@@ -93,6 +95,21 @@ func (t *Tracker) line(line []byte, epochs int) {
 		t.overEpochs(s.bar)
 	default:
 		t.alone(s.bar)
+	}
+}
+
+// dropRemark forgets a first epoch such as that of a pretrained model, once the training names a
+// lower one.
+func (t *Tracker) dropRemark(s sign, line []byte) {
+	if s.epoch < t.remark {
+		t.epoch, t.fraction = 0, 0
+	}
+	if s.epoch != t.remark { // each rank may print it
+		t.remark = 0
+	}
+	m := mention{counter: float64(s.epoch), isEpoch: true, isBare: s.epochs == 0 && s.bar.all == 0}
+	if t.epoch == 0 && m.isRemark(line) {
+		t.remark = s.epoch
 	}
 }
 

@@ -330,3 +330,30 @@ func TestASummaryOfTheLastAttemptIsNotTheResult(t *testing.T) {
 		}
 	}
 }
+
+func TestAGapDoesNotHideAPartialSeries(t *testing.T) {
+	m, p := newMachine(t), peaksEarly(true)
+	p.SavesFirst, p.DiesEvaluating = true, 4
+	p.Ends = "Epoch 5 val_top1: 0.7 val_top5: 0.7\nEpoch 6 val_top1: 0.6 val_top5: 0.65"
+	e := m.train(p, []int{1000})
+	caveats := message.All(m.View().Attempt(e.Token).Caveats).String()
+	if !strings.Contains(caveats, "gap at step 4") || !strings.Contains(caveats, "val_top1, val_top5") {
+		t.Errorf("the caveats are: %s", caveats)
+	}
+}
+
+// The epoch of a loaded model is the position of a program that only evaluates it.
+func TestARemarkPlacesOnlyAnEvaluation(t *testing.T) {
+	m, p := newMachine(t), peaksEarly(true)
+	p.Greets, p.Rechecks = "=> loaded model.pt (epoch 90)", "always"
+	for epochs, want := range map[int]float64{0: 90, 6: 1} {
+		p.Epochs = epochs
+		e := m.train(p, nil)
+		o, err := m.charts.of(m.View().Attempt(e.Token))
+		fixture.Must(t, err)
+		all := o.run.Series()
+		if i := slices.IndexFunc(all, func(s metrics.Series) bool { return s.Key == "val_loss" }); i < 0 || all[i].All.From != want {
+			t.Errorf("%d epochs: %+v", epochs, all)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -38,6 +39,8 @@ type program struct {
 	EpochLast string
 	// Announces is what it prints after a load, Saving at each save, and Ends after the training.
 	Announces, Saving, Ends string
+	// Greets is what it prints at every start.
+	Greets string
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
 	Rewinds int
 	// Flushes is the number of epochs whose values reach the file in the first attempt. It is 0 for
@@ -91,9 +94,11 @@ func newProgram(r *rand.Rand) program {
 	}
 	p.Announces = oneOf(r, "loaded last.pt", "=> loaded checkpoint 'last.pt' (epoch SAVED)", "Resuming from epoch NEXT",
 		"Checkpoint of epoch SAVED restored, best acc BEST", "start_epoch: NEXT", "Resumed: epoch SAVED, acc SCORE", "Last epoch SAVED")
-	if p.Format != "printed" && chance(4) {
-		p.Announces = "Picking up after epoch SAVED" // a wording that the reader does not know
+	if chance(2) {
+		p.Announces = oneOf(r, "Picking up after epoch SAVED", "[ckpt] Epoch SAVED", "Epoch SAVED/10 is where we were", "Weiter mit epoch NEXT",
+			"Have epoch SAVED\nWill do epoch NEXT", "Using epoch SAVED with val_acc LOGGED")
 	}
+	p.Greets = oneOf(r, "", "", "", "Training from epoch NEXT", "Backbone of epoch 90")
 	p.Saving = oneOf(r, "", "", "Saving checkpoint at epoch SAVED")
 	p.Ends = oneOf(r, "", "test_acc: 0.6600", "Best epoch 3")
 	return p
@@ -108,6 +113,7 @@ type simFile struct {
 type saved struct {
 	Done        int
 	Score, Best float64
+	Logged      any    // the latest score that it has logged, or nil
 	Log         []byte // the metrics file, for a program that rewrites it
 }
 
@@ -161,7 +167,7 @@ func (p *process) say(text string) {
 	if text != "" {
 		p.print(strings.NewReplacer(
 			"SAVED", fmt.Sprint(p.state.Done+p.Base-1), "NEXT", fmt.Sprint(p.state.Done+p.Base),
-			"SCORE", fmt.Sprint(p.state.Score), "BEST", fmt.Sprint(p.state.Best),
+			"LOGGED", fmt.Sprint(cmp.Or[any](p.state.Logged, "unknown")), "SCORE", fmt.Sprint(p.state.Score), "BEST", fmt.Sprint(p.state.Best),
 		).Replace(text))
 	}
 }
@@ -297,6 +303,7 @@ func (p *process) start() {
 		p.loadedAt = f.modified
 		p.say(p.Announces)
 	}
+	p.say(p.Greets)
 	if p.Files == "rewrite" {
 		if len(p.state.Log) < len(p.files[p.log].data) { // the node sees that
 			p.replaced = true
@@ -349,6 +356,10 @@ func (p *process) run() bool {
 			p.record("train_loss", math.Round(1e4*(1/float64(1+done*p.Batches+batch)+noise))/1e4, done, batch)
 		}
 		p.state.Done, p.state.Score = done+1, math.Round(1e4*(p.scores[done]+noise*float64(10*(done%3))))/1e4
+		evaluates := p.state.Done%p.EvalEvery == 0
+		if evaluates {
+			p.state.Logged = p.state.Score
+		}
 		// A value is lost for good if its program is killed between the save and the evaluation.
 		if !p.line(instant) {
 			return false
@@ -359,7 +370,6 @@ func (p *process) run() bool {
 		if p.number == 1 && p.state.Done == p.DiesEvaluating {
 			return false
 		}
-		evaluates := p.state.Done%p.EvalEvery == 0
 		if evaluates {
 			p.now = p.now.Add(3 * time.Second)
 			p.record("val_acc", p.state.Score, done, p.Batches)
