@@ -19,3 +19,13 @@ func TestTheBatchAfterASaveIsAbandoned(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestAScoreThatEachLoadPrintsIsNoStartOver(t *testing.T) {
+	once := func(wall float64) Curve {
+		return Curve{1, func(int64) Point { return Point{Step: 1, Wall: wall, Value: 0.5} }}
+	}
+	score := Pair{Result: true, RowsBefore: "rows", RowsAfter: "rows", Before: once(105), After: once(205)}
+	if got := Decide([]Pair{score}, Start{Saved: 50, Offered: true, Began: []float64{1, 100, 200}}); got != Undecided {
+		t.Errorf("got %d", got)
+	}
+}

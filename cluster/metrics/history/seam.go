@@ -185,7 +185,7 @@ func joinLog(log []*joint, saved extent) {
 func (j *joint) precedesTraining(log []*joint) bool {
 	return slices.ContainsFunc(log[:min(len(log), 2)], func(o *joint) bool {
 		n := o.Before.Len
-		isAsDense := n == j.Before.Len && n > 1 && j.RowsAfter == ""
+		isAsDense := n == j.Before.Len && n > 0 && j.RowsAfter == ""
 		return o.After.Len == 0 && n == log[0].Before.Len && (n > j.Before.Len || isAsDense)
 	})
 }

@@ -48,7 +48,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 	for _, log := range byLog(pairs) {
 		same := repeatsStart(log, start)
 		for _, p := range log {
-			if !p.complete() {
+			if !p.complete() || p.isLoggedAtLoads(start) {
 				continue
 			}
 			if start.Offered && (same || p.Named) && p.replays(same) {
@@ -58,7 +58,8 @@ func Decide(pairs []Pair, start Start) Continuation {
 				continue
 			}
 			// One row cannot show whether it was trained again or rewritten from the save.
-			if start.Offered && same && p.After.Len == 1 && p.Before.Len > 1 && p.Before.upTo(start.Saved) == 1 {
+			isFirstRow := same && p.After.Len == 1 && p.After.At(0).Step == p.Before.At(0).Step
+			if start.Offered && isFirstRow && p.Before.Len > 1 && p.Before.upTo(start.Saved) == 1 {
 				continue
 			}
 			logged = true
@@ -79,6 +80,14 @@ func Decide(pairs []Pair, start Start) Continuation {
 		return StartedOver
 	}
 	return Continued
+}
+
+// isLoggedAtLoads reports whether only later attempts have logged a series, once each and without
+// a position. Its repetition shows no start from the beginning.
+func (p *Pair) isLoggedAtLoads(start Start) bool {
+	earlierLoads := int64(len(start.Began) - 2)
+	isOnceEach := p.RowsBefore != "" && p.Before.Len <= earlierLoads && p.After.Len == 1
+	return isOnceEach && p.Before.At(0).Wall >= start.Began[1]
 }
 
 // goesOn reports whether the attempt begins at a later position than the history does.
