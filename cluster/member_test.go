@@ -186,7 +186,14 @@ func TestAStoppingLeaderHandsOver(t *testing.T) {
 	if err := leader.stop(); err != nil {
 		t.Fatalf("run ended with %v", err)
 	}
-	if id, known := followers[0].member.Leader(); known && id == leader.member.ID() {
+	// Only the successor is sure to know by now. Its request for votes may still be on its way.
+	unaware := 0
+	for _, m := range followers {
+		if id, known := m.member.Leader(); known && id == leader.member.ID() {
+			unaware++
+		}
+	}
+	if unaware == len(followers) {
 		t.Error("a stopped leader is still taken for the leader")
 	}
 	submit(t, followers[0], "next")
