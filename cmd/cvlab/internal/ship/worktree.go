@@ -144,10 +144,12 @@ func sumFile(ctx context.Context, dir string, f *api.CodeFile) error {
 // listWorktree gives the files of a directory with slashes, sorted, those of repositories within it included.
 func listWorktree(ctx context.Context, dir string, depth int) ([]string, error) {
 	listed, err := ask(ctx, dir, "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--deduplicate")
+	// Within a submodule that was never checked out, git lists only the submodule itself.
+	isUninitialized := listed == "./\x00"
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
 		listed, err = walkPlain(dir)
-	case errors.Is(err, errNoRepository):
+	case errors.Is(err, errNoRepository), isUninitialized:
 		listed, err = listPlain(ctx, dir)
 	}
 	if err != nil {

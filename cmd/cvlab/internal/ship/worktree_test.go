@@ -43,6 +43,25 @@ func TestWorktreeOfARepository(t *testing.T) {
 	}
 }
 
+// A plain clone leaves submodules empty, and people then copy the files there by hand.
+func TestWorktreeWithUninitializedSubmodules(t *testing.T) {
+	dir := clitest.GitTree(t)
+	for _, name := range []string{"empty", "filled"} {
+		if err := os.Mkdir(filepath.Join(dir, name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := ask(t.Context(), dir, "update-index", "--add", "--cacheinfo", "160000,"+strings.Repeat("1", 40)+","+name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, "filled", "bar.py"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := readWorktree(t.Context(), dir); err != nil || !strings.HasPrefix(shipped(s), ".gitignore filled/bar.py inner/") {
+		t.Errorf("ships %s, %v", shipped(s), err)
+	}
+}
+
 func TestWorktreeWithoutARepository(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"a.py", "sub/b.py", "sub/.gitignore", "sub/skip/c", "sub/__pycache__/x.pyc", ".venv/bin/python", "node_modules/x/y.js"} {
