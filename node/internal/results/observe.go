@@ -73,7 +73,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	}
 	if final || time.Now().After(x.retryAt) {
 		if continued(v, a) != nil && v.Version() >= fsm.Version19 {
-			c.commitTakeover(ctx, a, x, c.takeoverOf(ctx, a, o, x.facts.Takeover(), cmp.Or(a.Verdict, found.Verdict)))
+			c.commitTakeover(ctx, a, x, c.takeoverOf(ctx, a, o, x.facts.Takeover(final), cmp.Or(a.Verdict, found.Verdict)))
 		}
 		if found.Verdict != "" && a.Verdict == "" {
 			c.commitOnce(ctx, x, &fsm.ReportResume{Token: a.Token, Node: c.Self, Verdict: found.Verdict, Evidence: found.Evidence})

@@ -167,9 +167,13 @@ func TestTakeover(t *testing.T) {
 		"an unexplained position": {[]string{older, `{"kind": "step", "done": 7}`}, nil},
 		"no save was seen":        {[]string{fresh}, nil},
 	} {
-		if diff := cmp.Diff(c.want, factsOf(c.facts...).Takeover()); diff != "" {
+		if diff := cmp.Diff(c.want, factsOf(c.facts...).Takeover(false)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
+	}
+	idle := factsOf(older, newer, `{"kind": "restored", "origin": "own", "source": "a 3"}`)
+	if got := idle.Takeover(true); idle.Takeover(false) != nil || got == nil || !got.Loaded || !got.At.Equal(first) {
+		t.Errorf("with nothing left to train: %+v", got)
 	}
 }
 

@@ -10,9 +10,12 @@ import (
 )
 
 // Takeover returns the save from which an attempt has continued, or that it has loaded none. It
-// returns nil until rank 0 has taken a step, and if the hooks cannot tell.
-func (f *Facts) Takeover() *fsm.Takeover {
+// returns nil until rank 0 has taken a step or has exited, and if the hooks cannot tell.
+func (f *Facts) Takeover(exited bool) *fsm.Takeover {
 	steps := f.steps()
+	if len(steps) == 0 && exited { // it may have had nothing left to train
+		steps = slices.DeleteFunc(slices.Clone(f.of(kindRestored, false)), func(s Fact) bool { return s.Origin != originOwn })
+	}
 	if len(steps) == 0 {
 		return nil
 	}

@@ -87,7 +87,7 @@ class Training:
         if seen.stepped or not (has_state(optimizer) or files.stateless):
             return
         seen.restored(optimizer, state)
-        self.report("restored", seen)
+        self.report("restored", seen, source=seen.source)
 
     def stepping(self, optimizer: Any, is_training: bool = False) -> None:
         seen = self.of(optimizer)
