@@ -237,8 +237,8 @@ func programsContinue(t *testing.T, python string) {
 		record, _, err := l.Client().OpenFile(t.Context(), client.FilesQuery{ID: d.ID}, runs.SavesFile, 0)
 		fixture.Must(t, err)
 		defer record.Close()
-		if text, err := io.ReadAll(record); err != nil || strings.Count(string(text), runs.Output) != 5 {
-			t.Errorf("three saves and two later steps have recorded %s, %v", text, err)
+		if text, err := io.ReadAll(record); err != nil || strings.Count(string(text), runs.Output) != 6 {
+			t.Errorf("three saves and three steps have recorded %s, %v", text, err)
 		}
 	})
 }

@@ -40,7 +40,9 @@ weight.sum().backward()
 optimizer = torch.optim.Adam([weight])
 save("initial.pt")
 optimizer.step()
-assert not record.exists()
+(began,) = lines()
+assert sizes(began) == {"out/a/log.csv": 2}, began
+assert os.stat("initial.pt").st_mtime <= began["first"], began
 
 # The output is a pipe at first, and then a file like the run's log.
 save("first.pt")
@@ -53,7 +55,7 @@ write("out/a/log.csv")
 optimizer.step()
 optimizer.step()
 os.dup2(pipe, 1)
-saved, ended = lines()
+_, saved, ended = lines()
 assert sizes(saved) == {"out/a/log.csv": 2}, saved
 assert sizes(ended) == {"out/a/log.csv": 4, ".cvlab/out.log": 8, "0-7/out.log": 8}, ended
 assert saved["since"] == ended["since"] <= os.stat("first.pt").st_mtime, saved

@@ -2,7 +2,8 @@
 
 A span is the time between two optimizer steps, in which the weights stay the same. Rank 0 appends
 {"since", "at", "files"} for a save, and {"since", "until", "files"} for the step that ends its
-span. "files" maps a path to its size and modification time. All times are in Unix seconds.
+span. It appends {"first", "files"} for its first step, before which a value can only measure the
+loaded weights. "files" maps a path to its size and modification time. Times are in Unix seconds.
 """
 
 from __future__ import annotations
@@ -54,6 +55,8 @@ class Spans:
     def stepping(self) -> None:
         self.steps += 1
         self.stepped_at = time.clock_gettime(FILE_CLOCK)
+        if self.steps == 1 and process.facts_path and process.rank() == 0:
+            self.write(self.measure(), first=time.time())
         if self.since:
             since, self.since = self.since, 0.0
             self.write(self.measure(), since=since, until=time.time())
