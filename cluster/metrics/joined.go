@@ -124,6 +124,7 @@ func (r *Run) join(superseded bool) (junction, error) {
 	for i, m := range matches {
 		e := cmp.Or(m.own, m.past)
 		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
+		p.Role, p.Printed = roleOf(e.Key), e.File == outputFile
 		if m.past != nil {
 			p.Before, p.RowsBefore, p.Shift = read.curve(&m.past.Series, timeOf(&m.past.Series)), m.past.rows, m.past.shift
 			p.UnplacedBefore = m.past.unplaced
@@ -132,7 +133,7 @@ func (r *Run) join(superseded bool) (junction, error) {
 			p.After, p.RowsAfter = read.curve(&m.own.Series, timeOf(&m.own.Series)), m.own.rows
 			p.UnplacedAfter = m.own.unplaced
 		}
-		if isUnplaced := p.RowsBefore != "" && p.RowsAfter != ""; isUnplaced && printsPositions && e.File == outputFile && !r.isRuled(e) {
+		if isUnplaced := p.RowsBefore != "" && p.RowsAfter != ""; isUnplaced && printsPositions && p.Printed && !r.isRuled(e) {
 			p.UnplacedAfter = p.After.Len
 		}
 		// The epochs are unknown if the output is not read.
@@ -157,11 +158,17 @@ func (r *Run) join(superseded bool) (junction, error) {
 			return j, err
 		}
 		j.entries = append(j.entries, e)
-		if j.continuation != history.Continued || !isEvaluation(e.Key) {
+		if !j.pairs[i].Role.Evaluates() {
+			continue
+		}
+		if step, found := j.seams[i].SkippedLast(j.pairs[i], j.pairs, start); found {
+			e.skippedLast = []float64{step}
+		}
+		if j.continuation != history.Continued {
 			continue
 		}
 		j.rewound = j.rewound || j.seams[i].Rewinds(j.pairs[i], start)
-		hasGap := j.seams[i].HidesGap(j.pairs[i], start) || history.LacksBeginning(j.pairs[i], j.pairs, start)
+		hasGap := j.seams[i].HidesGap(j.pairs[i], j.pairs, start) || j.seams[i].LacksBeginning(j.pairs[i], j.pairs, start)
 		if hasGap && e.File != outputFile {
 			j.cutShort = e.Key
 		}
@@ -176,8 +183,10 @@ func (r *Run) join(superseded bool) (junction, error) {
 func (r *Run) fullStart(superseded bool) history.Start {
 	start := r.start
 	start.Superseded = superseded
+	start.FirstSteps = map[float64]float64{r.attempt.Began: r.timeline.firstStep}
 	for _, a := range r.past.Attempts {
 		start.Began = append(start.Began, a.Began)
+		start.FirstSteps[a.Began] = a.FirstStep
 		if a.Began <= start.Saved {
 			start.Rests = a.Rests
 		}
@@ -202,6 +211,9 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 	first := cmp.Or(m.past, m.own) // it has given the series its name
 	e := &entry{of: first.of, latestOf: cmp.Or(m.own, m.past).latestOf, rows: first.rows, shift: first.shift, Series: Series{Key: first.Key, File: first.File}}
 	e.unplaced = min(first.unplaced, seam.Keep)
+	if m.past == nil {
+		e.unplaced = max(0, m.own.unplaced-max(seam.Skip, seam.Placed))
+	}
 	if getsPositions := seam.Placed > 0 || (seam.Skip > 0 && m.own.unplaced > 0); getsPositions && e.rows != "" {
 		e.rows = ""
 		e.unplaced = seam.Keep
@@ -210,7 +222,10 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		if from == nil || lo >= min(hi, int64(from.All.N)) {
 			return nil
 		}
-		e.Unsorted, e.erratic, e.Stepped = e.Unsorted || from.Unsorted, e.erratic || from.erratic, e.Stepped || from.Stepped
+		e.Unsorted = e.Unsorted || from.Unsorted
+		if getsPositions := e.rows == "" && from.rows != ""; !getsPositions {
+			e.erratic, e.Stepped = e.erratic || from.erratic, e.Stepped || from.Stepped
+		}
 		e.extremes = append(e.extremes, from.extremes...)
 		at := int64(0)
 		for _, x := range from.spans {
@@ -225,11 +240,17 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		}
 		return r.extendBy(&e.Series, from.parts, lo, hi, shift)
 	}
+	shift := history.Seam{Steps: seam.Steps, Epochs: seam.Epochs}
 	err := cmp.Or(
 		add(m.past, 0, seam.Keep, history.Seam{}),
 		add(m.own, seam.Skip, seam.Placed, seam),
-		add(m.own, max(seam.Skip, seam.Placed), math.MaxUint32, history.Seam{Steps: seam.Steps, Epochs: seam.Epochs}),
+		add(m.own, seam.Skip, seam.Rows, shift),
 	)
+	if seam.Rows > 0 {
+		e.rows, e.unplaced, shift = "", int64(e.All.N), history.Seam{}
+		e.erratic, e.Stepped = false, false
+	}
+	err = cmp.Or(err, add(m.own, max(seam.Skip, seam.Placed, seam.Rows), math.MaxUint32, shift))
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,8 @@ type Series struct {
 	extremes []extreme
 	spans    []span
 	unplaced int64 // see key
+	// skippedLast has the step of an evaluation that is missing at its end, if any.
+	skippedLast []float64
 }
 
 // entry is one metric of one file, or of the event files of one directory.
@@ -70,6 +72,7 @@ func (r *Run) Series() []Series {
 
 // named chooses among the entries, as shown does, and gives them their final names.
 func (r *Run) named(all []*entry, fromOutput bool) []Series {
+	r.placeOpening(all)
 	all = r.shown(all, fromOutput)
 	byName, byMetric := map[string][]*entry{}, map[string][]*entry{}
 	var kept []*entry

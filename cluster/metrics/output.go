@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 )
 
@@ -41,10 +42,7 @@ func (r *Run) outputIsOutdated(size int64) bool {
 		return r.skipsOutput(size)
 	}
 	known := r.earlierOutput()
-	return known.MayResume != old.Earlier.MayResume ||
-		known.OnlyEvaluates != old.Earlier.OnlyEvaluates ||
-		!slices.Equal(known.Forms, old.Earlier.Forms) ||
-		(known.FromZero && !old.FromZero)
+	return !known.Equal(&old.Earlier) || (known.FromZero && !old.FromZero)
 }
 
 // earlierOutput returns what the past, and the previous reading, have shown about the output.
@@ -53,18 +51,35 @@ func (r *Run) earlierOutput() printed.Earlier {
 	defer r.mu.RUnlock()
 	old := cmp.Or(r.sources[outputFile], &source{})
 	var known printed.Earlier
-	if p := r.past; p != nil && len(p.Entries) > 0 {
-		known = printed.Earlier{FromZero: p.FromZero, Forms: p.Forms}
+	if p := r.past; p != nil && (len(p.Entries) > 0 || (r.start.Offered && !p.Partial)) {
+		known = printed.Earlier{FromZero: p.FromZero, Forms: p.Forms, Placed: p.Placed}
 		// Attempts that have neither saved nor printed a position may not have got that far.
 		known.MayResume = len(p.Forms) > 0 || r.start.Offered || old.Earlier.MayResume
+		if p.Placed && r.start.Offered && r.start.Known != history.StartedOver {
+			known.Series = p.printedSeries()
+			known.LacksScores = !slices.ContainsFunc(known.Series, isEvaluation)
+		}
 	}
 	if old.Earlier.MayResume == known.MayResume {
 		known.Forms = union(known.Forms, old.Earlier.Forms, old.Mistaken)
 	}
 	// An attempt that another one continues may have been interrupted before it trained.
-	known.OnlyEvaluates = (old.OnlyEvaluates || old.Earlier.OnlyEvaluates) && !r.readsOutput.Load()
+	mayTrain := r.readsOutput.Load() || (r.past != nil && slices.ContainsFunc(r.past.printedSeries(), isTrainingLoss))
+	known.OnlyEvaluates = (old.OnlyEvaluates || old.Earlier.OnlyEvaluates) && !mayTrain
 	return known
 }
+
+// printedSeries returns the sorted names of the series that were read from the output.
+func (p *past) printedSeries() (names []string) {
+	for i := range p.Entries {
+		if e := &p.Entries[i]; e.File == outputFile && e.Name != epochsKey {
+			names = append(names, e.Name)
+		}
+	}
+	return union(names)
+}
+
+func isTrainingLoss(key string) bool { return roleOf(key) == history.TrainingLoss }
 
 func union(lists ...[]string) []string {
 	all := slices.Concat(lists...)

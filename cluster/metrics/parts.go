@@ -35,7 +35,8 @@ func (s *Series) extend(p part, all *Bucket, t trail) {
 	if len(s.parts) == 0 {
 		s.All, s.trail = *all, t
 	} else {
-		s.Unsorted = s.Unsorted || all.From < s.All.To
+		followsRows := int64(s.All.N) == s.unplaced // see placeOpening
+		s.Unsorted = s.Unsorted || (all.From < s.All.To && !followsRows)
 		s.All.add(all)
 		s.trail.add(t)
 	}
@@ -47,10 +48,11 @@ func (r *Run) extendBy(s *Series, parts []part, from, to int64, shift history.Se
 	for _, p := range parts {
 		length := p.len()
 		p.skip, p.n = p.skip+max(from, 0), p.skip+min(to, length)
-		p.steps, p.epochs = p.steps+shift.Steps, p.epochs+shift.Epochs
 		if shift.Placed > 0 {
 			p.at = &shift.At
+			p.steps, p.epochs = 0, 0
 		}
+		p.steps, p.epochs = p.steps+shift.Steps, p.epochs+shift.Epochs
 		from, to = from-length, to-length
 		if p.len() <= 0 {
 			continue

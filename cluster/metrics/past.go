@@ -32,6 +32,8 @@ type past struct {
 	Former   []formats.FormerName `json:"former,omitempty"`
 	// Forms is as in formats.Findings, and sorted.
 	Forms []string `json:"forms,omitempty"`
+	// Placed is as in formats.Findings.
+	Placed bool `json:"placed,omitempty"`
 	// CutShort is as in junction.
 	CutShort string `json:"cut_short,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
@@ -40,7 +42,8 @@ type past struct {
 
 type pastAttempt struct {
 	Attempt
-	Rests []history.Rest `json:"rests,omitempty"`
+	Rests     []history.Rest `json:"rests,omitempty"`
+	FirstStep float64        `json:"first_step,omitempty"`
 }
 
 // pastEntry is the stored form of an entry. Its column is in the past's directory.
@@ -151,16 +154,17 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 		return nil, err
 	}
 	output := cmp.Or(r.sources[outputFile], &source{})
-	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms)}
+	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms), Placed: output.Placed}
 	if r.past != nil {
 		p.Forms = union(p.Forms, r.past.Forms)
+		p.Placed = p.Placed || r.past.Placed
 	}
 	if r.past != nil && j.continuation != history.StartedOver {
 		p.Attempts, p.Partial = slices.Clone(r.past.Attempts), r.past.Partial
 		p.FromZero = p.FromZero || r.past.FromZero
 	}
 	p.CutShort = j.cutShort
-	p.Attempts = append(p.Attempts, pastAttempt{r.attempt, r.timeline.rests})
+	p.Attempts = append(p.Attempts, pastAttempt{r.attempt, r.timeline.rests, r.timeline.firstStep})
 	for _, e := range j.entries {
 		if e.File == SystemFile {
 			continue
@@ -184,6 +188,9 @@ func (r *Run) copyEntry(e *entry, to *pastEntry, into *column) error {
 		for from := p.skip; err == nil && from < p.n; from += maxWaiting {
 			var points []formats.Point
 			err = c.scan(from, min(from+maxWaiting, p.n), func(x formats.Point) { points = append(points, x) })
+			for i := range min(int64(len(points)), e.unplaced-to.N) {
+				points[i].Counter = "rows" // columns do not store it
+			}
 			if err == nil {
 				to.Clock = to.Clock.extended(p, points, r.attempt.Began)
 				to.sum(points)

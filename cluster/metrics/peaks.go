@@ -16,6 +16,8 @@ type Peak struct {
 	// At is a time by which the value was logged, or 0 if that is unknown.
 	At     float64        `json:"at,omitempty"`
 	Window history.Window `json:"window,omitzero"`
+	// Neighbors holds the windows of the previous and the next value, if they are known and worse.
+	Neighbors []history.Window `json:"neighbors,omitempty"`
 }
 
 // maxPeaks is the number of equal best values that Peaks returns.
@@ -38,7 +40,7 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 	if goal == fsm.Min {
 		best = s.All.Min
 	}
-	attempts := []pastAttempt{{r.attempt, r.timeline.rests}}
+	attempts := []pastAttempt{{Attempt: r.attempt, Rests: r.timeline.rests}}
 	if r.past != nil {
 		attempts = append(attempts, r.past.Attempts...)
 	}
@@ -46,11 +48,19 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 	for _, x := range s.spans {
 		a := attempts[max(0, slices.IndexFunc(attempts, func(a pastAttempt) bool { return a.Number == x.Attempt }))]
 		own := history.Curve{Len: x.N, At: score.At}
+		windowOf := func(i int64) history.Window {
+			return history.WindowOf(own, i, ofAttempt(loss, losses.spans, x.Attempt), a.Rests, a.Began, cmp.Or(a.Ended, math.MaxInt64))
+		}
 		for i := int64(0); i < x.N && len(peaks) < maxPeaks; i++ {
 			if p := own.At(i); p.Value == best {
 				peak := Peak{Attempt: x.Attempt}
 				if formats.Finite(p.Wall) {
-					peak.At, peak.Window = p.Wall, history.WindowOf(own, i, ofAttempt(loss, losses.spans, x.Attempt), a.Rests, a.Began, cmp.Or(a.Ended, math.MaxInt64))
+					peak.At, peak.Window = p.Wall, windowOf(i)
+				}
+				for _, j := range []int64{i - 1, i + 1} {
+					if peak.Window.To > 0 && 0 <= j && j < x.N && own.At(j).Value != best {
+						peak.Neighbors = append(peak.Neighbors, windowOf(j))
+					}
 				}
 				peaks = append(peaks, peak)
 			}

@@ -132,7 +132,10 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	defer f.Close()
 	identity, _, _ := strings.Cut(f.Version, ".")
 	old := r.sources[name]
-	known := r.earlierOutput()
+	var known printed.Earlier
+	if isOutput {
+		known = r.earlierOutput()
+	}
 	if isOutput && r.outputIsOutdated(f.Size) {
 		if old != nil {
 			if err := r.drop(old, false); err != nil {

@@ -19,8 +19,7 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 	read := curveReader{run: r}
 	for i := range all {
 		s := &all[i]
-		goesBack := s.Unsorted && s.unplaced == 0
-		if r.past == nil || len(s.spans) == 0 || goesBack || !isEvaluation(s.Key) {
+		if r.past == nil || len(s.spans) == 0 || s.Unsorted || !isEvaluation(s.Key) {
 			continue
 		}
 		var starts []int64
@@ -35,7 +34,7 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 			starts = history.Jumps(curve, len(r.past.Attempts))
 		}
 		var steps []string
-		for _, step := range history.Skipped(curve, starts) {
+		for _, step := range append(history.Skipped(curve, starts), s.skippedLast...) {
 			steps = append(steps, strconv.FormatFloat(step, 'f', -1, 64))
 		}
 		if len(steps) > 0 {
@@ -46,8 +45,16 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 }
 
 // isEvaluation excludes the values of batches, whose spacing may differ between two epochs.
-func isEvaluation(key string) bool {
-	split := fsm.SplitOf(key, nil)
-	isScore := fsm.GuessGoal(key) != "" && !fsm.IsLoss(key)
-	return split.HeldOut() || (split == fsm.SplitUnknown && isScore)
+func isEvaluation(key string) bool { return roleOf(key).Evaluates() }
+
+func roleOf(key string) history.Role {
+	switch split := fsm.SplitOf(key, nil); {
+	case split.HeldOut():
+		return history.HeldOut
+	case fsm.IsLoss(key):
+		return history.TrainingLoss
+	case split == fsm.SplitUnknown && fsm.GuessGoal(key) != "":
+		return history.Score
+	}
+	return history.Other
 }

@@ -52,11 +52,12 @@ type source struct {
 	Complete bool `json:"complete,omitempty"`
 	// FromZero is set if the output counts epochs from 0.
 	FromZero bool `json:"from_zero,omitempty"`
-	// Earlier is what was known when the output was read. The next three are formats.Findings.
+	// Earlier is what was known when the output was read. The next four are formats.Findings.
 	Earlier       printed.Earlier `json:"earlier,omitzero"`
 	Forms         []string        `json:"forms,omitempty"`
 	Mistaken      []string        `json:"mistaken,omitempty"`
 	OnlyEvaluates bool            `json:"only_evaluates,omitempty"`
+	Placed        bool            `json:"placed,omitempty"`
 	// Purge is the step from which this event file supersedes the earlier ones of its directory.
 	Purge *float64 `json:"purge,omitempty"`
 	// Replaced is set once an inherited file was seen with fewer rows than it came with. All its
@@ -91,10 +92,10 @@ type key struct {
 	// Trail is where it has numbers.
 	Trail trail `json:"trail"`
 	// Unsorted is set if its steps ever decrease, and Erratic if its epochs do or are sometimes
-	// unknown. Either rules out a binary search.
+	// unknown. Either rules out a binary search. They ignore the end of the Unplaced points.
 	Unsorted bool `json:"unsorted,omitempty"`
 	Erratic  bool `json:"erratic,omitempty"`
-	// Stepped is set if a step is ever something other than a position in epochs.
+	// Stepped is set if a step after those points is ever something other than a position in epochs.
 	Stepped bool `json:"stepped,omitempty"`
 	// Counter is the Point.counter that all of its points have, or "".
 	Counter string `json:"counter,omitempty"`
@@ -128,20 +129,21 @@ func (s *source) key(name string) *key {
 func (k *key) sum(points []formats.Point) {
 	for _, p := range points {
 		k.noteLine(p)
-		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
-		if b := bucketOf(p); k.N == 0 {
+		switch b := bucketOf(p); {
+		case k.N == 0:
 			k.All.Bucket, k.Counter = b, p.Counter
-		} else {
+		case p.Counter == "" && k.Counter != "":
+			k.Counter, k.Unplaced, k.Stepped = "", k.N, false
+			k.All.add(&b)
+		default:
 			if p.Counter != k.Counter {
-				if p.Counter == "" {
-					k.Unplaced = k.N
-				}
 				k.Counter = ""
 			}
 			k.Unsorted = k.Unsorted || p.Step < k.All.To
 			k.Erratic = k.Erratic || p.Epoch < k.epoch || math.IsNaN(p.Epoch) != math.IsNaN(k.epoch)
 			k.All.add(&b)
 		}
+		k.Stepped = k.Stepped || math.IsNaN(p.Epoch) || math.Abs(p.Step-p.Epoch) > 1
 		k.N, k.epoch = k.N+1, p.Epoch
 		k.Head.see(p.Value)
 		k.Trail.see(p)
@@ -230,6 +232,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	}
 	told := s.reader.Told()
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
+	s.Placed = told.Placed
 	s.OnlyEvaluates = complete && told.OnlyEvaluates
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)

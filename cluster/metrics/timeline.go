@@ -25,11 +25,12 @@ type Journal interface {
 
 // timeline holds what runs.SavesFile and runs.ClockFile say about when an attempt wrote what.
 type timeline struct {
-	offsets  map[string]int64 // of those two files
-	marks    map[string][]mark
-	rests    []history.Rest
-	recorded map[string]float64 // the time of the latest line of runs.ClockFile, by file
-	replaced map[string]bool    // see source.Replaced
+	offsets   map[string]int64 // of those two files
+	marks     map[string][]mark
+	rests     []history.Rest
+	firstStep float64            // see history.Start
+	recorded  map[string]float64 // the time of the latest line of runs.ClockFile, by file
+	replaced  map[string]bool    // see source.Replaced
 }
 
 // mark says that the bytes of a file up to end were written by the given time.
@@ -41,6 +42,8 @@ type mark struct {
 // timelineEntry is a line of runs.SavesFile or runs.ClockFile.
 type timelineEntry struct {
 	history.Rest
+	// First is the time of the first optimizer step of a process.
+	First float64 `json:"first,omitempty"`
 	// Files holds the size and the modification time of the output and of the metrics files.
 	Files map[string][2]float64 `json:"files,omitempty"`
 
@@ -89,6 +92,8 @@ func (r *Run) addTimeline(entries []timelineEntry) {
 		switch last := len(t.rests) - 1; {
 		case e.Replaced:
 			t.replaced[e.File] = true
+		case e.First > 0:
+			t.firstStep = cmp.Or(t.firstStep, e.First)
 		case e.File != "":
 			seen[e.File] = append(seen[e.File], e.sighted)
 		case last >= 0 && t.rests[last].Since == e.Since:

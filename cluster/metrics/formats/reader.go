@@ -40,6 +40,8 @@ type Findings struct {
 	Forms []string
 	// Mistaken has the further forms that were recognized too late. The output must be read again.
 	Mistaken []string
+	// Placed is set if an output has mentioned a position, from which on more of its lines are read.
+	Placed bool
 	// OnlyEvaluates is set if an output has results, and mentions an epoch without training.
 	OnlyEvaluates bool
 	// Former lists the series that earlier releases named differently. It only grows.

@@ -26,8 +26,17 @@ func (c Curve) count(reached func(Point) bool) int64 {
 	return int64(sort.Search(int(c.Len), func(i int) bool { return reached(c.At(int64(i))) }))
 }
 
+// until returns the number of points that were logged by a time.
+func (c Curve) until(wall float64) int64 {
+	return c.count(func(p Point) bool { return p.Wall > wall })
+}
+
 func (c Curve) beforeStep(step float64) int64 {
 	return c.count(func(p Point) bool { return p.Step >= step })
+}
+
+func (c Curve) throughStep(step float64) int64 {
+	return c.count(func(p Point) bool { return p.Step > step })
 }
 
 // before returns the number of points that precede p. At p's own step, those are the points of an
@@ -57,7 +66,7 @@ func (c Curve) gap() float64 {
 // upTo returns the number of points that belong to a save at the given time. A value that follows
 // at once belongs to it too, because programs log and save in either order.
 func (c Curve) upTo(saved float64) int64 {
-	n := c.count(func(p Point) bool { return p.Wall > saved })
+	n := c.until(saved)
 	if n == c.Len {
 		return n
 	}
@@ -73,11 +82,27 @@ func (c Curve) upTo(saved float64) int64 {
 	return n
 }
 
+// Role is what a series measures, according to its name.
+type Role int
+
+// The values of Role.
+const (
+	Other Role = iota
+	TrainingLoss
+	Score // it names no split, and so may belong to a batch or to an evaluation
+	HeldOut
+)
+
+// Evaluates reports whether a series may belong to an evaluation.
+func (r Role) Evaluates() bool { return r == Score || r == HeldOut }
+
 // Pair is one series in the history so far and in the next attempt. Either curve may be empty.
 type Pair struct {
 	Before, After Curve
 	// Log is equal for the series of one file, or of the output.
 	Log string
+	// Printed is set for those of the output.
+	Printed bool
 	// RowsBefore and RowsAfter are set if the steps only count rows or calls, and so say nothing
 	// about the training. Series that share such a counter have the same name there.
 	RowsBefore, RowsAfter string
@@ -88,6 +113,7 @@ type Pair struct {
 	Shift float64
 	// Result is set for a series that measures the model, such as a loss.
 	Result bool
+	Role   Role
 	// Named is set for the epochs that the output names. Its values are their total, or 0.
 	Named bool
 

@@ -17,6 +17,9 @@ type Seam struct {
 	// Placed is the number of the attempt's first points that had no position, and get that of At.
 	Placed int64
 	At     Point
+	// Rows is the number of the attempt's first points that continue the history's rows, if it goes on
+	// to name positions. Only they are shifted.
+	Rows int64
 }
 
 // Rewinds reports whether a seam abandons values from before an observed save, because the program
@@ -45,6 +48,11 @@ func (j *joint) hasNew() bool { return j.After.Len > j.Skip }
 // Join returns the seam of each series, for an attempt that continues the history.
 func Join(all []Pair, start Start) []Seam {
 	pairs, startup := withoutStartup(all, start)
+	for i, seam := range startup {
+		if seam.Rows > 0 { // the rest has positions
+			pairs[i].After.Len = seam.Rows - seam.Skip
+		}
+	}
 	joints := map[*Pair]*joint{}
 	for _, log := range byLog(pairs) {
 		for _, j := range newJoints(log, start) {
@@ -52,29 +60,34 @@ func Join(all []Pair, start Start) []Seam {
 		}
 	}
 	saved := start.savedUntil(joints)
-	for _, log := range byLog(pairs) {
+	covered := map[*Pair]extent{}
+	whole := slices.Clone(pairs) // with all of the history
+	for i := range whole {
+		whole[i].Before = all[i].Before
+	}
+	wholeLogs := byLog(whole)
+	for k, log := range byLog(pairs) {
 		list := make([]*joint, len(log))
+		saved := saved.within(wholeLogs[k])
 		for i, p := range log {
-			list[i] = joints[p]
+			list[i], covered[p] = joints[p], saved
 		}
 		joinLog(list, saved)
 		placeFinals(list, start)
 	}
 	seams := make([]Seam, len(pairs))
 	for i := range pairs {
-		seams[i] = joints[&pairs[i]].Seam
-		if before := pairs[i].Before; pairs[i].trained { // saved values may share that position
-			upTo := before.count(func(p Point) bool { return p.Step > startup[i].At.Step })
-			covered := saved
-			if hasBatches := startup[i].Placed > 1; hasBatches {
-				covered = saved.withoutNextBatch(start.Saved)
-			}
-			seams[i].Keep = max(seams[i].Keep, min(upTo, covered.count(all[i].Before)-startup[i].Keep))
+		seam := joints[&pairs[i]].Seam
+		if pairs[i].trained {
+			shared := covered[&pairs[i]].atOpening(&all[i], startup[i], start)
+			seam.Keep = max(seam.Keep, shared)
 		}
-		seams[i].Keep += startup[i].Keep
-		seams[i].Skip += startup[i].Skip
-		seams[i].Placed, seams[i].At = startup[i].Placed, startup[i].At
+		seam.Keep += startup[i].Keep
+		seam.Skip += startup[i].Skip
+		seam.Placed, seam.At, seam.Rows = startup[i].Placed, startup[i].At, startup[i].Rows
+		seams[i] = seam
 	}
+	closeRows(all, pairs, seams, startup)
 	return seams
 }
 
@@ -150,12 +163,14 @@ func joinLog(log []*joint, saved extent) {
 	continues := func(j *joint) bool { return j.complete() && j.hasNew() && !j.restarts }
 	goesOn := slices.ContainsFunc(log, continues)
 	stepsGoOn := slices.ContainsFunc(log, func(j *joint) bool { return continues(j) && !j.Named })
+	loss := trainingOf(pairsOf(log))
 	for _, j := range log {
+		lacksLoss := !j.Result && loss.Before.Len > 0 && loss.After.Len == 0
 		// A shifted lead counts from 0 in each process.
 		isFirstBatch := j == log[0] && j.Result && j.Before.Len > 2 && j.After.Len == 1 && j.Shift > 0 && !stepsGoOn
-		if (goesOn || j.precedesTraining(log)) && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
+		if (goesOn || lacksLoss || j.precedesTraining(log)) && !isFirstBatch && j.isRepeatedOnce(saved, log[0]) {
 			j.Skip, j.restarts = 1, false
-			j.Keep, j.done = saved.count(j.Before), true
+			j.Keep, j.done = saved.count(j.Pair), true
 		}
 	}
 	cutRewritten(log)
@@ -176,7 +191,10 @@ func joinLog(log []*joint, saved extent) {
 			continue
 		}
 		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
-			axis[i].Keep = min(axis[i].Keep, axis[i].keptWith(lead, lead.next.Step))
+			j := axis[i]
+			// At the seam's own step, an attempt that saved nothing may have measured its loaded weights.
+			unsaved := j.Before.count(func(p Point) bool { return p.Step >= lead.next.Step && p.Wall > saved.nextAttempt })
+			j.Keep = min(j.Keep, j.keptWith(lead, lead.next.Step), unsaved)
 		}
 	}
 }
@@ -213,7 +231,7 @@ func (j *joint) weight() int64 {
 // isRepeatedOnce reports whether the attempt has logged a value again that every start logs, such
 // as the number of parameters at step 0.
 func (j *joint) isRepeatedOnce(saved extent, lead *joint) bool {
-	if !j.restarts || j.Skip > 0 || j.next.Step > 0 || j.epochsContinue(j.next) || saved.count(j.Before) == 0 {
+	if !j.restarts || j.Skip > 0 || j.next.Step > 0 || j.epochsContinue(j.next) || saved.count(j.Pair) == 0 {
 		return false
 	}
 	if isSingle := j.Before.Len == 1 || j.After.Len == 1; isSingle {
@@ -289,35 +307,17 @@ func Abandon(pairs []Pair) []Seam {
 	return seams
 }
 
-// renumbered returns the shift that lets rows count from the beginning although they were appended
-// to abandoned ones.
-func renumbered(p *Pair, log []*Pair) float64 {
-	before, after := math.Inf(1), math.Inf(1)
-	for _, o := range log {
-		if p.RowsAfter != "" && o.RowsBefore == p.RowsAfter {
-			before = min(before, o.Before.At(0).Step)
-		}
-		if p.RowsAfter != "" && (o.RowsAfter == p.RowsAfter || o.UnplacedAfter > 0) {
-			after = min(after, o.After.At(0).Step)
-		}
-	}
-	if before < after && !math.IsInf(after, 1) {
-		return before - after
-	}
-	return 0
-}
-
 // saved returns the number of the history's points that the save covers. Epochs say that better
 // than times do, except within the epoch in which the attempt begins.
 func (j *joint) saved(e extent) int64 {
 	next := j.next
 	next.Epoch += e.skipped
 	if !j.epochsContinue(next) {
-		return e.count(j.Before)
+		return e.count(j.Pair)
 	}
 	whole := j.Before.count(func(p Point) bool { return p.Epoch >= next.Epoch })
 	begun := j.Before.count(func(p Point) bool { return p.Epoch > next.Epoch })
-	if inEpoch := e.count(j.Before); e.exact && inEpoch < begun {
+	if inEpoch := e.count(j.Pair); e.exact && inEpoch < begun {
 		return max(whole, inEpoch)
 	}
 	return whole
@@ -351,29 +351,6 @@ func firstStride(log []*joint) float64 {
 		}
 	}
 	return stride
-}
-
-// countRows returns the first abandoned row of series that share a row counter, and the shift that
-// lets the attempt's rows follow without a gap.
-func countRows(axis []*joint, saved extent) (end, shift float64) {
-	lead := axis[0]
-	end, last, first := math.Inf(1), math.Inf(-1), math.Inf(1)
-	for _, j := range axis {
-		if j.After.Len > 0 {
-			first = min(first, j.After.At(0).Step)
-		}
-		if j.Before.Len == 0 {
-			continue
-		}
-		last, j.next.Epoch = max(last, j.Before.last().Step), lead.next.Epoch
-		// What an epoch logs after the lead's rows, such as an evaluation, belongs to those rows.
-		precedesLead := j.Before.At(0).Step <= lead.Before.At(0).Step
-		if n := j.saved(saved); precedesLead && n < j.Before.Len && j.Before.At(n).Step > lead.Before.At(lead.Keep-1).Step {
-			end = min(end, j.Before.At(n).Step)
-		}
-	}
-	end = min(end, last+1)
-	return end, end - first
 }
 
 // placeFinals handles new series that have no position in a log that has positions. If the attempt

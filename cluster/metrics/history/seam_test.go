@@ -31,15 +31,18 @@ func TestSeamsOfArbitraryCurvesAreInRange(t *testing.T) {
 			p.Before, p.RowsBefore, p.UnplacedBefore = series(0)
 			p.After, p.RowsAfter, p.UnplacedAfter = series(max(0, 1-int(p.Before.Len)))
 			p.Result = r.IntN(4) > 0
+			p.Role, p.Printed = Role(r.IntN(4)), r.IntN(2) == 0
 			p.Named = !p.Result && r.IntN(2) == 0
 		}
-		start := Start{Saved: number(), Offered: r.IntN(2) == 0}
+		start := Start{Saved: number(), Offered: r.IntN(2) == 0, Began: []float64{0, 1}}
+		start.FirstSteps = map[float64]float64{0: number(), 1: number()}
 		Decide(pairs, start)
 		for i, seam := range append(Join(pairs, start), Abandon(pairs)...) {
 			p := pairs[i%len(pairs)]
-			seam.HidesGap(p, start)
-			LacksBeginning(p, pairs, start)
-			if seam.Keep > p.Before.Len || max(seam.Skip, seam.Placed) > p.After.Len {
+			seam.HidesGap(p, pairs, start)
+			seam.SkippedLast(p, pairs, start)
+			seam.LacksBeginning(p, pairs, start)
+			if seam.Keep > p.Before.Len || max(seam.Skip, seam.Placed, seam.Rows) > p.After.Len {
 				t.Fatalf("%+v for %+v", seam, p)
 			}
 		}

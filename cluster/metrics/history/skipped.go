@@ -59,12 +59,34 @@ func Jumps(c Curve, interruptions int) (starts []int64) {
 	return starts
 }
 
+// SkippedLast returns the step of the evaluation that should have ended a series, if the save has
+// that much further training and the attempt has not added any value.
+func (s Seam) SkippedLast(p Pair, all []Pair, start Start) (step float64, found bool) {
+	if s.Keep < p.Before.Len || s.Skip < p.After.Len || p.Before.Len-p.UnplacedBefore < 2 {
+		return 0, false
+	}
+	last := p.Before.last()
+	usual := start.shortestInterval(p.Before).Wall
+	if isLate := start.silenceSince(last.Wall) > trainingShare*usual; usual == 0 || !isLate {
+		return 0, false
+	}
+	// The training may also have ended before the next evaluation was due.
+	fallsShort := func(o Pair) bool {
+		isProgress := o.Named || (o.Role == TrainingLoss && o.Log == p.Log)
+		perInterval := o.Before.between(p.Before, 0)
+		done := start.extent().count(&o) - o.Before.until(last.Wall)
+		return isProgress && perInterval > 1 && done < perInterval-perInterval/10
+	}
+	return last.Step + p.Before.gap(), !slices.ContainsFunc(all, fallsShort)
+}
+
 // jitter is the time, in seconds, below which missing values are not suspected.
 const jitter = 10
 
 // LacksBeginning reports whether the history has nothing of a series' file, although it had worked
 // long enough for a value. All of the file was then probably still in a buffer.
-func LacksBeginning(p Pair, all []Pair, start Start) bool {
+func (s Seam) LacksBeginning(p Pair, all []Pair, start Start) bool {
+	p.After = p.After.From(s.Skip)
 	hasLog := func(o Pair) bool { return o.Before.Len > 0 && o.Log == p.Log }
 	if p.Before.Len > 0 || p.After.Len < 2 || slices.ContainsFunc(all, hasLog) {
 		return false
@@ -81,7 +103,7 @@ func LacksBeginning(p Pair, all []Pair, start Start) bool {
 
 // HidesGap reports whether a series without a lasting counter ends a whole interval before the save.
 // Its last values were then probably still in a buffer, and its steps cannot show that.
-func (s Seam) HidesGap(p Pair, start Start) bool {
+func (s Seam) HidesGap(p Pair, all []Pair, start Start) bool {
 	if s.Skip > 0 || s.Keep == 0 || s.Keep < p.Before.Len {
 		return false
 	}
@@ -91,8 +113,11 @@ func (s Seam) HidesGap(p Pair, start Start) bool {
 		interval = max(start.meanInterval(p.Before), start.meanInterval(p.After))
 	}
 	isRenumbered := p.RowsBefore != "" || s.Steps != 0
-	silence := start.Saved - max(last, start.beganBy(start.Saved))
-	return isRenumbered && interval > 0 && silence > max(jitter, 0.95*interval)
+	silence := start.silenceSince(last)
+	wasFlushed := func(o Pair) bool {
+		return o.Log == p.Log && o.Before.Len > 0 && o.Before.last().Wall > start.Saved-resolution
+	}
+	return isRenumbered && interval > 0 && silence > max(jitter, 0.95*interval) && !slices.ContainsFunc(all, wasFlushed)
 }
 
 // meanInterval returns the time per value in the last attempt of a curve.

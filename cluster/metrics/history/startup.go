@@ -16,59 +16,22 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 		seamOf[&pairs[i]] = &seams[i]
 	}
 	for _, log := range byLog(pairs) {
-		recalled := dropRecalled(log, start)
+		dropPreludes(log, start, seamOf)
 		opening := openingOf(log, start)
 		for _, p := range log {
-			*seamOf[p] = p.settleUnplaced(opening)
-			if slices.Contains(recalled, p) {
-				seamOf[p].Skip++
-				seamOf[p].Placed += min(1, seamOf[p].Placed)
-			}
+			p.settleUnplaced(opening, seamOf[p])
 			if p.mentionsSavedEpoch(start) {
-				p.After = p.After.From(1)
-				seamOf[p].Skip++
+				p.dropAfter(1, seamOf[p])
 			}
 		}
 		if opening.trained {
 			continue
 		}
 		for _, p := range reevaluated(log, start) {
-			p.After = p.After.From(1)
-			seamOf[p].Skip++
+			p.dropAfter(1, seamOf[p])
 		}
 	}
 	return pairs, seams
-}
-
-// dropRecalled removes a first value without a position that repeats the saved score, and comes
-// earlier in the training than the history's did. It returns the series that had one.
-func dropRecalled(log []*Pair, start Start) (found []*Pair) {
-	results := slices.DeleteFunc(slices.Clone(log), func(p *Pair) bool { return !p.Result || p.Before.Len == 0 })
-	if len(results) == 0 {
-		return nil
-	}
-	training := slices.MaxFunc(results, func(a, b *Pair) int { return cmp.Compare(a.Before.Len, b.Before.Len) })
-	for _, p := range results {
-		if _, placed := p.placed(); placed.Len == p.After.Len || p == training {
-			continue
-		}
-		saved := start.extent().count(p.Before)
-		isSaved := saved > 0 && p.Before.At(saved-1).Value == p.After.At(0).Value
-		if !isSaved || p.After.aheadOf(training.After) <= p.Before.aheadOf(training.Before) {
-			continue
-		}
-		p.After, p.UnplacedAfter = p.After.From(1), max(0, p.UnplacedAfter-1)
-		if p.After.Len == 0 {
-			p.RowsAfter = ""
-		}
-		found = append(found, p)
-	}
-	return found
-}
-
-// aheadOf returns the number of points that were logged before any of another curve.
-func (c Curve) aheadOf(other Curve) int64 {
-	return c.count(func(p Point) bool { return other.Len > 0 && !(p.Wall < other.At(0).Wall) })
 }
 
 // mentionsSavedEpoch reports whether the attempt went on from its first epoch too soon to have
@@ -160,6 +123,6 @@ func (p *Pair) startsAfter(score *Pair, step float64, start Start) bool {
 	countsEpochs := math.Abs(next.Step-next.Epoch) <= 1
 	countsBatches := (beginsEarlier && isSame) || (isDenser && !countsEpochs)
 	cameFirst := next.Wall < first.Wall
-	isSaved := start.extent().count(score.Before) > score.Before.beforeStep(step)
+	isSaved := start.extent().count(score) > score.Before.beforeStep(step)
 	return countsBatches && !cameFirst && isSaved && saved >= kept
 }

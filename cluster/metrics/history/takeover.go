@@ -17,9 +17,17 @@ type Start struct {
 	Superseded bool
 	// Began holds the start times of the earlier attempts and of this one, in order.
 	Began []float64
+	// FirstSteps maps those times to the first optimizer steps that the hooks have seen.
+	FirstSteps map[float64]float64
 	// Rests are those of the earlier attempts.
 	Rests []Rest
 }
+
+// began returns when the attempt started.
+func (s Start) began() float64 { return s.beganBy(math.Inf(1)) }
+
+// firstStep returns when the attempt began to change its weights, or 0 if that was not seen.
+func (s Start) firstStep() float64 { return s.FirstSteps[s.began()] }
 
 // Continuation is how an attempt relates to the work of earlier ones.
 type Continuation int
@@ -50,6 +58,9 @@ func Decide(pairs []Pair, start Start) Continuation {
 		for _, p := range log {
 			if !p.complete() || p.isLoggedAtLoads(start) {
 				continue
+			}
+			if isUnsaved := start.Saved > 0 && start.extent().count(p) == 0; isUnsaved && p.RowsBefore != "" {
+				continue // a continued attempt measures it again too
 			}
 			if start.Offered && (same || p.Named) && p.replays(same) {
 				return Continued
@@ -114,7 +125,8 @@ func mentions(epochs Curve) int64 {
 func (p *Pair) begins() bool {
 	first := p.After.At(0)
 	isPlaced := p.RowsAfter == "" || p.RowsBefore != ""
-	return isPlaced && !p.trained && (p.After.last().Step > first.Step || p.Result && first.Step == p.Before.At(0).Step)
+	isAtBeginning := first.Step == p.Before.At(0).Step || (p.Role == TrainingLoss && p.RowsAfter != "")
+	return isPlaced && !p.trained && (p.After.last().Step > first.Step || (p.Result && isAtBeginning))
 }
 
 // replays reports whether the attempt has gone through the history much faster than training did.

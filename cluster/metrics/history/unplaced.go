@@ -47,34 +47,36 @@ func openingOf(log []*Pair, start Start) opening {
 	if !o.hadPositions {
 		return o
 	}
+	lastValue, hasLoss := math.Inf(-1), false
+	for _, p := range log {
+		if _, rest := p.placed(); rest.Len < p.After.Len {
+			lastValue = max(lastValue, p.After.At(p.After.Len-rest.Len-1).Wall)
+			hasLoss = hasLoss || p.Role == TrainingLoss
+		}
+	}
+	o.trained = start.firstStep() > 0 && lastValue > start.firstStep()+resolution
 	hasBatches := slices.ContainsFunc(log, (*Pair).opensWithBatches)
 	if after.Len == 0 {
 		o.at = before.At(max(0, before.upTo(start.Saved)-1))
-		o.trained = hasBatches
+		o.trained = o.trained || hasBatches || hasLoss
 		return o
 	}
 	next := after.At(0)
 	passed := before.beforeStep(next.Step)
 	if passed == 0 {
-		return o
+		return opening{hadPositions: true}
 	}
 	old, own := start.shortestInterval(before), start.shortestInterval(after)
 	sinceStart := Point{Step: next.Step - before.At(passed-1).Step, Wall: next.Wall - start.beganBy(next.Wall)}
 	old, own = cmp.Or(old, own, sinceStart), cmp.Or(own, old, sinceStart)
 	o.at = before.At(passed - 1)
-	lastValue := math.Inf(-1)
-	for _, p := range log {
-		if _, rest := p.placed(); rest.Len < p.After.Len {
-			lastValue = max(lastValue, p.After.At(p.After.Len-rest.Len-1).Wall)
-		}
-	}
 	savedAt := o.at.Step + old.Step*max(0, start.Saved-o.at.Wall)/old.Wall
 	measuredAt := next.Step - own.Step*(next.Wall-lastValue)/own.Wall
 	margin := own.Step / 2
 	if hasBatches { // the save may lie within that epoch
 		margin = own.Step / 10
 	}
-	o.trained = lastValue <= next.Wall && measuredAt-savedAt > margin
+	o.trained = lastValue <= next.Wall && (o.trained || measuredAt-savedAt > margin)
 	if !marks.Named {
 		return o
 	}
@@ -134,25 +136,33 @@ func (s Start) shortestInterval(c Curve) (shortest Point) {
 
 // settleUnplaced assigns a position to the attempt's unplaced values if they are new, and otherwise
 // removes them. It also removes those of the history.
-func (p *Pair) settleUnplaced(o opening) Seam {
+func (p *Pair) settleUnplaced(o opening, seam *Seam) {
 	before, after := p.placed()
-	seam := Seam{Keep: p.Before.Len - before.Len, Skip: p.After.Len - after.Len}
+	old, own := p.Before.Len-before.Len, p.After.Len-after.Len
 	isFirstOfSeries := p.Before.Len == 0 && o.trained
-	isBetweenPositions := p.UnplacedBefore > 0 || p.UnplacedAfter > 0 || (before.Len > 0 && seam.Skip > 0)
-	countsRows := !o.hadPositions && max(seam.Keep, seam.Skip) > maxStartup
-	if countsRows || (!isBetweenPositions && !isFirstOfSeries && !p.Named) {
-		return Seam{}
+	hadUnplaced := own > 0 || seam.Skip > 0
+	isBetweenPositions := p.UnplacedBefore > 0 || p.UnplacedAfter > 0 || (before.Len+after.Len > 0 && hadUnplaced)
+	if !o.hadPositions && own > 0 { // they continue the history's rows
+		if after.Len > 0 && p.RowsBefore != "" {
+			seam.Rows = seam.Skip + own
+			p.RowsAfter, p.UnplacedAfter = p.RowsBefore, 0
+		}
+		return
+	}
+	if !isBetweenPositions && !isFirstOfSeries && !p.Named {
+		return
 	}
 	p.trained = o.trained
 	p.Before = before
 	p.RowsBefore, p.RowsAfter = "", ""
 	p.UnplacedBefore, p.UnplacedAfter = 0, 0
-	if o.trained {
-		p.After = p.After.withPosition(seam.Skip, o.at)
-		return Seam{Keep: seam.Keep, Placed: seam.Skip, At: o.at}
+	seam.Keep += old
+	if !o.trained {
+		p.dropAfter(own, seam)
+	} else if own > 0 {
+		p.After = p.After.withPosition(own, o.at)
+		seam.Placed, seam.At = seam.Skip+own, o.at
 	}
-	p.After = after
-	return seam
 }
 
 // withPosition returns the curve with its first n points at a position.

@@ -27,6 +27,7 @@ type forms struct {
 	earlier Earlier
 	seen    []*form // in order of appearance
 	placed  bool    // a line had a form of the training
+	results int     // the number of lines with a result, whether or not it was read
 	losses  int     // the number of lines with a loss that is not held out
 }
 
@@ -46,7 +47,7 @@ type mention struct {
 	isEpoch  bool
 	isBare   bool // it has no total, batch, loss or held-out split
 	goesBack bool // the training has passed that epoch
-	rows     int  // the number of rows read before it
+	results  int  // the number of lines with a result before it
 }
 
 var (
@@ -93,7 +94,7 @@ func (all *forms) admit(line []byte, m mention) bool {
 // recur records a further line of a form.
 func (f *form) recur(m mention) {
 	// A list of the checkpoints that a program has found has no values between its lines.
-	mayBeLoad := f.ignored && (m.goesBack || m.rows == f.last.rows)
+	mayBeLoad := f.ignored && (m.goesBack || m.results == f.last.results)
 	if m.counter > f.last.counter && !mayBeLoad {
 		f.advances++
 		// A single leap may be the load of the best checkpoint for a final test.

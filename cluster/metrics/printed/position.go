@@ -59,14 +59,16 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 		isEpoch:  next.latest.epoch >= 0,
 		isBare:   next.latest.epochs == 0 && next.latest.bar.all == 0 && !formats.HeldOut(l.tag) && !l.has(printedValue.isLoss),
 		goesBack: next.epoch < r.epoch,
-		rows:     r.norm.Rows,
+		results:  r.forms.results,
 	}
 	if m.isEpoch {
 		m.counter = next.epoch
 	}
 	if own && !r.forms.admit(text, m) {
 		l.values = r.results(l)
-		r.announced, r.begun = true, true
+		// A line that only later attempts print must not make them read more than the first.
+		r.announced = !r.forms.earlier.MayResume || r.forms.earlier.Placed
+		r.begun = true
 		return r.end, false
 	}
 	r.position = next

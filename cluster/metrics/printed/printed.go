@@ -14,6 +14,9 @@ import (
 // MaxSeries is the maximum number of series taken from the output, apart from evaluations.
 const MaxSeries = 50
 
+// summaryPrefix marks a value without a position whose name the batches also have.
+const summaryPrefix = "summary/"
+
 // printedReader extracts named numbers from the output of a run that writes no metrics file. A line
 // that has no epoch or step of its own belongs to the preceding one that does:
 //
@@ -35,6 +38,7 @@ type printedReader struct {
 
 	forms     forms
 	announced bool // forms has rejected a line
+	continues bool // a line has belonged to a series of the earlier attempts
 
 	onEpoch func(formats.Point)
 	marked  float64 // the latest epoch that onEpoch has received
@@ -57,22 +61,17 @@ type Options struct {
 	OnEpoch func(formats.Point)
 }
 
-// Earlier is what earlier attempts, or an earlier reading, have shown about an output.
-type Earlier struct {
-	// MayResume is set if earlier attempts have trained, so that Forms should be complete.
-	MayResume bool `json:"may_resume,omitempty"`
-	// FromZero says that the output counts epochs from 0, which only a run's first attempt shows.
-	FromZero bool `json:"from_zero,omitempty"`
-	// Forms and OnlyEvaluates are as in formats.Findings.
-	Forms         []string `json:"forms,omitempty"`
-	OnlyEvaluates bool     `json:"only_evaluates,omitempty"`
-}
-
 // NewReader returns a reader for an output.
 func NewReader(o Options) formats.Reader {
 	r := newPrintedReader()
 	r.fromZero, r.onEpoch = o.Earlier.FromZero, o.OnEpoch
 	r.forms.earlier = o.Earlier
+	r.begun = len(o.Earlier.Series) > 0 || o.Earlier.LacksScores
+	for _, key := range o.Earlier.Series {
+		if name, isSummary := strings.CutPrefix(key, summaryPrefix); isSummary {
+			r.running[name] = true
+		}
+	}
 	if len(o.Rules) > 0 {
 		return newRuledReader(o.Rules, r)
 	}
@@ -112,6 +111,7 @@ func (r *printedReader) Flush(sink formats.Sink) { r.finish(sink) }
 func (r *printedReader) Told() formats.Findings {
 	t := formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
 	t.Forms, t.Mistaken = r.forms.found()
+	t.Placed = r.placed || r.announced
 	t.OnlyEvaluates = t.Rows > 0 && r.forms.onlyEvaluates()
 	return t
 }
@@ -142,6 +142,7 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if l.bestAt >= 0 && bestPosition().Match(text[l.bestAt:]) {
 		text = text[:max(l.bestAt, l.tagEnd)]
 	}
+	hasResult := l.has(func(v printedValue) bool { return v.result })
 	at, own := r.end, false
 	batch, evaluates := r.stepOfEvaluation(text, &l)
 	if !evaluates {
@@ -150,8 +151,11 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if own {
 		r.ownLine = append(r.ownLine[:0], text[:min(len(text), maxSign)]...)
 	}
-	if own || !r.placed && l.has(printedValue.isLoss) {
+	if own || !r.placed && l.has(r.endsSection) {
 		r.section = ""
+	}
+	if !r.isUnderWay() {
+		r.continues = r.continuesHistory(&l)
 	}
 	r.followSection(text, &l)
 	if !evaluates {
@@ -173,6 +177,9 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 			l.values[i].value = l.values[i].average
 		}
 	}
+	if hasResult {
+		r.forms.results++
+	}
 	if !own && !r.indented {
 		l.values = r.results(&l)
 	}
@@ -188,7 +195,7 @@ func (r *printedReader) followSection(text []byte, l *printedLine) {
 	}
 	r.section = ""
 	// Before the first position, "test:" is a key of a config, but "Evaluating" is a heading.
-	if len(l.values) == 0 && (r.placed || formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))) {
+	if len(l.values) == 0 && (r.isUnderWay() || r.announced || formats.HeldOut(l.tag) && bytes.HasSuffix(bytes.TrimRight(text[:l.tagEnd], "."), []byte("ting"))) {
 		r.section, r.begun = l.tag, true
 	}
 }
@@ -230,6 +237,7 @@ func (r *printedReader) tabulated(text []byte, sink formats.Sink) bool {
 		}
 		r.section = ""
 	}
+	r.forms.results++
 	if l.tag == "" || strings.HasPrefix(r.section, "test") {
 		l.tag = r.section
 	}
@@ -249,7 +257,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 	evaluates := func(v printedValue) bool {
 		return formats.SplitIn(formats.Qualified(l.tag, "/", v.name)) != "" && v.result
 	}
-	if !r.placed && !r.announced { // settings are printed first
+	if !r.isUnderWay() && !r.announced { // settings are printed first
 		if !l.has(evaluates) {
 			return nil
 		}
@@ -267,7 +275,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 func (r *printedReader) record(l *printedLine, at float64, own bool, sink formats.Sink) {
 	n := &r.norm
 	if len(l.values) > 0 {
-		r.evaluation.enter(l, [3]float64{at, r.step, r.epoch}, r.placed)
+		r.evaluation.enter(l, [3]float64{at, r.step, r.epoch}, r.isUnderWay())
 	}
 	for _, v := range l.values {
 		if v.label != "" && (own && !v.weak || !own && !bytes.Contains(r.ownLine, []byte(v.label))) {
@@ -276,10 +284,10 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 		v.name = r.evaluation.qualify(l, v)
 		key := n.Key(l.tag, v.name)
 		if !own && r.running[key] && formats.SplitIn(key) == "" { // it may be the validation's
-			v.name, key = "summary/"+key, "summary/"+key
+			v.name, key = summaryPrefix+key, summaryPrefix+key
 		}
-		if !own && r.placed && v.score() {
-			suffix, keep := r.evaluation.repeated(key, v.value)
+		if !own && r.isUnderWay() && v.score() {
+			suffix, keep := r.repeated(key, v.value)
 			if !keep {
 				continue
 			}

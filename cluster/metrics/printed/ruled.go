@@ -138,11 +138,11 @@ func (r *ruledReader) guessed(name string, p formats.Point) {
 	if formats.Finite(r.declared.Epoch) {
 		p.Epoch = r.declared.Epoch
 		if !formats.Finite(r.guessedAt) {
-			p.Step = p.Epoch
+			p.Step, p.Counter = p.Epoch, ""
 		}
 	}
 	if formats.Finite(r.declared.Step) {
-		p.Step = r.declared.Step
+		p.Step, p.Counter = r.declared.Step, ""
 	}
 	if !slices.Contains(r.names, name) {
 		r.sink(name, p)

@@ -73,6 +73,8 @@ type machine struct {
 	dirs   runDirs
 	gate   *runaccess.Gate
 	charts *Charts
+	// plainBefore is the step before which report ignores values, or nil.
+	plainBefore *float64
 }
 
 var simulationStart = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
@@ -189,6 +191,14 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 	r.Rewound = h.Rewound
 	r.Curves = map[string]string{}
 	for _, s := range got.Series {
+		if !slices.IsSorted(s.Steps) {
+			m.t.Errorf("the steps of %s go back: %v", s.Key, s.Steps)
+		}
+		// A first attempt takes plain names before its first position for settings. One that starts
+		// over unobserved may read them.
+		for m.plainBefore != nil && len(s.Steps) > 0 && float64(s.Steps[0]) < *m.plainBefore {
+			s.Steps, s.Values = s.Steps[1:], s.Values[1:]
+		}
 		if s.Key == "test_acc" { // the step of a final test means nothing
 			s.Steps = nil
 		}
@@ -196,13 +206,17 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 			r.Curves[s.Key] += fmt.Sprint(s.Values)
 		}
 	}
-	row := curves.Stored(e, "val_acc", fsm.Max)
+	goal := "val_acc"
+	if r.Curves["val/acc"] != "" {
+		goal = "val/acc"
+	}
+	row := curves.Stored(e, goal, fsm.Max)
 	if row == nil {
 		m.t.Fatalf("no result in %+v; curves: %v", e.Results, r.Curves)
 	}
-	r.Result, r.Step = row.Values["val_acc"], row.Step
+	r.Result, r.Step = row.Values[goal], row.Step
 	picker := pick.Picker{View: m.View(), Charts: m.charts, Files: m.gate.ForUser("ana", false)}
-	name, attempt, why, err := picker.Best(m.t.Context(), e, &api.Ranking{Metric: "val_acc", Goal: "max"})
+	name, attempt, why, err := picker.Best(m.t.Context(), e, &api.Ranking{Metric: goal, Goal: "max"})
 	if err != nil {
 		m.t.Fatalf("%v; curves: %v", err, r.Curves)
 	}
@@ -224,6 +238,9 @@ func TestInterruptionsChangeNothing(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(66, seed))
 			p, m := newProgram(random), newMachine(t)
+			if p.Plain {
+				m.plainBefore = new(float64(p.Base))
+			}
 			var kills []int
 			for range 1 + random.IntN(3) {
 				kills = append(kills, random.IntN(p.Epochs*(p.Batches+3)*2/3))
@@ -265,6 +282,24 @@ func TestAnInterruptedEvaluationIsNamed(t *testing.T) {
 		}
 		got := m.report(e, false)
 		if got.Gap != "val_acc has a gap at step 3" || got.Curves["val_acc"] != "[1 2 4 5 6]" || got.BestHas != 0.9 {
+			t.Errorf("%s: %+v", format, got)
+		}
+	}
+}
+
+// The next attempt has nothing left to train, so no later value shows the gap.
+func TestAnInterruptedLastEvaluationIsNamed(t *testing.T) {
+	for _, format := range []string{"printed", "csv", "jsonl", "events"} {
+		m, p := newMachine(t), peaksEarly(true)
+		p.Format, p.Files = format, "new"
+		p.SavesFirst, p.DiesEvaluating = true, 6
+		e := m.train(p, []int{1000})
+		if caveats := m.View().Attempt(e.Token).Caveats; !strings.Contains(message.All(caveats).String(), "gap at step 6") {
+			t.Errorf("%s: the caveats are %v", format, caveats)
+		}
+		// No evaluation is due after 11 epochs.
+		p.Epochs, p.EvalEvery, p.DiesEvaluating, p.scores = 11, 4, 11, slices.Repeat(p.scores, 2)
+		if got := m.report(m.train(p, []int{1000}), false); got.Gap != "" {
 			t.Errorf("%s: %+v", format, got)
 		}
 	}
@@ -346,7 +381,7 @@ func TestAGapDoesNotHideAPartialSeries(t *testing.T) {
 func TestARemarkPlacesOnlyAnEvaluation(t *testing.T) {
 	m, p := newMachine(t), peaksEarly(true)
 	p.Greets, p.Rechecks = "=> loaded model.pt (epoch 90)", "always"
-	for epochs, want := range map[int]float64{0: 90, 6: 1} {
+	for epochs, want := range map[int]float64{0: 90, 6: 0} {
 		p.Epochs = epochs
 		e := m.train(p, nil)
 		o, err := m.charts.of(m.View().Attempt(e.Token))

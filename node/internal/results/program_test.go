@@ -32,9 +32,14 @@ type program struct {
 	// CountsAfter is set if it logs a batch before counting it. An evaluation then has the step of
 	// the next epoch's first batch.
 	CountsAfter bool
-	// Rechecks says how it logs an evaluation before it trains: loaded (printed without a position, after
-	// a load), always (the same at every start), again (at the step of the save) or "".
+	// Rechecks says how it logs an evaluation before it trains: loaded (without a position, after a
+	// load), always (the same at every start), again (at the step of the save) or "".
 	Rechecks string
+	// Loss says when it logs its training loss: after each batch (""), also as soon as an epoch has
+	// begun (early), after the epoch's score (late), or never.
+	Loss string
+	// Plain is set if it prints names without a split, and a heading above its score.
+	Plain bool
 	// EpochLast is set if it prints an epoch only when that is over: alone, or with its loss.
 	EpochLast string
 	// Announces is what it prints after a load, Saving at each save, and Ends after the training.
@@ -48,6 +53,10 @@ type program struct {
 	Flushes int
 	// DiesEvaluating is the epoch in whose evaluation the first attempt is killed, or 0.
 	DiesEvaluating int
+	// DiesTesting is set if the first attempt is killed before it prints Ends.
+	DiesTesting bool
+	// NoBest is set if it saves no best.pt.
+	NoBest bool
 
 	scores []float64
 }
@@ -82,7 +91,7 @@ func newProgram(r *rand.Rand) program {
 	}
 	hasSteps := p.Counter != "epoch" && p.Counter != "rows" && p.Format != "wandb"
 	p.CountsAfter = hasSteps && (p.Format != "events" || !p.LogsEpoch) && chance(3) // or one step has two epochs
-	if p.Format == "printed" && p.Counter != "rows" {
+	if p.Format == "printed" || p.Counter == "rows" && p.Files != "rewrite" {
 		p.Rechecks = oneOf(r, "", "loaded", "always")
 	}
 	countsOn := p.Counter == "global" || p.Counter == "epochs"
@@ -96,11 +105,26 @@ func newProgram(r *rand.Rand) program {
 		"Checkpoint of epoch SAVED restored, best acc BEST", "start_epoch: NEXT", "Resumed: epoch SAVED, acc SCORE", "Last epoch SAVED")
 	if chance(2) {
 		p.Announces = oneOf(r, "Picking up after epoch SAVED", "[ckpt] Epoch SAVED", "Epoch SAVED/10 is where we were", "Weiter mit epoch NEXT",
-			"Have epoch SAVED\nWill do epoch NEXT", "Using epoch SAVED with val_acc LOGGED")
+			"Have epoch SAVED\nWill do epoch NEXT", "Using epoch SAVED with val_acc SCORE", "Loaded last.pt, val_acc SCORE")
 	}
 	p.Greets = oneOf(r, "", "", "", "Training from epoch NEXT", "Backbone of epoch 90")
 	p.Saving = oneOf(r, "", "", "Saving checkpoint at epoch SAVED")
 	p.Ends = oneOf(r, "", "test_acc: 0.6600", "Best epoch 3")
+	if p.Counter == "rows" && p.EpochLast != "loss" {
+		p.Loss = oneOf(r, "", "never", map[int]string{1: "late", 3: "early"}[p.Batches])
+	} else if p.Batches > 1 {
+		p.Loss = oneOf(r, "", "early")
+	}
+	// With neither a position nor a loss, nothing but the hooks shows what a short history has saved.
+	p.Hooks = p.Hooks || p.Loss == "never"
+	if p.Loss == "never" && p.Format == "printed" {
+		// Only a loss or an epoch separates two evaluations that follow a position.
+		p.Saving = ""
+		if p.EpochLast == "" {
+			p.Greets = ""
+		}
+	}
+	p.Plain = p.EpochLast != "" && p.Loss != "late" && chance(3)
 	return p
 }
 
@@ -131,6 +155,7 @@ type process struct {
 	loadedAt time.Time
 	steps    int
 	stepped  time.Time // the latest optimizer step
+	printed  time.Time // the latest line
 	resting  bool
 	replaced bool // it has written a shorter log than it found
 }
@@ -159,7 +184,13 @@ func (p *process) print(text string) {
 		p.write(runs.OutputTimes, outlog.TimesHeader(outlog.Gap{}))
 	}
 	p.add(runs.Output, []byte(text+"\n"))
-	p.add(runs.OutputTimes, outlog.Mark{End: int64(len(p.files[runs.Output].data)), At: p.now}.Encode())
+	mark := outlog.Mark{End: int64(len(p.files[runs.Output].data)), At: p.now}.Encode()
+	// The lines between two samples share the time of the last one.
+	if times := p.files[runs.OutputTimes].data; p.printed.Unix() == p.now.Unix() {
+		p.write(runs.OutputTimes, times[:len(times)-len(mark)])
+	}
+	p.add(runs.OutputTimes, mark)
+	p.printed = p.now
 }
 
 // say prints a line with placeholders, unless it is empty.
@@ -177,7 +208,8 @@ func (p *process) record(name string, value float64, done, batch int) {
 	if p.number == 1 && p.Flushes != 0 && done >= p.Flushes {
 		return
 	}
-	if p.EpochLast == "loss" && name == "train_loss" {
+	isSilent := p.Loss == "never" || p.EpochLast == "loss" && p.Loss != "early"
+	if isSilent && name == "train_loss" {
 		return
 	}
 	epoch, steps := done+p.Base, p.steps
@@ -236,7 +268,15 @@ func (p *process) printRow(row map[string]any, name string, batch int) {
 	} else if text != "" && name == "train_loss" && p.Batches > 1 {
 		text += fmt.Sprintf("[%d/%d] ", batch, p.Batches)
 	}
-	p.print(fmt.Sprintf("%s%s: %.4f", text, name, row[name]))
+	p.print(fmt.Sprintf("%s%s: %.4f", text, p.label(name), row[name]))
+}
+
+// label returns how the program prints a name.
+func (p *program) label(name string) string {
+	if p.Plain {
+		return map[string]string{"train_loss": "loss", "val_acc": "Val:\nacc"}[name]
+	}
+	return name
 }
 
 func (p *process) addCells(row map[string]any) {
@@ -254,7 +294,7 @@ func (p *process) addCells(row map[string]any) {
 	p.add(p.log, []byte(strings.Join(cells, ",")+"\n"))
 }
 
-// mark writes what the hooks record at a save, and at the step after it.
+// mark writes what the hooks record at the first step, at a save, and at the step after that.
 func (p *process) mark(key string) {
 	files := map[string][2]float64{}
 	for _, name := range []string{p.log, runs.Output} {
@@ -262,8 +302,12 @@ func (p *process) mark(key string) {
 			files[name] = [2]float64{float64(len(f.data)), seconds(f.modified)}
 		}
 	}
+	line := map[string]any{key: seconds(p.now), "files": files}
+	if key != "first" {
+		line["since"] = seconds(p.stepped)
+	}
 	if p.resting = key == "at"; p.Hooks {
-		p.addJSON(runs.SavesFile, map[string]any{"since": seconds(p.stepped), key: seconds(p.now), "files": files})
+		p.addJSON(runs.SavesFile, line)
 	}
 }
 
@@ -317,10 +361,13 @@ func (p *process) start() {
 	if p.EvaluatesFirst {
 		p.record("val_acc", max(0.1, p.state.Score), 0, 0)
 	}
-	switch loaded := p.state.Done > 0; {
-	case p.Rechecks == "always", p.Rechecks == "loaded" && loaded:
+	loaded := p.state.Done > 0
+	switch rechecks := p.Rechecks == "always" || p.Rechecks == "loaded" && loaded; {
+	case rechecks && p.Format != "printed":
+		p.record("val_acc", max(0.1, p.state.Score), max(0, p.state.Done-1), p.Batches)
+	case rechecks:
 		p.print("val_loss: 1.5000")
-		p.print(fmt.Sprintf("val_acc: %.4f", max(0.1, p.state.Score)))
+		p.print(fmt.Sprintf("%s: %.4f", p.label("val_acc"), max(0.1, p.state.Score)))
 	case p.Rechecks == "again" && loaded && p.state.Done%p.EvalEvery == 0:
 		score := p.state.Score
 		if p.Noisy && p.Counter == "global" && p.Batches > 1 { // it draws other samples
@@ -341,19 +388,31 @@ func (p *process) run() bool {
 	if p.Noisy {
 		noise = 0.001 * float64(p.number%3-1)
 	}
+	recordLoss := func(done, batch int) {
+		p.record("train_loss", math.Round(1e4*(1/float64(1+done*p.Batches+batch)+noise))/1e4, done, batch)
+	}
 	for done := p.state.Done; done < p.Epochs; done++ {
 		if p.PrintsEpoch && p.line(instant) {
 			p.print(fmt.Sprintf("Epoch %d/%d", done+p.Base, p.Epochs))
 		}
 		for batch := 1; batch <= p.Batches; batch++ {
-			if p.now = p.now.Add(time.Second / 10); p.resting && p.left > 0 {
+			p.now = p.now.Add(time.Second / 10)
+			if p.left > 0 && p.steps == 0 {
+				p.mark("first")
+			} else if p.left > 0 && p.resting {
 				p.mark("until")
 			}
-			if !p.line(20 * time.Second) {
+			took := 20 * time.Second
+			if p.Loss == "early" && batch == 1 {
+				took = 2 * instant
+			}
+			if !p.line(took) {
 				return false
 			}
 			p.steps, p.stepped = p.steps+1, p.now.Add(-instant)
-			p.record("train_loss", math.Round(1e4*(1/float64(1+done*p.Batches+batch)+noise))/1e4, done, batch)
+			if p.Loss != "late" {
+				recordLoss(done, batch)
+			}
 		}
 		p.state.Done, p.state.Score = done+1, math.Round(1e4*(p.scores[done]+noise*float64(10*(done%3))))/1e4
 		evaluates := p.state.Done%p.EvalEvery == 0
@@ -374,6 +433,9 @@ func (p *process) run() bool {
 			p.now = p.now.Add(3 * time.Second)
 			p.record("val_acc", p.state.Score, done, p.Batches)
 		}
+		if p.Loss == "late" {
+			recordLoss(done, p.Batches)
+		}
 		switch p.EpochLast {
 		case "alone":
 			p.print(fmt.Sprintf("Epoch %d/%d finished", done+p.Base, p.Epochs))
@@ -384,7 +446,7 @@ func (p *process) run() bool {
 			if !p.line(instant) {
 				return false
 			}
-			if p.state.Score > p.state.Best {
+			if p.state.Score > p.state.Best && !p.NoBest {
 				p.state.Best = p.state.Score
 				p.save("best.pt")
 			}
@@ -395,6 +457,9 @@ func (p *process) run() bool {
 		if !p.SavesFirst || p.Files == "rewrite" {
 			p.saveState()
 		}
+	}
+	if p.number == 1 && p.DiesTesting {
+		return false
 	}
 	p.say(p.Ends)
 	return true
