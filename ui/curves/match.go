@@ -8,6 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // This file decides which value of each series belongs to the best value of the goal.
@@ -168,8 +169,9 @@ func (m *matcher) sharesSteps(s *metrics.Series, end formats.Point) bool {
 // many as the goal's, it is the corresponding one. Otherwise it is the last of a running value and
 // the first of an evaluation, which may be repeated with another model after training.
 func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, low, high float64, at place, running bool) (formats.Point, bool) {
-	var first, same, last formats.Point
+	var first, same, last, earlier formats.Point
 	n := 0
+	hasEarlier := false
 	m.visit(s, position, low, high, func(p formats.Point) {
 		if p.Epoch > m.best.Epoch || p.Epoch <= m.best.Epoch-1 {
 			return
@@ -180,13 +182,20 @@ func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, 
 		if n == at.index {
 			same = p
 		}
+		if p.Wall <= m.best.Wall && (!hasEarlier || earlier.Wall < m.best.Wall) {
+			earlier, hasEarlier = p, true
+		}
 		last, n = p, n+1
 	})
+	// The batches below a line such as "Epoch 3 loss=0.5 val_acc=0.9" have its position.
+	trainsOn := s.File == api.OutputFile && hasEarlier && last.Wall > m.best.Wall
 	switch {
 	case n == at.count:
 		return same, n > 0
 	case s.Unsorted && n > 1:
 		return last, false // several trainings in one series
+	case running && trainsOn:
+		return earlier, true
 	case running:
 		return last, n > 0
 	}

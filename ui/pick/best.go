@@ -29,7 +29,7 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 		return "", 0, nil, err
 	}
 	lacksValues := c.lacksFiles
-	attempts, files, err := c.lastTraining(ctx, e)
+	attempts, files, err := c.lastTraining(ctx, e, p.noteTime)
 	if err != nil {
 		return "", 0, nil, err
 	}
@@ -55,11 +55,11 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 }
 
 // lastTraining returns the attempts since a run last started from scratch, newest first, and their
-// files.
-func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment) (attempts []*fsm.Attempt, _ Listing, _ error) {
+// files. keep is as in Listing.Add.
+func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, keep func(runs.File) bool) (attempts []*fsm.Attempt, _ Listing, _ error) {
 	files := Listing{}
 	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
-		err := files.Add(ctx, c.Files, a, nil)
+		err := files.Add(ctx, c.Files, a, keep)
 		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
 			c.lacksFiles = true
 			break
@@ -188,6 +188,14 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries) *peak {
 		if s.File == series[i].File && p.step == p.epoch { // the goal may skip epochs
 			first, last = min(first, float64(s.FirstStep)), max(last, float64(s.LastStep))
 		}
+	}
+	// What the output has before its first epoch does not show how it counts them.
+	trainsNext := func(s api.MetricSeries) bool {
+		isTraining := fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut()
+		return isTraining && math.Ceil(float64(s.FirstStep)) == first+1
+	}
+	if series[i].File == api.OutputFile && slices.ContainsFunc(series, trainsNext) {
+		first++
 	}
 	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })
 	switch {

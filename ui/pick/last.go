@@ -12,7 +12,7 @@ import (
 // Last returns the checkpoint that a run saved last, with the reason for the choice.
 func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
 	c.lacksFiles = false
-	_, files, err := c.lastTraining(ctx, e)
+	_, files, err := c.lastTraining(ctx, e, nil)
 	if err != nil {
 		return "", nil, err
 	}

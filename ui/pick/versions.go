@@ -9,10 +9,12 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
@@ -78,6 +80,39 @@ func (p *peak) place(at *metrics.Peak) message.Message {
 	default:
 		return message.New("pick.at_step", "step", count(p.step), "metric", p.metric, "value", value)
 	}
+}
+
+// noteTime records whether a file was written at an evaluation next to the peak, in which case its
+// name is off by one. It keeps every file, and p may be nil.
+func (p *peak) noteTime(f runs.File) bool {
+	if p == nil {
+		return true
+	}
+	_, isModel := saves.Model(f.Path)
+	if _, isNoted := p.elsewhen[f.Path]; !isModel || isNoted {
+		return true
+	}
+	written := metrics.Seconds(f.Modified)
+	var isNear, isAt bool
+	for _, x := range p.times {
+		isAt = isAt || x.Window.Contains(written)
+		isNear = isNear || slices.ContainsFunc(x.Neighbors, func(w history.Window) bool { return w.Contains(written) })
+	}
+	if p.elsewhen == nil {
+		p.elsewhen = map[string]bool{}
+	}
+	p.elsewhen[f.Path] = isNear && !isAt
+	return true
+}
+
+// isElsewhen reports whether noteTime has ruled out a checkpoint, which may be a directory.
+func (p *peak) isElsewhen(c checkpoint) bool {
+	for name, is := range p.elsewhen {
+		if is && subpath.Within(name, c.path) {
+			return true
+		}
+	}
+	return false
 }
 
 // attempt returns an attempt by its number, or nil if its files cannot be chosen.

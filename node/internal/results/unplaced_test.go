@@ -1,0 +1,89 @@
+package results
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/pick"
+)
+
+// unplaced returns a program whose values have no position of their own.
+func unplaced(hooks bool) program {
+	p := peaksEarly(hooks)
+	p.Counter = "rows"
+	return p
+}
+
+func TestTheFirstBatchesPrecedeTheFirstEpochThatIsNamed(t *testing.T) {
+	m, p := newMachine(t), unplaced(true)
+	p.Batches, p.EpochLast, p.Greets = 3, "alone", "Beginning training from epoch NEXT"
+	for _, kills := range [][]int{nil, {14}} {
+		e := m.train(p, kills)
+		if got := m.report(e, false).Curves["train_loss"]; !strings.HasPrefix(got, "[0 0 0 1 1 1 2 2 2 3 ") {
+			t.Errorf("killed after %v lines: %s", kills, got)
+		}
+		if row := e.Results.Rows[0]; len(row.Values) != 2 {
+			t.Errorf("killed after %v lines, the best step lacks the loss: %+v", kills, row)
+		}
+	}
+}
+
+func TestTheBestStepHasTheLossOfItsOwnLine(t *testing.T) {
+	m, p := newMachine(t), unplaced(false)
+	p.Batches, p.Loss = 3, "early"
+	p.Saving = "Epoch SAVED train_loss=0.7 val_acc=0.95"
+	if got := curves.Stored(m.train(p, nil), "val_acc", fsm.Max); got == nil || got.Values["train_loss"] != 0.7 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// Without positions, losses and hooks, only its time shows that a score is that of the load.
+func TestAScoreThatComesTooSoonIsNotNew(t *testing.T) {
+	m, p := newMachine(t), unplaced(false)
+	p.Loss, p.Announces = "never", "Loaded last.pt, val_acc 0.95"
+	p.scores = []float64{0.3, 0.6, 0.7, 0.9, 0.8, 0.7}
+	want := m.report(m.train(p, nil), true)
+	for _, kill := range []int{10, 14, 18} {
+		if diff := cmp.Diff(want, m.report(m.train(p, []int{kill}), true), cmp.AllowUnexported(report{})); diff != "" {
+			t.Errorf("killed after %d lines:\n%s", kill, diff)
+		}
+	}
+}
+
+func TestTheScoreOfALoadReplacesAnInterruptedEvaluation(t *testing.T) {
+	for _, hooks := range []bool{false, true} {
+		m, p := newMachine(t), unplaced(hooks)
+		p.SavesFirst, p.DiesEvaluating, p.Announces = true, 3, "Loaded last.pt, val_acc SCORE"
+		if got := m.report(m.train(p, []int{1000}), true).Curves["val_acc"]; !strings.HasSuffix(got, "[0.5 0.9 0.6 0.6 0.7 0.6]") {
+			t.Errorf("hooks %v: %s", hooks, got)
+		}
+	}
+}
+
+// The program may test averaged weights under the same name, and that may be its best score.
+func TestAFinalTestIsNoScoreOfTheLoad(t *testing.T) {
+	m, p := newMachine(t), unplaced(true)
+	p.Ends, p.DiesTesting = "val_acc: 0.95", true
+	if e := m.train(p, []int{1000}); e.Attempts != 2 || e.Results.Find("val_acc").Max != 0.95 {
+		t.Errorf("%d attempts: %+v", e.Attempts, e.Results)
+	}
+}
+
+// A score that precedes its epoch's line has the number of the epoch before, whose file lacks it.
+func TestTimesOutrankTheNumberInAName(t *testing.T) {
+	for _, hooks := range []bool{false, true} {
+		m, p := newMachine(t), unplaced(hooks)
+		p.EpochLast, p.Numbered, p.NoBest, p.SaveEvery = "loss", true, true, 2
+		p.scores = []float64{0.5, 0.6, 0.9, 0.6, 0.7, 0.6}
+		e := m.train(p, nil)
+		picker := pick.Picker{View: m.View(), Charts: m.charts, Files: m.gate.ForUser("ana", false)}
+		if name, _, why, err := picker.Best(t.Context(), e, &api.Ranking{Metric: "val_acc", Goal: "max"}); err == nil {
+			t.Errorf("hooks %v: the best epoch was not saved, but got %s: %v", hooks, name, why)
+		}
+	}
+}
