@@ -22,8 +22,9 @@ func (r *Run) placeOpening(all []*entry) {
 	goesOn := func(e *entry) bool { return e.File == outputFile && e.rows == "" && e.All.To > first.Step }
 	for _, e := range all {
 		n, total := e.unplaced, int64(e.All.N)
-		// The rows of a later attempt are its final test.
-		if e.rows != "" && found && !r.isRuled(e) && e.spans[0].Attempt <= attempt {
+		isPrinted := found && e.File == outputFile
+		// The rows of a later attempt are its final test, and a rule numbers its own.
+		if isPrinted && e.rows != "" && !r.isRuled(e) && e.spans[0].Attempt <= attempt {
 			n = total
 		}
 		if n == 0 {
@@ -32,7 +33,7 @@ func (r *Run) placeOpening(all []*entry) {
 		// A program without positions may mention one at its end, as when it stops early.
 		isOpening := first.Epoch <= 1 || n <= firstEvaluations || slices.ContainsFunc(all, goesOn)
 		var seam history.Seam
-		if found && isOpening && e.File == outputFile {
+		if isPrinted && isOpening {
 			seam = history.Seam{Placed: n, At: positionBefore(first)}
 		}
 		s := e.Series

@@ -19,7 +19,8 @@ func (r *Run) skippedNote(all []Series) (message.Message, error) {
 	read := curveReader{run: r}
 	for i := range all {
 		s := &all[i]
-		if r.past == nil || len(s.spans) == 0 || s.Unsorted || !isEvaluation(s.Key) {
+		goesBack := s.Unsorted && s.unplaced == 0
+		if r.past == nil || len(s.spans) == 0 || goesBack || !isEvaluation(s.Key) {
 			continue
 		}
 		var starts []int64

@@ -63,9 +63,9 @@ func (e extent) withoutNextBatch(saved float64) extent {
 	return e
 }
 
-// atOpening returns how many of the history's placed points stay, for a series whose first values in
-// the attempt get a position. Saved values may share that position. Times are coarse, so the usual
-// number of values at a position decides about the one that is next to the save.
+// atOpening returns how many of the history's placed points stay, for a series whose first values
+// in the attempt get a position. Saved values may share that position. Times are coarse, so the
+// usual number of values at a position decides about the one that is next to the save.
 func (e extent) atOpening(p *Pair, opening Seam, start Start) int64 {
 	own := opening.Placed - opening.Skip
 	hasBatches := own > 1
@@ -163,7 +163,7 @@ func (e extent) within(log []*Pair) extent {
 		return e
 	}
 	isOneTooMany := func(marks *Pair) bool {
-		if marks.After.Len == 0 || !(marks.Named || marks.Role.Evaluates()) {
+		if isMark := marks.Named || marks.Role.Evaluates(); !isMark || marks.After.Len == 0 {
 			return false
 		}
 		var earlier int64

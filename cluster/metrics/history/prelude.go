@@ -166,8 +166,8 @@ func dropPreludes(log []*Pair, start Start, seamOf map[*Pair]*Seam) {
 	}
 }
 
-// isRewritten reports whether a file may begin with a copy of the history. A single equal score does
-// not show that, since it may be that of the loaded weights.
+// isRewritten reports whether a file may begin with a copy of the history. A single equal score
+// does not show that, since it may be that of the loaded weights.
 func isRewritten(log []*Pair, start Start) bool {
 	repeatsMore := func(p *Pair) bool {
 		i := int64(1)

@@ -17,8 +17,8 @@ type Seam struct {
 	// Placed is the number of the attempt's first points that had no position, and get that of At.
 	Placed int64
 	At     Point
-	// Rows is the number of the attempt's first points that continue the history's rows, if it goes on
-	// to name positions. Only they are shifted.
+	// Rows is the number of the attempt's first points that continue the history's rows, if it
+	// goes on to name positions. Only they are shifted.
 	Rows int64
 }
 
@@ -192,7 +192,7 @@ func joinLog(log []*joint, saved extent) {
 		}
 		for i := 1; i < len(axis) && lead.Keep < lead.Before.Len; i++ {
 			j := axis[i]
-			// At the seam's own step, an attempt that saved nothing may have measured its loaded weights.
+			// An abandoned attempt may have measured its loaded weights at this very step.
 			unsaved := j.Before.count(func(p Point) bool { return p.Step >= lead.next.Step && p.Wall > saved.nextAttempt })
 			j.Keep = min(j.Keep, j.keptWith(lead, lead.next.Step), unsaved)
 		}

@@ -66,8 +66,10 @@ func (s Seam) SkippedLast(p Pair, all []Pair, start Start) (step float64, found 
 		return 0, false
 	}
 	last := p.Before.last()
-	usual := start.shortestInterval(p.Before).Wall
-	if isLate := start.silenceSince(last.Wall) > trainingShare*usual; usual == 0 || !isLate {
+	usual := start.shortestInterval(p.Before)
+	// After a longer silence, the program has probably gone on to another stage.
+	intervals := start.silenceSince(last.Wall) / usual.Wall
+	if isDue := trainingShare < intervals && intervals < 1+trainingShare; !isDue || usual.Step != p.Before.gap() {
 		return 0, false
 	}
 	// The training may also have ended before the next evaluation was due.

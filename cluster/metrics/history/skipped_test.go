@@ -43,3 +43,15 @@ func TestSkippedInARewrittenLog(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheNextEvaluationCanBeTheSkippedLast(t *testing.T) {
+	score := Pair{Role: HeldOut, Before: Curve{3, func(i int64) Point {
+		return Point{Step: float64(i + 1), Wall: float64(100 * (i + 1))}
+	}}}
+	for saved, want := range map[float64]bool{301: false, 390: true, 900: false} {
+		start := Start{Saved: saved, Began: []float64{1, 1000}}
+		if step, found := (Seam{Keep: 3}).SkippedLast(score, nil, start); found != want || (found && step != 4) {
+			t.Errorf("saved at %v: got %v, %v", saved, step, found)
+		}
+	}
+}

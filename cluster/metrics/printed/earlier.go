@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Before its first position, an output has settings, so only lines that name a split are read. A later
-// attempt may print a whole epoch there, which an undisturbed run prints between two positions. It is
-// therefore read in the same way from the first line that belongs to a series of the history.
+// Before its first position, an output has settings, so only lines that name a split are read. A
+// later attempt may print a whole epoch there, which an undisturbed run has between two positions.
+// It is therefore read in that way from the first line that belongs to a series of the history.
 
 // Earlier is what earlier attempts, or an earlier reading, have shown about an output.
 type Earlier struct {
@@ -39,7 +39,7 @@ func (e *Earlier) hasSeries(key string) bool {
 // isUnderWay reports whether the settings are over, and a position is known or was known.
 func (r *printedReader) isUnderWay() bool { return r.placed || r.continues }
 
-// continuesHistory reports whether a line has a result of an earlier attempt, or the heading of one.
+// continuesHistory reports whether a line has a result of an earlier attempt, or its heading.
 func (r *printedReader) continuesHistory(l *printedLine) bool {
 	earlier := &r.forms.earlier
 	if len(l.values) == 0 {

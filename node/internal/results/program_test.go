@@ -115,7 +115,7 @@ func newProgram(r *rand.Rand) program {
 	} else if p.Batches > 1 {
 		p.Loss = oneOf(r, "", "early")
 	}
-	// With neither a position nor a loss, nothing but the hooks shows what a short history has saved.
+	// Without positions and losses, only the hooks show what a short history has saved.
 	p.Hooks = p.Hooks || p.Loss == "never"
 	if p.Loss == "never" && p.Format == "printed" {
 		// Only a loss or an epoch separates two evaluations that follow a position.
