@@ -15,7 +15,7 @@ import (
 // firstEvaluations is the number of values that may precede a position in any program.
 const firstEvaluations = 2
 
-// placeOpening gives those values the position before the first one that the output names. It
+// placeOpening moves the values that precede the output's first position to just before it. It
 // modifies the entries. The caller holds mu.
 func (r *Run) placeOpening(all []*entry) {
 	first, attempt, found := r.firstPosition(all)

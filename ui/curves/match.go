@@ -167,7 +167,8 @@ func (m *matcher) sharesSteps(s *metrics.Series, end formats.Point) bool {
 
 // pick returns one of the points in a range that do not belong to another epoch. If they are as
 // many as the goal's, it is the corresponding one. Otherwise it is the last of a running value and
-// the first of an evaluation, which may be repeated with another model after training.
+// the first of an evaluation, which may be repeated with another model after training. Running
+// values that are printed after the goal's value do not count.
 func (m *matcher) pick(s *metrics.Series, position func(formats.Point) float64, low, high float64, at place, running bool) (formats.Point, bool) {
 	var first, same, last, earlier formats.Point
 	n := 0

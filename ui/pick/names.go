@@ -85,8 +85,8 @@ type peak struct {
 	explicit bool
 	// times says when the program had the weights with this value, for each step that has it.
 	times []metrics.Peak
-	// elsewhen says whether the newest version of a model's file was written at a worse evaluation.
-	elsewhen map[string]bool
+	// atNeighbor is true for each model file that was last written at an adjacent, worse evaluation.
+	atNeighbor map[string]bool
 }
 
 // pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
@@ -102,7 +102,7 @@ func (n checkpointNames) pick(all []checkpoint, trainer []string, p *peak) (stri
 	var certain bool
 	if p != nil {
 		at, atWhy, certain = n.savedAt(all, p)
-		at = filter(at, func(c checkpoint) bool { return !p.isElsewhen(c) })
+		at = filter(at, func(c checkpoint) bool { return !p.isAtNeighbor(c) })
 		if both := filter(at, func(c checkpoint) bool {
 			return slices.ContainsFunc(marked, func(m checkpoint) bool { return m.path == c.path })
 		}); len(both) > 0 {

@@ -89,7 +89,7 @@ func (p *peak) noteTime(f runs.File) bool {
 		return true
 	}
 	_, isModel := saves.Model(f.Path)
-	if _, isNoted := p.elsewhen[f.Path]; !isModel || isNoted {
+	if _, isNoted := p.atNeighbor[f.Path]; !isModel || isNoted {
 		return true
 	}
 	written := metrics.Seconds(f.Modified)
@@ -98,16 +98,16 @@ func (p *peak) noteTime(f runs.File) bool {
 		isAt = isAt || x.Window.Contains(written)
 		isNear = isNear || slices.ContainsFunc(x.Neighbors, func(w history.Window) bool { return w.Contains(written) })
 	}
-	if p.elsewhen == nil {
-		p.elsewhen = map[string]bool{}
+	if p.atNeighbor == nil {
+		p.atNeighbor = map[string]bool{}
 	}
-	p.elsewhen[f.Path] = isNear && !isAt
+	p.atNeighbor[f.Path] = isNear && !isAt
 	return true
 }
 
-// isElsewhen reports whether noteTime has ruled out a checkpoint, which may be a directory.
-func (p *peak) isElsewhen(c checkpoint) bool {
-	for name, is := range p.elsewhen {
+// isAtNeighbor reports whether noteTime has ruled out a checkpoint, which may be a directory.
+func (p *peak) isAtNeighbor(c checkpoint) bool {
+	for name, is := range p.atNeighbor {
 		if is && subpath.Within(name, c.path) {
 			return true
 		}

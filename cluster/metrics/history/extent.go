@@ -16,9 +16,9 @@ type extent struct {
 	// nextAttempt is when the attempt after that of the save began, or +Inf.
 	nextAttempt float64
 	// nextBatch is the time of a batch that follows the save at once, but is not part of it, or 0.
-	// A series with about as many points as batches has a value of it.
 	nextBatch float64
-	batches   int64
+	// batches is the number of training losses. A series about as long is logged with each batch.
+	batches int64
 	// skipped is the result of Pair.skippedEpochs.
 	skipped float64
 }

@@ -25,10 +25,14 @@ type Earlier struct {
 	LacksScores bool `json:"lacks_scores,omitempty"`
 }
 
-// Equal reports whether an output is read alike with either, apart from its first epoch's number.
+// Equal compares all fields except FromZero, which the reader can also find out by itself.
 func (e *Earlier) Equal(o *Earlier) bool {
-	sameFlags := e.MayResume == o.MayResume && e.OnlyEvaluates == o.OnlyEvaluates && e.Placed == o.Placed && e.LacksScores == o.LacksScores
-	return sameFlags && slices.Equal(e.Forms, o.Forms) && slices.Equal(e.Series, o.Series)
+	return e.MayResume == o.MayResume &&
+		e.OnlyEvaluates == o.OnlyEvaluates &&
+		e.Placed == o.Placed &&
+		e.LacksScores == o.LacksScores &&
+		slices.Equal(e.Forms, o.Forms) &&
+		slices.Equal(e.Series, o.Series)
 }
 
 func (e *Earlier) hasSeries(key string) bool {
@@ -36,7 +40,7 @@ func (e *Earlier) hasSeries(key string) bool {
 	return found
 }
 
-// isUnderWay reports whether the settings are over, and a position is known or was known.
+// isUnderWay reports whether the output is past its settings.
 func (r *printedReader) isUnderWay() bool { return r.placed || r.continues }
 
 // continuesHistory reports whether a line has a result of an earlier attempt, or its heading.
