@@ -214,7 +214,8 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 	if m.past == nil {
 		e.unplaced = max(0, m.own.unplaced-max(seam.Skip, seam.Placed))
 	}
-	if getsPositions := seam.Placed > 0 || (seam.Skip > 0 && m.own.unplaced > 0); getsPositions && e.rows != "" {
+	goesOnPlaced := m.own != nil && m.own.rows == "" && seam.Skip < int64(m.own.All.N)
+	if getsPositions := seam.Placed > 0 || goesOnPlaced; getsPositions && e.rows != "" {
 		e.rows = ""
 		e.unplaced = seam.Keep
 	}

@@ -12,26 +12,32 @@ import (
 // evaluation, or the batches of an epoch that is named when it is over. The reader can only number
 // their rows, which would put them among later epochs.
 
-// firstEvaluations is the number of values that may precede a position in any program.
-const firstEvaluations = 2
-
 // placeOpening moves the values that precede the output's first position to just before it. It
 // modifies the entries. The caller holds mu.
 func (r *Run) placeOpening(all []*entry) {
 	first, attempt, found := r.firstPosition(all)
-	goesOn := func(e *entry) bool { return e.File == outputFile && e.rows == "" && e.All.To > first.Step }
-	for _, e := range all {
-		n, total := e.unplaced, int64(e.All.N)
-		isPrinted := found && e.File == outputFile
+	leading := func(e *entry) int64 {
 		// The rows of a later attempt are its final test, and a rule numbers its own.
-		if isPrinted && e.rows != "" && !r.isRuled(e) && e.spans[0].Attempt <= attempt {
-			n = total
+		if found && e.File == outputFile && e.rows != "" && !r.isRuled(e) && e.spans[0].Attempt <= attempt {
+			return int64(e.All.N)
 		}
+		return e.unplaced
+	}
+	var goesOn, spansEpochs bool
+	for _, e := range all {
+		if e.File == outputFile {
+			goesOn = goesOn || (e.rows == "" && e.All.To > first.Step)
+			spansEpochs = spansEpochs || (leading(e) > history.MaxStartup && roleOf(e.Key) == history.HeldOut)
+		}
+	}
+	for _, e := range all {
+		n, total := leading(e), int64(e.All.N)
+		isPrinted := found && e.File == outputFile
 		if n == 0 {
 			continue
 		}
 		// A program without positions may mention one at its end, as when it stops early.
-		isOpening := first.Epoch <= 1 || n <= firstEvaluations || slices.ContainsFunc(all, goesOn)
+		isOpening := first.Epoch <= 1 || n <= history.MaxStartup || (goesOn && !spansEpochs)
 		var seam history.Seam
 		if isPrinted && isOpening {
 			seam = history.Seam{Placed: n, At: positionBefore(first)}

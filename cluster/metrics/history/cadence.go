@@ -53,7 +53,7 @@ func (s Start) shortestTime(curves ...Curve) (least float64) {
 
 func cadenceOf(score, loss *Pair, log []*Pair, start Start) cadence {
 	// The attempt's first interval may begin at a save between two evaluations.
-	later := score.After.From(min(maxStartup, score.After.Len))
+	later := score.After.From(min(MaxStartup, score.After.Len))
 	c := cadence{
 		hasLosses: loss.Before.Len > 0 && loss.Before.Len >= score.Before.Len-1,
 		seconds:   start.shortestTime(score.Before, later),
@@ -64,7 +64,7 @@ func cadenceOf(score, loss *Pair, log []*Pair, start Start) cadence {
 	if c.losses == 0 && score.Before.Len == 1 {
 		c.losses = loss.Before.until(score.Before.At(0).Wall + c.slack)
 	}
-	c.losses = cmp.Or(c.losses, loss.After.between(score.After, 0))
+	c.losses = max(c.losses, loss.After.between(score.After, 0))
 	if i := slices.IndexFunc(log, func(p *Pair) bool { return p.Named }); i >= 0 {
 		// A program that evaluates within its epochs would print its steps.
 		if epoch := start.shortestInterval(log[i].Before); epoch.Step == 1 {

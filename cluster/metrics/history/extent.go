@@ -13,8 +13,8 @@ type extent struct {
 	exact bool
 	// resting is a time until which the program is known not to have trained on, or 0.
 	resting float64
-	// nextAttempt is when the attempt after that of the save began, or +Inf.
-	nextAttempt float64
+	// began is when the attempt of the save began, and nextAttempt when the next one did, or +Inf.
+	began, nextAttempt float64
 	// nextBatch is the time of a batch that follows the save at once, but is not part of it, or 0.
 	nextBatch float64
 	// batches is the number of training losses. A series about as long is logged with each batch.
@@ -44,6 +44,12 @@ func (e extent) countByTime(p *Pair) int64 {
 	if n := p.After.Len; c.Len == 1 && n > 1 && p.Role.Evaluates() {
 		interval := p.After.At(n-1).Wall - p.After.At(n-2).Wall
 		return c.until(e.until + interval/4)
+	}
+	// The time before an attempt's first value includes the interruption, or is unknown.
+	if n := c.until(e.until); n < c.Len && p.Role.Evaluates() && e.began > 0 {
+		if isFirst := c.Len == 1 || (n > 0 && c.At(n-1).Wall < e.began); isFirst {
+			return c.until(e.until + (c.At(n).Wall-e.began)/4)
+		}
 	}
 	n := c.upTo(e.until)
 	if n > 0 && n < c.Len && !p.Result && c.At(n).Step == c.At(n-1).Step && c.At(n).Wall < e.resting {
@@ -97,7 +103,7 @@ func (e extent) atOpening(p *Pair, opening Seam, start Start) int64 {
 
 // extent returns what the save covers by times alone.
 func (s Start) extent() extent {
-	e := extent{until: s.Saved, nextAttempt: math.Inf(1)}
+	e := extent{until: s.Saved, began: s.beganBy(s.Saved), nextAttempt: math.Inf(1)}
 	next, _ := slices.BinarySearch(s.Began, s.Saved)
 	if next < len(s.Began) && s.Saved > 0 {
 		e.nextAttempt = s.Began[next]
@@ -159,15 +165,18 @@ func (e extent) within(log []*Pair) extent {
 	}
 	loss := trainingOf(log)
 	n := e.count(loss)
-	if n == 0 || loss.After.Len == 0 || loss.Before.At(n-1).Wall < byTime.until-tick {
+	hasRested := e.resting == e.nextAttempt // the hooks saw no step after the save
+	if n == 0 || hasRested || loss.After.Len == 0 || loss.Before.At(n-1).Wall < byTime.until-tick {
 		return e
 	}
 	isOneTooMany := func(marks *Pair) bool {
 		if isMark := marks.Named || marks.Role.Evaluates(); !isMark || marks.After.Len == 0 {
 			return false
 		}
+		saved := e.count(marks)
+		loss, marks := inOrder(loss, marks)
 		var earlier int64
-		if saved := e.count(marks); saved > 0 {
+		if saved > 0 {
 			earlier = loss.Before.until(marks.Before.At(saved - 1).Wall)
 		}
 		usual := cmp.Or(loss.Before.between(marks.Before, 0), loss.After.between(marks.After, 0), earlier)

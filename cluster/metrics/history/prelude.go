@@ -38,7 +38,7 @@ func launchesOf(p, loss *Pair, log []*Pair, start Start) (first, own launch) {
 	own.unplaced = p.After.Len - after.Len
 	own.began, own.firstStep = start.began(), start.firstStep()
 	hasHooks := slices.ContainsFunc(start.Began, func(t float64) bool { return start.FirstSteps[t] > 0 })
-	if isIdle := loss.After.Len == 0 && p.After.Len <= maxStartup; isIdle && hasHooks {
+	if isIdle := loss.After.Len == 0 && p.After.Len <= MaxStartup; isIdle && hasHooks {
 		own.firstStep = cmp.Or(own.firstStep, math.Inf(1))
 	}
 	if n := start.extent().count(p); n > 0 {
@@ -89,7 +89,7 @@ type prelude struct {
 
 // extend includes the scores of a launch that precede the training.
 func (x *prelude) extend(l *launch) {
-	for i := range min(l.unplaced, maxStartup) {
+	for i := range min(l.unplaced, MaxStartup) {
 		if l.precedesTraining(i) {
 			x.until = max(x.until, l.scores.At(i).Wall)
 			x.scores = max(x.scores, i+1)

@@ -97,3 +97,17 @@ func closeRows(all, stripped []Pair, seams, startup []Seam) {
 		}
 	}
 }
+
+// inOrder returns two series with their rows in place of their times, if they share a row counter.
+// Unlike the times of printed lines, rows never tie.
+func inOrder(a, b *Pair) (*Pair, *Pair) {
+	for _, counter := range []string{a.RowsAfter, b.RowsBefore, b.RowsAfter} {
+		if counter == "" || counter != a.RowsBefore {
+			return a, b
+		}
+	}
+	byRow := func(c Curve) Curve {
+		return Curve{c.Len, func(i int64) Point { return Point{Wall: c.At(i).Step} }}
+	}
+	return &Pair{Before: byRow(a.Before), After: byRow(a.After)}, &Pair{Before: byRow(b.Before), After: byRow(b.After)}
+}

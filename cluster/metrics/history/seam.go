@@ -88,7 +88,25 @@ func Join(all []Pair, start Start) []Seam {
 		seams[i] = seam
 	}
 	closeRows(all, pairs, seams, startup)
+	if start.Superseded {
+		replaceOnlyEpoch(all, seams)
+	}
 	return seams
+}
+
+// replaceOnlyEpoch handles an attempt that has named the history's only epoch again, and added no
+// value. It has probably started over, and counting on would misplace the next attempt.
+func replaceOnlyEpoch(pairs []Pair, seams []Seam) {
+	for i, p := range pairs {
+		if p.Result && p.After.Len > seams[i].Skip {
+			return
+		}
+	}
+	for i, p := range pairs {
+		if p.Named && p.Before.Len == 1 && p.After.Len == 1 && seams[i].Steps > 0 {
+			seams[i] = Seam{}
+		}
+	}
 }
 
 // newJoints finds the first new point of each series of a log, and whether its steps continue.

@@ -10,8 +10,8 @@ import (
 // the loaded weights, or belong to an epoch that the program names only when it is over. The text is
 // the same in both cases, so times decide.
 
-// maxStartup is how often a program evaluates before it trains.
-const maxStartup = 2
+// MaxStartup is how often a program evaluates before it trains.
+const MaxStartup = 2
 
 // placed returns the parts of the curves that have positions.
 func (p *Pair) placed() (before, after Curve) {
@@ -27,7 +27,7 @@ func (p *Pair) placed() (before, after Curve) {
 // opensWithBatches reports whether the attempt has too many unplaced values for evaluations.
 func (p *Pair) opensWithBatches() bool {
 	_, after := p.placed()
-	return p.Before.Len > 0 && p.After.Len-after.Len > maxStartup
+	return p.Before.Len > 0 && p.After.Len-after.Len > MaxStartup
 }
 
 // opening describes the start of a log in an attempt.
