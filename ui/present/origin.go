@@ -104,6 +104,10 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 		parts = append(parts, message.New("metrics.earlier_gone"))
 		x.Doubtful = true
 	}
+	if t := a.Takeover; t != nil && t.Inferred && !t.Loaded && mayHaveSaved {
+		furthest := cmp.Or(s.View.Furthest(earlier), earlier)
+		parts = append(parts, message.New("resume.left_out", "experiment", e.ID, "attempt", furthest.Number))
+	}
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
 	}

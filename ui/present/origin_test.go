@@ -55,6 +55,9 @@ func TestRestartFollowsTheTakeover(t *testing.T) {
 		{nil, api.Restarted, "restarted after attempt 1, and not seen to resume" + fetch, false},
 		{&fsm.Takeover{}, api.StartedOver, "started over: no earlier checkpoint is known", false},
 		{&fsm.Takeover{At: at}, api.StartedOver, "started over: it did not load the save written at 2026-03-01 09:04:30 UTC" + fetch + hint, false},
+		{&fsm.Takeover{At: at, Inferred: true}, api.StartedOver,
+			"started over: it did not load the save written at 2026-03-01 09:04:30 UTC (inferred from its output and file times); " +
+				"the curves and the result therefore leave out the earlier values, which this shows: cvlab metrics 1 --attempt 1" + fetch + hint, false},
 		{&fsm.Takeover{Loaded: true, At: at, Inferred: true}, api.Restarted,
 			"continues from the save written at 2026-03-01 09:04:30 UTC (inferred from its output and file times)" + fetch, true},
 	} {

@@ -51,7 +51,7 @@ func Decide(pairs []Pair, start Start) Continuation {
 	case start.Known == StartedOver:
 		return StartedOver
 	}
-	var logged, countsAgain bool
+	var logged, countsAgain, retraces bool
 	var near, far int64 // votes, by the number of values that they rest on
 	for _, log := range byLog(pairs) {
 		same := repeatsStart(log, start)
@@ -79,15 +79,17 @@ func Decide(pairs []Pair, start Start) Continuation {
 			switch share := p.resemblance(start); {
 			case p.Result && (same || repeatsOnlyValue), share < 0.5:
 				far += p.Before.Len
+				retraces = retraces || repeatsOnlyValue || p.retraces(start)
 			case share >= 0.5:
 				near += p.Before.Len
 			}
 		}
 	}
+	looksAnew := far > near && (countsAgain || retraces) // a score that has only fallen proves nothing
 	switch {
 	case !logged:
 		return Undecided
-	case !start.Offered, far > near, near == 0 && countsAgain:
+	case !start.Offered, looksAnew, near == 0 && countsAgain:
 		return StartedOver
 	}
 	return Continued
@@ -103,7 +105,7 @@ func (p *Pair) isLoggedAtLoads(start Start) bool {
 
 // goesOn reports whether the attempt begins at a later position than the history does.
 func goesOn(p Pair) bool {
-	if !p.complete() {
+	if isComparable := p.RowsBefore == "" || p.RowsAfter != ""; !isComparable || !p.complete() {
 		return false
 	}
 	if p.Named { // the first may be a mere mention, as in "resuming from epoch 5"
@@ -163,6 +165,29 @@ func (p *Pair) resemblance(start Start) float64 {
 		return math.NaN()
 	}
 	return (is - began) / (was - began)
+}
+
+// retraces reports whether the attempt's first results follow those of the history one by one, and
+// much more closely than they stay at the save.
+func (p *Pair) retraces(start Start) bool {
+	const margin = 4
+	n := min(compared, p.Before.Len, p.After.Len)
+	if n == 1 { // only a loss falls so reliably that one value shows it
+		longer := p.Before
+		if longer.Len == 1 {
+			longer = p.After
+		}
+		fall := longer.At(0).Value - longer.At(min(1, longer.Len-1)).Value
+		return p.Role == TrainingLoss && margin*math.Abs(p.After.At(0).Value-p.Before.At(0).Value) < fall
+	}
+	atSave := p.Before.At(max(n, p.Before.upTo(start.Saved)) - 1).Value
+	var fromBeginning, fromSave float64
+	for i := range n {
+		value := p.After.At(i).Value
+		fromBeginning += math.Abs(value - p.Before.At(i).Value)
+		fromSave += math.Abs(value - atSave)
+	}
+	return margin*fromBeginning < fromSave
 }
 
 // level returns the mean of a range of values, and their noise around the trend.
