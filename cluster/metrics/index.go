@@ -15,7 +15,7 @@ import (
 
 // indexFile changes whenever the records or what the readers produce change. A binary that does not
 // find its own index rebuilds the columns.
-const indexFile = "index-6"
+const indexFile = "index-7"
 
 // index describes the columns of a Run.
 type index struct {

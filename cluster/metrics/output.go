@@ -16,9 +16,33 @@ import (
 // maxExtraOutput is the size up to which the output is read although the files have metrics.
 const maxExtraOutput = 16 << 20
 
-// ReadOutput makes Update read the output even if the files have metrics, because its epochs and
-// values show how an attempt joins another. A Run with a past always does.
-func (r *Run) ReadOutput() { r.readsOutput.Store(true) }
+// ReadFor makes Update read the output as a later attempt does, and even if the files have metrics,
+// because its epochs and values show how the attempts join.
+func (r *Run) ReadFor(later *Run) { r.laterOccasional.Store(new(later.isOccasional())) }
+
+// isContinued reports whether ReadFor was called.
+func (r *Run) isContinued() bool { return r.laterOccasional.Load() != nil }
+
+// isOccasional reports whether the run names too few epochs for those lines to be positions. The
+// latest attempt decides for all.
+func (r *Run) isOccasional() bool {
+	if later := r.laterOccasional.Load(); later != nil {
+		return *later
+	}
+	return r.occasional.Load()
+}
+
+// judgeEpochs updates r.occasional from what has been read.
+func (r *Run) judgeEpochs() {
+	switch s := r.sources[outputFile]; {
+	case s == nil:
+		r.occasional.Store(r.past != nil && r.past.Strides.Occasional())
+	case s.Offset < s.Size: // a part of the output must not overrule the whole
+		r.occasional.Store(s.Earlier.Occasional)
+	default:
+		r.occasional.Store(s.Strides.Occasional())
+	}
+}
 
 // needsOutput reports whether series may come from the output.
 func (r *Run) needsOutput() bool { return !r.measured() || len(r.ruled) > 0 }
@@ -28,9 +52,12 @@ func (r *Run) skipsOutput(size int64) bool { return !r.needsOutput() && size > m
 
 // lookAtOutput reads what is new in the output. It starts again if that shows a line to be misread.
 func (r *Run) lookAtOutput(ctx context.Context, now time.Time, complete bool) (bool, error) {
+	const maxCorrections = 3 // one may lead to the next
 	changed, err := r.look(ctx, outputFile, now, complete)
-	if s := r.sources[outputFile]; err == nil && s != nil && r.outputIsOutdated(s.Size) {
-		_, err = r.look(ctx, outputFile, now, complete)
+	for range maxCorrections {
+		if s := r.sources[outputFile]; err == nil && s != nil && r.outputIsOutdated(s.Size) {
+			_, err = r.look(ctx, outputFile, now, complete)
+		}
 	}
 	return changed, err
 }
@@ -60,11 +87,16 @@ func (r *Run) earlierOutput() printed.Earlier {
 			known.LacksScores = !slices.ContainsFunc(known.Series, isEvaluation)
 		}
 	}
+	if r.past != nil {
+		known.Strides = r.past.Strides
+	}
+	r.judgeEpochs()
+	known.Occasional = r.isOccasional()
 	if old.Earlier.MayResume == known.MayResume {
 		known.Forms = union(known.Forms, old.Earlier.Forms, old.Mistaken)
 	}
 	// An attempt that another one continues may have been interrupted before it trained.
-	mayTrain := r.readsOutput.Load() || (r.past != nil && slices.ContainsFunc(r.past.printedSeries(), isTrainingLoss))
+	mayTrain := r.isContinued() || (r.past != nil && slices.ContainsFunc(r.past.printedSeries(), isTrainingLoss))
 	known.OnlyEvaluates = (old.OnlyEvaluates || old.Earlier.OnlyEvaluates) && !mayTrain
 	return known
 }

@@ -32,8 +32,11 @@ type past struct {
 	Former   []formats.FormerName `json:"former,omitempty"`
 	// Forms is as in formats.Findings, and sorted.
 	Forms []string `json:"forms,omitempty"`
-	// Placed is as in formats.Findings.
-	Placed bool `json:"placed,omitempty"`
+	// Placed and Strides are as in formats.Findings.
+	Placed  bool            `json:"placed,omitempty"`
+	Strides formats.Strides `json:"strides,omitzero"`
+	// Occasional is as in the printed.Earlier with which the outputs were read.
+	Occasional bool `json:"occasional,omitempty"`
 	// CutShort is as in junction.
 	CutShort string `json:"cut_short,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
@@ -67,12 +70,16 @@ type span struct {
 
 func (r *Run) pastDir() string { return filepath.Join(r.cache, "past") }
 
-// PastTag returns the tag of the last call of Continue. complete is false if that is worth repeating.
+// PastTag returns the tag of the last call of Continue, or "" if the attempt has since shown that
+// its past was misread. complete is false if that call is worth repeating.
 func (r *Run) PastTag() (tag string, complete bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.past == nil {
 		return "", false
+	}
+	if r.past.Occasional != r.isOccasional() {
+		return "", !r.past.Partial
 	}
 	return r.past.Tag, !r.past.Partial
 }
@@ -155,7 +162,9 @@ func (r *Run) copyHistory(dir string) (*past, error) {
 	}
 	output := cmp.Or(r.sources[outputFile], &source{})
 	p := &past{FromZero: output.FromZero, Former: r.formerNames(), Forms: union(output.Forms), Placed: output.Placed}
+	p.Strides, p.Occasional = output.Strides, r.isOccasional()
 	if r.past != nil {
+		p.Strides = cmp.Or(p.Strides, r.past.Strides)
 		p.Forms = union(p.Forms, r.past.Forms)
 		p.Placed = p.Placed || r.past.Placed
 	}

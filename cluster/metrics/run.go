@@ -40,10 +40,12 @@ type Run struct {
 	clocks   map[string]clock // by file
 	timeline timeline
 
-	attempt     Attempt
-	start       history.Start
-	past        *past // nil unless the attempt continues another
-	readsOutput atomic.Bool
+	attempt Attempt
+	start   history.Start
+	past    *past // nil unless the attempt continues another
+	// occasional is what the output shows, and laterOccasional overrules it. See isOccasional.
+	occasional      atomic.Bool
+	laterOccasional atomic.Pointer[bool]
 
 	version uint64 // counts the changes of all the above
 	history atomic.Pointer[versionedHistory]
@@ -61,6 +63,7 @@ func Open(files Files, cache string) (*Run, error) {
 		}
 	}
 	r.loadPast()
+	r.judgeEpochs()
 	return r, nil
 }
 
@@ -96,7 +99,7 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 			all = append(all, err)
 		}
 	}
-	if r.needsOutput() || r.past != nil || r.readsOutput.Load() {
+	if r.needsOutput() || r.past != nil || r.isContinued() {
 		news, err := r.lookAtOutput(ctx, now, complete)
 		changed = changed || news
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

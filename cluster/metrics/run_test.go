@@ -5,12 +5,15 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 // place is one run directory with a clock that a test moves.
@@ -236,4 +239,25 @@ func (r *Run) Chart(key string, w Window) ([]Bucket, error) {
 		}
 	}
 	return r.Draw(Series{Key: key}, w)
+}
+
+func TestOnlyOccasionalEpochsAreIgnored(t *testing.T) {
+	for name, c := range map[string]struct {
+		output string
+		last   float64
+	}{
+		"a lower learning rate": {each(3, "val_acc: 0.{i}5\n") + "Epoch 30: reducing the rate\nval_acc: 0.9\n", 4},
+		"headings":              {"val_acc: 0.1\n" + each(3, "Epoch {i}0\nloss: 0.5\nval_acc: 0.{i}5\n"), 20},
+		"scores of their own":   {"val_acc: 0.1\n" + each(3, "Epoch {i}0 val_acc: 0.{i}5\n"), 20},
+		"a later beginning":     {"val_acc: 0.1\n" + each(3, "Epoch 9{i}\nval_acc: 0.{i}5\n"), 92},
+	} {
+		p := newPlace(t)
+		p.write(runs.Output, c.output)
+		p.end()
+		all := p.run.Series()
+		i := slices.IndexFunc(all, func(s Series) bool { return s.Key == "val_acc" })
+		if i < 0 || all[i].All.To != c.last || all[i].All.N != 4 {
+			t.Errorf("%s: %s", name, p.shows())
+		}
+	}
 }

@@ -52,12 +52,13 @@ type source struct {
 	Complete bool `json:"complete,omitempty"`
 	// FromZero is set if the output counts epochs from 0.
 	FromZero bool `json:"from_zero,omitempty"`
-	// Earlier is what was known when the output was read. The next four are formats.Findings.
+	// Earlier is what was known when the output was read. The next five are formats.Findings.
 	Earlier       printed.Earlier `json:"earlier,omitzero"`
 	Forms         []string        `json:"forms,omitempty"`
 	Mistaken      []string        `json:"mistaken,omitempty"`
 	OnlyEvaluates bool            `json:"only_evaluates,omitempty"`
 	Placed        bool            `json:"placed,omitempty"`
+	Strides       formats.Strides `json:"strides,omitzero"`
 	// Purge is the step from which this event file supersedes the earlier ones of its directory.
 	Purge *float64 `json:"purge,omitempty"`
 	// Replaced is set once an inherited file was seen with fewer rows than it came with. All its
@@ -232,7 +233,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	}
 	told := s.reader.Told()
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
-	s.Placed = told.Placed
+	s.Placed, s.Strides = told.Placed, told.Strides
 	s.OnlyEvaluates = complete && told.OnlyEvaluates
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)

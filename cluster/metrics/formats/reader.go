@@ -44,6 +44,7 @@ type Findings struct {
 	Placed bool
 	// OnlyEvaluates is set if an output has results, and mentions an epoch without training.
 	OnlyEvaluates bool
+	Strides       Strides
 	// Former lists the series that earlier releases named differently. It only grows.
 	Former []FormerName
 }

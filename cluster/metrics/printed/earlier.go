@@ -3,6 +3,8 @@ package printed
 import (
 	"slices"
 	"strings"
+
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
 
 // Before its first position, an output has settings, so only lines that name a split are read. A
@@ -23,6 +25,10 @@ type Earlier struct {
 	Series []string `json:"series,omitempty"`
 	// LacksScores is set if none of them is an evaluation, so that the first one is still to come.
 	LacksScores bool `json:"lacks_scores,omitempty"`
+	// Strides is that of the earlier attempts, which the reader continues.
+	Strides formats.Strides `json:"strides,omitzero"`
+	// Occasional is set if lines that name an epoch are no positions.
+	Occasional bool `json:"occasional,omitempty"`
 }
 
 // Equal compares all fields except FromZero, which the reader can also find out by itself.
@@ -31,6 +37,8 @@ func (e *Earlier) Equal(o *Earlier) bool {
 		e.OnlyEvaluates == o.OnlyEvaluates &&
 		e.Placed == o.Placed &&
 		e.LacksScores == o.LacksScores &&
+		e.Strides == o.Strides &&
+		e.Occasional == o.Occasional &&
 		slices.Equal(e.Forms, o.Forms) &&
 		slices.Equal(e.Series, o.Series)
 }

@@ -50,7 +50,7 @@ var (
 	})
 )
 
-// place is like follow, but it ignores a line that only says where the attempt resumes.
+// place is like follow, but it ignores lines that only mention an epoch.
 func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool) {
 	next := r.position
 	at, own = next.follow(text, l, r.section)
@@ -64,7 +64,14 @@ func (r *printedReader) place(text []byte, l *printedLine) (at float64, own bool
 	if m.isEpoch {
 		m.counter = next.epoch
 	}
-	if own && !r.forms.admit(text, m) {
+	isPosition := own && r.forms.admit(text, m)
+	if isPosition && m.isEpoch && m.isBare && !l.hasResult() {
+		r.strides.AddEpoch(m.counter)
+		isPosition = !r.forms.earlier.Occasional
+	} else if isPosition {
+		r.strides.Reliable = true
+	}
+	if own && !isPosition {
 		l.values = r.results(l)
 		// A line that only later attempts print must not make them read more than the first.
 		r.announced = !r.forms.earlier.MayResume || r.forms.earlier.Placed
@@ -95,7 +102,7 @@ func (p *position) follow(text []byte, l *printedLine, section string) (at float
 			p.end, p.step = p.epoch, math.NaN()
 		} else if epoch != p.epoch {
 			p.epoch, p.end, p.step, p.batches = epoch, epoch, math.NaN(), 0
-			p.ahead = !l.has(func(v printedValue) bool { return v.result })
+			p.ahead = !l.hasResult()
 		}
 		p.placed, p.indented, p.epochs = true, heading, max(p.epochs, float64(s.epochs))
 		p.latest = s

@@ -37,6 +37,7 @@ type printedReader struct {
 	ownLine []byte          // the latest line with a position; a label that it has is a logger's
 
 	forms     forms
+	strides   formats.Strides
 	announced bool // forms has rejected a line
 	continues bool // a line has belonged to a series of the earlier attempts
 
@@ -66,6 +67,7 @@ func NewReader(o Options) formats.Reader {
 	r := newPrintedReader()
 	r.fromZero, r.onEpoch = o.Earlier.FromZero, o.OnEpoch
 	r.forms.earlier = o.Earlier
+	r.strides = o.Earlier.Strides
 	r.begun = len(o.Earlier.Series) > 0 || o.Earlier.LacksScores
 	for _, key := range o.Earlier.Series {
 		if name, isSummary := strings.CutPrefix(key, summaryPrefix); isSummary {
@@ -112,6 +114,7 @@ func (r *printedReader) Told() formats.Findings {
 	t := formats.Findings{Rows: r.norm.Rows, Dropped: r.norm.Keys.Dropped, FromZero: r.fromZero, Former: r.former.names}
 	t.Forms, t.Mistaken = r.forms.found()
 	t.Placed = r.placed || r.announced
+	t.Strides = r.strides
 	t.OnlyEvaluates = t.Rows > 0 && r.forms.onlyEvaluates()
 	return t
 }
@@ -142,7 +145,7 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if l.bestAt >= 0 && bestPosition().Match(text[l.bestAt:]) {
 		text = text[:max(l.bestAt, l.tagEnd)]
 	}
-	hasResult := l.has(func(v printedValue) bool { return v.result })
+	hasResult := l.hasResult()
 	at, own := r.end, false
 	batch, evaluates := r.stepOfEvaluation(text, &l)
 	if !evaluates {
@@ -299,6 +302,9 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 		}
 		if !n.Keys.Known[key] {
 			r.former.note(l, v, key, own)
+			if !r.strides.Begun() && formats.HeldOut(formats.SplitIn(key)) {
+				r.strides.Evaluated = true
+			}
 		}
 		if own {
 			r.running[key] = true
@@ -308,11 +314,9 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 	if len(n.Data) == 0 {
 		return
 	}
-	isTrainingLoss := func(v printedValue) bool {
-		return v.isLoss() && !formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name)))
-	}
-	if r.forms.losses < trainingLosses && l.has(isTrainingLoss) {
+	if r.forms.losses < trainingLosses && l.hasTrainingLoss() {
 		r.forms.losses++
+		r.strides.AddLoss()
 	}
 	n.Split = l.tag
 	if !math.IsNaN(r.step) {

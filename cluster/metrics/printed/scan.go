@@ -41,6 +41,14 @@ type printedValue struct {
 // has reports whether any value satisfies f.
 func (l *printedLine) has(f func(printedValue) bool) bool { return slices.ContainsFunc(l.values, f) }
 
+func (l *printedLine) hasResult() bool { return l.has(func(v printedValue) bool { return v.result }) }
+
+func (l *printedLine) hasTrainingLoss() bool {
+	return l.has(func(v printedValue) bool {
+		return v.loss && !formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name)))
+	})
+}
+
 func (v printedValue) isLoss() bool { return v.loss }
 
 // score reports whether a value is a result other than a loss.

@@ -119,7 +119,7 @@ func (c *Charts) look(ctx context.Context) (any bool) {
 		o, err := c.of(a)
 		if err == nil {
 			_ = c.link(ctx, v, a, o) // it has logged the failure, and tries again
-			_, err = o.run.Update(ctx, time.Now(), false)
+			err = c.update(ctx, v, a, o, false)
 		}
 		if err != nil && ctx.Err() == nil {
 			c.Logger.DebugContext(ctx, "metrics", "token", a.Token.String(), "error", err)
@@ -266,7 +266,7 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 		incomplete = c.link(ctx, c.Member.State().View(), q.Attempt, o)
 	}
 	if over := !q.Attempt.Open(); over || q.Attempt.Node != c.Self { // the others are looked at all the time
-		if _, unread = o.run.Update(ctx, time.Now(), over); unread != nil {
+		if unread = c.update(ctx, c.Member.State().View(), q.Attempt, o, over); unread != nil {
 			c.Logger.DebugContext(ctx, "metrics", "token", q.Attempt.Token.String(), "error", unread)
 		}
 		if h, _ := o.run.History(); len(o.run.Series()) == 0 && (!q.History || len(h.Series) == 0) {

@@ -57,6 +57,15 @@ func (c *Charts) link(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 	return err
 }
 
+// update reads what is new in an attempt's files, and its past again if they show it to be misread.
+func (c *Charts) update(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, complete bool) error {
+	_, err := o.run.Update(ctx, time.Now(), complete)
+	if tag, hasPast := o.run.PastTag(); hasPast && tag == "" && c.link(ctx, v, a, o) == nil {
+		_, err = o.run.Update(ctx, time.Now(), complete)
+	}
+	return err
+}
+
 // isPending reports whether an error of link concerns work that an attempt has probably continued,
 // and that may become readable.
 func isPending(a *fsm.Attempt, err error) bool {
@@ -121,8 +130,8 @@ func (c *Charts) copyPast(ctx context.Context, v fsm.View, a *fsm.Attempt, into 
 	if a.Node != c.Self {
 		defer c.tidy(c.columns(a))
 	}
+	o.run.ReadFor(into)
 	unread := c.link(ctx, v, a, o)
-	o.run.ReadOutput()
 	_, err = o.run.Update(ctx, time.Now(), true)
 	if err == nil && len(o.run.Series()) == 0 {
 		_, err = o.files.Find(ctx) // Update takes a missing run for an empty one

@@ -46,6 +46,8 @@ type program struct {
 	Announces, Saving, Ends string
 	// Greets is what it prints at every start.
 	Greets string
+	// Reduces lists the epochs after which it announces a lower learning rate.
+	Reduces []int
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
 	Rewinds int
 	// Flushes is the number of epochs whose values reach the file in the first attempt. It is 0 for
@@ -115,16 +117,19 @@ func newProgram(r *rand.Rand) program {
 	} else if p.Batches > 1 {
 		p.Loss = oneOf(r, "", "early")
 	}
-	// Without positions and losses, only the hooks show what a short history has saved.
-	p.Hooks = p.Hooks || p.Loss == "never"
 	if p.Loss == "never" && p.Format == "printed" {
 		// Only a loss or an epoch separates two evaluations that follow a position.
-		p.Saving = ""
 		if p.EpochLast == "" {
 			p.Greets = ""
 		}
+		if p.EpochLast != "" || p.SavesFirst {
+			p.Saving = ""
+		}
 	}
 	p.Plain = p.EpochLast != "" && p.Loss != "late" && chance(3)
+	if p.Format == "printed" && p.Counter == "rows" && p.EpochLast == "" && p.Saving == "" && chance(2) {
+		p.Reduces = []int{3 + r.IntN(3), 6 + r.IntN(5)}
+	}
 	return p
 }
 
@@ -435,6 +440,9 @@ func (p *process) run() bool {
 		}
 		if p.Loss == "late" {
 			recordLoss(done, p.Batches)
+		}
+		if slices.Contains(p.Reduces, p.state.Done) {
+			p.say("Epoch     SAVED: reducing learning rate of group 0 to 1.0000e-03.")
 		}
 		switch p.EpochLast {
 		case "alone":

@@ -126,7 +126,7 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 	o.said.restart(printed.Tracker{})
 	o.continuation.forget()
 	_ = c.link(ctx, v, a, o) // results reports what is missing
-	if _, err := o.run.Update(ctx, time.Now(), true); err != nil && ctx.Err() == nil {
+	if err := c.update(ctx, v, a, o, true); err != nil && ctx.Err() == nil {
 		c.Logger.WarnContext(ctx, "could not read some metrics of a run", "token", a.Token.String(), "error", err)
 	}
 	found.Runs++

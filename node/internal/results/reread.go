@@ -112,7 +112,7 @@ func (c *Charts) reread(ctx context.Context, v fsm.View, e *fsm.Experiment, a *f
 	if err == nil {
 		output.Close()
 		_ = c.link(ctx, v, a, o) // results reports what is missing
-		_, err = o.run.Update(ctx, time.Now(), !a.Open())
+		err = c.update(ctx, v, a, o, !a.Open())
 	}
 	if a.Node != c.Self {
 		defer c.tidy(c.columns(a))

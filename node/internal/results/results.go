@@ -34,7 +34,7 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	_ = c.link(ctx, v, a, o) // results tries again
 	limited, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
-	if _, err := o.run.Update(limited, time.Now(), true); err != nil {
+	if err := c.update(limited, v, a, o, true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
 	at, timely := c.progressNow(limited, v, a, o), limited.Err() == nil

@@ -42,16 +42,46 @@ func TestTheBestStepHasTheLossOfItsOwnLine(t *testing.T) {
 	}
 }
 
+func TestOccasionalEpochsAreNoPositions(t *testing.T) {
+	saves, reduces := unplaced(false), unplaced(false)
+	saves.Saving, saves.SaveEvery, saves.Base = "Snapshot of epoch SAVED", 2, 0
+	reduces.Reduces = []int{3, 5}
+	for _, p := range []program{saves, reduces} {
+		for _, p.Loss = range []string{"", "never"} {
+			m, silent := newMachine(t), p
+			silent.Saving, silent.Reduces = "", nil
+			want := m.report(m.train(silent, nil), true)
+			for _, kills := range [][]int{nil, {10}, {10, 10}, {18}} {
+				if diff := cmp.Diff(want, m.report(m.train(p, kills), true), cmp.AllowUnexported(report{})); diff != "" {
+					t.Errorf("%+v, killed after %v lines:\n%s", p, kills, diff)
+				}
+			}
+		}
+	}
+}
+
 // Without positions, losses and hooks, only its time shows that a score is that of the load.
 func TestAScoreThatComesTooSoonIsNotNew(t *testing.T) {
 	m, p := newMachine(t), unplaced(false)
 	p.Loss, p.Announces = "never", "Loaded last.pt, val_acc 0.95"
-	p.scores = []float64{0.3, 0.6, 0.7, 0.9, 0.8, 0.7}
 	want := m.report(m.train(p, nil), true)
 	for _, kill := range []int{10, 14, 18} {
 		if diff := cmp.Diff(want, m.report(m.train(p, []int{kill}), true), cmp.AllowUnexported(report{})); diff != "" {
 			t.Errorf("killed after %d lines:\n%s", kill, diff)
 		}
+	}
+}
+
+// After its peak, the score is closer to the first one than to that of the save.
+func TestAFallingScoreProvesNoStartOver(t *testing.T) {
+	m, p := newMachine(t), unplaced(false)
+	p.Loss = "never"
+	if got := m.report(m.train(p, []int{10}), true); got.Result != 0.9 || got.BestHas != 0.9 {
+		t.Errorf("resumed: %+v", got)
+	}
+	p.NeverLoads, p.Noisy = true, true
+	if got := m.report(m.train(p, []int{14}), false); got.Curves["val_acc"] != "[1 2 3 4 5 6]" {
+		t.Errorf("started over: %+v", got)
 	}
 }
 
