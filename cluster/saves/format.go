@@ -27,6 +27,8 @@ const (
 // maxParsed is the size in bytes of the largest header or JSON file that Check reads.
 const maxParsed = 32 << 20
 
+var zipMagic = []byte("PK\x03\x04")
+
 // Check examines the structure of a file without reading its tensors. It returns Torn only if the
 // file certainly ends early, and Unknown for an empty file or after a read error.
 func Check(name string, from io.ReaderAt, size int64) Format {
@@ -57,7 +59,7 @@ func check(name string, f *io.SectionReader) Format {
 		return Unknown
 	case hasExt(name, ".safetensors") && len(head) > 8 && head[8] == '{':
 		return checkSafetensors(f, binary.LittleEndian.Uint64(head))
-	case bytes.HasPrefix(head, []byte("PK\x03\x04")) && (MayHoldProgress(name) || hasExt(name, ".zip")):
+	case bytes.HasPrefix(head, zipMagic) && (MayHoldProgress(name) || hasExt(name, ".zip")):
 		return checkZip(f)
 	case bytes.HasPrefix(head, []byte("\x93NUMPY\x01\x00")) && len(head) >= 10:
 		return checkNumpy(f, int64(binary.LittleEndian.Uint16(head[8:])))
@@ -70,6 +72,9 @@ func check(name string, f *io.SectionReader) Format {
 	}
 	return Unknown
 }
+
+// IsSerialized reports whether a file begins like those of torch.save, pickle or numpy.savez.
+func IsSerialized(head []byte) bool { return bytes.HasPrefix(head, zipMagic) || startsPickle(head) }
 
 func wholeIf(whole bool) Format {
 	if whole {

@@ -72,12 +72,12 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, keep func(
 			break
 		}
 	}
-	return attempts, files, nil
+	return attempts, files, c.findUnusual(ctx, e, attempts, files)
 }
 
 // checkpoints returns the checkpoints among a run's files, or an error if there are none.
 func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Listing) ([]checkpoint, error) {
-	var published []string
+	published := slices.Clone(c.unusual)
 	for _, k := range c.View.Checkpoints(e.ID) {
 		published = append(published, k.Path)
 	}

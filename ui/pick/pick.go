@@ -27,7 +27,8 @@ type Picker struct {
 	// Doubtful is set if the reasons for a choice say that a better file may have existed.
 	Doubtful bool
 
-	lacksFiles bool // some that the current choice needed are gone
+	lacksFiles bool     // some that the current choice needed are gone
+	unusual    []string // see findUnusual
 }
 
 // GuessGoal records that a choice rests on a goal metric that no user has set.

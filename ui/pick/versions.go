@@ -89,7 +89,8 @@ func (p *peak) noteTime(f runs.File) bool {
 		return true
 	}
 	_, isModel := saves.Model(f.Path)
-	if _, isNoted := p.atNeighbor[f.Path]; !isModel || isNoted {
+	isCandidate := isModel || saves.IsCheckpoint(f.Path)
+	if _, isNoted := p.atNeighbor[f.Path]; !isCandidate || isNoted {
 		return true
 	}
 	written := metrics.Seconds(f.Modified)
