@@ -121,7 +121,11 @@ func (r *Run) join(superseded bool) (junction, error) {
 	read := curveReader{run: r}
 	j := junction{pairs: make([]history.Pair, len(matches))}
 	printsPositions := slices.ContainsFunc(r.past.Entries, func(e pastEntry) bool { return e.File == outputFile && e.Counter == "" })
-	for i, m := range matches {
+	for i := range matches {
+		m := &matches[i]
+		if r.replacesSummary(*m) {
+			m.past = nil
+		}
 		e := cmp.Or(m.own, m.past)
 		p := history.Pair{Log: cmp.Or(logs[e.latestOf], e.latestOf), Named: e.Key == epochsKey, Result: formats.Worth(e.Key) <= 1}
 		p.Role, p.Printed = roleOf(e.Key), e.File == outputFile

@@ -52,6 +52,18 @@ func match(past, own []*entry) (list []matched, logs map[string]string) {
 	return list, logs
 }
 
+// replacesSummary reports whether the attempt has rewritten a file with a single record, such as
+// the latest scores. An undisturbed run would not have the earlier record either. A record of the
+// best scores stays, because the program may have forgotten them.
+func (r *Run) replacesSummary(m matched) bool {
+	if m.past == nil || m.own == nil || m.past.latestOf != m.own.latestOf {
+		return false
+	}
+	name := strings.ToLower(path.Base(m.own.File))
+	isSummary := path.Ext(name) == ".json" && m.past.All.N == 1 && r.sources[m.own.File].Rows == 1
+	return isSummary && !strings.Contains(name, "best")
+}
+
 func withoutDigits(name string) string {
 	return strings.Join(strings.FieldsFunc(name, unicode.IsDigit), "")
 }

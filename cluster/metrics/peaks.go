@@ -57,6 +57,10 @@ func (r *Run) Peaks(all []Series, key string, goal fsm.Goal) ([]Peak, error) {
 				if formats.Finite(p.Wall) {
 					peak.At, peak.Window = p.Wall, windowOf(i)
 				}
+				// A lone value, as in a summary, does not show how often the weights change.
+				if isAlone := s.All.N == 1 && losses.All.N <= 1; isAlone && !peak.Window.Observed {
+					peak.Window = history.Window{}
+				}
 				for _, j := range []int64{i - 1, i + 1} {
 					if peak.Window.To > 0 && 0 <= j && j < x.N && own.At(j).Value != best {
 						peak.Neighbors = append(peak.Neighbors, windowOf(j))

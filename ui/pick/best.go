@@ -169,13 +169,13 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	if row == nil {
 		return nil, nil
 	}
-	p := peakOf(row, series)
+	p := peakOf(row, series, e.Attempts)
 	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
 	return p, nil
 }
 
 // peakOf locates a result row within the run's series.
-func peakOf(row *curves.ResultRow, series []api.MetricSeries) *peak {
+func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *peak {
 	p := &peak{times: row.Peaks, metric: row.Metric, value: row.Values[row.Metric], step: row.Step, epoch: row.Epoch, firstEpoch: math.NaN(), lastEpoch: math.NaN()}
 	i := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == row.Metric })
 	if i < 0 {
@@ -198,12 +198,14 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries) *peak {
 		first++
 	}
 	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })
+	// A summary may have one value for each attempt.
+	isConsecutive := int(series[i].Count) > attempts && last-first+1 == float64(series[i].Count)
 	switch {
 	case j >= 0 && !math.IsNaN(p.epoch):
 		p.firstEpoch, p.lastEpoch = math.Ceil(float64(series[j].Least)), float64(series[j].Most)
 	case p.step == p.epoch:
 		p.firstEpoch, p.lastEpoch = first, last
-	case math.IsNaN(p.epoch) && first <= 1 && last-first+1 == float64(series[i].Count):
+	case math.IsNaN(p.epoch) && first <= 1 && isConsecutive:
 		// Consecutive steps of a validation metric are epochs, as in add_scalar(name, value, epoch).
 		p.epoch, p.firstEpoch, p.lastEpoch = p.step, first, last
 	}

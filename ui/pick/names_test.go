@@ -103,11 +103,11 @@ func TestBestCheckpoint(t *testing.T) {
 
 func TestPeakOfStepsThatAreEpochs(t *testing.T) {
 	row := &curves.ResultRow{Metric: "val", Step: 2, Epoch: math.NaN()}
-	p := peakOf(row, []api.MetricSeries{{Key: "val", Count: 5, LastStep: 4}, {Key: "loss", Count: 500, LastStep: 499}})
+	p := peakOf(row, []api.MetricSeries{{Key: "val", Count: 5, LastStep: 4}, {Key: "loss", Count: 500, LastStep: 499}}, 1)
 	if p.epoch != 2 || p.firstEpoch != 0 || p.lastEpoch != 4 || p.final {
 		t.Errorf("got %+v", p)
 	}
-	if p := peakOf(row, []api.MetricSeries{{Key: "val", Count: 3, LastStep: 4}}); !math.IsNaN(p.epoch) {
+	if p := peakOf(row, []api.MetricSeries{{Key: "val", Count: 3, LastStep: 4}}, 1); !math.IsNaN(p.epoch) {
 		t.Errorf("every second step counts as epoch %v", p.epoch)
 	}
 }

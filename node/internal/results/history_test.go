@@ -353,6 +353,23 @@ func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
 	}
 }
 
+func TestARewrittenSummaryHasOnlyItsLastRecord(t *testing.T) {
+	for _, hooks := range []bool{false, true} {
+		m, p := newMachine(t), peaksEarly(hooks)
+		p.Summary = "metrics.json"
+		for _, kills := range [][]int{nil, {10}, {10, 10}} {
+			got := m.report(m.train(p, kills), true)
+			if got.Curves["val_acc"] != "[1][0.6]" || (got.claims && got.BestHas != got.Result) {
+				t.Errorf("hooks %v, killed after %v lines: %+v", hooks, kills, got)
+			}
+		}
+		p.Summary = "best_metrics.json"
+		if got := m.report(m.train(p, []int{10}), true); got.Result != 0.9 || got.BestHas != 0.9 {
+			t.Errorf("hooks %v: %+v", hooks, got)
+		}
+	}
+}
+
 // Before it exits, timm lists the epochs of its own process, under names that make a likelier goal.
 func TestASummaryOfTheLastAttemptIsNotTheResult(t *testing.T) {
 	entry := func(epoch int, score float64) string {

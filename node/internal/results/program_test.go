@@ -57,6 +57,8 @@ type program struct {
 	DiesEvaluating int
 	// DiesTesting is set if the first attempt is killed before it prints Ends.
 	DiesTesting bool
+	// Summary is a file that it rewrites with its latest score, or "".
+	Summary string
 	// NoBest is set if it saves no best.pt.
 	NoBest bool
 
@@ -437,6 +439,9 @@ func (p *process) run() bool {
 		if evaluates {
 			p.now = p.now.Add(3 * time.Second)
 			p.record("val_acc", p.state.Score, done, p.Batches)
+			if p.Summary != "" {
+				p.write(p.Summary, fmt.Appendf(nil, "{\n \"val_acc\": %v\n}", p.state.Score))
+			}
 		}
 		if p.Loss == "late" {
 			recordLoss(done, p.Batches)
