@@ -23,6 +23,9 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 			if p.mentionsSavedEpoch(start) {
 				p.dropAfter(1, seamOf[p])
 			}
+			if p.endsInUnsavedBar(start) {
+				p.Before.Len--
+			}
 		}
 		if opening.trained {
 			continue
@@ -32,6 +35,18 @@ func withoutStartup(pairs []Pair, start Start) ([]Pair, []Seam) {
 		}
 	}
 	return pairs, seams
+}
+
+// endsInUnsavedBar reports whether the history's last point is from the middle of an epoch that the
+// attempt trains again. A progress bar leaves such a point only where it was interrupted.
+func (p *Pair) endsInUnsavedBar(start Start) bool {
+	if !p.Printed || !p.complete() {
+		return false
+	}
+	last, next := p.Before.last(), p.After.At(0)
+	isWithinEpoch := last.Step != math.Trunc(last.Step) && last.Epoch >= next.Epoch
+	mayBeSaved := last.Wall <= start.Saved+resolution
+	return isWithinEpoch && !mayBeSaved
 }
 
 // mentionsSavedEpoch reports whether the attempt went on from its first epoch too soon to have
@@ -108,7 +123,8 @@ func (p *Pair) startsAfter(score *Pair, step float64, start Start) bool {
 	isDenser := p.Before.Len >= 2*score.Before.Len
 	saved := p.Before.upTo(start.Saved)
 	if p.After.Len == 0 {
-		return (isSame || isDenser) && saved > 0 && p.Before.At(saved-1).Step <= step
+		latest := max(0, p.Before.until(start.Saved)-1) // saved may include the next batch
+		return (isSame || isDenser) && saved > 0 && p.Before.At(latest).Step <= step
 	}
 	next := p.After.At(0)
 	kept := p.Before.before(next)

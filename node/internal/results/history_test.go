@@ -353,6 +353,17 @@ func TestEpochsThatAreNamedAfterTheirValues(t *testing.T) {
 	}
 }
 
+func TestAnInterruptedBarLeavesNoPoint(t *testing.T) {
+	for _, hooks := range []bool{false, true} {
+		m, p := newMachine(t), peaksEarly(hooks)
+		p.Bar, p.Batches = true, 3
+		want := m.report(m.train(p, nil), true)
+		if diff := cmp.Diff(want, m.report(m.train(p, []int{15}), true), cmp.AllowUnexported(report{})); diff != "" {
+			t.Errorf("hooks %v:\n%s", hooks, diff)
+		}
+	}
+}
+
 func TestARewrittenSummaryHasOnlyItsLastRecord(t *testing.T) {
 	for _, hooks := range []bool{false, true} {
 		m, p := newMachine(t), peaksEarly(hooks)

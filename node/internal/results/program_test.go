@@ -46,6 +46,8 @@ type program struct {
 	Announces, Saving, Ends string
 	// Greets is what it prints at every start.
 	Greets string
+	// Bar is set if its batches redraw one line, of which only the last version is read.
+	Bar bool
 	// Reduces lists the epochs after which it announces a lower learning rate.
 	Reduces []int
 	// Rewinds is the number of epochs by which it misjudges the position of a save.
@@ -132,6 +134,7 @@ func newProgram(r *rand.Rand) program {
 	if p.Format == "printed" && p.Counter == "rows" && p.EpochLast == "" && p.Saving == "" && chance(2) {
 		p.Reduces = []int{3 + r.IntN(3), 6 + r.IntN(5)}
 	}
+	p.Bar = p.Format == "printed" && p.Counter == "epochs" && p.Batches > 1 && !p.CountsAfter && chance(2)
 	return p
 }
 
@@ -163,6 +166,7 @@ type process struct {
 	steps    int
 	stepped  time.Time // the latest optimizer step
 	printed  time.Time // the latest line
+	drawn    string    // an unfinished bar
 	resting  bool
 	replaced bool // it has written a shorter log than it found
 }
@@ -275,7 +279,13 @@ func (p *process) printRow(row map[string]any, name string, batch int) {
 	} else if text != "" && name == "train_loss" && p.Batches > 1 {
 		text += fmt.Sprintf("[%d/%d] ", batch, p.Batches)
 	}
-	p.print(fmt.Sprintf("%s%s: %.4f", text, p.label(name), row[name]))
+	text = fmt.Sprintf("%s%s: %.4f", text, p.label(name), row[name])
+	if p.Bar && name == "train_loss" && batch < p.Batches {
+		p.drawn = text
+		return
+	}
+	p.drawn = ""
+	p.print(text)
 }
 
 // label returns how the program prints a name.
@@ -414,6 +424,7 @@ func (p *process) run() bool {
 				took = 2 * instant
 			}
 			if !p.line(took) {
+				p.say(p.drawn)
 				return false
 			}
 			p.steps, p.stepped = p.steps+1, p.now.Add(-instant)
