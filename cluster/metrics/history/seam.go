@@ -137,6 +137,9 @@ func newJoints(log []*Pair, start Start) []*joint {
 		j.restarts = !wasPlaced && !p.stepsContinue(j.next)
 		if !j.restarts {
 			j.Keep = j.beforeNext(0, 0)
+			if j.keepsUnsavedBatch(start) {
+				j.Keep--
+			}
 			// Steps may count from the start of each epoch.
 			j.restarts = p.epochsContinue(j.next) && j.Keep < j.beforeEpoch() || j.continuesShifted(start)
 		}
@@ -146,6 +149,17 @@ func newJoints(log []*Pair, start Start) []*joint {
 
 func same(a, b Point) bool {
 	return a.Step == b.Step && (a.Value == b.Value || math.IsNaN(a.Value) && math.IsNaN(b.Value))
+}
+
+// keepsUnsavedBatch reports whether the last kept point was trained after the save, and only has a
+// step that the attempt does not print. That happens if a program prints by the clock.
+func (j *joint) keepsUnsavedBatch(start Start) bool {
+	if j.Keep == 0 || !j.Printed || j.Named || j.trained || j.Role == HeldOut {
+		return false
+	}
+	last, saved := j.Before.At(j.Keep-1), start.extent()
+	isTrainedAgain := saved.exact || last.Epoch == j.next.Epoch
+	return isTrainedAgain && last.Wall > saved.until+2*resolution
 }
 
 // continuesShifted reports whether the attempt continues the count that an earlier one started

@@ -48,3 +48,18 @@ func TestSeamsOfArbitraryCurvesAreInRange(t *testing.T) {
 		}
 	}
 }
+
+func TestABatchAfterTheSaveIsAbandoned(t *testing.T) {
+	batches := func(began float64, steps ...float64) Curve {
+		return Curve{int64(len(steps)), func(i int64) Point {
+			return Point{Step: steps[i], Epoch: math.Ceil(steps[i] / 100), Wall: began + steps[i], Value: 1 / steps[i]}
+		}}
+	}
+	loss := Pair{Before: batches(0, 40, 80, 120), After: batches(1000, 140, 180), Printed: true, Result: true, Role: TrainingLoss}
+	for saved, want := range map[float64]int64{100: 2, 125: 3} {
+		start := Start{Saved: saved, Offered: true, Began: []float64{0, 1000}}
+		if got := Join([]Pair{loss}, start)[0]; got.Keep != want {
+			t.Errorf("saved at %v: %+v", saved, got)
+		}
+	}
+}
