@@ -21,8 +21,8 @@ func (c *Picker) findUnusual(ctx context.Context, e *fsm.Experiment, attempts []
 		return nil
 	}
 	byPattern := map[string][]string{}
-	for name := range files {
-		if saves.IsCheckpoint(path.Base(name)) && saves.IsCheckpoint(name) {
+	for name, target := range files {
+		if target == "" && saves.IsCheckpoint(path.Base(name)) && saves.IsCheckpoint(name) {
 			pattern := saves.Pattern(name)
 			byPattern[pattern] = append(byPattern[pattern], name)
 		}
