@@ -80,8 +80,12 @@ func reevaluated(log []*Pair, start Start) (found []*Pair) {
 	witnesses := results[:min(len(results), maxWitnesses)]
 	for _, p := range results {
 		step, repeats := p.repeatedStep()
-		hasTrained := repeats && p.Printed && start.firstStep() > 0 && p.After.At(0).Wall > start.firstStep()+2*resolution
-		if repeats && !hasTrained && slices.ContainsFunc(witnesses, func(w *Pair) bool { return w.startsAfter(p, step, start) }) {
+		if !repeats {
+			continue
+		}
+		knowsOrder := p.Printed && start.firstStep() > 0
+		hasTrained := knowsOrder && p.After.At(0).Wall > start.firstStep()+2*resolution
+		if !hasTrained && slices.ContainsFunc(witnesses, func(w *Pair) bool { return w.startsAfter(p, step, start) }) {
 			found = append(found, p)
 		}
 	}
