@@ -77,7 +77,7 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, keep func(
 
 // checkpoints returns the checkpoints among a run's files, or an error if there are none.
 func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Listing) ([]checkpoint, error) {
-	published := slices.Clone(c.unusual)
+	published := slices.Clone(c.unusual) // both may have any name
 	for _, k := range c.View.Checkpoints(e.ID) {
 		published = append(published, k.Path)
 	}

@@ -13,8 +13,8 @@ import (
 // maxUnusual is the number of names, apart from their numbers, whose files findUnusual opens.
 const maxUnusual = 32
 
-// findUnusual looks for checkpoints such as ckpt.t7 or best.pkl if a run has no others. Their
-// content must show that each is a whole save, unlike the parts that TensorFlow writes.
+// findUnusual looks for checkpoints such as ckpt.t7 or best.pkl if a run has no others. They must
+// be pickles or archives, unlike the parts of a save that TensorFlow writes.
 func (c *Picker) findUnusual(ctx context.Context, e *fsm.Experiment, attempts []*fsm.Attempt, files Listing) error {
 	c.unusual = nil
 	if usual, _ := c.checkpoints(e, newCheckpointNames(), files); len(usual) > 0 {

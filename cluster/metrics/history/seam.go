@@ -158,7 +158,7 @@ func (j *joint) keepsUnsavedBatch(start Start) bool {
 		return false
 	}
 	last, saved := j.Before.At(j.Keep-1), start.extent()
-	isTrainedAgain := saved.exact || last.Epoch == j.next.Epoch
+	isTrainedAgain := saved.exact || (last.Epoch == j.next.Epoch && !j.Role.Evaluates())
 	return isTrainedAgain && last.Wall > saved.until+2*resolution
 }
 

@@ -63,3 +63,19 @@ func TestABatchAfterTheSaveIsAbandoned(t *testing.T) {
 		}
 	}
 }
+
+// A program may save in the middle of an epoch, and then evaluate the saved weights.
+func TestAScoreAfterAnUnobservedSaveStays(t *testing.T) {
+	for _, stride := range []float64{100, 0.2} { // steps, and parts of an epoch
+		scores := func(began float64, counts ...float64) Curve {
+			return Curve{int64(len(counts)), func(i int64) Point {
+				return Point{Step: stride * counts[i], Epoch: 1, Wall: began + 100*counts[i], Value: counts[i]}
+			}}
+		}
+		score := Pair{Before: scores(0, 1, 2), After: scores(1000, 3, 4), Printed: true, Result: true, Role: Score}
+		start := Start{Saved: 190, Offered: true, Began: []float64{0, 1000}}
+		if got := Join([]Pair{score}, start)[0]; got.Keep != 2 {
+			t.Errorf("a stride of %v: %+v", stride, got)
+		}
+	}
+}

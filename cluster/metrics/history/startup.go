@@ -46,6 +46,10 @@ func (p *Pair) endsInUnsavedBar(start Start) bool {
 	last, next := p.Before.last(), p.After.At(0)
 	isWithinEpoch := last.Step != math.Trunc(last.Step) && last.Epoch >= next.Epoch
 	mayBeSaved := last.Wall <= start.Saved+resolution
+	if p.Role.Evaluates() { // only the hooks show that it does not measure the saved weights
+		saved := start.extent()
+		mayBeSaved = !saved.exact || last.Wall <= saved.until+resolution
+	}
 	return isWithinEpoch && !mayBeSaved
 }
 
