@@ -26,6 +26,14 @@ type Results struct {
 	Rules string `json:"rules,omitempty" since:"18"`
 	// Incomplete is set if the values of an earlier attempt are lost.
 	Incomplete bool `json:"incomplete,omitempty" since:"19"`
+	// Trainings is empty unless the run has several, or a script's only one did not finish. With
+	// several, Metrics and Rows are means, or empty if the trainings are not repetitions.
+	Trainings []Training `json:"trainings,omitempty" since:"19"`
+	// Shared holds, for each program, the parameters that all its trainings have in common. They
+	// have the form of Experiment.Received.
+	Shared []string `json:"shared,omitempty" since:"19"`
+	// Warning names the trainings that have a problem, and other programs that failed unnoticed.
+	Warning message.Message `json:"warning,omitzero" since:"19"`
 }
 
 // Metric is the last and the extreme values of one series. One that has diverged has none of them: what it was once ranks nowhere.
@@ -85,7 +93,10 @@ func (r *Results) Equal(o *Results) bool {
 	if r == nil || o == nil {
 		return r == o
 	}
-	if r.Rules != o.Rules || r.Incomplete != o.Incomplete {
+	if r.Rules != o.Rules || r.Incomplete != o.Incomplete || r.Warning != o.Warning {
+		return false
+	}
+	if !slices.EqualFunc(r.Trainings, o.Trainings, Training.equal) || !slices.Equal(r.Shared, o.Shared) {
 		return false
 	}
 	return r.Epoch == o.Epoch && r.Epochs == o.Epochs && r.Fraction == o.Fraction && r.Tail == o.Tail &&
@@ -128,6 +139,8 @@ func (r *Results) malformed() message.Message {
 		return message.New("state.tail_too_long", "most", MaxTail)
 	case r.Epoch < 0 || r.Epochs < 0 || !(r.Fraction >= 0 && r.Fraction <= 1):
 		return message.New("state.progress_invalid")
+	case len(r.Trainings) > MaxTrainings || slices.ContainsFunc(r.Trainings, Training.isMalformed):
+		return message.New("training.invalid", "most", MaxTrainings)
 	}
 	seen := map[string]bool{}
 	for _, m := range r.Metrics {

@@ -48,6 +48,9 @@ type RunResult struct {
 // they all agree on the best one. apply must not use it, since it interprets names.
 func (e *Experiment) ResultFor(metric string, goal Goal) RunResult {
 	r := RunResult{Value: math.NaN(), Failed: e.Status == Failed, Diverged: e.Results.DivergedLoss() != nil}
+	if e.Results != nil && len(e.Results.Trainings) == 1 {
+		r.Failed = r.Failed || e.Results.Trainings[0].State.Unfinished()
+	}
 	m := e.Results.Find(metric)
 	if m == nil {
 		return r

@@ -113,6 +113,8 @@ type Observe struct {
 	// Takeover and Outlook replace those of the attempt.
 	Takeover *Takeover `json:"takeover,omitempty" since:"19"`
 	Outlook  *Outlook  `json:"outlook,omitempty" since:"19"`
+	// Logs replaces those of the attempt. It is ignored if it is too long.
+	Logs []string `json:"logs,omitempty" since:"19"`
 }
 
 // Kind implements Command.
@@ -135,6 +137,9 @@ func (c *Observe) apply(t *tx) Result {
 	}
 	a.Takeover = cmp.Or(c.Takeover, a.Takeover)
 	a.Outlook = cmp.Or(c.Outlook, a.Outlook)
+	if len(c.Logs) > 0 && len(c.Logs) <= MaxLogs {
+		a.Logs = c.Logs
+	}
 	a.Unsaved = a.Unsaved || c.Unsaved
 	for _, path := range c.Outside {
 		if len(a.Outside) < MaxOutside && !slices.Contains(a.Outside, path) {

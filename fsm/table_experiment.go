@@ -168,6 +168,10 @@ type Experiment struct {
 	Halted bool `json:"halted,omitempty"`
 	// Hidden marks the redacted copy that a restricted view gives; the state has none.
 	Hidden bool `json:"-"`
+	// Training is set in the copies that AsRuns makes. TrainingNumber counts them from 1, and is 0
+	// unless there are several.
+	Training       *Training `json:"-"`
+	TrainingNumber int       `json:"-"`
 	// After it ran out of GPU memory, WholeGPU says that it shares no GPU any more, and LeastMemory how many bytes its GPUs must have.
 	WholeGPU    bool   `json:"whole_gpu,omitempty"`
 	LeastMemory uint64 `json:"least_memory,omitempty"`
@@ -263,6 +267,8 @@ type Attempt struct {
 	OnResume string `json:"on_resume,omitempty"`
 	// Outlook is nil before its first save, and after its end.
 	Outlook *Outlook `json:"outlook,omitempty"`
+	// Logs holds the files of the run that its trainings print to in place of its output.
+	Logs []string `json:"logs,omitempty"`
 	// Clean explains why it was deliberately started without the files of earlier attempts.
 	Clean message.Message `json:"clean,omitzero"`
 	// Addition is nil if there is nothing to say about additional arguments.

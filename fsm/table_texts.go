@@ -58,6 +58,13 @@ func (m texts) ofResults(r *Results) {
 			m.share(&metric.Former[j])
 		}
 	}
+	r.Trainings = slices.Clone(r.Trainings)
+	for i := range r.Trainings {
+		if t := &r.Trainings[i]; t.Results != nil {
+			t.Results = new(*t.Results)
+			m.ofResults(t.Results)
+		}
+	}
 	r.Rows = slices.Clone(r.Rows)
 	for i := range r.Rows {
 		row := &r.Rows[i]

@@ -168,6 +168,9 @@ type MetricSeries struct {
 	Key   string `json:"key"`
 	File  string `json:"file"`  // relative to the run directory
 	Count uint64 `json:"count"` // all values of the run, not only the window
+	// Training is the number of its training, from 1, if the run has several and none was selected.
+	// Key then begins with that number, as in #2/val_acc.
+	Training int `json:"training,omitempty"`
 	// Gaps is how many of those values are NaN because nothing was measured at their step.
 	Gaps uint64 `json:"gaps,omitempty"`
 	// Name is the run's own name for the series, if it was requested under another Key.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
@@ -48,6 +49,9 @@ type MetricsRequest struct {
 	Rows []Goal
 	// Peaks adds to the rows when the program had the weights that they measure.
 	Peaks bool
+	// Training selects one of a run's several trainings, from 1. With 0, a history has the series
+	// of all, with keys such as #2/val_acc.
+	Training int
 }
 
 // Curves holds the series of an attempt, with notes for users about its files.
@@ -61,6 +65,8 @@ type Curves struct {
 	Pending    bool  `json:"pending,omitempty"`
 	// Rows holds the requested rows, for the goals that have a value.
 	Rows []*ResultRow `json:"rows,omitempty"`
+	// Scope is set if Peaks were requested of one of several trainings.
+	Scope runs.Scope `json:"scope,omitempty"`
 }
 
 // AddNote appends a note.
