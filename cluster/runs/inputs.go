@@ -176,6 +176,10 @@ func IsAnnouncement(name string) bool {
 // FactsFile is the file in a run's directory in which the Python hooks report what they observe.
 const FactsFile = InputsFile + "-facts"
 
+// ProcessesFile is the file in a run's directory in which each Python program records its start,
+// where its output goes, and its end.
+const ProcessesFile = InputsFile + "-processes"
+
 // SavesFile is the file in a run's directory in which the Python hooks record how far the output
 // and the metrics files had come at each save. ClockFile is where the node records when it saw the
 // rows of files without timestamps. Package history describes both.

@@ -5,8 +5,8 @@ adapt programs to a shared machine (see devices and ports). They start no thread
 connections, and draw no random numbers. An error in a hook is printed once and is otherwise
 ignored.
 
-This module, devices, imports, stacks and process load at startup, so they import only what Python
-has already loaded. The others load together with the library that they patch.
+This module, devices, imports, stacks, process, and invocation with its imports load at startup, so
+they import only what Python has already loaded. The others load with the library that they patch.
 """
 
 import os
@@ -147,6 +147,11 @@ def install() -> None:
         return
     from . import process
 
+    if process.facts_path:
+        with Guard("record the start of the program"):
+            from . import invocation
+
+            invocation.install()
     if process.PLAN_VARIABLE in os.environ:
         with Guard("add the arguments of --on-resume"):
             from . import resume

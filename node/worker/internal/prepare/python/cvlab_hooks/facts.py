@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterator
 from typing import Any
 
-from . import process
+from . import activity, process
 
 
 def report(kind: str, **fields: object) -> None:
@@ -48,7 +48,8 @@ directories: set[str] = set()
 
 
 def report_output(path: str | os.PathLike[str]) -> None:
-    """Report the directory of a checkpoint, unless it is in the run directory."""
+    """Report a checkpoint, and its directory unless that is in the run directory."""
+    activity.files.add(os.fspath(path))
     directory = os.path.dirname(os.path.realpath(path))
     inside = (directory + "/").startswith(os.path.realpath(process.run_dir) + "/")
     if not inside and directory not in directories and len(directories) < 100:

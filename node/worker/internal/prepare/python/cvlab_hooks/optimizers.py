@@ -10,7 +10,7 @@ import weakref
 from types import ModuleType
 from typing import Any, Callable, NamedTuple
 
-from . import Guard, facts, hold, process, resume
+from . import Guard, activity, facts, hold, process, resume
 from .checkpoints import files, has_history, steps_in, untraced
 from .spans import spans
 
@@ -103,6 +103,9 @@ class Training:
         if not seen.stepped and (is_training or any(rate != 0 for rate in rates)):
             is_first = not files.trained
             seen.stepped = files.trained = True
+            if is_first:
+                with Guard("record the first step"):
+                    activity.stepped(optimizer, loaded=bool(seen.origin or files.own or at.done))
             self.report_step(optimizer, at, is_first)
         if at.epoch != self.epoch and process.rank() == 0:
             self.epoch = at.epoch

@@ -10,12 +10,12 @@ import os
 import sys
 from types import ModuleType
 
-from . import Guard, process
+from . import Guard, arguments, invocation, process, record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from argparse import Action, ArgumentParser
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from typing import Any
 
 # Packages whose command lines start or set up a training, and are not its parameters.
@@ -43,7 +43,9 @@ def plain(value: object) -> object:
     raise TypeError(type(value))
 
 
-def report(found: list[tuple[str, object, str]], replace: bool = True) -> None:
+def report(
+    found: list[tuple[str, object, str]], replace: bool = True, unknown: Iterable[str] = ()
+) -> None:
     """Add keys with their values and options to those of this process, and report all of them."""
     global reports
     if reports >= MAX_REPORTS or process.rank() or "--multiprocessing-fork" in process.startup_argv:
@@ -69,6 +71,20 @@ def report(found: list[tuple[str, object, str]], replace: bool = True) -> None:
             values.append(known[key])
     reports += 1
     facts.report("parameters", program=resume.identity(), values=values)
+    record.add(parsed=True, values=with_overrides(values, list(unknown)))
+
+
+def with_overrides(values: list[dict[str, object]], unknown: list[str]) -> list[dict[str, object]]:
+    """Add the words that a parser has left to a config library, such as SEED 1 or seed=1."""
+    own = []
+    for item in values:
+        words = item["value"]
+        if item["key"] in ("opts", "options", "overrides") and isinstance(words, list):
+            unknown = unknown + [str(word) for word in words]
+        else:
+            own.append(item)
+    others = {**invocation.context, **arguments.parse(unknown)}
+    return invocation.listed({key: others[key] for key in others if key not in known}) + own
 
 
 def caller() -> tuple[str, str]:
@@ -106,7 +122,7 @@ def report_parsed(parser: ArgumentParser, parsed: Any, words: list[str], unknown
         for key, value in getattr(parsed, "__dict__", {}).items()
     ]
     # parse_args([]) is a common way to get the defaults, before or after the real values.
-    report(found, replace=bool(words) or len(sys.argv) < 2)
+    report(found, replace=bool(words) or len(sys.argv) < 2, unknown=unknown)
 
 
 def flatten(config: dict[Any, Any], prefix: str = "") -> Iterator[tuple[str, object]]:

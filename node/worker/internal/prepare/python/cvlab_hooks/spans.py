@@ -19,14 +19,12 @@ from collections.abc import Iterable, Iterator
 from types import ModuleType
 from typing import Any
 
-from . import Guard, facts, process
+from . import Guard, facts, process, streams
 
 # CLOCK_REALTIME_COARSE. Files get their times from it, and it lags behind time.time().
 FILE_CLOCK = 5
 
-LOG_KEY = ".cvlab/out.log"
-LOG_PATH = r".*/\d+-\d+/out\.log"  # in the directory of an attempt's token
-SUFFIXES = ".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".txt", ".log"
+SUFFIXES = ".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".txt", ".log", ".out"
 NODES_FILE = "system.jsonl"
 SKIPPED_DIRECTORY = r"\..*|data|wandb|checkpoint-\d+"
 MAX_FILES = 8
@@ -101,9 +99,8 @@ spans = Spans()
 def stat_log() -> dict[str, os.stat_result]:
     """Return nothing if the output goes through a pipe, since the log may then lag behind."""
     for fd in 1, 2:
-        with contextlib.suppress(OSError):
-            if re.fullmatch(LOG_PATH, os.readlink(f"/proc/self/fd/{fd}")):
-                return {LOG_KEY: os.fstat(fd)}
+        if streams.is_log(streams.target("self", fd)):
+            return {streams.LOG_KEY: os.fstat(fd)}
     return {}
 
 

@@ -18,7 +18,8 @@ import threading
 import time
 from typing import Any, Callable
 
-from . import note
+from . import Guard, invocation, note
+from . import record as program_record
 from .process import rank
 
 OFFLINE = (
@@ -116,6 +117,18 @@ class Journal:
             return
         self.path = os.path.join(home, f"cvlab-{rank():05d}-{int(time.time() * 1000)}-{name}.jsonl")
         self.write(f'"start":{int(getattr(run, "_starting_step", 0) or 0)}')
+        with Guard("record the config of a W&B run"):
+            self.describe(run)
+
+    def describe(self, run: Any) -> None:
+        """Record what tells this run from others of the same program."""
+        from .parameters import MAX_VALUE, flatten, plain
+
+        config = {"run_name": run._settings.run_name, **dict(flatten(dict(run.config)))}
+        scalars = {k: v for k, v in config.items() if isinstance(v, (bool, int, float, str))}
+        values = {k: plain(v) for k, v in scalars.items() if len(str(v)) <= MAX_VALUE}
+        name = "wandb/" + os.path.basename(self.path)
+        program_record.add(configs={name: invocation.listed(values)})
 
     def write(self, fields: str) -> None:
         # A single append keeps the lines of threads and forked processes apart.

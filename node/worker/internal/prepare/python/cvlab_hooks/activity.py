@@ -1,0 +1,157 @@
+"""Record what a program does that a training would: print scores, take steps and write logs."""
+
+import os
+import sys
+import time
+
+from . import Guard, process, record, streams
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+SCORES = (
+    *("loss", "acc", "val", "test", "train", "score", "reward", "map", "iou", "auc", "f1", "dice"),
+    *("psnr", "mse", "mae", "ppl", "bleu", "fid", "err", "top"),
+)
+COUNTERS = "epoch", "step", "iter"
+DIGITS = str.maketrans("123456789", "000000000")
+MAX_LINE = 400
+MAX_WRITES = 100_000
+
+LOGS = ".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".txt", ".log", ".out"
+MODELS = ".pt", ".pth", ".ckpt", ".tar", ".pkl", ".npz", ".bin", ".safetensors"
+MAX_FILES = 300
+MAX_SIMILAR_FILES = 100  # such as one for each sample
+MAX_OPENS = 10_000
+
+# Set if this process trains a model in shared memory, as in Hogwild.
+shares_model = False
+
+
+class Output:
+    """Reads what the program prints, until that has shown a training."""
+
+    def __init__(self, needs_anchor: bool) -> None:
+        self.needs_anchor = needs_anchor
+        self.rest = ""
+        self.writes_left = MAX_WRITES
+        self.positions: dict[str, str] = {}
+        self.scores = self.counts = False
+
+    def watch(self, stream: "Any") -> None:
+        plain, guard = stream.write, Guard("observe the output")
+
+        def write(text: str) -> "Any":
+            written = plain(text)
+            if self.writes_left > 0:
+                self.writes_left -= 1
+                with guard:
+                    self.add(text)
+            elif vars(stream).get("write") is write:
+                vars(stream).pop("write", None)
+            return written
+
+        stream.write = write
+
+    def add(self, text: str) -> None:
+        *lines, rest = (self.rest + text[: 1 << 16]).replace("\r", "\n").split("\n")
+        self.rest = rest[:MAX_LINE]
+        for line in lines:
+            if self.writes_left > 0 and not line.startswith("cvlab: "):
+                self.read(line[:MAX_LINE])
+
+    def read(self, line: str) -> None:
+        lower = line.lower()
+        shape = lower.translate(DIGITS)
+        if self.needs_anchor and "0" in shape:
+            self.needs_anchor = False
+            record.add(anchor=line, anchor_at=time.time())
+        is_remark = any(word in shape for word in (".py", "error:", "warning"))
+        has_number = "0.0" in shape or "0%" in shape
+        if not self.scores and has_number and not is_remark and any(w in shape for w in SCORES):
+            self.scores = True
+            record.add(scores=True)
+        for word in COUNTERS:
+            at = shape.find(word)
+            start = shape.find("0", at, at + len(word) + 12)
+            if at >= 0 and start >= 0:
+                number = lower[start : len(shape) - len(shape[start:].lstrip("0"))]
+                form = shape[max(0, at - 8) : start].replace("0", "").strip()
+                self.counts = self.counts or self.positions.setdefault(form, number) != number
+        if self.scores and self.counts:
+            self.writes_left = 0
+            record.add(counts=True)
+            # The workers of a pool share one output, like ranks, but not one model.
+            is_worker = record.identify(os.getpid()) != record.own
+            if is_worker and not (process.world_size() or process.rank() or shares_model):
+                others, _ = record.enter("workers-" + record.own)
+                if others:
+                    record.add(pooled=True)
+
+
+class Files:
+    """The logs and checkpoints that the program has written."""
+
+    def __init__(self) -> None:
+        self.seen: set[str] = set()
+        self.similar: dict[str, int] = {}
+
+    def add(self, path: str, appends: bool = False) -> None:
+        path = os.path.abspath(path)
+        if not record.own or path in self.seen or len(self.seen) >= MAX_OPENS:
+            return
+        self.seen.add(path)
+        name = streams.in_run(path)
+        kind = name.translate(DIGITS).replace("0", "")
+        count = self.similar.get(kind, 0)
+        if name and count < MAX_SIMILAR_FILES and sum(self.similar.values()) < MAX_FILES:
+            self.similar[kind] = count + 1
+            size = os.path.getsize(path) if appends and os.path.exists(path) else 0
+            record.add(files={name: {"from": size, "at": time.time()}})
+
+    def opened(self, path: object, flags: int) -> None:
+        if flags & (os.O_WRONLY | os.O_RDWR) and isinstance(path, (str, os.PathLike)):
+            name = os.fsdecode(path)
+            if name.endswith(LOGS + MODELS) or ".tfevents." in name:
+                self.add(name, appends=not flags & os.O_TRUNC)
+
+
+files = Files()
+
+
+def audit(event: str, arguments: "tuple[Any, ...]") -> None:
+    try:
+        if event == "open":
+            files.opened(arguments[0], arguments[2])
+        elif event == "os.rename":
+            files.opened(arguments[1], os.O_WRONLY | os.O_TRUNC)
+        elif event == "os.exec" and record.identify(os.getpid()) == record.own:
+            record.add(replaced=True)
+    except Exception:  # it would abort the program's call, even while Python shuts down
+        pass
+
+
+def stepped(optimizer: "Any", loaded: bool) -> None:
+    """Record the first step of this process, and whether it follows the load of a checkpoint."""
+    global shares_model
+    first = [p for group in optimizer.param_groups for p in group["params"][:1]]
+    # A tensor on a GPU always counts as shared.
+    on_cpu = [p for p in first if type(p).__name__ == "Parameter" and p.device.type == "cpu"]
+    shares_model = not process.world_size() and any(not p.is_sparse and p.is_shared() for p in on_cpu)
+    record.add(stepped=True, loaded=loaded)
+    if process.world_size():
+        is_worker = record.identify(os.getpid()) != record.own
+        if not is_worker:
+            record.add(rank=process.rank(), world=process.world_size())
+        elif process.rank() == 0:
+            record.add(world=process.world_size())
+
+
+def install(needs_anchor: bool) -> None:
+    output = Output(needs_anchor)
+    for stream in sys.stdout, sys.stderr:
+        if stream is not None:
+            output.watch(stream)
+    if hasattr(sys, "addaudithook"):  # since Python 3.8
+        sys.addaudithook(audit)

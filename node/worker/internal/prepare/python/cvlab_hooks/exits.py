@@ -1,0 +1,106 @@
+"""Find out with which code Python is about to exit. It does not tell its exit handlers."""
+
+import os
+import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any, NoReturn
+
+MAX_ERROR = 4000  # the node masks secrets before it shortens the text
+
+# The argument of the SystemExit that nothing has caught.
+status: object = None
+
+
+def builtin(name: str) -> "Any":
+    """Import a built-in module, without changing the modules that a program starts with."""
+    was_loaded, module = name in sys.modules, __import__(name)
+    if not was_loaded:
+        del sys.modules[name]
+    return module
+
+
+class Witness:
+    """Accompanies a SystemExit. If no code runs when that is freed, nothing has caught it."""
+
+    def __init__(self, code: object) -> None:
+        self.code, self.frame = code, sys._getframe
+
+    def __del__(self) -> None:
+        global status
+        if self.frame().f_back is None:
+            status = self.code
+
+
+def watch_exit() -> None:
+    def witnessed(*code: "Any") -> SystemExit:
+        error = SystemExit(*code)
+        vars(error)["_cvlab"] = Witness(error.code)
+        return error
+
+    def leave(*code: "Any") -> "NoReturn":
+        raise witnessed(*code)
+
+    leave.__module__, leave.__doc__ = "sys", sys.exit.__doc__
+    leave.__name__ = leave.__qualname__ = "exit"
+    vars(sys)["exit"] = leave
+
+
+def watch_raise(stream: "Any") -> None:
+    """Catch sight of "raise SystemExit". Python flushes its streams before it handles that."""
+    plain, frame, gc = stream.flush, sys._getframe, builtin("gc")
+
+    def flush() -> None:
+        global status
+        if frame().f_back is None and vars(stream).pop("flush", None):
+            for item in gc.get_objects(0) + gc.get_objects(1):  # the young generations
+                if type(item) is SystemExit and has_left_program(item):
+                    status = item.code
+        plain()
+
+    stream.flush = flush
+
+
+def has_left_program(error: SystemExit) -> bool:
+    """Tell an exception on its way out from one that the program has caught and kept."""
+    outermost = error.__traceback__
+    if outermost is None:
+        return True
+    frame = outermost.tb_frame
+    operation = frame.f_code.co_code[frame.f_lasti]
+    has_returned = builtin("opcode").opname[operation].startswith("RETURN")
+    return not has_returned
+
+
+def outcome() -> "tuple[int, str]":
+    """Return the exit code, and the error that has caused it."""
+    error, trace = getattr(sys, "last_value", None), getattr(sys, "last_traceback", None)
+    # pytest and consoles also store the errors that they handle.
+    is_uncaught = trace is None or trace.tb_frame.f_globals.get("__name__") in ("__main__", "runpy")
+    if error is not None and is_uncaught and not hasattr(sys, "ps1"):
+        return 1, f"{type(error).__name__}: {error}".rstrip(": ")[:MAX_ERROR]
+    if status is None or isinstance(status, int):
+        return int(status or 0) % 256, ""
+    return 1, str(status)[:MAX_ERROR]
+
+
+def install(on_exit: "Callable[[Callable[[], tuple[int, str]]], None]") -> None:
+    """Call on_exit after the program's own handlers, with a function that returns the outcome."""
+    plain = os._exit
+
+    def _exit(status: int) -> "NoReturn":
+        try:
+            on_exit(lambda: (int(status), ""))
+        finally:
+            plain(status)
+
+    _exit.__module__, _exit.__qualname__ = "os", "_exit"  # where pickle looks for it
+    os._exit = _exit
+    watch_exit()
+    if sys.stderr is not None and sys.version_info >= (3, 8):
+        watch_raise(sys.stderr)
+    # Before Python 3.10, a second import of atexit would discard the handlers of the first.
+    atexit = builtin("atexit") if sys.version_info >= (3, 10) else __import__("atexit")
+    atexit.register(on_exit, outcome)
