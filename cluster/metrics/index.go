@@ -15,7 +15,7 @@ import (
 
 // indexFile changes whenever the records or what the readers produce change. A binary that does not
 // find its own index rebuilds the columns.
-const indexFile = "index-7"
+const indexFile = "index-8"
 
 // index describes the columns of a Run.
 type index struct {
@@ -23,6 +23,7 @@ type index struct {
 	Sources []*source        `json:"sources"`
 	Rules   []string         `json:"rules,omitempty"`
 	Clocks  map[string]clock `json:"clocks,omitempty"`
+	Output  Section          `json:"output,omitzero"`
 }
 
 // readIndex reads a line with a checksum, and the JSON after it.
@@ -56,6 +57,7 @@ func (r *Run) load() error {
 		return err
 	}
 	r.next = x.Next
+	r.selection.Output = x.Output
 	r.setRules(x.Rules)
 	maps.Copy(r.clocks, x.Clocks)
 	for _, src := range x.Sources {
@@ -72,7 +74,7 @@ func (r *Run) load() error {
 }
 
 func (r *Run) save() error {
-	x := index{Next: r.next, Rules: r.rules, Clocks: r.clocks}
+	x := index{Next: r.next, Rules: r.rules, Clocks: r.clocks, Output: r.selection.Output}
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		x.Sources = append(x.Sources, r.sources[name])
 	}

@@ -64,7 +64,12 @@ func prefixes(name string, f io.ReaderAt, size int64, like map[string]runs.Prefi
 // skipInherited makes a new source drop the points that f came with, if f still begins with them.
 // The points are counted rather than cut off by offset, because readers need the header and may
 // hold rows back.
-func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader) error {
+func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader) (err error) {
+	if s.section.From > 0 { // another training has written the beginning
+		s.inherited = s.section.From
+		s.skip, _, err = prefixes(s.File, f, s.inherited, nil)
+		return err
+	}
 	with, is := files.(WithInputs)
 	if !is {
 		return nil

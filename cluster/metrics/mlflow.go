@@ -140,6 +140,11 @@ func (r *Run) readStore(ctx context.Context, s *source, store *mlflow.Store, com
 		}
 	}
 	defer setEpochs()
+	if only := r.selection; only.isPartial() {
+		s.mlflow.Keep = func(run string, at time.Time) bool {
+			return run == only.Tracked || (only.Tracked == "" && only.Covers(Seconds(at)))
+		}
+	}
 	err = s.mlflow.Read(ctx, r.files.Open, store, complete, func(v mlflow.Value) error {
 		if !s.mlflow.keys.Allows(v.Name) {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 )
 
@@ -17,6 +18,7 @@ func (s *source) feed(data []byte, sink formats.Sink) {
 	for line := range bytes.Lines(data) {
 		if !s.line.Partial {
 			s.line.Number++
+			s.lineStart = s.line.End
 		}
 		s.line.End += int64(len(line))
 		s.line.Partial = line[len(line)-1] != '\n'
@@ -63,6 +65,12 @@ func (r *Run) SourceOf(s *Series, step, value float64) fsm.RowSource {
 		if x.Value == value && x.Attempt == source.Attempt {
 			source.File, source.Line, source.End = x.File, x.Line.Number, x.Line.End
 			break
+		}
+	}
+	if output := r.selection.Output; output.File != "" && source.File == outputFile {
+		source.Line, source.End = 0, 0 // they count from the beginning of the selection
+		if output.File != runs.Output {
+			source.File = output.File
 		}
 	}
 	return source

@@ -44,6 +44,28 @@ func (r *Run) judgeEpochs() {
 	}
 }
 
+// IsPrinted reports whether a series was read from the output.
+func (s *Series) IsPrinted() bool { return s.File == outputFile }
+
+// HasOutput reports whether any output has been read.
+func (r *Run) HasOutput() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.sources[outputFile] != nil
+}
+
+// EpochsLeft returns how many epochs the output has announced but not begun, if it names their number.
+func (r *Run) EpochsLeft() (left float64, known bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, k := range cmp.Or(r.sources[outputFile], &source{}).Keys {
+		if k.Name == epochsKey && k.All.Max > 0 {
+			return k.All.Max - k.All.To - max(0, 1-k.All.From), true
+		}
+	}
+	return 0, false
+}
+
 // needsOutput reports whether series may come from the output.
 func (r *Run) needsOutput() bool { return !r.measured() || len(r.ruled) > 0 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
-	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -39,6 +38,8 @@ type Run struct {
 
 	clocks   map[string]clock // by file
 	timeline timeline
+
+	selection Selection
 
 	attempt Attempt
 	start   history.Start
@@ -73,7 +74,7 @@ func Open(files Files, cache string) (*Run, error) {
 func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed bool, err error) {
 	r.updating.Lock()
 	defer r.updating.Unlock()
-	files, err := r.files.Find(ctx)
+	files, err := r.find(ctx)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -124,11 +125,8 @@ func (r *Run) measured() bool {
 
 // look reads one file if it has changed.
 func (r *Run) look(ctx context.Context, name string, now time.Time, complete bool) (bool, error) {
-	path, isOutput := name, name == outputFile
-	if isOutput {
-		path = runs.Output
-	}
-	f, err := r.files.Open(ctx, path)
+	isOutput := name == outputFile
+	f, err := r.open(ctx, name)
 	if err != nil {
 		return false, err
 	}
@@ -139,7 +137,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	if isOutput {
 		known = r.earlierOutput()
 	}
-	if isOutput && r.outputIsOutdated(f.Size) {
+	if isOutput && (r.outputIsOutdated(f.Size) || (old != nil && old.Identity != identity)) {
 		if old != nil {
 			if err := r.drop(old, false); err != nil {
 				return false, err
@@ -167,6 +165,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		if isOutput {
 			s.readAsOutput(r.parsed, known)
 		}
+		s.section = r.selection.Files[name]
 		s.Replaced = old != nil && old.Replaced || r.timeline.replaced[name]
 		if err := s.skipInherited(ctx, r.files, f); err != nil {
 			return false, err
@@ -178,7 +177,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	}
 	began := time.Now()
 	if isOutput {
-		s.marks = r.outputMarks(ctx, f, s.Offset)
+		s.marks, s.stamped = r.selectedMarks(ctx, f, s.Offset)
 		err = s.readPrinted(ctx, f, complete, r.store)
 	} else {
 		s.marks = r.timeline.marks[name]
@@ -233,6 +232,12 @@ func (r *Run) store(s *source) error {
 	}
 	if s.File == outputFile {
 		s.Former = s.reader.Told().Former
+	}
+	s.Passes = s.finder.passes(s.Keys)
+	if s.mlflow != nil {
+		for _, x := range s.mlflow.Repeated() {
+			s.Passes = append(s.Passes, Pass{ID: x.ID, Name: x.Name, Advances: 1, Began: Seconds(x.Started)})
+		}
 	}
 	s.waiting = 0
 	r.version++

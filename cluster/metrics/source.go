@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -66,6 +67,13 @@ type source struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Former lists the series that earlier releases named differently.
 	Former []formats.FormerName `json:"former,omitempty"`
+	Passes []Pass               `json:"passes,omitempty"`
+
+	finder    passFinder
+	section   Section // of a metrics file
+	points    int64   // that the reader has given, apart from inherited ones
+	lineStart int64   // the offset of line
+	stamped   bool    // marks has the time of each line
 
 	reader  formats.Reader
 	line    formats.OutputLine // of the output, the one being read
@@ -110,7 +118,9 @@ type key struct {
 }
 
 func newSource(name string) *source {
-	return &source{File: name, reader: formats.NewReader(name), pending: map[string][]formats.Point{}, step: math.NaN()}
+	s := &source{File: name, reader: formats.NewReader(name), pending: map[string][]formats.Point{}, step: math.NaN()}
+	s.finder.roles = map[string]history.Role{}
+	return s
 }
 
 // epochsKey is the series of the epochs that the output names. It is never listed.
@@ -249,10 +259,15 @@ func (s *source) add(name string, p formats.Point) {
 		s.skip[name] = runs.Prefix{Values: left - 1}
 		return
 	}
-	if s.File == outputFile && len(s.marks) > 0 {
+	s.points++
+	if s.points <= s.section.Skip || (s.section.Limit > 0 && s.points > s.section.Limit) {
+		return
+	}
+	if s.stamped && len(s.marks) > 0 {
 		p.Wall = s.marks[0].at
 	}
 	p.Line, s.step = s.line, p.Step
+	s.finder.add(name, &p, s.lineStart)
 	s.pending[name] = append(s.pending[name], p)
 	s.waiting++
 }
@@ -277,7 +292,7 @@ func (s *source) feedMarked(data []byte, sink formats.Sink) {
 		}
 		s.feed(data[:n], sink)
 		s.Offset, data = s.Offset+n, data[n:]
-		if reachesMark && s.File != outputFile && formats.Finite(s.step) {
+		if reachesMark && !s.stamped && formats.Finite(s.step) {
 			s.seen = append(s.seen, sighted{Step: s.step, At: s.marks[0].at})
 		}
 	}

@@ -73,7 +73,7 @@ func (r *Run) readTimeline(ctx context.Context) {
 		for line, err := lines.ReadSlice('\n'); err == nil; line, err = lines.ReadSlice('\n') {
 			r.timeline.offsets[name] += int64(len(line))
 			var e timelineEntry
-			if json.Unmarshal(line, &e) == nil {
+			if json.Unmarshal(line, &e) == nil && (e.Replaced || r.selection.Covers(max(e.Since, e.First, e.At))) {
 				entries = append(entries, e)
 			}
 		}
@@ -115,9 +115,9 @@ func (r *Run) addTimeline(entries []timelineEntry) {
 	r.version++
 }
 
-// outputMarks returns when the output from an offset on was written. It returns nil for attempts of
-// releases that did not record this.
-func (r *Run) outputMarks(ctx context.Context, output *runs.Reader, from int64) []mark {
+// outputMarks returns when the output from an offset to its end was written. It returns nil for
+// attempts of releases that did not record this.
+func (r *Run) outputMarks(ctx context.Context, end mark, from int64) []mark {
 	f, err := r.files.Open(ctx, runs.OutputTimes)
 	if err != nil {
 		return nil
@@ -129,9 +129,14 @@ func (r *Run) outputMarks(ctx context.Context, output *runs.Reader, from int64) 
 	}
 	marks := make([]mark, 0, len(sampled)+1)
 	for _, m := range sampled {
-		marks = append(marks, mark{m.End, Seconds(m.At)})
+		if m.End <= end.end {
+			marks = append(marks, mark{m.End, Seconds(m.At)})
+		} else if r.selection.Output.File != "" {
+			end.at = min(end.at, Seconds(m.At))
+			break
+		}
 	}
-	marks = append(marks, mark{output.Size, Seconds(output.Modified)})
+	marks = append(marks, end)
 	samples := len(marks)
 	// The hooks' sizes include the output's gap, so they count only where the samples agree.
 	for _, m := range r.timeline.marks[runs.Output] {
@@ -175,7 +180,7 @@ func (r *Run) sight(s *source, written time.Time, complete bool) {
 
 func (r *Run) record(e timelineEntry) {
 	journal, is := r.files.(Journal)
-	if line, err := json.Marshal(e); is && err == nil {
+	if line, err := json.Marshal(e); is && err == nil && !r.selection.isPartial() {
 		journal.Record(append(line, '\n'))
 	}
 }

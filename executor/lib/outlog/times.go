@@ -73,18 +73,18 @@ func ReadTimes(file io.ReaderAt, size int64, gap Gap, from int64, limit int) ([]
 		return nil, ErrNoTimes
 	}
 	if gap == (Gap{}) {
-		gap = Gap{At: numberAt(header, 8), Resume: numberAt(header, 16), To: numberAt(header, 24)}
+		gap = gapIn(header)
 	}
 	offsetOf := func(i int) int64 { return TimesHeaderSize + int64(i)*markSize }
 	count := int((size - TimesHeaderSize) / markSize)
-	first := sort.Search(count, func(i int) bool { return gap.visible(numberAt(read(offsetOf(i), markSize), 0)) > from })
+	first := sort.Search(count, func(i int) bool { return gap.Visible(numberAt(read(offsetOf(i), markSize), 0)) > from })
 	data := read(offsetOf(first), min(limit, count-first)*markSize)
 	if failed != nil {
 		return nil, failed
 	}
 	var marks []Mark
 	for ; len(data) > 0; data = data[markSize:] {
-		m := Mark{End: gap.visible(numberAt(data, 0))}
+		m := Mark{End: gap.Visible(numberAt(data, 0))}
 		if m.End <= from { // dropped with the gap, or damaged
 			continue
 		}
@@ -96,12 +96,23 @@ func ReadTimes(file io.ReaderAt, size int64, gap Gap, from int64, limit int) ([]
 	return marks, nil
 }
 
+func gapIn(header []byte) Gap {
+	return Gap{At: numberAt(header, 8), Resume: numberAt(header, 16), To: numberAt(header, 24)}
+}
+
+// RecordedGap returns the gap that a times file has recorded last, or zero.
+func RecordedGap(file io.ReaderAt) Gap {
+	header := make([]byte, TimesHeaderSize)
+	_, _ = file.ReadAt(header, 0) // the rest stays zero
+	return gapIn(header)
+}
+
 // lastMillis is the start of the year 10000, which RFC 3339 cannot express.
 const lastMillis = 253402300800_000
 
-// visible converts an offset in the file to one in the visible output. Offsets in the hole lead to
+// Visible converts an offset in the file to one in the visible output. Offsets in the hole lead to
 // the end of the note.
-func (g Gap) visible(offset int64) int64 {
+func (g Gap) Visible(offset int64) int64 {
 	if g == (Gap{}) || offset <= g.At {
 		return offset
 	}

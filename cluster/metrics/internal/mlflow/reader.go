@@ -49,7 +49,9 @@ type Place struct {
 type Reader struct {
 	// Since is when the attempt began. Values that earlier runs logged before then are skipped.
 	Since time.Time
-	// Skipped counts those values, and Dropped the values of series beyond the limit.
+	// Keep, if not nil, selects among the other values by the ID of their run and their time.
+	Keep func(run string, at time.Time) bool
+	// Skipped counts the earlier values, and Dropped the values of series beyond the limit.
 	Skipped, Dropped int
 	// BadLine is the first line of a file store that was skipped as malformed, if any.
 	BadLine Place
@@ -139,6 +141,9 @@ func (r *Reader) add(of *run, key string, step, timestamp int64, value float64) 
 		r.Skipped++
 		return nil
 	}
+	if r.Keep != nil && !r.Keep(of.id, time.UnixMilli(timestamp)) {
+		return nil
+	}
 	s := r.series[seriesID{of, key}]
 	if s == nil {
 		if len(r.series) >= maxSeries || len(key) > maxName {
@@ -183,6 +188,34 @@ func (r *Reader) assignNames() {
 		s.name, r.stale = name, r.stale || s.count > 0 && name != s.name
 	}
 	r.added = false
+}
+
+// Run describes an MLflow run.
+type Run struct {
+	ID, Name string
+	Started  time.Time
+}
+
+// Repeated returns the runs that log a metric of another one, in order. The parent of such runs
+// only summarizes them.
+func (r *Reader) Repeated() (list []Run) {
+	for _, nested := range []bool{true, false} {
+		first, repeats := map[string]*run{}, map[*run]bool{}
+		for id := range r.series {
+			if other := first[id.key]; id.run.nested == nested && other != nil {
+				repeats[other], repeats[id.run] = true, true
+			} else if id.run.nested == nested {
+				first[id.key] = id.run
+			}
+		}
+		for _, x := range slices.SortedFunc(maps.Keys(repeats), compareRuns) {
+			list = append(list, Run{x.id, x.name, time.UnixMilli(x.started)})
+		}
+		if len(list) > 0 {
+			break
+		}
+	}
+	return list
 }
 
 // randomName matches the names that MLflow makes up, such as bold-crab-123.
