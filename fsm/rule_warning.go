@@ -8,9 +8,18 @@ func NewWarning(problem message.Message) message.Message {
 	return message.New("exit.warning", "problem", problem)
 }
 
+// WarnOfTrainings returns the final message of an attempt that completed although its results have
+// a warning. other is the message that it would have otherwise, and may be zero.
+func WarnOfTrainings(warning, other message.Message) message.Message {
+	if !other.IsZero() {
+		warning = message.All([]message.Message{warning, other})
+	}
+	return message.New("training.warning", "problem", warning)
+}
+
 // IsWarning reports whether a message is a warning about a completed run.
 func IsWarning(m message.Message) bool {
-	return m.Code() == "exit.warning" || m.Code() == "layer.warning"
+	return m.Code() == "exit.warning" || m.Code() == "layer.warning" || m.Code() == "training.warning"
 }
 
 // Warned reports whether an experiment completed with a warning, which is then its Message.

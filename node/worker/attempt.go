@@ -241,7 +241,7 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 	exit, paused := w.afterPause(ctx, token, t, exit)
 	var tail []byte
 	if exit.Reason != supervisor.ReasonExited || exit.Code != 0 { // it only serves to explain a failure
-		tail = w.reporter.outputTail(token)
+		tail = w.reporter.outputTail(ctx, token)
 	}
 	how := outcome.Classify(t.afterRequest(exit), tail, cancelled)
 	if paused && how.Class == fsm.ClassPreempted {

@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/shortage"
+	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 )
 
@@ -34,7 +35,7 @@ func (w *Worker) refine(token fsm.Token, t *task, o outcome.Outcome) outcome.Out
 	a, s := w.replica.SpecOf(token)
 	switch {
 	case a == nil || s.Interactive:
-	case o.Class == fsm.ClassCompleted && outcome.IsScript(s):
+	case o.Class == fsm.ClassCompleted && trainings.IsScript(s):
 		if problem := w.reporter.problemInOutput(token); !problem.IsZero() {
 			o.Message = fsm.NewWarning(problem)
 		}
@@ -95,8 +96,8 @@ func (w *Worker) orStall(ctx context.Context, token fsm.Token, tail []byte, o ou
 	return o
 }
 
-// problemInOutput describes the first command of a script that failed, according to the output. It
-// returns zero if there is none.
+// problemInOutput describes the first command of a script that was missing, according to the output.
+// It returns zero if there is none.
 func (rp *reporter) problemInOutput(token fsm.Token) message.Message {
 	f, err := supervisor.OpenRegular(rp.logPath(token.String()), os.O_RDONLY)
 	if err != nil {
@@ -107,9 +108,9 @@ func (rp *reporter) problemInOutput(token fsm.Token) message.Message {
 	if err != nil {
 		return message.Message{}
 	}
-	problem, found := outcome.FindProblem(f, info.Size())
+	offset, found := outcome.FindMissing(f, info.Size())
 	if !found {
 		return message.Message{}
 	}
-	return problem.Describe(rp.maskedOutput(token, func(int64) int64 { return problem.Offset }))
+	return outcome.DescribeMissing(rp.maskedOutput(token, func(int64) int64 { return offset }))
 }

@@ -38,7 +38,7 @@ func tellPause(t *testing.T, nodes []string, do func(t *testing.T, p *pausing)) 
 				p.change(func() { all = map[uint64]printed.Progress{1: p.at} })
 				return all
 			}
-			o.Results = func(context.Context, fsm.Token) (r *fsm.Results) {
+			o.Results = func(context.Context, fsm.Token, fsm.Class) (r *fsm.Results) {
 				p.change(func() { r = &fsm.Results{Epoch: p.at.Epoch, Epochs: p.at.Epochs, Fraction: p.at.Fraction} })
 				return r
 			}

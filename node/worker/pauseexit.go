@@ -58,8 +58,8 @@ func (w *Worker) afterPause(ctx context.Context, token fsm.Token, t *task, x exe
 // wentOn reports whether a job that received SIGUSR1 later exited for its own reasons.
 func (w *Worker) wentOn(ctx context.Context, a *fsm.Attempt, signal asked, x executor.Exit) bool {
 	if a.Node == w.replica.ID() && w.o.Results != nil {
-		if r, was := w.o.Results(ctx, a.Token), signal.progress; r != nil {
-			finished := x.Code == 0 && r.Epochs > 0 && r.Fraction >= 1 && was.Fraction < 1
+		if r, was := w.o.Results(ctx, a.Token, ""), signal.progress; r != nil {
+			finished := x.Code == 0 && !r.HasSeveral() && r.Epochs > 0 && r.Fraction >= 1 && was.Fraction < 1
 			// A program may defer its exit to the end of the epoch, and was is up to a second old.
 			if finished || was.Epoch > 0 && r.Epoch > was.Epoch+2 && (r.Epoch == r.Epochs || x.EndedAt.Sub(signal.at) > time.Minute) {
 				return true

@@ -15,14 +15,15 @@ import (
 
 // reporter commits the end of an attempt, with its results and the end of its output.
 type reporter struct {
-	replica *replica.Replica
-	orphans *orphanHandler
-	masks   *runaccess.MaskCache
-	logPath func(token string) string
-	metrics func(ctx context.Context, token fsm.Token) *fsm.Results // Options.Results
-	gpuLoad func(token fsm.Token) *fsm.GPULoad                      // Options.GPULoad
-	at      func(step string)                                       // Options.At
-	logger  *slog.Logger
+	replica   *replica.Replica
+	orphans   *orphanHandler
+	masks     *runaccess.MaskCache
+	logPath   func(token string) string
+	metrics   func(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results // Options.Results
+	errorTail func(ctx context.Context, token fsm.Token, size int64) []byte            // Options.ErrorTail
+	gpuLoad   func(token fsm.Token) *fsm.GPULoad                                       // Options.GPULoad
+	at        func(step string)                                                        // Options.At
+	logger    *slog.Logger
 }
 
 // commitFinish proposes Finish until the cluster responds, and returns the log index of the result.
@@ -30,6 +31,9 @@ func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
 	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows}
+	if r := finish.Results; r != nil && !r.Warning.IsZero() && o.Class == fsm.ClassCompleted {
+		finish.Message = fsm.WarnOfTrainings(r.Warning, o.Message)
+	}
 	if rp.gpuLoad != nil {
 		finish.Load = rp.gpuLoad(token)
 	}
@@ -47,12 +51,12 @@ func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome
 func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outcome) *fsm.Results {
 	var r *fsm.Results
 	if rp.metrics != nil {
-		r = rp.metrics(ctx, token)
+		r = rp.metrics(ctx, token, o.Class)
 	}
 	if o.Class == fsm.ClassCompleted || o.Class == fsm.ClassCancelled {
 		return r
 	}
-	if tail := outcome.LastLines(rp.outputTail(token), outcome.TailLines, fsm.MaxTail); tail != "" {
+	if tail := outcome.LastLines(rp.outputTail(ctx, token), outcome.TailLines, fsm.MaxTail); tail != "" {
 		if r == nil {
 			r = &fsm.Results{}
 		}
@@ -61,9 +65,13 @@ func (rp *reporter) results(ctx context.Context, token fsm.Token, o outcome.Outc
 	return r
 }
 
-// outputTail returns the masked end of an attempt's output.
-func (rp *reporter) outputTail(token fsm.Token) []byte {
-	return rp.maskedOutput(token, func(size int64) int64 { return max(0, size-outcome.TailSize) })
+// outputTail returns the masked end of an attempt's output, and of the file that has its errors.
+func (rp *reporter) outputTail(ctx context.Context, token fsm.Token) []byte {
+	tail := rp.maskedOutput(token, func(size int64) int64 { return max(0, size-outcome.TailSize) })
+	if rp.errorTail != nil {
+		tail = append(tail, rp.errorTail(ctx, token, outcome.TailSize)...)
+	}
+	return tail
 }
 
 // maskedOutput returns up to outcome.TailSize bytes of an attempt's output, from the offset that

@@ -50,7 +50,7 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 	default:
 		x := resume.Exit{Failed: o.Class == fsm.ClassUserError, Saved: saved(), Repeated: ancestors[0].Class == fsm.ClassUserError}
 		if w.o.Results != nil && a.Addition.IsAutomatic() {
-			if r := w.o.Results(ctx, token); r != nil {
+			if r := w.o.Results(ctx, token, ""); r != nil {
 				x.Epoch = r.Epoch
 			}
 		}

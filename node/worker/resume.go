@@ -37,7 +37,7 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 	case a.Restored == nil && v.Refusal(a) == nil:
 		return o
 	}
-	tail, e := w.reporter.outputTail(token), v.Experiment(a.Experiment)
+	tail, e := w.reporter.outputTail(ctx, token), v.Experiment(a.Experiment)
 	if e == nil || !outcome.RefusesOutput(tail, failed) {
 		return o
 	}

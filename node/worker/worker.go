@@ -94,7 +94,11 @@ type Options struct {
 	Progress func() map[uint64]printed.Progress
 	// Results gives what an attempt has reached, nil for nothing known; it goes along with the report of its end. Nil: nobody
 	// knows.
-	Results func(ctx context.Context, token fsm.Token) *fsm.Results
+	// class is empty while it is unknown how the attempt has ended.
+	Results func(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results
+	// ErrorTail returns the masked end of the file that has an attempt's errors in place of its
+	// output, if any. It may be nil.
+	ErrorTail func(ctx context.Context, token fsm.Token, size int64) []byte
 	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
 	// Unfinished is called before an end is reported that another attempt may follow. It may be
@@ -164,7 +168,7 @@ func New(o Options) *Worker {
 		pauser:  pauses,
 		reporter: &reporter{
 			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Jobs.Secrets), logPath: logPath,
-			metrics: o.Results, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
+			metrics: o.Results, errorTail: o.ErrorTail, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
 		},
 	}
 	if o.Renewals == nil {

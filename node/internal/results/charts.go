@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/peer"
+	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
@@ -42,6 +44,7 @@ type Charts struct {
 	RunsDir, CacheDir string
 	Files             runaccess.Source
 	Reading           func(*fsm.Attempt) gpu.Reading // the newest GPU reading, as it applies to one attempt
+	Masks             func(*fsm.Experiment) (runaccess.Masks, error)
 	Telemetry         *Telemetry
 	Commit            func(context.Context, fsm.Entry) (fsm.Result, error)
 	Logger            *slog.Logger
@@ -74,6 +77,8 @@ type opened struct {
 	noted time.Time
 	used  time.Time
 
+	reader       *trainings.Reader
+	joining      joining
 	linking      linking
 	continuation continuation
 	observation  observation
@@ -170,6 +175,8 @@ func (c *Charts) of(a *fsm.Attempt) (*opened, error) {
 		c.closeOldest()
 	}
 	o := &opened{files: files, run: run, used: time.Now()}
+	o.reader = trainings.NewReader(files, run, filepath.Join(c.columns(a), "trainings"))
+	o.joining.earlier = map[fsm.Token]*trainings.Attempt{}
 	c.open[a.Token] = o
 	return o, nil
 }
@@ -215,6 +222,7 @@ func (c *Charts) remote(ctx context.Context, q curves.MetricsRequest) (curves.Cu
 		"from": {formatStep(q.From)}, "to": {formatStep(q.To)}, "smoothing": {formatStep(q.Smoothing)}, "system": {strconv.FormatBool(q.System)}}
 	query.Set("whole", strconv.FormatBool(q.History))
 	query.Set("peaks", strconv.FormatBool(q.Peaks))
+	query.Set("training", strconv.Itoa(q.Training))
 	if q.Offset != nil {
 		query.Set("offset", strconv.FormatInt(*q.Offset, 10))
 	}
@@ -275,7 +283,7 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 			}
 		}
 	}
-	list, err := curves.ReadSeries(o.run, q)
+	list, err := o.curvesOf(ctx, q)
 	if err != nil {
 		return curves.Curves{}, fmt.Errorf("read metrics: %w", err)
 	}
@@ -285,6 +293,9 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 	}
 	for _, m := range missing {
 		list.AddNote(m)
+	}
+	if q.History {
+		incomplete = cmp.Or(incomplete, o.trainings().Missing)
 	}
 	if incomplete != nil {
 		list.AddNote(incompleteNote(incomplete))
@@ -325,7 +336,8 @@ func (c *Charts) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 	q := curves.MetricsRequest{Attempt: a, Keys: query["key"], Points: min(points, metrics.MaxBuckets), From: from, To: to, Smoothing: smoothing, System: query.Get("system") == "true"}
 	q.History, q.Peaks = query.Get("whole") == "true", query.Get("peaks") == "true"
-	if query.Has("before") { // an older node joins attempts itself, and then reads their files instead
+	q.Training, _ = strconv.Atoi(query.Get("training")) // an older node selects none
+	if query.Has("before") {                            // an older node joins attempts itself, and then reads their files instead
 		http.Error(w, "this node does not truncate series", http.StatusNotImplemented)
 		return
 	}

@@ -103,7 +103,16 @@ func (c *Charts) readPast(ctx context.Context, v fsm.View, a *fsm.Attempt, epoch
 // record reads the beginning and the end of an attempt's output.
 func (c *Charts) record(ctx context.Context, a *fsm.Attempt, epochs int, tracker printed.Tracker) (*recording, error) {
 	output := said{tracker: tracker}
-	if err := output.read(ctx, c.filesOf(a), epochs); err != nil && !isGone(err) {
+	files := c.filesOf(a)
+	open := func(ctx context.Context) (*runs.Reader, error) { return files.Open(ctx, runs.Output) }
+	if len(a.Logs) > 0 {
+		o, err := c.of(a)
+		if err != nil {
+			return nil, err
+		}
+		open = o.run.OpenOutput
+	}
+	if err := output.read(ctx, open, epochs); err != nil && !isGone(err) {
 		return nil, fmt.Errorf("read the output of attempt %d: %w", a.Number, err)
 	}
 	return &recording{attempt: a, output: output.tracker}, nil

@@ -59,10 +59,11 @@ func (c *Charts) link(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 
 // update reads what is new in an attempt's files, and its past again if they show it to be misread.
 func (c *Charts) update(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, complete bool) error {
-	_, err := o.run.Update(ctx, time.Now(), complete)
+	err := c.read(ctx, v, a, o, complete)
 	if tag, hasPast := o.run.PastTag(); hasPast && tag == "" && c.link(ctx, v, a, o) == nil {
-		_, err = o.run.Update(ctx, time.Now(), complete)
+		err = c.read(ctx, v, a, o, complete)
 	}
+	c.join(ctx, v, a, o)
 	return err
 }
 
@@ -132,7 +133,7 @@ func (c *Charts) copyPast(ctx context.Context, v fsm.View, a *fsm.Attempt, into 
 	}
 	o.run.ReadFor(into)
 	unread := c.link(ctx, v, a, o)
-	_, err = o.run.Update(ctx, time.Now(), true)
+	err = c.read(ctx, v, a, o, true)
 	if err == nil && len(o.run.Series()) == 0 {
 		_, err = o.files.Find(ctx) // Update takes a missing run for an empty one
 	}
@@ -211,6 +212,8 @@ func (c *Charts) takeoverOf(ctx context.Context, a *fsm.Attempt, o *opened, obse
 	_, knowsPast := o.run.PastTag()
 	isUndecided := h.Continuation == history.Undecided || !knowsPast
 	switch {
+	case o.trainings().Skips: // it keeps the work of the earlier attempts, whatever it trains next
+		return &fsm.Takeover{Loaded: true, Inferred: true}
 	case observed != nil && observed.Loaded:
 		return &fsm.Takeover{Loaded: true, At: cmp.Or(observed.At, at).UTC()}
 	case observed != nil && (a.Takeover == nil || !loaded): // the values may yet refute it

@@ -85,6 +85,7 @@ func newMachine(t *testing.T) *machine {
 	m.gate = runaccess.New(m.dirs, m.View, nil)
 	m.charts = &Charts{
 		Self: fixture.NodeA, Member: replicaMember{state: m.State}, Files: m.gate.Shared(), RunsDir: m.dirs.root, CacheDir: t.TempDir(), Logger: fixture.Quiet(),
+		Masks:  m.gate.Masks,
 		Commit: func(_ context.Context, e fsm.Entry) (fsm.Result, error) { return m.commit(e.Command), nil },
 	}
 	return m
@@ -127,7 +128,7 @@ func (m *machine) train(p program, kills []int) *fsm.Experiment {
 			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
 		}
 		if finished || left%2 == 0 { // otherwise its machine has died
-			end.Results = m.charts.Final(m.t.Context(), token)
+			end.Results = m.charts.Final(m.t.Context(), token, end.Class)
 		}
 		if m.commit(end); finished {
 			break

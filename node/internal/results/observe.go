@@ -29,6 +29,7 @@ type observation struct {
 	sent     map[string]bool
 	retryAt  time.Time
 	takeover *fsm.Takeover // the last one that was committed
+	logs     []string      // likewise
 	// declared holds the outputs in the command, and outputsAt is when they are checked next.
 	declared  []string
 	outputsAt time.Time
@@ -68,7 +69,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	defer x.mu.Unlock()
 	x.read(ctx, o.files)
 	var found resume.Finding
-	if v.Predecessor(a) != nil && a.Rejected.IsZero() {
+	if v.Predecessor(a) != nil && a.Rejected.IsZero() && !o.trainings().Skips {
 		found = x.facts.Judge(a, o.compare(a))
 	}
 	if final || time.Now().After(x.retryAt) {
@@ -81,6 +82,11 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		seen := &fsm.Observe{Token: a.Token, Node: c.Self, Rejected: found.Rejected, Caveat: found.Caveat, Outside: x.outside(v, a, final)}
 		if v.Version() >= fsm.Version18 && (!seen.Rejected.IsZero() || !seen.Caveat.IsZero() || len(seen.Outside) > 0) {
 			c.commitOnce(ctx, x, seen)
+		}
+		if logs := o.reader.Last().Logs; len(logs) > 0 && !slices.Equal(logs, x.logs) {
+			if c.commit(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Logs: logs}) {
+				x.logs = logs
+			}
 		}
 		c.noteBackups(ctx, a, x, final)
 		c.commitReceived(ctx, v, a, x)

@@ -36,8 +36,9 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 	if known {
 		epochs = observed.Epochs
 	}
-	p, own = o.said.progress(ctx, o.files, epochs)
-	h, _ := o.run.History() // it has no series after an error
+	run := o.current()
+	p, own = o.said.progress(ctx, run, epochs)
+	h, _ := run.History() // it has no series after an error
 	switch {
 	case known && (!own || p.Epoch != observed.Epoch): // the output only adds the position in the epoch
 		p = observed
@@ -78,20 +79,26 @@ type said struct {
 	mu      sync.Mutex
 	tracker printed.Tracker
 	offset  int64
+	// begins is where the output that it reads begins, and initial is the tracker for that place.
+	begins  metrics.Section
+	initial printed.Tracker
 }
 
 // progress reads the new output, and returns the progress that it shows.
-func (s *said) progress(ctx context.Context, files metrics.Files, epochs int) (printed.Progress, bool) {
+func (s *said) progress(ctx context.Context, run *metrics.Run, epochs int) (printed.Progress, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.read(ctx, files, epochs) // the next call tries again
+	if output := run.Selected().Output; output.File != s.begins.File || output.From != s.begins.From {
+		s.begins, s.tracker, s.offset = output, s.initial, 0
+	}
+	_ = s.read(ctx, run.OpenOutput, epochs) // the next call tries again
 	return s.tracker.Now()
 }
 
 // read reads the new output, or only its tail if there is a lot of it. It never skips the head,
 // which shows where the attempt began.
-func (s *said) read(ctx context.Context, files metrics.Files, epochs int) error {
-	f, err := files.Open(ctx, runs.Output)
+func (s *said) read(ctx context.Context, open func(context.Context) (*runs.Reader, error), epochs int) error {
+	f, err := open(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +131,7 @@ func (s *said) read(ctx context.Context, files metrics.Files, epochs int) error 
 func (s *said) restart(tracker printed.Tracker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tracker, s.offset = tracker, 0
+	s.tracker, s.initial, s.offset = tracker, tracker, 0
 }
 
 func (s *said) bars() history.Scale {

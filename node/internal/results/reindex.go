@@ -50,6 +50,12 @@ func (c *Charts) serveReindex(w http.ResponseWriter, r *http.Request) {
 // toldAtOnce is how many runs one entry of the log tells of.
 const toldAtOnce = 100
 
+// isFull reports whether an entry has room for no further run. One with trainings can be large.
+func isFull(m *fsm.Measure) bool {
+	n := len(m.Runs)
+	return n == toldAtOnce || (n > 0 && m.Runs[n-1].Results.HasSeveral())
+}
+
 // reindex reads the files of all ended runs of this machine again, as if nothing had been derived from them, and has the state
 // corrected where it differs. What runs is followed all the time.
 func (c *Charts) reindex(ctx context.Context) (api.Reindexed, error) {
@@ -88,7 +94,7 @@ func (c *Charts) reindexOf(ctx context.Context, node string) (api.Reindexed, err
 			continue
 		}
 		found.Changed++
-		if tell.Runs = append(tell.Runs, fsm.Measured{Token: a.Token, Results: *got}); len(tell.Runs) == toldAtOnce {
+		if tell.Runs = append(tell.Runs, fsm.Measured{Token: a.Token, Results: *got}); isFull(tell) {
 			if err := c.tell(ctx, tell); err != nil {
 				return found, err
 			}
@@ -125,6 +131,7 @@ func (c *Charts) readAgain(ctx context.Context, v fsm.View, a *fsm.Attempt, foun
 	}
 	o.said.restart(printed.Tracker{})
 	o.continuation.forget()
+	o.reader.Reset()
 	_ = c.link(ctx, v, a, o) // results reports what is missing
 	if err := c.update(ctx, v, a, o, true); err != nil && ctx.Err() == nil {
 		c.Logger.WarnContext(ctx, "could not read some metrics of a run", "token", a.Token.String(), "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -18,8 +19,12 @@ import (
 // resultsTime bounds the last look at an attempt's files: its end is reported after it.
 const resultsTime = 3 * time.Second
 
+// unread is a tag of rules that no project has, so that FollowRules reads such results again.
+const unread = "unread"
+
 // Final gives what an attempt of this machine has reached, from its files as they are now; nil when they say nothing.
-func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
+// class says how it has ended, or is empty if that is not known yet.
+func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results {
 	v := c.Member.State().View()
 	a := v.Attempt(token)
 	if a == nil {
@@ -34,7 +39,12 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	_ = c.link(ctx, v, a, o) // results tries again
 	limited, cancel := context.WithTimeout(ctx, resultsTime)
 	defer cancel()
-	if err := c.update(limited, v, a, o, true); err != nil {
+	ended := func() *fsm.Attempt {
+		x := *a
+		x.Class, x.EndedAt = class, time.Now()
+		return &x
+	}
+	if err := c.update(limited, v, ended(), o, true); err != nil {
 		c.Logger.DebugContext(ctx, "metrics", "token", token.String(), "error", err)
 	}
 	at, timely := c.progressNow(limited, v, a, o), limited.Err() == nil
@@ -42,12 +52,17 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token) *fsm.Results {
 	c.observe(ctx, v, a, o, true)
 	v = c.Member.State().View()
 	a = cmp.Or(v.Attempt(token), a)
-	r := c.results(ctx, v, a, o, at)
+	r := c.results(ctx, v, ended(), o, at)
 	if r != nil && !timely {
 		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
+		if !o.reader.Last().IsSimple() {                                   // also if there are no rules
+			r.Rules = unread
+		}
 	}
-	c.noteMissingValues(ctx, v, a, o)
-	c.noteReplacedBest(ctx, v, a, o, r)
+	if !r.HasSeveral() {
+		c.noteMissingValues(ctx, v, a, o)
+		c.noteReplacedBest(ctx, v, a, o, r)
+	}
 	return r
 }
 
@@ -59,18 +74,13 @@ func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
 
 // results sums up the history of an attempt. It returns nil if there is nothing to report.
 func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at printed.Progress) *fsm.Results {
-	incomplete := c.link(ctx, v, a, o)
-	all, err := seriesOf(o.run)
-	if err != nil {
-		c.Logger.DebugContext(ctx, "could not read the history of a run", "token", a.Token.String(), "error", err)
+	e, set, rules := v.Experiment(a.Experiment), o.trainings(), rulesOf(v, a)
+	incomplete := cmp.Or(c.link(ctx, v, a, o), set.Missing)
+	only := &trainings.Training{Run: o.run}
+	if len(set.List) == 1 {
+		only = set.List[0]
 	}
-	e := v.Experiment(a.Experiment)
-	var goals []curves.Goal
-	if e != nil {
-		goals = goalsOf(v, v.Spec(e))
-	}
-	rules := rulesOf(v, a)
-	r, goals := summary(all, at, v.Version(), append(goals, ruledGoals(rules, curves.Keys(all))...))
+	r := c.addTrainings(ctx, v, a, set, c.summarize(ctx, v, a, only, at))
 	if r == nil && len(rules) == 0 {
 		return nil
 	}
@@ -82,14 +92,28 @@ func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 		r.Rules += fsm.FromCopies // FollowRules reads the earlier attempts when it can
 	}
 	r.Incomplete = isGone(incomplete) && mayContinue(a) && v.Version() >= fsm.Version19
-	rows, err := curves.ReadRows(ctx, openRun{run: o.run}, curves.Everything(a), all, goals)
+	if incomplete != nil && e != nil && e.Earlier != nil && mayContinue(a) && !r.HasSeveral() && !e.Earlier.HasSeveral() {
+		recall(r, e.Earlier)
+	}
+	return r
+}
+
+// summarize returns the metrics and the rows of one training, or nil if there is nothing to report.
+func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *trainings.Training, at printed.Progress) *fsm.Results {
+	all, err := t.Metrics(ctx, curves.Everything(a))
+	if err != nil {
+		c.Logger.DebugContext(ctx, "could not read the history of a run", "token", a.Token.String(), "error", err)
+	}
+	var goals []curves.Goal
+	if e := v.Experiment(a.Experiment); e != nil {
+		goals = goalsOf(v, v.Spec(e))
+	}
+	r, goals := summary(all.Series, at, v.Version(), append(goals, ruledGoals(rulesOf(v, a), curves.Keys(all.Series))...))
+	rows, err := curves.ReadRows(ctx, openRun{training: t}, curves.Everything(a), all.Series, goals)
 	if err != nil { // a missing row is computed on demand
 		c.Logger.DebugContext(ctx, "could not read a result row", "token", a.Token.String(), "error", err)
 	}
 	addRows(r, rows, v.Version())
-	if incomplete != nil && e != nil && e.Earlier != nil && mayContinue(a) {
-		recall(r, e.Earlier)
-	}
 	return r
 }
 
@@ -128,7 +152,15 @@ func (r *Reporter) report(ctx context.Context) {
 		if got := r.Charts.results(ctx, v, a, o, r.Charts.progressNow(ctx, v, a, o)); got != nil && !got.Equal(e.Results) {
 			c.Runs = append(c.Runs, fsm.Measured{Token: a.Token, Results: *got})
 		}
+		if isFull(c) {
+			r.commit(ctx, c)
+			c = &fsm.Measure{Node: r.Charts.Self}
+		}
 	}
+	r.commit(ctx, c)
+}
+
+func (r *Reporter) commit(ctx context.Context, c *fsm.Measure) {
 	if len(c.Runs) == 0 {
 		return
 	}

@@ -91,7 +91,7 @@ func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
 // lacks reports whether a local run has never written one of the files that only some runs have.
 // Opening it would ask every machine.
 func (f runFiles) lacks(name string) bool {
-	if f.dir == "" || name != runs.FactsFile && name != runs.SavesFile && name != runs.ClockFile {
+	if f.dir == "" || !slices.Contains([]string{runs.FactsFile, runs.SavesFile, runs.ClockFile, runs.ProcessesFile}, name) {
 		return false
 	}
 	_, err := os.Lstat(filepath.Join(string(f.dir), name))

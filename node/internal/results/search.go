@@ -141,7 +141,7 @@ func (w *TrialWatcher) score(ctx context.Context, v fsm.View, a *fsm.Attempt) (*
 	if len(got.Series[0].Steps) == 0 {
 		return nil, nil
 	}
-	stoppable := a.Open() && (at.Epochs == 0 || at.Fraction < nearlyDone)
+	stoppable := a.Open() && !o.trainings().HasSeveral() && (at.Epochs == 0 || at.Fraction < nearlyDone)
 	// A guess must not discard progress unless it is an evaluation, or the trial has diverged.
 	fallback := !v.NamesObjective(b, s.Metric) && unabridged(all).IsFallback(key)
 	// A fast trial passes several checks per poll.

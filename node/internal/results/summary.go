@@ -14,6 +14,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/trainings"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -215,15 +216,15 @@ func recall(r, earlier *fsm.Results) {
 	}
 }
 
-// openRun serves the curves of one run that is already open.
+// openRun serves the curves of one training that is already open.
 type openRun struct {
 	curves.Charts
-	run *metrics.Run
+	training *trainings.Training
 }
 
 // Metrics implements curves.Charts.
-func (o openRun) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Curves, error) {
-	return curves.ReadSeries(o.run, q)
+func (o openRun) Metrics(ctx context.Context, q curves.MetricsRequest) (curves.Curves, error) {
+	return o.training.Metrics(ctx, q)
 }
 
 // summarizeDir returns the results of a run that has ended and is not in the state yet. Its columns
@@ -237,7 +238,7 @@ func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, d
 	_, err = run.Update(ctx, time.Now(), true)
 	all, listErr := seriesOf(run)
 	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Spec{Project: project}))
-	rows, rowsErr := curves.ReadRows(ctx, openRun{run: run}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
+	rows, rowsErr := curves.ReadRows(ctx, openRun{training: &trainings.Training{Run: run}}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
 	addRows(r, rows, v.Version())
 	return r, errors.Join(err, listErr, rowsErr)
 }

@@ -10,38 +10,22 @@ import (
 func TestProblemsInOutput(t *testing.T) {
 	progress := strings.Repeat("epoch 1: loss 0.5\n", 20_000)
 	for output, want := range map[string]string{
-		"./job.sh: line 3: srun: command not found\r\n":                                                          "line 3: srun: command not found",
-		"job.sh: 3: srun: not found\n":                                                                           "3: srun: not found",
-		"job.sh:3: command not found: srun\n":                                                                    "command not found: srun",
-		"job.sh: 줄 3: srun: 명령어를 찾을 수 없음\n":                                                                      "srun: 명령어를",
-		"job.sh: Zeile 3: srun: Kommando nicht gefunden.\n":                                                      "srun: Kommando",
-		"job.sh: line 2: ./train: No such file or directory\n":                                                   "./train",
-		"python3: can't open file 'x.py': [Errno 2]\n":                                                           "x.py",
-		" 10%|#\r\x1b[31mbash: x: command not found\x1b[0m\n":                                                    "file: bash: x: command not found",
-		"  File \"x.py\", line 1\nSyntaxError: invalid syntax\n":                                                 "SyntaxError: invalid syntax",
-		"[rank1]: " + tracebackHeader + ":\n[rank1]:   File \"x.py\"\n[rank1]: KeyError: 'lr'\n":                 "KeyError: 'lr'",
-		"Exception ignored in: <function __del__>\n" + tracebackHeader + ":\n  File \"x.py\"\nOSError: closed\n": "",
-		"checkpoint not found, starting over\nINFO: cache: not found\n":                                          "",
+		"./job.sh: line 3: srun: command not found\r\n":                 "line 3: srun: command not found",
+		"job.sh: 3: srun: not found\n":                                  "3: srun: not found",
+		"job.sh:3: command not found: srun\n":                           "command not found: srun",
+		"job.sh: 줄 3: srun: 명령어를 찾을 수 없음\n":                             "srun: 명령어를",
+		"job.sh: Zeile 3: srun: Kommando nicht gefunden.\n":             "srun: Kommando",
+		"job.sh: line 2: ./train: No such file or directory\n":          "./train",
+		"python3: can't open file 'x.py': [Errno 2]\n":                  "x.py",
+		" 10%|#\r\x1b[31mbash: x: command not found\x1b[0m\n":           "file: bash: x: command not found",
+		"checkpoint not found, starting over\nINFO: cache: not found\n": "",
 	} {
 		all, got := progress+output+progress, ""
-		if p, found := FindProblem(strings.NewReader(all), int64(len(all))); found {
-			got = p.Describe([]byte(all[p.Offset:][:TailSize])).String()
+		if offset, found := FindMissing(strings.NewReader(all), int64(len(all))); found {
+			got = DescribeMissing([]byte(all[offset:][:TailSize])).String()
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%q: got %q, want %q", output, got, want)
-		}
-	}
-}
-
-func TestIsScript(t *testing.T) {
-	for command, want := range map[string]bool{
-		"./job.sh": true, "bash job": true, "env A=1 ./train": true, "uv run sh x": true, "python x.py | tee log": true, "python x.py; echo done": true,
-		"python3 x.py --hook y.sh": false, "cd a && python x.py 2>&1": false, "./x.py": false, "yolo train": false, ".venv/bin/yolo": false,
-	} {
-		for _, s := range []*fsm.Spec{{Shell: command}, {Command: []string{"bash", "-lc", command}}} {
-			if got := IsScript(s); got != want {
-				t.Errorf("%q %q: got %v, want %v", s.Shell, s.Command, got, want)
-			}
 		}
 	}
 }

@@ -1,0 +1,170 @@
+package results
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/internal/fixture"
+)
+
+// runScripts runs each script with the real hooks, as one attempt. All but the last are preempted.
+func runScripts(t *testing.T, scripts ...string) *fsm.Experiment {
+	m, bin := newMachine(t), t.TempDir()
+	m.now = time.Now()
+	fixture.Must(t, os.Symlink(needs.Python(t, "sys"), filepath.Join(bin, "python")))
+	hooks, err := filepath.Abs("../../worker/internal/prepare/python")
+	fixture.Must(t, err)
+	program, err := os.ReadFile("testdata/train.py")
+	fixture.Must(t, err)
+	id := m.commit(&fsm.Submit{Spec: fsm.Spec{Project: "p", Command: []string{"bash", "job.sh"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
+	for i, script := range scripts {
+		token := m.commit(&fsm.Assign{Experiment: id, Node: fixture.NodeA}).Token
+		m.commit(&fsm.Start{Token: token, Node: fixture.NodeA, BootID: "b"})
+		dir := m.dirs.of(runs.Of(m.View().Attempt(token)))
+		fixture.WriteFiles(t, dir, map[string]string{
+			runs.Output: "", "job.sh": script, "train.py": string(program), "tune.py": string(program),
+			"test.py":  `import sys; print(f"Test accuracy: 5{sys.argv[-1]}.0")`,
+			"check.py": "import no_such_module",
+		})
+		output, err := os.OpenFile(filepath.Join(dir, runs.Output), os.O_WRONLY|os.O_APPEND, 0)
+		fixture.Must(t, err)
+		cmd := exec.Command("bash", "job.sh")
+		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
+		cmd.Env = []string{
+			"PATH=" + bin + ":/usr/bin:/bin", "PYTHONPATH=" + hooks, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
+			"CVLAB_FACTS=" + filepath.Join(dir, runs.FactsFile), "CVLAB_SHELL_DIR=" + t.TempDir(),
+		}
+		_ = cmd.Run() // as if the script ended in an echo
+		fixture.Must(t, output.Close())
+		text, _ := os.ReadFile(output.Name())
+		if strings.Contains(string(text), "cvlab: ") {
+			t.Errorf("a hook has failed:\n%s", text)
+		}
+		m.now = time.Now()
+		end := &fsm.Finish{Token: token, Node: fixture.NodeA, Class: fsm.ClassPreempted}
+		if i == len(scripts)-1 {
+			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
+		}
+		m.commit(end)
+		v := m.View()
+		r, err := m.charts.reread(t.Context(), v, v.Experiment(id), v.Attempt(token))
+		fixture.Must(t, err)
+		m.commit(&fsm.Measure{Node: fixture.NodeA, Again: true, Runs: []fsm.Measured{{Token: token, Results: r}}})
+	}
+	return m.View().Experiment(id)
+}
+
+// outline returns a run's val_acc and test accuracy, and then those of its trainings.
+func outline(e *fsm.Experiment) string {
+	values := func(e *fsm.Experiment) string {
+		text := fmt.Sprint(e.ResultFor("val_acc", fsm.Max).Value)
+		if m := e.Results.Find("test_accuracy"); m != nil {
+			text += fmt.Sprint("/", m.Last)
+		}
+		return strings.ReplaceAll(text, "NaN", "-")
+	}
+	parts := []string{values(e)}
+	for _, run := range e.AsRuns() {
+		if t := run.Training; t != nil {
+			parts = append(parts, strings.TrimSuffix(fmt.Sprint(t.Label(), " ", values(run), " ", t.State), " finished"))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+func TestTrainingsOfScripts(t *testing.T) {
+	needs.Slow(t)
+	loop := func(rest string) string { return "for s in 0 1 2; do python train.py --seed $s " + rest + "; done" }
+	crash := func(code string) string { return "export CRASH='" + code + "'; " }
+	const (
+		seeds    = "71; seed=0 60; seed=1 90; seed=2 63"
+		folds    = "71; fold=0 60; fold=1 90; fold=2 63"
+		unnamed  = "-; training=1 60; training=2 90; training=3 63"
+		failed   = "61.5; seed=0 60; seed=1 89 failed; seed=2 63"
+		pair     = "75; seed=0 60; seed=1 90"
+		next     = "\n# next attempt\n"
+		kill     = "os.kill(os.getpid(), 9)"
+		cutOff   = "python train.py --seed 0; CRASH='" + kill + "' python train.py --seed 1" + next
+		parallel = "mkfifo m; export MEET=m; t 0 & until grep -qs scores .cvlab-inputs-processes; do :; done; t 1; wait"
+	)
+	for name, c := range map[string]struct{ script, want, warning string }{
+		"one":                {"python train.py", "60", ""},
+		"one and a test":     {"python -V; python -c 1; python train.py; python test.py 1", "60/51", ""},
+		"one in a file":      {"nohup python train.py >t.out 2>&1 & wait; python test.py 1", "60/51", ""},
+		"one on stderr":      {"STREAM=stderr python train.py >t.log", "60", ""},
+		"one printed twice":  {"python train.py | tee t.log; cat t.log", "60", ""},
+		"one with a filter":  {`python train.py | python -c 'for l in open(0): print(l, end="")'`, "60", ""},
+		"one with a helper":  {crash(`os.system("python test.py 1")`) + "python train.py --seed 1", "90/51", ""},
+		"one with ranks":     {"for r in 0 1; do RANK=$r WORLD_SIZE=2 python train.py & done; wait", "60", ""},
+		"one that crashes":   {crash("1/0") + "python train.py --seed 1 | cat", "89; train 89 failed", "ZeroDivisionError"},
+		"one with retries":   {"CRASH=1/0 python train.py --seed 1 || python train.py --seed 1 --first 3", "90", ""},
+		"seeds":              {loop("--output_dir out/$s"), seeds, ""},
+		"tee":                {loop("2>&1 | tee t.log"), seeds, ""},
+		"tee and cat":        {loop("| tee $s.log") + "; cat *.log", seeds, ""},
+		"tee around":         {loop("") + " | tee t.log >/dev/null", seeds, ""},
+		"buffering filter":   {loop("") + " 2>&1 | grep -v warning", seeds, ""},
+		"files":              {loop(">$s.txt"), seeds, ""},
+		"appended file":      {loop(">>t.log 2>&1"), seeds, ""},
+		"overwritten file":   {loop(">t.log 2>&1"), "63; seed=0 -; seed=1 -; seed=2 63", "overwritten"},
+		"tables":             {"export QUIET=1 TABLE={}.csv; " + loop(""), seeds, ""},
+		"appended table":     {"export QUIET=1 TABLE=t.csv APPEND=1; " + loop(""), seeds, ""},
+		"overwritten table":  {"export TABLE=t.csv; " + loop(""), seeds, ""},
+		"only such a table":  {"export QUIET=1 TABLE=t.csv; " + loop(""), "63; seed=0 -; seed=1 -; seed=2 63", "overwritten"},
+		"driver":             {`python -c 'import os; [os.system(f"python train.py --seed {s}") for s in range(3)]'`, seeds, ""},
+		"capturing driver":   {`python -c 'import subprocess as p; [print(p.getoutput(f"python train.py --seed {s}")) for s in range(3)]'`, seeds, ""},
+		"tests":              {loop("; python test.py $s"), "71/51; seed=0 60/50; seed=1 90/51; seed=2 63/52", ""},
+		"only tests":         {"for d in 1 2; do python test.py --data $d; done", "-; data=1 -/51; data=2 -/52", ""},
+		"settings":           {"for lr in 1 2; do python train.py --lr $lr; done", "-; lr=1 61; lr=2 62", ""},
+		"unknown settings":   {"for x in 1 2; do DEPTH=$x python train.py; done", "-; training=1 60; training=2 60", ""},
+		"repetitions":        {"for x in 1 2; do python train.py; done", "60; train 60; train 60", ""},
+		"stages":             {"python train.py --seed 1; python tune.py", "60; program=train 90; program=tune 60", ""},
+		"folds":              {"FOLDS=3 HEADING='Fold {}/3' python train.py; echo 'Mean val_acc: 71.0'", folds, ""},
+		"folds in tables":    {"FOLDS=3 QUIET=1 TABLE=fold{}.csv python train.py", folds, ""},
+		"folds in one table": {"FOLDS=3 HEADING='Fold {}' TABLE=t.csv APPEND=1 python train.py", folds, ""},
+		"folds that replace": {"FOLDS=3 HEADING='Fold {}' TABLE=t.csv python train.py", folds, ""},
+		"passes":             {"FOLDS=3 HEADING='Run {0}: lr={0}' python train.py", unnamed, ""},
+		"inner epochs":       {"FOLDS=3 HEADING='Round {}' python train.py", "90", ""},
+		"no hooks":           {"export PYTHONPATH=.; " + loop(""), unnamed, ""},
+		"no hooks, a file":   {"PYTHONPATH=. python train.py >t.log", "60", ""},
+		"no hooks, a crash":  {"PYTHONPATH=. CRASH=1/0 python train.py --seed 1", "89; command 89 failed", "seems to have failed"},
+		"exception":          {crash("1/0") + loop("2>&1 | tee t.log"), failed, "training 2 (seed=1) failed with ZeroDivisionError"},
+		"sys.exit":           {crash("sys.exit(3)") + loop("|| true"), failed, "code 3"},
+		"SystemExit":         {crash(`raise SystemExit("no data")`) + loop(""), failed, "no data"},
+		"os._exit":           {crash("os._exit(4)") + loop(""), failed, "code 4"},
+		"caught exit":        {crash("try: sys.exit(3)\nexcept SystemExit as e: kept = e") + loop(""), seeds, ""},
+		"early stop":         {crash("raise SystemExit(0)") + "python train.py --seed 1", "89", ""},
+		"signal":             {crash(kill) + loop(""), "61.5; seed=0 60; seed=1 89 killed; seed=2 63", "killed"},
+		"bad option":         {"python train.py --seed 0; python train.py --seed x", "60; seed=0 60; seed=x - failed", "code 2"},
+		"probes":             {"python -c 'import apex' || :\nif ! python check.py; then :; fi\npython train.py", "60", ""},
+		"fallback":           {"python train.py --lr x || python train.py", "60", ""},
+		"failed stage":       {"python check.py; python train.py", "60", "no_such_module"},
+		"parallel files":     {"t() { python train.py --seed $1 >$1.log; }; " + parallel, pair, ""},
+		"parallel tee":       {"t() { python train.py --seed $1 | tee $1.log; }; " + parallel, pair, ""},
+		"parallel tables":    {"t() { TABLE={}.csv python train.py --seed $1; }; " + parallel, pair, ""},
+		"parallel output":    {"t() { python train.py --seed $1; }; " + parallel, "-; seed=0 -; seed=1 -", "mixed"},
+		"started over":       {cutOff + loop(""), seeds, ""},
+		"resumed":            {cutOff + "python train.py --seed 1 --first 3; python train.py --seed 2", seeds, ""},
+		"skipped":            {cutOff + "python train.py --seed 2", "61.5; seed=0 60; seed=1 89 cut_off; seed=2 63", "cut off"},
+		"skipped by itself":  {cutOff + "python train.py --seed 1 --first 9", "60; seed=0 60; seed=1 89 cut_off", "cut off"},
+		"stopped in order":   {strings.Replace(cutOff, kill, "sys.exit()", 1) + ":", "60; seed=0 60; seed=1 89 cut_off", "cut off"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := runScripts(t, strings.Split(c.script, next)...)
+			if got := outline(e); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+			if got := e.Results.Warning.String(); !strings.Contains(got, c.warning) || (c.warning == "" && got != "") {
+				t.Errorf("the warning is %q, want %q", got, c.warning)
+			}
+		})
+	}
+}

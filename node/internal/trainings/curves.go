@@ -1,0 +1,94 @@
+package trainings
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/curves"
+)
+
+// Metrics is like curves.ReadSeries, and adds the series of the training's tests.
+func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curves.Curves, err error) {
+	var taken []string
+	if t.Run != nil {
+		got, err = curves.ReadSeries(t.Run, q)
+		h, _ := t.Run.History() // ReadSeries has reported the error
+		for _, s := range h.Series {
+			taken = append(taken, s.Key)
+		}
+	}
+	if q.Peaks && q.Training > 0 {
+		got.Scope = t.Scope()
+	}
+	if err != nil || len(q.Rows) > 0 {
+		return got, err
+	}
+	all := q
+	all.Keys = nil
+	for _, test := range t.Tests {
+		if test.Run == nil {
+			continue
+		}
+		own, err := curves.ReadSeries(test.Run, all)
+		if err != nil {
+			return got, err
+		}
+		for _, s := range own.Series {
+			if s.File = test.Program(); slices.Contains(taken, s.Key) {
+				s.Key = test.Program() + "/" + s.Key
+			}
+			if taken = append(taken, s.Key); len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key) {
+				got.Series = append(got.Series, s)
+			}
+		}
+	}
+	return got, nil
+}
+
+// Metrics answers a request for the history of a run with at least one training. See
+// curves.MetricsRequest.Training.
+func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.Curves, err error) {
+	switch {
+	case q.Training > len(s.List):
+		return all, nil
+	case q.Training > 0 || !s.HasSeveral():
+		return s.List[max(0, q.Training-1)].Metrics(ctx, q)
+	case len(q.Rows) > 0:
+		return all, nil
+	}
+	// Programs may ask for the names that releases gave the series, which are those of the whole run.
+	own := q
+	if own.Keys = filter(q.Keys, func(key string) bool { return !strings.HasPrefix(key, "#") }); len(own.Keys) > 0 {
+		if all, err = curves.ReadSeries(s.whole, own); err != nil {
+			return all, err
+		}
+	}
+	all.AddNote(message.New("training.several", "count", len(s.List)))
+	if slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().isInferred }) {
+		all.AddNote(message.New("training.inferred"))
+	}
+	for i, t := range s.List {
+		prefix := fmt.Sprintf("#%d/", i+1)
+		own.Keys = nil
+		for _, key := range q.Keys {
+			if name, has := strings.CutPrefix(key, prefix); has {
+				own.Keys = append(own.Keys, name)
+			}
+		}
+		if len(q.Keys) > 0 && len(own.Keys) == 0 {
+			continue
+		}
+		got, err := t.Metrics(ctx, own)
+		if err != nil {
+			return all, err
+		}
+		for _, series := range got.Series {
+			series.Key, series.Training, series.Former = prefix+series.Key, i+1, nil
+			all.Series = append(all.Series, series)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,205 @@
+package trainings
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/ui/analysis"
+)
+
+// The parameters that cvlab adds to tell trainings apart.
+const (
+	programKey = "program"
+	placeKey   = "script"
+	stageKey   = "stage"
+	numberKey  = "training"
+)
+
+// The roles of api.SettingKey.
+const (
+	seedRole  = "seed"
+	labelRole = "label"
+)
+
+// Limits of what the state holds.
+const (
+	maxParams   = 16
+	maxPrograms = 8
+	maxNamed    = 3   // problems in a warning
+	maxError    = 300 // characters
+	maxProgram  = 60
+)
+
+// Describe sets the fields Trainings, Shared and Warning of a run's results. The trainings have no
+// results yet. hide removes secrets from what the programs have said.
+func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
+	r.Trainings = make([]fsm.Training, len(s.List))
+	var programs []string
+	for i, t := range s.List {
+		r.Trainings[i] = fsm.Training{Program: t.last().name(), State: t.state, Log: t.last().log()}
+		if !slices.Contains(programs, r.Trainings[i].Program) {
+			programs = append(programs, r.Trainings[i].Program)
+		}
+	}
+	for _, program := range programs {
+		if shared := s.tellApart(r.Trainings, program, of, len(programs) > 1); shared != "" && len(r.Shared) < maxPrograms {
+			r.Shared = append(r.Shared, shared)
+		}
+	}
+	var problems []message.Message
+	for i, t := range s.List {
+		x := &r.Trainings[i]
+		switch x.Problem = t.problem(hide); {
+		case x.Problem.IsZero():
+		case s.HasSeveral():
+			problems = append(problems, message.New("training.numbered", "number", i+1, "label", x.Label(), "problem", x.Problem))
+		default:
+			problems = append(problems, message.New("training.only", "label", x.Label(), "problem", x.Problem))
+		}
+	}
+	for _, x := range s.failures {
+		problems = append(problems, message.New("training.program", "program", x.name(), "problem", x.failure(hide)))
+	}
+	if problems = slices.Compact(problems); len(problems) > maxNamed {
+		problems = append(problems[:maxNamed], message.New("training.more", "count", len(problems)-maxNamed))
+	}
+	if s.omitted {
+		problems = append(problems, message.New("training.too_many", "most", fsm.MaxTrainings))
+	}
+	r.Warning = message.All(problems)
+}
+
+func (x *execution) name() string {
+	return message.Clip(strings.Join(strings.Fields(cmp.Or(x.Program, "command")), " "), maxProgram)
+}
+
+// tellApart sets the Params of a program's trainings, and returns the parameters that they share.
+func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named bool) (shared string) {
+	var members []int
+	var lists, parsed [][]spec.Parameter
+	for i, t := range s.List {
+		if all[i].Program != program {
+			continue
+		}
+		x := t.described()
+		got := spec.Received{Program: program, Parameters: append([]spec.Parameter{parameter(placeKey, x.Place)}, x.Values...)}
+		list := spec.DecodeReceived(got.Encode(of)).Parameters // without secrets
+		members, lists = append(members, i), append(lists, list)
+		if x.Parsed {
+			parsed = append(parsed, list)
+		}
+	}
+	// A training that has failed before its parser ran would have had the same defaults.
+	for _, p := range tableOf(parsed).Same() {
+		for k := range lists {
+			lists[k] = append(lists[k], spec.Parameter{Key: p.Key, Value: p.Value})
+		}
+	}
+	table, roles := tableOf(lists), map[string]string{}
+	for _, k := range table.Keys() {
+		roles[k.Key] = k.Role
+	}
+	commands, numbers := map[string][]string{}, make([]int, len(members))
+	for k, i := range members {
+		params := filter(table.Settings(k), func(p fsm.Param) bool { return roles[p.Key] != labelRole })
+		isTruncated := len(params) > maxParams
+		all[i].Params = params[:min(len(params), maxParams)]
+		// Trainings with the same parameters are repetitions only if nothing else differs either.
+		x, key := s.List[i].described(), textOf(all[i].Params)
+		command := x.identity() + x.Digest
+		if !slices.Contains(commands[key], command) {
+			commands[key] = append(commands[key], command)
+		}
+		numbers[k] = slices.Index(commands[key], command) + 1
+		if isTruncated {
+			numbers[k] = k + 1
+		}
+	}
+	for k, i := range members {
+		var params []fsm.Param
+		if named {
+			params = append(params, paramOf(parameter(programKey, program)))
+		}
+		if params = append(params, all[i].Params...); slices.Max(numbers) > 1 {
+			params = append(params, paramOf(parameter(numberKey, numbers[k])))
+		}
+		all[i].Params = params
+	}
+	same := filter(unique(lists[0]), func(p spec.Parameter) bool { return roles[p.Key] == "" && p.Key != placeKey })
+	return spec.Received{Program: program, Parameters: same}.Encode(of)
+}
+
+// described returns the first execution that knows most about the parameters. Later ones may resume.
+func (t *Training) described() *execution {
+	labeled := slices.IndexFunc(t.executions, func(x *execution) bool { return x.label != "" })
+	parsed := slices.IndexFunc(t.executions, func(x *execution) bool { return x.Parsed })
+	split := slices.IndexFunc(t.executions, func(x *execution) bool { return x.isInferred })
+	return t.executions[max(0, labeled, parsed, split)]
+}
+
+// unique returns the first parameter with each key.
+func unique(list []spec.Parameter) []spec.Parameter {
+	seen := map[string]bool{}
+	return filter(list, func(p spec.Parameter) bool {
+		isNew := !seen[p.Key]
+		seen[p.Key] = true
+		return isNew
+	})
+}
+
+func paramOf(p spec.Parameter) fsm.Param { return fsm.Param{Key: p.Key, Value: p.Value} }
+
+func textOf(params []fsm.Param) (text string) {
+	for _, p := range params {
+		text += p.Key + "=" + string(p.Value) + "\n"
+	}
+	return text
+}
+
+// tableOf compares lists of parameters as tables compare runs.
+func tableOf(lists [][]spec.Parameter) *analysis.Table {
+	trials := make([]analysis.Trial, len(lists))
+	for i, list := range lists {
+		for _, p := range unique(list) {
+			trials[i].Settings = append(trials[i].Settings, paramOf(p))
+		}
+	}
+	return analysis.NewTable(trials)
+}
+
+// problem returns why a training is unfinished or has no values, or zero.
+func (t *Training) problem(hide func(string) string) message.Message {
+	for _, x := range slices.Backward(t.executions) {
+		if t.state.Unfinished() && t.state != fsm.TrainingCutOff && x.state == t.state {
+			return x.failure(hide)
+		}
+	}
+	switch x := t.last(); {
+	case t.state == fsm.TrainingCutOff:
+		return message.New("training.cut_off")
+	case t.Run != nil:
+	case x.isMixed:
+		return message.New("training.mixed")
+	case x.isUnreadable() && t.state == fsm.TrainingFinished:
+		return message.New("training.unreadable")
+	}
+	return message.Message{}
+}
+
+// failure says how an execution has ended.
+func (x *execution) failure(hide func(string) string) message.Message {
+	text := message.Clip(strings.Join(strings.Fields(hide(x.Error)), " "), maxError)
+	switch {
+	case x.state == fsm.TrainingKilled:
+		return message.New("training.killed")
+	case text != "" && x.Began == 0:
+		return message.New("training.traceback", "error", text)
+	case text != "":
+		return message.New("training.failed", "error", text)
+	}
+	return message.New("training.exited", "code", cmp.Or(x.Code, 1))
+}

@@ -1,0 +1,176 @@
+package trainings
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// execution is a process in one attempt, or one of its passes. It may be no training at all.
+type execution struct {
+	process
+	content
+	state fsm.TrainingState
+	// run has read selection under key. It is nil if there is nothing to read.
+	run       *metrics.Run
+	selection metrics.Selection
+	key       string
+	reader    *Reader
+	written   []string // its Files, unless a parallel process has written them too
+	label     string   // the number of a pass, if its heading has one
+
+	isParallel bool
+	isMixed    bool // with the output of another process
+	lostFiles  bool // a later execution of its program has overwritten them
+	isRepeated bool // its values are printed a second time
+	isInferred bool // the hooks have not seen it begin
+	isStopped  bool // it has exited when its attempt was stopped
+}
+
+// content describes the series of an execution.
+type content struct {
+	hasValues, evaluates bool
+	// trains is set if they describe a course rather than one model.
+	trains bool
+	// isMeasured is set if they come from metrics files.
+	isMeasured bool
+}
+
+func (r *Reader) contentOf(run *metrics.Run) (c content) {
+	ruled := printed.RuledMetrics(r.status.Rules)
+	for _, s := range run.Series() {
+		isResult := formats.Worth(s.Key) <= 1 || fsm.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
+		if s.File == metrics.SystemFile || !isResult {
+			continue
+		}
+		split := fsm.SplitOf(s.Key, nil)
+		isTrainingLoss := fsm.IsLoss(s.Key) && !split.HeldOut()
+		advances := s.All.To > s.All.From && (split != fsm.SplitTest || !s.Stepped)
+		c.hasValues = true
+		c.evaluates = c.evaluates || !isTrainingLoss
+		c.trains = c.trains || advances || (isTrainingLoss && !s.Stepped)
+		c.isMeasured = c.isMeasured || !s.IsPrinted()
+	}
+	return c
+}
+
+// log returns the file that an execution is read from in place of the run's output, or "".
+func (x *execution) log() string {
+	if file := x.selection.Output.File; isOwnFile(file) {
+		return file
+	}
+	return ""
+}
+
+// findExecutions returns the executions of the attempt, in order.
+func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
+	l := r.layoutOf(ctx, r.processes.leaders())
+	active := filter(l.leaders, func(p *process) bool { return p.activity() > silent })
+	seesSteps := slices.ContainsFunc(active, func(p *process) bool { return p.Stepped })
+	for _, p := range l.leaders {
+		x := r.newExecution(p)
+		if !p.Inline || p.activity() > silent {
+			x.selection, x.isParallel = l.selectionOf(p, r.whole.Selected().Found), l.isParallel(p)
+			streams, logs, mixed := l.outputsOf(p)
+			isSole := len(active) == 1 && active[0] == p && (p.Scores || p.Stepped || !r.status.Script)
+			r.choose(ctx, x, streams, logs, isSole)
+			x.lostFiles = l.isOverwritten(p)
+			x.written = l.writtenAlone(p)
+			x.isMixed = mixed && !x.hasValues
+		}
+		if p.Pooled && !x.isMeasured {
+			x.run, x.content, x.isMixed = nil, content{}, true
+		}
+		if seesSteps {
+			x.trains = p.Stepped
+		} else if !x.hasValues {
+			x.trains = p.Counts && x.isUnreadable()
+		}
+		list = append(list, r.split(ctx, x)...)
+	}
+	isObserved := func(x *execution) bool { return x.hasValues || x.trains || x.Scores }
+	if !slices.ContainsFunc(list, isObserved) {
+		list = append(list, r.unobserved(ctx, l)...)
+	}
+	return append(list, r.failedLaunchers(list)...)
+}
+
+// isUnreadable reports whether an execution has logged values that cannot be read back.
+func (x *execution) isUnreadable() bool {
+	isGone := x.selection.Output.File != x.Stdout || x.Stdout == "" || x.run == nil || !x.run.HasOutput()
+	return !x.hasValues && (x.lostFiles || (x.Scores && (x.isMixed || isGone)))
+}
+
+func (r *Reader) newExecution(p *process) *execution {
+	const stopTime = 5 // seconds between the exit of a script's program and the end of its attempt
+	x, status := &execution{process: *p, reader: r}, &r.status
+	x.Error = r.processes.cause(p)
+	if len(status.Added) > 0 {
+		x.Command = strings.TrimSpace(strings.Replace(x.Command, strings.Join(status.Added, " "), "", 1))
+	}
+	hasExited := slices.Contains([]fsm.Class{fsm.ClassCompleted, fsm.ClassUserError, fsm.ClassGPUOOM, fsm.ClassHostOOM}, status.Class)
+	isFollowed := slices.ContainsFunc(r.processes.all, func(o *process) bool { return o.Began >= p.end() })
+	x.isStopped = status.Class != "" && !hasExited && !isFollowed && p.end() > status.Ended-stopTime
+	// The attempt's exit code is all that is known about these.
+	isTheRun := p.Replaced || p.Began == 0 || (!status.Script && p.Parent == "")
+	switch {
+	case p.Ended > 0 && !p.hasFailed():
+		x.state = fsm.TrainingFinished
+	case x.isStopped && p.Error == "":
+		x.state = fsm.TrainingCutOff
+	case p.Ended == 0 && status.Class == "":
+		x.state = fsm.TrainingRunning
+	case p.Ended == 0 && isTheRun && status.Class == fsm.ClassCompleted:
+		x.state = fsm.TrainingFinished
+	case p.Code != 0, x.Error != "", p.Began == 0:
+		x.state = fsm.TrainingFailed
+	default:
+		x.state = fsm.TrainingKilled
+	}
+	return x
+}
+
+// choose reads an execution from the first stream that has an evaluation, or else any value. The logs
+// that a program opens itself come last. isSole spares most runs a second reading of their files.
+func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metrics.Section, isSole bool) {
+	if len(streams) == 0 {
+		streams = []metrics.Section{{}}
+	}
+	for i, output := range slices.Concat(streams, logs) {
+		if x.evaluates || x.isMeasured || (x.hasValues && i >= len(streams)) {
+			return
+		}
+		s, key, run := x.selection, fmt.Sprint(x.ID, " ", output.File), r.whole
+		s.Output = output
+		if isWhole := isSole && output.File == runs.Output && run.Selected().Output.File == ""; isWhole {
+			s.Output.From = 0
+		} else {
+			run = r.read(ctx, key, s)
+		}
+		if c := r.contentOf(run); x.run == nil || c.evaluates || (c.hasValues && !x.hasValues) {
+			x.run, x.selection, x.key, x.content = run, s, key, c
+		}
+	}
+}
+
+// failedLaunchers returns the programs that have failed although none that they started has.
+func (r *Reader) failedLaunchers(others []*execution) (list []*execution) {
+	for _, p := range r.processes.all {
+		explains := func(x *execution) bool {
+			return x.ID == p.ID || (x.Parent == p.ID && x.state.Unfinished() && x.trains)
+		}
+		if p.Code != 0 && p.Parent == "" && p.Rank == 0 && !slices.ContainsFunc(others, explains) {
+			x := r.newExecution(p)
+			x.Scores = false // it has only passed them on
+			list = append(list, x)
+		}
+	}
+	return list
+}

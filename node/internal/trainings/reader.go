@@ -1,0 +1,208 @@
+package trainings
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// Status is what the state says about an attempt.
+type Status struct {
+	metrics.Attempt
+	// Over is set once it has ended. Class is empty until it is known how.
+	Over  bool
+	Class fsm.Class
+	// Script is as the result of IsScript, and Added holds the arguments that make it resume.
+	Script bool
+	Added  []string
+	// Saved is the time of the newest save that it has started with, or NaN.
+	Saved float64
+	Rules []string
+}
+
+// Reader follows the trainings of one attempt. It is safe for concurrent use.
+type Reader struct {
+	files metrics.Files
+	whole *metrics.Run
+	cache string
+
+	mu        sync.Mutex
+	status    Status
+	processes processList
+	anchors   map[string]int64
+	parts     map[string]*part
+	err       error // of the current Update
+	last      *Attempt
+}
+
+// part is a Run that reads a selection of the attempt's files.
+type part struct {
+	run *metrics.Run
+	// settled describes the last update, if its process had long ended.
+	settled string
+	used    bool
+}
+
+// Attempt is what a Reader has found. It does not change.
+type Attempt struct {
+	Status
+	// Logs is as in fsm.Attempt. Errors is the file with the last failure's message, or "".
+	Logs   []string
+	Errors string
+
+	reader     *Reader
+	executions []*execution
+	omitted    bool
+}
+
+// NewReader returns a Reader that keeps its columns in cache. whole reads all the attempt's files.
+func NewReader(files metrics.Files, whole *metrics.Run, cache string) *Reader {
+	r := &Reader{files: files, whole: whole, cache: cache}
+	r.Reset()
+	return r
+}
+
+// Reset makes the next Update start anew.
+func (r *Reader) Reset() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.processes = processList{byID: map[string]*process{}}
+	r.anchors, r.parts = map[string]int64{}, map[string]*part{}
+	r.last = &Attempt{reader: r}
+}
+
+// Last returns the result of the latest Update.
+func (r *Reader) Last() *Attempt {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last
+}
+
+// Update reads what is new in the attempt's files, also for the whole Run.
+func (r *Reader) Update(ctx context.Context, status Status) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.status.Over && status.Class == "" { // the state lags behind the report of the end
+		status.Over, status.Class, status.Ended = true, r.status.Class, r.status.Ended
+	}
+	r.status = status
+	_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
+	// This comes second, so that every value that was read is from a known process.
+	f, err := r.files.Open(ctx, runs.ProcessesFile)
+	if err == nil {
+		err = errors.Join(r.processes.read(f, f.Size), f.Close())
+	}
+	r.note(err)
+	a := &Attempt{Status: status, reader: r, omitted: r.processes.omitted}
+	a.executions = r.findExecutions(ctx)
+	a.Logs, a.Errors = logsOf(a.executions, slices.Clip(r.last.Logs))
+	if output := soleOutput(a.executions); output != r.whole.Selected().Output && r.err == nil {
+		r.whole.Select(metrics.Selection{Output: output})
+		_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
+	}
+	r.last = a
+	for key, p := range r.parts {
+		hasKey := func(x *execution) bool { return x.key == key }
+		if !p.used && !slices.ContainsFunc(a.executions, hasKey) {
+			delete(r.parts, key)
+			r.note(os.RemoveAll(r.dirOf(key)))
+		}
+		p.used = false
+	}
+	return r.err
+}
+
+// note records the first error of an Update. Most attempts lack some of the files.
+func (r *Reader) note(err error) {
+	if r.err == nil && !errors.Is(err, fs.ErrNotExist) {
+		r.err = err
+	}
+}
+
+func (r *Reader) dirOf(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return filepath.Join(r.cache, fmt.Sprintf("%x", sum[:8]))
+}
+
+// read returns a Run that has read a selection. key identifies it in later updates.
+func (r *Reader) read(ctx context.Context, key string, s metrics.Selection) *metrics.Run {
+	const lateWrites = 5 * time.Second // by the filters of a pipeline
+	p := r.parts[key]
+	if p == nil {
+		run, err := metrics.Open(r.files, r.dirOf(key))
+		r.note(err)
+		run.Describe(r.status.Attempt, history.Start{})
+		p = &part{run: run}
+		r.parts[key] = p
+	}
+	p.used = true
+	update := fmt.Sprint(s.Output, s.Files, r.status.Rules, r.status.Over)
+	if update == p.settled {
+		return p.run
+	}
+	p.run.Select(s)
+	_, err := p.run.Update(ctx, time.Now(), r.status.Over || s.Until > 0)
+	r.note(errors.Join(err, ctx.Err()))
+	if r.err == nil && s.Until > 0 && time.Since(metrics.Time(s.Until)) > lateWrites {
+		p.settled = update
+	}
+	return p.run
+}
+
+// soleOutput returns the part of a file that takes the place of the attempt's output, or zero. It
+// gives a run with one training all that depends on the output, wherever that has gone.
+func soleOutput(all []*execution) metrics.Section {
+	list := filter(all, func(x *execution) bool { return x.hasValues })
+	if len(list) > 1 {
+		list = filter(list, func(x *execution) bool { return x.trains })
+	}
+	if len(list) != 1 || (list[0].log() == "" && !list[0].isRepeated) {
+		return metrics.Section{}
+	}
+	return list[0].selection.Output
+}
+
+// logsOf returns the fields Logs and Errors of an Attempt. It keeps the logs that it is given, since
+// users may be following them.
+func logsOf(all []*execution, logs []string) (_ []string, errors string) {
+	for _, x := range all {
+		if x.state != fsm.TrainingFinished && x.Stderr != "" {
+			errors = x.Stderr
+		}
+		names := []string{x.Stdout, x.Stderr}
+		if x.hasValues && !x.Scores {
+			names = append(names, x.log())
+		}
+		mayTrain := x.hasValues || x.Scores || (!x.Inline && x.state != fsm.TrainingFinished)
+		for _, name := range names {
+			if mayTrain && isOwnFile(name) && !slices.Contains(logs, name) {
+				logs = append(logs, name)
+			}
+		}
+	}
+	if !isOwnFile(errors) {
+		errors = ""
+	}
+	return logs[:min(len(logs), fsm.MaxLogs)], errors
+}
+
+// isOwnFile reports whether a name that the job has recorded may be one of its files.
+func isOwnFile(name string) bool {
+	return fs.ValidPath(name) && !runs.Bookkeeping(name) && len(name) <= fsm.MaxSourceFile
+}
+
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !keep(x) })
+}

@@ -1,0 +1,218 @@
+package trainings
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/outlog"
+)
+
+// writer is a process that has written to a file from an offset on, which is -1 if it is unknown.
+type writer struct {
+	*process
+	from int64
+}
+
+// layout says who has written what in an attempt.
+type layout struct {
+	leaders []*process
+	writers map[string][]writer // by file, in order
+	claimed map[string]bool     // the files that any process is known to have written
+	gap     outlog.Gap
+}
+
+func (r *Reader) layoutOf(ctx context.Context, leaders []*process) *layout {
+	l := &layout{leaders: leaders, writers: map[string][]writer{}, claimed: map[string]bool{}}
+	if len(leaders) == 0 {
+		return l
+	}
+	times, err := r.files.Open(ctx, runs.OutputTimes)
+	if err == nil {
+		defer times.Close()
+		l.gap = outlog.RecordedGap(times)
+	}
+	for _, p := range r.processes.all {
+		for name := range p.Files {
+			l.claimed[name] = true
+		}
+		for _, s := range p.Streams {
+			l.claimed[s.File] = true
+		}
+	}
+	reached := map[string]int64{}
+	for _, p := range leaders {
+		for _, s := range p.Streams {
+			from := l.visible(s.File, s.From)
+			if from < 0 {
+				from = r.findAnchor(ctx, p, s.File, reached[s.File], times)
+			}
+			reached[s.File] = max(reached[s.File], from+int64(len(p.Anchor)))
+			l.writers[s.File] = append(l.writers[s.File], writer{p, from})
+		}
+		for name, opened := range p.Files {
+			l.writers[name] = append(l.writers[name], writer{p, opened.From})
+		}
+	}
+	return l
+}
+
+func (l *layout) visible(file string, offset int64) int64 {
+	if file == runs.Output {
+		return l.gap.Visible(offset)
+	}
+	return offset
+}
+
+// findAnchor returns where the output of a process begins that reaches a file through a terminal or
+// a filter, or -1. times may be nil.
+func (r *Reader) findAnchor(ctx context.Context, p *process, file string, from int64, times *runs.Reader) int64 {
+	const searched = 1 << 20
+	if at, found := r.anchors[p.ID+file]; found {
+		return at
+	}
+	if p.Anchor == "" || p.activity() < printsScores {
+		return -1
+	}
+	if times != nil && file == runs.Output {
+		marks, _ := outlog.ReadTimes(times, times.Size, outlog.Gap{}, from, searched) // they only narrow the search
+		for _, m := range marks {
+			if metrics.Seconds(m.At) < max(p.Began-fileClockLag, p.AnchorAt-1) {
+				from = m.End
+			}
+		}
+	}
+	text := r.text(ctx, file, from, from+searched)
+	i := bytes.Index(text, []byte(p.Anchor))
+	if i < 0 {
+		return -1
+	}
+	r.anchors[p.ID+file] = from + int64(bytes.LastIndexByte(text[:i], '\n')+1)
+	return r.anchors[p.ID+file]
+}
+
+// fileClockLag is the number of seconds by which the time of a file may precede that of the write.
+const fileClockLag = 0.01
+
+// text returns a part of a file, or as much as can be read. A negative from counts back from to.
+func (r *Reader) text(ctx context.Context, file string, from, to int64) []byte {
+	f, err := r.files.Open(ctx, file)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	if to = min(to, f.Size); from < 0 {
+		from = max(0, to+from)
+	}
+	text := make([]byte, max(0, to-from))
+	n, _ := f.ReadAt(text, from)
+	return text[:n]
+}
+
+// sectionOf returns the part of a file that only p has written, which may be empty. mixed is set if
+// another process has written there at the same time.
+func (l *layout) sectionOf(p *process, file string) (s metrics.Section, mixed bool) {
+	writers := l.writers[file]
+	at := slices.IndexFunc(writers, func(w writer) bool { return w.process == p })
+	if at < 0 {
+		return s, false
+	}
+	s = metrics.Section{File: file, From: writers[at].from, To: metrics.NoEnd}
+	if size, known := p.Sizes[file]; known {
+		s.To = l.visible(file, size)
+	}
+	for i, w := range writers {
+		switch {
+		case w.overlaps(p) && w.disturbs(p):
+			return metrics.Section{}, true
+		case i > at && w.from >= 0 && w.Began >= p.end():
+			s.To = min(s.To, w.from) // nothing is left if it has overwritten the file
+		}
+	}
+	if s.From < 0 || s.To <= s.From {
+		return metrics.Section{}, false
+	}
+	return s, false
+}
+
+// disturbs reports whether what p writes would be taken for the values of another process.
+func (p *process) disturbs(o *process) bool {
+	isSibling := p.Program == o.Program && p.Scores
+	return isSibling || p.activity() >= min(o.activity(), countsEpochs)
+}
+
+// outputsOf returns the parts of files that have the output of a process, and then those of the logs
+// that it has opened itself.
+func (l *layout) outputsOf(p *process) (streams, logs []metrics.Section, mixed bool) {
+	for _, stream := range p.Streams {
+		s, isMixed := l.sectionOf(p, stream.File)
+		mixed = mixed || isMixed
+		if s.File != "" {
+			streams = append(streams, s)
+		}
+	}
+	const maxLogs = 3
+	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
+		if s, _ := l.sectionOf(p, name); s.File != "" && isLog(name) && len(logs) < maxLogs {
+			logs = append(logs, s)
+		}
+	}
+	return streams, logs, mixed
+}
+
+func isLog(name string) bool {
+	ext := path.Ext(name)
+	hasName := ext == ".log" || ext == ".out" || (ext == ".txt" && formats.NamedLikeLog(name))
+	return hasName && !formats.OwnedByWandb(name)
+}
+
+// isOverwritten reports whether another execution of a program has spoiled one of its logs.
+func (l *layout) isOverwritten(p *process) bool {
+	for name, opened := range p.Files {
+		spoils := func(w writer) bool {
+			return w.Program == p.Program && (w.overlaps(p) || (w.Began > p.Began && w.from <= opened.From))
+		}
+		if formats.Holds(name) && slices.ContainsFunc(l.writers[name], spoils) {
+			return true
+		}
+	}
+	return false
+}
+
+// writtenAlone returns the files of a process that no other has written while it ran.
+func (l *layout) writtenAlone(p *process) []string {
+	return filter(slices.Collect(maps.Keys(p.Files)), func(name string) bool {
+		return !slices.ContainsFunc(l.writers[name], func(w writer) bool { return w.overlaps(p) })
+	})
+}
+
+// isParallel reports whether another training may have run beside a process.
+func (l *layout) isParallel(p *process) bool {
+	return slices.ContainsFunc(l.leaders, func(o *process) bool { return o.overlaps(p) && o.disturbs(p) })
+}
+
+// selectionOf returns the metrics files of a process. Those whose writer the hooks have not seen
+// belong to the process that ran when they changed last.
+func (l *layout) selectionOf(p *process, found []runs.File) metrics.Selection {
+	isAlone := !l.isParallel(p)
+	x := metrics.Selection{Files: map[string]metrics.Section{}, Found: found, Stores: isAlone, Since: p.Began - fileClockLag, Until: p.Ended}
+	for _, f := range found {
+		s, _ := l.sectionOf(p, f.Path)
+		if !l.claimed[f.Path] && isAlone && x.Covers(metrics.Seconds(f.Modified)) && f.Path != metrics.SystemFile {
+			s = metrics.Section{File: f.Path, To: metrics.NoEnd}
+		}
+		// The others have lost their version of the file, so all are read from what they have printed.
+		replacesSibling := func(w writer) bool {
+			return w.Began < p.Began && w.Program == p.Program && w.Scores && w.from >= s.From
+		}
+		if s.File != "" && !slices.ContainsFunc(l.writers[f.Path], replacesSibling) {
+			x.Files[f.Path] = s
+		}
+	}
+	return x
+}

@@ -1,0 +1,80 @@
+package trainings
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// unobserved returns the executions of programs without the hooks: those in the output and the metrics
+// files, or else those in the logs that the run has written.
+func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
+	found := r.whole.Selected().Found
+	read := func(file string) []*execution {
+		x := r.newExecution(&process{Stdout: file, Stderr: file, Command: file})
+		x.isInferred = true
+		x.selection = metrics.Selection{Files: map[string]metrics.Section{}}
+		if file == runs.Output {
+			x.selection = new(layout).selectionOf(&x.process, found)
+		} else {
+			x.Values = []spec.Parameter{parameter("output_of", file)}
+		}
+		r.choose(ctx, x, []metrics.Section{{File: file, To: metrics.NoEnd}}, nil, true)
+		list := r.split(ctx, x)
+		// Otherwise a traceback may be that of a program whose end is known.
+		if r.status.Script && (x.hasValues || len(l.writers[file]) == 0) {
+			for _, pass := range list {
+				r.guessFailure(ctx, pass)
+			}
+		}
+		return filter(list, func(x *execution) bool { return x.hasValues || x.Error != "" })
+	}
+	list := read(runs.Output)
+	if slices.ContainsFunc(list, func(x *execution) bool { return x.hasValues }) {
+		return list
+	}
+	logs := filter(found, func(f runs.File) bool { return isLog(f.Path) && !l.claimed[f.Path] && !f.LooksSupplied() })
+	for _, f := range logs[:min(len(logs), fsm.MaxTrainings+1)] {
+		list = append(list, read(f.Path)...)
+	}
+	return list
+}
+
+var (
+	traceback = pattern(`(?m)^(?:\[\w+\]: )?  File ".*\n(?:(?:\[\w+\]: )? .*\n)*(?:\[\w+\]: )?(\w.*)`)
+	// goesOn matches what shows that a traceback has ended no training.
+	goesOn = pattern(`(?s)Exception ignored|Logging error|Error.*\n[^\n]*(?i:epoch|step|iter)\W+\d[^\n]*\d\.\d`)
+)
+
+// guessFailure marks an execution as failed if its output ends in a traceback.
+func (r *Reader) guessFailure(ctx context.Context, x *execution) {
+	const searched = 16 << 10
+	output := x.selection.Output
+	if x.state == fsm.TrainingRunning || output.File == "" {
+		return
+	}
+	tail := r.text(ctx, output.File, output.From, min(output.To, output.From+searched))
+	if len(tail) == searched {
+		tail = r.text(ctx, output.File, -searched, output.To)
+	}
+	if m := traceback().FindSubmatch(tail); m != nil && !goesOn().Match(tail) {
+		x.state, x.Error = fsm.TrainingFailed, string(m[1])
+	}
+}
+
+func parameter(key string, value any) spec.Parameter {
+	text, _ := json.Marshal(value) // a string or a number
+	return spec.Parameter{Key: key, Value: text}
+}
+
+// pattern compiles a regular expression on first use.
+func pattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
