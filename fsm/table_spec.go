@@ -135,6 +135,8 @@ type EarlierFile struct {
 	BestRun        bool `json:"-"`
 	BestCheckpoint bool `json:"-"`
 	LastCheckpoint bool `json:"-"`
+	// Training is the number of the training whose checkpoint is requested, or 0. It is not stored.
+	Training int `json:"-"`
 }
 
 // Axis is one swept key of a config.

@@ -67,6 +67,8 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 	says(m.must("sweep", "1"), "4 experiments")
 	says(output(1, "search", "1", "--extend", "1"), "every combination")
 
+	says(output(1, "get", "1.2:best"), "has no training 2")
+	says(output(1, "run", "--file", "m=#1.2:last", "--", "true"), "has no training 2")
 	says(output(0, "run", "--file", "m=sweep:1:best", "--follow", "--", "cat", "m"),
 		"code/outputs/09-15-03/epoch=1.ckpt", "best run of sweep 1, with val_acc 0.83", "reached 0.84, but failed", "width 3 epoch 2")
 	says(m.must("show", "6"), "saved at epoch 2")

@@ -56,7 +56,8 @@ func earlierFile(name, from string) (fsm.EarlierFile, error) {
 	return f, err
 }
 
-// ParseSource parses [sweep:]ID followed by :best, :last, /PATH or :PATH.
+// ParseSource parses [sweep:]ID followed by :best, :last, /PATH or :PATH. Before :best and :last,
+// ID.N selects one of the run's trainings.
 func ParseSource(source string) (fsm.EarlierFile, error) {
 	var f fsm.EarlierFile
 	run, rest := strings.TrimLeft(source, " "), ""
@@ -69,6 +70,10 @@ func ParseSource(source string) (fsm.EarlierFile, error) {
 	if word, _, _ := strings.Cut(strings.TrimSpace(rest), "/"); word == bestCheckpoint || word == lastCheckpoint {
 		f.BestCheckpoint, f.LastCheckpoint = word == bestCheckpoint, word == lastCheckpoint
 		valid, f.Path = strings.TrimRight(rest, "/ ") == word, ""
+		id, number, _ := strings.Cut(run, ".")
+		if n, err := strconv.Atoi(number); err == nil && n > 0 {
+			run, f.Training = id, n
+		}
 	}
 	var err error
 	f.Experiment, err = strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(run), "#"), 10, 63)
@@ -83,6 +88,9 @@ func SourceOf(f fsm.EarlierFile) string {
 	run := strconv.FormatUint(f.Experiment, 10)
 	if f.BestRun {
 		run = BestRun + run
+	}
+	if f.Training > 0 {
+		run += "." + strconv.Itoa(f.Training)
 	}
 	if f.BestCheckpoint {
 		return run + bestCheckpoint

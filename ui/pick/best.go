@@ -23,13 +23,15 @@ import (
 // Best returns a run's best checkpoint by a ranking, which may be nil, with the reasons for the
 // choice. attempt is 0 if the newest version of the file is meant.
 func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (name string, attempt int, why []message.Message, err error) {
-	c.lacksFiles = false
+	if err := c.begin(ctx, e); err != nil {
+		return "", 0, nil, err
+	}
 	p, err := c.peak(ctx, e, r)
 	if err != nil {
 		return "", 0, nil, err
 	}
 	lacksValues := c.lacksFiles
-	attempts, files, err := c.lastTraining(ctx, e, p.noteTime)
+	attempts, files, err := c.lastTraining(ctx, e, p)
 	if err != nil {
 		return "", 0, nil, err
 	}
@@ -50,16 +52,18 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 	}
 	if attempt != 0 {
 		why = append(why, message.New("pick.of_attempt", "attempt", attempt, "metric", p.metric, "value", Figure(p.value)))
+		return name, attempt, why, nil
 	}
-	return name, attempt, why, nil
+	attempt, err = c.ownVersion(e, name)
+	return name, attempt, why, err
 }
 
 // lastTraining returns the attempts since a run last started from scratch, newest first, and their
-// files. keep is as in Listing.Add.
-func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, keep func(runs.File) bool) (attempts []*fsm.Attempt, _ Listing, _ error) {
+// files. One of several trainings may have run in any attempt. p may be nil.
+func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, p *peak) (attempts []*fsm.Attempt, _ Listing, _ error) {
 	files := Listing{}
 	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
-		err := files.Add(ctx, c.Files, a, keep)
+		err := files.Add(ctx, c.Files, a, func(f runs.File) bool { return c.own.note(f, a.Number) && p.noteTime(f) })
 		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
 			c.lacksFiles = true
 			break
@@ -68,7 +72,8 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, keep func(
 			return nil, nil, err
 		}
 		attempts = append(attempts, a)
-		if !a.StartedAt.IsZero() && a.Resumed == nil {
+		startedOver := !a.StartedAt.IsZero() && a.Resumed == nil
+		if startedOver && e.TrainingNumber == 0 {
 			break
 		}
 	}
@@ -88,6 +93,9 @@ func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Lis
 	if a := c.View.Attempt(e.Token); a != nil && len(a.Outside) > 0 {
 		hint = message.New("pick.hint_outside", "experiment", e.ID)
 	}
+	if e.TrainingNumber > 0 {
+		return nil, Unusable(message.New("pick.none_of_training", "experiment", e.ID, "training", e.TrainingNumber), hint)
+	}
 	return nil, Unusable(message.New("pick.no_checkpoints", "experiment", e.ID), hint)
 }
 
@@ -105,7 +113,7 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 	}
 	name, reason := names.pick(all, trainer, p)
 	if name == "" && c.Download && mayKeepBest(all) {
-		name, reason = all[0].path, message.New("pick.only_checkpoint")
+		name, reason = all[0].path, c.own.qualify(message.New("pick.only_checkpoint"))
 		if p.isTimed() { // the reasons say that it is from another step
 			c.Doubtful = true
 		} else {
@@ -117,7 +125,7 @@ func (c *Picker) bestByName(ctx context.Context, e *fsm.Experiment, attempts []*
 		if p != nil && !math.IsNaN(p.step) {
 			what = message.New("pick.no_best_at", "experiment", e.ID, "metric", p.metric, "step", count(p.step))
 		}
-		return "", nil, Unusable(what, message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
+		return "", nil, Unusable(c.own.qualify(what), message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
 	}
 	return name, c.reasonsByName(e, names, all, p, reason), nil
 }
@@ -154,9 +162,7 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	if r == nil || last == nil {
 		return nil, nil
 	}
-	q := curves.Everything(last)
-	q.Peaks = true
-	row, series, err := curves.ComputeRow(ctx, c.Charts, q, curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
+	row, series, err := curves.ComputeRow(ctx, c.Charts, c.peaksRequest(e), curves.Goal{Metric: r.Metric, Goal: fsm.Goal(r.Goal)})
 	if c.unlessGone(err) != nil {
 		return nil, err
 	}
@@ -169,13 +175,13 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	if row == nil {
 		return nil, nil
 	}
-	p := peakOf(row, series, e.Attempts)
+	p := peakOf(row, series, e.Attempts, last.Logs...)
 	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
 	return p, nil
 }
 
-// peakOf locates a result row within the run's series.
-func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *peak {
+// peakOf locates a result row within the run's series. logs are as in fsm.Attempt.
+func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int, logs ...string) *peak {
 	p := &peak{times: row.Peaks, metric: row.Metric, value: row.Values[row.Metric], step: row.Step, epoch: row.Epoch, firstEpoch: math.NaN(), lastEpoch: math.NaN()}
 	i := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == row.Metric })
 	if i < 0 {
@@ -194,7 +200,8 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *pea
 		isTraining := fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut()
 		return isTraining && math.Ceil(float64(s.FirstStep)) == first+1
 	}
-	if series[i].File == api.OutputFile && slices.ContainsFunc(series, trainsNext) {
+	isPrinted := series[i].File == api.OutputFile || slices.Contains(logs, series[i].File)
+	if isPrinted && slices.ContainsFunc(series, trainsNext) {
 		first++
 	}
 	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })

@@ -9,28 +9,36 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Last returns the checkpoint that a run saved last, with the reason for the choice.
-func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (string, []message.Message, error) {
-	c.lacksFiles = false
+// Last returns the checkpoint that a run saved last, with the reason for the choice. attempt is as
+// in Best.
+func (c *Picker) Last(ctx context.Context, e *fsm.Experiment) (name string, attempt int, why []message.Message, err error) {
+	if err := c.begin(ctx, e); err != nil {
+		return "", 0, nil, err
+	}
 	_, files, err := c.lastTraining(ctx, e, nil)
 	if err != nil {
-		return "", nil, err
+		return "", 0, nil, err
 	}
 	names := newCheckpointNames()
 	all, err := c.checkpoints(e, names, files)
 	if err != nil {
-		return "", nil, err
+		return "", 0, nil, err
 	}
-	name, why := names.last(all)
+	name, reason := names.last(all)
 	if name == "" {
-		return "", nil, Unusable(message.New("pick.no_last", "experiment", e.ID),
+		return "", 0, nil, Unusable(c.own.qualify(message.New("pick.no_last", "experiment", e.ID)),
 			message.New("pick.hint_checkpoints", "experiment", e.ID, "candidates", Candidates(pathsOf(all))))
 	}
+	if reason.Code() != "pick.named_last" {
+		reason = c.own.qualify(reason)
+	}
+	why = append(why, reason)
 	if c.lacksFiles {
 		c.Doubtful = true
-		return name, []message.Message{why, message.New("pick.files_missing", "experiment", e.ID)}, nil
+		why = append(why, message.New("pick.files_missing", "experiment", e.ID))
 	}
-	return name, []message.Message{why}, nil
+	attempt, err = c.ownVersion(e, name)
+	return name, attempt, why, err
 }
 
 // last returns the last of the checkpoints by their names and the reason for choosing it, or "" if

@@ -29,6 +29,7 @@ type Picker struct {
 
 	lacksFiles bool     // some that the current choice needed are gone
 	unusual    []string // see findUnusual
+	own        ownFiles
 }
 
 // GuessGoal records that a choice rests on a goal metric that no user has set.

@@ -144,6 +144,9 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 	var largest int64
 	files := Listing{}
 	err := files.Add(ctx, c.Files, a, func(f runs.File) bool {
+		if !c.own.has(f) {
+			return false
+		}
 		if _, isModel := saves.Model(f.Path); isModel {
 			largest = max(largest, f.Size)
 		}
@@ -233,6 +236,9 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	}
 	own, written := Listing{}, map[string]runs.File{}
 	err = own.Add(ctx, c.Files, a, func(f runs.File) bool {
+		if !c.own.has(f) {
+			return false
+		}
 		isOwn := !f.Modified.Before(a.StartedAt) && (metrics.Seconds(f.Modified) >= since || !a.Open() && at.Window.To == 0)
 		if isOwn {
 			written[f.Path] = f

@@ -26,6 +26,13 @@ func (env *Env) ResolveSource(ctx context.Context, source string) (_ string, err
 	if ofSweep {
 		prefix, resolve = spec.BestRun, env.SweepID
 	}
+	// 17.2 is a training of run 17, unless a run has that name.
+	if _, err := spec.ParseSource(source); err == nil {
+		name, _, _ := strings.Cut(rest, ":")
+		if found, err := env.lookUp(ctx, name); err != nil || len(found.list) == 0 {
+			return source, err
+		}
+	}
 	for end := len(rest); end > 0 && (err == nil || rest[:end]+":" != NamePrefix); end = strings.LastIndexAny(rest[:end], ":/") {
 		var id uint64
 		if id, err = resolve(ctx, rest[:end]); err == nil {

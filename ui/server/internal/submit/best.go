@@ -20,6 +20,10 @@ func (c *chooser) ranking(e *fsm.Experiment) *api.Ranking {
 
 // sound reports whether an experiment completed or was stopped early, and did not diverge.
 func sound(e *fsm.Experiment, r *api.Ranking) bool {
+	onlyTrainingFailed := !e.Results.HasSeveral() && e.AsRuns()[0].Status == fsm.Failed
+	if onlyTrainingFailed && e.Status == fsm.Completed {
+		return false // its script hid the failure
+	}
 	return e.Outcome() == fsm.Completed && (r == nil || !e.ResultFor(r.Metric, fsm.Goal(r.Goal)).Diverged)
 }
 
@@ -44,14 +48,26 @@ func (c *chooser) bestRun(e *fsm.Experiment) (*fsm.Experiment, []message.Message
 	return best, why, nil
 }
 
-// bestCheckpoint is pick.Picker.Best with the ranking of the run's sweep.
-func (c *chooser) bestCheckpoint(ctx context.Context, e *fsm.Experiment) (name string, attempt int, why []message.Message, err error) {
+// checkpoint returns the checkpoint of e that f requests: the last, or the best by the ranking of
+// its sweep.
+func (c *chooser) checkpoint(ctx context.Context, e *fsm.Experiment, f fsm.EarlierFile) (name string, attempt int, why []message.Message, err error) {
 	r := c.ranking(e)
-	if name, attempt, why, err = c.Best(ctx, e, r); err != nil {
+	if e, why, err = pick.Training(e, f); err != nil {
+		return "", 0, nil, err
+	}
+	var more []message.Message
+	if f.BestCheckpoint {
+		name, attempt, more, err = c.Best(ctx, e, r)
+	} else {
+		name, attempt, more, err = c.Last(ctx, e)
+	}
+	switch {
+	case err != nil:
 		return "", 0, nil, c.unreadable(ctx, e, err)
+	case e.Training != nil && !e.Training.Problem.IsZero():
+		more = append(more, e.Training.Problem)
+	case f.BestCheckpoint && e.Status.Ended() && !sound(e, r):
+		more = append(more, message.New("pick.not_completed", "experiment", e.ID))
 	}
-	if e.Status.Ended() && !sound(e, r) {
-		why = append(why, message.New("pick.not_completed", "experiment", e.ID))
-	}
-	return name, attempt, why, nil
+	return name, attempt, append(why, more...), nil
 }

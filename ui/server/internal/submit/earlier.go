@@ -102,14 +102,12 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	case e.FilesDeleted != nil:
 		err = api.NewError(http.StatusUnprocessableEntity, present.FilesDeleted(e))
 	case f.BestCheckpoint:
-		name, attempt, more, err = c.bestCheckpoint(ctx, e)
+		name, attempt, more, err = c.checkpoint(ctx, e, f)
 		if !f.BestRun && e.ID == e.Batch && c.View.Batch(e.Batch).Count > 1 {
 			more = append(more, message.New("pick.only_this_run", "sweep", e.Batch)) // the ID is also the sweep's
 		}
 	case f.LastCheckpoint:
-		if name, more, err = c.Last(ctx, e); err != nil {
-			err = c.unreadable(ctx, e, err)
-		}
+		name, attempt, more, err = c.checkpoint(ctx, e, f)
 	default:
 		name, err = c.find(ctx, e, f.Path)
 		if name != f.Path {

@@ -40,6 +40,7 @@ an interrupted download; files that are up to date are skipped.`,
   cvlab get 17 checkpoints -o /data   # one directory, as /data/checkpoints
   cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt
   cvlab get 17:best                   # its best checkpoint; 17:last is the last one
+  cvlab get 17.2:best                 # that of the second training in the run
   cvlab get sweep:16:best             # that of the best run of a sweep`,
 		Args: cli.RangeArgs(1, 2, "run ID"),
 		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), env, args) },
