@@ -195,6 +195,8 @@ func (c calls) files(x *client.Client, id uint64) {
 	logs, err := x.Logs(ctx, id, client.LogOptions{From: 1})
 	text, err := readAll(logs, err)
 	c.check("Logs", text, err, text == "ello\n")
+	logAttempt, logFiles, err := x.LogFiles(ctx, id, 0)
+	c.check("LogFiles", logFiles, err, logAttempt > 0 && len(logFiles) == 0)
 	times, err := x.LogTimes(ctx, id, client.LogOptions{From: 1})
 	c.check("LogTimes", times, err, times.Recorded && len(times.Times) == 1 && times.Times[0].End == 6 && times.Times[0].At != nil)
 	metrics, err := x.Metrics(ctx, id, 0, 10, "loss")

@@ -258,6 +258,8 @@ type Attempt struct {
 	Origin   string    `json:"origin,omitempty"`
 	// Takeover is omitted for a first attempt, and until it is known.
 	Takeover *Takeover `json:"takeover,omitempty"`
+	// Logs lists the files that its trainings print to instead of its output, oldest first.
+	Logs []string `json:"logs,omitempty"`
 	// Displaced explains why it ran at another path than the experiment's work_dir, if it did.
 	Displaced string `json:"displaced,omitempty"`
 	// KitCode is the code of cvlab-kit that it ran, as in Device; "" for a command of its own.

@@ -19,6 +19,7 @@ type outputInput struct {
 	Attempt int    `json:"attempt,omitempty" jsonschema:"attempt number; defaults to the latest"`
 	Lines   int    `json:"lines,omitempty" jsonschema:"number of lines from the end, at most 500; defaults to 50"`
 	Find    string `json:"find,omitempty" jsonschema:"return only lines that contain this text, case-insensitive; searches the last 100,000 lines"`
+	File    string `json:"file,omitempty" jsonschema:"a file that a training prints to instead of the output; a call without it lists them"`
 }
 
 // searched is the number of output lines that a text search covers.
@@ -31,7 +32,7 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 	if in.Find != "" {
 		look = searched
 	}
-	printed, err := t.client.Logs(ctx, in.ID, client.LogOptions{Attempt: in.Attempt, Tail: look})
+	printed, err := t.client.Logs(ctx, in.ID, client.LogOptions{Attempt: in.Attempt, Tail: look, File: in.File})
 	if err != nil {
 		return "", err
 	}
@@ -60,6 +61,10 @@ func (t tools) output(ctx context.Context, in outputInput) (string, error) {
 		return quoted("end of the last line", strings.ToValidUTF8(last[len(last)-maxText:], "")), nil
 	}
 	answer := quoted(what, strings.Join(kept[shown:], ""))
+	// The lines are useful without this list.
+	if _, files, _ := t.client.LogFiles(ctx, in.ID, in.Attempt); in.File == "" && len(files) > 0 {
+		answer += quoted("its trainings print to these files; pass one as file", strings.Join(files, "\n"))
+	}
 	if printed.Incomplete {
 		answer += "The output may be incomplete: the machine that stores it is unreachable.\n"
 	}

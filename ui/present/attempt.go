@@ -128,7 +128,7 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 		AssignedAt: a.AssignedAt, StartedAt: api.TimeOrNull(a.StartedAt), EndedAt: api.TimeOrNull(a.EndedAt), ExitCode: a.ExitCode, Class: a.Class,
 		Resumed: s.resumed(a.Resumed), KitCode: a.KitCode, Parts: s.parts(a), Share: a.Share, Backfill: string(a.Backfill),
 		Resources: resourcesOf(a), Stalled: a.StallReported > 0 || a.Class == fsm.ClassStalled, Verdict: verdict(a.Verdict),
-		GivenUpAt: givenUpAt(a),
+		GivenUpAt: givenUpAt(a), Logs: a.Logs,
 	}
 	x.Sentence = x.Codes.Say("sentence", s.Outcome(a))
 	x.Evidence = x.Codes.Say("evidence", a.Evidence)

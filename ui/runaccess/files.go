@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
 )
 
@@ -193,6 +195,22 @@ func (f Files) Output(ctx context.Context, run runs.Ref, part runs.Part) (runs.C
 	g.output.InPlace(text)
 	c.Data = text[len(before) : len(before)+len(c.Data)]
 	return c, nil
+}
+
+// Log is like Output for one of the files in fsm.Attempt.Logs, but never waits. The job chooses
+// their names, so they are denied and masked like any other file.
+func (f Files) Log(ctx context.Context, a *fsm.Attempt, name string, part runs.Part) (runs.Chunk, error) {
+	if !slices.Contains(a.Logs, name) {
+		return runs.Chunk{}, fs.ErrNotExist
+	}
+	file, err := f.Open(ctx, runs.Of(a), name)
+	if err != nil {
+		return runs.Chunk{}, err
+	}
+	defer file.Close()
+	n := min(int64(part.Most), max(0, file.Size-part.From))
+	c := runs.Chunk{Data: make([]byte, n), From: part.From, Next: part.From + n, Size: file.Size, Ended: !a.Open()}
+	return c, readAt(file, c.Data, c.From)
 }
 
 // OutputTimes returns up to limit marks that tell when a run's output was written, from an offset on.

@@ -149,6 +149,7 @@ export interface Attempt {
   given_up_at?: string | null;
   gpus: Array<string> | null;
   kit_code: string;
+  logs?: Array<string> | null;
   node: string;
   node_id: string;
   number: number;
@@ -1462,6 +1463,7 @@ export interface MetricSeries {
   smooth?: Array<number | null> | null;
   split?: string;
   steps?: Array<number | null> | null;
+  training?: number;
   values?: Array<number | null> | null;
   wall?: Array<number | null> | null;
 }

@@ -100,6 +100,7 @@ func TestBackgroundFilesAreNoProgress(t *testing.T) {
 	}
 	for name, want := range map[string]bool{
 		"metrics.csv": true, "code/out/features/1.npy": true, "wandb/cvlab-00000-1-run.jsonl": true, "code/system.jsonl": true,
+		"code/train.log": true, "code/nohup.out": true,
 		"system.jsonl": false, "wandb/run-1/run-1.wandb": false, "code/wandb/debug-internal.log": false,
 	} {
 		before := hashFiles(root, "1")

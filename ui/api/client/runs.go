@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -94,10 +95,16 @@ type LogOptions struct {
 	Rank int
 	From int64 // bytes to skip at the start
 	Tail int   // last lines only, 0 for all; overrides From
+	// File selects one of api.Attempt.Logs instead of the output.
+	File string
 }
 
 func (o LogOptions) values() url.Values {
-	return numbers(map[string]int64{"attempt": int64(o.Attempt), "rank": int64(o.Rank), "from": o.From, "tail": int64(o.Tail)})
+	v := numbers(map[string]int64{"attempt": int64(o.Attempt), "rank": int64(o.Rank), "from": o.From, "tail": int64(o.Tail)})
+	if o.File != "" {
+		v.Set("file", o.File)
+	}
+	return v
 }
 
 // numbers builds a query from the values that are positive.
@@ -142,6 +149,19 @@ func (c *Client) Logs(ctx context.Context, id uint64, o LogOptions) (*Output, er
 	attempt, _ := strconv.Atoi(resp.Header.Get("X-Cvlab-Attempt")) // absent before the first attempt
 	from, _ := strconv.ParseInt(resp.Header.Get("X-Cvlab-From"), 10, 64)
 	return &Output{resp.Body, resp.Header.Get(api.HeaderIncomplete) != "", attempt, from}, nil
+}
+
+// LogFiles returns the number of an attempt and the files that its trainings print to instead of
+// its output. Attempt 0 is the newest.
+func (c *Client) LogFiles(ctx context.Context, id uint64, attempt int) (number int, files []string, err error) {
+	d, err := c.Get(ctx, id)
+	number = cmp.Or(attempt, d.Attempt)
+	for _, a := range d.Attempts {
+		if a.Number == number {
+			files = a.Logs
+		}
+	}
+	return number, files, err
 }
 
 // LogTimes returns the times at which the output from o.From on was written. It ignores o.Tail.

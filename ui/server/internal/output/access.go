@@ -25,9 +25,26 @@ func (s *access) files(ctx context.Context) runaccess.Files {
 	return s.gate.ForUser(c.User, handler.IsAdmin(s.Cluster.State().View(), c))
 }
 
-// output returns a part of an attempt's output.
-func (s *Logs) output(ctx context.Context, a *fsm.Attempt, part runs.Part) (runs.Chunk, error) {
-	return s.files(ctx).Output(ctx, runs.Of(a), part)
+// attemptLog is the output of an attempt, or a file that its trainings print to.
+type attemptLog struct {
+	*fsm.Attempt
+	file string // "" for the output
+}
+
+// logOf returns a log of one rank of an attempt, or nil if a is nil.
+func logOf(a *fsm.Attempt, rank int, file string) *attemptLog {
+	if a == nil {
+		return nil
+	}
+	return &attemptLog{a.ByRank(rank), file}
+}
+
+// output returns a part of a log.
+func (s *Logs) output(ctx context.Context, a *attemptLog, part runs.Part) (runs.Chunk, error) {
+	if a.file != "" {
+		return s.files(ctx).Log(ctx, a.Attempt, a.file, part)
+	}
+	return s.files(ctx).Output(ctx, runs.Of(a.Attempt), part)
 }
 
 // Refusal returns the response for an error with which the gate denies a file or reports it as

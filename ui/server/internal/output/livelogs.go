@@ -30,6 +30,7 @@ type liveLogs struct {
 	// only is set when one attempt was asked for; the stream then ends with it.
 	only    bool
 	rank    int         // of the machine whose output it is
+	file    string      // as in logQuery
 	attempt int         // being read; 0 before the first
 	from    int64       // next byte of it
 	gap     *outlog.Gap // to which from refers; nil before the first read
@@ -39,7 +40,7 @@ type liveLogs struct {
 
 // followLogs tells output as it is written, goes on with the next attempt when there is one, and ends with an "end" event.
 func (s *Logs) followLogs(w http.ResponseWriter, r *http.Request, id uint64, q logQuery) error {
-	l := &liveLogs{s: s, r: r, id: id, only: q.attempt > 0, rank: q.rank, attempt: q.attempt, from: q.from, checked: time.Now()}
+	l := &liveLogs{s: s, r: r, id: id, only: q.attempt > 0, rank: q.rank, file: q.file, attempt: q.attempt, from: q.from, checked: time.Now()}
 	e := s.View(r).Experiment(id)
 	if l.attempt == 0 {
 		l.attempt = e.Attempts
@@ -68,6 +69,12 @@ func (l *liveLogs) resume(last string, q logQuery) error {
 		return nil
 	}
 	a := l.current()
+	if a != nil && l.file != "" {
+		// A file may be denied for its content, which a stream could not report.
+		if _, _, err := l.s.logSize(l.r.Context(), a); errors.Is(err, runaccess.ErrDenied) {
+			return Refusal(err)
+		}
+	}
 	if q.tail == 0 || a == nil {
 		return nil
 	}
@@ -81,13 +88,13 @@ func (l *liveLogs) resume(last string, q logQuery) error {
 	return nil
 }
 
-func (l *liveLogs) current() *fsm.Attempt {
+func (l *liveLogs) current() *attemptLog {
 	view := l.s.View(l.r)
 	e := view.Experiment(l.id)
 	if e == nil || l.attempt == 0 {
 		return nil
 	}
-	return partOf(attemptOf(view, e, l.attempt), l.rank)
+	return logOf(attemptOf(view, e, l.attempt), l.rank, l.file)
 }
 
 // logID is where a reader of live output is, for Last-Event-ID: attempt and offset.
@@ -160,22 +167,26 @@ func (l *liveLogs) readAttempt(ctx context.Context) error {
 			}
 		}
 		switch {
+		case l.file != "" && l.from > c.Size:
+			l.from = 0
+			err = l.note(message.New("api.log_truncated", "file", l.file))
 		case c.Ended && l.from >= c.Size && c.Incomplete:
 			if waited++; waited == 5 {
 				return l.note(message.New("api.output_end_missing", "attempt", a.Number))
 			}
-			if err := l.pause(ctx, followPause); err != nil {
-				return err
-			}
+			err = l.pause(ctx, followPause)
 		case c.Ended && l.from >= c.Size:
 			return nil
 		case !a.Open() && len(c.Data) == 0:
 			return nil // it has ended, and nothing more came
+		case l.file != "" && l.from == c.Size: // reading a file does not wait
+			err = l.pause(ctx, followPause/4)
 		case len(c.Data) < logPiece/8:
 			// A chatty program becomes forty events a second, not one per line.
-			if err := l.pause(ctx, followPause/40); err != nil {
-				return err
-			}
+			err = l.pause(ctx, followPause/40)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -117,7 +116,7 @@ func (s *Logs) Find(w http.ResponseWriter, r *http.Request) error {
 
 // lookThrough hands the output on piece by piece until its end, lookTime has passed, or more says no. The chunk it gives says
 // how far it came. It stops only between pieces, each a multiple of LogBlock.
-func (s *Logs) lookThrough(ctx context.Context, a *fsm.Attempt, from int64, more func([]byte) bool) (runs.Chunk, error) {
+func (s *Logs) lookThrough(ctx context.Context, a *attemptLog, from int64, more func([]byte) bool) (runs.Chunk, error) {
 	until := time.Now().Add(lookTime)
 	end := runs.Chunk{Next: from}
 	for {

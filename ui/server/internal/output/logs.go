@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -48,11 +49,12 @@ type logQuery struct {
 	from    int64
 	max     int64 // bytes at most, 0 for no limit; not for live output
 	tail    int
+	file    string // one of fsm.Attempt.Logs, or "" for the output
 }
 
 func parseLogQuery(r *http.Request) (logQuery, error) {
 	v := r.URL.Query()
-	var q logQuery
+	q := logQuery{file: v.Get("file")}
 	var err error
 	if q.attempt, err = handler.BoundedInt(v, "attempt", 0, 0, 1<<31-1); err != nil {
 		return q, err
@@ -86,7 +88,7 @@ func (s *Logs) Get(w http.ResponseWriter, r *http.Request) error {
 }
 
 // logPlace reads whose output is meant; the attempt is nil when there is none yet.
-func (s *Logs) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.Attempt, error) {
+func (s *Logs) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *attemptLog, error) {
 	q, err := parseLogQuery(r)
 	if err != nil {
 		return q, nil, nil, err
@@ -102,14 +104,20 @@ func (s *Logs) logPlace(r *http.Request) (logQuery, *fsm.Experiment, *fsm.Attemp
 	if nodes := max(1, view.Spec(e).Device.Nodes); q.rank >= nodes {
 		return q, nil, nil, api.NewError(http.StatusNotFound, message.New("api.rank_not_found", "experiment", e.ID, "rank", q.rank), message.New("api.ranks", "nodes", nodes))
 	}
-	if err := s.files(r.Context()).Check(e.ID, runs.Output); err != nil {
-		return q, nil, nil, cmp.Or(Refusal(err), err)
+	a := logOf(attemptOf(view, e, q.attempt), q.rank, q.file)
+	isListed := a != nil && slices.Contains(a.Logs, q.file)
+	isResuming := r.Header.Get("Last-Event-ID") != "" // a new attempt may not list the file yet
+	if q.file != "" && !isListed && !isResuming {
+		return q, nil, nil, api.NewError(http.StatusNotFound, message.New("api.log_not_found", "file", message.Clip(q.file, 200), "experiment", e.ID))
 	}
-	return q, e, partOf(attemptOf(view, e, q.attempt), q.rank), nil
+	if err := Refusal(s.files(r.Context()).Check(e.ID, cmp.Or(q.file, runs.Output))); err != nil {
+		return q, nil, nil, err
+	}
+	return q, e, a, nil
 }
 
 // plainLogs copies the output as it is now, piece by piece: no output is too long for it.
-func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt, q logQuery) error {
+func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *attemptLog, q logQuery) error {
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	if a == nil {
@@ -163,32 +171,32 @@ func (s *Logs) plainLogs(w http.ResponseWriter, r *http.Request, a *fsm.Attempt,
 }
 
 // logSize gives the length of an output, and whether its end may be missing.
-func (s *Logs) logSize(ctx context.Context, a *fsm.Attempt) (size int64, incomplete bool, err error) {
+func (s *Logs) logSize(ctx context.Context, a *attemptLog) (size int64, incomplete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handler.Timeout)
 	defer cancel()
 	c, err := s.output(ctx, a, runs.Part{Most: 1})
 	return c.Size, c.Incomplete, err
 }
 
-func (s *Logs) logError(r *http.Request, a *fsm.Attempt, err error) error {
+func (s *Logs) logError(r *http.Request, a *attemptLog, err error) error {
 	if refusal := Refusal(err); refusal != nil {
 		return refusal
 	}
 	node := present.New(s.View(r)).NodeName(a.Node)
 	if errors.Is(err, fs.ErrNotExist) && a.FilesDeleted {
-		return api.NewError(http.StatusNotFound, deleted(s.Cluster.State().View(), a))
+		return api.NewError(http.StatusNotFound, deleted(s.Cluster.State().View(), a.Attempt))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewError(http.StatusNotFound, message.New("api.output_not_found", "attempt", a.Number, "experiment", a.Experiment), message.New("api.ran_on", "node", node))
 	}
 	if errors.Is(err, runs.ErrNotRegular) { // asking again would not help
-		return api.NewError(http.StatusConflict, message.New("api.file_unreadable", "file", "out.log", "reason", runs.ErrNotRegular))
+		return api.NewError(http.StatusConflict, message.New("api.file_unreadable", "file", cmp.Or(a.file, "out.log"), "reason", runs.ErrNotRegular))
 	}
 	return s.NotNow(r, err, message.New("api.output_unavailable", "node", node))
 }
 
 // tailStart gives the offset at which the last lines begin.
-func (s *Logs) tailStart(ctx context.Context, a *fsm.Attempt, size int64, lines int) (int64, error) {
+func (s *Logs) tailStart(ctx context.Context, a *attemptLog, size int64, lines int) (int64, error) {
 	end := size
 	for end > 0 && size-end < tailMost {
 		from := max(0, end-tailPiece)
@@ -209,7 +217,7 @@ func (s *Logs) tailStart(ctx context.Context, a *fsm.Attempt, size int64, lines 
 	return end, nil
 }
 
-func (s *Logs) readAll(ctx context.Context, a *fsm.Attempt, from, to int64) ([]byte, error) {
+func (s *Logs) readAll(ctx context.Context, a *attemptLog, from, to int64) ([]byte, error) {
 	var b bytes.Buffer
 	for at := from; at < to; {
 		c, err := s.output(ctx, a, runs.Part{From: at, Most: int(to - at)})

@@ -22,7 +22,7 @@ func (s *Logs) LineOf(ctx context.Context, v fsm.View, e *fsm.Experiment, at fsm
 		return ""
 	}
 	from := max(0, at.End-lineWindow)
-	c, err := s.output(ctx, a, runs.Part{From: from, Most: int(at.End - from)})
+	c, err := s.files(ctx).Output(ctx, runs.Of(a), runs.Part{From: from, Most: int(at.End - from)})
 	if err != nil || c.Next != at.End {
 		return ""
 	}

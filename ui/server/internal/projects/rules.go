@@ -92,7 +92,7 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]
 	return rules, nil
 }
 
-// preview searches the output of a project's newest runs.
+// preview searches the output of a project's newest runs, and the files that they print to.
 func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, rules []*printed.Rule) api.RulesPreview {
 	ctx, cancel := context.WithTimeout(ctx, previewTime)
 	defer cancel()
@@ -101,12 +101,16 @@ func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, 
 		out.Rules = append(out.Rules, api.RulePreview{Rule: text, Samples: []api.RuleSample{}})
 	}
 	for _, a := range previewAttempts(v, q) {
-		scanner := printed.NewRuleScanner(rules, func(_ []byte, matches []printed.RuleMatch) {
+		found := func(_ []byte, matches []printed.RuleMatch) {
 			for _, m := range matches {
 				addSample(&out.Rules[m.Rule], a.Experiment, m)
 			}
-		})
-		if err := s.scanOutput(ctx, a, scanner); err == nil {
+		}
+		var err error
+		for _, name := range append([]string{runs.Output}, a.Logs...) {
+			err = errors.Join(err, s.scanLog(ctx, a, name, printed.NewRuleScanner(rules, found)))
+		}
+		if err == nil {
 			out.Runs++
 		} else {
 			out.Warnings = append(out.Warnings, api.NewProblem("", message.New("rules.not_searched", "experiment", a.Experiment)))
@@ -147,9 +151,9 @@ func previewAttempts(v fsm.View, q api.RulesRequest) (list []*fsm.Attempt) {
 	return list
 }
 
-// scanOutput passes an attempt's output to a scanner, masked as it is for the reader of metrics.
-func (s *Handlers) scanOutput(ctx context.Context, a *fsm.Attempt, scanner *printed.RuleScanner) error {
-	f, err := s.Gate.Shared().Open(ctx, runs.Of(a), runs.Output)
+// scanLog passes a file of an attempt to a scanner, masked as it is for the reader of metrics.
+func (s *Handlers) scanLog(ctx context.Context, a *fsm.Attempt, name string, scanner *printed.RuleScanner) error {
+	f, err := s.Gate.Shared().Open(ctx, runs.Of(a), name)
 	if err != nil {
 		return err
 	}
