@@ -8,10 +8,12 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -26,11 +28,17 @@ func logsCommand(env *cli.Env) *cobra.Command {
 		Long: `Show a run's output so far. With --follow, stream it until the run finishes and
 exit with the run's exit code. Streaming continues across attempts and machine failures.
 
-The output of a run that was paused includes the attempts before its pauses.`,
+The output of a run that was paused includes the attempts before its pauses.
+
+If the output is empty because a training prints to one file, as with "> train.log", a terminal
+shows that file. Otherwise such files are named, and --file shows one.`,
 		Args: cli.ExactArgs(1, "run ID"),
 		RunE: env.WithID(func(cmd *cobra.Command, id uint64, args []string) error {
 			if o.Attempt < 0 || o.Rank < 0 || o.Tail < 0 {
 				return exitcode.Usagef("--attempt, --rank and --tail must not be negative")
+			}
+			if timestamps && o.File != "" {
+				return exitcode.Usagef("A file has no timestamps. Remove --timestamps or --file")
 			}
 			if !follow {
 				return logs(cmd.Context(), env, id, o, raw, timestamps)
@@ -44,6 +52,7 @@ The output of a run that was paused includes the attempts before its pauses.`,
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "stream output until the run finishes")
 	c.Flags().IntVar(&o.Attempt, "attempt", 0, "attempt number (default: the latest)")
+	c.Flags().StringVar(&o.File, "file", "", "show this file that a training prints to, instead of the output")
 	c.Flags().IntVar(&o.Rank, "rank", 0, "rank of the machine in a multi-machine run")
 	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "show only this many lines from the end")
 	c.Flags().BoolVarP(&timestamps, "timestamps", "t", false, "show the time at which each line was written")
@@ -76,6 +85,10 @@ func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw
 	if body.Incomplete {
 		fmt.Fprintln(env.Stderr, "cvlab: the last lines may be missing because the machine that stores them is offline; retry when it is back online")
 	}
+	files := logFiles{ios: env.IO, client: c, id: id, options: o}
+	if file, show := files.announce(ctx); show {
+		return logs(ctx, env, id, file, raw, false)
+	}
 	return nil
 }
 
@@ -86,6 +99,43 @@ func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o cl
 }
 
 func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw, timestamps bool) error {
+	var final api.FinalStatus
+	group, ctx := errgroup.WithContext(ctx)
+	streaming, stop := context.WithCancel(ctx)
+	defer stop()
+	group.Go(func() (err error) {
+		if final, err = streamLog(ctx, ios, c, id, o, raw, timestamps); err == nil {
+			stop()
+		}
+		return err
+	})
+	files := logFiles{ios: ios, client: c, id: id, options: o}
+	for ended := false; !ended; {
+		ended = backoff.Sleep(streaming, logFilesInterval) != nil
+		if file, show := files.announce(ctx); show {
+			group.Go(func() error {
+				// The exit code stays that of the run.
+				if _, err := streamLog(ctx, ios, c, id, file, raw, false); err != nil && ctx.Err() == nil {
+					fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(err.Error()))
+				}
+				return nil
+			})
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if w := final.Experiment.Warning; w != "" {
+		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
+	}
+	if final.Status == fsm.Failed {
+		ios.Hint("Run it with your fix: cvlab rerun %d --current", id)
+	}
+	return outcome(id, final)
+}
+
+// streamLog prints the output or a file until its run or attempt ends.
+func streamLog(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw, timestamps bool) (api.FinalStatus, error) {
 	out := ios.Output(raw)
 	lines := newLogWriter(ctx, c, id, o.Rank, timestamps, out, ios.Stderr)
 	begun := false
@@ -106,16 +156,7 @@ func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, 
 		}
 		return nil
 	})
-	if err := errors.Join(err, out.Flush()); err != nil {
-		return err
-	}
-	if w := final.Experiment.Warning; w != "" {
-		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
-	}
-	if final.Status == fsm.Failed {
-		ios.Hint("Run it with your fix: cvlab rerun %d --current", id)
-	}
-	return outcome(id, final)
+	return final, errors.Join(err, out.Flush())
 }
 
 // outcome converts the experiment's final status to an error that makes cvlab exit with the same

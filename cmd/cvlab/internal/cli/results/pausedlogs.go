@@ -32,7 +32,7 @@ func pausedBefore(attempts []api.Attempt, number int) (paused []int) {
 // paused run reads as one. With o.Tail, it prints only the lines that the attempt itself lacks.
 // Output that is unavailable is reported and skipped.
 func printPaused(ctx context.Context, c *client.Client, id uint64, number int, o client.LogOptions, out *logWriter, notes io.Writer) error {
-	if o.Attempt > 0 || number <= 1 {
+	if o.Attempt > 0 || o.File != "" || number <= 1 {
 		return nil
 	}
 	d, err := c.Get(ctx, id)
