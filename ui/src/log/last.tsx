@@ -1,5 +1,6 @@
 import { useEffect, useMemo } from "preact/hooks";
 import { t } from "../i18n/i18n";
+import { useDefaultFile } from "./files";
 import { plain, spans } from "./line";
 import { Source } from "./source";
 import { tracePart } from "./traceback";
@@ -10,8 +11,9 @@ const shown = 10;
 /**
  * The last lines of an attempt's output: live, or from the tail stored with a failed experiment.
  */
-export function LastLines({ id, attempt, ended }: { id: number; attempt: number; ended: string | null }) {
-  const source = useMemo(() => (ended === null ? new Source({ id, attempt, rank: 0 }) : null), [id, attempt, ended === null]);
+export function LastLines({ id, attempt, files, ended }: { id: number; attempt: number; files: string[]; ended: string | null }) {
+  const file = useDefaultFile({ id, attempt, rank: 0 }, files) ?? "";
+  const source = useMemo(() => (ended === null ? new Source({ id, attempt, rank: 0, file }) : null), [id, attempt, file, ended === null]);
   useEffect(() => () => source?.close(), [source]);
   void source?.changed.value;
   const lines = ended?.split("\n") ?? [];

@@ -5,7 +5,13 @@ import { Blocks, blockSize } from "./blocks";
 import { Times } from "./times";
 
 /** Which output: of an experiment's attempt, on the machine of that rank when several run it together. */
-export interface Which { id: number; attempt: number; rank: number }
+export interface Which {
+  id: number;
+  attempt: number;
+  rank: number;
+  /** A file that a training prints to, instead of the output. */
+  file?: string;
+}
 
 /** How it is with the output: being counted, growing, complete, or not to be had for a reason. */
 export type State = "opening" | "live" | "ended" | "away";
@@ -43,6 +49,7 @@ export class Source {
   url(more = "", query: Record<string, string | number> = {}): string {
     const all = new URLSearchParams({ attempt: String(this.which.attempt) });
     if (this.which.rank > 0) all.set("rank", String(this.which.rank));
+    if (this.which.file) all.set("file", this.which.file);
     for (const [name, value] of Object.entries(query)) all.set(name, String(value));
     return `/api/queue/${this.which.id}/logs${more}?${all}`;
   }
@@ -86,6 +93,10 @@ export class Source {
     for (;;) {
       const from = Math.floor(this.blocks.size / blockSize) * blockSize;
       const c = await get<LogLines>(this.url("/lines", { from }), over);
+      if (this.which.file && c.size < this.blocks.size) {
+        this.blocks.clear(); // the file was truncated
+        continue;
+      }
       this.blocks.count(from, c.next, c.lines ?? []);
       this.counted.value = c.size ? c.next / c.size : 1;
       if (c.next < c.size) continue;
@@ -139,7 +150,7 @@ export class Source {
         const news = JSON.parse(data) as { from: number; data: string; b64?: string };
         if (name !== "log") continue;
         if (news.from !== this.blocks.size) {
-          this.blocks.clear(); // the middle of the output was dropped
+          this.blocks.clear(); // the middle of the output was dropped, or the file was truncated
           this.times.clear();
           await reader.cancel();
           return false;

@@ -13,6 +13,7 @@ import { Icon } from "../parts/icon";
 import { Refusal } from "../parts/said";
 import { Skeleton } from "../parts/skeleton";
 import { toast } from "../parts/toast";
+import { FileSelect, logAddress, useDefaultFile } from "./files";
 import { Found, useSearch } from "./find";
 import { plain, spans } from "./line";
 import { useRows, type Mode } from "./rows";
@@ -40,11 +41,22 @@ interface Props {
   rank?: number;
   /** The line that says why it failed, to which #error in the address leads. */
   wrong?: string;
+  /** The files that its trainings print to. */
+  files: string[];
 }
 
-/** The output of an attempt. */
-export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
-  const source = useMemo(() => new Source({ id, attempt, rank }), [id, attempt, rank]);
+/** The output of an attempt, or one of its files. */
+export function LogView(props: Props) {
+  const { id, attempt, rank = 0, files } = props;
+  const fallback = useDefaultFile({ id, attempt, rank }, files);
+  const asked = place.value.searchParams.get("log");
+  const file = ["", ...files].find((name) => name === asked) ?? fallback;
+  return file === null ? <Skeleton rows={10} /> : <Log key={file} {...props} file={file} />;
+}
+
+function Log({ id, project, attempt, rank = 0, wrong = "", files, file }: Props & { file: string }) {
+  const address = file && logAddress(file); // a link to a line must outlast the default
+  const source = useMemo(() => new Source({ id, attempt, rank, file }), [id, attempt, rank, file]);
   useEffect(() => () => source.close(), [source]);
   const box = useRef<HTMLDivElement>(null);
   const rows = useRef<HTMLDivElement>(null);
@@ -76,7 +88,7 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
     }
     return texts.get(n)!;
   };
-  const timed = stamps.value && source.times.recorded;
+  const timed = stamps.value && !file && source.times.recorded;
   let untimed: number | undefined; // the first visible offset whose time is not loaded
   let stampWidth = 8;
   for (let row = part.first; row < part.last; row++) {
@@ -90,11 +102,11 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
     const look = [chosen && n + 1 >= chosen[0] && n + 1 <= chosen[1] && "chosen", search.lines.has(n) && "hit", search.now === n && "now"].filter(Boolean).join(" ");
     shown.push(
       <div key={fold ? `fold ${fold.from}` : n} class={`logline ${look}`} data-line={n + 1} data-trace={tracePart(textOf, n) || undefined}>
-        <a href={`#L${n + 1}`} tabIndex={-1} onClick={(e) => {
+        <a href={`${address}#L${n + 1}`} tabIndex={-1} onClick={(e) => {
           if (filtered) show(n);
           if (!e.shiftKey || !chosen) return;
           e.preventDefault();
-          go(`#L${Math.min(chosen[0], n + 1)}-L${Math.max(chosen[0], n + 1)}`, true);
+          go(`${address}#L${Math.min(chosen[0], n + 1)}-L${Math.max(chosen[0], n + 1)}`, true);
         }}>{n + 1}</a>
         {timed && <time dateTime={at ?? undefined} title={at ? exactly(at) : undefined}>{stamp}</time>}
         {fold && (
@@ -169,7 +181,7 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
   const error = async (text = "") => {
     const n = await search.wrong(text);
     if (n === null) toast(t("log.noerror"));
-    else go(`#L${n + 1}`, true);
+    else go(`${address}#L${n + 1}`, true);
   };
   useKeys([
     { keys: "/", text: "log.find", run: () => input.current?.focus() },
@@ -185,6 +197,7 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
   return (
     <section class="log" aria-label={t("log.name")}>
       <div class="tools">
+        {files.length > 0 && <FileSelect files={files} file={file} />}
         <Found search={search} input={input} />
         <span class="space" />
         <span class="muted small state" data-state={state}>
@@ -198,10 +211,10 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
           {(["", "epochs", "warnings", "errors"] as const).map((m) => <option key={m} value={m}>{t(`log.mode.${m || "all"}`)}</option>)}
         </select>
         <button type="button" class="bare" onClick={() => void error()}>{t("log.error")}</button>
-        <button type="button" class="bare" aria-pressed={stamps.value} onClick={() => (stamps.value = !stamps.value)}>{rt("log.times")}</button>
+        {!file && <button type="button" class="bare" aria-pressed={stamps.value} onClick={() => (stamps.value = !stamps.value)}>{rt("log.times")}</button>}
         <button type="button" class="bare" aria-pressed={wrap.value} onClick={() => (wrap.value = !wrap.value)}>{t("log.wrap")}</button>
         <ReadNumber project={project} id={id} source={source} line={search.now ?? (chosen && chosen[0] - 1)} />
-        <a class="button bare" href={source.url()} download={`run-${id}-attempt-${attempt}${rank ? `-rank-${rank}` : ""}.log`}>{t("log.download")}</a>
+        <a class="button bare" href={source.url()} download={file.split("/").pop() || `run-${id}-attempt-${attempt}${rank ? `-rank-${rank}` : ""}.log`}>{t("log.download")}</a>
       </div>
       <div ref={box} class={`lines ${wrap.value ? "wrap" : ""}`} role="log" aria-live="off" aria-label={t("log.name")} tabIndex={0} onScroll={(e) => {
         const el = e.currentTarget;
@@ -221,7 +234,7 @@ export function LogView({ id, project, attempt, rank = 0, wrong = "" }: Props) {
         {filtered && lines > 0 && layout.count === 0 && <p class="muted none">{t(found?.done ? "log.nolines" : "log.seeking")}</p>}
         {opened && lines === 0 && <p class="muted none">{state === "away" ? "" : t(state === "live" ? "log.quiet" : "log.empty")}</p>}
       </div>
-      {stamps.value && !timed && <p class="muted small some" role="status">{rt("log.notimes")}</p>}
+      {stamps.value && !file && !timed && <p class="muted small some" role="status">{rt("log.notimes")}</p>}
       {filtered && found && found.count > found.lines.length && <p class="muted small some">{t("log.some", { shown: number(found.lines.length), count: number(found.count) })}</p>}
       {!follow.value && (
         <button type="button" class="main more" onClick={() => (follow.value = true)}>

@@ -157,6 +157,8 @@ export const run = {
   "run.files.nomatch": "No matching files",
   "log.fresh.one": "1 new line",
   "log.lines.one": "1 line",
+  "log.file": "Log to show",
+  "log.output": "Output",
   "log.mode": "Filter lines",
   "log.mode.all": "All lines",
   "log.mode.epochs": "Collapse by epoch",

@@ -159,6 +159,8 @@ export const run = {
   "run.files.nomatch": "이름이 일치하는 파일이 없습니다",
   "log.fresh.one": "새 줄 1개",
   "log.lines.one": "1줄",
+  "log.file": "표시할 로그",
+  "log.output": "출력",
   "log.mode": "표시할 줄",
   "log.mode.all": "모든 줄",
   "log.mode.epochs": "에폭별로 접기",

@@ -5,7 +5,10 @@ import { get } from "../../lib/http";
 import { baseName } from "../../media/data";
 import { Said } from "../../parts/said";
 
-/** Finds the best checkpoint of a finished run. It returns null if none can be identified. */
+/**
+ * Finds the best checkpoint of a finished run. It returns null if none can be identified, and a
+ * problem if the user must select a training.
+ */
 export function useBest(run: Detail): Located | null {
   const [best, set] = useState<Located | null>(null);
   const ready = ["completed", "failed", "cancelled"].includes(run.status) && run.attempt > 0 && !run.files_deleted;
@@ -13,7 +16,11 @@ export function useBest(run: Detail): Located | null {
     if (!ready) return;
     const stop = new AbortController();
     // The Files tab reports why files are unavailable.
-    get<Located>(`/api/locate?source=${run.id}:best&optional=1`, stop.signal).then((found) => set(found.problem ? null : found), () => {});
+    get<Located>(`/api/locate?source=${run.id}:best&optional=1`, stop.signal).then((found) => {
+      const detail = found.problem?.codes?.["detail"];
+      const hasSeveral = typeof detail === "object" && detail.code === "pick.several";
+      set(hasSeveral || !found.problem ? { ...found, experiment: run.id } : null);
+    }, () => {});
     return () => stop.abort();
   }, [run.id, ready, run.attempt, run.result?.ranking.metric, run.result?.ranking.goal]);
   return ready && best?.experiment === run.id ? best : null;
@@ -21,6 +28,9 @@ export function useBest(run: Detail): Located | null {
 
 /** A button that downloads the best checkpoint, with the reason for the choice. */
 export function BestCheckpoint({ best }: { best: Located }) {
+  if (best.problem) {
+    return <p class="best-checkpoint muted"><span>{st("best.several")} <code>cvlab get</code> · <Said of={best.problem} field="hint" /></span></p>;
+  }
   return (
     <p class="best-checkpoint">
       <a class="button" href={best.url} download>{st(best.guessed ? "best.download.guess" : "best.download")}</a>

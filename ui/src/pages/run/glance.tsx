@@ -4,6 +4,7 @@ import { Charts } from "../../charts/charts";
 import { t } from "../../i18n/i18n";
 import { mt } from "../../i18n/media";
 import type { useRead } from "../../live/read";
+import { logFiles } from "../../log/files";
 import { LastLines } from "../../log/last";
 import { baseName, stepName, useMedia } from "../../media/data";
 import { FileView } from "../../media/file";
@@ -44,7 +45,7 @@ export function Glance({ run, goal, known, attempt, ready }: { run: Detail; goal
           {lines && (
             <section class="part output">
               <header><h2>{t("run.tail")}</h2><a href="?tab=log">{t("run.wholelog")}</a></header>
-              <LastLines id={run.id} attempt={run.attempt} ended={tail} />
+              <LastLines id={run.id} attempt={run.attempt} files={logFiles(run, run.attempt)} ended={tail} />
             </section>
           )}
           {picture && <Newest id={run.id} series={picture} />}

@@ -101,6 +101,7 @@ function Source({ run, of }: { run: Detail; of: ResultSource }) {
   const file = `/api/queue/${run.id}/files/${of.file.split("/").map(encodeURIComponent).join("/")}?attempt=${of.attempt}`;
   const link = of.line ? <a href={`${log}#L${of.line}`}>{rt("source.line", { n: String(of.line) })}</a>
     : of.file === "output" ? <a href={log}>{t("run.log")}</a>
+    : run.attempts?.some((a) => a.logs?.includes(of.file)) ? <a href={`${log}&log=${encodeURIComponent(of.file)}`}>{of.file}</a>
     : <a href={file} download>{of.file}</a>;
   return <p class="small source"><span class="muted">{rt("source.from")}</span> {link}{of.text && <samp class="mono">{of.text}</samp>}</p>;
 }

@@ -15,6 +15,7 @@ import { reserved } from "../../actions/experiments";
 import { changeTimeLimit, retryWithTimeLimit } from "../../actions/timelimit";
 import { anew, devices, experiments, me, take } from "../../live/live";
 import { useRead } from "../../live/read";
+import { logFiles } from "../../log/files";
 import { LogView } from "../../log/view";
 import { Gallery } from "../../media/gallery";
 import { Act } from "../../parts/act";
@@ -140,7 +141,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
         {tab === "log" && <EarlierOutput run={run} attempt={attempt} />}
         {tab === "log" && (attempt === 0
           ? <Empty title={t("run.notyet")} />
-          : <LogView key={`${attempt} ${rank}`} id={id} project={run.project} attempt={attempt} rank={rank} wrong={run.error_line} />)}
+          : <LogView key={`${attempt} ${rank}`} id={id} project={run.project} attempt={attempt} rank={rank} files={logFiles(run, attempt)} wrong={run.error_line} />)}
         {tab === "files" && <Files key={`${id} ${which}`} run={run} rank={rank} query={which} best={rank === 0 && best?.attempt === attempt ? best : null} />}
         {tab === "system" && <System run={run} query={which} attempt={run.attempts?.find((a) => a.number === attempt)} />}
         {tab === "config" && <Config run={run} />}
