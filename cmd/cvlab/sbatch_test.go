@@ -105,3 +105,32 @@ read -ru 5; read -ru 5; kill -USR1 $!; wait $!
 	l.waitStatus(l.machines[0], 7, fsm.Completed)
 	sh("cvlab logs 7", "restart 1")
 }
+
+func TestTableAveragesArrayTasks(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	job := "#!/bin/bash\n#SBATCH --array=0-3\nexport i=$SLURM_ARRAY_TASK_ID\n" + needs.Python(t, "argparse") + " train.py "
+	sh := projectShell(t, newLab(t, 1, "--cpu-slots", "4"), map[string]string{
+		"train.py": `import argparse, os
+p = argparse.ArgumentParser()
+for name in "lr", "seed", "fold", "out", "log-file":
+    p.add_argument("--" + name)
+p.parse_args()
+for epoch in 1, 2, 3:
+    print(f"epoch {epoch} val_acc: 0.{epoch}{os.environ['i']}")
+`,
+		"seed.sh":    job + "--seed $SLURM_ARRAY_TASK_ID --out runs/$i\n",
+		"fold.sh":    job + "--fold $i --log-file fold$i.log\n",
+		"grid.sh":    job + "--lr $((i / 2)) --seed $((i % 2)) --out runs/$i --log-file $i.log\n",
+		"unknown.sh": job + "--seed 1 --out runs/$i\n",
+	})
+	for name, means := range map[string][]string{
+		"seed":    {"0.315 ±"},
+		"fold":    {"0.315 ±"},
+		"grid":    {"0.305 ±", "0.325 ±"},
+		"unknown": {"array_task", "0.33"},
+	} {
+		sh("cvlab run -f --project " + name + " --sbatch " + name + ".sh")
+		t.Log(sh("cvlab table "+name, means...))
+	}
+}

@@ -20,7 +20,7 @@ type group struct {
 // groups returns the groups that have a completed trial, best first.
 func (t *Table) groups(r *api.Ranking) []*group {
 	var all []*group
-	for _, members := range t.partition(t.withRole(roleSetting)) {
+	for _, members := range partition(t.all(), t.withRole(roleSetting)...) {
 		g := &group{members: members, best: absent}
 		for _, i := range members {
 			if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.Value, t.trials[g.best].Value)) {

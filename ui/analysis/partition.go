@@ -7,13 +7,22 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// partition returns the indexes of the trials that have the same values in columns, in the order of
-// each group's first trial.
-func (t *Table) partition(columns []*column) [][]int {
+// all returns the indexes of all trials.
+func (t *Table) all() []int {
+	all := make([]int, len(t.trials))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// partition groups the indexes of trials that have the same values in columns, in the order of each
+// group's first trial.
+func partition(members []int, columns ...*column) [][]int {
 	index := map[string]int{}
 	var groups [][]int
 	var id []byte
-	for i := range t.trials {
+	for _, i := range members {
 		id = id[:0]
 		for _, c := range columns {
 			id = binary.AppendVarint(id, int64(c.at[i]))
@@ -37,7 +46,7 @@ func (t *Table) GroupBy(keys []string) [][]int {
 			columns = append(columns, t.columns[i])
 		}
 	}
-	groups := t.partition(columns)
+	groups := partition(t.all(), columns...)
 	slices.SortFunc(groups, func(a, b []int) int {
 		for _, c := range columns {
 			if d := c.at[a[0]] - c.at[b[0]]; d != 0 {
@@ -53,9 +62,7 @@ func (t *Table) GroupBy(keys []string) [][]int {
 // seeds and other settings. It ignores labels.
 func (t *Table) Varying(groups [][]int) (seeds, settings []string) {
 	for _, c := range t.columns {
-		varies := slices.ContainsFunc(groups, func(members []int) bool {
-			return slices.ContainsFunc(members, func(i int) bool { return c.at[i] != c.at[members[0]] })
-		})
+		varies := c.varies(groups)
 		switch {
 		case varies && c.role == roleSeed:
 			seeds = append(seeds, c.key)
@@ -64,6 +71,13 @@ func (t *Table) Varying(groups [][]int) (seeds, settings []string) {
 		}
 	}
 	return seeds, settings
+}
+
+// varies reports whether the values differ within at least one of the groups of trials.
+func (c *column) varies(groups [][]int) bool {
+	return slices.ContainsFunc(groups, func(members []int) bool {
+		return slices.ContainsFunc(members, func(i int) bool { return c.at[i] != c.at[members[0]] })
+	})
 }
 
 // SpreadOf returns the mean and the sample standard deviation of values.

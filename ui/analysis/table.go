@@ -4,41 +4,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
-
-// The roles of api.SettingKey.
-const (
-	roleSetting = "setting"
-	roleSeed    = "seed"
-	roleLabel   = "label"
-)
-
-var (
-	seedKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)(^|[._-])(seeds?|random[_-]?state|fold|replicate)$|^(repeat|rep|trial|run)$|^seed[_-]`)
-	})
-	labelKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)^(name|project|description|comment|notes?|tags?|out|output)$|(^|\.)((run|exp|experiment|job)[._-]?(name|id)|(out|output|save|log|work|ckpt|checkpoint|result)s?[_-]?(dir|path))$`)
-	})
-)
-
-func roleOf(key string) string {
-	switch {
-	case seedKey().MatchString(key):
-		return roleSeed
-	case labelKey().MatchString(key):
-		return roleLabel
-	}
-	return roleSetting
-}
 
 // value is one value of a setting. number is NaN if the value is not numeric.
 type value struct {
@@ -93,7 +65,7 @@ func NewTable(trials []Trial) *Table {
 		for _, p := range trials[i].Settings {
 			c := byKey[p.Key]
 			if c == nil {
-				c = &collected{column: column{key: p.Key, role: roleOf(p.Key)}, index: map[string]int{}}
+				c = &collected{column: column{key: p.Key}, index: map[string]int{}}
 				byKey[p.Key], all = c, append(all, c)
 			}
 			at, known := c.index[string(p.Value)]
@@ -124,6 +96,7 @@ func NewTable(trials []Trial) *Table {
 		}
 		t.columns = append(t.columns, &c.column)
 	}
+	t.assignRoles()
 	return t
 }
 
@@ -182,10 +155,7 @@ func (c *column) numbers() []float64 {
 
 // Analyze summarizes the results of the trials.
 func (t *Table) Analyze(r *api.Ranking) api.Analysis {
-	all := make([]int, len(t.trials))
-	for i := range all {
-		all[i] = i
-	}
+	all := t.all()
 	a := api.Analysis{Outcomes: spreadOf(t.trials, all).Outcomes, Seeds: []string{}, Groups: []api.SeedGroup{}}
 	for _, c := range t.withRole(roleSeed) {
 		a.Seeds = append(a.Seeds, c.key)
