@@ -40,6 +40,8 @@ type factor struct {
 	level, ofValue []int
 	levels         int
 	binned         bool
+	// differs is set if Welch's test finds a difference between two levels.
+	differs bool
 }
 
 // effects estimates how much each setting matters, and the share of variance that none of them
@@ -52,13 +54,16 @@ func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 		}
 	}
 	factors := t.factors(ranked)
+	for _, f := range factors {
+		f.differs = t.exceedsSeeds(f, ranked)
+	}
 	shares, unexplained := estimate(t.ranks(ranked, r), factors)
 	out := make([]api.Effect, len(factors))
 	for i, f := range factors {
 		out[i] = api.Effect{Key: f.key, With: api.NonNil(f.with), Verdict: unknown, Log: logarithmic(f.numbers()), Levels: t.levelsOf(f)}
 		if shares != nil {
 			s := shares[i]
-			out[i].Share, out[i].Low, out[i].High, out[i].Verdict = rounded(s.share), rounded(s.low), rounded(s.high), verdict(s)
+			out[i].Share, out[i].Low, out[i].High, out[i].Verdict = rounded(s.share), rounded(s.low), rounded(s.high), f.verdict(s)
 		}
 	}
 	// A large share that may be noise does not outrank a smaller one that is not.
@@ -76,11 +81,11 @@ func (t *Table) effects(r *api.Ranking) ([]api.Effect, *float64) {
 // processors with and without fused multiply-add.
 func rounded(share float64) float64 { return math.Round(share*1000) / 1000 }
 
-func verdict(s interval) string {
+func (f *factor) verdict(s interval) string {
 	switch {
 	case s.high < smallShare || s.significant && s.share < smallShare && s.high < 2*smallShare:
 		return little
-	case s.significant && s.low > leastShown:
+	case s.significant && s.low > leastShown, f.differs && s.share > leastShown:
 		return matters
 	}
 	return unclear

@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"math"
 	"slices"
 
 	"github.com/deveronica/cvlab/ui/api"
@@ -60,27 +59,11 @@ func doubt(o api.Outcomes) int {
 // tied reports whether the means are equal, or Welch's t-test finds no significant difference. The
 // test needs enough results to estimate the variance of each group.
 func tied(a, b api.Spread) bool {
-	na, nb := float64(a.Outcomes.Completed), float64(b.Outcomes.Completed)
 	if doubt(a.Outcomes) != doubt(b.Outcomes) {
 		return false
 	}
-	if na < 2 || nb < 2 {
+	if a.Outcomes.Completed < 2 || b.Outcomes.Completed < 2 {
 		return a.Mean == b.Mean
 	}
-	va, vb := float64(a.Deviation*a.Deviation)/na, float64(b.Deviation*b.Deviation)/nb
-	if va+vb == 0 {
-		return a.Mean == b.Mean
-	}
-	freedom := (va + vb) * (va + vb) / (va*va/(na-1) + vb*vb/(nb-1))
-	return math.Abs(float64(a.Mean-b.Mean)) < studentT(freedom)*math.Sqrt(va+vb)
-}
-
-// studentT returns the two-sided 95% quantile of Student's t-distribution. It slightly
-// overestimates between the degrees of freedom in its table.
-func studentT(freedom float64) float64 {
-	table := [...]float64{12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23}
-	if whole := int(freedom + 1e-9); whole <= len(table) {
-		return table[max(whole, 1)-1]
-	}
-	return 1.96 + 2.6/freedom
+	return welch([2]api.Spread{a, b}) >= significance
 }

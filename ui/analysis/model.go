@@ -23,7 +23,7 @@ const (
 type interval struct {
 	share, low, high float64
 	// significant reports whether noise alone explains as much in fewer than one resample in
-	// twenty.
+	// twenty, or Welch's test finds a difference.
 	significant bool
 }
 
@@ -104,7 +104,8 @@ func estimate(ranks []float64, factors []*factor) ([]interval, float64) {
 		// Resamples start from effects that already contain noise, so only their spread is used,
 		// not their median.
 		middle := again[j][n/2]
-		s := interval{share: clamp(found[j]), significant: 20*(byChance[j]+1) <= n+1}
+		rareByChance := 20*(byChance[j]+1) <= n+1
+		s := interval{share: clamp(found[j]), significant: rareByChance || factors[j].differs}
 		// The bootstrap is too narrow for ranks: in simulated sweeps, its 95% interval contains the
 		// true value nine times in ten.
 		s.low, s.high = clamp(found[j]+again[j][n/40]-middle), clamp(s.share+again[j][n-1-n/40]-middle)

@@ -109,7 +109,7 @@ func (t *Table) worthVarying(best *group, groups []*group, effects []api.Effect)
 	return nil
 }
 
-// repeat suggests new seeds for the best group when no setting stands out from the noise.
+// repeat suggests new seeds for the best group when no setting is known to matter.
 func (t *Table) repeat(best *group, effects []api.Effect) *api.NextSweep {
 	if slices.ContainsFunc(effects, func(e api.Effect) bool { return e.Verdict == matters }) {
 		return nil

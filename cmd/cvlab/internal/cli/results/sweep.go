@@ -232,7 +232,7 @@ func printGroups(ios *term.IO, a *api.Analysis) error {
 	if a.Tied && a.Groups[0].Mean == a.Groups[1].Mean {
 		fmt.Fprintln(ios.Stdout, "The top two are tied")
 	} else if a.Tied {
-		fmt.Fprintln(ios.Stdout, "The top two differ by less than the variation between seeds")
+		fmt.Fprintln(ios.Stdout, "More seeds are needed to tell the top two apart")
 	}
 	return nil
 }
@@ -284,7 +284,7 @@ func printNextSweep(ios *term.IO, next *api.NextSweep, open int) {
 	text := strings.Join(parts, ", ")
 	switch next.Kind {
 	case "repeat":
-		text = "repeat the best settings with new seeds, because no setting stands out from the noise"
+		text = "repeat the best settings with new seeds, because the results so far are inconclusive"
 	case "extend":
 		text += ", because the best value is at the edge of the tested range"
 	}
