@@ -136,6 +136,7 @@ func TestCompareCodeAndPackages(t *testing.T) {
 		l.finish(id, fsm.ClassCompleted, 0, "")
 	}
 	x := l.open("/projects/augs?group=lr")
+	x.unfoldAnalysis()
 	x.read("different code and packages", ".winner")
 	x.read("2 different code and packages", ".table tbody tr")
 	x.read("combine runs with different code and packages", ".mixed")

@@ -51,6 +51,7 @@ func TestPictures(t *testing.T) {
 	t.Run("a sweep", func(t *testing.T) {
 		x := sweepOf300(t).open("/projects/cifar?sweep=1")
 		x.size(1440, 860)
+		x.unfoldAnalysis()
 		x.see(".nextsweep a")
 		x.see(".plot .u-over[data-lines]")
 		x.picture("project")

@@ -91,6 +91,12 @@ func (x *tab) wantRefinement(l *lab) {
 	}
 }
 
+// unfoldAnalysis opens the analysis without moving the keyboard focus.
+func (x *tab) unfoldAnalysis() {
+	x.t.Helper()
+	x.until(`document.querySelector(".analysis:not([open]) > summary")?.click(), document.querySelector(".analysis")?.open`)
+}
+
 func TestFindTheBestLearningRate(t *testing.T) {
 	l := sweepOf300(t)
 	x := l.open("/projects")
@@ -101,6 +107,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		x.dress(look{c.language, "light", 1440})
 		found := func() {
 			t.Helper()
+			x.unfoldAnalysis()
 			x.read("lr 0.003", ".winner .chips")
 			x.read(c.next, ".nextsweep")
 			x.read(c.diverged, ".winner")
@@ -113,6 +120,7 @@ func TestFindTheBestLearningRate(t *testing.T) {
 		// panel.
 		grouped := func() {
 			t.Helper()
+			x.unfoldAnalysis()
 			x.until(firstRow + `.innerText.includes("±") && ` + firstRow + `.querySelector(".best b").innerText === document.querySelector(".winner .best").innerText`)
 			x.until(`document.querySelector(".table table").ariaRowCount === "101"`)
 		}
@@ -198,6 +206,7 @@ func TestGoalAndActionsOfASweep(t *testing.T) {
 	x.click(".sieve button", "Goal")
 	x.click(".menu button", "val_acc: lower is better")
 	x.read("Goal: val_acc ↓", ".sieve")
+	x.unfoldAnalysis()
 	x.read("try lr below", ".nextsweep")
 	x.click(".sieve button", "Goal")
 	x.click(".menu button", "Infer")
@@ -251,6 +260,7 @@ func TestWhatASearchHasFound(t *testing.T) {
 	}
 	x := l.open("/projects/det?sweep=1")
 	x.read("Goal: val_loss ↓", ".sieve")
+	x.unfoldAnalysis()
 	x.read("stopped early · 4 unfinished", ".winner")
 	x.until(`/^Next: refine around lr 0\.00[23]\d*$/.test(document.querySelector(".nextsweep b").innerText)`)
 	x.see(".sweepbar .search-status")
@@ -306,5 +316,5 @@ func TestProjectOf5000(t *testing.T) {
 	}
 	x := l.open("/projects")
 	x.timed("/projects/big", func() { x.until(`document.querySelector(".table table")?.ariaRowCount === "5001"`) })
-	x.read("lr 0.003", ".winner")
+	x.read("lr 0.003", ".analysis:not([open]) > summary")
 }

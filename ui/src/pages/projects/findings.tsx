@@ -1,9 +1,9 @@
+import { signal } from "@preact/signals";
 import type { Analysis, Effect, NextSweep, Ranking, ResultRow } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
 import { number, percent } from "../../lib/format";
 import { useKeys } from "../../lib/keys";
-import { narrow } from "../../lib/media";
 import { go, place, setQuery } from "../../lib/router";
 import { InterruptedMark } from "../../parts/interrupted";
 import { MixedMark } from "./mixed";
@@ -18,16 +18,23 @@ interface Props {
   keys: readonly Trait[];
 }
 
+/** Outlives the component, so that a change of filter or page does not fold the analysis again. */
+const unfolded = signal(place.peek().searchParams.has("by"));
+
 /**
  * The node's analysis of the runs: the best settings, which of them matter, and what to try next.
+ * It starts folded to one line, so that the curves come first.
  */
 export function Findings({ analysis: a, ranking, rows, keys }: Props) {
   const best = a.groups![0]!;
   const effects = a.effects ?? [];
   const effect = effects.find((e) => e.key === place.value.searchParams.get("by")) ?? effects[0];
   const by = keys.find((x) => x.id === effect?.key);
-  const rank = (key: string) => (key === "command" ? effects.length + 2 : effects.findIndex((e) => e.key === key) + 1 || effects.length + 1);
-  const settings = Object.entries(best.settings).sort(([x], [y]) => rank(x) - rank(y));
+  const rank = (key: string) => effects.findIndex((e) => e.key === key) + 1 || effects.length + 1;
+  const { command, ...hyperparameters } = best.settings as Record<string, unknown>;
+  const settings = Object.entries(hyperparameters).sort(([x], [y]) => rank(x) - rank(y));
+  const stage = a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best";
+  const title = t(settings.length > 0 ? stage : "sweeps.best.result");
   const metric = t(ranking.goal === "min" ? "projects.min" : "projects.max", { name: ranking.metric });
   const format = formatMeans(a.groups!);
   const n = best.outcomes.completed;
@@ -38,7 +45,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
     <div class="insights">
       <section class="winner" aria-labelledby="winner" tabIndex={0}>
         <div class="row small">
-          <h2 id="winner">{t(a.outcomes.open > 0 ? "sweeps.best.sofar" : "sweeps.best")}</h2>
+          <h2 id="winner">{title}</h2>
           <span class="space" />
           <a href={`/runs/${best.best}`}>#{best.best}</a>
           <a href={clonePath(best.best)}>{t("projects.clone")}</a>
@@ -46,6 +53,7 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
         <p class="chips">
           {settings.slice(0, 4).map(([k, v]) => <span key={k} class="clip" title={`${k} ${setting(v)}`}>{k} <b>{setting(v)}</b></span>)}
           {settings.length > 4 && <a href={`/runs/${best.best}`}>{t("others", { n: settings.length - 4 })}</a>}
+          {command !== undefined && <code class="clip muted">{setting(command)}</code>}
         </p>
         <p>
           {metric} <b class="best">{format(best.mean)}</b> {best.deviation !== null && `± ${format(best.deviation)}`}{" "}
@@ -70,9 +78,13 @@ export function Findings({ analysis: a, ranking, rows, keys }: Props) {
       {a.next && <Next next={a.next} />}
     </div>
   );
-  if (!narrow.value) return panels;
-  // On a phone, the runs come first.
-  return <details class="analysis"><summary>{rt("project.analysis")} <span class="muted">{settings.slice(0, 3).map(([k, v]) => `${k} ${setting(v)}`).join(" · ")}</span></summary>{panels}</details>;
+  const preview = settings.slice(0, 3).map(([k, v]) => `${k} ${setting(v)}`).join(" · ");
+  return (
+    <details class="analysis" open={unfolded.value} onToggle={(e) => (unfolded.value = e.currentTarget.open)}>
+      <summary>{rt("project.analysis")} {preview && <span class="muted">{title}: {preview}</span>}</summary>
+      {panels}
+    </details>
+  );
 }
 
 function Next({ next }: { next: NextSweep }) {
