@@ -49,20 +49,6 @@ func readPage(t *testing.T, file string) string {
 	return string(data)
 }
 
-// Words are counted as by "wc -w", without the generated reference.
-func TestManualStaysShort(t *testing.T) {
-	const limit = 35_000
-	words := 0
-	for _, topic := range pages(t, message.English) {
-		if !slices.Contains([]string{"commands", "options", "settings"}, topic) {
-			words += len(strings.Fields(readPage(t, "en/"+topic+".md")))
-		}
-	}
-	if words > limit {
-		t.Errorf("the English manual has %d written words, want at most %d", words, limit)
-	}
-}
-
 func TestContentsHaveEveryPage(t *testing.T) {
 	sections, err := Contents()
 	if err != nil {

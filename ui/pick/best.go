@@ -175,13 +175,13 @@ func (c *Picker) peak(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (*
 	if row == nil {
 		return nil, nil
 	}
-	p := peakOf(row, series, e.Attempts, last.Logs...)
+	p := peakOf(row, series, e.Attempts)
 	p.explicit, p.final = !r.Guessed, p.final && e.Status == fsm.Completed
 	return p, nil
 }
 
-// peakOf locates a result row within the run's series. logs are as in fsm.Attempt.
-func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int, logs ...string) *peak {
+// peakOf locates a result row within the run's series.
+func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int) *peak {
 	p := &peak{times: row.Peaks, metric: row.Metric, value: row.Values[row.Metric], step: row.Step, epoch: row.Epoch, firstEpoch: math.NaN(), lastEpoch: math.NaN()}
 	i := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == row.Metric })
 	if i < 0 {
@@ -200,8 +200,7 @@ func peakOf(row *curves.ResultRow, series []api.MetricSeries, attempts int, logs
 		isTraining := fsm.IsLoss(s.Key) && !fsm.SplitOf(s.Key, nil).HeldOut()
 		return isTraining && math.Ceil(float64(s.FirstStep)) == first+1
 	}
-	isPrinted := series[i].File == api.OutputFile || slices.Contains(logs, series[i].File)
-	if isPrinted && slices.ContainsFunc(series, trainsNext) {
+	if series[i].File == api.OutputFile && slices.ContainsFunc(series, trainsNext) {
 		first++
 	}
 	j := slices.IndexFunc(series, func(s api.MetricSeries) bool { return s.Key == "epoch" })
