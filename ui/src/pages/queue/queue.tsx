@@ -1,6 +1,6 @@
 import "../../base";
 import { signal } from "@preact/signals";
-import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Experiment } from "../../api.gen";
 import { Head } from "../../app/frame";
 import { useKeys } from "../../lib/keys";
@@ -8,7 +8,7 @@ import { t, type Text } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { kept } from "../../lib/keep";
 import { go, place, setQuery } from "../../lib/router";
-import { matches, parse, prepare, zone } from "../../lib/search";
+import { zone } from "../../lib/search";
 import { actions, cancel, compare } from "../../actions/experiments";
 import { most, useList } from "../../live/lists";
 import { experiments, me } from "../../live/live";
@@ -85,20 +85,19 @@ export default function Queue() {
   const open = useList("status=running,pending,held&sort=queue");
   const ended = useList("status=completed,failed,cancelled&sort=-id");
   const whole = open.whole && ended.whole;
-  // Until the page has loaded all experiments, filter on the server.
+  // The server answers searches, and the other filters until the page has all experiments.
   const filter = [find && `text=${encodeURIComponent(find)}${zone}`, mine && who && `user=${encodeURIComponent(who)}`, sweep && `sweep=${sweep}`].filter(Boolean).join("&");
-  const asked = useList(!whole && open.counts ? filter : "");
+  const asked = useList(find || (!whole && open.counts) ? filter : "", !!find);
 
   const all = experiments.value;
-  useEffect(() => prepare(all.values()), [all]);
   // Sort before filtering, so that each keystroke costs only one pass.
   const positions = useMemo(() => new Map(lineup.value.map((id, i) => [id, i + 1])), [lineup.value]);
   const ordered = useMemo(() => (sort ? sorted([...all.values()], sort) : usual([...all.values()], positions)), [all, sort, positions]);
   const sweeps = useMemo(() => Map.groupBy(ordered, (e) => e.sweep), [ordered]);
   const found = useMemo(() => {
-    const terms = parse(find, who);
-    return terms.length || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e, terms)) : ordered;
-  }, [ordered, find, who, mine, sweep]);
+    const matches = (e: Experiment) => !find || asked.ids?.has(e.id);
+    return find || mine || sweep ? ordered.filter((e) => (!mine || e.user === who) && (!sweep || (e.sweep ?? e.id) === sweep) && matches(e)) : ordered;
+  }, [ordered, find, asked.ids, who, mine, sweep]);
   const counted = useMemo(() => {
     const { stopped = 0, cancelled = 0, paused = 0, pending = 0, unreachable = 0, running = 0, ...others } = countsOf(found);
     return { ...others, cancelled: cancelled + stopped, pending: pending + paused, running: running + unreachable }; // each pair shares one tab
@@ -184,7 +183,7 @@ export default function Queue() {
           ]}
           drag={{ over: (r, at) => drag(r, rows, at), end: release }} lifted={lifted.value}
           phone={{ high: 62, cell: (r) => pocket(r, context) }}
-          empty={open.counts === null || (filter && !whole && !asked.counts) ? <Skeleton rows={8} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
+          empty={open.counts === null || ((whole ? find : filter) && !asked.counts) ? <Skeleton rows={8} /> : <Nothing filtered={!!(filter || state)} count={count} found={found} />} />
         <Lifted />
         {picked.length > 0 && lifted.value === undefined && <Picked list={picked} close={() => (selected.value = new Set())} />}
       </div>
