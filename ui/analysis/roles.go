@@ -49,7 +49,8 @@ func lazyRegexp(pattern string) func() *regexp.Regexp {
 
 // name returns the key in snake case.
 func (c *column) name() string {
-	return strings.ToLower(wordBoundary().ReplaceAllString(c.key, "${1}_$2"))
+	key := strings.TrimPrefix(c.key, EvalPrefix)
+	return strings.ToLower(wordBoundary().ReplaceAllString(key, "${1}_$2"))
 }
 
 // assignRoles sets the role of each column. In doubt a key is a setting, because separate rows

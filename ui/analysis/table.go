@@ -12,6 +12,9 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
+// EvalPrefix starts the keys of an evaluation's own settings, as opposed to those of its training.
+const EvalPrefix = "eval:"
+
 // value is one value of a setting. number is NaN if the value is not numeric.
 type value struct {
 	json   json.RawMessage

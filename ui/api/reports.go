@@ -143,6 +143,8 @@ type ReportRun struct {
 	// Color is the run's index in the line color palette. Where possible, it is the same in all
 	// charts of a report.
 	Color int `json:"color"`
+	// Label is the run's name in a chart's legend, with the parameters that distinguish it.
+	Label string `json:"label,omitempty"`
 	// Cells holds the run's values for the columns of a table.
 	Cells []ReportCell `json:"cells,omitempty"`
 }

@@ -43,6 +43,8 @@ type Experiment struct {
 	// Sweep is the number of the first experiment of its submission; null when it was submitted alone.
 	Sweep  *uint64 `json:"sweep"`
 	Params Params  `json:"params"`
+	// SortValue is the value of KEY, as text, in a list that is sorted by params.KEY.
+	SortValue string `json:"sort_value,omitempty"`
 	// StoppedEarly says that its search has stopped it because it fell behind. Its Status is cancelled, Message says why, and a retry continues it.
 	StoppedEarly bool `json:"stopped_early"`
 	// Node is the name of the node of its newest attempt while that runs or after the end; NodeID its ID.

@@ -99,7 +99,11 @@ func (s *Presenter) Queue(q Query) (api.Queue, error) {
 	rows, next := page(rows, q, after)
 	out := api.Queue{Experiments: make([]api.Experiment, 0, len(rows)), Next: next, Counts: counts, Paused: paused, Since: q.since, Until: q.until}
 	for _, row := range rows {
-		out.Experiments = append(out.Experiments, s.Experiment(row.e))
+		x := s.Experiment(row.e)
+		if key, is := strings.CutPrefix(strings.TrimPrefix(q.Sort, "-"), "params."); is {
+			x.SortValue = ParamText(s.param(row.e, key))
+		}
+		out.Experiments = append(out.Experiments, x)
 	}
 	return out, nil
 }

@@ -131,7 +131,7 @@ func hexKey(n uint64) string {
 	return string(hex.AppendEncode(b[8:], b))
 }
 
-// valueKey orders by a metric or a swept value. Experiments without the value come last in both
+// valueKey orders by a metric or a parameter. Experiments without the value come last in both
 // directions, as do diverged runs when the order is a ranking.
 func (s *Presenter) valueKey(of, name string, turned bool) func(*fsm.Experiment) string {
 	last := "~"

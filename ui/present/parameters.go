@@ -2,6 +2,8 @@ package present
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,15 +13,13 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
 // passedBy returns how the submission of an experiment passes values to its program.
 func (s *Presenter) passedBy(e *fsm.Experiment) *spec.Passed {
-	if s.passed[e.Batch] == nil {
-		s.passed[e.Batch] = spec.PassedBy(s.Spec(e))
-	}
-	return s.passed[e.Batch]
+	return s.submission(e).passed
 }
 
 // swept returns the swept values of an experiment, as its program received them.
@@ -52,6 +52,116 @@ func (s *Presenter) parameters(e *fsm.Experiment, d *api.Detail) {
 		x.Sentence = x.Codes.Say("sentence", sentence)
 		d.Mismatches = append(d.Mismatches, x)
 	}
+}
+
+// Parameters returns the parameters by which tables and legends compare runs. An evaluation has
+// those of its training and, under analysis.EvalPrefix, its command and what distinguishes it from
+// the other evaluations.
+func (s *Presenter) Parameters(runs []*fsm.Experiment) [][]fsm.Param {
+	trainings := slices.Clone(runs)
+	var evaluations []*fsm.Experiment
+	var indexes []int
+	for i, e := range runs {
+		if training := s.Evaluated(e); training != nil {
+			trainings[i] = training
+			evaluations = append(evaluations, e)
+			indexes = append(indexes, i)
+		}
+	}
+	all, own := s.ownParameters(trainings), s.ownParameters(evaluations)
+	for i, e := range evaluations {
+		// The name under which the checkpoint arrives must not separate seeds.
+		for _, f := range s.Spec(e).Files {
+			own[i] = slices.DeleteFunc(own[i], func(p fsm.Param) bool { return plainValue(p.Value) == f.Name })
+		}
+		own[i] = append(own[i], s.evaluationInputs(e)...)
+	}
+	same := Differences(make([]uint64, len(own)), own).Same
+	for i, run := range indexes {
+		for _, p := range own[i] {
+			if p.Key == "command" || !hasKey(same, p.Key) {
+				all[run] = append(all[run], fsm.Param{Key: analysis.EvalPrefix + p.Key, Value: p.Value})
+			}
+		}
+	}
+	return all
+}
+
+func (s *Presenter) ownParameters(runs []*fsm.Experiment) [][]fsm.Param {
+	settings := make([][]fsm.Param, len(runs))
+	for i, e := range runs {
+		settings[i], _ = s.Submitted(e)
+	}
+	s.Actual(runs, settings)
+	return settings
+}
+
+// param returns the value that a column of Parameters has for e among any other runs, or nil.
+func (s *Presenter) param(e *fsm.Experiment, name string) json.RawMessage {
+	training := s.Evaluated(e)
+	value := s.ownParam(cmp.Or(training, e), name, nil)
+	if value == nil && training != nil {
+		return s.ownParam(e, strings.TrimPrefix(name, analysis.EvalPrefix), s.evaluationInputs(e))
+	}
+	return value
+}
+
+// ownParam looks up a parameter in the order of Actual, and then in more. A filter calls it for
+// every run, so it decodes only what mentions the last word of the name.
+func (s *Presenter) ownParam(e *fsm.Experiment, name string, more []fsm.Param) json.RawMessage {
+	word := strings.ToLower(name[strings.LastIndexAny(name, "-_.")+1:])
+	list, _ := s.Submitted(e)
+	list = slices.DeleteFunc(list, func(p fsm.Param) bool { return !strings.Contains(strings.ToLower(p.Key), word) })
+	if s.View.Spec(e).NeedsKit() {
+		return FindParam(append(list, more...), name)
+	}
+	got := spec.DecodeReceived(linesWith(e.Received, word))
+	passed := s.passedBy(e)
+	list = passed.Correct(list, got)
+	for _, p := range got.Parameters {
+		list = append(list, fsm.Param{Key: p.Key, Value: p.Value})
+	}
+	if p := got.Find(name); p != nil { // by the name of its option
+		list = append(list, fsm.Param{Key: name, Value: p.Value})
+	}
+	return FindParam(slices.Concat(list, passed.Typed(), more), name)
+}
+
+// linesWith returns the first line of received, which names the program, and at least those that
+// contain a lowercase word in any case.
+func linesWith(received, word string) string {
+	lower := strings.ToLower(received)
+	if word == "" || len(lower) != len(received) { // offsets would differ
+		return received
+	}
+	kept, _, _ := strings.Cut(received, "\n")
+	for end := len(kept); ; {
+		i := strings.Index(lower[end:], word)
+		if i < 0 {
+			return kept
+		}
+		start := strings.LastIndexByte(received[:end+i+1], '\n') + 1
+		line, _, _ := strings.Cut(received[start:], "\n")
+		kept += "\n" + line
+		end = max(start+len(line), end+i+1)
+	}
+}
+
+// FindParam returns the value of the first key that a name refers to, or nil. Dashes equal
+// underscores. Without an exact match, it ignores case, and then accepts the end of a dotted key.
+func FindParam(list []fsm.Param, name string) json.RawMessage {
+	for _, matches := range []func(key, name string) bool{
+		func(key, name string) bool { return key == name },
+		strings.EqualFold,
+		func(key, name string) bool { return strings.HasSuffix(strings.ToLower(key), "."+strings.ToLower(name)) },
+	} {
+		for _, p := range list {
+			if matches(cmdline.CanonicalKey(p.Key), cmdline.CanonicalKey(name)) {
+				return p.Value
+			}
+		}
+	}
+	return nil
 }
 
 // Actual replaces each of settings, which holds what the run with the same index was submitted

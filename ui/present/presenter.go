@@ -15,12 +15,16 @@ import (
 // Presenter converts the replicated state for display to users. It holds a single view, so each
 // response is internally consistent.
 type Presenter struct {
-	View       fsm.View
-	until      time.Time               // see used
-	names      map[string]string       // node names, by ID
-	batches    map[uint64]*fsm.Batch   // cache; swept values have secrets hidden
-	specs      map[uint64]*fsm.Spec    // by batch, without secrets
-	passed     map[uint64]*spec.Passed // by batch
+	View fsm.View
+	// Cache may be replaced by one that outlives the Presenter.
+	Cache *Cache
+	// Commit, if set, returns the git commit of an experiment's code, which is not in the state.
+	Commit func(*fsm.Experiment) string
+
+	until      time.Time             // see used
+	names      map[string]string     // node names, by ID
+	batches    map[uint64]*fsm.Batch // cache; swept values have secrets hidden
+	specs      map[uint64]*fsm.Spec  // by batch, without secrets
 	texts      map[message.Message]string
 	expiries   *fsm.Expiries           // built on first use
 	namings    map[string]*naming      // by metric names
@@ -43,7 +47,7 @@ func progressOf(r *fsm.Results, status fsm.Status) *api.Progress {
 func New(v fsm.View) *Presenter {
 	return &Presenter{
 		View: v, names: map[string]string{}, batches: map[uint64]*fsm.Batch{}, specs: map[uint64]*fsm.Spec{}, texts: map[message.Message]string{},
-		namings: map[string]*naming{}, objectives: map[uint64]*api.Ranking{}, passed: map[uint64]*spec.Passed{},
+		namings: map[string]*naming{}, objectives: map[uint64]*api.Ranking{}, Cache: &Cache{},
 	}
 }
 
@@ -258,7 +262,8 @@ func tailOf(e *fsm.Experiment, s *fsm.Spec) string {
 // textOf returns the text that a free-text search scans.
 func (s *Presenter) textOf(e *fsm.Experiment) string {
 	parts := []string{fmt.Sprint(e.ID), s.Name(e), e.Project, e.User, e.Notes, s.text(e.Message), strings.Join(e.Tags, "\n")}
-	for _, p := range s.batch(e.Batch).Spec.Params(e.Ordinal) {
+	parts = append(parts, s.submission(e).command)
+	for _, p := range s.swept(e) {
 		parts = append(parts, p.Key+"="+plainValue(p.Value))
 	}
 	return strings.ToLower(strings.Join(parts, "\n"))

@@ -18,6 +18,7 @@ import (
 // term is one condition in a search.
 type term struct {
 	field string // before the operator; empty for a bare word
+	key   string // field in its original case
 	sign  string // ":" or a comparison operator
 	text  string // the value to match, in lowercase
 	// number is text parsed as a number, or NaN.
@@ -62,11 +63,12 @@ func parseSearch(text, caller string, now clock) ([]term, error) {
 	return terms, nil
 }
 
-// searchWords splits at spaces outside quotes. An unclosed quote extends to the end.
+// searchWords splits at spaces outside quotes. An unclosed quote extends to the end. Escaped quotes
+// are dropped, because comparisons ignore quotes.
 func searchWords(text string) []string {
 	var words []string
 	word, quoted, some := strings.Builder{}, false, false
-	for _, r := range text {
+	for _, r := range strings.ReplaceAll(text, `\"`, "") {
 		switch {
 		case r == '"':
 			quoted, some = !quoted, true
@@ -102,7 +104,7 @@ func parseTerm(word string) term {
 			continue
 		}
 		t.field, t.sign, t.text = strings.ToLower(word[:i]), sign, strings.ToLower(value)
-		t.number = number(value)
+		t.key, t.number = word[:i], number(value)
 		return t
 	}
 	return t
@@ -132,7 +134,7 @@ func (s *Presenter) found(e *fsm.Experiment, terms []term) bool {
 			if text == "" {
 				text = s.textOf(e)
 			}
-			if !strings.Contains(text, t.text) {
+			if !strings.Contains(text, t.text) && !s.hasWord(e, t.text) {
 				return false
 			}
 		case ":":
@@ -146,6 +148,17 @@ func (s *Presenter) found(e *fsm.Experiment, terms []term) bool {
 		}
 	}
 	return true
+}
+
+// hasWord reports whether a word is the start of an experiment's commit, or one of its parameters
+// without a value, as in suffix="".
+func (s *Presenter) hasWord(e *fsm.Experiment, word string) bool {
+	if key, is := strings.CutSuffix(word, "="); is {
+		return s.param(e, key) != nil
+	}
+	const shortHash = 7 // as in git; shorter words would match by chance
+	isHash := len(word) >= shortHash && strings.Trim(word, "0123456789abcdef") == ""
+	return isHash && s.Commit != nil && strings.HasPrefix(s.Commit(e), word)
 }
 
 func (s *Presenter) fieldHas(e *fsm.Experiment, t term) bool {
@@ -166,19 +179,23 @@ func (s *Presenter) fieldHas(e *fsm.Experiment, t term) bool {
 	return a != nil && slices.ContainsFunc(s.nodesOf(a), in)
 }
 
-// compares evaluates a comparison against a time, a swept value, or else a metric. An experiment
+// compares evaluates a comparison against a time, a parameter, or else a metric. An experiment
 // without the field never matches, not even with "!=".
 func (s *Presenter) compares(e *fsm.Experiment, t term) bool {
 	if t.when != nil {
 		at, _ := timeOf(e, t.field)
 		return !at.IsZero() && t.when.holds(t.sign, at)
 	}
-	if v := s.param(e, t.field); v != nil {
-		text := strings.ToLower(plainValue(v))
-		if n := number(text); !math.IsNaN(n) && !math.IsNaN(t.number) {
-			return holds(t.sign, cmp.Compare(n, t.number))
+	if v := s.param(e, t.key); v != nil {
+		text := strings.ToLower(ParamText(v))
+		switch n := number(text); {
+		case math.IsNaN(t.number):
+			return holds(t.sign, strings.Compare(withoutQuotes(text), withoutQuotes(t.text)))
+		case !math.IsNaN(n):
+			return holds(t.sign, cmp.Compare(n, t.number)) || t.sign == "=" && displayed(n) == t.number
+		case e.Results.Find(t.field) == nil: // otherwise --loss focal would hide the metric loss
+			return t.sign == "!="
 		}
-		return holds(t.sign, strings.Compare(text, t.text))
 	}
 	of, name := "metrics", t.field
 	if first, rest, is := strings.Cut(t.field, "."); is && (first == "min" || first == "max" || first == "metrics") {
@@ -214,24 +231,23 @@ func holds(sign string, order int) bool {
 	return order == 0
 }
 
-// param returns a swept value by its key or the key's last component, or nil if the experiment has
-// none.
-func (s *Presenter) param(e *fsm.Experiment, key string) json.RawMessage {
-	named := func(swept string) bool {
-		return strings.EqualFold(swept, key) || strings.EqualFold(swept[strings.LastIndexByte(swept, '.')+1:], key)
+// ParamText returns a value as tables show it.
+func ParamText(v json.RawMessage) string {
+	if string(v) == "null" {
+		return "null"
 	}
-	spec := &s.batch(e.Batch).Spec
-	for i, axis := range spec.Axes {
-		if named(axis.Key) {
-			return axis.Values[spec.Choice(e.Ordinal)[i]]
-		}
+	return plainValue(v)
+}
+
+// withoutQuotes removes quotes and their escapes, so that ["a","b"] can be typed as it is shown.
+func withoutQuotes(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(text, `"`, ""), `\`, "")
+}
+
+// displayed returns a parameter as the web UI shows it, which rounds long sampled values.
+func displayed(n float64) float64 {
+	if n == math.Trunc(n) || n == number(strconv.FormatFloat(n, 'g', 5, 64)) {
+		return n
 	}
-	if spec.Search != nil {
-		for i, x := range spec.Search.Point(e.Ordinal) {
-			if r := &spec.Search.Ranges[i]; named(r.Key) {
-				return r.Value(x)
-			}
-		}
-	}
-	return nil
+	return number(strconv.FormatFloat(n, 'g', 3, 64))
 }

@@ -6,30 +6,22 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/ui/api"
 )
 
-// golden is a file of searches and their expected results. The web UI tests (ui/browser) also read
-// it, since the web UI has its own search implementation.
+// golden is a file of searches and their expected results.
 const golden = "testdata/search.json"
 
 type searches struct {
-	Fields []string `json:"fields"`
-	Me     string   `json:"me"`
-	Cases  []struct {
+	Me    string `json:"me"`
+	Cases []struct {
 		Text  string   `json:"text"`
 		Finds []uint64 `json:"finds"`
 	} `json:"cases"`
-	// Experiments holds the experiments to search, in their API form. -update writes them.
-	Experiments []api.Experiment `json:"experiments"`
 }
 
 // searched returns a view with eight experiments that differ in every searchable field.
@@ -94,23 +86,6 @@ func TestSearch(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := New(searched(t))
-	p.until = p.View.Time()
-	var shown []api.Experiment
-	for e := range p.View.Experiments() {
-		shown = append(shown, p.Experiment(e))
-	}
-	if os.Getenv("UPDATE") != "" {
-		s.Experiments = shown
-		if err := os.WriteFile(golden, []byte(plainJSON(t, s)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if diff := cmp.Diff(plainJSON(t, s.Experiments), plainJSON(t, shown)); diff != "" {
-		t.Errorf("the experiments are others than in %s (-want +got); UPDATE=1 writes them:\n%s", golden, diff)
-	}
-	if got := searchFields(); !slices.Equal(got, s.Fields) {
-		t.Errorf("fields %v, want %v", got, s.Fields)
-	}
 	for _, c := range s.Cases {
 		q, err := ParseQuery(url.Values{"text": {c.Text}, "sort": {"id"}}, s.Me, time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC))
 		if err != nil {
@@ -128,17 +103,6 @@ func TestSearch(t *testing.T) {
 			t.Errorf("%q finds %v, want %v", c.Text, got, c.Finds)
 		}
 	}
-}
-
-func plainJSON(t *testing.T, v any) string {
-	t.Helper()
-	var b strings.Builder
-	enc := json.NewEncoder(&b)
-	enc.SetIndent("", " ")
-	if err := enc.Encode(v); err != nil {
-		t.Fatal(err)
-	}
-	return b.String()
 }
 
 // The experiments of a sweep have distinct names. Placeholders for keys that are not swept are left

@@ -645,6 +645,7 @@ export interface Detail {
   result: Result | null;
   resumable: Resumable;
   secrets: Array<ReceivedSecret> | null;
+  sort_value?: string;
   spec: Spec;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -899,6 +900,7 @@ export interface Experiment {
   requeued: string;
   restart?: Restart | null;
   result: Result | null;
+  sort_value?: string;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   stopped_early: boolean;
@@ -1963,6 +1965,7 @@ export interface ReportRun {
   color: number;
   diverged: boolean;
   id: number;
+  label?: string;
   name: string;
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
@@ -2127,6 +2130,7 @@ export interface ResultRow {
   attempt: number;
   created_at: string;
   ended_at: string | null;
+  evaluates?: number;
   id: number;
   interrupted?: boolean;
   metrics: Record<string, Value>;

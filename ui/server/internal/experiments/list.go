@@ -26,6 +26,7 @@ type Handlers struct {
 		Why(ctx context.Context, id uint64) (api.Explanation, error)
 	}
 	Results interface {
+		Presenter(ctx context.Context, v fsm.View) *present.Presenter
 		ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result
 	}
 }
@@ -35,7 +36,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	presenter := present.New(s.View(r))
+	presenter := s.Results.Presenter(r.Context(), s.View(r))
 	out, err := presenter.Queue(q)
 	if err != nil {
 		return err

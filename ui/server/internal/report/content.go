@@ -36,12 +36,18 @@ type Source interface {
 	Picture(ctx context.Context, e *fsm.Experiment, attempt int, file string) (data []byte, mediaType string, err error)
 }
 
+// Tables selects and compares runs as the result routes do.
+type Tables interface {
+	table.Source
+	Presenter(ctx context.Context, v fsm.View) *present.Presenter
+}
+
 // Reader renders reports for one user.
 type Reader struct {
 	// View is the state as that user may read it.
 	View   fsm.View
 	Source Source
-	Tables table.Source
+	Tables Tables
 	Now    time.Time
 }
 
@@ -87,7 +93,7 @@ func (r Reader) Content(ctx context.Context, text, author string) (api.ReportCon
 const maxProblems = 100
 
 func (r Reader) read(ctx context.Context, text, author string) (*page, error) {
-	p := &page{Reader: r, presenter: present.New(r.View), author: author, private: map[string]bool{}, colors: map[uint64]int{}, rankings: map[string]*api.Ranking{}}
+	p := &page{Reader: r, presenter: r.Tables.Presenter(ctx, r.View), author: author, private: map[string]bool{}, colors: map[uint64]int{}, rankings: map[string]*api.Ranking{}}
 	doc, err := docs.ReadUserText(text, func(language string) bool { _, is := kindOf(language); return is })
 	if tooComplex, is := errors.AsType[*docs.TooComplexError](err); is {
 		p.problems = []api.Problem{problemAt(tooComplex.Line, "", message.New("report.too_complex"))}

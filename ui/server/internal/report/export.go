@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // for the style sheet
 	"encoding/base64"
@@ -152,7 +153,7 @@ func (x *exporter) block(ctx context.Context, b *api.ReportBlock) {
 }
 
 func (x *exporter) runLink(run api.ReportRun) {
-	x.printf(`<a href="%s/runs/%d">%s <span class="number">#%d</span></a>`, x.Origin, run.ID, run.Name, run.ID)
+	x.printf(`<a href="%s/runs/%d">%s <span class="number">#%d</span></a>`, x.Origin, run.ID, cmp.Or(run.Label, run.Name), run.ID)
 	switch {
 	case run.Diverged:
 		x.printf(` <span class="mark">%s</span>`, message.New("table.diverged"))

@@ -94,9 +94,11 @@ func (files) Picture(_ context.Context, _ *fsm.Experiment, _ int, file string) (
 	return []byte(file), "image/png", nil
 }
 
-func (files) Settings(p *present.Presenter, e *fsm.Experiment) []fsm.Param {
-	return p.Spec(e).Params(e.Ordinal)
+func (files) Settings(p *present.Presenter, runs []*fsm.Experiment) [][]fsm.Param {
+	return p.Parameters(runs)
 }
+
+func (files) Presenter(_ context.Context, v fsm.View) *present.Presenter { return present.New(v) }
 
 // Rows returns a loss that is not the run's best. speed was not logged at that step.
 func (files) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, _ *api.Ranking) map[uint64]*curves.ResultRow {

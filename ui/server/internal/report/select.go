@@ -223,6 +223,24 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 	}
 	b.Metrics = b.Metrics[:min(len(b.Metrics), maxMetrics)]
 	p.color(b)
+	p.label(b, shown)
+}
+
+// label sets the legend of a chart: each run's name, and a few parameters in which the runs differ.
+func (p *page) label(b *block, shown []*fsm.Experiment) {
+	const mostKeys, mostLength = 4, 24
+	parameters := p.presenter.Parameters(shown)
+	keys := differingKeys(parameters)
+	for i, e := range shown {
+		run := &b.Runs[i]
+		run.Label = run.Name
+		for _, key := range keys[:min(len(keys), mostKeys)] {
+			inName := strings.Contains(e.Name, "{{"+key+"}}")
+			if value := present.FindParam(parameters[i], key); value != nil && !inName {
+				run.Label += " " + key + "=" + message.Clip(present.ParamText(value), mostLength)
+			}
+		}
+	}
 }
 
 // color reuses the colors of earlier charts where possible. New colors are assigned in ID order, so

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -32,9 +31,10 @@ const (
 // runTable builds the columns of a table block that has one row per experiment.
 type runTable struct {
 	*page
-	block    *block
-	runs     []*fsm.Experiment
-	settings [][]fsm.Param // by run
+	block     *block
+	runs      []*fsm.Experiment
+	settings  [][]fsm.Param // by run
+	differing []string      // keys of settings
 
 	at     string // the choice of values
 	values *table.Values
@@ -84,6 +84,13 @@ func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []m
 		t.settings = append(t.settings, settings)
 	}
 	p.presenter.Actual(shown, t.settings)
+	// Named columns may also ask for the whole command, or for a part of a swept value.
+	parameters := p.presenter.Parameters(shown)
+	t.differing = differingKeys(parameters)
+	for i, list := range parameters {
+		list = slices.DeleteFunc(list, func(s fsm.Param) bool { return s.Key == "command" })
+		t.settings[i] = slices.Concat(list, t.settings[i])
+	}
 	if len(shown) == 0 {
 		return nil
 	}
@@ -95,7 +102,7 @@ func (p *page) table(ctx context.Context, b *block, shown []*fsm.Experiment) []m
 		return isSetting || slices.Contains(fields(), strings.ToLower(name))
 	})
 	t.runs = table.Complete(ctx, p.Tables, p.presenter, shown, metrics)
-	t.values = table.NewValues(ctx, p.Tables, p.View, t.runs, b.Ranking)
+	t.values = table.NewValues(ctx, p.Tables, p.presenter, t.runs, b.Ranking)
 	if len(b.columns) == 0 {
 		t.addUsual()
 	}
@@ -125,11 +132,7 @@ func (t *runTable) addUsual() {
 			keys = appendNew(keys, swept.Key)
 		}
 	}
-	for _, key := range present.Differences(make([]uint64, len(t.runs)), t.settings).Keys {
-		if !slices.Contains([]string{"command", "run_name", "project"}, key) {
-			keys = appendNew(keys, key)
-		}
-	}
+	keys = appendNew(keys, t.differing...)
 	for _, key := range keys[:min(len(keys), mostSettings)] {
 		t.addSetting(key)
 	}
@@ -206,23 +209,25 @@ func (t *runTable) addSetting(name string) bool {
 func (t *runTable) settingCells(name string) (cells []api.ReportCell, found bool) {
 	cells = make([]api.ReportCell, len(t.runs))
 	for i, settings := range t.settings {
-		at := slices.IndexFunc(settings, func(s fsm.Param) bool { return strings.EqualFold(s.Key, name) })
-		if at < 0 {
-			at = slices.IndexFunc(settings, func(s fsm.Param) bool { return strings.HasSuffix(strings.ToLower(s.Key), "."+strings.ToLower(name)) })
-		}
-		if at >= 0 {
-			cells[i].Text, found = settingText(settings[at].Value), true
+		if value := present.FindParam(settings, name); value != nil {
+			cells[i].Text, found = message.Clip(present.ParamText(value), 200), true
 		}
 	}
 	return cells, found
 }
 
-func settingText(value json.RawMessage) string {
-	var text string
-	if json.Unmarshal(value, &text) != nil {
-		text = string(value)
+// differingKeys returns the parameters that distinguish runs, without labels and the command.
+func differingKeys(parameters [][]fsm.Param) (keys []string) {
+	trials := make([]analysis.Trial, len(parameters))
+	for i, list := range parameters {
+		trials[i].Settings = list
 	}
-	return message.Clip(text, 200)
+	for _, k := range analysis.NewTable(trials).Keys() {
+		if k.Role != "label" && k.Key != "command" {
+			keys = append(keys, k.Key)
+		}
+	}
+	return keys
 }
 
 // addField adds a column for a built-in experiment field, if name is one.

@@ -20,7 +20,6 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 	"github.com/deveronica/cvlab/ui/server/internal/report"
-	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
 // Handlers serves the report and saved view routes.
@@ -28,7 +27,7 @@ type Handlers struct {
 	*handler.Base
 	Files  *output.Files
 	Charts curves.Charts
-	Tables table.Source
+	Tables report.Tables
 }
 
 // exportTime is how long an export waits for curves and images. Clients time out after 15 s.

@@ -156,6 +156,11 @@ func (s *Handlers) Setups(ctx context.Context, p *present.Presenter, list []*fsm
 			}
 		}
 	}
+	for i, e := range list {
+		if p.Evaluated(e) != nil { // each seed has its own checkpoint
+			setups[i][api.PartData] = dataOf(p.View.Spec(e), nil).id
+		}
+	}
 	return setups
 }
 

@@ -25,7 +25,7 @@ const meansTime = 10 * time.Second
 
 // Means serves the mean and standard deviation of metrics over groups of experiments.
 func (s *Handlers) Means(w http.ResponseWriter, r *http.Request) error {
-	presenter, v := present.New(s.View(r)), r.URL.Query()
+	presenter, v := s.Presenter(r.Context(), s.View(r)), r.URL.Query()
 	o := api.TableOptions{
 		By: v["by"], Metrics: v["metric"], Rank: v.Get("rank"), Goal: v.Get("goal"), At: v.Get("at"),
 		Include: v["include"], Sort: v.Get("sort"), Percent: handler.Flag(r, "percent"),
@@ -111,9 +111,8 @@ func projectNames(v fsm.View) []string {
 }
 
 // Settings implements table.Source.
-func (s *Handlers) Settings(presenter *present.Presenter, e *fsm.Experiment) []fsm.Param {
-	settings, _ := s.settings.of(presenter, e)
-	return settings
+func (*Handlers) Settings(presenter *present.Presenter, runs []*fsm.Experiment) [][]fsm.Param {
+	return presenter.Parameters(runs)
 }
 
 // Rows implements table.Source. Each Fill gives up after a moment, which suits a list. A mean needs

@@ -104,6 +104,17 @@ func (s *Handlers) readCode(ctx context.Context, p *present.Presenter, e *fsm.Ex
 	return record{id: content.id, entries: recordOf(values).entries}
 }
 
+// readCommit returns a record whose ID is the commit of a run's code snapshot.
+func (s *Handlers) readCommit(ctx context.Context, p *present.Presenter, e *fsm.Experiment) record {
+	ctx, cancel := context.WithTimeout(ctx, setupTime)
+	defer cancel()
+	code, err := s.Code.Store.Snapshot(ctx, p.View.Spec(e).Code)
+	if err != nil {
+		return record{err: err}
+	}
+	return record{id: code.Commit}
+}
+
 // describeCommit returns a text such as "4f2c81d-dirty (main)", or "" without a repository.
 func describeCommit(code *api.CodeSnapshot) string {
 	text := fmt.Sprintf("%.7s", code.Commit)
@@ -181,7 +192,11 @@ func (s *Handlers) readPackages(ctx context.Context, p *present.Presenter, e *fs
 
 // readData returns a run's datasets, its unregistered directories and its files of earlier runs.
 func readData(_ context.Context, p *present.Presenter, e *fsm.Experiment) record {
-	asked, values := p.View.Spec(e), map[string]string{}
+	return dataOf(p.View.Spec(e), p.View.Spec(e).Files)
+}
+
+func dataOf(asked *fsm.Spec, files []fsm.EarlierFile) record {
+	values := map[string]string{}
 	for _, in := range asked.Inputs {
 		if in.Kind == fsm.TreeDataset {
 			// A dataset that was removed and added again reuses its version numbers.
@@ -192,7 +207,7 @@ func readData(_ context.Context, p *present.Presenter, e *fsm.Experiment) record
 	for _, dir := range asked.LocalData {
 		values[dir] = "local"
 	}
-	for _, f := range asked.Files {
+	for _, f := range files {
 		values[f.Name] = fmt.Sprintf("%d:%s", f.Experiment, f.Path)
 	}
 	return recordOf(values)

@@ -4,6 +4,7 @@ package results
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 
@@ -26,15 +27,29 @@ type Handlers struct {
 	Metrics *output.Metrics
 	Code    *code.Service
 
-	settings     settingsCache
+	submissions  present.Cache
 	rows         curves.Rows
 	fingerprints fingerprintCache
+}
+
+// Presenter returns a Presenter that can search commits, and reuses what earlier requests parsed.
+func (s *Handlers) Presenter(ctx context.Context, v fsm.View) *present.Presenter {
+	p := present.New(v)
+	p.Cache = &s.submissions
+	p.Commit = func(e *fsm.Experiment) string {
+		digest := v.Spec(e).Code
+		if digest == "" {
+			return ""
+		}
+		return s.readSource(ctx, v, e, part{read: s.readCommit}, "commit "+digest, &s.fingerprints).id
+	}
+	return p
 }
 
 // Table serves a table of results. The analysis covers all matches, regardless of the table's
 // limit.
 func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
-	presenter := present.New(s.View(r))
+	presenter := s.Presenter(r.Context(), s.View(r))
 	q, err := present.ParseQuery(r.URL.Query(), handler.CallerOf(r).User, s.Cluster.Now())
 	if err != nil {
 		return err
@@ -52,15 +67,12 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out := api.ResultTable{Ranking: ranking, Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
-	trials, settings := make([]analysis.Trial, len(found)), make([][]fsm.Param, len(found))
+	trials, settings := make([]analysis.Trial, len(found)), presenter.Parameters(found)
 	setups := s.Setups(r.Context(), presenter, found)
 	for i, e := range found {
 		reached := analysis.ResultOf(e, out.Ranking)
 		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e)}
-		settings[i], trials[i].Options = s.settings.of(presenter, e)
-	}
-	presenter.Actual(found, settings)
-	for i := range trials {
+		_, trials[i].Options = presenter.Submitted(e)
 		trials[i].Settings = settings[i]
 	}
 	table := analysis.NewTable(trials)
@@ -75,6 +87,9 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	rows := s.rowsOf(r.Context(), presenter.View, shown, ranking)
 	for i, e := range shown {
 		out.Runs[i].Result = present.Result(e, ranking, rows[e.ID])
+		if training := presenter.Evaluated(e); training != nil {
+			out.Runs[i].Evaluates = training.ID
+		}
 	}
 	resolve := r.URL.Query()["resolve"]
 	describeMetrics(&out, shown, resolve[:min(len(resolve), maxResolved)])

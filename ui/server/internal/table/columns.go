@@ -145,11 +145,11 @@ func synonyms(runs []*fsm.Experiment, matches []string) [][]string {
 	return slices.Collect(slices.Chunk(matches, 1))
 }
 
-func (b *builder) columns() ([]Column, error) {
+func (b *builder) columns(p *present.Presenter) ([]Column, error) {
 	resolve := func(name string) []Column { return Columns(b.runs, name, b.out.At, b.out.Ranking) }
 	names := splitLists(b.Metrics, func(name string) bool { return resolve(name) != nil })
 	if len(names) == 0 {
-		names = b.usualMetrics()
+		names = b.usualMetrics(p)
 	}
 	var columns []Column
 	for _, name := range names {
@@ -172,7 +172,7 @@ func (b *builder) unknownMetric(option, name string) error {
 
 // usualMetrics returns the default columns: the goal, and then test and validation metrics, scores
 // before losses. Training metrics appear only if there are no others.
-func (b *builder) usualMetrics() []string {
+func (b *builder) usualMetrics(p *present.Presenter) []string {
 	const most = 6
 	all := b.out.Metrics
 	var goal []string
@@ -195,6 +195,14 @@ func (b *builder) usualMetrics() []string {
 			rank[name] = ofTraining
 		default:
 			rank[name] = ofUnknown
+		}
+	}
+	for _, e := range b.runs {
+		if p.Evaluated(e) == nil {
+			continue
+		}
+		for _, name := range e.Results.Names() { // a result, whatever its name
+			rank[name] = min(rank[name], ofUnknown)
 		}
 	}
 	names := slices.SortedStableFunc(slices.Values(all), func(x, y string) int {

@@ -40,11 +40,7 @@ func fieldOf(p *present.Presenter, e *fsm.Experiment, name string) fsm.Param {
 
 // settings returns the settings of the runs, and sets the table's Keys and By.
 func (b *builder) settings(ctx context.Context, source Source, p *present.Presenter) (*analysis.Table, error) {
-	trials, lists := make([]analysis.Trial, len(b.runs)), make([][]fsm.Param, len(b.runs))
-	for i, e := range b.runs {
-		lists[i] = source.Settings(p, e)
-	}
-	p.Actual(b.runs, lists)
+	trials, lists := make([]analysis.Trial, len(b.runs)), source.Settings(p, b.runs)
 	for i, setup := range source.Setups(ctx, p, b.runs) {
 		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup, Interrupted: p.Interrupted(b.runs[i])}
 	}
@@ -68,6 +64,12 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 	var err error
 	if b.out.By, err = resolveKeys(b.By, usual, all); err != nil {
 		return nil, err
+	}
+	// Different evaluations measure different things, so no grouping may average them.
+	for _, key := range usual {
+		if strings.HasPrefix(key, analysis.EvalPrefix) && !slices.Contains(b.out.By, key) {
+			b.out.By = append(b.out.By, key)
+		}
 	}
 	// A field replaces the setting of that name, which may be a template or absent from some runs.
 	added := false
@@ -106,6 +108,7 @@ func resolveKeys(given, usual, all []string) ([]string, error) {
 			func(key string) bool { return key == name },
 			func(key string) bool { return plain(key) == plain(name) },
 			func(key string) bool { return strings.HasSuffix(plain(key), "."+plain(name)) },
+			func(key string) bool { return plain(key) == analysis.EvalPrefix+plain(name) },
 		} {
 			found = slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !matches(key) })
 			if len(found) > 0 {
@@ -141,10 +144,7 @@ func labels(settings *analysis.Table, run int, keys []string) (api.Params, []str
 			continue
 		}
 		params = append(params, fsm.Param{Key: key, Value: value})
-		texts[i] = string(value)
-		if strings.HasPrefix(texts[i], `"`) {
-			_ = json.Unmarshal(value, &texts[i]) // on error, the JSON itself is shown
-		}
+		texts[i] = present.ParamText(value)
 	}
 	return params, texts
 }

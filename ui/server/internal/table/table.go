@@ -30,8 +30,8 @@ const (
 
 // Source provides the data of experiments that is slow to compute or not in the replicated state.
 type Source interface {
-	// Settings returns the settings of an experiment, including the options of its command.
-	Settings(p *present.Presenter, e *fsm.Experiment) []fsm.Param
+	// Settings returns the parameters of each run.
+	Settings(p *present.Presenter, runs []*fsm.Experiment) [][]fsm.Param
 	// Setups returns the setup of each run.
 	Setups(ctx context.Context, p *present.Presenter, runs []*fsm.Experiment) []api.Setup
 	// Rows returns result rows by experiment ID. It omits those that cannot be read in time.
@@ -81,7 +81,7 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 	if err := b.checkOptions(usual); err != nil {
 		return api.MeanTable{}, err
 	}
-	columns, err := b.columns()
+	columns, err := b.columns(p)
 	if err != nil {
 		return api.MeanTable{}, err
 	}
@@ -89,9 +89,10 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 	if err != nil {
 		return api.MeanTable{}, err
 	}
-	b.classify()
+	b.classify(p)
+	b.supersede(p, settings)
 	groups := b.addRows(settings)
-	b.addCells(ctx, source, p.View, columns, groups)
+	b.addCells(ctx, source, p, columns, groups)
 	if err := b.sortRows(columns); err != nil {
 		return api.MeanTable{}, err
 	}
@@ -163,6 +164,7 @@ const (
 	cancelled  = "cancelled"
 	unfinished = "unfinished"
 	noValue    = "no_value"
+	superseded = "superseded"
 )
 
 func includable() []string { return []string{failed, stopped, cancelled, unfinished} }
@@ -178,10 +180,11 @@ func exceptions() []exception {
 		{failed, message.New("table.failed")}, {diverged, message.New("table.diverged")},
 		{stopped, message.New("table.stopped")}, {cancelled, message.New("table.cancelled")},
 		{unfinished, message.New("table.unfinished")}, {noValue, message.New("table.no_value")},
+		{superseded, message.New("table.superseded")},
 	}
 }
 
-func (b *builder) classify() {
+func (b *builder) classify(p *present.Presenter) {
 	for _, e := range b.runs {
 		result, outcome := analysis.ResultOf(e, b.out.Ranking), completed
 		switch {
@@ -197,10 +200,27 @@ func (b *builder) classify() {
 			outcome = cancelled
 		}
 		empty := e.Results == nil || len(e.Results.Metrics) == 0 || b.out.At == api.AtBest && math.IsNaN(result.Value)
-		if b.averages(outcome) && empty {
+		if b.averages(outcome) && empty && p.Evaluated(e) == nil {
 			outcome = noValue
 		}
 		b.outcomes = append(b.outcomes, outcome)
+	}
+}
+
+// supersede excludes the evaluations that a later one repeats, so that a checkpoint counts once.
+func (b *builder) supersede(p *present.Presenter, settings *analysis.Table) {
+	for _, members := range b.repetitions(settings) {
+		seen := map[uint64]bool{}
+		for _, i := range slices.Backward(members) {
+			training := p.Evaluated(b.runs[i])
+			if training == nil || !b.averages(b.outcomes[i]) {
+				continue
+			}
+			if seen[training.ID] {
+				b.outcomes[i] = superseded
+			}
+			seen[training.ID] = true
+		}
 	}
 }
 
@@ -258,12 +278,12 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 	return groups
 }
 
-func (b *builder) addCells(ctx context.Context, source Source, v fsm.View, columns []Column, groups [][]int) {
+func (b *builder) addCells(ctx context.Context, source Source, p *present.Presenter, columns []Column, groups [][]int) {
 	var averaged []*fsm.Experiment
 	for _, i := range slices.Concat(groups...) {
 		averaged = append(averaged, b.runs[i])
 	}
-	values := NewValues(ctx, source, v, averaged, b.out.Ranking)
+	values := NewValues(ctx, source, p, averaged, b.out.Ranking)
 	for _, c := range columns {
 		all, notes := values.Of(c)
 		b.notes = append(b.notes, notes...)
@@ -349,15 +369,20 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	b.out.Notes = b.out.Codes.SayAll("notes", b.notes)
 }
 
-// repeated returns the IDs of some averaged runs of one row that differ only in labels, or nil.
-func (b *builder) repeated(settings *analysis.Table) []uint64 {
+// repetitions groups the runs of each row that differ only in labels.
+func (b *builder) repetitions(settings *analysis.Table) [][]int {
 	keys := slices.Clone(b.out.By)
 	for _, k := range settings.Keys() {
 		if k.Role != "label" {
 			keys = append(keys, k.Key)
 		}
 	}
-	for _, members := range settings.GroupBy(keys) {
+	return settings.GroupBy(keys)
+}
+
+// repeated returns the IDs of some averaged runs of one row that differ only in labels, or nil.
+func (b *builder) repeated(settings *analysis.Table) []uint64 {
+	for _, members := range b.repetitions(settings) {
 		var ids []uint64
 		for _, i := range members {
 			if b.averages(b.outcomes[i]) {

@@ -57,8 +57,11 @@ func (s *study) add(values logged, settings ...any) *fsm.Experiment {
 	return e
 }
 
-func (s *study) Settings(_ *present.Presenter, e *fsm.Experiment) []fsm.Param {
-	return s.settings[e.ID]
+func (s *study) Settings(_ *present.Presenter, runs []*fsm.Experiment) (all [][]fsm.Param) {
+	for _, e := range runs {
+		all = append(all, s.settings[e.ID])
+	}
+	return all
 }
 
 func (s *study) Setups(_ context.Context, _ *present.Presenter, runs []*fsm.Experiment) (all []api.Setup) {

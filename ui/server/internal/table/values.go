@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
+	"github.com/deveronica/cvlab/ui/present"
 )
 
 // Missing is displayed in place of an unknown value.
@@ -35,24 +36,26 @@ func Describe(at string, r *api.Ranking, metrics []string) message.Message {
 
 // Values looks up the values of columns for a list of runs.
 type Values struct {
-	runs    []*fsm.Experiment
-	results []fsm.RunResult // parallel to runs
-	rows    func() map[uint64]*curves.ResultRow
+	runs      []*fsm.Experiment
+	results   []fsm.RunResult // parallel to runs
+	evaluates []bool          // parallel to runs
+	rows      func() map[uint64]*curves.ResultRow
 }
 
 // NewValues returns the values of runs, whose best step is determined by r. Result rows are read
 // only if a column needs them.
-func NewValues(ctx context.Context, source Source, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) *Values {
+func NewValues(ctx context.Context, source Source, p *present.Presenter, runs []*fsm.Experiment, r *api.Ranking) *Values {
 	x := &Values{runs: runs}
 	var ranked []*fsm.Experiment
 	for _, e := range runs {
 		result := analysis.ResultOf(e, r)
 		x.results = append(x.results, result)
+		x.evaluates = append(x.evaluates, p.Evaluated(e) != nil)
 		if !math.IsNaN(result.Value) {
 			ranked = append(ranked, e)
 		}
 	}
-	x.rows = sync.OnceValue(func() map[uint64]*curves.ResultRow { return source.Rows(ctx, v, ranked, r) })
+	x.rows = sync.OnceValue(func() map[uint64]*curves.ResultRow { return source.Rows(ctx, p.View, ranked, r) })
 	return x
 }
 
@@ -74,12 +77,20 @@ const (
 // Of returns each run's value for a column, which is NaN if it is unknown, and notes that say why.
 func (x *Values) Of(c Column) (values []float64, notes []message.Message) {
 	gaps := map[gap][]uint64{}
+	// Evaluations are not expected to have the metrics of trainings, nor the reverse.
+	expected := map[bool]bool{}
+	for i, evaluates := range x.evaluates {
+		if _, why := x.value(i, c); why != notLogged {
+			expected[evaluates] = true
+		}
+	}
 	for i, e := range x.runs {
 		v, why := x.value(i, c)
 		if why == known && (math.IsNaN(v) || math.IsInf(v, 0)) {
 			why = notANumber
 		}
-		if why != known {
+		ofOtherKind := len(expected) > 0 && !expected[x.evaluates[i]]
+		if why != known && !ofOtherKind {
 			gaps[why] = append(gaps[why], e.ID)
 		}
 		if why != known && why != final {
@@ -123,6 +134,8 @@ func (x *Values) value(run int, c Column) (float64, gap) {
 		return m.Figure(c.At), known
 	case result.Diverged:
 		return 0, unranked
+	case math.IsNaN(result.Value) && x.evaluates[run]:
+		return m.Figure(api.AtLast), final
 	case math.IsNaN(result.Value):
 		return 0, notAtStep
 	case m.Name == result.Metric:

@@ -78,6 +78,11 @@ function metricNames(results: ResultTable | null): string[] {
   return [...names].sort();
 }
 
+/** Whether a run is an evaluation without a best step. Its last values are its result. */
+const onlyFinal = (e: ResultRow): boolean => !!e.evaluates && !e.result;
+
+const resultOf = (e: ResultRow, name: string) => (onlyFinal(e) ? e.metrics[name]?.last : e.result?.values[name]);
+
 /** The position of the result row and every value of every metric, as traits. */
 export function metricTraits(results: ResultTable | null): Trait[] {
   const r = results?.ranking;
@@ -85,7 +90,7 @@ export function metricTraits(results: ResultTable | null): Trait[] {
   const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => at(e, unit) != null))
     .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => at(e, unit) }));
   return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => {
-    const of = (e: ResultRow): number | null => (`${how}:${name}` === goalOf(r) ? e.value : how === "at" ? e.result?.values[name] : e.metrics?.[name]?.[how]) ?? null;
+    const of = (e: ResultRow): number | null => (`${how}:${name}` === goalOf(r) ? e.value : how === "at" ? resultOf(e, name) : e.metrics?.[name]?.[how]) ?? null;
     let format: Trait["format"]; // computed only for the columns that are shown
     return { id: `${how}:${name}`, name: t(`projects.${how}`, { name }), metric: true, of, format: (v) => (format ??= column((results?.runs ?? []).map(of)))(v) };
   }))];
@@ -119,7 +124,7 @@ export function unknown(x: Trait, e: ResultRow): boolean {
 }
 
 /** Whether a value in the result row was measured once after training, rather than at the best step. */
-const isFinal = (x: Trait, e: ResultRow): boolean => x.id.startsWith("at:") && !!e.result?.final?.includes(x.id.slice(3));
+const isFinal = (x: Trait, e: ResultRow): boolean => x.id.startsWith("at:") && (onlyFinal(e) ? x.of(e) !== null : !!e.result?.final?.includes(x.id.slice(3)));
 
 /** Formats a run's value of a trait. */
 export function cellText(x: Trait, e: ResultRow): string {

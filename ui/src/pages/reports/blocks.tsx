@@ -58,7 +58,7 @@ export function Block({ block: newest, steady }: { block: ReportBlock; steady: b
 }
 
 function RunLink({ run }: { run: ReportRun }) {
-  return <a href={`/runs/${run.id}`}>{run.name} <span class="muted small">#{run.id}</span><Flag of={{ diverged: run.diverged, failed: run.status === "failed" }} /></a>;
+  return <a href={`/runs/${run.id}`}>{run.label ?? run.name} <span class="muted small">#{run.id}</span><Flag of={{ diverged: run.diverged, failed: run.status === "failed" }} /></a>;
 }
 
 interface Props { block: ReportBlock; runs: readonly ReportRun[] }
@@ -81,7 +81,7 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
     const series = answer?.runs?.find((m) => m.experiment === r.id)?.series ?? [];
     const points = series.find((s) => s.key === metric);
     const start = r.started_at ? Date.parse(r.started_at) / 1000 : undefined;
-    return points?.steps ? [{ id: r.id, name: `#${r.id} ${r.name}`, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
+    return points?.steps ? [{ id: r.id, name: `#${r.id} ${r.label ?? r.name}`, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
   })), [answer, keys, JSON.stringify(runs)]);
   const away = answer?.runs?.find((m) => m.error);
   return (

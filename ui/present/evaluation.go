@@ -1,0 +1,72 @@
+package present
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+)
+
+// Evaluated returns the training that e evaluates, or nil. An evaluation takes files of one
+// readable run, reports metrics but not that run's goal, and shows no sign of training.
+func (s *Presenter) Evaluated(e *fsm.Experiment) *fsm.Experiment {
+	files := s.View.Spec(e).Files
+	if len(files) == 0 || len(e.Results.Names()) == 0 || trains(e.Results) {
+		return nil
+	}
+	training := s.View.Experiment(files[0].Experiment)
+	ensemble := slices.ContainsFunc(files, func(f fsm.EarlierFile) bool { return f.Experiment != files[0].Experiment })
+	if training == nil || ensemble {
+		return nil
+	}
+	goal := s.Ranking(training) // nil for a hidden run
+	if goal == nil || e.Results.Find(goal.Metric) != nil {
+		return nil
+	}
+	return training
+}
+
+// trains reports whether results have a learning curve, as those of a fine-tuning do.
+func trains(r *fsm.Results) bool {
+	return slices.ContainsFunc(r.Metrics, func(m fsm.Metric) bool {
+		split := fsm.SplitOf(m.Name, nil)
+		ofTraining := r.Epoch > 1 || split == fsm.SplitTrain || split == fsm.SplitValidation
+		return ofTraining && m.Min < m.Max
+	})
+}
+
+// evaluationInputs returns the checkpoints and datasets of an evaluation as parameters.
+func (s *Presenter) evaluationInputs(e *fsm.Experiment) []fsm.Param {
+	var names []string
+	for _, f := range s.Spec(e).Files {
+		if !saves.IsText(f.Path) {
+			names = append(names, checkpointName(f))
+		}
+	}
+	for _, in := range s.Spec(e).Inputs {
+		if in.Kind == fsm.TreeDataset {
+			names = append(names, path.Join(in.Dataset.String(), in.Sub))
+		}
+	}
+	value, _ := json.Marshal(strings.Join(names, " ")) // encoding a string cannot fail
+	return []fsm.Param{{Key: "(inputs)", Value: value}}
+}
+
+// checkpointName names a file as it was requested, since the best epoch differs between seeds.
+func checkpointName(f fsm.EarlierFile) string {
+	name := path.Base(f.Path)
+	f.Reason.Rewrite(func(m message.Message) message.Message {
+		switch strings.TrimPrefix(m.Code(), "pick.") {
+		case "named_last", "highest_number":
+			name = "last"
+		case "named_best", "trainer", "only_checkpoint", "at_end", "at_epoch", "at_equal", "at_step":
+			name = "best"
+		}
+		return m
+	})
+	return name
+}
