@@ -55,3 +55,28 @@ esac >> metrics.csv
 		t.Errorf("the LaTeX file: %s, %v", text, err)
 	}
 }
+
+func TestTypedParametersAndEvaluations(t *testing.T) {
+	l := newLab(t, 1)
+	m, _ := l.leader()
+	run := func(source, options, args string) {
+		script := filepath.Join(l.dir, "script.sh")
+		l.must(os.WriteFile(script, []byte(source), 0o600))
+		m.must(strings.Fields("run -f --no-code --gpus 0 --project p " + options + " -- sh " + script + " " + args)...)
+	}
+	const train = "echo w > best.pt; echo epoch 1/2 val_acc=0.6; echo epoch 2/2 val_acc=0.7"
+	run(train, "", "--lr 0.1")
+	run(train, "", "--lr 1e-05")
+	run("echo Test accuracy: 0.63", "--file model.pt=1:best", "")
+	for args, want := range map[string]string{
+		"table p":                   "0.63",
+		"table p lr=0.1":            "0.63",
+		"queue -a --sort params.lr": "1e-05",
+		"project show p":            "lr=1e-05",
+	} {
+		got := m.must(strings.Fields(args)...)
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: no %q in\n%s", args, want, got)
+		}
+	}
+}

@@ -129,7 +129,10 @@ func figure(sort string) (column string, of func(api.Experiment) string) {
 	switch kind {
 	case "params":
 		return strings.ToUpper(key), func(e api.Experiment) string {
-			for _, p := range e.Params {
+			if e.SortValue != "" {
+				return e.SortValue
+			}
+			for _, p := range e.Params { // from an older server
 				if p.Key == key || strings.HasSuffix(p.Key, "."+key) {
 					return strings.Trim(string(p.Value), `"`)
 				}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -194,6 +195,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 	if err != nil {
 		return err
 	}
+	addDifferingParams(cmd.Context(), c, page.Experiments)
 	fmt.Fprintln(env.Stdout)
 	t := term.NewTable(env.Stdout, "ID", "NAME", "STATUS", strings.TrimSpace("BEST "+strings.ToUpper(by.Metric)), "PARAMS")
 	t.Optional("PARAMS").Truncated("NAME")
@@ -281,4 +283,23 @@ func printReindexed(ios *term.IO, found api.ReindexAnswer) error {
 		fmt.Fprintln(display.Aside(ios), term.Plain(line))
 	}
 	return nil
+}
+
+// addDifferingParams adds the parameters in which runs differ to their swept values.
+func addDifferingParams(ctx context.Context, c *client.Client, runs []api.Experiment) {
+	query := url.Values{}
+	for _, e := range runs {
+		query.Add("id", fmt.Sprint(e.ID))
+	}
+	table, _ := client.Get[api.ResultTable](ctx, c, "/api/results", query) // older servers lack the route
+	for _, row := range table.Runs {
+		i := slices.IndexFunc(runs, func(e api.Experiment) bool { return e.ID == row.ID })
+		for _, p := range row.Settings {
+			isLabel := slices.Contains(table.Keys, api.SettingKey{Key: p.Key, Role: "label"})
+			sameKey := func(swept fsm.Param) bool { return swept.Key == p.Key }
+			if i >= 0 && !isLabel && !slices.ContainsFunc(runs[i].Params, sameKey) {
+				runs[i].Params = append(runs[i].Params, p)
+			}
+		}
+	}
 }
