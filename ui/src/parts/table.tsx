@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useKeys, type Shortcut } from "../lib/keys";
 import { t } from "../i18n/i18n";
 import { narrow } from "../lib/media";
@@ -29,6 +29,8 @@ interface Props<R> {
   label: string;
   columns: readonly Column<R>[];
   rows: readonly R[];
+  /** Whether the rows are still those of an earlier search. */
+  searching?: boolean;
   id: (row: R) => Key;
   /** Column by which rows are sorted, with "-" in front when downwards. The rows come sorted. */
   sort?: string;
@@ -108,8 +110,18 @@ export function Table<R>(p: Props<R>) {
       go(id);
     },
   });
+  // A key that leads from the search field into the table waits for the search's answer.
+  const waitingField = useRef<Element | null>(null);
   const enter = useRef(move);
-  enter.current = move;
+  enter.current = (i) => {
+    waitingField.current = p.searching ? document.activeElement : null;
+    if (!p.searching) move(i);
+  };
+  useEffect(() => {
+    if (p.searching) return;
+    if (waitingField.current === document.activeElement) move(0);
+    waitingField.current = null;
+  }, [p.searching]);
   useLayoutEffect(() => {
     const leaveFilter = (e: KeyboardEvent) => {
       const field = e.target;

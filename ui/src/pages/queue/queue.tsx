@@ -169,7 +169,7 @@ export default function Queue() {
         {sweep > 0 && <SweepHead of={sweepOf(sweep)} whole={whole || (asked.whole && !find && !mine)} leave={address({ sweep: null })} />}
         {!whole && listed.length >= most && <p class="bar-top muted">{t("queue.older", { n: number(most) })}</p>}
         <Table key={state} label={t("nav.queue")} columns={columnsOf(context)} rows={rows} id={(r) => r.key} high={36} sort={sort} onSort={(s) => setQuery({ sort: s })}
-          selected={selected} members={(r) => (r.members ?? [r.e]).map((e) => e.id)}
+          searching={!!find && !asked.counts} selected={selected} members={(r) => (r.members ?? [r.e]).map((e) => e.id)}
           open={(r) => (r.members ? unfold(r) : go(`/runs/${r.e.id}`))}
           menu={(r) => (r.members ? complete(sweepOf(r.e.sweep!), whole).then((of) => sweepActions(of, r)) : actions(selected.value.has(r.e.id) && picked.length > 1 ? picked : [r.e]))}
           keys={[
