@@ -201,6 +201,8 @@ func (c calls) files(x *client.Client, id uint64) {
 	c.check("LogTimes", times, err, times.Recorded && len(times.Times) == 1 && times.Times[0].End == 6 && times.Times[0].At != nil)
 	metrics, err := x.Metrics(ctx, id, 0, 10, "loss")
 	c.check("Metrics", metrics, err, len(metrics.Series) == 1 && metrics.Series[0].Last == 0.5)
+	metrics, err = x.TrainingMetrics(ctx, id, 0, 10, "loss")
+	c.check("TrainingMetrics", metrics, err, len(metrics.Series) == 1 && metrics.Series[0].Key == "loss")
 	sampled := api.MetricSeries{Key: "loss", Count: 1, Min: []api.Number{0.5}}
 	err = x.CompleteSeries(ctx, id, 0, &sampled)
 	c.check("CompleteSeries", sampled, err, sampled.Min == nil && len(sampled.Values) == 1)

@@ -211,6 +211,9 @@ func (x *Explanation) Details() []string {
 	if x.Pausing != nil {
 		lines = append(lines, x.Pausing.Reason)
 	}
+	if x.Warning != "" {
+		lines = append(lines, x.Warning)
+	}
 	return lines
 }
 

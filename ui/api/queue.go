@@ -196,6 +196,8 @@ type Explanation struct {
 	Paused   *Pause  `json:"paused,omitempty"`
 	Pausing  *Pause  `json:"pausing,omitempty"`
 	Requeued string  `json:"requeued,omitempty"`
+	// Warning is that of the Experiment, unless Sentence contains it.
+	Warning string `json:"warning,omitempty"`
 	// Stall and Slow are as in Progress.
 	Stall *Stall    `json:"stall,omitempty"`
 	Slow  *Slowdown `json:"slow,omitempty"`

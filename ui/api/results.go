@@ -98,6 +98,8 @@ type Result struct {
 	Diverged bool `json:"diverged"`
 	// Failed reports that the run failed after it had reached Value.
 	Failed bool `json:"failed"`
+	// MeanOf is set if the values are means over that many trainings, each at its own best step.
+	MeanOf int `json:"mean_of,omitempty"`
 	// Source is where Value was read. It is omitted if that is unknown.
 	Source *ResultSource `json:"source,omitempty"`
 }

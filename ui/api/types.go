@@ -68,9 +68,13 @@ type Experiment struct {
 	// Result holds all metrics at the step where the goal is best. It is null if the run has no goal
 	// or no value for it.
 	Result *Result `json:"result"`
+	// TrainingCount is set if it has several trainings. Metrics and Result are then their means, or
+	// empty unless they are repetitions.
+	TrainingCount int `json:"training_count,omitempty"`
 	// ErrorLine is the line of output that says best why it failed; empty when it did not fail, or said nothing.
 	ErrorLine string `json:"error_line"`
 	// Warning is set if it completed although its output shows a failed command. It quotes the line.
+	// With any status, it also names the trainings that did not finish.
 	Warning string `json:"warning,omitempty"`
 	// ExitCode is that of the newest attempt, 128+n for signal n; null while there is none.
 	ExitCode   *int       `json:"exit_code"`
@@ -178,6 +182,27 @@ type Detail struct {
 	Received Params `json:"received,omitempty"`
 	// Mismatches are the submitted values that the program did not receive.
 	Mismatches []Mismatch `json:"mismatches,omitempty"`
+	// Trainings is empty unless it has several, or a script's only one did not finish.
+	Trainings []Training `json:"trainings,omitempty"`
+}
+
+// Training is one of the trainings in a run, such as one seed of a loop.
+type Training struct {
+	// Number counts from 1.
+	Number int `json:"number"`
+	// Params holds what distinguishes it from the others. Label is their text, or its program.
+	Params Params `json:"params"`
+	Label  string `json:"label"`
+	// State is running, finished, failed, killed or cut_off.
+	State string `json:"state"`
+	// Problem explains why it is unfinished, or why its values are unknown.
+	Problem string `json:"problem,omitempty"`
+	// Averaged is set if it is part of the run's mean.
+	Averaged bool `json:"averaged,omitempty"`
+	// Log is the file of the run that has its output, unless that is in the run's own output.
+	Log    string  `json:"log,omitempty"`
+	Result *Result `json:"result"`
+	Codes  Codes   `json:"codes,omitzero"`
 }
 
 // Mismatch is a submitted value that a program did not receive.

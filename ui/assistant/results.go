@@ -80,7 +80,7 @@ type metricsInput struct {
 func (t tools) metrics(ctx context.Context, in metricsInput) (string, error) {
 	points := min(max(in.Points, 0), 100)
 	points = cmp.Or(points, 10)
-	m, err := t.client.Metrics(ctx, in.ID, 0, points, in.Keys...)
+	m, err := t.client.TrainingMetrics(ctx, in.ID, 0, points, in.Keys...)
 	if err != nil {
 		return "", err
 	}

@@ -2,17 +2,55 @@ package curves
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/ui/api"
 )
 
+// EachTraining is a value of MetricsRequest.Training for Single and Joined. Each key then selects
+// its series in every training, instead of one that merges them.
+const EachTraining = -1
+
 // Single returns the curves of one attempt, without those before it.
 func Single(ctx context.Context, charts Charts, q MetricsRequest) (Curves, error) {
+	each := q.Training == EachTraining && q.History
+	q.Training = max(q.Training, 0)
+	if each && len(q.Keys) > 0 {
+		all, err := charts.Metrics(ctx, Everything(q.Attempt))
+		q.Keys = keysInEach(q.Keys, all.Series)
+		if err != nil || len(q.Keys) == 0 {
+			all.Series = nil
+			return all, err
+		}
+	}
 	got, err := resolved(q, func(q MetricsRequest) (Curves, error) { return charts.Metrics(ctx, q) })
 	Settle(got.Series)
 	return got, err
+}
+
+// keysInEach returns the keys that the names have in each training.
+func keysInEach(names []string, all []api.MetricSeries) (keys []string) {
+	byTraining := map[int][]api.MetricSeries{}
+	for _, s := range all {
+		s.Key = strings.TrimPrefix(s.Key, fmt.Sprintf("#%d/", s.Training))
+		byTraining[s.Training] = append(byTraining[s.Training], s)
+	}
+	for _, name := range names {
+		if slices.Contains(Keys(all), name) || Resolve(name, byTraining[0]) != "" {
+			keys = append(keys, name)
+			continue
+		}
+		for _, n := range slices.Sorted(maps.Keys(byTraining)) {
+			if own := Resolve(name, byTraining[n]); own != "" {
+				keys = append(keys, fmt.Sprintf("#%d/%s", n, own))
+			}
+		}
+	}
+	return keys
 }
 
 // Joined returns the curves of an attempt's history: its own, and those of the work that it
@@ -42,7 +80,7 @@ func resolved(q MetricsRequest, read func(MetricsRequest) (Curves, error)) (Curv
 		return got, err
 	}
 	summaries := Everything(q.Attempt)
-	summaries.History = q.History
+	summaries.History, summaries.Training = q.History, q.Training
 	all, err := read(summaries)
 	if err != nil {
 		return got, err

@@ -82,7 +82,13 @@ func Row(ctx context.Context, charts Charts, v fsm.View, e *fsm.Experiment, metr
 	if a == nil || a.FilesDeleted || charts == nil || stored != nil && !a.Open() {
 		return stored, nil
 	}
-	row, _, err := ComputeRow(ctx, charts, Everything(a), Goal{metric, goal})
+	valuesUnknown := e.Training != nil && e.Results == nil
+	if e.Results.HasSeveral() || valuesUnknown { // the curves would yield the luckiest training
+		return stored, nil
+	}
+	q := Everything(a)
+	q.Training = e.TrainingNumber
+	row, _, err := ComputeRow(ctx, charts, q, Goal{metric, goal})
 	if err != nil {
 		row = nil
 	}
@@ -241,8 +247,9 @@ type Rows struct {
 }
 
 type rowKey struct {
-	attempt fsm.Token
-	of      Goal
+	attempt  fsm.Token
+	training int
+	of       Goal
 }
 
 // cachedRow is valid as long as the experiment has the same results, which a reindex replaces.
@@ -261,7 +268,7 @@ func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.
 	var g errgroup.Group
 	g.SetLimit(filledAtOnce)
 	for i, e := range list {
-		key, known := rowKey{e.Token, Goal{metric, goal}}, false
+		key, known := rowKey{e.Token, e.TrainingNumber, Goal{metric, goal}}, false
 		found[i] = Stored(e, metric, goal)
 		if found[i] != nil {
 			continue

@@ -160,6 +160,9 @@ func takeover(t *fsm.Takeover) *api.Takeover {
 // Interrupted reports whether an experiment's result comes from the training of several attempts.
 // If that is unknown, earlier metrics and inherited files count as a continued training.
 func (s *Presenter) Interrupted(e *fsm.Experiment) bool {
+	if e.TrainingNumber > 0 {
+		return e.Training.Interrupted
+	}
 	if e.Attempts < 2 || e.Hidden {
 		return false
 	}

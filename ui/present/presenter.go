@@ -158,6 +158,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		x.ErrorLine = x.Message
 		x.Codes.Set("error_line", e.Message)
 	}
+	x.Warning = x.Codes.Say("warning", TrainingWarning(e))
 	if e.Warned() {
 		x.Warning = x.Codes.Say("warning", e.Message)
 	}
@@ -200,6 +201,7 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 	d := api.Detail{Experiment: s.Experiment(e), WorkDir: e.WorkDir, Like: asked.Like, Tail: tailOf(e, asked), Config: asked.Config, Spec: Spec(asked), Attempts: []api.Attempt{}, Checkpoints: s.Checkpoints(e.ID)}
 	d.Resumable, d.NewerDatasets = s.resumable(e), s.newerDatasets(e)
 	d.IfInterrupted = s.ifInterrupted(e)
+	d.Trainings = s.trainings(e)
 	s.parameters(e, &d)
 	if e.Data != nil {
 		d.DataHistory = d.Codes.SayAll("data_history", e.Data.History)

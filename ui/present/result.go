@@ -56,6 +56,9 @@ func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 		}
 	}
 	x.Result = Result(e, s.Ranking(e), nil)
+	if e.Results.HasSeveral() {
+		x.TrainingCount = len(e.Results.Trainings)
+	}
 }
 
 // Ranking returns the goal of a single run: that of its search or else its project, if the run has
@@ -102,6 +105,13 @@ func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Resu
 	}
 	if reached.Metric != "" {
 		x.Ranking.Metric = reached.Metric
+	}
+	if e.Results.HasSeveral() {
+		for _, t := range e.Results.Trainings {
+			if t.Averaged {
+				x.MeanOf++
+			}
+		}
 	}
 	if row == nil {
 		row = curves.Stored(e, by.Metric, fsm.Goal(by.Goal))

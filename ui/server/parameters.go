@@ -88,6 +88,7 @@ var parameters = sync.OnceValue(func() map[string]parameter {
 		"set":                                    {kind: "string", about: "Config override as KEY=VALUE, where VALUE is YAML", many: true},
 		"owner":                                  {kind: "string", about: "The dataset's owner; defaults to you, or to the only user who shares a dataset of that name with you"},
 		"sha256":                                 {kind: "integer", about: "Return the checksum of this many bytes instead of the content"},
+		"training":                               {kind: "string", about: "In a run with several trainings, the number of one, or each for the named series of every one"},
 		"smoothing":                              {kind: "number", about: "Smoothing factor, from 0 to less than 1"},
 		"file":                                   {kind: "string", about: "Read this file instead of the output; one of the attempt's logs"},
 		"source":                                 {kind: "string", about: "A run and one of its files, such as 17:best, 17:last, 17.2:best (of its second training), sweep:17:best or 17/checkpoints/*.pt"},

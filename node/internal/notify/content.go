@@ -49,7 +49,8 @@ type Event struct {
 	Class    string `json:"class,omitempty"`
 	Reason   string `json:"reason,omitempty"`
 	ExitCode *int   `json:"exit_code,omitempty"`
-	// Warning is set if the experiment completed although its output shows a failed command.
+	// Warning is set if the experiment completed although its output shows a failed command, or if
+	// one of its trainings did not finish.
 	Warning   string     `json:"warning,omitempty"`
 	Machine   string     `json:"machine,omitempty"`
 	Back      bool       `json:"back,omitempty"` // an offline machine is reachable again
@@ -279,6 +280,10 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if x.Reason != "" {
 		lines = append(lines, x.Reason)
 	}
+	if warning := present.TrainingWarning(e); !warning.IsZero() {
+		x.Warning = warning.In(w.language)
+		lines = append(lines, x.Warning)
+	}
 	return slices.Concat(lines, w.restart(e), w.result(x.Result, e), w.metrics(x, e))
 }
 
@@ -296,6 +301,8 @@ func (w writer) result(r *api.Result, e *fsm.Experiment) []string {
 	}
 	var where string
 	switch {
+	case r.MeanOf > 0:
+		where = w.say("notify.at_mean", "count", r.MeanOf)
 	case !math.IsNaN(float64(r.Epoch)):
 		where = w.say("notify.at_epoch", "epoch", position(float64(r.Epoch)))
 	case !math.IsNaN(float64(r.Step)):

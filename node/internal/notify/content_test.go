@@ -123,6 +123,11 @@ func TestResultsInTheText(t *testing.T) {
 		"Run 5 diverged: x\nloss has been NaN or infinite since step 900, so the run is not ranked.\nLast values: val_acc 0.1": {
 			Metrics: []fsm.Metric{acc, {Name: "loss", Last: nan, Min: nan, Max: nan, Diverged: new(900.0)}},
 		},
+		"Run 5 completed: x\nWarning: seed=3 failed\nAt the best val_acc (mean of 2 trainings): val_acc 0.8\nLast values: val_acc 0.1": {
+			Metrics:   []fsm.Metric{acc},
+			Trainings: []fsm.Training{{Averaged: true}, {Averaged: true}, {}},
+			Warning:   message.Plain("seed=3 failed"),
+		},
 		"Run 5 completed: x\nAt the best val_acc (epoch 3): val_acc 0.8, loss 0.6\nLast values: val_acc 0.1, loss 0.2": {
 			Metrics: []fsm.Metric{acc, {Name: "loss", Last: 0.2, Min: 0.2, Max: 2}},
 			Rows:    []fsm.Row{{Metric: "val_acc", Goal: fsm.Max, Step: 300, Epoch: 3, Values: []fsm.Real{0.8, 0.6}}},

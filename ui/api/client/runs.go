@@ -23,6 +23,17 @@ func (c *Client) Metrics(ctx context.Context, id uint64, attempt, points int, ke
 	return Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
 }
 
+// TrainingMetrics is like Metrics, but in a run with several trainings a key selects one series of
+// each, such as #2/val_acc for val_acc.
+func (c *Client) TrainingMetrics(ctx context.Context, id uint64, attempt, points int, keys ...string) (api.Metrics, error) {
+	q := url.Values{"points": {strconv.Itoa(points)}, "keys": keys, "attempt": {strconv.Itoa(attempt)}, "training": {"each"}}
+	m, err := Get[api.Metrics](ctx, c, api.QueuePath(id, "/metrics"), q)
+	if refusal, is := errors.AsType[*api.Error](err); is && refusal.Status == http.StatusBadRequest {
+		return c.Metrics(ctx, id, attempt, points, keys...) // older servers reject the parameter
+	}
+	return m, err
+}
+
 // Checkpoints lists the newest published checkpoints of an experiment, newest first.
 func (c *Client) Checkpoints(ctx context.Context, id uint64) (api.CheckpointsAnswer, error) {
 	return Get[api.CheckpointsAnswer](ctx, c, api.QueuePath(id, "/checkpoints"), nil)

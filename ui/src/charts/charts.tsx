@@ -14,10 +14,10 @@ import type { Axis, Line } from "./data";
 import { Legend, type Entry } from "./legend";
 import { ask, Metric, pinned } from "./metric";
 import { arrange, type Panel } from "./order";
+import { byTraining, keyOf, runIDs, type Curves, type Subject } from "./trainings";
 
-/** A run whose metrics are drawn. */
-export interface Run {
-  id: number;
+/** A run or a training whose metrics are drawn. */
+export interface Run extends Subject {
   name: string;
   /** Place among the colours. */
   color: number;
@@ -43,7 +43,7 @@ export interface Props {
   /** Draws the mean of each group with a band in place of its runs. */
   grouped?: boolean;
   lit?: Signal<Line["id"] | null>;
-  /** Names the groups above the charts, for a page whose table does not. */
+  /** Names the groups or trainings above the charts, for a page whose table does not. */
   legend?: boolean;
   /** The number of charts shown until the user asks for more. */
   most?: number;
@@ -64,11 +64,11 @@ const atFirst = 24;
 
 /** All metrics of some runs, a chart for each, drawn alike and with one crosshair. */
 export function Charts(p: Props) {
-  const ids = p.runs.map((r) => r.id).join(",");
+  const ids = runIDs(p.runs).join(",");
   const running = p.runs.some((r) => r.running);
-  const [found, set] = useState<{ ids: string; runs: readonly Metrics[] } | null>(() => {
+  const [found, set] = useState<{ ids: string; runs: readonly Curves[] } | null>(() => {
     const runs = p.first?.runs.filter((m) => p.runs.some((r) => r.id === m.experiment));
-    return runs?.length === p.runs.length ? { ids, runs } : null;
+    return runs?.length === runIDs(p.runs).length ? { ids, runs: byTraining(runs) } : null;
   });
   const brought = useRef(!!found);
   const [error, fail] = useState<unknown>(null);
@@ -101,6 +101,7 @@ export function Charts(p: Props) {
     for (const r of found?.runs ?? []) for (const s of r.series ?? []) all.set(s.key, (all.get(s.key) ?? 0) + s.count);
     return all;
   }, [found]);
+  const drawn = useMemo(() => p.runs.flatMap((r) => withTrainings(r, found?.runs ?? [])), [p.runs, found]);
   const keys = [...counts.keys()];
   if (!found && !error) return <div class="charts" aria-busy="true"><Skeleton height={320} /></div>;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
@@ -110,11 +111,11 @@ export function Charts(p: Props) {
   const wanted = keys.filter((k) => (k !== epochs || keys.length === 1) && k.toLowerCase().includes(word.trim().toLowerCase()));
   // With several runs the colours tell them apart. Series that count different steps, batches and epochs, would squeeze each other.
   const last = (key: string) => Math.max(1, found?.runs[0]?.series?.find((s) => s.key === key)?.last_step ?? 1);
-  const sections = arrange(wanted, p.goal, pinned.value, (a, b) => p.runs.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
+  const sections = arrange(wanted, p.goal, pinned.value, (a, b) => drawn.length === 1 && !p.grouped && last(a) <= 3 * last(b) && last(b) <= 3 * last(a));
   const main = word.trim() ? sections.flatMap((s) => s.panels) : sections[0]!.panels;
   const ranked = p.runs.length > 1 && keys.some((key) => p.goals?.[key]);
   const tools = <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring} />;
-  const grid = (panels: readonly Panel[]) => <Grid panels={panels} most={p.most ?? atFirst} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={p} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
+  const grid = (panels: readonly Panel[]) => <Grid panels={panels} most={p.most ?? atFirst} chart={({ keys }) => <Metric key={keys.join("\n")} keys={keys} p={{ ...p, runs: drawn }} ids={ids} epochs={epochs} tools={tools} count={keys.reduce((sum, k) => sum + counts.get(k)!, 0)} />} />;
   const away = (found?.runs ?? []).filter((r) => r.error);
   if (keys.length === 0) {
     return <>{p.between}<Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : away[0] ? <Said of={away[0]} field="error" /> : t(running ? "charts.soon" : "charts.nothing")}>{(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}<p class="muted">{t("charts.how")}</p></Empty></>;
@@ -124,7 +125,7 @@ export function Charts(p: Props) {
       <ViewBar axes={axes} inEpochs={inEpochs} ranked={ranked} coloring={p.coloring}>
         {keys.length > 6 && <input type="search" placeholder={t("charts.search", { n: keys.length })} aria-label={t("charts.search", { n: keys.length })} value={word} onInput={(e) => search(e.currentTarget.value)} />}
       </ViewBar>
-      {p.legend && <Legend entries={entriesOf(p.runs)} lit={p.lit} most={narrow.value ? 4 : colors} />}
+      {p.legend && <Legend entries={p.grouped ? entriesOf(drawn) : drawn.map((r) => ({ ...r, id: keyOf(r) }))} lit={p.lit} most={narrow.value ? 4 : colors} />}
       {!!error && <p class="warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
       {(found?.runs ?? []).flatMap((r) => r.notes ?? []).slice(0, 5).map((n) => <p key={n.text} class="warn"><Said of={n} field="text" /></p>)}
       {away.length > 0 && <p class="warn">{t("charts.away", { n: away.length, why: said(away[0]!, "error") })}</p>}
@@ -135,6 +136,13 @@ export function Charts(p: Props) {
       {wanted.length === 0 && <p class="muted">{t("charts.nomatch", { word })}</p>}
     </div>
   );
+}
+
+/** Splits a run whose curves show trainings that the cluster state does not have yet. */
+function withTrainings(run: Run, all: readonly Curves[]): Run[] {
+  const found = all.filter((m) => m.experiment === run.id && m.training);
+  if (run.training || found.length === 0) return [run];
+  return found.map(({ training }, i) => ({ ...run, training, name: `#${run.id}.${training}`, color: run.color + i }));
 }
 
 function Grid({ panels, most, chart }: { panels: readonly Panel[]; most: number; chart: (of: Panel) => ComponentChildren }) {

@@ -4,13 +4,14 @@ import { get, Refused } from "../lib/http";
 import { toast, wrong } from "../parts/toast";
 import type { Line, Points } from "./data";
 import { csv, save } from "./save";
+import type { Subject } from "./trainings";
 
 /** The most points that the server returns for a series in one response. */
 const maxPoints = 20_000;
 
 /** Returns the URL of a run's series, for Line.source. */
-export function sourceOf(id: number, key: string, attempt?: number, smoothing = 0): string {
-  return `/api/queue/${id}/metrics?key=${encodeURIComponent(key)}&smoothing=${smoothing}${attempt === undefined ? "" : `&attempt=${attempt}`}`;
+export function sourceOf({ id, training }: Subject, key: string, attempt?: number, smoothing = 0): string {
+  return `/api/queue/${id}/metrics?key=${encodeURIComponent(key)}${training ? `&training=${training}` : ""}&smoothing=${smoothing}${attempt === undefined ? "" : `&attempt=${attempt}`}`;
 }
 
 /** Reads every value of a series. A long one comes in pages, which have no smoothed values. */

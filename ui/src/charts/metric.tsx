@@ -13,22 +13,23 @@ import type { Direction } from "./focus";
 import { LineChart } from "./line";
 import { Sign } from "./readout";
 import { setView, view } from "./settings";
+import { byTraining, curvesOf, keyOf, type Curves } from "./trainings";
 
 export const pinned = kept<readonly string[]>("pinned metrics", []);
 
 /** The number of points to request per line for a given number of runs. */
 export const pointsFor = (runs: number) => Math.max(120, Math.min(1000, Math.round(8000 / runs)));
 
-export async function ask(ids: string, attempt: number | undefined, query: string, signal: AbortSignal): Promise<readonly Metrics[]> {
-  if (attempt !== undefined) return [await get<Metrics>(`/api/queue/${ids}/metrics?attempt=${attempt}&${query}`, signal)];
-  return (await get<Comparison>(`/api/metrics?id=${ids}&${query}`, signal)).runs ?? [];
+export async function ask(ids: string, attempt: number | undefined, query: string, signal: AbortSignal): Promise<readonly Curves[]> {
+  if (attempt !== undefined) return byTraining([await get<Metrics>(`/api/queue/${ids}/metrics?attempt=${attempt}&${query}&training=each`, signal)]);
+  return byTraining((await get<Comparison>(`/api/metrics?id=${ids}&${query}`, signal)).runs ?? []);
 }
 
 /** Whether the page has preloaded the points of a series for all runs that have it. */
 function brought(p: Props, name: string): boolean {
   return p.first?.smoothing === view.peek().smoothing && p.runs.every((r) => {
     const m = p.first!.runs.find((x) => x.experiment === r.id);
-    return m && !m.series?.some((s) => s.key === name && !s.steps);
+    return m && !r.training && !m.series?.some((s) => s.key === name && !s.steps);
   });
 }
 
@@ -40,8 +41,8 @@ export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly 
   const name = keys.join(" · ");
   const box = useRef<HTMLDivElement>(null);
   const [near, see] = useState(false);
-  const [whole, setWhole] = useState<readonly Metrics[] | null>(() => (keys.every((key) => brought(p, key)) ? p.first!.runs : null));
-  const [part, setPart] = useState<{ zoom: string; runs: readonly Metrics[] } | null>(null);
+  const [whole, setWhole] = useState<readonly Curves[] | null>(() => (keys.every((key) => brought(p, key)) ? p.first!.runs : null));
+  const [part, setPart] = useState<{ zoom: string; runs: readonly Curves[] } | null>(null);
   const v = view.value;
   useEffect(() => {
     const o = new IntersectionObserver((all) => see(all.at(-1)!.isIntersecting), { rootMargin: "300px", scrollMargin: "300px" } as IntersectionObserverInit);
@@ -49,15 +50,16 @@ export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly 
     return () => o.disconnect();
   }, []);
 
-  const lines = (runs: readonly Metrics[] | null): Line[] => p.runs.flatMap((r) => {
-    const m = runs?.find((x) => x.experiment === r.id);
+  const lines = (runs: readonly Curves[] | null): Line[] => p.runs.flatMap((r) => {
+    const m = curvesOf(runs, r);
     return keys.flatMap((key, i) => {
       const s = m?.series?.find((x) => x.key === key);
-      const who = keys.length > 1 ? { id: key, name: key, color: r.color + i } : { id: r.id, name: r.name, color: r.color };
-      return s?.steps ? [{ ...who, points: s, source: sourceOf(r.id, key, p.attempt, v.smoothing), start: r.start ? Date.parse(r.start) / 1000 : undefined, epochs: m!.series!.find((x) => x.key === epochs) }] : [];
+      const who = keys.length > 1 ? { id: key, name: key, color: r.color + i } : { id: keyOf(r), name: r.name, color: r.color };
+      return s?.steps ? [{ ...who, points: s, source: sourceOf(r, key, p.attempt, v.smoothing), start: r.start ? Date.parse(r.start) / 1000 : undefined, epochs: m!.series!.find((x) => x.key === epochs) }] : [];
     });
   });
-  const query = `${keys.map((key) => `key=${encodeURIComponent(key)}`).join("&")}&points=${pointsFor(p.runs.length)}&smoothing=${v.smoothing}${v.axis === "epoch" && epochs ? `&key=${encodeURIComponent(epochs)}` : ""}`;
+  const each = p.attempt === undefined && p.runs.some((r) => r.training) ? "&training=each" : "";
+  const query = `${keys.map((key) => `key=${encodeURIComponent(key)}`).join("&")}${each}&points=${pointsFor(p.runs.length)}&smoothing=${v.smoothing}${v.axis === "epoch" && epochs ? `&key=${encodeURIComponent(epochs)}` : ""}`;
   const wanted = `${ids} ${p.attempt} ${query} ${count}`;
   const have = useRef(whole && v.axis !== "epoch" ? wanted : "");
   useEffect(() => {
@@ -79,8 +81,8 @@ export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly 
 
   const shown = useMemo(() => {
     const fine = part && part.zoom === zoom ? part.runs : null;
-    const runs = !fine ? whole : (whole ?? []).map((m): Metrics => {
-      const better = fine.find((x) => x.experiment === m.experiment)?.series ?? [];
+    const runs = !fine ? whole : (whole ?? []).map((m): Curves => {
+      const better = curvesOf(fine, { id: m.experiment, training: m.training })?.series ?? [];
       return { ...m, series: (m.series ?? []).map((s): MetricSeries => {
         const exact = better.find((x) => x.key === s.key);
         return exact?.steps && s.key !== epochs ? patch(s, exact) : s;
@@ -90,14 +92,14 @@ export function Metric({ keys, p, ids, epochs, count, tools }: { keys: readonly 
     if (!p.grouped) return all;
     const groups = new Map<string, Line[]>();
     for (const l of all) {
-      const g = p.runs.find((r) => r.id === l.id)!.group ?? "";
+      const g = p.runs.find((r) => keyOf(r) === l.id)!.group ?? "";
       groups.set(g, [...(groups.get(g) ?? []), l]);
     }
     return means([...groups].map(([name, list]) => ({ name, color: list[0]!.color, lines: list })));
   }, [whole, part, zoom, p.runs, p.grouped]);
 
   const last = (key: string) => {
-    const s = whole?.[0]?.series?.find((x) => x.key === key);
+    const s = curvesOf(whole, p.runs[0]!)?.series?.find((x) => x.key === key);
     return s && latest(s);
   };
   const star = keys.some((key) => pinned.value.includes(key));

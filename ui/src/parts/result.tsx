@@ -3,15 +3,18 @@ import { t } from "../i18n/i18n";
 import { latest, value } from "../lib/format";
 
 /** The marks that the server attaches to a ranked value. */
-export type Marks = Partial<Pick<Result, "failed" | "diverged">>;
+export type Marks = Partial<Pick<Result, "failed" | "diverged" | "mean_of">>;
 
-/** Returns "diverged" or "failed" in the user's language, or "" for an ordinary result. */
-export const flagText = (of: Marks | null): string => (of?.diverged ? t("result.diverged") : of?.failed ? t("result.failed") : "");
+/** Returns "diverged", "mean of 3" or "failed" in the user's language, or "" for an ordinary result. */
+export function flagText(of: Marks | null): string {
+  if (of?.diverged) return t("result.diverged");
+  return [of?.mean_of && t("result.mean", { n: of.mean_of }), of?.failed && t("result.failed")].filter(Boolean).join(", ");
+}
 
-/** Flag marks the value of a run that has diverged or failed. */
+/** Flag marks a mean, or the value of a run that has diverged or failed. */
 export function Flag({ of }: { of: Marks | null }) {
   const text = flagText(of);
-  return text ? <span class={of!.diverged ? "warn" : "bad"}> ({text})</span> : null;
+  return text ? <span class={of!.diverged ? "warn" : of!.failed ? "bad" : "muted"}> ({text})</span> : null;
 }
 
 /** Fallback marks a value whose goal is a training metric, for lack of an evaluation. */

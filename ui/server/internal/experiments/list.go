@@ -109,6 +109,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 	}
 	x.Paused, x.Pausing = presenter.Pauses(e)
 	x.Outage = presenter.Outage(e)
+	x.Warning = x.Codes.Say("warning", present.TrainingWarning(e))
 	x.Requeued = x.Codes.Say("requeued", presenter.Requeued(e))
 	x.Hints, x.Waited = api.NonNil(x.Hints), api.NonNil(x.Waited)
 	return handler.Answer(w, http.StatusOK, x)

@@ -56,7 +56,9 @@ func (s *Metrics) Get(w http.ResponseWriter, r *http.Request) error {
 		return handler.Answer(w, http.StatusOK, m)
 	}
 	m.Attempt = q.Attempt.Number
-	got, err := s.curves(r.Context(), &m, q, of.number == 0)
+	// Only a history tells trainings apart.
+	byTraining := q.Training != 0 && of.e.Results.HasSeveral()
+	got, err := s.curves(r.Context(), &m, q, of.number == 0 || byTraining)
 	node := of.presenter.NodeName(q.Attempt.Node)
 	switch {
 	case q.Attempt.FilesDeleted:
@@ -106,7 +108,7 @@ func (s *Metrics) Compare(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, api.Comparison{Runs: s.curvesOfAll(r.Context(), presenter, experiments, q, s.draw)})
 }
 
-// ParseMetrics parses the keys, points, range and smoothing in a query.
+// ParseMetrics parses the keys, training, points, range and smoothing in a query.
 func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 	q := curves.MetricsRequest{From: math.Inf(-1), To: math.Inf(1), Points: defaultPoints}
 	for _, word := range v["keys"] {
@@ -118,6 +120,11 @@ func ParseMetrics(v url.Values) (curves.MetricsRequest, error) {
 	}
 	q.Keys = append(q.Keys, v["key"]...) // not split: a name may contain a comma
 	var err error
+	if v.Get("training") == "each" {
+		q.Training = curves.EachTraining
+	} else if q.Training, err = handler.BoundedInt(v, "training", 0, 0, fsm.MaxTrainings); err != nil {
+		return q, err
+	}
 	if text := v.Get("points"); text != "" {
 		if q.Points, err = strconv.Atoi(text); err != nil || q.Points < 0 || q.Points > curves.MaxPoints {
 			return q, api.NewError(http.StatusBadRequest, message.New("api.number_out_of_range", "field", "points", "min", 0, "max", curves.MaxPoints), message.New("api.zero_points"))

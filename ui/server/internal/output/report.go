@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,6 +48,7 @@ func (s ReportSource) Series(ctx context.Context, e *fsm.Experiment, keys []stri
 	if q.Attempt == nil {
 		return nil, nil
 	}
+	q.Training = cmp.Or(e.TrainingNumber, curves.EachTraining)
 	got, err := curves.Joined(ctx, s.charts, q)
 	return got.Series, err
 }

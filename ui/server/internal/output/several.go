@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -42,6 +43,7 @@ func (s *Metrics) curvesOfAll(ctx context.Context, presenter *present.Presenter,
 		node := presenter.NodeName(a.Node)
 		one := q
 		one.Attempt = a
+		one.Training = cmp.Or(experiments[i].TrainingNumber, q.Training)
 		g.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
@@ -66,7 +68,7 @@ func (s *Metrics) draw(ctx context.Context, m *api.Metrics, q curves.MetricsRequ
 }
 
 func (s *Metrics) listAndDraw(ctx context.Context, m *api.Metrics, q curves.MetricsRequest) error {
-	if err := s.draw(ctx, m, curves.MetricsRequest{Attempt: q.Attempt, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
+	if err := s.draw(ctx, m, curves.MetricsRequest{Attempt: q.Attempt, Training: q.Training, From: math.Inf(-1), To: math.Inf(1)}); err != nil {
 		return err
 	}
 	q.Keys = []string{curves.Resolve(q.Keys[0], m.Series)}

@@ -117,6 +117,8 @@ export const shell = {
   "count.held": "{n} held",
   "count.paused": "{n} paused",
   "result.failed": "failed",
+  "result.mean": "mean of {n}",
+  "result.trainings": "{n} trainings",
   "result.diverged": "diverged",
   "result.fallback": "training metric",
   "result.last.of": "last {metric}",

@@ -119,6 +119,8 @@ export const shell = {
   "count.held": "보류 {n}",
   "count.paused": "일시 정지 {n}",
   "result.failed": "실패",
+  "result.mean": "{n}개 평균",
+  "result.trainings": "학습 {n}개",
   "result.diverged": "발산",
   "result.fallback": "학습 지표",
   "result.last.of": "최근 {metric}",

@@ -42,7 +42,7 @@ const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.
 const pace = 10_000;
 
 function Curve({ experiment: e, metric }: { experiment: Experiment; metric: string }) {
-  const answer = useRead<Comparison>(`/api/metrics?id=${e.id}&key=${encodeURIComponent(metric)}&points=60`, pace).answer;
+  const answer = useRead<Comparison>(`/api/metrics?id=${e.id}&key=${encodeURIComponent(metric)}&points=60&training=each`, pace).answer;
   const series = answer?.runs?.[0]?.series?.find((s) => s.key === metric);
   const known = (series?.values ?? []).filter((v) => v !== null);
   const [least, most] = [Math.min(...known), Math.max(...known)];

@@ -49,17 +49,18 @@ export function WaitReason({ experiment: e }: { experiment: Experiment }) {
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = mainMetric(e);
-  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{e.attempt > 1 + e.pauses && ` · ${t("queue.attempts", { n: e.attempt })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
+  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{e.attempt > 1 + e.pauses && ` · ${t("queue.attempts", { n: e.attempt })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
   const trouble = stallOf(e) ?? e.progress?.slow;
+  const warning = e.warning && <span class="warn" title={said(e, "warning")}> · <Said of={e} field="warning" /></span>;
   switch (e.status) {
     case "running":
-      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{shown}</span>;
+      return <span class="clip2"><RestartState of={e} />{places(e, devices.value)}{e.cancelling ? ` · ${t("queue.cancelling")}` : e.reason ? <span class="warn"> · <Said of={e} field="reason" /></span> : trouble ? <span class="warn"> · <Said of={trouble} field="sentence" /></span> : <> · {e.pausing ? <Said of={e.pausing} field="reason" /> : <Left of={e.expected_end} />}</>}{warning}{shown}</span>;
     case "pending": case "held":
       return <button type="button" class="why" title={`${t("queue.why")} ${said(e, "reason")}`} onClick={why}><span class="clip2"><WaitReason experiment={e} /></span></button>;
     case "failed":
-      return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} /></span></a>;
+      return <a class="bad" href={`/runs/${e.id}#error`} title={[said(e, "message"), t("log.see")].filter(Boolean).join("\n")}><span class="clip2"><Ended experiment={e} />{warning}</span></a>;
   }
-  if (e.warning) return <a class="warn" href={`/runs/${e.id}`} title={said(e, "message")}><span class="clip2"><Said of={e} field="message" /></span></a>;
+  if (e.warning) return <a class="warn" href={`/runs/${e.id}`} title={said(e, "warning")}><span class="clip2"><Said of={e} field="warning" /></span></a>;
   return <span class="muted clip2"><RestartState of={e} />{(e.status === "completed" || !e.message) && e.node ? e.node : <Said of={e} field="message" />}{shown}</span>;
 }
 

@@ -1,6 +1,6 @@
 import { useEffect, useMemo } from "preact/hooks";
 import type { Detail, MediaSeries, Metrics } from "../../api.gen";
-import { Charts } from "../../charts/charts";
+import { Charts, type Run } from "../../charts/charts";
 import { t } from "../../i18n/i18n";
 import { mt } from "../../i18n/media";
 import type { useRead } from "../../live/read";
@@ -32,14 +32,15 @@ export function Glance({ run, goal, known, attempt, ready }: { run: Detail; goal
   }, [settled]);
 
   const picture = newestSeries(media.answer?.series, ["image", "video"]);
-  const runs = useMemo(() => [{ id: run.id, name: run.name, color: 0, running, start: run.started_at }], [run.id, run.name, running, run.started_at]);
+  const drawn = drawnOf(run);
+  const runs = useMemo(() => drawn, [JSON.stringify(drawn)]);
   const source = attempt > 0 ? { attempt } : { first: { runs: known.answer ? [known.answer] : [], smoothing: 0 } };
   // Stored with a failed run, even without its files.
   const tail = !running && run.tail.trim() ? run.tail : null;
   const lines = tail !== null || (!!run.started_at && !run.files_deleted);
   return (
     <>
-      {!!(known.answer || known.error) && <Charts runs={runs} goal={goal} most={mostCharts} {...source} />}
+      {!!(known.answer || known.error) && <Charts runs={runs} legend={runs.length > 1} goal={goal} most={mostCharts} {...source} />}
       {(lines || picture) && (
         <div class="glances">
           {lines && (
@@ -53,6 +54,13 @@ export function Glance({ run, goal, known, attempt, ready }: { run: Detail; goal
       )}
     </>
   );
+}
+
+/** Returns the lines of a chart: the run, or each of its several trainings. */
+function drawnOf(run: Detail): Run[] {
+  const whole = { id: run.id, name: run.name, color: 0, running: run.status === "running" };
+  if (!run.training_count || !run.trainings) return [{ ...whole, start: run.started_at }];
+  return run.trainings.map((x, color) => ({ ...whole, training: x.number, name: x.label, color }));
 }
 
 function Newest({ id, series }: { id: number; series: MediaSeries }) {

@@ -22,6 +22,7 @@ import { Notes } from "./notes";
 import { Parameters } from "./parameters";
 import { Results } from "./results";
 import { pausedBefore, Resumability, TakeoverLine, type Controls } from "./slicing";
+import { Trainings } from "./trainings";
 import { Forecast } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
 
@@ -36,6 +37,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
       {!ready && <Skeleton height={258} />}
       {run.attempt > 0 && <Glance run={run} goal={goal} known={known} attempt={attempt} ready={() => set(true)} />}
       <div class="details">
+        <Trainings run={run} />
         <Results run={run} goal={goal} />
         <section class="part">
           <h2>{t("run.timeline")}</h2>

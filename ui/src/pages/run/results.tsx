@@ -13,7 +13,7 @@ import { byImportance, mainCharts } from "./order";
  * state is updated less often than the charts.
  */
 export function withLiveValues(run: Detail, curves: Metrics | null): Detail {
-  if (run.status !== "running") return run;
+  if (run.status !== "running" || run.training_count) return run;
   const live = (curves?.series ?? []).filter((s) => Object.hasOwn(run.metrics, s.key))
     .map((s): [string, Value] => [s.key, { last: s.last, min: s.least, max: s.most, ...(s.diverged != null && { diverged: s.diverged }) }]);
   return { ...run, metrics: { ...run.metrics, ...Object.fromEntries(live) } };
@@ -46,7 +46,7 @@ export function MainValues({ run, goal }: { run: Detail; goal: string }) {
   return (
     <div class="glance mainvalues">
       {values === "best" ? <BestOfEach run={run} names={names} /> : names.map((name) => <Named key={name} name={name} text={at ? valueIn(at, name) : latest(run.metrics[name]!)} />)}
-      {run.result?.diverged && <Flag of={run.result} />}
+      {(run.result?.diverged || run.result?.mean_of) && <Flag of={run.result} />}
       {at && <Fallback of={at.ranking} />}
       <ValuesSelect ranked={!!row} />
       {at && position(at) && <span class="muted position">{position(at)}</span>}

@@ -117,7 +117,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
   const { id } = stored;
   const known = useRead<Metrics>(`/api/queue/${id}/metrics?points=0`, stored.status === "running" ? curvePace : 0, [stored.status, stored.attempt]);
   const run = withLiveValues(stored, known.answer);
-  const goal = run.result?.ranking.metric ?? "";
+  const goal = (run.result ?? run.trainings?.at(-1)?.result)?.ranking.metric ?? "";
   const query = place.value.searchParams;
   const asked = query.get("tab") as Tab;
   const tab = /^#(L\d|error)/.test(place.value.hash) ? "log" : tabs.includes(asked) ? asked : "overview";
@@ -223,7 +223,7 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       {running && !stall && p?.slow && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={p.slow} field="sentence" /></span></p>}
       {running && run.loader_wait && <p class="why" id="run-loader"><Icon name="warning" size={14} /> <span class="warn"><Said of={run.loader_wait} field="sentence" /></span></p>}
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
-      {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="message" /></span></p>}
+      {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="warning" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
       {(run.status === "failed" || (run.status === "cancelled" && !run.stopped_early && !!run.spec.code)) && <RunAFix run={run} />}
       {best && <BestCheckpoint best={best} />}

@@ -82,9 +82,17 @@ func Since(e api.Experiment, now time.Time) string {
 // Note returns an experiment's wait reason, progress or final message.
 func Note(e api.Experiment) string {
 	if e.Status != fsm.Running && e.Status != fsm.Completed {
-		return note(e)
+		return withWarning(e, note(e))
 	}
-	return WithRestart(e, note(e))
+	return WithRestart(e, withWarning(e, note(e)))
+}
+
+// withWarning appends an experiment's warning to a text that lacks it.
+func withWarning(e api.Experiment, text string) string {
+	if strings.Contains(text, e.Warning) {
+		return text
+	}
+	return strings.TrimPrefix(text+"; "+e.Warning, "; ")
 }
 
 // WithRestart surrounds a text about an experiment with the state of its restart and the command

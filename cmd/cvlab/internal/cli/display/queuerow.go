@@ -292,7 +292,7 @@ func ShortNote(e api.Experiment) string {
 	switch {
 	case e.Status == fsm.Failed && e.Message != "":
 		line, _, _ := strings.Cut(e.Message, "\n")
-		return line
+		return withWarning(e, line)
 	case e.Reason == "":
 		return Note(e)
 	}

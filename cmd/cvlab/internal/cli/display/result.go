@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -32,10 +33,33 @@ func Result(r *api.Result) string {
 	if at := r.Where(); at != "" {
 		text += " at " + at
 	}
+	if r.MeanOf > 0 {
+		text += ", mean of " + term.Count(r.MeanOf, "training")
+	}
 	if r.Failed {
 		text += ", before it failed"
 	}
 	return text + Fallback(&r.Ranking)
+}
+
+// PrintTrainings prints the table of a run's trainings, if it has any, and their problems.
+func PrintTrainings(w io.Writer, list []api.Training) error {
+	if len(list) == 0 {
+		return nil
+	}
+	t := term.NewTable(w, "TRAINING", "PARAMS", "STATE", "RESULT", "LOG")
+	t.Optional("LOG")
+	for _, x := range list {
+		state := strings.ReplaceAll(x.State, "_", " ")
+		t.Row(fmt.Sprint("#", x.Number), x.Label, state, cmp.Or(Result(x.Result), "-"), cmp.Or(x.Log, "-"))
+	}
+	err := t.Flush()
+	for _, x := range list {
+		if x.Problem != "" {
+			term.PrintText(w, fmt.Sprintf("#%d: ", x.Number), x.Problem)
+		}
+	}
+	return err
 }
 
 // Fallback returns the mark for a value of a ranking, which may be nil, or "" if it needs none.

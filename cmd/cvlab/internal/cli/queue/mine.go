@@ -193,7 +193,7 @@ func (x *overview) readDetails(ctx context.Context, c *client.Client) {
 		})
 	}
 	for i, e := range x.Running {
-		if e.Result != nil && e.Sweep == nil {
+		if e.Result != nil && e.Sweep == nil && e.TrainingCount == 0 {
 			g.Go(func() error {
 				if m, err := c.Metrics(ctx, e.ID, 0, curvePoints, e.Result.Ranking.Metric); err == nil && len(m.Series) > 0 {
 					curves[i] = m.Series[0].Values

@@ -139,6 +139,12 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	}
 	line("files", filesLine(d.Experiment))
 	line("notes", d.Notes)
+	if len(d.Trainings) > 0 {
+		fmt.Fprintln(out)
+	}
+	if err := display.PrintTrainings(out, d.Trainings); err != nil {
+		return err
+	}
 	if err := printResultRow(ios, d.Experiment); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func printResultRow(ios *term.IO, e api.Experiment) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if r.Partial && len(e.OwnMetrics()) > 1 {
+	if r.Partial && r.MeanOf == 0 && len(e.OwnMetrics()) > 1 {
 		ios.Hint("The other values at the best step are unknown, because the run's files could not be read.")
 	}
 	return nil

@@ -43,6 +43,8 @@ func mainFact(x api.Explanation, now time.Time) string {
 	switch {
 	case x.Stall != nil:
 		return x.Stall.Sentence
+	case x.Warning != "":
+		return x.Warning
 	case x.Pausing != nil:
 		return x.Pausing.Reason
 	case x.Slow != nil:

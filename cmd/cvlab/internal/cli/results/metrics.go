@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,7 +51,7 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 			case term.IsTerminal(env.Stdout):
 				points = sparkPoints
 			}
-			m, err := c.Metrics(cmd.Context(), id, attempt, points, args[1:]...)
+			m, err := c.TrainingMetrics(cmd.Context(), id, attempt, points, args[1:]...)
 			if err != nil {
 				return err
 			}
@@ -59,9 +60,13 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 					return err
 				}
 			}
-			if !asCSV && !env.JSON && attempt == 0 && len(args) == 1 {
+			summarize := len(args) == 1 || hasTrainings(m)
+			if !asCSV && !env.JSON && attempt == 0 && summarize {
 				d, err := c.Get(cmd.Context(), id)
 				if err != nil {
+					return err
+				}
+				if err := display.PrintTrainings(display.Aside(env.IO), d.Trainings); err != nil {
 					return err
 				}
 				printResult(env.IO, d.Experiment, m)
@@ -72,6 +77,10 @@ from the epoch lines in its output. A run that was interrupted and resumed has o
 	c.Flags().BoolVar(&asCSV, "csv", false, "print the series as CSV, one column per metric")
 	c.Flags().IntVar(&attempt, "attempt", 0, "attempt number (default: all attempts that the run resumed from, as one series)")
 	return c
+}
+
+func hasTrainings(m api.Metrics) bool {
+	return slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return s.Training > 0 })
 }
 
 // printResult prints an experiment's result and its source above the table of metrics.
@@ -105,7 +114,11 @@ func showMetrics(ios *term.IO, id uint64, m api.Metrics, keys []string, asCSV bo
 		return fmt.Errorf("run %d: %s", id, term.Plain(m.Error))
 	}
 	for _, k := range keys {
-		if !slices.ContainsFunc(m.Series, func(s api.MetricSeries) bool { return s.Key == k }) {
+		isNamed := func(s api.MetricSeries) bool {
+			_, own, _ := strings.Cut(s.Key, "/")
+			return s.Key == k || s.Training > 0 && fsm.MatchMetric(k, append(s.Former, own)) != ""
+		}
+		if !slices.ContainsFunc(m.Series, isNamed) {
 			return fmt.Errorf("run %d has no metric %q\nList its metrics with: cvlab metrics %d", id, k, id)
 		}
 	}

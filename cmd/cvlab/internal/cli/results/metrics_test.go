@@ -72,3 +72,13 @@ func TestCSVHasEveryValueOfARepeatedStep(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", out.String(), err, want)
 	}
 }
+
+func TestMetricsOfTrainings(t *testing.T) {
+	m := api.Metrics{Series: []api.MetricSeries{{Key: "#2/val/acc", Training: 2}}}
+	for key, found := range map[string]bool{"val/acc": true, "acc": true, "#2/val/acc": true, "loss": false} {
+		ios := &term.IO{Stdout: new(bytes.Buffer), Stderr: new(bytes.Buffer)}
+		if err := showMetrics(ios, 7, m, []string{key}, false); (err == nil) != found {
+			t.Errorf("%s: error %v", key, err)
+		}
+	}
+}
