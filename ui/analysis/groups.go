@@ -22,7 +22,7 @@ func (t *Table) groups(r *api.Ranking) []*group {
 	for _, members := range partition(t.all(), t.withRole(roleSetting)...) {
 		g := &group{members: members, best: absent}
 		for _, i := range members {
-			if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.Value, t.trials[g.best].Value)) {
+			if x := t.trials[i]; x.Outcome == Completed && (g.best == absent || Better(r, x.runValue(), t.trials[g.best].runValue())) {
 				g.best, g.Best = i, x.ID
 			}
 		}

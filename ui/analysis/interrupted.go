@@ -28,13 +28,19 @@ func InterruptedNotes(ids []uint64) []message.Message {
 
 // ListIDs formats the lowest of ids, and the number of the others.
 func ListIDs(ids []uint64) string {
-	const most = 10
 	var words []string
-	for _, id := range slices.Sorted(slices.Values(ids))[:min(len(ids), most)] {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		words = append(words, fmt.Sprint("#", id))
 	}
-	if len(ids) > most {
-		words = append(words, fmt.Sprintf("… (+%d)", len(ids)-most))
+	return listFirst(words)
+}
+
+// maxListed is the maximum number of runs that notes name.
+const maxListed = 10
+
+func listFirst(words []string) string {
+	if more := len(words) - maxListed; more > 0 {
+		words = append(words[:maxListed], fmt.Sprintf("… (+%d)", more))
 	}
 	return strings.Join(words, ", ")
 }

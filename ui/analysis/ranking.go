@@ -14,7 +14,7 @@ import (
 // for a metric that was always NaN.
 func Reported(experiments []*fsm.Experiment) map[string]int {
 	counts := map[string]int{}
-	for _, e := range experiments {
+	for _, e := range Trainings(experiments) {
 		if e.Results != nil {
 			for i := range e.Results.Metrics {
 				m, n := &e.Results.Metrics[i], 0
@@ -55,6 +55,7 @@ func RankingOf(p *fsm.Project, experiments []*fsm.Experiment) *api.Ranking {
 	if p != nil && p.Metric != "" {
 		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
 	}
+	experiments = Trainings(experiments)
 	runs := make([]*fsm.Results, len(experiments))
 	for i, e := range experiments {
 		runs[i] = e.Results
@@ -65,7 +66,7 @@ func RankingOf(p *fsm.Project, experiments []*fsm.Experiment) *api.Ranking {
 // RankingFor returns the ranking for a subset of a project: the project's ranking, unless these
 // experiments report only other metrics, or it is a guess and only theirs is a validation metric.
 func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Ranking {
-	applies := ofProject != nil && slices.ContainsFunc(experiments, func(e *fsm.Experiment) bool { return e.Results.Find(ofProject.Metric) != nil })
+	applies := ofProject != nil && slices.ContainsFunc(Trainings(experiments), func(e *fsm.Experiment) bool { return e.Results.Find(ofProject.Metric) != nil })
 	if applies && !ofProject.Guessed {
 		return ofProject
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -156,8 +157,8 @@ func (c *column) numbers() []float64 {
 	return out
 }
 
-// Analyze summarizes the results of the trials.
-func (t *Table) Analyze(r *api.Ranking) api.Analysis {
+// Analyze summarizes the results of the trials. The given notes precede its own.
+func (t *Table) Analyze(r *api.Ranking, notes ...message.Message) api.Analysis {
 	all := t.all()
 	a := api.Analysis{Outcomes: spreadOf(t.trials, all).Outcomes, Seeds: []string{}, Groups: []api.SeedGroup{}}
 	for _, c := range t.withRole(roleSeed) {
@@ -174,6 +175,6 @@ func (t *Table) Analyze(r *api.Ranking) api.Analysis {
 	a.Effects, a.Unexplained = t.effects(r)
 	a.Next = t.next(groups, a.Effects)
 	ranked := slices.DeleteFunc(all, func(i int) bool { return !t.trials[i].ranked() })
-	a.Notes = a.Codes.SayAll("notes", append(t.MixedNotes(ranked), InterruptedNotes(t.Interrupted(ranked))...))
+	a.Notes = a.Codes.SayAll("notes", slices.Concat(notes, t.MixedNotes(ranked), InterruptedNotes(t.Interrupted(ranked))))
 	return a
 }

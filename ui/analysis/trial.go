@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -29,6 +30,8 @@ type Trial struct {
 	Setup   api.Setup
 	Outcome Outcome
 	Value   float64
+	// RunMean is set if Value is one of several that its run averages.
+	RunMean *float64
 	// Interrupted is set if Value comes from the training of several attempts.
 	Interrupted bool
 }
@@ -42,13 +45,16 @@ func OutcomeOf(e *fsm.Experiment, r fsm.RunResult) Outcome {
 		return Diverged
 	case math.IsNaN(r.Value):
 		return LeftOut
-	case e.Status == fsm.Completed:
+	case e.Status == fsm.Completed && !r.Failed:
 		return Completed
 	case e.StoppedEarly():
 		return Stopped
 	}
 	return LeftOut
 }
+
+// runValue returns the value by which the trial's run competes with others.
+func (t *Trial) runValue() float64 { return *cmp.Or(t.RunMean, &t.Value) }
 
 // ranked reports whether the trial provides information about its settings.
 func (t *Trial) ranked() bool {

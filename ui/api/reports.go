@@ -145,6 +145,8 @@ type ReportRun struct {
 	Color int `json:"color"`
 	// Label is the run's name in a chart's legend, with the parameters that distinguish it.
 	Label string `json:"label,omitempty"`
+	// Training is set if this is one of the run's several trainings.
+	Training int `json:"training,omitempty"`
 	// Cells holds the run's values for the columns of a table.
 	Cells []ReportCell `json:"cells,omitempty"`
 }

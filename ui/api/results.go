@@ -61,6 +61,12 @@ type ResultRow struct {
 	Attempt int      `json:"attempt"`
 	Node    string   `json:"node"`
 	Tags    []string `json:"tags"`
+	// Trainings has a row for each of several trainings that the query finds, numbered by Training.
+	// The analysis counts those in place of the run.
+	Trainings []ResultRow `json:"trainings,omitempty"`
+	Training  int         `json:"training,omitempty"`
+	// Unfinished is set if the row's training ended before it was done, whatever the run's Status.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Interrupted is set if its result comes from several attempts.
 	Interrupted bool `json:"interrupted,omitempty"`
 	// Settings holds the experiment's values for ResultTable.Keys.

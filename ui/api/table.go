@@ -92,7 +92,7 @@ type TableRow struct {
 	// Settings holds the values of MeanTable.By, and Labels the same as text, in that order.
 	Settings Params   `json:"settings"`
 	Labels   []string `json:"labels"`
-	// Runs lists the experiments that are averaged.
+	// Runs lists the experiments that are averaged, once for each of their trainings.
 	Runs []uint64 `json:"runs"`
 	// Excluded lists the group's other experiments by outcome: failed, diverged, stopped,
 	// cancelled, unfinished, no_value or superseded.

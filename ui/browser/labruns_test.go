@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -27,6 +28,12 @@ func (c chartsOf) Metrics(_ context.Context, q curves.MetricsRequest) (curves.Cu
 	}
 	var out []api.MetricSeries
 	for _, s := range all {
+		if q.Training > 0 {
+			if s.Training != q.Training {
+				continue
+			}
+			s.Key, s.Training = strings.TrimPrefix(s.Key, fmt.Sprintf("#%d/", s.Training)), 0
+		}
 		if (len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key)) && (s.File == curves.SystemFile) == q.System {
 			if q.Points == 0 {
 				s.Steps, s.Values, s.Wall, s.Min, s.Max, s.Mean = nil, nil, nil, nil, nil, nil

@@ -258,10 +258,10 @@ type cachedRow struct {
 	row     *ResultRow
 }
 
-// Fill returns the rows of the experiments by ID. It omits those that have none or cannot be read in
+// Fill returns the rows of the experiments. It omits those that have none or cannot be read in
 // time. For running experiments it prefers the stored row, which agrees with their rank. The caller
 // must not modify the rows.
-func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.Experiment, metric string, goal fsm.Goal) map[uint64]*ResultRow {
+func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.Experiment, metric string, goal fsm.Goal) map[*fsm.Experiment]*ResultRow {
 	ctx, cancel := context.WithTimeout(ctx, fillTime)
 	defer cancel()
 	found := make([]*ResultRow, len(list))
@@ -287,11 +287,11 @@ func (c *Rows) Fill(ctx context.Context, charts Charts, v fsm.View, list []*fsm.
 		})
 	}
 	_ = g.Wait()
-	rows := make(map[uint64]*ResultRow, len(list))
+	rows := make(map[*fsm.Experiment]*ResultRow, len(list))
 	for i, e := range list {
-		rows[e.ID] = found[i]
+		rows[e] = found[i]
 	}
-	maps.DeleteFunc(rows, func(_ uint64, r *ResultRow) bool { return r == nil })
+	maps.DeleteFunc(rows, func(_ *fsm.Experiment, r *ResultRow) bool { return r == nil })
 	return rows
 }
 

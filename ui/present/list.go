@@ -155,7 +155,7 @@ func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
 			return false
 		}
 	}
-	return s.found(e, q.terms)
+	return s.found(e, q.terms) || len(s.foundTrainings(e, q.terms)) > 0
 }
 
 // page sorts the rows, drops those up to the cursor, and truncates the rest at the limit.

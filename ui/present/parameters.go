@@ -109,15 +109,19 @@ func (s *Presenter) param(e *fsm.Experiment, name string) json.RawMessage {
 // ownParam looks up a parameter in the order of Actual, and then in more. A filter calls it for
 // every run, so it decodes only what mentions the last word of the name.
 func (s *Presenter) ownParam(e *fsm.Experiment, name string, more []fsm.Param) json.RawMessage {
+	overrides := func(t fsm.Training) bool { return FindParam(t.Params, name) != nil }
+	if e.Results.HasSeveral() && slices.ContainsFunc(e.Results.Trainings, overrides) {
+		return nil
+	}
 	word := strings.ToLower(name[strings.LastIndexAny(name, "-_.")+1:])
 	list, _ := s.Submitted(e)
 	list = slices.DeleteFunc(list, func(p fsm.Param) bool { return !strings.Contains(strings.ToLower(p.Key), word) })
 	if s.View.Spec(e).NeedsKit() {
-		return FindParam(append(list, more...), name)
+		return FindParam(append(withTraining(e, list), more...), name)
 	}
 	got := spec.DecodeReceived(linesWith(e.Received, word))
 	passed := s.passedBy(e)
-	list = passed.Correct(list, got)
+	list = withTraining(e, passed.Correct(list, got))
 	for _, p := range got.Parameters {
 		list = append(list, fsm.Param{Key: p.Key, Value: p.Value})
 	}
@@ -172,10 +176,11 @@ func (s *Presenter) Actual(runs []*fsm.Experiment, settings [][]fsm.Param) {
 	received := make([]spec.Received, len(runs))
 	for i, e := range runs {
 		if s.Spec(e).NeedsKit() {
+			settings[i] = withTraining(e, settings[i])
 			continue
 		}
 		received[i] = spec.DecodeReceived(e.Received)
-		settings[i] = s.passedBy(e).Correct(settings[i], received[i])
+		settings[i] = withTraining(e, s.passedBy(e).Correct(settings[i], received[i]))
 		for j, p := range settings[i] {
 			if key := c.add(p.Key); !hasKey(settings[i], key) {
 				settings[i][j].Key = key

@@ -265,7 +265,7 @@ func tailOf(e *fsm.Experiment, s *fsm.Spec) string {
 func (s *Presenter) textOf(e *fsm.Experiment) string {
 	parts := []string{fmt.Sprint(e.ID), s.Name(e), e.Project, e.User, e.Notes, s.text(e.Message), strings.Join(e.Tags, "\n")}
 	parts = append(parts, s.submission(e).command)
-	for _, p := range s.swept(e) {
+	for _, p := range withTraining(e, s.swept(e)) {
 		parts = append(parts, p.Key+"="+plainValue(p.Value))
 	}
 	return strings.ToLower(strings.Join(parts, "\n"))

@@ -1,8 +1,11 @@
 package present
 
 import (
+	"slices"
+
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -32,4 +35,43 @@ func (s *Presenter) trainings(e *fsm.Experiment) (list []api.Training) {
 		list = append(list, x)
 	}
 	return list
+}
+
+// Trainings returns the trainings of matching experiments that match a query themselves. If only
+// the run matches, as by its status or its mean, it returns all of them.
+func (s *Presenter) Trainings(q Query, experiments ...*fsm.Experiment) (all []*fsm.Experiment) {
+	for _, e := range experiments {
+		list := s.foundTrainings(e, q.terms)
+		if len(list) == 0 {
+			list = e.AsRuns()
+		}
+		all = append(all, list...)
+	}
+	return all
+}
+
+// foundTrainings returns those of an experiment's several trainings that a search finds.
+func (s *Presenter) foundTrainings(e *fsm.Experiment, terms []term) []*fsm.Experiment {
+	if !e.Results.HasSeveral() {
+		return nil
+	}
+	return slices.DeleteFunc(e.AsRuns(), func(run *fsm.Experiment) bool { return !s.found(run, terms) })
+}
+
+// withTraining returns settings with the parameters of e's training, which take precedence.
+func withTraining(e *fsm.Experiment, settings []fsm.Param) []fsm.Param {
+	if e.TrainingNumber == 0 {
+		return settings
+	}
+	return append(SharedSettings(e, settings), e.Training.Params...)
+}
+
+// SharedSettings returns a training's settings without those that distinguish it within its run.
+func SharedSettings(e *fsm.Experiment, settings []fsm.Param) []fsm.Param {
+	settings = slices.Clone(settings)
+	for _, own := range e.Training.Params {
+		key := cmdline.CanonicalKey(own.Key)
+		settings = slices.DeleteFunc(settings, func(p fsm.Param) bool { return cmdline.CanonicalKey(p.Key) == key })
+	}
+	return settings
 }

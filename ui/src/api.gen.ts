@@ -654,6 +654,8 @@ export interface Detail {
   tags: Array<string> | null;
   tail: string;
   timeline: Array<Moment> | null;
+  training_count?: number;
+  trainings?: Array<Training> | null;
   transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
@@ -906,6 +908,7 @@ export interface Experiment {
   stopped_early: boolean;
   sweep: number | null;
   tags: Array<string> | null;
+  training_count?: number;
   transfer?: Transfer | null;
   user: string;
   waited_seconds: number | null;
@@ -949,6 +952,7 @@ export interface Explanation {
   summary: string;
   transfer?: Transfer | null;
   waited: Array<string> | null;
+  warning?: string;
 }
 
 export interface ExtendRequest {
@@ -1970,6 +1974,7 @@ export interface ReportRun {
   started_at: string | null;
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   stopped_early: boolean;
+  training?: number;
 }
 
 export interface ReportSummary {
@@ -2118,6 +2123,7 @@ export interface Result {
   epoch: number | null;
   failed: boolean;
   final?: Array<string> | null;
+  mean_of?: number;
   partial: boolean;
   ranking: Ranking;
   source?: ResultSource | null;
@@ -2145,6 +2151,9 @@ export interface ResultRow {
   status: "pending" | "running" | "completed" | "failed" | "cancelled" | "held";
   sweep: number | null;
   tags: Array<string> | null;
+  training?: number;
+  trainings?: Array<ResultRow> | null;
+  unfinished?: boolean;
   user: string;
   value: number | null;
 }
@@ -2719,6 +2728,18 @@ export interface TokenRequest {
 
 export interface TokensAnswer {
   tokens: Array<TokenInfo> | null;
+}
+
+export interface Training {
+  averaged?: boolean;
+  codes?: Codes;
+  label: string;
+  log?: string;
+  number: number;
+  params: Record<string, unknown>;
+  problem?: string;
+  result: Result | null;
+  state: string;
 }
 
 export interface Transfer {

@@ -384,7 +384,7 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 		ended = ended && one.Status.Ended()
 	}
 	if best, value := analysis.Best(members, ranking); best != nil {
-		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID, Failed: best.Status == fsm.Failed}
+		s.Best = &Best{Metric: ranking.Metric, Value: fsm.Real(value), Experiment: best.ID, Failed: analysis.ResultOf(best, ranking).Failed}
 		lines = append(lines, w.caveats(ranking)...)
 	}
 	if s.Diverged > 0 {

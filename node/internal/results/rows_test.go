@@ -92,7 +92,7 @@ func TestRowsHoldTheValuesOfTheBestStep(t *testing.T) {
 		},
 	} {
 		m, e := attempts(t, c.attempts...)
-		row := new(curves.Rows).Fill(t.Context(), m.charts, m.View(), []*fsm.Experiment{e}, "val_acc", fsm.Max)[e.ID]
+		row := new(curves.Rows).Fill(t.Context(), m.charts, m.View(), []*fsm.Experiment{e}, "val_acc", fsm.Max)[e]
 		if row == nil {
 			t.Errorf("%s: no row", name)
 			continue

@@ -31,7 +31,8 @@ export function readSettings(text: string | null): Record<string, Setting> {
 
 interface Props<R> {
   rows: readonly R[];
-  id: (row: R) => number;
+  /** The ID of a run, or the key of one of its trainings, such as "17.2". */
+  id: (row: R) => number | string;
   dimensions: readonly Dimension<R>[];
   settings: Readonly<Record<string, Setting>>;
   set: (id: string, s: Setting | null) => void;

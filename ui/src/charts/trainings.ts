@@ -1,4 +1,4 @@
-import type { Metrics } from "../api.gen";
+import type { Metrics, ResultRow } from "../api.gen";
 
 /** A run, or one of its several trainings. */
 export interface Subject {
@@ -14,6 +14,12 @@ export const keyOf = (of: Subject): number | string => (of.training ? `${of.id}.
 
 /** Returns the IDs of the runs, each once. */
 export const runIDs = (list: readonly Subject[]): number[] => [...new Set(list.map((r) => r.id))];
+
+/** Replaces each run that has several trainings by them. */
+export const trainingsOf = (rows: readonly ResultRow[]): ResultRow[] => rows.flatMap((e) => e.trainings ?? e);
+
+/** Returns each run, followed by its trainings. */
+export const unfolded = (rows: readonly ResultRow[]): ResultRow[] => rows.flatMap((e) => [e, ...(e.trainings ?? [])]);
 
 /** Moves the series of each training into an entry of their own. Notes stay with the run. */
 export function byTraining(runs: readonly Metrics[]): Curves[] {

@@ -13,7 +13,7 @@ import { moveStep, placeOf, StepSlider, type Steps } from "./slider";
 import { Tile } from "./tile";
 import { Pager, useArrows, Viewer } from "./viewer";
 
-interface Run { id: number; name: string }
+interface Run { id: number; name: string; training?: number | undefined }
 
 /** The number of experiments shown side by side on one page. */
 const perPage = 8;
@@ -23,7 +23,9 @@ const perPage = 8;
  * nothing if there are no images.
  */
 export function SampleComparison({ runs }: { runs: readonly Run[] }) {
-  return runs.length > 0 ? <Comparison runs={runs} /> : null;
+  // Media belong to a run, not to one of its trainings.
+  const whole = new Map(runs.map((r) => [r.id, r.training ? { ...r, name: `#${r.id}` } : r]));
+  return runs.length > 0 ? <Comparison runs={[...whole.values()]} /> : null;
 }
 
 /**

@@ -282,7 +282,7 @@ func (p *summary) rank() {
 	}
 	if n := len(p.Records); n > 0 {
 		e := p.presenter.View.Experiment(p.Records[n-1].Experiment)
-		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best, Failed: e.Status == fsm.Failed}
+		p.Top = &api.Best{Experiment: e.ID, Name: p.presenter.Name(e), Value: best, Failed: analysis.ResultOf(e, p.Ranking).Failed}
 		if !p.Ranking.Guessed {
 			p.Best = p.Top
 		}

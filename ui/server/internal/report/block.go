@@ -15,6 +15,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/docs"
+	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/table"
 )
 
@@ -54,6 +55,7 @@ func kindOf(name string) (kind, bool) {
 // would need quotes.
 type block struct {
 	api.ReportBlock
+	query present.Query  // set by page.selected
 	lines map[string]int // line number of each option
 
 	ids             []uint64

@@ -153,7 +153,8 @@ func (x *exporter) block(ctx context.Context, b *api.ReportBlock) {
 }
 
 func (x *exporter) runLink(run api.ReportRun) {
-	x.printf(`<a href="%s/runs/%d">%s <span class="number">#%d</span></a>`, x.Origin, run.ID, cmp.Or(run.Label, run.Name), run.ID)
+	number := strings.TrimSuffix(fmt.Sprintf("%d.%d", run.ID, run.Training), ".0")
+	x.printf(`<a href="%s/runs/%d">%s <span class="number">#%s</span></a>`, x.Origin, run.ID, cmp.Or(run.Label, run.Name), number)
 	switch {
 	case run.Diverged:
 		x.printf(` <span class="mark">%s</span>`, message.New("table.diverged"))
@@ -231,8 +232,9 @@ func (x *exporter) charts(ctx context.Context, b *api.ReportBlock) {
 	series, failed := make([][]api.MetricSeries, len(b.Runs)), make([]error, len(b.Runs))
 	var g sync.WaitGroup
 	for i, run := range b.Runs {
+		training := x.View.Experiment(run.ID).AsRuns()[max(run.Training-1, 0)]
 		g.Go(func() {
-			series[i], failed[i] = x.Source.Series(ctx, x.View.Experiment(run.ID), append(slices.Clone(b.Metrics), "epoch"), exportPoints, b.Smoothing)
+			series[i], failed[i] = x.Source.Series(ctx, training, append(slices.Clone(b.Metrics), "epoch"), exportPoints, b.Smoothing)
 		})
 	}
 	g.Wait()

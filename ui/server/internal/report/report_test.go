@@ -101,10 +101,10 @@ func (files) Settings(p *present.Presenter, runs []*fsm.Experiment) [][]fsm.Para
 func (files) Presenter(_ context.Context, v fsm.View) *present.Presenter { return present.New(v) }
 
 // Rows returns a loss that is not the run's best. speed was not logged at that step.
-func (files) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, _ *api.Ranking) map[uint64]*curves.ResultRow {
-	rows := map[uint64]*curves.ResultRow{}
+func (files) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, _ *api.Ranking) map[*fsm.Experiment]*curves.ResultRow {
+	rows := map[*fsm.Experiment]*curves.ResultRow{}
 	for _, e := range runs {
-		rows[e.ID] = &curves.ResultRow{Values: map[string]float64{"val/loss": 2 - float64(e.ID)/10}}
+		rows[e] = &curves.ResultRow{Values: map[string]float64{"val/loss": 2 - float64(e.ID)/10}}
 	}
 	return rows
 }

@@ -28,12 +28,16 @@ func (p *page) fill(ctx context.Context, b *block) {
 		return
 	}
 	if b.options.By != nil && len(all) > 0 {
-		p.means(ctx, b, all, notes)
+		p.means(ctx, b, p.presenter.Trainings(b.query, all...), notes)
 		return
 	}
 	bestFirst(all, b.Ranking)
 	shown := all[:min(len(all), b.top)]
 	b.Total = len(all)
+	if b.Kind != api.BlockPictures {
+		shown = p.presenter.Trainings(b.query, shown...)
+		notes = append(notes, analysis.TrainingNotes(p.View, shown)...)
+	}
 	var interrupted []uint64
 	for _, e := range shown {
 		p.notePrivate(e)
@@ -41,7 +45,7 @@ func (p *page) fill(ctx context.Context, b *block) {
 			interrupted = append(interrupted, e.ID)
 		}
 		b.Runs = append(b.Runs, api.ReportRun{
-			ID: e.ID, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
+			ID: e.ID, Training: e.TrainingNumber, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
 			Diverged: analysis.ResultOf(e, b.Ranking).Diverged, StartedAt: api.TimeOrNull(e.StartedAt),
 		})
 	}
@@ -83,6 +87,7 @@ func (p *page) selected(b *block) (all []*fsm.Experiment, notes []message.Messag
 		b.fail(b.lines["runs"], "runs", message.New("report.runs_missing", "experiments", missing))
 		return nil, nil
 	}
+	b.query = q
 	hidden := 0
 	for e := range p.View.Experiments() {
 		if _, listed := slices.BinarySearch(b.ids, e.ID); b.ids != nil && !listed || q.Sweep != 0 && e.Batch != q.Sweep {
@@ -170,7 +175,8 @@ func bestFirst(all []*fsm.Experiment, r *api.Ranking) {
 }
 
 func choiceNote(b *block) message.Message {
-	switch shown := len(b.Runs); {
+	shown := min(b.Total, b.top)
+	switch {
 	case b.Total == 0:
 		return message.New("report.note_none")
 	case b.Ranking == nil && shown < b.Total:
@@ -182,8 +188,8 @@ func choiceNote(b *block) message.Message {
 	if b.Ranking.Goal == string(fsm.Min) {
 		by = message.New("report.lowest", "metric", b.Ranking.Metric)
 	}
-	if len(b.Runs) < b.Total {
-		return message.New("report.note_best", "count", len(b.Runs), "total", b.Total, "by", by)
+	if shown < b.Total {
+		return message.New("report.note_best", "count", shown, "total", b.Total, "by", by)
 	}
 	return message.New("report.note_all", "total", b.Total, "by", by)
 }
@@ -193,7 +199,7 @@ func choiceNote(b *block) message.Message {
 // experiment.
 func unreported(all []*fsm.Experiment, metric string) message.Message {
 	reported := analysis.Reported(all)
-	for _, e := range all {
+	for _, e := range analysis.Trainings(all) {
 		if e.Results.Find(metric) != nil || e.Status == fsm.Running || e.Results != nil && len(e.Results.Metrics) >= fsm.MaxMetrics {
 			return message.Message{}
 		}
@@ -255,7 +261,7 @@ func (p *page) color(b *block) {
 			later = append(later, &b.Runs[i])
 		}
 	}
-	slices.SortFunc(later, func(x, y *api.ReportRun) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortStableFunc(later, func(x, y *api.ReportRun) int { return cmp.Compare(x.ID, y.ID) })
 	for _, run := range later {
 		for taken[run.Color] {
 			run.Color++

@@ -55,7 +55,7 @@ func (p *page) means(ctx context.Context, b *block, all []*fsm.Experiment, notes
 	}
 	b.Total = len(all)
 	if len(analysis.Reported(all)) == 0 {
-		b.Notes = b.Codes.SayAll("notes", append(notes, message.New("table.no_metrics")))
+		b.Notes = b.Codes.SayAll("notes", append(notes, table.NoMetrics(analysis.TrainingNotes(p.View, all))))
 		return
 	}
 	t, err := table.Build(ctx, p.Tables, p.presenter, all, b.Ranking, o)
@@ -181,6 +181,8 @@ func (t *runTable) add(title message.Message, kind string, cell func(i int) api.
 // addMetrics adds a column for each metric that name refers to, and reports whether there is any.
 func (t *runTable) addMetrics(name string) bool {
 	columns := table.Columns(t.runs, name, t.at, t.block.Ranking)
+	// The luckiest seed of a loop is not the best run.
+	hasSeeds := slices.ContainsFunc(t.runs, func(e *fsm.Experiment) bool { return e.Training != nil && e.Training.Averaged })
 	for _, c := range columns {
 		values, notes := t.values.Of(c)
 		t.notes, t.described = append(t.notes, notes...), t.described || c.Name == c.Metric || t.at == api.AtEach
@@ -191,7 +193,7 @@ func (t *runTable) addMetrics(name string) bool {
 			}
 		}
 		t.add(message.Plain(c.Name), columnMetric, func(i int) api.ReportCell {
-			return api.ReportCell{Text: formatValue(values[i]), Best: values[i] == best && !t.block.Runs[i].Diverged}
+			return api.ReportCell{Text: formatValue(values[i]), Best: !hasSeeds && values[i] == best && !t.block.Runs[i].Diverged}
 		})
 	}
 	return len(columns) > 0

@@ -49,6 +49,7 @@ func (s *Handlers) Means(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	runs = presenter.Trainings(q, runs...)
 	ctx, cancel := context.WithTimeout(r.Context(), meansTime)
 	defer cancel()
 	out, err := table.Build(ctx, s, presenter, runs, rankingOfAll(presenter.View, runs, q), o)
@@ -117,14 +118,14 @@ func (*Handlers) Settings(presenter *present.Presenter, runs []*fsm.Experiment) 
 
 // Rows implements table.Source. Each Fill gives up after a moment, which suits a list. A mean needs
 // all rows, so if ctx has a deadline, Rows continues for as long as it makes progress.
-func (s *Handlers) Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[uint64]*curves.ResultRow {
+func (s *Handlers) Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[*fsm.Experiment]*curves.ResultRow {
 	_, patient := ctx.Deadline()
-	all, left := map[uint64]*curves.ResultRow{}, slices.Clone(runs)
+	all, left := map[*fsm.Experiment]*curves.ResultRow{}, slices.Clone(runs)
 	for {
 		rows := s.rows.Fill(ctx, s.Metrics.Charts, v, left, r.Metric, fsm.Goal(r.Goal))
 		maps.Copy(all, rows)
 		before := len(left)
-		left = slices.DeleteFunc(left, func(e *fsm.Experiment) bool { return rows[e.ID] != nil })
+		left = slices.DeleteFunc(left, func(e *fsm.Experiment) bool { return rows[e] != nil })
 		if !patient || len(left) == 0 || len(left) == before || ctx.Err() != nil {
 			return all
 		}

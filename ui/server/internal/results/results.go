@@ -67,36 +67,72 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out := api.ResultTable{Ranking: ranking, Total: len(found), Missing: missing, Runs: []api.ResultRow{}, Curves: []api.Metrics{}, Index: presenter.View.Index()}
-	trials, settings := make([]analysis.Trial, len(found)), presenter.Parameters(found)
-	setups := s.Setups(r.Context(), presenter, found)
-	for i, e := range found {
-		reached := analysis.ResultOf(e, out.Ranking)
-		trials[i] = analysis.Trial{ID: e.ID, Setup: setups[i], Value: reached.Value, Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e)}
-		_, trials[i].Options = presenter.Submitted(e)
-		trials[i].Settings = settings[i]
-	}
+	trainings := presenter.Trainings(q, found...)
+	trials := s.trials(r.Context(), presenter, trainings, ranking)
 	table := analysis.NewTable(trials)
 	out.Keys, out.Same = table.Keys(), table.Same()
 	if out.Ranking != nil && handler.Flag(r, "analysis") {
-		out.Analysis = new(table.Analyze(out.Ranking))
+		out.Analysis = new(table.Analyze(out.Ranking, analysis.TrainingNotes(presenter.View, trainings)...))
 	}
-	var shown []*fsm.Experiment
-	for _, i := range bestFirst(trials, out.Ranking)[:min(q.Limit, len(trials))] {
-		shown, out.Runs = append(shown, found[i]), append(out.Runs, resultOf(presenter, found[i], trials[i], table.Settings(i)))
+	indexes := map[uint64][]int{} // of each run's trainings
+	for i, e := range trainings {
+		indexes[e.ID] = append(indexes[e.ID], i)
 	}
-	rows := s.rowsOf(r.Context(), presenter.View, shown, ranking)
-	for i, e := range shown {
-		out.Runs[i].Result = present.Result(e, ranking, rows[e.ID])
-		if training := presenter.Evaluated(e); training != nil {
-			out.Runs[i].Evaluates = training.ID
+	var shown, shownTrainings []*fsm.Experiment
+	for _, run := range bestFirst(found, ranking)[:min(q.Limit, len(found))] {
+		shown = append(shown, found[run])
+		for _, i := range indexes[found[run].ID] {
+			shownTrainings = append(shownTrainings, trainings[i])
 		}
 	}
+	rows := s.rowsOf(r.Context(), presenter.View, shownTrainings, ranking)
+	rowOf := func(e *fsm.Experiment, i int) api.ResultRow {
+		row := resultOf(presenter, e, ranking, rows[e])
+		row.Settings, row.Setup = table.Settings(i), trials[i].Setup
+		if t := trainings[i].Training; t != nil && !e.Results.HasSeveral() {
+			row.Unfinished = t.State.Unfinished()
+		}
+		return row
+	}
+	for _, e := range shown {
+		row := rowOf(e, indexes[e.ID][0])
+		for _, i := range indexes[e.ID] {
+			if e.Results.HasSeveral() {
+				row.Settings = present.SharedSettings(trainings[i], row.Settings)
+				row.Trainings = append(row.Trainings, rowOf(trainings[i], i))
+			}
+		}
+		out.Runs = append(out.Runs, row)
+	}
 	resolve := r.URL.Query()["resolve"]
-	describeMetrics(&out, shown, resolve[:min(len(resolve), maxResolved)])
+	describeMetrics(&out, shownTrainings, resolve[:min(len(resolve), maxResolved)])
 	if r.URL.Query().Get("points") != "" {
 		out.Curves = s.Metrics.FirstCurves(r.Context(), presenter, shown, cmp.Or(out.Ranking, &api.Ranking{}).Metric, points)
 	}
 	return handler.Answer(w, http.StatusOK, out)
+}
+
+func (s *Handlers) trials(ctx context.Context, presenter *present.Presenter, trainings []*fsm.Experiment, by *api.Ranking) []analysis.Trial {
+	trials := make([]analysis.Trial, len(trainings))
+	settings, setups := presenter.Parameters(trainings), s.Setups(ctx, presenter, trainings)
+	for i, e := range trainings {
+		reached, t := analysis.ResultOf(e, by), &trials[i]
+		*t = analysis.Trial{
+			ID: e.ID, Settings: settings[i], Setup: setups[i], Value: reached.Value,
+			Outcome: analysis.OutcomeOf(e, reached), Interrupted: presenter.Interrupted(e),
+		}
+		_, t.Options = presenter.Submitted(e)
+		if e.Training == nil {
+			continue
+		}
+		for _, p := range e.Training.Params { // the script sets these, so a sweep cannot
+			t.Options = append(slices.Clip(t.Options), p.Key)
+		}
+		if e.Training.Averaged {
+			t.RunMean = new(analysis.Value(presenter.View.Experiment(e.ID), by))
+		}
+	}
+	return trials
 }
 
 // findResults returns the experiments that match a query, in submission order. If numbers is not
@@ -143,14 +179,14 @@ func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ran
 	return analysis.RankingFor(found, rankings(newest.Project))
 }
 
-// bestFirst returns the indexes of the trials in the order of api.ResultTable.
-func bestFirst(trials []analysis.Trial, r *api.Ranking) []int {
-	order := make([]int, len(trials))
-	for i := range order {
-		order[i] = i
+// bestFirst returns the indexes of the runs in the order of api.ResultTable.
+func bestFirst(runs []*fsm.Experiment, r *api.Ranking) []int {
+	order, values := make([]int, len(runs)), make([]float64, len(runs))
+	for i, e := range runs {
+		order[i], values[i] = i, analysis.Value(e, r)
 	}
 	slices.SortFunc(order, func(a, b int) int {
-		switch x, y := trials[a].Value, trials[b].Value; {
+		switch x, y := values[a], values[b]; {
 		case analysis.Better(r, x, y):
 			return -1
 		case analysis.Better(r, y, x):
@@ -163,11 +199,15 @@ func bestFirst(trials []analysis.Trial, r *api.Ranking) []int {
 	return order
 }
 
-func resultOf(presenter *present.Presenter, e *fsm.Experiment, t analysis.Trial, settings api.Params) api.ResultRow {
-	x := presenter.Experiment(e)
-	return api.ResultRow{
-		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(t.Outcome), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
-		Settings: settings, Metrics: x.OwnMetrics(), Setup: t.Setup, Value: api.Number(t.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
-		Interrupted: t.Interrupted,
+func resultOf(presenter *present.Presenter, e *fsm.Experiment, by *api.Ranking, read *curves.ResultRow) api.ResultRow {
+	x, reached := presenter.Experiment(e), analysis.ResultOf(e, by)
+	row := api.ResultRow{
+		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(analysis.OutcomeOf(e, reached)), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
+		Metrics: x.OwnMetrics(), Value: api.Number(reached.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
+		Interrupted: presenter.Interrupted(e), Training: e.TrainingNumber, Result: present.Result(e, by, read),
 	}
+	if training := presenter.Evaluated(e); training != nil {
+		row.Evaluates = training.ID
+	}
+	return row
 }

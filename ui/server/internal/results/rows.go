@@ -33,7 +33,7 @@ func (s *Handlers) ResultOf(ctx context.Context, presenter *present.Presenter, e
 
 func (s *Handlers) rowOf(ctx context.Context, v fsm.View, e *fsm.Experiment, by *api.Ranking) *curves.ResultRow {
 	if by == nil || e.Status != fsm.Running {
-		return s.rowsOf(ctx, v, []*fsm.Experiment{e}, by)[e.ID]
+		return s.rowsOf(ctx, v, []*fsm.Experiment{e}, by)[e]
 	}
 	// The stored row of a running experiment lags behind its charts.
 	ctx, cancel := context.WithTimeout(ctx, liveRowTimeout)
@@ -48,7 +48,7 @@ func (s *Handlers) rowOf(ctx context.Context, v fsm.View, e *fsm.Experiment, by 
 // liveRowTimeout limits how long an unreachable machine delays an experiment's details.
 const liveRowTimeout = time.Second
 
-func (s *Handlers) rowsOf(ctx context.Context, v fsm.View, list []*fsm.Experiment, by *api.Ranking) map[uint64]*curves.ResultRow {
+func (s *Handlers) rowsOf(ctx context.Context, v fsm.View, list []*fsm.Experiment, by *api.Ranking) map[*fsm.Experiment]*curves.ResultRow {
 	if by == nil {
 		return nil
 	}
@@ -84,8 +84,8 @@ const maxResolved = 500
 // describeMetrics fills in a table's Goals, and its Resolved for the given names.
 func describeMetrics(t *api.ResultTable, runs []*fsm.Experiment, resolve []string) {
 	t.Goals, t.Resolved = map[string]string{}, map[string]string{}
-	for i := range t.Runs {
-		for name := range t.Runs[i].Metrics {
+	for _, e := range runs {
+		for _, name := range e.Results.Names() {
 			if _, known := t.Goals[name]; !known {
 				t.Goals[name] = string(fsm.GuessGoal(name))
 			}

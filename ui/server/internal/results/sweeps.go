@@ -73,7 +73,7 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking)
 		}
 	}
 	if best, value := analysis.Best(members, x.Ranking); best != nil {
-		x.Best = &api.SweepBest{ID: best.ID, Name: presenter.Name(best), Value: value, Failed: best.Status == fsm.Failed}
+		x.Best = &api.SweepBest{ID: best.ID, Name: presenter.Name(best), Value: value, Failed: analysis.ResultOf(best, x.Ranking).Failed}
 	}
 	x.Failure = failureOf(presenter, members)
 	if ended {

@@ -34,8 +34,8 @@ type Source interface {
 	Settings(p *present.Presenter, runs []*fsm.Experiment) [][]fsm.Param
 	// Setups returns the setup of each run.
 	Setups(ctx context.Context, p *present.Presenter, runs []*fsm.Experiment) []api.Setup
-	// Rows returns result rows by experiment ID. It omits those that cannot be read in time.
-	Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[uint64]*curves.ResultRow
+	// Rows returns result rows by experiment. It omits those that cannot be read in time.
+	Rows(ctx context.Context, v fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[*fsm.Experiment]*curves.ResultRow
 	// Summaries returns, for each run, its series without points, or none if they cannot be read.
 	Summaries(ctx context.Context, p *present.Presenter, runs []*fsm.Experiment) [][]api.MetricSeries
 }
@@ -76,7 +76,7 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 		names = append(names, o.Rank)
 	}
 	runs = Complete(ctx, source, p, runs, names)
-	b := &builder{TableOptions: o, runs: runs}
+	b := &builder{TableOptions: o, runs: runs, notes: analysis.TrainingNotes(p.View, runs)}
 	b.out.Metrics = api.NonNil(slices.Sorted(maps.Keys(analysis.Reported(runs))))
 	if err := b.checkOptions(usual); err != nil {
 		return api.MeanTable{}, err
@@ -103,7 +103,7 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 // checkOptions validates the options that do not name columns, and sets the table's Ranking and At.
 func (b *builder) checkOptions(usual *api.Ranking) error {
 	if len(b.out.Metrics) == 0 {
-		return &OptionError{"metric", message.New("table.no_metrics")}
+		return &OptionError{"metric", NoMetrics(b.notes)}
 	}
 	b.Include = splitLists(b.Include, nil)
 	for _, outcome := range b.Include {
@@ -126,6 +126,11 @@ func (b *builder) checkOptions(usual *api.Ranking) error {
 		return invalidChoice("at", api.AtBest, api.AtLast, api.AtEach)
 	}
 	return nil
+}
+
+// NoMetrics explains why runs have no metrics, given the notes about their trainings.
+func NoMetrics(notes []message.Message) message.Message {
+	return cmp.Or(message.All(notes), message.New("table.no_metrics"))
 }
 
 func (b *builder) rank(usual *api.Ranking) error {
@@ -232,7 +237,7 @@ func (b *builder) averages(outcome string) bool {
 // averages.
 func (b *builder) addRows(settings *analysis.Table) [][]int {
 	groups, kinds := settings.GroupBy(b.out.By), exceptions()
-	all := map[string][]uint64{}
+	all := map[string][]*fsm.Experiment{}
 	for g, members := range groups {
 		row := api.TableRow{Runs: []uint64{}, Excluded: map[string][]uint64{}}
 		row.Settings, row.Labels = labels(settings, members[0], b.out.By)
@@ -241,7 +246,7 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 		for _, i := range members {
 			id, outcome := b.runs[i].ID, b.outcomes[i]
 			counts[outcome]++
-			all[outcome] = append(all[outcome], id)
+			all[outcome] = append(all[outcome], b.runs[i])
 			if b.averages(outcome) {
 				row.Runs, groups[g] = append(row.Runs, id), append(groups[g], i)
 			} else {
@@ -269,10 +274,10 @@ func (b *builder) addRows(settings *analysis.Table) [][]int {
 		b.out.Rows = append(b.out.Rows, row)
 	}
 	for _, x := range kinds {
-		if ids := all[x.outcome]; len(ids) > 0 && b.averages(x.outcome) {
-			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", analysis.ListIDs(ids)))
-		} else if len(ids) > 0 {
-			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", analysis.ListIDs(ids)))
+		if runs := all[x.outcome]; len(runs) > 0 && b.averages(x.outcome) {
+			b.notes = append(b.notes, message.New("table.included", "outcome", x.label, "experiments", analysis.ListRuns(runs...)))
+		} else if len(runs) > 0 {
+			b.notes = append(b.notes, message.New("table.excluded", "outcome", x.label, "experiments", analysis.ListRuns(runs...)))
 		}
 	}
 	return groups
@@ -353,8 +358,8 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	}
 	b.notes = append(b.notes, settings.MixedNotes(groups...)...)
 	b.notes = append(b.notes, analysis.InterruptedNotes(settings.Interrupted(slices.Concat(groups...)))...)
-	if ids := b.repeated(settings); ids != nil {
-		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", analysis.ListIDs(ids)))
+	if runs := b.repeated(settings); runs != nil {
+		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", analysis.ListRuns(runs...)))
 	}
 	if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
 		b.notes = append(b.notes, message.New("table.single"))
@@ -380,17 +385,17 @@ func (b *builder) repetitions(settings *analysis.Table) [][]int {
 	return settings.GroupBy(keys)
 }
 
-// repeated returns the IDs of some averaged runs of one row that differ only in labels, or nil.
-func (b *builder) repeated(settings *analysis.Table) []uint64 {
+// repeated returns some averaged runs of one row that differ only in labels, or nil.
+func (b *builder) repeated(settings *analysis.Table) []*fsm.Experiment {
 	for _, members := range b.repetitions(settings) {
-		var ids []uint64
+		var runs []*fsm.Experiment
 		for _, i := range members {
 			if b.averages(b.outcomes[i]) {
-				ids = append(ids, b.runs[i].ID)
+				runs = append(runs, b.runs[i])
 			}
 		}
-		if len(ids) > 1 {
-			return ids
+		if len(runs) > 1 {
+			return runs
 		}
 	}
 	return nil

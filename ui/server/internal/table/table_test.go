@@ -71,21 +71,23 @@ func (s *study) Setups(_ context.Context, _ *present.Presenter, runs []*fsm.Expe
 	return all
 }
 
-func (s *study) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[uint64]*curves.ResultRow {
-	rows := map[uint64]*curves.ResultRow{}
+func (s *study) Rows(_ context.Context, _ fsm.View, runs []*fsm.Experiment, r *api.Ranking) map[*fsm.Experiment]*curves.ResultRow {
+	rows := map[*fsm.Experiment]*curves.ResultRow{}
 	for _, e := range runs {
+		if e.ID == s.offline {
+			continue
+		}
 		result := analysis.ResultOf(e, r)
 		step := slices.Index(s.values[e.ID][result.Metric], result.Value)
-		rows[e.ID] = &curves.ResultRow{Values: map[string]float64{}}
+		rows[e] = &curves.ResultRow{Values: map[string]float64{}}
 		for name, list := range s.values[e.ID] {
 			if len(list) == 1 && name == "test_acc" {
-				rows[e.ID].Values[name], rows[e.ID].Final = list[0], []string{name}
+				rows[e].Values[name], rows[e].Final = list[0], []string{name}
 			} else if !math.IsNaN(list[step]) {
-				rows[e.ID].Values[name] = list[step]
+				rows[e].Values[name] = list[step]
 			}
 		}
 	}
-	delete(rows, s.offline)
 	return rows
 }
 

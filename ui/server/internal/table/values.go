@@ -39,7 +39,7 @@ type Values struct {
 	runs      []*fsm.Experiment
 	results   []fsm.RunResult // parallel to runs
 	evaluates []bool          // parallel to runs
-	rows      func() map[uint64]*curves.ResultRow
+	rows      func() map[*fsm.Experiment]*curves.ResultRow
 }
 
 // NewValues returns the values of runs, whose best step is determined by r. Result rows are read
@@ -55,7 +55,7 @@ func NewValues(ctx context.Context, source Source, p *present.Presenter, runs []
 			ranked = append(ranked, e)
 		}
 	}
-	x.rows = sync.OnceValue(func() map[uint64]*curves.ResultRow { return source.Rows(ctx, p.View, ranked, r) })
+	x.rows = sync.OnceValue(func() map[*fsm.Experiment]*curves.ResultRow { return source.Rows(ctx, p.View, ranked, r) })
 	return x
 }
 
@@ -76,7 +76,7 @@ const (
 
 // Of returns each run's value for a column, which is NaN if it is unknown, and notes that say why.
 func (x *Values) Of(c Column) (values []float64, notes []message.Message) {
-	gaps := map[gap][]uint64{}
+	gaps := map[gap][]*fsm.Experiment{}
 	// Evaluations are not expected to have the metrics of trainings, nor the reverse.
 	expected := map[bool]bool{}
 	for i, evaluates := range x.evaluates {
@@ -91,27 +91,27 @@ func (x *Values) Of(c Column) (values []float64, notes []message.Message) {
 		}
 		ofOtherKind := len(expected) > 0 && !expected[x.evaluates[i]]
 		if why != known && !ofOtherKind {
-			gaps[why] = append(gaps[why], e.ID)
+			gaps[why] = append(gaps[why], e)
 		}
 		if why != known && why != final {
 			v = math.NaN()
 		}
 		values = append(values, v)
 	}
-	if ids := gaps[final]; ids != nil {
-		notes = append(notes, message.New("table.final", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
+	if runs := gaps[final]; runs != nil {
+		notes = append(notes, message.New("table.final", "metric", c.Metric, "experiments", analysis.ListRuns(runs...)))
 	}
-	if ids := gaps[notLogged]; ids != nil {
-		notes = append(notes, message.New("table.missing_metric", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
+	if runs := gaps[notLogged]; runs != nil {
+		notes = append(notes, message.New("table.missing_metric", "metric", c.Metric, "experiments", analysis.ListRuns(runs...)))
 	}
-	if ids := gaps[notAtStep]; ids != nil {
-		notes = append(notes, message.New("table.missing_at_step", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
+	if runs := gaps[notAtStep]; runs != nil {
+		notes = append(notes, message.New("table.missing_at_step", "metric", c.Metric, "experiments", analysis.ListRuns(runs...)))
 	}
-	if ids := gaps[unread]; ids != nil {
-		notes = append(notes, message.New("table.missing_unread", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
+	if runs := gaps[unread]; runs != nil {
+		notes = append(notes, message.New("table.missing_unread", "metric", c.Metric, "experiments", analysis.ListRuns(runs...)))
 	}
-	if ids := gaps[notANumber]; ids != nil {
-		notes = append(notes, message.New("table.missing_nan", "metric", c.Metric, "experiments", analysis.ListIDs(ids)))
+	if runs := gaps[notANumber]; runs != nil {
+		notes = append(notes, message.New("table.missing_nan", "metric", c.Metric, "experiments", analysis.ListRuns(runs...)))
 	}
 	return values, notes
 }
@@ -141,7 +141,7 @@ func (x *Values) value(run int, c Column) (float64, gap) {
 	case m.Name == result.Metric:
 		return result.Value, known
 	}
-	row := x.rows()[e.ID]
+	row := x.rows()[e]
 	if row == nil {
 		return 0, unread
 	}

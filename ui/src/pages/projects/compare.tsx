@@ -10,6 +10,7 @@ import { pointsFor } from "../../charts/metric";
 import { Parallel, within } from "../../charts/parallel";
 import { Sign } from "../../charts/readout";
 import { view } from "../../charts/settings";
+import { keyOf, runIDs, trainingsOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
@@ -60,9 +61,10 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   if (results?.curves?.length) first.current ??= { runs: results.curves, smoothing };
 
   const all = results?.runs ?? [];
+  const trainings = trainingsOf(all);
   const ranking = results?.ranking;
   const goal = goalOf(ranking);
-  const keys = useMemo(() => keyTraits(results).filter((k) => new Set(all.map(k.of)).size > 1), [results]);
+  const keys = useMemo(() => keyTraits(results).filter((k) => new Set(trainings.map(k.of)).size > 1), [results]);
   const traits = metricTraits(results);
   const ranked = traits.filter((x) => x.id === goal);
   const values = chosenValues(!!ranking);
@@ -72,19 +74,21 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
   const named = mainKeys(results, keys, 7);
   const axes = [...named, ...ranked, ...others].slice(0, named.length + 3);
   const settings = inURL.axes;
-  const taken = new Set(within(all, axes, settings).map((e) => e.id));
+  const taken = new Set(within(trainings, axes, settings).flatMap((e) => [e.id, keyOf(e)]));
   const hidden = new Set((query.get("hide") ?? "").split(",").map(Number));
   const hide = (id: number) => setQuery({ hide: (hidden.has(id) ? [...hidden].filter((x) => x !== id) : [...hidden, id]).filter(Boolean).join(",") });
 
   const grouping = groupingOf(query.get("group"), keyTraits(results));
-  const line = (e: ResultRow): Key => (grouping ? groupName(e, grouping) : e.id);
-  const asked = all.toSorted((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id));
+  const line = (e: ResultRow): Key => (grouping ? groupName(e, grouping) : keyOf(e));
+  const asked = trainings.toSorted((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id));
   const colors = useColors([...new Set(asked.map(line))]);
-  const coloring = grouping ? null : coloringOf(all, keys);
+  const coloring = grouping ? null : coloringOf(trainings, keys);
   const color = (e: ResultRow) => coloring?.of(coloring.by.of(e)) ?? colors.get(line(e))!;
-  const label = labelsOf(all, named);
-  const drawn = asked.filter((e) => !hidden.has(e.id) && taken.has(e.id));
-  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e), color: color(e), running: e.outcome === "open", start: e.started_at, ...(grouping && { group: groupName(e, grouping) }) }));
+  const label = labelsOf(trainings, named);
+  const drawn = asked.filter((e) => !hidden.has(e.id) && taken.has(keyOf(e)));
+  // A mean curve omits trainings that did not finish.
+  const isLeftOut = (e: ResultRow): boolean => !!grouping && !!e.unfinished;
+  const lines = drawn.filter((e) => !isLeftOut(e)).map((e): Run => ({ id: e.id, training: e.training, name: label(e), color: color(e), running: e.outcome === "open", start: e.started_at, ...(grouping && { group: groupName(e, grouping) }) }));
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
   const lit = useMemo(() => signal<Key | null>(null), []);
   const [pointed, point] = useState(false);
@@ -115,15 +119,15 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
             {results.total > all.length && <span class="warn" role="status">{t(best !== undefined ? "compare.some" : "compare.newest", { shown: all.length, all: number(results.total), metric: ranking?.metric ?? "" })} {grouping && t("compare.biased")}</span>}
             {!!results.missing?.length && <span class="warn">{t("compare.away", { ids: results.missing.slice(0, 20).map((id) => `#${id}`).join(", ") })}</span>}
             <span class="space" />
-            {drawn.length > 0 && <a class="button" href={`/reports/new?runs=${drawn.map((e) => e.id).join(",")}`}>{t("projects.report")}</a>}
+            {drawn.length > 0 && <a class="button" href={`/reports/new?runs=${runIDs(drawn).join(",")}`}>{t("projects.report")}</a>}
           </div>
           <GoalCaveats of={ranking} look="remark" />
           {grouping && <MixedNote groups={[...Map.groupBy(drawn.filter((e) => e.attempt > 0), line).values()]} />}
           <div class="split">
             <section class="curves" aria-label={t("projects.curves")} tabIndex={0}>
               {runs.length > 0 ? <Charts runs={runs} grouped={!!grouping} legend={!!grouping} lit={lit} goal={ranking?.metric ?? ""} goals={directions(results)} coloring={!grouping && <ColorBy keys={keys} coloring={coloring} />} first={first.current} between={<SampleComparison runs={runs} />} /> : <p class="muted">{t(all.length > 0 ? "compare.allhidden" : "compare.none")}</p>}
-              {axes.length > 2 && all.length > 2 && (
-                <Parallel rows={all.filter((e) => !hidden.has(e.id))} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
+              {axes.length > 2 && trainings.length > 2 && (
+                <Parallel rows={trainings.filter((e) => !hidden.has(e.id))} id={keyOf} dimensions={axes} settings={settings} lit={lit} line={line} paint={(e) => colorName(color(e))}
                   set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} />
               )}
             </section>
@@ -131,11 +135,11 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
               <table>
                 <thead><tr>{head("id", "#")}{head("name", t("projects.run"))}{columns.map((x) => head(x.id, x.name, x.metric))}<th><span class="unseen">{t("table.menu")}</span></th></tr></thead>
                 <tbody>
-                  {rows.map((e) => (
-                    <Row key={e.id} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(e.id)}>
+                  {unfolded(rows).map((e) => (
+                    <Row key={keyOf(e)} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(keyOf(e))}>
                       <td>
-                        <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}><Sign color={color(e)} /></button>
-                        <a href={`/runs/${e.id}`} title={e.name}>#{e.id}</a> <Outcome of={e} bare /> {e.interrupted && <InterruptedMark />}
+                        <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}>{e.trainings ? <span class="swatch" /> : <Sign color={color(e)} />}</button>
+                        <a href={`/runs/${e.id}`} title={e.name}>#{keyOf(e)}</a> <Outcome of={e} bare /> {e.interrupted && <InterruptedMark />}
                       </td>
                       <td class="name" title={e.name}>{e.name}</td>
                       {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""}><TraitCell x={x} e={e} goal={goal} best={best} /></td>)}

@@ -35,7 +35,7 @@ export function groupName(e: ResultRow, by: Grouping): string {
 export function groupsOf(rows: readonly ResultRow[], by: Grouping, ranking: Ranking | null | undefined): Group[] {
   const all = [...Map.groupBy(rows, (e) => groupName(e, by))].map(([name, list]) => {
     const count = (outcome: string) => list.filter((e) => e.outcome === outcome).length;
-    const completed = list.filter((e) => (ranking ? e.outcome === "completed" : e.status === "completed"));
+    const completed = list.filter((e) => (ranking ? e.outcome === "completed" : e.status === "completed" && !e.unfinished));
     const failed = list.filter((e) => e.outcome === "left_out" && e.status === "failed").length;
     const g: Group = { name, rows: list, completed, diverged: count("diverged"), failed, stopped: count("stopped"), open: count("open") };
     const s = spread(completed.map((e) => e.value));

@@ -1,6 +1,7 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
+import { keyOf } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { go } from "../../lib/router";
@@ -29,7 +30,7 @@ export function Groups(p: Shared & { grouping: Grouping; groups: readonly Group[
     members += all.length;
     // The rows are sorted by result, so evenly spaced picks include both good and bad runs.
     return Array.from({ length: n }, (_, i) => all[Math.floor(((i + 0.5) * all.length) / n)]!)
-      .map((e): Run => ({ id: e.id, name: `#${e.id}`, color: colors.get(g.name) ?? 0, running: e.status === "running", start: e.started_at, group: g.name }));
+      .map((e): Run => ({ id: e.id, training: e.training, name: `#${keyOf(e)}`, color: colors.get(g.name) ?? 0, running: e.status === "running", start: e.started_at, group: g.name }));
   });
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
 

@@ -2,6 +2,7 @@ import { change, retag } from "../../actions/change";
 import { cancel, deleteFiles, hasFiles, retry } from "../../actions/experiments";
 import type { Experiment, Project, Queue, ResultRow } from "../../api.gen";
 import { csv, save } from "../../charts/save";
+import { keyOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { get } from "../../lib/http";
@@ -80,8 +81,8 @@ export function saveRuns(project: string, rows: readonly ResultRow[], traits: re
   // The last column names the metrics that were measured after training, not at the best step.
   const final = traits.some((x) => x.id.startsWith("at:")) && rows.some((e) => e.result?.final?.length);
   const head = ["id", "name", "status", "outcome", "user", "tags", "created", "started", "ended", "node", ...traits.map((x) => x.name), ...(final ? ["final"] : [])];
-  save(`${project}.csv`, new Blob(["\ufeff", csv([head, ...rows.map((e) => [
-    e.id, e.name, e.status, e.result?.diverged ? "diverged" : e.outcome, e.user, (e.tags ?? []).join(" "), e.created_at, e.started_at, e.ended_at, e.node, ...traits.map((x) => (unknown(x, e) ? "?" : x.of(e))), ...(final ? [e.result?.final?.join(" ")] : []),
+  save(`${project}.csv`, new Blob(["\ufeff", csv([head, ...unfolded(rows).map((e) => [
+    keyOf(e), e.name, e.status, e.result?.diverged ? "diverged" : e.outcome, e.user, (e.tags ?? []).join(" "), e.created_at, e.started_at, e.ended_at, e.node, ...traits.map((x) => (unknown(x, e) ? "?" : x.of(e))), ...(final ? [e.result?.final?.join(" ")] : []),
   ])])], { type: "text/csv" }));
 }
 

@@ -6,6 +6,7 @@ import { OptionForm } from "../../actions/option";
 import { Head } from "../../app/frame";
 import { colorName } from "../../charts/colors";
 import { Parallel, within } from "../../charts/parallel";
+import { keyOf, runIDs, trainingsOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
 import { st } from "../../i18n/slicing";
@@ -79,6 +80,7 @@ function Project({ name }: { name: string }) {
   const search = useRef<HTMLInputElement>(null);
 
   const rows = results?.runs ?? [];
+  const trainings = useMemo(() => trainingsOf(rows), [results]);
   const ranking = results?.ranking;
   const goal = goalOf(ranking);
   const keys = useMemo(() => keyTraits(results), [results]);
@@ -99,9 +101,13 @@ function Project({ name }: { name: string }) {
   const shown = useMemo(() => chosen.flatMap((id) => traits.find((x) => x.id === id) ?? []), [traits, chosen.join("\n")]);
   const axes = useMemo(() => (parallel ? [...shown.filter((x) => !x.metric), ...shown.filter((x) => x.metric && x.role !== "position")] : []), [parallel, shown]);
   const settings = named.axes;
-  const taken = useMemo(() => (axes.length > 1 ? within(rows, axes, settings) : rows), [results, axes, settings]);
+  const taken = useMemo(() => (axes.length > 1 ? within(trainings, axes, settings) : trainings), [results, axes, settings]);
+  const runsOf = (list: readonly ResultRow[]): ResultRow[] => {
+    const ids = new Set(runIDs(list));
+    return rows.filter((e) => ids.has(e.id));
+  };
   const sort = named.sort ?? (bestFirst(ranking) || "-id");
-  const sorted = useMemo(() => sortRows(taken, traits, sort, ranking), [taken, traits, sort]);
+  const sorted = useMemo(() => sortRows(runsOf(taken), traits, sort, ranking), [taken, traits, sort]);
   const grouping = useMemo(() => groupingOf(query.get("group"), keys), [query.get("group"), keys]);
   const groups = useMemo(() => grouping && groupsOf(taken, grouping, ranking), [taken, grouping]);
   const seeds = keys.some((x) => x.role === "seed") && keys.some((x) => x.role === "setting");
@@ -110,12 +116,12 @@ function Project({ name }: { name: string }) {
   const lit = useMemo(() => signal<Key | null>(null), []);
   useEffect(() => void (lit.value = null), [grouping?.id]);
   const ticked = selected.value;
-  const marked = groups ? groups.filter((g) => ticked.has(g.name)).flatMap((g) => g.rows) : sorted.filter((e) => ticked.has(e.id));
+  const marked = groups ? runsOf(groups.filter((g) => ticked.has(g.name)).flatMap((g) => g.rows)) : sorted.filter((e) => unfolded([e]).some((x) => ticked.has(keyOf(x))));
   const compared = marked.length > 0 ? marked : sorted;
   const compare = (list: readonly ResultRow[]) => {
     // Compare picks the best 100 itself. Thousands of IDs would not fit in a URL.
-    const listed = new Set(list);
-    const which = list.length === results?.total ? filtered : `id=${rows.filter((e) => listed.has(e)).slice(0, 500).map((e) => e.id).join(",")}`;
+    const listed = runsOf(list);
+    const which = listed.length === results?.total ? filtered : `id=${listed.slice(0, 500).map((e) => e.id).join(",")}`;
     go(`/compare?${which}${grouping ? `&group=${encodeURIComponent(grouping.id)}` : ""}${query.has("values") ? `&values=${values}` : ""}`);
   };
   const flipSeeds = () => setQuery({ group: grouping?.id === overSeeds ? null : overSeeds });
@@ -126,8 +132,8 @@ function Project({ name }: { name: string }) {
   ]);
 
   const best = rows[0]?.value != null ? rows[0] : undefined;
-  const analysis = !parallel && results?.analysis?.groups?.length && rows.length > 1 ? results.analysis : null;
-  const combined = [...(groups ?? []).map(drawnOf), analysis ? rows.filter((e) => e.outcome !== "open" && e.outcome !== "left_out") : []];
+  const analysis = !parallel && results?.analysis?.groups?.length && trainings.length > 1 ? results.analysis : null;
+  const combined = [...(groups ?? []).map(drawnOf), analysis ? trainings.filter((e) => e.outcome !== "open" && e.outcome !== "left_out") : []];
   const ready = (results || error) && (projects.answer || projects.error) && (sweeps.answer || sweeps.error);
   const empty = (
     <Empty title={error ? <Refusal error={error} silent={t("charts.silent")} /> : text ? t("projects.nomatch", { word: text }) : t(!summary ? "projects.unknown" : sweepID ? "sweeps.unknown" : "projects.norun")}>
@@ -184,8 +190,8 @@ function Project({ name }: { name: string }) {
           {!!error && rows.length > 0 && <p class="remark warn" role="alert"><Refusal error={error} silent={t("charts.silent")} /></p>}
           <MixedNote groups={combined} />
           {parallel
-            ? <div class="above"><Parallel rows={rows} id={(e) => e.id} dimensions={axes} settings={settings} lit={lit} paint={shade(rows, traits.find((x) => x.id === goal))} set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} /></div>
-            : analysis && ranking && <Findings analysis={analysis} ranking={ranking} rows={rows} keys={keys} />}
+            ? <div class="above"><Parallel rows={trainings} id={keyOf} dimensions={axes} settings={settings} lit={lit} paint={shade(trainings, traits.find((x) => x.id === goal))} set={(id, s) => setQuery({ axes: JSON.stringify({ ...settings, [id]: s ?? {} }) })} /></div>
+            : analysis && ranking && <Findings analysis={analysis} ranking={ranking} rows={trainings} keys={keys} />}
           {grouping && groups ? <Groups {...shared} grouping={grouping} groups={groups} /> : <Runs {...shared} project={name} traits={traits} sort={sort} goals={results?.goals} best={best?.value ?? undefined} note={note} />}
           <footer class="row">
             <button type="button" class={marked.length > 1 ? "comparing main" : "comparing"} disabled={compared.length < 2} onClick={() => compare(compared)}>{t(compared.length > 100 && best ? "projects.compare.best" : "projects.compare", { n: Math.min(compared.length, 100) })}</button>
@@ -193,7 +199,7 @@ function Project({ name }: { name: string }) {
             {rows.length > 0 && <PaperTable name={name} selection={marked.length > 0 ? `id=${marked.map((e) => e.id).join(",")}&${scope}` : filtered + zone} />}
             {marked.length > 0 && <MenuButton label={t("projects.marked", { n: marked.length })} items={() => markedMenu(scope, marked)}>{t("projects.marked", { n: marked.length })}</MenuButton>}
             <span class="space" />
-            <span class="muted" role="status">{taken.length < (results?.total ?? 0) ? t("projects.some", { shown: number(taken.length), all: number(results!.total) }) : t("projects.count", { n: number(taken.length) })}</span>
+            <span class="muted" role="status">{sorted.length < (results?.total ?? 0) ? t("projects.some", { shown: number(sorted.length), all: number(results!.total) }) : t("projects.count", { n: number(sorted.length) })}</span>
             {summary && <MenuButton label={t("files.keep")} class="bare" items={() => keepMenu(summary, reload)}>{t("files.keep.is", { size: bytes(summary.disk_bytes), keep: keepWord(summary.keep || summary.keep_default) })}</MenuButton>}
           </footer>
         </div>

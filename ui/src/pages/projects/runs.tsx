@@ -2,6 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import type { Detail, ResultRow, ResultTable } from "../../api.gen";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
+import { keyOf, trainingsOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
 import { age, number } from "../../lib/format";
@@ -9,7 +10,7 @@ import { get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
 import { flagText } from "../../parts/result";
 import { InterruptedMark } from "../../parts/interrupted";
-import { Table, type Column } from "../../parts/table";
+import { Table, type Column, type Key } from "../../parts/table";
 import { ColorBy, coloringOf } from "./coloring";
 import type { Noted } from "./menus";
 import { clonePath, useSteady } from "./results";
@@ -28,30 +29,31 @@ interface Props extends Shared {
 /** The ungrouped runs of a project. */
 export function Runs(p: Props) {
   const [pointed, point] = useState(false);
-  const rows = useSteady(p.rows, (e) => e.id, pointed, `${p.view} ${p.sort}`);
+  const all = useMemo(() => unfolded(p.rows), [p.rows]);
+  const rows = useSteady(all, keyOf, pointed, `${p.view} ${p.sort}`);
   const selected = p.selected.value;
-  const started = useMemo(() => rows.filter((e) => e.attempt > 0), [rows]);
-  const any = rows.some((e) => selected.has(e.id));
-  const marked = any ? started.filter((e) => selected.has(e.id)) : [];
+  const started = useMemo(() => rows.filter((e) => e.attempt > 0 && !e.trainings), [rows]);
+  const any = rows.some((e) => selected.has(keyOf(e)));
+  const marked = any ? started.filter((e) => selected.has(e.id) || selected.has(keyOf(e))) : [];
   const top = any ? marked.slice(0, 100) : started.slice(0, drawnAtFirst);
   // So that reordering the rows causes no request.
   const drawn = top.toSorted((a, b) => a.id - b.id);
-  const own = useColors(p.curves ? top.map((e) => e.id) : []);
-  const coloring = useMemo(() => coloringOf(p.rows, p.keys), [p.rows, p.keys, place.value.searchParams.get("color")]);
-  const colors = coloring && p.curves ? new Map(top.map((e) => [e.id, coloring.of(coloring.by.of(e))])) : own;
+  const own = useColors(p.curves ? top.map(keyOf) : []);
+  const coloring = useMemo(() => coloringOf(trainingsOf(p.rows), p.keys), [p.rows, p.keys, place.value.searchParams.get("color")]);
+  const colors = coloring && p.curves ? new Map(top.map((e) => [keyOf(e), coloring.of(coloring.by.of(e))])) : own;
   const label = labelsOf(drawn, p.shown.filter((x) => !x.metric));
-  const lines = drawn.map((e): Run => ({ id: e.id, name: label(e), color: colors.get(e.id) ?? 0, running: e.status === "running", start: e.started_at }));
+  const lines = drawn.map((e): Run => ({ id: e.id, training: e.training, name: label(e), color: colors.get(keyOf(e)) ?? 0, running: e.status === "running", start: e.started_at }));
   const runs = useMemo(() => lines, [JSON.stringify(lines)]);
 
   const goal = goalOf(p.ranking);
   const widths = useMemo(() => {
-    const some = p.rows.filter((e, i) => i % Math.ceil(p.rows.length / 200) === 0 || flagText(e.result) || e.interrupted);
+    const some = all.filter((e, i) => i % Math.ceil(all.length / 200) === 0 || flagText(e.result) || e.interrupted);
     return { name: widthOf("", some.map((e) => (e.interrupted ? `${e.name} ${rt("interrupted.mark")}` : e.name)), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
   }, [p.rows, p.shown, p.curves]);
   const cell = (x: Trait, e: ResultRow) => <TraitCell x={x} e={e} goal={goal} best={p.best} />;
-  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name}>{e.name} {e.interrupted && <><InterruptedMark /> </>}{(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
+  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name} class={e.training ? "muted" : undefined}>{e.name} {e.interrupted && <><InterruptedMark /> </>}{(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
-    { id: "id", name: "#", width: p.curves ? "108px" : "68px", sorts: true, cell: (e) => <>{p.curves && (colors.has(e.id) ? <Sign color={colors.get(e.id)!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={e.id} /></a></> },
+    { id: "id", name: "#", width: `${(p.curves ? 108 : 68) + (all.length > p.rows.length ? 20 : 0)}px`, sorts: true, cell: (e) => <>{p.curves && (colors.has(keyOf(e)) ? <Sign color={colors.get(keyOf(e))!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={keyOf(e)} /></a></> },
     name,
     ...(p.curves ? [] : [{ id: "status", name: t("state"), width: "136px", sorts: true, cell: (e: ResultRow) => <Outcome of={e} /> }]),
     ...p.shown.map((x, i): Column<ResultRow> => ({ id: x.id, name: x.name, width: `${widths.of[i]}px`, sorts: true, end: x.metric, cell: (e) => cell(x, e) })),
@@ -60,8 +62,8 @@ export function Runs(p: Props) {
   const caption = !any ? t("projects.drawn.first", { n: drawn.length })
     : marked.length > drawn.length ? t("projects.drawn.some", { shown: drawn.length, all: number(marked.length) }) : t(drawn.length > 0 ? "projects.drawn.marked" : "projects.drawn.none", { n: drawn.length });
   return (
-    <Split of={p} line={(i) => rows[i]?.id} runs={runs} caption={caption} coloring={<ColorBy keys={p.keys} coloring={coloring} />} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
-      <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={(e) => e.id} selected={p.selected} empty={p.empty}
+    <Split of={p} line={(i) => rows[i] && keyOf(rows[i])} runs={runs} caption={caption} coloring={<ColorBy keys={p.keys} coloring={coloring} />} onPointer={point} wide={columns.reduce((sum, c) => sum + parseInt(c.width ?? `${Math.max(widths.name, 100)}`), 74)}>
+      <Table label={t("projects.runs", { name: p.project })} columns={columns} rows={rows} id={keyOf} selected={p.selected} empty={p.empty}
         sort={p.sort} onSort={(s) => setQuery({ sort: nextSort(p.sort, s.replace(/^-/, ""), p.goals) })}
         open={(e) => go(`/runs/${e.id}`)} menu={(e) => [
           { text: t("open"), run: () => go(`/runs/${e.id}`) },
@@ -72,7 +74,7 @@ export function Runs(p: Props) {
         ]}
         phone={{ high: 72, cell: (e) => (
           <div class="twoline">
-            <span class="row">{colors.has(e.id) && <Sign color={colors.get(e.id)!} />}<b class="clip">#{e.id} {e.name}</b><span class="space" />{e.interrupted && <InterruptedMark />}<Outcome of={e} bare /></span>
+            <span class="row">{colors.has(keyOf(e)) && <Sign color={colors.get(keyOf(e))!} />}<b class="clip">#{keyOf(e)} {e.name}</b><span class="space" />{e.interrupted && <InterruptedMark />}<Outcome of={e} bare /></span>
             <span class="muted clip2">{p.shown.map((x, i) => <span key={x.id}>{i > 0 && " · "}{x.name} {cell(x, e)}</span>)}</span>
           </div>
         ) }} />
@@ -81,6 +83,6 @@ export function Runs(p: Props) {
 }
 
 /** The ID of a run. Only this component re-renders when another line is highlighted. */
-function Lit({ of, id }: { of: Shared; id: number }) {
+function Lit({ of, id }: { of: Shared; id: Key }) {
   return <span class={of.lit.value === id ? "lit" : ""}>#{id}</span>;
 }

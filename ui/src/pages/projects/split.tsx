@@ -40,7 +40,7 @@ export const drawnAtFirst = 8;
  */
 export function useSelection(grouping: string | undefined): Signal<ReadonlySet<Key>> {
   const asked = grouping ? "" : place.value.searchParams.get("select") ?? "";
-  const read = () => new Set<Key>(asked.split(",").map(Number).filter(Boolean));
+  const read = () => new Set<Key>(asked.split(",").map((key) => (/^\d+\.\d+$/.test(key) ? key : Number(key))).filter(Boolean));
   const selected = useMemo(() => signal<ReadonlySet<Key>>(read()), [grouping]);
   const text = grouping || selected.value.size > 100 ? "" : [...selected.value].join(",");
   const written = useRef(asked);
@@ -119,7 +119,7 @@ export function Outcome({ of, bare }: { of: ResultRow; bare?: boolean }) {
 export function TraitCell({ x, e, goal, best }: { x: Trait; e: ResultRow; goal: string; best: number | undefined }) {
   return (
     <span title={unknown(x, e) ? t("result.unknown") : String(x.of(e) ?? "")}>
-      <Marked best={x.id === goal && e.value === best}>{cellText(x, e)}</Marked>{x.id === goal && <Flag of={e.result} />}
+      <Marked best={x.id === goal && e.value === best && !e.training}>{cellText(x, e)}</Marked>{x.id === goal && <Flag of={e.result} />}
     </span>
   );
 }

@@ -1,5 +1,6 @@
 import type { Ranking, ResultRow, ResultTable } from "../../api.gen";
 import { arrange, driven } from "../../charts/order";
+import { keyOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { column, number, value } from "../../lib/format";
 import { stepOf } from "../../parts/result";
@@ -74,7 +75,7 @@ export function partsOf(id: string): { how: (typeof hows)[number]; name: string 
 
 function metricNames(results: ResultTable | null): string[] {
   const names = new Set(results?.ranking ? [results.ranking.metric] : []);
-  for (const e of results?.runs ?? []) for (const name in e.metrics) names.add(name);
+  for (const e of unfolded(results?.runs ?? [])) for (const name in e.metrics) names.add(name);
   return [...names].sort();
 }
 
@@ -87,12 +88,12 @@ const resultOf = (e: ResultRow, name: string) => (onlyFinal(e) ? e.metrics[name]
 export function metricTraits(results: ResultTable | null): Trait[] {
   const r = results?.ranking;
   const at = (e: ResultRow, unit: "epoch" | "step") => e.result && (unit === "step" ? stepOf(e.result) : e.result.epoch);
-  const positions = (["epoch", "step"] as const).filter((unit) => results?.runs?.some((e) => at(e, unit) != null))
+  const positions = (["epoch", "step"] as const).filter((unit) => unfolded(results?.runs ?? []).some((e) => at(e, unit) != null))
     .map((unit): Trait => ({ id: `best:${unit}`, name: t(`result.${unit}`), metric: true, role: "position", of: (e) => at(e, unit) }));
   return [...positions, ...metricNames(results).flatMap((name) => hows.filter((how) => how !== "at" || (r && name !== r.metric)).map((how): Trait => {
     const of = (e: ResultRow): number | null => (`${how}:${name}` === goalOf(r) ? e.value : how === "at" ? resultOf(e, name) : e.metrics?.[name]?.[how]) ?? null;
     let format: Trait["format"]; // computed only for the columns that are shown
-    return { id: `${how}:${name}`, name: t(`projects.${how}`, { name }), metric: true, of, format: (v) => (format ??= column((results?.runs ?? []).map(of)))(v) };
+    return { id: `${how}:${name}`, name: t(`projects.${how}`, { name }), metric: true, of, format: (v) => (format ??= column(unfolded(results?.runs ?? []).map(of)))(v) };
   }))];
 }
 
@@ -153,7 +154,7 @@ export function labelsOf(rows: readonly ResultRow[], keys: readonly Trait[]): (e
     const generated = e.name === `${e.project}-${e.id}`;
     const own = keys.filter((k) => varies(k, generated ? rows : namesakes.get(e.name) ?? []))
       .map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
-    return [`#${e.id}`, ...(generated && own.length > 0 ? [] : [e.name]), ...own.map(([k, v]) => `${k}=${v}`)].join(" ");
+    return [`#${keyOf(e)}`, ...(generated && own.length > 0 ? [] : [e.name]), ...own.map(([k, v]) => `${k}=${v}`)].join(" ");
   };
 }
 

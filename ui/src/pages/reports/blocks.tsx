@@ -6,6 +6,7 @@ import type { Direction } from "../../charts/focus";
 import { LineChart } from "../../charts/line";
 import { Sign } from "../../charts/readout";
 import type { View } from "../../charts/settings";
+import { byTraining, curvesOf, keyOf, runIDs } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
 import { useRead } from "../../live/read";
@@ -18,7 +19,7 @@ import { Skeleton } from "../../parts/skeleton";
 /** The poll interval of a report, in milliseconds. */
 export const pace = 5000;
 
-const idsOf = (runs: readonly ReportRun[]) => runs.map((r) => r.id).sort((a, b) => a - b).join(",");
+const idsOf = (runs: readonly ReportRun[]) => runIDs(runs).sort((a, b) => a - b).join(",");
 
 /**
  * Fetches data for the experiments of a block. It polls while one is running, and fetches once more
@@ -58,7 +59,7 @@ export function Block({ block: newest, steady }: { block: ReportBlock; steady: b
 }
 
 function RunLink({ run }: { run: ReportRun }) {
-  return <a href={`/runs/${run.id}`}>{run.label ?? run.name} <span class="muted small">#{run.id}</span><Flag of={{ diverged: run.diverged, failed: run.status === "failed" }} /></a>;
+  return <a href={`/runs/${run.id}`}>{run.label ?? run.name} <span class="muted small">#{keyOf(run)}</span><Flag of={{ diverged: run.diverged, failed: run.status === "failed" }} /></a>;
 }
 
 interface Props { block: ReportBlock; runs: readonly ReportRun[] }
@@ -69,7 +70,7 @@ function Charts({ block: b, runs }: Props) {
 
 function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[] }) {
   const keys = [...metrics, ...(b.x === "epoch" ? ["epoch"] : [])].map((key) => `&key=${encodeURIComponent(key)}`).join("");
-  const { answer, error } = useOfRuns<Comparison>(`/api/metrics?id=${idsOf(runs)}&points=400&smoothing=${b.smoothing ?? 0}${keys}`, runs);
+  const { answer, error } = useOfRuns<Comparison>(`/api/metrics?id=${idsOf(runs)}&training=each&points=400&smoothing=${b.smoothing ?? 0}${keys}`, runs);
   const lit = useMemo(() => signal<Line["id"] | null>(null), []);
   const [zoom, setZoom] = useState<View["zoom"]>(null);
   useEffect(() => setZoom(null), [b.x, b.log_x]);
@@ -77,11 +78,12 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
   const results = useRead<ResultTable>(`/api/results?id=${idsOf(runs)}`, 0).answer;
   const direction = (metric: string) => (results?.ranking?.metric === metric ? results.ranking.goal : results?.goals?.[metric]) as Direction | undefined;
   const view: View = { axis: b.x === "time" ? "relative" : b.x === "epoch" ? "epoch" : "step", logX: !!b.log_x, logY: !!b.log_y, smoothing: b.smoothing ?? 0, calm: false, focus, zoom };
+  const curves = useMemo(() => byTraining(answer?.runs ?? []), [answer]);
   const lines = useMemo(() => metrics.map((metric) => runs.flatMap((r): Line[] => {
-    const series = answer?.runs?.find((m) => m.experiment === r.id)?.series ?? [];
+    const series = curvesOf(curves, r)?.series ?? [];
     const points = series.find((s) => s.key === metric);
     const start = r.started_at ? Date.parse(r.started_at) / 1000 : undefined;
-    return points?.steps ? [{ id: r.id, name: `#${r.id} ${r.label ?? r.name}`, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
+    return points?.steps ? [{ id: keyOf(r), name: `#${keyOf(r)} ${r.label ?? r.name}`, color: r.color, points, start, epochs: series.find((s) => s.key === "epoch") }] : [];
   })), [answer, keys, JSON.stringify(runs)]);
   const away = answer?.runs?.find((m) => m.error);
   return (
@@ -94,10 +96,10 @@ function Curves({ block: b, runs, metrics }: Props & { metrics: readonly string[
       </div>
       <ul class="report-legend">
         {runs.map((r) => (
-          <li key={r.id} class={lit.value === r.id ? "lit" : ""} onPointerEnter={() => (lit.value = r.id)} onPointerLeave={() => (lit.value = null)}
-            onFocusIn={() => (lit.value = r.id)} onFocusOut={() => (lit.value = null)}><Sign color={r.color} /><RunLink run={r} /></li>
+          <li key={keyOf(r)} class={lit.value === keyOf(r) ? "lit" : ""} onPointerEnter={() => (lit.value = keyOf(r))} onPointerLeave={() => (lit.value = null)}
+            onFocusIn={() => (lit.value = keyOf(r))} onFocusOut={() => (lit.value = null)}><Sign color={r.color} /><RunLink run={r} /></li>
         ))}
-        {runs.length > 1 && <li><a class="report-compare" href={`/compare?id=${runs.map((r) => r.id).join(",")}`}>{t("reports.compare")}</a></li>}
+        {runs.length > 1 && <li><a class="report-compare" href={`/compare?id=${runIDs(runs).join(",")}`}>{t("reports.compare")}</a></li>}
       </ul>
       {!!error && <p class="warn small"><Refusal error={error} silent={t("reports.silent")} /></p>}
       {away && <p class="warn small">#{away.experiment}: <Said of={away} field="error" /></p>}
@@ -113,7 +115,7 @@ function RunTable({ block: b, runs }: Props) {
         <thead><tr><th scope="col">{t("reports.experiment")}</th>{columns.map((c, i) => <th key={i} scope="col" data-kind={c.kind}><Said of={c} field="title" /></th>)}</tr></thead>
         <tbody>
           {runs.map((r) => (
-            <tr key={r.id}>
+            <tr key={keyOf(r)}>
               <th scope="row"><RunLink run={r} /></th>
               {r.cells?.map((cell, i) => (
                 <td key={i} data-kind={columns[i]!.kind}>
