@@ -15,7 +15,7 @@ func TrainingWarning(e *fsm.Experiment) message.Message {
 	if e.Warned() || e.Results == nil || e.Results.Warning.IsZero() {
 		return message.Message{}
 	}
-	return message.New("layer.warning", "problem", e.Results.Warning)
+	return message.New("training.warning", "problem", e.Results.Warning)
 }
 
 func (s *Presenter) trainings(e *fsm.Experiment) (list []api.Training) {

@@ -17,18 +17,17 @@ export function Trainings({ run }: { run: Detail }): JSX.Element | null {
       <h2>{rt("training.all")}</h2>
       <table class="plain">
         <thead><tr>{heads.map((text) => <th key={text} scope="col">{text}</th>)}</tr></thead>
-        <tbody>{run.trainings.map((x) => <Row key={x.number} id={run.id} of={x} />)}</tbody>
+        <tbody>{run.trainings.map((x) => <Row key={x.number} of={x} />)}</tbody>
       </table>
     </section>
   );
 }
 
-function Row({ id, of }: { id: number; of: Training }): JSX.Element {
-  const log = of.log && `/api/queue/${id}/files/${of.log.split("/").map(encodeURIComponent).join("/")}`;
+function Row({ of }: { of: Training }): JSX.Element {
   return (
     <tr>
       <th scope="row">{of.number}</th>
-      <td>{of.label}{log && <p class="small"><a href={log} download>{of.log}</a></p>}</td>
+      <td>{of.label}{of.log && <p class="small"><a href={`?tab=log&log=${encodeURIComponent(of.log)}`}>{of.log}</a></p>}</td>
       <td>
         {rt(`training.${of.state as State}`)}
         {of.problem && <p class="warn small"><Said of={of} field="problem" /></p>}
