@@ -34,6 +34,8 @@ type Results struct {
 	Shared []string `json:"shared,omitempty" since:"19"`
 	// Warning names the trainings that have a problem, and other programs that failed unnoticed.
 	Warning message.Message `json:"warning,omitzero" since:"19"`
+	// Caveat is the part of Warning that is not the Problem of a training.
+	Caveat message.Message `json:"caveat,omitzero" since:"19"`
 }
 
 // Metric is the last and the extreme values of one series. One that has diverged has none of them: what it was once ranks nowhere.

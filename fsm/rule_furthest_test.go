@@ -14,7 +14,15 @@ func takeoverCommands() map[string]fsm.Command {
 	return map[string]fsm.Command{
 		"observe-takeover": &fsm.Observe{Token: token, Node: node, Takeover: &fsm.Takeover{Loaded: true, At: epoch, Inferred: true}},
 		"observe-outlook":  &fsm.Observe{Token: token, Node: node, Outlook: outlook},
-		"start-furthest":   &fsm.Start{Token: token, Node: node, Restored: &fsm.Restored{Token: token, At: epoch, Furthest: true}},
+		"observe-logs":     &fsm.Observe{Token: token, Node: node, Logs: []string{"code/train.log"}},
+		"measure-trainings": &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{
+			Shared: []string{"train\nlr\t0.1\t--lr"}, Warning: message.Plain("w"), Caveat: message.Plain("c"),
+			Trainings: []fsm.Training{{
+				Program: "train", Params: []fsm.Param{{Key: "seed", Value: []byte("1")}}, State: fsm.TrainingKilled,
+				Problem: message.New("training.killed"), Averaged: true, Interrupted: true, Log: "1.log", Results: &fsm.Results{Epoch: 2},
+			}},
+		}}}},
+		"start-furthest": &fsm.Start{Token: token, Node: node, Restored: &fsm.Restored{Token: token, At: epoch, Furthest: true}},
 	}
 }
 

@@ -135,8 +135,8 @@ type EarlierFile struct {
 	BestRun        bool `json:"-"`
 	BestCheckpoint bool `json:"-"`
 	LastCheckpoint bool `json:"-"`
-	// Training is the number of the training whose checkpoint is requested, or 0. It is not stored.
-	Training int `json:"-"`
+	// Training is the number of the training whose checkpoint it is, if the run has several, or 0.
+	Training int `json:"training,omitempty" since:"19"`
 }
 
 // Axis is one swept key of a config.

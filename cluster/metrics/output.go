@@ -99,7 +99,7 @@ func (r *Run) earlierOutput() printed.Earlier {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	old := cmp.Or(r.sources[outputFile], &source{})
-	var known printed.Earlier
+	known := printed.Earlier{LacksScores: r.selection.FollowsTraining}
 	if p := r.past; p != nil && (len(p.Entries) > 0 || (r.start.Offered && !p.Partial)) {
 		known = printed.Earlier{FromZero: p.FromZero, Forms: p.Forms, Placed: p.Placed}
 		// Attempts that have neither saved nor printed a position may not have got that far.

@@ -31,13 +31,13 @@ type Pass struct {
 const maxPasses = fsm.MaxTrainings + 2
 
 // passFinder finds the passes of a file. One series leads, because others may count differently:
-// the first training loss, or else the first evaluation.
+// the first training loss, or else the first evaluation, or else any with epochs.
 type passFinder struct {
 	list     []Pass
 	lead     string
-	isLoss   bool
+	fitness  int // of the lead
 	inEpochs bool
-	roles    map[string]history.Role
+	known    map[string]int // the fitness of each series
 
 	points   int64
 	sum      uint32
@@ -57,7 +57,7 @@ func (f *passFinder) add(name string, p *formats.Point, offset int64) {
 			f.drop = Pass{Point: f.points, Offset: offset, After: f.leadEnd, Sum: f.sum}
 		}
 		f.previous = at
-		if !f.isLoss || (inEpochs && !f.inEpochs) {
+		if f.fitness < fitLoss || (inEpochs && !f.inEpochs) {
 			f.consider(name, Pass{Offset: offset, First: at, Last: at}, inEpochs)
 		}
 		if name == f.lead && inEpochs == f.inEpochs {
@@ -74,15 +74,36 @@ func (f *passFinder) consider(name string, first Pass, inEpochs bool) {
 	if len(f.list) > 1 || (len(f.list) == 1 && f.list[0].Advances > 1) {
 		return
 	}
-	role, known := f.roles[name]
-	if !known {
-		role = roleOf(name)
-		f.roles[name] = role
+	fitness, isKnown := f.known[name]
+	if !isKnown {
+		fitness = fitnessOf(name)
+		f.known[name] = fitness
 	}
-	if isLoss := role == history.TrainingLoss; isLoss || (f.lead == "" && role.Evaluates()) {
-		f.lead, f.isLoss, f.inEpochs = name, isLoss, inEpochs
+	isBetter := fitness > f.fitness || fitness == fitLoss
+	if isBetter && (inEpochs || fitness > fitOther) {
+		f.lead, f.fitness, f.inEpochs = name, fitness, inEpochs
 		f.list = []Pass{first}
 	}
+}
+
+// How well a series can lead.
+const (
+	unfit = iota
+	fitOther
+	fitScore
+	fitLoss
+)
+
+func fitnessOf(name string) int {
+	switch role := roleOf(name); {
+	case role == history.TrainingLoss:
+		return fitLoss
+	case role.Evaluates():
+		return fitScore
+	case formats.Worth(name) <= formats.Worthless:
+		return fitOther
+	}
+	return unfit
 }
 
 // follow takes the next position of the lead.

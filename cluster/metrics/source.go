@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -119,7 +118,7 @@ type key struct {
 
 func newSource(name string) *source {
 	s := &source{File: name, reader: formats.NewReader(name), pending: map[string][]formats.Point{}, step: math.NaN()}
-	s.finder.roles = map[string]history.Role{}
+	s.finder.known = map[string]int{}
 	return s
 }
 

@@ -227,7 +227,7 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Only the stored messages of releases have these.
-	for _, code := range []string{"layer.discarded", "layer.kept"} {
+	for _, code := range []string{"exit.traceback", "layer.discarded", "layer.kept"} {
 		said[code] = true
 	}
 	for code := range en {

@@ -89,7 +89,7 @@ func SourceOf(f fsm.EarlierFile) string {
 	if f.BestRun {
 		run = BestRun + run
 	}
-	if f.Training > 0 {
+	if f.Training > 0 && (f.BestCheckpoint || f.LastCheckpoint) {
 		run += "." + strconv.Itoa(f.Training)
 	}
 	if f.BestCheckpoint {

@@ -19,7 +19,7 @@ const (
 
 // These patterns match the result of column.name.
 var (
-	seedKey = lazyRegexp(`(^|[._])((manual|rand|random|rng)?seeds?|random_?state|fold|replicate)$` +
+	seedKey = lazyRegexp(`(^|[._])((manual|rand|random|rng|run|data|init|model|split)?seeds?|random_?state|fold|replicate)$` +
 		`|(^|[._])(seed|k?fold|cv|trial|run|rep|repeat|replicate)[._]?(id|idx|index|no)$` +
 		`|^(repeat|repetition|rep|trial|run)$|(^|\.)seed_`)
 	// countKey matches the exceptions to seedKey.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -32,37 +31,28 @@ func ListRuns(runs ...*fsm.Experiment) string {
 	return listFirst(words)
 }
 
-// TrainingNotes returns the first problems of trainings, and their runs' warnings that say more.
+// TrainingNotes returns the first problems of trainings, and the caveats of their runs.
 func TrainingNotes(v fsm.View, trainings []*fsm.Experiment) []message.Message {
-	var problems, warnings []message.Message
-	note := func(e *fsm.Experiment, problem message.Message) message.Message {
-		return message.New("table.problem", "experiment", ListRuns(e), "problem", problem)
+	var notes []message.Message
+	affected := map[message.Message][]*fsm.Experiment{}
+	add := func(e *fsm.Experiment, problem message.Message) {
+		if affected[problem] == nil && !problem.IsZero() && len(notes) < 2*maxListed {
+			notes = append(notes, problem)
+		}
+		affected[problem] = append(affected[problem], e)
 	}
 	seen := map[uint64]bool{}
 	for _, e := range trainings {
-		if e.Training != nil && !e.Training.Problem.IsZero() {
-			problems = append(problems, note(e, e.Training.Problem))
+		if e.Training != nil {
+			add(e, e.Training.Problem)
 		}
-		if run := cmp.Or(v.Experiment(e.ID), e); !seen[e.ID] && warnsOfMore(run.Results) {
-			warnings = append(warnings, note(run, run.Results.Warning))
+		if run := cmp.Or(v.Experiment(e.ID), e); !seen[e.ID] && run.Results != nil {
+			add(run, run.Results.Caveat)
 		}
 		seen[e.ID] = true
 	}
-	return append(problems[:min(len(problems), maxListed)], warnings[:min(len(warnings), maxListed)]...)
-}
-
-// warnsOfMore reports whether a clause of the warning quotes no training's problem. r may be nil.
-func warnsOfMore(r *fsm.Results) bool {
-	if r == nil || r.Warning.IsZero() {
-		return false
+	for i, problem := range notes {
+		notes[i] = message.New("table.problem", "experiment", ListRuns(affected[problem]...), "problem", problem)
 	}
-	const quoted = "\x00" // replaces the problems, which may have several clauses themselves
-	text := r.Warning.String()
-	for _, t := range r.Trainings {
-		if !t.Problem.IsZero() {
-			text = strings.Replace(text, t.Problem.String(), quoted, 1)
-		}
-	}
-	clauses := strings.Count(text, ";") + 1
-	return clauses > strings.Count(text, quoted)
+	return notes
 }

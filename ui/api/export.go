@@ -29,6 +29,8 @@ const (
 	// ExportLog and ExportFiles are in the directory of each ExportedPart.
 	ExportLog   = "log.txt"
 	ExportFiles = "files"
+	// ExportProcesses is there too if it is needed to tell the run's trainings apart.
+	ExportProcesses = "processes.jsonl"
 )
 
 // ExportedRun is the record of a run in an export.

@@ -1,6 +1,7 @@
 package present
 
 import (
+	"cmp"
 	"encoding/json"
 	"path"
 	"slices"
@@ -23,7 +24,13 @@ func (s *Presenter) Evaluated(e *fsm.Experiment) *fsm.Experiment {
 	if training == nil || ensemble {
 		return nil
 	}
-	goal := s.Ranking(training) // nil for a hidden run
+	all := training.AsRuns()
+	for _, f := range files {
+		if f.Training > 0 && f.Training <= len(all) {
+			training = all[f.Training-1]
+		}
+	}
+	goal := cmp.Or(s.Ranking(training), s.Ranking(all[len(all)-1])) // nil for a hidden run
 	if goal == nil || e.Results.Find(goal.Metric) != nil {
 		return nil
 	}
@@ -43,7 +50,11 @@ func trains(r *fsm.Results) bool {
 func (s *Presenter) evaluationInputs(e *fsm.Experiment) []fsm.Param {
 	var names []string
 	for _, f := range s.Spec(e).Files {
-		if !saves.IsText(f.Path) {
+		switch source := s.View.Experiment(f.Experiment); {
+		case saves.IsText(f.Path):
+		case f.Training == 0 && source.Results.HasSeveral(): // only the path tells the trainings apart
+			names = append(names, f.Path)
+		default:
 			names = append(names, checkpointName(f))
 		}
 	}

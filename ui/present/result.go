@@ -112,6 +112,9 @@ func Result(e *fsm.Experiment, by *api.Ranking, row *curves.ResultRow) *api.Resu
 				x.MeanOf++
 			}
 		}
+		if x.MeanOf == 1 {
+			x.MeanOf = 0
+		}
 	}
 	if row == nil {
 		row = curves.Stored(e, by.Metric, fsm.Goal(by.Goal))

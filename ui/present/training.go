@@ -55,7 +55,11 @@ func (s *Presenter) foundTrainings(e *fsm.Experiment, terms []term) []*fsm.Exper
 	if !e.Results.HasSeveral() {
 		return nil
 	}
-	return slices.DeleteFunc(e.AsRuns(), func(run *fsm.Experiment) bool { return !s.found(run, terms) })
+	return slices.DeleteFunc(e.AsRuns(), func(run *fsm.Experiment) bool {
+		searched := *run
+		searched.Status, searched.Class = e.Status, e.Class // status:failed finds no run that has completed
+		return !s.found(&searched, terms)
+	})
 }
 
 // withTraining returns settings with the parameters of e's training, which take precedence.

@@ -94,6 +94,7 @@ func TestTrainingsWithProblemsAreNamed(t *testing.T) {
 	r.Trainings[1].Problem = message.Plain("ValueError")
 	r.Trainings[2].State = fsm.TrainingRunning
 	r.Warning = message.Plain("stage=2: ValueError; plot.py failed")
+	r.Caveat = message.Plain("plot.py failed")
 	token := l.runningWith(r, "")
 	if why := decoded[api.Explanation](t, l.ask("GET", "/api/queue/1/why", tokenViewer, "")); why.Warning == "" {
 		t.Error("the explanation has no warning")
@@ -105,7 +106,7 @@ func TestTrainingsWithProblemsAreNamed(t *testing.T) {
 	}
 	const problem = "#1.2 (stage=2): ValueError"
 	notes := decoded[api.MeanTable](t, l.ask("GET", "/api/table?project=p", tokenViewer, "")).Notes
-	for _, want := range []string{problem, "#1: " + r.Warning.String(), "Not averaged (failed): #1.2 (stage=2), #1.3 (stage=3)."} {
+	for _, want := range []string{problem, "#1: " + r.Caveat.String(), "Not averaged (failed): #1.2 (stage=2), #1.3 (stage=3)."} {
 		if !slices.Contains(notes, want) {
 			t.Errorf("%q lacks %q", notes, want)
 		}

@@ -283,6 +283,11 @@ func (c *Charts) local(ctx context.Context, q curves.MetricsRequest) (curves.Cur
 			}
 		}
 	}
+	if e := c.Member.State().View().Experiment(q.Attempt.Experiment); q.History && lacksRecords(e, o.trainings()) && e.Results.HasSeveral() {
+		var none curves.Curves
+		none.AddNote(message.New("training.imported"))
+		return none, nil
+	}
 	list, err := o.curvesOf(ctx, q)
 	if err != nil {
 		return curves.Curves{}, fmt.Errorf("read metrics: %w", err)

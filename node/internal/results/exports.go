@@ -150,6 +150,13 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 	}
 	t.walk(r, path.Join(dir, api.ExportFiles), "", addFile)
 	t.walk(r, path.Join(dir, "previous"), ".previous", addFile)
+	processes := pastFile{path.Join(dir, api.ExportProcesses), runs.ProcessesFile}
+	if _, err := t.root.Lstat(processes.from); err == nil && p.Rank == 0 {
+		own.files = append(own.files, processes)
+		if len(x.attempts) == 1 && p.Dir == "." { // its offsets are wrong for the log of several attempts
+			merged.files = append(merged.files, processes)
+		}
+	}
 	for name, record := range map[string]string{api.ExportLog: runs.Output, api.ExportPackages: runs.Packages} {
 		f := pastFile{path.Join(dir, name), path.Base(record)}
 		switch info, err := t.root.Lstat(f.from); {

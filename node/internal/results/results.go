@@ -75,6 +75,9 @@ func seriesOf(run *metrics.Run) ([]api.MetricSeries, error) {
 // results sums up the history of an attempt. It returns nil if there is nothing to report.
 func (c *Charts) results(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened, at printed.Progress) *fsm.Results {
 	e, set, rules := v.Experiment(a.Experiment), o.trainings(), rulesOf(v, a)
+	if lacksRecords(e, set) {
+		return new(*e.Results)
+	}
 	incomplete := cmp.Or(c.link(ctx, v, a, o), set.Missing)
 	only := &trainings.Training{Run: o.run}
 	if len(set.List) == 1 {

@@ -134,6 +134,15 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 	return &all
 }
 
+// lacksRecords reports whether the files of an imported run no longer show the trainings that its
+// results list. e may be nil.
+func lacksRecords(e *fsm.Experiment, set *trainings.Set) bool {
+	if e == nil || e.Origin == "" || e.Results == nil || len(e.Results.Trainings) == 0 {
+		return false
+	}
+	return len(set.List) != len(e.Results.Trainings) || set.List[0].Name() != e.Results.Trainings[0].Program
+}
+
 // masked returns a text of a run as all its readers may see it, or nil if its secrets are unknown.
 func (c *Charts) masked(e *fsm.Experiment, text []byte) []byte {
 	masks, err := c.Masks(e)

@@ -37,8 +37,8 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 			return got, err
 		}
 		for _, s := range own.Series {
-			if s.File = test.Program(); slices.Contains(taken, s.Key) {
-				s.Key = test.Program() + "/" + s.Key
+			if s.File = test.Name(); slices.Contains(taken, s.Key) {
+				s.Key = test.Name() + "/" + s.Key
 			}
 			if taken = append(taken, s.Key); len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key) {
 				got.Series = append(got.Series, s)
@@ -65,9 +65,9 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 		if all, err = curves.ReadSeries(s.whole, own); err != nil {
 			return all, err
 		}
+		all.AddNote(message.New("training.several", "count", len(s.List)))
 	}
-	all.AddNote(message.New("training.several", "count", len(s.List)))
-	if slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().isInferred }) {
+	if slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().pass > 0 && t.label().Key == "" }) {
 		all.AddNote(message.New("training.inferred"))
 	}
 	for i, t := range s.List {

@@ -2,6 +2,7 @@ package trainings
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 const (
 	programKey = "program"
 	placeKey   = "script"
+	foldKey    = "fold"
 	stageKey   = "stage"
 	numberKey  = "training"
 )
@@ -34,8 +36,8 @@ const (
 	maxProgram  = 60
 )
 
-// Describe sets the fields Trainings, Shared and Warning of a run's results. The trainings have no
-// results yet. hide removes secrets from what the programs have said.
+// Describe sets the fields Trainings, Shared, Warning and Caveat of a run's results. The trainings
+// have no results yet. hide removes secrets from what the programs have said.
 func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
 	r.Trainings = make([]fsm.Training, len(s.List))
 	var programs []string
@@ -50,27 +52,38 @@ func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
 			r.Shared = append(r.Shared, shared)
 		}
 	}
+	s.describeProblems(r, hide)
+}
+
+func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 	var problems []message.Message
+	var unnamed int
 	for i, t := range s.List {
 		x := &r.Trainings[i]
 		switch x.Problem = t.problem(hide); {
 		case x.Problem.IsZero():
+		case len(problems) == maxNamed, i > 0 && !x.State.Unfinished() && x.Problem == r.Trainings[i-1].Problem:
+			unnamed++
 		case s.HasSeveral():
 			problems = append(problems, message.New("training.numbered", "number", i+1, "label", x.Label(), "problem", x.Problem))
 		default:
 			problems = append(problems, message.New("training.only", "label", x.Label(), "problem", x.Problem))
 		}
 	}
-	for _, x := range s.failures {
-		problems = append(problems, message.New("training.program", "program", x.name(), "problem", x.failure(hide)))
+	if unnamed > 0 {
+		problems = append(problems, message.New("training.more", "count", unnamed))
 	}
-	if problems = slices.Compact(problems); len(problems) > maxNamed {
-		problems = append(problems[:maxNamed], message.New("training.more", "count", len(problems)-maxNamed))
+	var others []message.Message
+	for _, x := range s.failures {
+		m := message.New("training.program", "program", x.name(), "problem", x.failure(hide))
+		if len(others) < maxNamed && !slices.Contains(others, m) {
+			others = append(others, m)
+		}
 	}
 	if s.omitted {
-		problems = append(problems, message.New("training.too_many", "most", fsm.MaxTrainings))
+		others = append(others, message.New("training.too_many", "most", fsm.MaxTrainings))
 	}
-	r.Warning = message.All(problems)
+	r.Warning, r.Caveat = message.All(slices.Concat(problems, others)), message.All(others)
 }
 
 func (x *execution) name() string {
@@ -79,6 +92,7 @@ func (x *execution) name() string {
 
 // tellApart sets the Params of a program's trainings, and returns the parameters that they share.
 func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named bool) (shared string) {
+	hasPasses := slices.ContainsFunc(s.List, func(t *Training) bool { return t.Name() == program && t.described().pass > 0 })
 	var members []int
 	var lists, parsed [][]spec.Parameter
 	for i, t := range s.List {
@@ -87,6 +101,9 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		}
 		x := t.described()
 		got := spec.Received{Program: program, Parameters: append([]spec.Parameter{parameter(placeKey, x.Place)}, x.Values...)}
+		if hasPasses {
+			got.Parameters = slices.Insert(got.Parameters, 0, t.label())
+		}
 		list := spec.DecodeReceived(got.Encode(of)).Parameters // without secrets
 		members, lists = append(members, i), append(lists, list)
 		if x.Parsed {
@@ -110,7 +127,7 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		all[i].Params = params[:min(len(params), maxParams)]
 		// Trainings with the same parameters are repetitions only if nothing else differs either.
 		x, key := s.List[i].described(), textOf(all[i].Params)
-		command := x.identity() + x.Digest
+		command := fmt.Sprint(x.identity(), x.Digest, max(1, x.pass))
 		if !slices.Contains(commands[key], command) {
 			commands[key] = append(commands[key], command)
 		}
@@ -125,7 +142,9 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 			params = append(params, paramOf(parameter(programKey, program)))
 		}
 		if params = append(params, all[i].Params...); slices.Max(numbers) > 1 {
+			labels := filter(table.Settings(k), func(p fsm.Param) bool { return roles[p.Key] == labelRole })
 			params = append(params, paramOf(parameter(numberKey, numbers[k])))
+			params = append(params, labels[:min(len(labels), 1)]...)
 		}
 		all[i].Params = params
 	}
@@ -135,10 +154,9 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 
 // described returns the first execution that knows most about the parameters. Later ones may resume.
 func (t *Training) described() *execution {
-	labeled := slices.IndexFunc(t.executions, func(x *execution) bool { return x.label != "" })
 	parsed := slices.IndexFunc(t.executions, func(x *execution) bool { return x.Parsed })
-	split := slices.IndexFunc(t.executions, func(x *execution) bool { return x.isInferred })
-	return t.executions[max(0, labeled, parsed, split)]
+	split := slices.IndexFunc(t.executions, func(x *execution) bool { return x.pass > 0 })
+	return t.executions[max(0, parsed, split)]
 }
 
 // unique returns the first parameter with each key.

@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // execution is a process in one attempt, or one of its passes. It may be no training at all.
@@ -24,19 +25,21 @@ type execution struct {
 	key       string
 	reader    *Reader
 	written   []string // its Files, unless a parallel process has written them too
-	label     string   // the number of a pass, if its heading has one
+	// pass counts from 1 if its process has several. label is what the program calls it, if anything.
+	pass  int
+	label spec.Parameter
 
 	isParallel bool
 	isMixed    bool // with the output of another process
 	lostFiles  bool // a later execution of its program has overwritten them
 	isRepeated bool // its values are printed a second time
-	isInferred bool // the hooks have not seen it begin
 	isStopped  bool // it has exited when its attempt was stopped
 }
 
 // content describes the series of an execution.
 type content struct {
-	hasValues, evaluates bool
+	// hasResults is set if some of the values have the name of a loss or a score.
+	hasValues, hasResults, evaluates bool
 	// trains is set if they describe a course rather than one model.
 	trains bool
 	// isMeasured is set if they come from metrics files.
@@ -46,15 +49,16 @@ type content struct {
 func (r *Reader) contentOf(run *metrics.Run) (c content) {
 	ruled := printed.RuledMetrics(r.status.Rules)
 	for _, s := range run.Series() {
-		isResult := formats.Worth(s.Key) <= 1 || fsm.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
-		if s.File == metrics.SystemFile || !isResult {
+		isResult := formats.Worth(s.Key) < formats.Worthless || fsm.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
+		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
 			continue
 		}
 		split := fsm.SplitOf(s.Key, nil)
 		isTrainingLoss := fsm.IsLoss(s.Key) && !split.HeldOut()
 		advances := s.All.To > s.All.From && (split != fsm.SplitTest || !s.Stepped)
 		c.hasValues = true
-		c.evaluates = c.evaluates || !isTrainingLoss
+		c.evaluates = c.evaluates || (isResult && !isTrainingLoss && split != fsm.SplitTrain)
+		c.hasResults = c.hasResults || isResult
 		c.trains = c.trains || advances || (isTrainingLoss && !s.Stepped)
 		c.isMeasured = c.isMeasured || !s.IsPrinted()
 	}
@@ -81,6 +85,11 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 			streams, logs, mixed := l.outputsOf(p)
 			isSole := len(active) == 1 && active[0] == p && (p.Scores || p.Stepped || !r.status.Script)
 			r.choose(ctx, x, streams, logs, isSole)
+			mayTest := !x.hasValues && p.Scores && !p.Stepped && x.state == fsm.TrainingFinished
+			if mayTest && slices.ContainsFunc(list, func(o *execution) bool { return o.trains }) {
+				x.selection.FollowsTraining = true
+				r.choose(ctx, x, streams, nil, false)
+			}
 			x.lostFiles = l.isOverwritten(p)
 			x.written = l.writtenAlone(p)
 			x.isMixed = mixed && !x.hasValues
@@ -95,9 +104,16 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 		}
 		list = append(list, r.split(ctx, x)...)
 	}
+	if slices.ContainsFunc(list, func(x *execution) bool { return x.hasResults }) {
+		for _, x := range list {
+			if isMonitor := x.hasValues && !x.hasResults && !x.Stepped; isMonitor { // or it prepares data
+				x.content = content{}
+			}
+		}
+	}
 	isObserved := func(x *execution) bool { return x.hasValues || x.trains || x.Scores }
 	if !slices.ContainsFunc(list, isObserved) {
-		list = append(list, r.unobserved(ctx, l)...)
+		list = withUnobserved(list, r.unobserved(ctx, l))
 	}
 	return append(list, r.failedLaunchers(list)...)
 }
@@ -140,14 +156,14 @@ func (r *Reader) newExecution(p *process) *execution {
 // choose reads an execution from the first stream that has an evaluation, or else any value. The logs
 // that a program opens itself come last. isSole spares most runs a second reading of their files.
 func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metrics.Section, isSole bool) {
-	if len(streams) == 0 {
+	if len(streams) == 0 && len(x.selection.Found) > 0 {
 		streams = []metrics.Section{{}}
 	}
 	for i, output := range slices.Concat(streams, logs) {
 		if x.evaluates || x.isMeasured || (x.hasValues && i >= len(streams)) {
 			return
 		}
-		s, key, run := x.selection, fmt.Sprint(x.ID, " ", output.File), r.whole
+		s, key, run := x.selection, fmt.Sprint(x.ID, " ", output.File, x.selection.FollowsTraining), r.whole
 		s.Output = output
 		if isWhole := isSole && output.File == runs.Output && run.Selected().Output.File == ""; isWhole {
 			s.Output.From = 0

@@ -46,10 +46,16 @@ type Training struct {
 // HasSeveral reports whether there is more than one training.
 func (s *Set) HasSeveral() bool { return len(s.List) > 1 }
 
-// Program returns the name of its script.
-func (t *Training) Program() string { return t.executions[0].Program }
+// Name returns the name of its program.
+func (t *Training) Name() string { return t.last().name() }
 
 func (t *Training) last() *execution { return t.executions[len(t.executions)-1] }
+
+// label returns what its program calls it, or zero. A heading is more certain among several passes.
+func (t *Training) label() spec.Parameter {
+	i := slices.IndexFunc(t.executions, func(x *execution) bool { return x.pass > 0 && x.label.Key != "" })
+	return t.executions[max(0, i)].label
+}
 
 func (t *Training) trains() bool {
 	return slices.ContainsFunc(t.executions, func(x *execution) bool { return x.trains })
@@ -123,7 +129,7 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 		case a.Script && x.isUnexpectedFailure(len(trained) == 0 && i == len(a.executions)-1):
 			s.failures = append(s.failures, x)
 			continue
-		case t != nil && x.state == fsm.TrainingFinished && t.isAtEnd():
+		case t != nil && x.state == fsm.TrainingFinished && (x.Loaded || t.isAtEnd()):
 			t.state = x.state // it had nothing left to do
 			continue
 		default:
@@ -134,7 +140,7 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 			s.List = append(s.List, t)
 		}
 		// A program may skip or only test what is there, whether or not that is complete.
-		if staysAsItIs := t.trains() && !x.trains && (t.state == fsm.TrainingFinished || t.isBeforeEnd()); !staysAsItIs {
+		if staysAsItIs := t.trains() && !x.trains && (t.state == fsm.TrainingFinished || (!x.Loaded && t.isBeforeEnd())); !staysAsItIs {
 			t.state = x.state
 		}
 		t.executions, t.attempts = append(t.executions, x), append(t.attempts, a)
@@ -169,70 +175,6 @@ func (x *execution) isUnexpectedFailure(isAll bool) bool {
 	return x.state == fsm.TrainingFailed && x.Parent == "" && (!x.Expected || (isAll && isScript))
 }
 
-// changing matches the times and ports that a script passes.
-var changing = pattern(`\d[\d_:T-]{6,}\d|tcp://\S*|port[= ]\d+`)
-
-// identity is equal for the executions of one command.
-func (x *execution) identity() string {
-	return fmt.Sprint(x.Program, " ", x.Place, " ", changing().ReplaceAllString(x.Command, ""))
-}
-
-// continuedBy returns the training that an execution repeats or continues, or nil for a new one.
-func (s *Set) continuedBy(x *execution, a *Attempt) *Training {
-	resumes := x.firstPosition() > 1
-	var similar *Training
-	for _, t := range s.List {
-		last := t.last()
-		isOtherPass := last.label != x.label && last.label != "" && x.label != ""
-		if isOtherPass || last.Program != x.Program {
-			continue
-		}
-		isEarlier := t.attempts[len(t.attempts)-1] != a
-		follows := t.state.Unfinished() && (isEarlier || (last.end() <= x.Began && last.ID != x.ID))
-		goesOn := follows && resumes && x.firstPosition() > t.executions[0].firstPosition()
-		switch isSame := last.identity() == x.identity(); {
-		case isSame && (goesOn || (follows && last.Expected && !isEarlier)):
-			return t
-		case isSame && isEarlier && (similar == nil || similar.last().identity() != x.identity()):
-			similar = t
-		case follows && similar == nil:
-			roles := differences(last, x)
-			isAlike := isEarlier && len(roles) == 0
-			if isAlike || (goesOn && (len(s.List) == 1 || !slices.Contains(roles, seedRole))) {
-				similar = t
-			}
-		}
-	}
-	return similar
-}
-
-// resumeKey matches the parameters that a script adds when it finds a checkpoint.
-var resumeKey = pattern(`(?i)resum|restor|continu|^start_|^(?:ckpt|checkpoint)(?:_?path)?$`)
-
-// differences returns the roles of the parameters in which two executions differ, apart from resuming.
-func differences(a, b *execution) (roles []string) {
-	for _, k := range tableOf([][]spec.Parameter{a.Values, b.Values}).Keys() {
-		hasKey := func(p spec.Parameter) bool { return p.Key == k.Key }
-		inBoth := slices.ContainsFunc(a.Values, hasKey) && slices.ContainsFunc(b.Values, hasKey)
-		if (inBoth || a.Parsed == b.Parsed) && !resumeKey().MatchString(k.Key) { // only a parser adds defaults
-			roles = append(roles, k.Role)
-		}
-	}
-	return roles
-}
-
-// firstPosition returns the first epoch or step of an execution, or 0.
-func (x *execution) firstPosition() float64 {
-	if x.hasValues {
-		for _, log := range x.run.Logs() {
-			if len(log.Passes) > 0 {
-				return log.Passes[0].First
-			}
-		}
-	}
-	return 0
-}
-
 // epochsLeft returns how many of its announced epochs a training has not begun, if it has announced any.
 func (t *Training) epochsLeft() (left float64, known bool) {
 	for _, x := range slices.Backward(t.executions) {
@@ -263,23 +205,23 @@ func (s *Set) attachTests() {
 	owners, tests := map[string][]*Training{}, map[string][]*Training{}
 	owner := trainings[0]
 	for _, t := range s.List {
-		hasFailedToTrain := t.Program() == owner.Program() && t.state.Unfinished()
+		hasFailedToTrain := t.Name() == owner.Name() && t.state.Unfinished()
 		if t.trains() || hasFailedToTrain {
 			owner = t
 			continue
 		}
-		owners[t.Program()] = append(owners[t.Program()], owner)
-		tests[t.Program()] = append(tests[t.Program()], t)
+		owners[t.Name()] = append(owners[t.Name()], owner)
+		tests[t.Name()] = append(tests[t.Name()], t)
 	}
 	order := slices.Clone(s.List)
 	s.List = filter(order, func(t *Training) bool {
-		list := owners[t.Program()]
-		i := slices.Index(tests[t.Program()], t)
+		list := owners[t.Name()]
+		i := slices.Index(tests[t.Name()], t)
 		if i < 0 || len(slices.Compact(slices.Clone(list))) < len(list) {
 			return true
 		}
 		summarizesAll := len(list) == 1 && list[i] != trainings[0]
-		comesFirst := slices.Index(order, tests[t.Program()][0]) < slices.Index(order, trainings[0])
+		comesFirst := slices.Index(order, tests[t.Name()][0]) < slices.Index(order, trainings[0])
 		if len(trainings) > 1 && (summarizesAll || comesFirst || list[i].last().isParallel) {
 			return true
 		}
@@ -305,7 +247,7 @@ func (t *Training) link(ctx context.Context) error {
 		}
 		run, err := x.own(ctx)
 		a := t.attempts[i]
-		when, start := a.Attempt, history.Start{}
+		when, start := a.Attempt, history.Start{Known: history.StartedOver}
 		when.Began, when.Ended = max(when.Began, x.selection.Since), cmp.Or(x.selection.Until, when.Ended)
 		if t.Run != nil {
 			start = x.startAfter(earlier, a)

@@ -22,13 +22,13 @@ func (s *Set) Average(r *fsm.Results, goals []curves.Goal) {
 		return textOf(filter(t.Params, func(p fsm.Param) bool { return p.Key == programKey || p.Key == stageKey }))
 	}
 	last := stageOf(list[len(list)-1])
-	list = filter(list, func(t *fsm.Training) bool { return stageOf(t) == last })
+	list = filter(list, func(t *fsm.Training) bool { return stageOf(t) == last && !t.State.Unfinished() })
 	trials := make([]analysis.Trial, len(list))
 	for i, t := range list {
 		trials[i].Settings = t.Params
 	}
 	for _, k := range analysis.NewTable(trials).Keys() {
-		if k.Role != seedRole {
+		if k.Role != seedRole && k.Role != labelRole {
 			return
 		}
 	}

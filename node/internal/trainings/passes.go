@@ -32,7 +32,9 @@ var (
 	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
 	// innerLoop matches the headings of epochs that are only a step of one training.
 	innerLoop = pattern(`(?i)\b(?:round|client|episode)s?\b[^\n\d]{0,12}\d`)
-	foldName  = pattern(`(?i)\bfold\W{0,3}\d`)
+	// repeatCount matches the parameters that say how often a program trains.
+	repeatCount = pattern(`(?i)^(?:(?:n|k|num|nb)_?)?(?:runs|itr|folds|seeds|repeats|splits)$|^(?:n|k|num)_?(?:fold|run|seed)$|^repeat$`)
+	foldName    = pattern(`(?i)\bfold\W{0,3}\d`)
 )
 
 // headingSize is the number of bytes before a pass that are searched for its heading.
@@ -55,6 +57,10 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 		n = len(output)
 	}
 	if n < 2 {
+		// Another attempt may have the other passes.
+		if labels := append(labelsOf(output), r.countedLabels(x, 1)...); len(labels) > 0 {
+			x.label = labels[0]
+		}
 		return whole
 	}
 	hasAll := func(pieces []piece) bool { return len(pieces) == n || (lastMayLack && len(pieces) == n-1) }
@@ -67,6 +73,9 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 		if labels == nil && len(pieces) == n {
 			labels = labelsOf(pieces)
 		}
+	}
+	if labels == nil {
+		labels = r.countedLabels(x, n)
 	}
 	if labels == nil && inFiles < 2 && !r.hasPasses(ctx, x, output) {
 		return whole
@@ -82,10 +91,31 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 		return whole
 	}
 	for i, label := range labels {
-		list[i].Values = slices.Concat(labels[i:i+1], list[i].Values)
-		list[i].label = string(label.Value)
+		list[i].label = label
 	}
 	return list
+}
+
+// countedLabels numbers n passes as repetitions if an option such as --runs asks for that many, or
+// returns nil. A later attempt that finishes with fewer has skipped the first ones.
+func (r *Reader) countedLabels(x *execution, n int) (labels []spec.Parameter) {
+	for _, p := range x.Values {
+		total, _ := strconv.Atoi(string(p.Value))
+		if bytes.HasPrefix(p.Value, []byte("[")) {
+			total = bytes.Count(p.Value, []byte(",")) + 1
+		}
+		var skipped int
+		if x.state == fsm.TrainingFinished {
+			skipped = total - n
+		}
+		if total >= n && (skipped == 0 || r.status.Number > 1) && repeatCount().MatchString(p.Key) {
+			for i := range n {
+				labels = append(labels, parameter("replicate", skipped+i+1))
+			}
+			break
+		}
+	}
+	return labels
 }
 
 // hasPasses reports whether epochs that start again in the output, without a name, are trainings.
@@ -106,8 +136,7 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, output []piece) bo
 // pass returns one of the n passes of an execution.
 func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]piece, output []piece) *execution {
 	x := *of
-	x.key, x.Digest = fmt.Sprint(of.key, " ", i), fmt.Sprint(of.Digest, " ", i)
-	x.isInferred = true
+	x.key, x.pass = fmt.Sprint(of.key, " ", i), i+1
 	if !x.isParallel { // the passes share one list
 		x.written = nil
 	}
@@ -173,7 +202,7 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, needed bool) (l
 		run = r.read(ctx, x.key+" output", s)
 	}
 	for _, log := range run.Logs() {
-		if log.File != "" || len(log.Passes) < 2 {
+		if log.File != "" || (len(log.Passes) < 2 && x.state == fsm.TrainingRunning) {
 			continue
 		}
 		for i, pass := range x.certain(log.Passes) {

@@ -19,7 +19,6 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	found := r.whole.Selected().Found
 	read := func(file string) []*execution {
 		x := r.newExecution(&process{Stdout: file, Stderr: file, Command: file})
-		x.isInferred = true
 		x.selection = metrics.Selection{Files: map[string]metrics.Section{}}
 		if file == runs.Output {
 			x.selection = new(layout).selectionOf(&x.process, found)
@@ -43,6 +42,20 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	logs := filter(found, func(f runs.File) bool { return isLog(f.Path) && !l.claimed[f.Path] && !f.LooksSupplied() })
 	for _, f := range logs[:min(len(logs), fsm.MaxTrainings+1)] {
 		list = append(list, read(f.Path)...)
+	}
+	return list
+}
+
+// withUnobserved adds such executions to the others, unless their values may be those of parallel
+// programs whose printing the hooks have missed.
+func withUnobserved(list, unobserved []*execution) []*execution {
+	mixed := filter(list, func(x *execution) bool { return x.isMixed })
+	hasValues := len(unobserved) > 0 && unobserved[0].hasValues
+	if len(mixed) < 2 || mixed[0].Program != mixed[1].Program || !hasValues {
+		return append(list, unobserved...)
+	}
+	for _, x := range mixed {
+		x.Scores = true
 	}
 	return list
 }

@@ -8,11 +8,12 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--seed", type=int, default=0)
 parser.add_argument("--lr", type=int, default=0)
 parser.add_argument("--first", type=int, default=1)
+parser.add_argument("--runs", type=int)
 parser.add_argument("--output_dir")
 args = parser.parse_args()
 settings = {name.lower(): value for name, value in os.environ.items()}
 
-for fold in range(int(settings.get("folds", 1))):
+for fold in range(int(settings.get("skipped", 0)), args.runs or int(settings.get("folds", 1))):
     print(settings.get("heading", "").format(fold))
     seed = args.seed + fold
     table = settings.get("table", "").format(seed)

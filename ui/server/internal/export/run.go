@@ -68,6 +68,11 @@ func (s *Handler) writeRun(out *tar.Writer, r *http.Request, id uint64) error {
 		for _, p := range record.Parts {
 			if p.Attempt == a.Number && !a.FilesDeleted && wants("files") {
 				x.writePart(p, runs.OfRank(a, p.Rank))
+				// Other readers have the trainings' results and curves in the record and the metrics.
+				isNeeded := len(a.Logs) > 0 || (e.Results != nil && len(e.Results.Trainings) > 0)
+				if isNeeded && p.Rank == 0 && x.files.Check(id, runs.ProcessesFile) == nil {
+					x.writeFile(path.Join(p.Dir, api.ExportProcesses), runs.Of(a), runs.ProcessesFile)
+				}
 			}
 		}
 	}
@@ -225,7 +230,7 @@ func (x *run) writePart(p api.ExportedPart, ref runs.Ref) {
 
 func (x *run) writeFile(name string, ref runs.Ref, file string) {
 	f, err := x.files.Open(x.r.Context(), ref, file)
-	if file == runs.Packages && errors.Is(err, fs.ErrNotExist) { // only Python programs have one
+	if isOfPython := file == runs.Packages || file == runs.ProcessesFile; isOfPython && errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	x.note(name, err)

@@ -117,7 +117,11 @@ func (c *chooser) choose(ctx context.Context, f fsm.EarlierFile) (_ fsm.EarlierF
 	if err == nil && name != f.Path {
 		_, err = mayHave(ctx, c.forJob, c.View, e.ID, name)
 	}
-	return fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Attempt: attempt, Reason: message.All(append(why, more...))}, err
+	chosen := fsm.EarlierFile{Name: f.Name, Experiment: e.ID, Path: name, Attempt: attempt, Reason: message.All(append(why, more...))}
+	if run, _, _ := pick.Training(e, f); run != nil && (f.BestCheckpoint || f.LastCheckpoint) {
+		chosen.Training = run.TrainingNumber
+	}
+	return chosen, err
 }
 
 // find returns the path of the file or directory of a finished run that a path or pattern names.

@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,9 @@ func (b *builder) settings(ctx context.Context, source Source, p *present.Presen
 	trials, lists := make([]analysis.Trial, len(b.runs)), source.Settings(p, b.runs)
 	for i, setup := range source.Setups(ctx, p, b.runs) {
 		trials[i] = analysis.Trial{ID: b.runs[i].ID, Settings: lists[i], Setup: setup, Interrupted: p.Interrupted(b.runs[i])}
+		if len(b.runs[i].Results.Names()) == 0 { // it may not have received its parameters yet
+			trials[i].Value = math.NaN()
+		}
 	}
 	settings := analysis.NewTable(trials)
 	var usual []string

@@ -215,16 +215,17 @@ func (b *builder) classify(p *present.Presenter) {
 // supersede excludes the evaluations that a later one repeats, so that a checkpoint counts once.
 func (b *builder) supersede(p *present.Presenter, settings *analysis.Table) {
 	for _, members := range b.repetitions(settings) {
-		seen := map[uint64]bool{}
+		seen := map[string]bool{}
 		for _, i := range slices.Backward(members) {
 			training := p.Evaluated(b.runs[i])
 			if training == nil || !b.averages(b.outcomes[i]) {
 				continue
 			}
-			if seen[training.ID] {
+			name := analysis.ListRuns(training)
+			if seen[name] {
 				b.outcomes[i] = superseded
 			}
-			seen[training.ID] = true
+			seen[name] = true
 		}
 	}
 }

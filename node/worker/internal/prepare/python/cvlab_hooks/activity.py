@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 SCORES = (
     *("loss", "acc", "val", "test", "train", "score", "reward", "map", "iou", "auc", "f1", "dice"),
-    *("psnr", "mse", "mae", "ppl", "bleu", "fid", "err", "top"),
+    *("psnr", "mse", "mae", "ppl", "bleu", "fid", "err", "top", "epoch"),
 )
 COUNTERS = "epoch", "step", "iter"
 DIGITS = str.maketrans("123456789", "000000000")
@@ -45,7 +45,7 @@ class Output:
         def write(text: str) -> "Any":
             written = plain(text)
             if self.writes_left > 0:
-                self.writes_left -= 1
+                self.writes_left -= 1 + text.count("\n")
                 with guard:
                     self.add(text)
             elif vars(stream).get("write") is write:

@@ -28,18 +28,22 @@ def is_option(word: str) -> bool:
     return word.startswith("-") and isinstance(typed(word), str)
 
 
+def is_config_key(word: str) -> bool:
+    is_nested = word.isupper() and ("." in word or word.endswith(("_SEED", "_DIR")))
+    return is_nested or word.lower() in ("seed", "fold")
+
+
 def parse(words: "list[str]", source: str = "") -> "dict[str, object]":
     """Read --lr 0.1, lr=0.1, flags, and SOLVER.LR 0.1. The source may name the other words."""
     values: dict[str, object] = {}
     key = ""  # it waits for its value
     for i, word in enumerate(words, 1):
         name, equals, text = word.lstrip("-+").partition("=")
-        is_config_key = word.isupper() and ("." in word or word.endswith(("SEED", "FOLD", "_DIR")))
         if key and not is_option(word):
             values[key], key = typed(word), ""
         elif equals:
             values[name.replace("-", "_")], key = typed(text), ""
-        elif is_option(word) or is_config_key:
+        elif is_option(word) or (i < len(words) and is_config_key(word)):
             key = name.replace("-", "_")
             values[key] = True
         else:
@@ -66,6 +70,10 @@ def variables(ancestors: "list[int]") -> "dict[str, str]":
         if f"{name}={value}" not in initial and name != "_" and len(value) <= MAX_VALUE
         if not any(part in name.upper() for part in IGNORED)
     }
+
+
+def without_times(environment: "dict[str, str]") -> "dict[str, str]":
+    return {k: v for k, v in environment.items() if "." in v or sum(map(str.isdigit, v)) < 8}
 
 
 def used(environment: "dict[str, str]", source: str) -> "dict[str, object]":

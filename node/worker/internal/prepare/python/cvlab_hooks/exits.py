@@ -3,6 +3,8 @@
 import os
 import sys
 
+from . import process
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,6 +48,25 @@ def watch_exit() -> None:
     leave.__module__, leave.__doc__ = "sys", sys.exit.__doc__
     leave.__name__ = leave.__qualname__ = "exit"
     vars(sys)["exit"] = leave
+    vars(builtin("_sitebuiltins"))["SystemExit"] = witnessed  # for exit() and quit()
+
+
+def watch_module() -> None:
+    """Catch sight of "raise SystemExit" under "python -m"."""
+    import runpy
+
+    plain = vars(runpy)["_run_module_as_main"]
+
+    def run_module(*arguments: object) -> object:
+        global status
+        try:
+            return plain(*arguments)
+        except BaseException as error:
+            status = error.code if isinstance(error, SystemExit) else None
+            error.__traceback__ = error.__traceback__ and error.__traceback__.tb_next
+            raise
+
+    vars(runpy)["_run_module_as_main"] = run_module
 
 
 def watch_raise(stream: "Any") -> None:
@@ -78,7 +99,8 @@ def outcome() -> "tuple[int, str]":
     """Return the exit code, and the error that has caused it."""
     error, trace = getattr(sys, "last_value", None), getattr(sys, "last_traceback", None)
     # pytest and consoles also store the errors that they handle.
-    is_uncaught = trace is None or trace.tb_frame.f_globals.get("__name__") in ("__main__", "runpy")
+    outermost = trace.tb_frame.f_globals.get("__name__") if trace else "__main__"
+    is_uncaught = outermost in ("__main__", "runpy", __name__)
     if error is not None and is_uncaught and not hasattr(sys, "ps1"):
         return 1, f"{type(error).__name__}: {error}".rstrip(": ")[:MAX_ERROR]
     if status is None or isinstance(status, int):
@@ -99,7 +121,9 @@ def install(on_exit: "Callable[[Callable[[], tuple[int, str]]], None]") -> None:
     _exit.__module__, _exit.__qualname__ = "os", "_exit"  # where pickle looks for it
     os._exit = _exit
     watch_exit()
-    if sys.stderr is not None and sys.version_info >= (3, 8):
+    if process.startup_argv[0] == "-m":
+        watch_module()
+    elif sys.stderr is not None and sys.version_info >= (3, 8):
         watch_raise(sys.stderr)
     # Before Python 3.10, a second import of atexit would discard the handlers of the first.
     atexit = builtin("atexit") if sys.version_info >= (3, 10) else __import__("atexit")

@@ -51,7 +51,7 @@ def begin(parent: str) -> bool:
         place="" if is_inline or script == "-m" else streams.in_run(script) or script,
         command=" ".join([*words, *map(str, context.values())])[:MAX_COMMAND],
         values=listed({**context, **arguments.parse(words, "" if is_inline else source)}),
-        digest=arguments.digest(words, directory, source, variables),
+        digest=arguments.digest(words, directory, source, arguments.without_times(variables)),
         inline=is_inline or "-packages/" in script,
         replaced=False,
         rank=initial_rank(),

@@ -10,7 +10,7 @@ import weakref
 from types import ModuleType
 from typing import Any, Callable, NamedTuple
 
-from . import Guard, activity, facts, hold, process, resume
+from . import Guard, activity, facts, hold, process, record, resume
 from .checkpoints import files, has_history, steps_in, untraced
 from .spans import spans
 
@@ -87,6 +87,8 @@ class Training:
         if seen.stepped or not (has_state(optimizer) or files.stateless):
             return
         seen.restored(optimizer, state)
+        if seen.origin == "own" and not files.trained:
+            record.add(loaded=True)
         self.report("restored", seen, source=seen.source)
 
     def stepping(self, optimizer: Any, is_training: bool = False) -> None:

@@ -80,6 +80,8 @@ def with_overrides(values: list[dict[str, object]], unknown: list[str]) -> list[
     for item in values:
         words = item["value"]
         if item["key"] in ("opts", "options", "overrides") and isinstance(words, list):
+            if len(words) % 2 == 0 and not any("=" in str(key) for key in words[::2]):  # as in yacs
+                words = [f"{key}={words[2 * i + 1]}" for i, key in enumerate(words[::2])]
             unknown = unknown + [str(word) for word in words]
         else:
             own.append(item)

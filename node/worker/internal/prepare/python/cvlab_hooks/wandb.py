@@ -124,7 +124,8 @@ class Journal:
         """Record what tells this run from others of the same program."""
         from .parameters import MAX_VALUE, flatten, plain
 
-        config = {"run_name": run._settings.run_name, **dict(flatten(dict(run.config)))}
+        config = dict(flatten(dict(getattr(run, "config", {}))))
+        config.setdefault("run_name", getattr(run._settings, "run_name", None))
         scalars = {k: v for k, v in config.items() if isinstance(v, (bool, int, float, str))}
         values = {k: plain(v) for k, v in scalars.items() if len(str(v)) <= MAX_VALUE}
         name = "wandb/" + os.path.basename(self.path)

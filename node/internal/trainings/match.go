@@ -1,0 +1,102 @@
+package trainings
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/deveronica/cvlab/fsm/spec"
+)
+
+// changing matches the times and ports that a script passes.
+var changing = pattern(`\d[\d_:T-]{6,}\d|tcp://\S*|port[= ]\d+`)
+
+// identity is equal for the executions of one command.
+func (x *execution) identity() string {
+	return fmt.Sprint(x.Program, " ", x.Place, " ", changing().ReplaceAllString(x.Command, ""))
+}
+
+// likeness is how certainly an execution belongs to an earlier training.
+type likeness int
+
+const (
+	unrelated likeness = iota
+	resumedDifferently
+	sameCommand
+	sameCommandAndConfig
+	resumed
+)
+
+// continuedBy returns the training that an execution repeats or continues, or nil for a new one.
+func (s *Set) continuedBy(x *execution, a *Attempt) (best *Training) {
+	most := unrelated
+	for _, t := range s.List {
+		if l := s.compare(t, x, a); l > most {
+			best, most = t, l
+		}
+	}
+	return best
+}
+
+func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
+	last, label := t.last(), t.label()
+	isEarlier := t.attempts[len(t.attempts)-1] != a
+	isRetry := !isEarlier && last.end() <= x.Began
+	isOpen := t.state.Unfinished() && (isEarlier || isRetry)
+	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
+	isOtherPass := isPass && label.Key == x.label.Key && string(label.Value) != string(x.label.Value)
+	if (!isEarlier && !isOpen) || isOtherPass || last.Program != x.Program {
+		return unrelated
+	}
+	hasSeed := func() bool { return !slices.Contains(differences(last, x), seedRole) }
+	// The parameters of a pass include its tracker's config.
+	isSame := last.identity() == x.identity() && ((last.Command == x.Command && x.pass == 0) || hasSeed())
+	goesOn := isOpen && x.firstPosition() > max(1, t.executions[0].firstPosition())
+	switch {
+	case isSame && (goesOn || (isRetry && last.Expected)):
+		return resumed
+	case isSame && isEarlier && last.Digest == x.Digest:
+		return sameCommandAndConfig
+	case isSame && isEarlier && !s.editsConfig(last):
+		return sameCommand
+	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0:
+		return resumedDifferently
+	case goesOn && (len(s.List) == 1 || hasSeed()):
+		return resumedDifferently
+	}
+	return unrelated
+}
+
+// editsConfig reports whether a script has run the command of an execution with several configs.
+func (s *Set) editsConfig(x *execution) bool {
+	return slices.ContainsFunc(s.List, func(t *Training) bool {
+		first := t.executions[0]
+		return first.reader == x.reader && first.Digest != x.Digest && first.identity() == x.identity()
+	})
+}
+
+// resumeKey matches the parameters that a script adds when it finds a checkpoint.
+var resumeKey = pattern(`(?i)resum|restor|continu|^start_|^(?:ckpt|checkpoint)(?:_?path)?$`)
+
+// differences returns the roles of the parameters in which two executions differ, apart from resuming.
+func differences(a, b *execution) (roles []string) {
+	for _, k := range tableOf([][]spec.Parameter{a.Values, b.Values}).Keys() {
+		hasKey := func(p spec.Parameter) bool { return p.Key == k.Key }
+		inBoth := slices.ContainsFunc(a.Values, hasKey) && slices.ContainsFunc(b.Values, hasKey)
+		if (inBoth || a.Parsed == b.Parsed) && !resumeKey().MatchString(k.Key) { // only a parser adds defaults
+			roles = append(roles, k.Role)
+		}
+	}
+	return roles
+}
+
+// firstPosition returns the first epoch or step of an execution, or 0.
+func (x *execution) firstPosition() float64 {
+	if x.hasValues {
+		for _, log := range x.run.Logs() {
+			if len(log.Passes) > 0 {
+				return log.Passes[0].First
+			}
+		}
+	}
+	return 0
+}
