@@ -66,3 +66,10 @@ func TestTrainingsOfALoop(t *testing.T) {
 	x.goTo("/reports/1")
 	wantLines("#1.2", "#2.2")
 }
+
+func TestQueueShowsParametersThatWereNotSwept(t *testing.T) {
+	l := newLab(t)
+	l.submit("minji", "lr: [0.3, 0.1]\ncvlab: {command: 'train --lr {lr}'}\n", spec.Request{})
+	l.submit("minji", "cvlab: {command: train --lr 0.2}\n", spec.Request{})
+	l.open("/queue?columns=lr&sort=lr").column(".table", "lr", "0.1", "0.2", "0.3")
+}

@@ -12,6 +12,7 @@ import { zone } from "../../lib/search";
 import { actions, cancel, compare } from "../../actions/experiments";
 import { most, useList } from "../../live/lists";
 import { experiments, me } from "../../live/live";
+import { useParameters } from "../../live/parameters";
 import { sweepPage } from "../../live/sweeps";
 import type { Status } from "../../parts/badge";
 import { Empty } from "../../parts/empty";
@@ -89,7 +90,7 @@ export default function Queue() {
   const filter = [find && `text=${encodeURIComponent(find)}${zone}`, mine && who && `user=${encodeURIComponent(who)}`, sweep && `sweep=${sweep}`].filter(Boolean).join("&");
   const asked = useList(find || (!whole && open.counts) ? filter : "", !!find);
 
-  const all = experiments.value;
+  const all = useParameters(experiments.value, chosen);
   // Sort before filtering, so that each keystroke costs only one pass.
   const positions = useMemo(() => new Map(lineup.value.map((id, i) => [id, i + 1])), [lineup.value]);
   const ordered = useMemo(() => (sort ? sorted([...all.values()], sort) : usual([...all.values()], positions)), [all, sort, positions]);
