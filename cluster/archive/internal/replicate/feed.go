@@ -104,7 +104,9 @@ func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name 
 	}
 	defer r.Close()
 	theirs, from := has.marks[name], int64(0)
-	if r.Version == has.versions[name] || r.Size+theirs.Size == 0 {
+	// An output stays empty if the job prints to a file, and must not seem lost with its machine.
+	isNeedless := r.Size+theirs.Size == 0 && name != runs.Output
+	if r.Version == has.versions[name] || isNeedless {
 		return nil
 	}
 	if mine, err := snapshot.MarkOf(r, min(theirs.Size, r.Size)); err == nil && mine == theirs {
