@@ -37,6 +37,8 @@ type Training struct {
 	State   TrainingState `json:"state"`
 	// Problem explains why it is unfinished, or why its values are unknown.
 	Problem message.Message `json:"problem,omitzero"`
+	// Evaluates is set if it only measures a model.
+	Evaluates bool `json:"evaluates,omitempty"`
 	// Averaged is set if the metrics of the run are the mean of such trainings.
 	Averaged bool `json:"averaged,omitempty"`
 	// Interrupted is set if its values come from several attempts.

@@ -52,18 +52,19 @@ type wireRow struct {
 	Values map[string]float64 `json:"values"`
 	Source fsm.RowSource      `json:"source,omitzero"`
 	Peaks  []metrics.Peak     `json:"peaks,omitempty"`
+	Final []string `json:"final,omitempty"`
 }
 
 // MarshalJSON encodes an unknown step or epoch as null.
 func (r *ResultRow) MarshalJSON() ([]byte, error) {
-	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values, r.Source, r.Peaks})
+	return json.Marshal(wireRow{Goal{r.Metric, r.Goal}, fsm.Real(r.Step), fsm.Real(r.Epoch), r.Values, r.Source, r.Peaks, r.Final})
 }
 
 // UnmarshalJSON decodes the output of MarshalJSON.
 func (r *ResultRow) UnmarshalJSON(data []byte) error {
 	var w wireRow
 	err := json.Unmarshal(data, &w)
-	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values, Source: w.Source, Peaks: w.Peaks}
+	*r = ResultRow{Metric: w.Metric, Goal: w.Goal.Goal, Step: float64(w.Step), Epoch: float64(w.Epoch), Values: w.Values, Source: w.Source, Peaks: w.Peaks, Final: w.Final}
 	return err
 }
 

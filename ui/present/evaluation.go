@@ -37,6 +37,11 @@ func (s *Presenter) Evaluated(e *fsm.Experiment) *fsm.Experiment {
 	return training
 }
 
+// IsEvaluation reports whether the final values of e are its result, if it lacks the goal.
+func (s *Presenter) IsEvaluation(e *fsm.Experiment) bool {
+	return (e.Training != nil && e.Training.Evaluates) || s.Evaluated(e) != nil
+}
+
 // trains reports whether results have a learning curve, as those of a fine-tuning do.
 func trains(r *fsm.Results) bool {
 	return slices.ContainsFunc(r.Metrics, func(m fsm.Metric) bool {

@@ -27,7 +27,7 @@ type position struct {
 var (
 	// Epoch [1/100], Epoch 3, Epoch: 3, but not the setting "epoch: 3"
 	epochHeading = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^Epoch: \d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
+		return regexp.MustCompile(`^Epoch: ?\d|(?i:\bepoch|에폭|에포크)(?:\s*\[?\s*\d|\s*:\s*\[?\s*\d+\s*[/\]])`)
 	})
 	stepped = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)(?:(?:^|[^\w/])(?:global[_ ]?step|step|iter|iteration)s?(?:\(train\))?|num_updates)['"]?\s*[:=#]?\s*[\['"]?\s*([1-9]\d{0,2}(?:,\d{3}){1,3}|\d{1,12})(?:$|[^.\dms]|\.\D)`)

@@ -3,9 +3,12 @@ package trainings
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/curves"
 )
@@ -23,11 +26,11 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 	if q.Peaks && q.Training > 0 {
 		got.Scope = t.Scope()
 	}
-	if err != nil || len(q.Rows) > 0 {
+	if err != nil {
 		return got, err
 	}
-	all := q
-	all.Keys = nil
+	all, finals := q, map[string]float64{}
+	all.Keys, all.Rows = nil, nil
 	for _, test := range t.Tests {
 		if test.Run == nil {
 			continue
@@ -37,13 +40,28 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 			return got, err
 		}
 		for _, s := range own.Series {
-			if s.File = test.Name(); slices.Contains(taken, s.Key) {
-				s.Key = test.Name() + "/" + s.Key
+			for name, n := s.Key, 1; slices.Contains(taken, s.Key); n++ { // as for a score printed twice
+				s.Key = fmt.Sprint(name, ".", n)
 			}
-			if taken = append(taken, s.Key); len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key) {
+			taken = append(taken, s.Key)
+			if len(q.Keys) == 0 || slices.Contains(q.Keys, s.Key) {
 				got.Series = append(got.Series, s)
 			}
+			if s.Count == 1 && formats.Finite(float64(s.Last)) {
+				finals[s.Key] = float64(s.Last)
+			}
+			for _, of := range q.Rows {
+				if of.Metric == s.Key && s.Count == 1 {
+					got.Rows = append(got.Rows, &curves.ResultRow{
+						Metric: s.Key, Goal: of.Goal, Step: math.NaN(), Epoch: math.NaN(), Values: map[string]float64{},
+					})
+				}
+			}
 		}
+	}
+	for _, row := range got.Rows {
+		maps.Copy(row.Values, finals)
+		row.Final = append(row.Final, slices.Sorted(maps.Keys(finals))...)
 	}
 	return got, nil
 }

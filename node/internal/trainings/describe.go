@@ -42,7 +42,7 @@ func (s *Set) Describe(r *fsm.Results, of *fsm.Spec, hide func(string) string) {
 	r.Trainings = make([]fsm.Training, len(s.List))
 	var programs []string
 	for i, t := range s.List {
-		r.Trainings[i] = fsm.Training{Program: t.last().name(), State: t.state, Log: t.last().log()}
+		r.Trainings[i] = fsm.Training{Program: t.last().name(), State: t.state, Evaluates: t.last().hasValues && !t.trains(), Log: t.last().log()}
 		if !slices.Contains(programs, r.Trainings[i].Program) {
 			programs = append(programs, r.Trainings[i].Program)
 		}
@@ -214,7 +214,7 @@ func (x *execution) failure(hide func(string) string) message.Message {
 	switch {
 	case x.state == fsm.TrainingKilled:
 		return message.New("training.killed")
-	case text != "" && x.Began == 0:
+	case text != "" && x.Code == 0 && (x.Began == 0 || x.pass > 0):
 		return message.New("training.traceback", "error", text)
 	case text != "":
 		return message.New("training.failed", "error", text)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
@@ -48,6 +49,7 @@ type content struct {
 
 func (r *Reader) contentOf(run *metrics.Run) (c content) {
 	ruled := printed.RuledMetrics(r.status.Rules)
+	hasPositions := slices.ContainsFunc(run.Logs(), func(log metrics.Log) bool { return len(log.Passes) > 0 || formats.IsWandb(log.File) })
 	for _, s := range run.Series() {
 		isResult := formats.Worth(s.Key) < formats.Worthless || fsm.GuessGoal(s.Key) != "" || slices.Contains(ruled, s.Key)
 		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
@@ -55,7 +57,7 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 		}
 		split := fsm.SplitOf(s.Key, nil)
 		isTrainingLoss := fsm.IsLoss(s.Key) && !split.HeldOut()
-		advances := s.All.To > s.All.From && (split != fsm.SplitTest || !s.Stepped)
+		advances := s.All.To > s.All.From && (!s.Stepped || isTrainingLoss || hasPositions)
 		c.hasValues = true
 		c.evaluates = c.evaluates || (isResult && !isTrainingLoss && split != fsm.SplitTrain)
 		c.hasResults = c.hasResults || isResult
@@ -82,7 +84,7 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 		x := r.newExecution(p)
 		if !p.Inline || p.activity() > silent {
 			x.selection, x.isParallel = l.selectionOf(p, r.whole.Selected().Found), l.isParallel(p)
-			streams, logs, mixed := l.outputsOf(p)
+			streams, logs, mixed := l.outputsOf(p, x.selection.Files)
 			isSole := len(active) == 1 && active[0] == p && (p.Scores || p.Stepped || !r.status.Script)
 			r.choose(ctx, x, streams, logs, isSole)
 			mayTest := !x.hasValues && p.Scores && !p.Stepped && x.state == fsm.TrainingFinished
@@ -102,6 +104,11 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 		} else if !x.hasValues {
 			x.trains = p.Counts && x.isUnreadable()
 		}
+		if !p.Stepped && slices.ContainsFunc(list, x.digests) {
+			x.trains = false
+			list = append(list, x)
+			continue
+		}
 		list = append(list, r.split(ctx, x)...)
 	}
 	if slices.ContainsFunc(list, func(x *execution) bool { return x.hasResults }) {
@@ -116,6 +123,15 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 		list = withUnobserved(list, r.unobserved(ctx, l))
 	}
 	return append(list, r.failedLaunchers(list)...)
+}
+
+// digests reports whether x has read the values of another program, as one does that plots them.
+func (x *execution) digests(o *execution) bool {
+	if len(x.Reads) == 0 || !o.hasValues || o.Program == x.Program {
+		return false
+	}
+	return slices.ContainsFunc(o.Streams, func(s stream) bool { return x.Reads[s.File] }) ||
+		slices.ContainsFunc(o.run.Logs(), func(log metrics.Log) bool { return x.Reads[log.File] })
 }
 
 // isUnreadable reports whether an execution has logged values that cannot be read back.
@@ -145,6 +161,8 @@ func (r *Reader) newExecution(p *process) *execution {
 		x.state = fsm.TrainingRunning
 	case p.Ended == 0 && isTheRun && status.Class == fsm.ClassCompleted:
 		x.state = fsm.TrainingFinished
+	case p.Code == 128+int(syscall.SIGTERM):
+		x.state = fsm.TrainingKilled
 	case p.Code != 0, x.Error != "", p.Began == 0:
 		x.state = fsm.TrainingFailed
 	default:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -170,7 +171,7 @@ func (x *execution) repeatsOneOf(trained []*execution) bool {
 func (x *execution) isUnexpectedFailure(isAll bool) bool {
 	isScript := !x.Inline && x.Parent == ""
 	if x.state == fsm.TrainingKilled { // scripts kill their servers and monitors
-		return isAll && isScript && x.Place != ""
+		return isAll && isScript && path.Ext(x.Place) == ".py"
 	}
 	return x.state == fsm.TrainingFailed && x.Parent == "" && (!x.Expected || (isAll && isScript))
 }

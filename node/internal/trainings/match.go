@@ -44,10 +44,18 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	isOpen := t.state.Unfinished() && (isEarlier || isRetry)
 	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
 	isOtherPass := isPass && label.Key == x.label.Key && string(label.Value) != string(x.label.Value)
-	if (!isEarlier && !isOpen) || isOtherPass || last.Program != x.Program {
+	// A script may also train in several sittings.
+	extends := isRetry && x.trains && x.loads(&last.process) && x.firstPosition() > 1
+	if (!isEarlier && !isOpen && !extends) || isOtherPass || last.Program != x.Program {
 		return unrelated
 	}
 	hasSeed := func() bool { return !slices.Contains(differences(last, x), seedRole) }
+	if extends && !isOpen {
+		if len(differences(last, x)) == 0 && x.firstPosition() > last.firstPosition() {
+			return resumed
+		}
+		return unrelated
+	}
 	// The parameters of a pass include its tracker's config.
 	isSame := last.identity() == x.identity() && ((last.Command == x.Command && x.pass == 0) || hasSeed())
 	goesOn := isOpen && x.firstPosition() > max(1, t.executions[0].firstPosition())
@@ -58,7 +66,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 		return sameCommandAndConfig
 	case isSame && isEarlier && !s.editsConfig(last):
 		return sameCommand
-	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0:
+	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
 		return resumedDifferently
 	case goesOn && (len(s.List) == 1 || hasSeed()):
 		return resumedDifferently
@@ -74,8 +82,8 @@ func (s *Set) editsConfig(x *execution) bool {
 	})
 }
 
-// resumeKey matches the parameters that a script adds when it finds a checkpoint.
-var resumeKey = pattern(`(?i)resum|restor|continu|^start_|^(?:ckpt|checkpoint)(?:_?path)?$`)
+// resumeKey matches the parameters that a script changes when it continues from a checkpoint.
+var resumeKey = pattern(`(?i)resum|restor|continu|^start_|^(?:n_?|num_|max_)?(?:epochs|steps)$|^(?:ckpt|checkpoint)(?:_?path)?$`)
 
 // differences returns the roles of the parameters in which two executions differ, apart from resuming.
 func differences(a, b *execution) (roles []string) {

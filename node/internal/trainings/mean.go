@@ -6,6 +6,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis"
+	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
@@ -18,19 +19,11 @@ func (s *Set) Average(r *fsm.Results, goals []curves.Goal) {
 	if len(list) == 0 || s.omitted {
 		return
 	}
-	stageOf := func(t *fsm.Training) string {
-		return textOf(filter(t.Params, func(p fsm.Param) bool { return p.Key == programKey || p.Key == stageKey }))
+	if !areRepetitions(list) {
+		list = s.lastStage(r, list)
 	}
-	last := stageOf(list[len(list)-1])
-	list = filter(list, func(t *fsm.Training) bool { return stageOf(t) == last && !t.State.Unfinished() })
-	trials := make([]analysis.Trial, len(list))
-	for i, t := range list {
-		trials[i].Settings = t.Params
-	}
-	for _, k := range analysis.NewTable(trials).Keys() {
-		if k.Role != seedRole && k.Role != labelRole {
-			return
-		}
+	if list = filter(list, func(t *fsm.Training) bool { return !t.State.Unfinished() }); !areRepetitions(list) {
+		return
 	}
 	var all []*fsm.Results
 	for _, t := range list {
@@ -42,6 +35,31 @@ func (s *Set) Average(r *fsm.Results, goals []curves.Goal) {
 		r.Metrics = meanMetrics(all)
 		r.Rows = meanRows(all, r.Metrics)
 	}
+}
+
+func areRepetitions(list []*fsm.Training) bool {
+	trials := make([]analysis.Trial, len(list))
+	for i, t := range list {
+		trials[i].Settings = t.Params
+	}
+	isSetting := func(k api.SettingKey) bool { return k.Role != seedRole && k.Role != labelRole }
+	return !slices.ContainsFunc(analysis.NewTable(trials).Keys(), isSetting)
+}
+
+// lastStage omits the trainings of earlier stages: by their parameters, or because another one of the
+// list has loaded what they saved.
+func (s *Set) lastStage(r *fsm.Results, list []*fsm.Training) []*fsm.Training {
+	processes := map[*fsm.Training]*process{}
+	for i, t := range s.List {
+		processes[&r.Trainings[i]] = &t.described().process
+	}
+	stageOf := func(t *fsm.Training) string {
+		return textOf(filter(t.Params, func(p fsm.Param) bool { return p.Key == stageKey }))
+	}
+	return filter(list, func(t *fsm.Training) bool {
+		buildsOnIt := func(o *fsm.Training) bool { return processes[o].loads(processes[t]) }
+		return stageOf(t) == stageOf(list[len(list)-1]) && !slices.ContainsFunc(list, buildsOnIt)
+	})
 }
 
 // holders returns the trainings that have the first of the goals that any has, or else the guessed
@@ -70,7 +88,7 @@ func (s *Set) holders(r *fsm.Results, goals []curves.Goal) []*fsm.Training {
 			}
 		}
 	}
-	return nil
+	return filter(trained, func(t *fsm.Training) bool { return t.Results != nil }) // no name implies a goal
 }
 
 // meanMetrics returns the means of the metrics that all results have.

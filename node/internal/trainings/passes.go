@@ -8,8 +8,8 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
@@ -26,16 +26,6 @@ type piece struct {
 	section metrics.Section
 	heading string // text that may name the pass
 }
-
-var (
-	// counter matches "Fold 2/5" or "seed_7".
-	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
-	// innerLoop matches the headings of epochs that are only a step of one training.
-	innerLoop = pattern(`(?i)\b(?:round|client|episode)s?\b[^\n\d]{0,12}\d`)
-	// repeatCount matches the parameters that say how often a program trains.
-	repeatCount = pattern(`(?i)^(?:(?:n|k|num|nb)_?)?(?:runs|itr|folds|seeds|repeats|splits)$|^(?:n|k|num)_?(?:fold|run|seed)$|^repeat$`)
-	foldName    = pattern(`(?i)\bfold\W{0,3}\d`)
-)
 
 // headingSize is the number of bytes before a pass that are searched for its heading.
 const headingSize = 32 << 10
@@ -77,12 +67,25 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 	if labels == nil {
 		labels = r.countedLabels(x, n)
 	}
+	if labels == nil && len(output) == n && !x.isMeasured {
+		labels = stageLabels(output)
+	}
 	if labels == nil && inFiles < 2 && !r.hasPasses(ctx, x, output) {
 		return whole
+	}
+	areAlike := n > 2
+	if labels != nil {
+		areAlike = labels[0].Key != stageKey
+	}
+	if areAlike && len(output) == n && !lastMayLack {
+		r.cutSummary(ctx, output[n-2].section, &output[n-1].section)
 	}
 	list := make([]*execution, n)
 	for i := range list {
 		list[i] = r.pass(ctx, x, i, n, files, output)
+	}
+	if inFiles < 2 && (!list[0].hasValues || (!list[n-1].hasValues && !lastMayLack)) { // the lines are no headings
+		return whole
 	}
 	if labels == nil {
 		labels = labelsOf(loggedHeadings(list))
@@ -96,31 +99,16 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 	return list
 }
 
-// countedLabels numbers n passes as repetitions if an option such as --runs asks for that many, or
-// returns nil. A later attempt that finishes with fewer has skipped the first ones.
-func (r *Reader) countedLabels(x *execution, n int) (labels []spec.Parameter) {
-	for _, p := range x.Values {
-		total, _ := strconv.Atoi(string(p.Value))
-		if bytes.HasPrefix(p.Value, []byte("[")) {
-			total = bytes.Count(p.Value, []byte(",")) + 1
-		}
-		var skipped int
-		if x.state == fsm.TrainingFinished {
-			skipped = total - n
-		}
-		if total >= n && (skipped == 0 || r.status.Number > 1) && repeatCount().MatchString(p.Key) {
-			for i := range n {
-				labels = append(labels, parameter("replicate", skipped+i+1))
-			}
-			break
-		}
-	}
-	return labels
-}
-
 // hasPasses reports whether epochs that start again in the output, without a name, are trainings.
 func (r *Reader) hasPasses(ctx context.Context, x *execution, output []piece) bool {
 	if x.isMeasured || len(output) > fsm.MaxTrainings || innerLoop().MatchString(output[1].heading) {
+		return false
+	}
+	// The passes are an inner loop if a series counts on through them.
+	countsOn := func(s metrics.Series) bool {
+		return s.IsPrinted() && !s.Unsorted && s.All.From <= 1 && s.All.To >= 2 && int(s.All.N) >= len(output) && len(output) > 2
+	}
+	if slices.ContainsFunc(x.run.Series(), countsOn) {
 		return false
 	}
 	if !slices.ContainsFunc(output, func(p piece) bool { return p.Sum != output[0].Sum }) {
@@ -175,8 +163,59 @@ func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]pi
 	}
 	x.run = r.read(ctx, x.key, *s)
 	x.content = r.contentOf(x.run)
-	x.trains = x.trains || s.Output.File != ""
+	x.trains = x.trains || (i < len(output) && (of.trains || output[0].Advances > 0))
+	if left, _ := x.run.EpochsLeft(); left > 0 && x.state == fsm.TrainingFinished { // it may have caught an error
+		r.guessFailure(ctx, &x)
+	}
 	return &x
+}
+
+// cutSummary removes the final lines of the last pass that the one before has nothing like, since
+// they sum up all passes.
+func (r *Reader) cutSummary(ctx context.Context, before metrics.Section, last *metrics.Section) {
+	letters := func(line []byte) string {
+		return string(bytes.Join(bytes.FieldsFunc(line, func(c rune) bool { return !unicode.IsLetter(c) }), nil))
+	}
+	usual := map[string]bool{}
+	text, _ := r.tail(ctx, before, headingSize)
+	for line := range bytes.Lines(text) {
+		usual[letters(line)] = true
+	}
+	delete(usual, "")
+	text, offset := r.tail(ctx, *last, headingSize)
+	if traceback().Match(text) {
+		return
+	}
+	for line := range bytes.Lines(text) {
+		if offset += int64(len(line)); usual[letters(line)] {
+			last.To = offset
+		}
+	}
+}
+
+// foldLine matches a line that begins with the number of a fold or seed.
+var foldLine = pattern(`(?im)^[^\w\n]*(?:fold|seed)[ :=#]{0,3}(\d{1,6})\b.*`)
+
+// foldPieces splits an output whose epochs never advance at the headings of its folds.
+func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
+	const longest = 1 << 20
+	whole := x.selection.Output
+	if !x.evaluates || x.state == fsm.TrainingRunning {
+		return nil
+	}
+	text, offset := r.tail(ctx, whole, longest)
+	var numbers []string
+	for _, at := range foldLine().FindAllSubmatchIndex(text, 100*fsm.MaxTrainings) {
+		if number := string(text[at[2]:at[3]]); !slices.Contains(numbers, number) && offset == whole.From {
+			p := piece{section: whole, heading: string(text[at[0]:at[1]])}
+			if n := len(list); n > 0 {
+				p.section.From = offset + int64(at[0])
+				list[n-1].section.To = p.section.From
+			}
+			numbers, list = append(numbers, number), append(list, p)
+		}
+	}
+	return list[:min(len(list), fsm.MaxTrainings+1)]
 }
 
 // certain omits a last pass of a single position, which is rather the test of an early checkpoint.
@@ -200,6 +239,10 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, needed bool) (l
 		s := x.selection
 		s.Files, s.Stores = map[string]metrics.Section{}, false
 		run = r.read(ctx, x.key+" output", s)
+	}
+	advances := func(log metrics.Log) bool { return len(log.Passes) > 0 && log.Passes[0].Advances > 0 }
+	if !x.isMeasured && !slices.ContainsFunc(run.Logs(), advances) {
+		return r.foldPieces(ctx, x)
 	}
 	for _, log := range run.Logs() {
 		if log.File != "" || (len(log.Passes) < 2 && x.state == fsm.TrainingRunning) {
@@ -274,54 +317,4 @@ func isSequence(pieces []piece) bool {
 		}
 	}
 	return true
-}
-
-// loggedHeadings returns pieces whose headings list the constant series of each pass, such as fold.
-func loggedHeadings(list []*execution) []piece {
-	pieces := make([]piece, len(list))
-	for i, x := range list {
-		for _, s := range x.run.Series() {
-			if s.All.Min == s.All.Max {
-				pieces[i].heading += fmt.Sprintln(s.Key, s.All.Min)
-			}
-		}
-	}
-	return pieces
-}
-
-// labelsOf returns the parameter by which headings count the passes, or nil if there is none. They
-// must say nothing else, unlike "Run 2: lr=0.1".
-func labelsOf(pieces []piece) []spec.Parameter {
-	type mention struct {
-		number int
-		rest   string
-	}
-	byWord := map[string][]mention{}
-	for _, p := range pieces {
-		last := map[string]mention{}
-		for line := range strings.Lines(strings.ToLower(p.heading)) {
-			for _, at := range counter().FindAllStringSubmatchIndex(line, -1) {
-				number, _ := strconv.Atoi(line[at[4]:at[5]]) // the pattern has checked it
-				rest, _, _ := strings.Cut(counter().ReplaceAllString(line[at[1]:], ""), "epoch")
-				last[line[at[2]:at[3]]] = mention{number, rest}
-			}
-		}
-		for word, m := range last {
-			conflicts := func(o mention) bool { return o.number == m.number || (word == "run" && o.rest != m.rest) }
-			if !slices.ContainsFunc(byWord[word], conflicts) {
-				byWord[word] = append(byWord[word], m)
-			}
-		}
-	}
-	keys := strings.NewReplacer("phase", stageKey, "split", "fold")
-	for _, word := range []string{stageKey, "phase", "fold", "seed", "split", "repeat", "run"} {
-		var labels []spec.Parameter
-		for _, m := range byWord[word] {
-			labels = append(labels, parameter(keys.Replace(word), m.number))
-		}
-		if len(labels) == len(pieces) {
-			return labels
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"math"
 	"slices"
 
@@ -39,12 +40,14 @@ type process struct {
 	Stdout, Stderr string
 	Sizes          map[string]int64
 	Filters        []string
-	// Anchor is an early line of its output, for the streams whose offset is unknown.
-	Anchor   string
+	// Anchors are early lines of its output, for the streams whose offset is unknown.
+	Anchors  []string
 	AnchorAt float64 `json:"anchor_at"`
 	// Files holds the logs and checkpoints that it has opened.
 	Files   map[string]opening
 	hasLogs bool // among them
+	// Reads holds those that it has read before it began to train.
+	Reads map[string]bool
 
 	// Scores is set once it has printed something like a score, and Counts once it has also printed
 	// two epochs or steps. Pooled is set if several of its workers have done so at the same time.
@@ -69,6 +72,8 @@ type stream struct {
 type opening struct {
 	From int64
 	At   float64
+	// Late is set if the process had begun to train, so that the file is no cache of its data.
+	Late bool
 }
 
 // activity is how much a process looks like a training.
@@ -99,6 +104,16 @@ func (p *process) activity() activity {
 func (p *process) end() float64 { return cmp.Or(p.Ended, math.Inf(1)) }
 
 func (p *process) overlaps(o *process) bool { return p != o && p.Began < o.end() && o.Began < p.end() }
+
+// loads reports whether p has read a checkpoint that another process had written while it trained.
+func (p *process) loads(o *process) bool {
+	for name := range p.Reads {
+		if o.Files[name].Late && !formats.Holds(name) && o.Began < p.Began {
+			return true
+		}
+	}
+	return false
+}
 
 func (p *process) hasFailed() bool { return p.Code != 0 || (p.Killed && !p.Replaced) }
 
@@ -219,7 +234,7 @@ func (l *processList) leaders() (list []*process) {
 		}
 		if leader == nil {
 			leader = new(*p)
-			leader.Files = map[string]opening{}
+			leader.Files, leader.Reads = map[string]opening{}, maps.Clone(p.Reads)
 			list = append(list, leader)
 		}
 		leaderOf[p.ID] = leader

@@ -100,15 +100,14 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	r.status = status
 	_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
 	// This comes second, so that every value that was read is from a known process.
-	f, err := r.files.Open(ctx, runs.ProcessesFile)
-	if err == nil {
-		err = errors.Join(r.processes.read(f, f.Size), f.Close())
+	// While a machine is offline, no error shows whether the file ever existed.
+	if f, err := r.files.Open(ctx, runs.ProcessesFile); err == nil {
+		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
 	}
-	r.note(err)
 	a := &Attempt{Status: status, reader: r, omitted: r.processes.omitted}
 	a.executions = r.findExecutions(ctx)
 	a.Logs, a.Errors = logsOf(a.executions, slices.Clip(r.last.Logs))
-	if output := soleOutput(a.executions); output != r.whole.Selected().Output && r.err == nil {
+	if output := soleOutput(a.executions); output != r.whole.Selected().Output && (r.err == nil || output.File != "") {
 		r.whole.Select(metrics.Selection{Output: output})
 		_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
 	}
@@ -177,7 +176,7 @@ func soleOutput(all []*execution) metrics.Section {
 // logsOf returns the fields Logs and Errors of an Attempt. It keeps the logs that it is given, since
 // users may be following them.
 func logsOf(all []*execution, logs []string) (_ []string, errors string) {
-	for _, x := range all {
+	for i, x := range all {
 		if x.state != fsm.TrainingFinished && x.Stderr != "" {
 			errors = x.Stderr
 		}
@@ -185,7 +184,8 @@ func logsOf(all []*execution, logs []string) (_ []string, errors string) {
 		if x.hasValues && !x.Scores {
 			names = append(names, x.log())
 		}
-		mayTrain := x.hasValues || x.Scores || (!x.Inline && x.state != fsm.TrainingFinished)
+		isNewest := i == len(all)-1 && x.state != fsm.TrainingFinished
+		mayTrain := x.hasValues || x.Scores || x.state == fsm.TrainingFailed || (!x.Inline && isNewest)
 		for _, name := range names {
 			if mayTrain && isOwnFile(name) && !slices.Contains(logs, name) {
 				logs = append(logs, name)

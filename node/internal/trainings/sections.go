@@ -52,7 +52,9 @@ func (r *Reader) layoutOf(ctx context.Context, leaders []*process) *layout {
 			if from < 0 {
 				from = r.findAnchor(ctx, p, s.File, reached[s.File], times)
 			}
-			reached[s.File] = max(reached[s.File], from+int64(len(p.Anchor)))
+			if p.Scores {
+				reached[s.File] = max(reached[s.File], from+1)
+			}
 			l.writers[s.File] = append(l.writers[s.File], writer{p, from})
 		}
 		for name, opened := range p.Files {
@@ -71,14 +73,15 @@ func (l *layout) visible(file string, offset int64) int64 {
 
 // findAnchor returns where the output of a process begins that reaches a file through a terminal or
 // a filter, or -1. times may be nil.
-func (r *Reader) findAnchor(ctx context.Context, p *process, file string, from int64, times *runs.Reader) int64 {
+func (r *Reader) findAnchor(ctx context.Context, p *process, file string, after int64, times *runs.Reader) int64 {
 	const searched = 1 << 20
 	if at, found := r.anchors[p.ID+file]; found {
 		return at
 	}
-	if p.Anchor == "" || p.activity() < printsScores {
+	if len(p.Anchors) == 0 || p.activity() < printsScores {
 		return -1
 	}
+	from := after
 	if times != nil && file == runs.Output {
 		marks, _ := outlog.ReadTimes(times, times.Size, outlog.Gap{}, from, searched) // they only narrow the search
 		for _, m := range marks {
@@ -88,30 +91,42 @@ func (r *Reader) findAnchor(ctx context.Context, p *process, file string, from i
 		}
 	}
 	text := r.text(ctx, file, from, from+searched)
-	i := bytes.Index(text, []byte(p.Anchor))
-	if i < 0 {
-		return -1
+	// The first line may be the anchor of the process before.
+	skipped := 0
+	if from == after && from > 0 {
+		skipped = bytes.IndexByte(text, '\n') + 1
 	}
-	r.anchors[p.ID+file] = from + int64(bytes.LastIndexByte(text[:i], '\n')+1)
-	return r.anchors[p.ID+file]
+	for _, anchor := range p.Anchors {
+		if i := bytes.Index(text[skipped:], []byte(anchor)); i >= 0 {
+			r.anchors[p.ID+file] = from + int64(bytes.LastIndexByte(text[:skipped+i], '\n')+1)
+			return r.anchors[p.ID+file]
+		}
+	}
+	return -1
 }
 
 // fileClockLag is the number of seconds by which the time of a file may precede that of the write.
 const fileClockLag = 0.01
 
-// text returns a part of a file, or as much as can be read. A negative from counts back from to.
+// text returns a part of a file, or as much as can be read.
 func (r *Reader) text(ctx context.Context, file string, from, to int64) []byte {
 	f, err := r.files.Open(ctx, file)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	if to = min(to, f.Size); from < 0 {
-		from = max(0, to+from)
-	}
-	text := make([]byte, max(0, to-from))
+	text := make([]byte, max(0, min(to, f.Size)-from))
 	n, _ := f.ReadAt(text, from)
 	return text[:n]
+}
+
+// tail returns the last bytes of a section, and their offset.
+func (r *Reader) tail(ctx context.Context, s metrics.Section, size int64) ([]byte, int64) {
+	if f, err := r.files.Open(ctx, s.File); err == nil {
+		s.From = max(s.From, min(s.To, f.Size)-size)
+		f.Close()
+	}
+	return r.text(ctx, s.File, s.From, min(s.To, s.From+size)), s.From
 }
 
 // sectionOf returns the part of a file that only p has written, which may be empty. mixed is set if
@@ -130,6 +145,8 @@ func (l *layout) sectionOf(p *process, file string) (s metrics.Section, mixed bo
 		switch {
 		case w.overlaps(p) && w.disturbs(p):
 			return metrics.Section{}, true
+		case i > at && w.from < 0 && w.Counts && w.Ended > 0 && w.Stdout == file && s.To == metrics.NoEnd:
+			return metrics.Section{}, true // it is unknown where the next one begins
 		case i > at && w.from >= 0 && w.Began >= p.end():
 			s.To = min(s.To, w.from) // nothing is left if it has overwritten the file
 		}
@@ -147,8 +164,8 @@ func (p *process) disturbs(o *process) bool {
 }
 
 // outputsOf returns the parts of files that have the output of a process, and then those of the logs
-// that it has opened itself.
-func (l *layout) outputsOf(p *process) (streams, logs []metrics.Section, mixed bool) {
+// that it has opened itself or that are among its files, as after "mv train.log seed1.log".
+func (l *layout) outputsOf(p *process, files map[string]metrics.Section) (streams, logs []metrics.Section, mixed bool) {
 	for _, stream := range p.Streams {
 		s, isMixed := l.sectionOf(p, stream.File)
 		mixed = mixed || isMixed
@@ -160,6 +177,11 @@ func (l *layout) outputsOf(p *process) (streams, logs []metrics.Section, mixed b
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if s, _ := l.sectionOf(p, name); s.File != "" && isLog(name) && len(logs) < maxLogs {
 			logs = append(logs, s)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !l.claimed[name] && isLog(name) && len(logs) < maxLogs {
+			logs = append(logs, files[name])
 		}
 	}
 	return streams, logs, mixed

@@ -73,10 +73,7 @@ func (r *Reader) guessFailure(ctx context.Context, x *execution) {
 	if x.state == fsm.TrainingRunning || output.File == "" {
 		return
 	}
-	tail := r.text(ctx, output.File, output.From, min(output.To, output.From+searched))
-	if len(tail) == searched {
-		tail = r.text(ctx, output.File, -searched, output.To)
-	}
+	tail, _ := r.tail(ctx, output, searched)
 	if m := traceback().FindSubmatch(tail); m != nil && !goesOn().Match(tail) {
 		x.state, x.Error = fsm.TrainingFailed, string(m[1])
 	}

@@ -12,6 +12,8 @@ parser.add_argument("--runs", type=int)
 parser.add_argument("--output_dir")
 args = parser.parse_args()
 settings = {name.lower(): value for name, value in os.environ.items()}
+if "load" in settings:
+    open(settings["load"]).close()
 
 for fold in range(int(settings.get("skipped", 0)), args.runs or int(settings.get("folds", 1))):
     print(settings.get("heading", "").format(fold))
@@ -32,3 +34,4 @@ for fold in range(int(settings.get("skipped", 0)), args.runs or int(settings.get
         if "quiet" not in settings:
             stream = getattr(sys, settings.get("stream", "stdout"))
             print(f"epoch {epoch}/4 loss={1 / epoch:.3f} val_acc={score:.1f}", file=stream)
+    open("last.pt", "w").close()

@@ -198,7 +198,7 @@ func (b *builder) usualMetrics(p *present.Presenter) []string {
 		}
 	}
 	for _, e := range b.runs {
-		if p.Evaluated(e) == nil {
+		if !p.IsEvaluation(e) {
 			continue
 		}
 		for _, name := range e.Results.Names() { // a result, whatever its name

@@ -205,7 +205,7 @@ func (b *builder) classify(p *present.Presenter) {
 			outcome = cancelled
 		}
 		empty := e.Results == nil || len(e.Results.Metrics) == 0 || b.out.At == api.AtBest && math.IsNaN(result.Value)
-		if b.averages(outcome) && empty && p.Evaluated(e) == nil {
+		if b.averages(outcome) && empty && !p.IsEvaluation(e) {
 			outcome = noValue
 		}
 		b.outcomes = append(b.outcomes, outcome)
@@ -367,12 +367,26 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	}
 	if b.out.At == api.AtBest {
 		b.notes = append(b.notes, b.out.Ranking.Caveats()...)
+		if runs := b.bestAtStart(slices.Concat(groups...)); runs != nil {
+			b.notes = append(b.notes, message.New("table.best_at_start", "experiments", analysis.ListRuns(runs...)))
+		}
 	}
 	if b.out.At == api.AtBest && fsm.SplitOf(fsm.MatchMetric(b.out.Ranking.Metric, b.out.Metrics), b.out.Metrics) == fsm.SplitTest {
 		b.notes = append(b.notes, message.New("table.test_goal", "metric", b.out.Ranking.Metric))
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})
 	b.out.Notes = b.out.Codes.SayAll("notes", b.notes)
+}
+
+// bestAtStart returns the runs among members that have never improved on their value at step 0.
+func (b *builder) bestAtStart(members []int) (runs []*fsm.Experiment) {
+	for _, i := range members {
+		r := analysis.ResultOf(b.runs[i], b.out.Ranking)
+		if r.Row != nil && r.Row.Step <= 0 && r.Row.Epoch <= 0 && float64(b.runs[i].Results.Find(r.Metric).Last) != r.Value {
+			runs = append(runs, b.runs[i])
+		}
+	}
+	return runs
 }
 
 // repetitions groups the runs of each row that differ only in labels.

@@ -50,7 +50,7 @@ func NewValues(ctx context.Context, source Source, p *present.Presenter, runs []
 	for _, e := range runs {
 		result := analysis.ResultOf(e, r)
 		x.results = append(x.results, result)
-		x.evaluates = append(x.evaluates, p.Evaluated(e) != nil)
+		x.evaluates = append(x.evaluates, p.IsEvaluation(e))
 		if !math.IsNaN(result.Value) {
 			ranked = append(ranked, e)
 		}

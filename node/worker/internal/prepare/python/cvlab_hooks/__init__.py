@@ -124,6 +124,18 @@ class Finder:
         return spec
 
 
+def import_cached(name: str) -> "ModuleType":
+    """Import a module of this package, and keep its bytecode for the attempt's later programs."""
+    settings = vars(sys)
+    before = {key: settings.get(key) for key in ("pycache_prefix", "dont_write_bytecode")}
+    if os.path.isdir(attempt_dir):  # the package's own directory is read-only
+        settings.update(pycache_prefix=attempt_dir + "/bytecode", dont_write_bytecode=False)
+    try:
+        return __import__(f"{__name__}.{name}", fromlist=["install"])
+    finally:
+        settings.update(before)
+
+
 installed = False
 
 
@@ -149,9 +161,7 @@ def install() -> None:
 
     if process.facts_path:
         with Guard("record the start of the program"):
-            from . import invocation
-
-            invocation.install()
+            import_cached("invocation").install()
     if process.PLAN_VARIABLE in os.environ:
         with Guard("add the arguments of --on-resume"):
             from . import resume

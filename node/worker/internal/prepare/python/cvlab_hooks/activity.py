@@ -23,10 +23,13 @@ LOGS = ".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".txt", ".log", ".out"
 MODELS = ".pt", ".pth", ".ckpt", ".tar", ".pkl", ".npz", ".bin", ".safetensors"
 MAX_FILES = 300
 MAX_SIMILAR_FILES = 100  # such as one for each sample
+MAX_READS = 100
 MAX_OPENS = 10_000
 
 # Set if this process trains a model in shared memory, as in Hogwild.
 shares_model = False
+# Set once it has printed a score or taken a step.
+has_trained = False
 
 
 class Output:
@@ -34,6 +37,7 @@ class Output:
 
     def __init__(self, needs_anchor: bool) -> None:
         self.needs_anchor = needs_anchor
+        self.anchors: list[str] = []
         self.rest = ""
         self.writes_left = MAX_WRITES
         self.positions: dict[str, str] = {}
@@ -62,16 +66,20 @@ class Output:
                 self.read(line[:MAX_LINE])
 
     def read(self, line: str) -> None:
+        global has_trained
         lower = line.lower()
         shape = lower.translate(DIGITS)
         if self.needs_anchor and "0" in shape:
             self.needs_anchor = False
-            record.add(anchor=line, anchor_at=time.time())
+            self.anchors = [line]
+            record.add(anchors=self.anchors, anchor_at=time.time())
         is_remark = any(word in shape for word in (".py", "error:", "warning"))
         has_number = "0.0" in shape or "0%" in shape
         if not self.scores and has_number and not is_remark and any(w in shape for w in SCORES):
-            self.scores = True
+            self.scores = has_trained = True
             record.add(scores=True)
+            if self.anchors:  # a filter may drop the first
+                record.add(anchors=[*self.anchors, line])
         for word in COUNTERS:
             at = shape.find(word)
             start = shape.find("0", at, at + len(word) + 12)
@@ -91,10 +99,11 @@ class Output:
 
 
 class Files:
-    """The logs and checkpoints that the program has written."""
+    """The logs and checkpoints that the program has written or read."""
 
     def __init__(self) -> None:
         self.seen: set[str] = set()
+        self.reads = 0
         self.similar: dict[str, int] = {}
 
     def add(self, path: str, appends: bool = False) -> None:
@@ -108,13 +117,26 @@ class Files:
         if name and count < MAX_SIMILAR_FILES and sum(self.similar.values()) < MAX_FILES:
             self.similar[kind] = count + 1
             size = os.path.getsize(path) if appends and os.path.exists(path) else 0
-            record.add(files={name: {"from": size, "at": time.time()}})
+            record.add(files={name: {"from": size, "at": time.time(), "late": has_trained}})
 
     def opened(self, path: object, flags: int) -> None:
-        if flags & (os.O_WRONLY | os.O_RDWR) and isinstance(path, (str, os.PathLike)):
+        writes = flags & (os.O_WRONLY | os.O_RDWR)
+        may_load = not has_trained and self.reads < MAX_READS
+        if (writes or may_load) and isinstance(path, (str, os.PathLike)):
             name = os.fsdecode(path)
-            if name.endswith(LOGS + MODELS) or ".tfevents." in name:
+            if not (name.endswith(LOGS + MODELS) or ".tfevents." in name):
+                return
+            if writes:
                 self.add(name, appends=not flags & os.O_TRUNC)
+            elif "-packages/" not in name:
+                self.loaded(name)
+
+    def loaded(self, path: str) -> None:
+        """Record a file of the run that the program reads before it trains."""
+        self.reads += 1
+        name = streams.in_run(path)
+        if name and os.path.exists(path) and record.own.startswith(f"{os.getpid()}-"):
+            record.add(reads={name: True})
 
 
 files = Files()
@@ -134,7 +156,8 @@ def audit(event: str, arguments: "tuple[Any, ...]") -> None:
 
 def stepped(optimizer: "Any", loaded: bool) -> None:
     """Record the first step of this process, and whether it follows the load of a checkpoint."""
-    global shares_model
+    global has_trained, shares_model
+    has_trained = True
     first = [p for group in optimizer.param_groups for p in group["params"][:1]]
     # A tensor on a GPU always counts as shared.
     on_cpu = [p for p in first if type(p).__name__ == "Parameter" and p.device.type == "cpu"]

@@ -1,5 +1,6 @@
 """Find out with which code Python is about to exit. It does not tell its exit handlers."""
 
+import _signal
 import os
 import sys
 
@@ -8,7 +9,10 @@ from . import process
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from types import FrameType
     from typing import Any, NoReturn
+
+    OnExit = Callable[[Callable[[], tuple[int, str]]], None]
 
 MAX_ERROR = 4000  # the node masks secrets before it shortens the text
 
@@ -36,19 +40,33 @@ class Witness:
             status = self.code
 
 
-def watch_exit() -> None:
-    def witnessed(*code: "Any") -> SystemExit:
-        error = SystemExit(*code)
-        vars(error)["_cvlab"] = Witness(error.code)
-        return error
+def witnessed(*code: "Any") -> SystemExit:
+    error = SystemExit(*code)
+    # A handler that exits with 0 does not make a terminated training complete.
+    handler = getattr(_signal.getsignal(_signal.SIGTERM), "__code__", None)
+    frame: FrameType | None = sys._getframe()
+    while frame and frame.f_code is not handler:
+        frame = frame.f_back
+    vars(error)["_cvlab"] = Witness(error.code or (frame and 128 + _signal.SIGTERM))
+    return error
 
-    def leave(*code: "Any") -> "NoReturn":
+
+class Exits:
+    """Replaces built-in functions. Like those, bound methods can be attributes of a class."""
+
+    plain_exit = os._exit
+
+    def __init__(self, on_exit: "OnExit") -> None:
+        self.on_exit = on_exit
+
+    def exit(self, *code: "Any") -> "NoReturn":
         raise witnessed(*code)
 
-    leave.__module__, leave.__doc__ = "sys", sys.exit.__doc__
-    leave.__name__ = leave.__qualname__ = "exit"
-    vars(sys)["exit"] = leave
-    vars(builtin("_sitebuiltins"))["SystemExit"] = witnessed  # for exit() and quit()
+    def _exit(self, status: int) -> "NoReturn":
+        try:
+            self.on_exit(lambda: (int(status), ""))
+        finally:
+            Exits.plain_exit(status)
 
 
 def watch_module() -> None:
@@ -108,19 +126,10 @@ def outcome() -> "tuple[int, str]":
     return 1, str(status)[:MAX_ERROR]
 
 
-def install(on_exit: "Callable[[Callable[[], tuple[int, str]]], None]") -> None:
+def install(on_exit: "OnExit") -> None:
     """Call on_exit after the program's own handlers, with a function that returns the outcome."""
-    plain = os._exit
-
-    def _exit(status: int) -> "NoReturn":
-        try:
-            on_exit(lambda: (int(status), ""))
-        finally:
-            plain(status)
-
-    _exit.__module__, _exit.__qualname__ = "os", "_exit"  # where pickle looks for it
-    os._exit = _exit
-    watch_exit()
+    vars(sys)["exit"], vars(os)["_exit"] = Exits(on_exit).exit, Exits(on_exit)._exit
+    vars(builtin("_sitebuiltins"))["SystemExit"] = witnessed  # for exit() and quit()
     if process.startup_argv[0] == "-m":
         watch_module()
     elif sys.stderr is not None and sys.version_info >= (3, 8):

@@ -36,6 +36,7 @@ def begin(parent: str) -> bool:
     ancestors = record.ancestors()
     tracer = streams.Tracer(ancestors)
     output, errors = tracer.follow("self", 1), tracer.follow("self", 2)
+    targets = {**output, **{file: size for file, size in errors.items() if file not in output}}
     script = process.startup_argv[0]
     is_inline = script in ("-c", "-", "")
     name, *words = process.command()
@@ -43,12 +44,13 @@ def begin(parent: str) -> bool:
     variables = arguments.variables(ancestors)
     context.update(arguments.used(variables, source))
     directory = streams.in_run(os.path.join(os.curdir, name)).rpartition("/")[0]
+    place = process.word_before(words) if script == "-m" else streams.in_run(script) or script
     world = os.environ.get("WORLD_SIZE") or os.environ.get("SLURM_NTASKS", "")
     record.add(
         began=time.time(),
         parent=parent if parent != record.own else "",
         program="python" if is_inline else name,
-        place="" if is_inline or script == "-m" else streams.in_run(script) or script,
+        place="" if is_inline else place,
         command=" ".join([*words, *map(str, context.values())])[:MAX_COMMAND],
         values=listed({**context, **arguments.parse(words, "" if is_inline else source)}),
         digest=arguments.digest(words, directory, source, arguments.without_times(variables)),
@@ -56,12 +58,12 @@ def begin(parent: str) -> bool:
         replaced=False,
         rank=initial_rank(),
         world=int(world) if world.isdigit() else 0,
-        streams=[{"file": file, "from": size} for file, size in {**output, **errors}.items()],
+        streams=[{"file": file, "from": size} for file, size in targets.items()],
         stdout=next(iter(output), ""),
         stderr=next(iter(errors), ""),
         filters=[record.identify(reader) for reader in tracer.readers.values() if reader],
     )
-    return streams.UNKNOWN in [*output.values(), *errors.values()]
+    return streams.UNKNOWN in targets.values()
 
 
 def final_sizes() -> "dict[str, int]":
@@ -71,7 +73,7 @@ def final_sizes() -> "dict[str, int]":
         if not is_unbuffered:
             return {}
     tracer = streams.Tracer(record.ancestors())
-    sizes = {**tracer.follow("self", 1), **tracer.follow("self", 2)}
+    sizes = {**tracer.follow("self", 2), **tracer.follow("self", 1)}
     is_complete = not tracer.is_buffered and time.monotonic() < tracer.deadline
     return {file: size for file, size in sizes.items() if is_complete and size != streams.UNKNOWN}
 

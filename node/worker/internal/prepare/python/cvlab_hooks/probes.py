@@ -31,8 +31,7 @@ def is_expected() -> bool:
     text, script = script_of(shell), process.startup_argv[0]
     is_inline = script in ("-c", "-", "")
     if script in ("-c", "-m"):
-        words = command_line(os.getpid())[:-1]
-        name = words[-len(process.startup_argv)]
+        name = process.word_before(process.startup_argv[1:])
     else:
         name = os.path.basename(script)
     mentions = list(re.finditer(r"(?<![\w-])" + re.escape(name), text)) if len(name) > 1 else []

@@ -18,14 +18,18 @@ def beside_facts(suffix: str) -> str:
     return os.path.join(run_dir, ".cvlab-inputs" + suffix)
 
 
+def word_before(arguments: "list[str]") -> str:
+    """Return the module of "python -m", or the code of "python -c", which sys.argv lacks."""
+    with open("/proc/self/cmdline", "rb") as file:
+        return os.fsdecode(file.read()).split("\0")[-len(arguments) - 2]
+
+
 def command() -> "list[str]":
     """Return the name of the script or module, followed by its arguments."""
     # multiprocessing gives a new interpreter the arguments of its parent after the startup.
     script, *arguments = sys.argv if "--multiprocessing-fork" in startup_argv else startup_argv
     if script == "-m":
-        with open("/proc/self/cmdline", "rb") as file:
-            words = os.fsdecode(file.read()).split("\0")[:-1]
-        module = words[-len(arguments) - 1]
+        module = word_before(arguments)
         script = (module[2:] if module.startswith("-m") else module).replace(".", "/")
     if os.path.basename(script) == "__main__.py":
         script = os.path.dirname(script)

@@ -4,7 +4,7 @@ import os
 import stat
 import time
 
-from . import process, record
+from . import attempt_dir, process, record
 
 LOG_KEY = ".cvlab/out.log"
 # The offset in a file that the output reaches with a delay. The node searches for its first line.
@@ -62,6 +62,19 @@ def file_at(pid: object, fd: object) -> "dict[str, int]":
     return {name: info.st_size} if name else {}
 
 
+own_pipes: "set[str]" = set()
+
+
+def claim(pipe: str) -> bool:
+    """Report whether this is the first Python program that prints to a pipe."""
+    try:
+        os.makedirs(os.path.join(attempt_dir or os.devnull, "pipes", pipe))
+    except OSError:
+        return False
+    own_pipes.add(pipe)
+    return True
+
+
 class Tracer:
     """Follows descriptors at one moment, such as the start of the process."""
 
@@ -115,4 +128,5 @@ class Tracer:
         # A filter may still hold the output of an earlier command that had the same pipe.
         self.is_buffered = True
         is_inherited = target(self.ancestors[0], 1) == path
-        return dict.fromkeys(found, UNKNOWN) if is_inherited else found
+        is_first = path in own_pipes or claim(path)
+        return dict.fromkeys(found, UNKNOWN) if is_inherited or not is_first else found
