@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,9 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
 		if !o.reader.Last().IsSimple() {                                   // also if there are no rules
 			r.Rules = unread
+			if !slices.ContainsFunc(r.Trainings, func(t fsm.Training) bool { return t.State.Unfinished() }) {
+				r.Warning = r.Caveat // the values that seem to be missing have only not been read
+			}
 		}
 	}
 	if !r.HasSeveral() {

@@ -163,6 +163,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"skipped folds":      {"FOLDS=3 HEADING='Fold {}' CRASH='" + kill + "' python train.py" + next + "FOLDS=3 HEADING='Fold {}' SKIPPED=1 python train.py", folds, ""},
 		"last fold":          {"FOLDS=2 HEADING='Fold {}' CRASH='" + kill + "' python train.py" + next + "FOLDS=2 HEADING='Fold {}' SKIPPED=1 python train.py", "75; fold=0 60; fold=1 90", ""},
 		"last replicate":     {"CRASH='" + kill + "' python train.py --runs 2" + next + "SKIPPED=1 python train.py --runs 2", "75; replicate=1 60; replicate=2 90", ""},
+		"resumed with hooks": {"PYTHONPATH= CRASH='" + kill + "' python train.py --seed 1" + next + "python train.py --seed 1 --first 3", "90", ""},
 		"started over":       {cutOff + loop(""), seeds, ""},
 		"resumed":            {cutOff + "python train.py --seed 1 --first 3; python train.py --seed 2", seeds, ""},
 		"skipped":            {cutOff + "python train.py --seed 2", "61.5; seed=0 60; seed=1 89 cut_off; seed=2 63", "cut off"},

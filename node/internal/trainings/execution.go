@@ -202,7 +202,8 @@ func (r *Reader) failedLaunchers(others []*execution) (list []*execution) {
 		}
 		if p.Code != 0 && p.Parent == "" && p.Rank == 0 && !slices.ContainsFunc(others, explains) {
 			x := r.newExecution(p)
-			x.Scores = false // it has only passed them on
+			x.Scores = false            // it has only passed them on
+			x.Files, x.Reads = nil, nil // later records would change them
 			list = append(list, x)
 		}
 	}

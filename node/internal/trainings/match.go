@@ -44,6 +44,13 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	isOpen := t.state.Unfinished() && (isEarlier || isRetry)
 	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
 	isOtherPass := isPass && label.Key == x.label.Key && string(label.Value) != string(x.label.Value)
+	// An attempt under an earlier release has no records, so only the order is known.
+	if lacksRecord := (last.Began == 0) != (x.Began == 0); lacksRecord && isEarlier && (x.hasValues || x.trains) {
+		if isOpen && x.firstPosition() > 1 {
+			return resumed
+		}
+		return resumedDifferently
+	}
 	// A script may also train in several sittings.
 	extends := isRetry && x.trains && x.loads(&last.process) && x.firstPosition() > 1
 	if (!isEarlier && !isOpen && !extends) || isOtherPass || last.Program != x.Program {

@@ -120,6 +120,8 @@ func (p *process) hasFailed() bool { return p.Code != 0 || (p.Killed && !p.Repla
 // Limits of a processList.
 const (
 	maxProcesses = 500
+	maxStreams   = 32
+	maxFiles     = 1000     // per process
 	maxRecords   = 64 << 20 // bytes
 	maxLine      = 64 << 10
 )
@@ -154,10 +156,11 @@ func (l *processList) read(file io.ReaderAt, size int64) error {
 
 func (l *processList) add(line []byte) {
 	var news process
-	if json.Unmarshal(line, &news) != nil {
+	if json.Unmarshal(line, &news) != nil || len(news.Streams) > maxStreams {
 		return
 	}
 	switch p := l.byID[news.ID]; {
+	case p != nil && len(p.Files)+len(p.Reads) > maxFiles && len(news.Files)+len(news.Reads) > 0:
 	case p != nil:
 		if news.Values != nil { // decoding would overwrite the list that a training has
 			p.Values = nil
