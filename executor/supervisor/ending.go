@@ -192,10 +192,6 @@ func (j *job) othersEnded(d death) {
 		return
 	}
 	main := j.rest.main
-	// A script's last act is often to stop its monitor or server.
-	if d.status.Signal() == unix.SIGTERM && Boottime()-main.ended <= time.Second/2 {
-		return
-	}
 	launched := main.used < time.Second && (d.used >= main.used/4 || Boottime()-main.ended > time.Second/2)
 	if d.used >= main.used || launched {
 		j.failure, j.endedAt = &d.status, time.Now()

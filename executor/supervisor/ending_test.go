@@ -35,15 +35,3 @@ func TestShutdownAfterAnExit(t *testing.T) {
 		})
 	}
 }
-
-func TestAScriptMayStopItsMonitor(t *testing.T) {
-	// The negative time keeps the case independent of the machine's speed.
-	for after, fails := range map[time.Duration]bool{-time.Hour: false, time.Minute: true} {
-		j := newJob(Record{}, Proc{}, nil, nil, slog.New(slog.DiscardHandler))
-		j.phase, j.rest = draining, newBackground(mainRun{ended: Boottime() - after}, nil, time.Now())
-		j.othersEnded(death{status: syscall.WaitStatus(syscall.SIGTERM), used: time.Second})
-		if got := j.failure != nil; got != fails {
-			t.Errorf("a SIGTERM %s after the script's end fails the job: %t, want %t", after, got, fails)
-		}
-	}
-}
