@@ -32,6 +32,9 @@ type Results struct {
 	// Shared holds, for each program, the parameters that all its trainings have in common. They
 	// have the form of Experiment.Received.
 	Shared []string `json:"shared,omitempty" since:"19"`
+	// Former holds metrics of single trainings under the names that earlier releases gave them in
+	// the whole run, such as fold1/acc. Nothing is ranked by them.
+	Former []Metric `json:"former,omitempty" since:"19"`
 	// Warning names the trainings that have a problem, and other programs that failed unnoticed.
 	Warning message.Message `json:"warning,omitzero" since:"19"`
 	// Caveat is the part of Warning that is not the Problem of a training.
@@ -106,11 +109,18 @@ func (r *Results) Equal(o *Results) bool {
 			return a.Metric == b.Metric && a.Goal == b.Goal && a.Step.equal(b.Step) && a.Epoch.equal(b.Epoch) && a.Final == b.Final &&
 				a.Source == b.Source && slices.EqualFunc(a.Values, b.Values, Real.equal)
 		}) &&
-		slices.EqualFunc(r.Metrics, o.Metrics, func(a, b Metric) bool {
-			return a.Name == b.Name && a.Unmeasured == b.Unmeasured && a.Last.equal(b.Last) && a.Min.equal(b.Min) && a.Max.equal(b.Max) &&
-				slices.Equal(a.Former, b.Former) &&
-				a.Pattern == b.Pattern && (a.Diverged == nil) == (b.Diverged == nil) && (a.Diverged == nil || *a.Diverged == *b.Diverged)
-		})
+		slices.EqualFunc(r.Metrics, o.Metrics, Metric.equal) && slices.EqualFunc(r.Former, o.Former, Metric.equal)
+}
+
+func (m Metric) equal(o Metric) bool {
+	sameDivergence := (m.Diverged == nil) == (o.Diverged == nil) && (m.Diverged == nil || *m.Diverged == *o.Diverged)
+	sameNames := m.Name == o.Name && slices.Equal(m.Former, o.Former)
+	return sameNames && sameDivergence && m.SameValues(o) && m.Unmeasured == o.Unmeasured && m.Pattern == o.Pattern
+}
+
+// SameValues reports whether two metrics have the same last and extreme values.
+func (m Metric) SameValues(o Metric) bool {
+	return m.Last.equal(o.Last) && m.Min.equal(o.Min) && m.Max.equal(o.Max)
 }
 
 // equal takes all that is missing for the same.
@@ -137,6 +147,8 @@ func (r *Results) malformed() message.Message {
 	switch {
 	case len(r.Metrics) > MaxMetrics:
 		return message.New("state.too_many_metrics", "most", MaxMetrics, "given", len(r.Metrics))
+	case len(r.Former) > MaxMetrics:
+		return message.New("state.too_many_metrics", "most", MaxMetrics, "given", len(r.Former))
 	case len(r.Tail) > MaxTail || !utf8.ValidString(r.Tail):
 		return message.New("state.tail_too_long", "most", MaxTail)
 	case r.Epoch < 0 || r.Epochs < 0 || !(r.Fraction >= 0 && r.Fraction <= 1):

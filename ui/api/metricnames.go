@@ -30,7 +30,8 @@ func (e *Experiment) Metric(name string) (Value, bool) {
 	if m := r.Find(name); m != nil {
 		return e.Metrics[m.Name], true
 	}
-	return Value{}, false
+	v, has := e.Metrics[name] // that of one of several trainings
+	return v, has
 }
 
 // Rename is a change of a metric's name in some runs of a project.

@@ -145,7 +145,8 @@ type Value struct {
 	// Split is train, validation or test. It is omitted if the names of the run's metrics imply none.
 	Split string `json:"split,omitempty"`
 	// AliasOf is set if the key is a name from an earlier release. It is the metric's current name,
-	// under which the run has the same values.
+	// under which the run has the same values. It is the key itself for a metric that now belongs to
+	// one of several trainings.
 	AliasOf string `json:"alias_of,omitempty"`
 }
 

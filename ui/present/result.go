@@ -41,23 +41,37 @@ func (s *Presenter) namingOf(e *fsm.Experiment) *naming {
 func (s *Presenter) results(e *fsm.Experiment, x *api.Experiment) {
 	splits := s.namingOf(e).splits
 	for i, m := range e.Results.Metrics {
-		x.Metrics[m.Name] = api.Value{
-			Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(splits[i]),
-		}
+		x.Metrics[m.Name] = metricValue(m, splits[i])
 	}
-	// Saved copies of the Python client look up the exact key.
 	for _, m := range e.Results.Metrics {
-		for _, name := range m.Former {
-			if _, taken := x.Metrics[name]; !taken {
-				alias := x.Metrics[m.Name]
-				alias.AliasOf = m.Name
-				x.Metrics[name] = alias
-			}
+		addAliases(x, m.Name, x.Metrics[m.Name], m.Former)
+	}
+	if former := (fsm.Results{Metrics: e.Results.Former}); len(former.Metrics) > 0 {
+		for i, split := range fsm.Splits(former.Names()) {
+			m := former.Metrics[i]
+			addAliases(x, m.Name, metricValue(m, split), append([]string{m.Name}, m.Former...))
 		}
 	}
 	x.Result = Result(e, s.Ranking(e), nil)
 	if e.Results.HasSeveral() {
 		x.TrainingCount = len(e.Results.Trainings)
+	}
+}
+
+func metricValue(m fsm.Metric, split fsm.Split) api.Value {
+	return api.Value{
+		Last: api.Number(m.Last), Min: api.Number(m.Min), Max: api.Number(m.Max), Diverged: (*api.Number)(m.Diverged), Split: string(split),
+	}
+}
+
+// addAliases lists a metric under its former names, because saved copies of the Python client look
+// up the exact key.
+func addAliases(x *api.Experiment, current string, v api.Value, former []string) {
+	v.AliasOf = current
+	for _, name := range former {
+		if _, taken := x.Metrics[name]; !taken {
+			x.Metrics[name] = v
+		}
 	}
 }
 

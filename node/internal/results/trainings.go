@@ -130,8 +130,29 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 			own.Interrupted = len(h.Attempts) > 1
 		}
 	}
-	set.Average(&all, goalsOf(v, v.Spec(e)))
+	whole, ofParent, goals := all.Metrics, set.ParentKeys(), goalsOf(v, v.Spec(e))
+	if len(goals) > 0 && slices.Contains(ofParent, goals[0].Metric) {
+		return &all // the program has summed up its trainings itself
+	}
+	set.Average(&all, goals)
+	all.Former = formerMetrics(whole, ofParent, &all)
 	return &all
+}
+
+// formerMetrics returns the metrics of the whole run that r lacks, and that belong to one training
+// or to their parent. Those that mix several trainings measure nothing.
+func formerMetrics(whole []fsm.Metric, ofParent []string, r *fsm.Results) []fsm.Metric {
+	var former []fsm.Metric
+	for _, m := range whole {
+		hasIt := func(t fsm.Training) bool {
+			return t.Results != nil && slices.ContainsFunc(t.Results.Metrics, m.SameValues)
+		}
+		isUnmixed := slices.Contains(ofParent, m.Name) || slices.ContainsFunc(r.Trainings, hasIt)
+		if isUnmixed && !slices.Contains(r.Names(), m.Name) {
+			former = append(former, m)
+		}
+	}
+	return former
 }
 
 // lacksRecords reports whether the files of an imported run no longer show the trainings that its

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"strings"
 
@@ -66,6 +67,28 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 	return got, nil
 }
 
+// ParentKeys returns the series of the MLflow run in which the trainings are nested. They belong to
+// the whole run.
+func (s *Set) ParentKeys() (keys []string) {
+	if !slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().selection.Tracked != "" }) {
+		return nil
+	}
+	claimed := map[string]bool{}
+	for _, t := range s.List {
+		if t.Run != nil {
+			for _, series := range t.Run.Series() {
+				claimed[path.Base(series.Key)] = true
+			}
+		}
+	}
+	for _, series := range s.whole.Series() {
+		if !series.IsPrinted() && !claimed[path.Base(series.Key)] {
+			keys = append(keys, series.Key)
+		}
+	}
+	return keys
+}
+
 // Metrics answers a request for the history of a run with at least one training. See
 // curves.MetricsRequest.Training.
 func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.Curves, err error) {
@@ -84,6 +107,11 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 			return all, err
 		}
 		all.AddNote(message.New("training.several", "count", len(s.List)))
+	}
+	if own.Keys = s.ParentKeys(); len(q.Keys) == 0 && len(own.Keys) > 0 {
+		if all, err = curves.ReadSeries(s.whole, own); err != nil {
+			return all, err
+		}
 	}
 	if slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().pass > 0 && t.label().Key == "" }) {
 		all.AddNote(message.New("training.inferred"))

@@ -14,7 +14,7 @@ import type { Axis, Line } from "./data";
 import { Legend, type Entry } from "./legend";
 import { ask, Metric, pinned } from "./metric";
 import { arrange, type Panel } from "./order";
-import { byTraining, keyOf, runIDs, type Curves, type Subject } from "./trainings";
+import { byTraining, curvesOf, keyOf, runIDs, type Curves, type Subject } from "./trainings";
 
 /** A run or a training whose metrics are drawn. */
 export interface Run extends Subject {
@@ -101,7 +101,11 @@ export function Charts(p: Props) {
     for (const r of found?.runs ?? []) for (const s of r.series ?? []) all.set(s.key, (all.get(s.key) ?? 0) + s.count);
     return all;
   }, [found]);
-  const drawn = useMemo(() => p.runs.flatMap((r) => withTrainings(r, found?.runs ?? [])), [p.runs, found]);
+  const drawn = useMemo(() => {
+    const all = found?.runs ?? [];
+    const lines = p.runs.flatMap((r) => withTrainings(r, all));
+    return [...lines, ...parentsOf(lines, all)];
+  }, [p.runs, found]);
   const keys = [...counts.keys()];
   if (!found && !error) return <div class="charts" aria-busy="true"><Skeleton height={320} /></div>;
   const epochs = keys.find((k) => k.toLowerCase() === "epoch");
@@ -143,6 +147,15 @@ function withTrainings(run: Run, all: readonly Curves[]): Run[] {
   const found = all.filter((m) => m.experiment === run.id && m.training);
   if (run.training || found.length === 0) return [run];
   return found.map(({ training }, i) => ({ ...run, training, name: `#${run.id}.${training}`, color: run.color + i }));
+}
+
+/** Returns a line for each run that is drawn by training, but also has series of its own. */
+function parentsOf(lines: readonly Run[], all: readonly Curves[]): Run[] {
+  return runIDs(lines).flatMap((id) => {
+    const own = lines.filter((r) => r.id === id);
+    const needsLine = own.every((r) => r.training) && curvesOf(all, { id })?.series?.length;
+    return needsLine ? [{ ...own[0]!, training: undefined, name: `#${id}` }] : [];
+  });
 }
 
 function Grid({ panels, most, chart }: { panels: readonly Panel[]; most: number; chart: (of: Panel) => ComponentChildren }) {
