@@ -62,6 +62,19 @@ func runScripts(t *testing.T, scripts ...string) *fsm.Experiment {
 	return m.View().Experiment(id)
 }
 
+// threads trains in two threads, which wait for each other after each epoch.
+const threads = `
+import threading
+turn, both = threading.Lock(), threading.Barrier(2)
+def train(score):
+    for epoch in 1, 2, 3:
+        with turn:
+            print(f"epoch {epoch}/3 val_acc={score + epoch:.1f}")
+        both.wait()
+for score in 60, 90:
+    threading.Thread(target=train, args=[score]).start()
+`
+
 // outline returns a run's val_acc and test accuracy, and then those of its trainings.
 func outline(e *fsm.Experiment) string {
 	values := func(e *fsm.Experiment) string {
@@ -157,6 +170,9 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"parallel tee":       {"t() { python train.py --seed $1 | tee $1.log; }; " + parallel, pair, ""},
 		"parallel tables":    {"t() { TABLE={}.csv python train.py --seed $1; }; " + parallel, pair, ""},
 		"parallel output":    {"t() { python train.py --seed $1; }; " + parallel, "-; seed=0 -; seed=1 -", "mixed"},
+		"tasks of srun":      {"t() { SLURM_NTASKS=2 SLURM_PROCID=$1 python train.py --seed $1 >$1.log; }; " + parallel, pair, ""},
+		"tasks that choose":  {`sed -i 's/args.lr/int(os.environ["SLURM_PROCID"])/' train.py; for t in 0 1; do SLURM_NTASKS=2 SLURM_PROCID=$t python train.py >$t.log; done`, "-; training=1 60; training=2 61", ""},
+		"parallel threads":   {"cat >t.py <<END\n" + threads + "END\npython t.py", "-; t -", "mixed"},
 		"module":             {crash("raise SystemExit(5)") + strings.Replace(loop(""), "train.py", "-m train", 1), failed, "code 5"},
 		"replicates":         {"python train.py --runs 3", strings.NewReplacer("fold=0", "replicate=1", "fold=1", "replicate=2", "fold=2", "replicate=3").Replace(folds), ""},
 		"unknown names":      {`sed -i 's/loss=/cost=/; s/ val_acc=/ q=/' train.py; ` + loop(""), "-; seed=0 -; seed=1 -; seed=2 -", ""},

@@ -1,5 +1,6 @@
 """Record what a program does that a training would: print scores, take steps and write logs."""
 
+import _thread
 import os
 import sys
 import time
@@ -32,6 +33,17 @@ shares_model = False
 has_trained = False
 
 
+def is_independent_task() -> bool:
+    """Report whether this is a task of srun that trains without a way to reach the others."""
+    if os.environ.get("SLURM_NTASKS", "1") == "1" or not record.own.startswith(f"{os.getpid()}-"):
+        return False
+    variables = "WORLD_SIZE", "LOCAL_RANK", "OMPI_COMM_WORLD_SIZE", "TF_CONFIG"
+    libraries = "horovod", "mpi4py", "jax", "tensorflow", "paddle", "mxnet"
+    has_launcher = any(name in os.environ for name in variables)
+    may_communicate = any(name in sys.modules for name in libraries)
+    return not (process.world_size() or has_launcher or may_communicate)
+
+
 class Output:
     """Reads what the program prints, until that has shown a training."""
 
@@ -41,6 +53,8 @@ class Output:
         self.rest = ""
         self.writes_left = MAX_WRITES
         self.positions: dict[str, str] = {}
+        self.threads: dict[str, int] = {}  # by the form of the lines that they print
+        self.has_parallel_threads = False
         self.scores = self.counts = False
 
     def watch(self, stream: "Any") -> None:
@@ -87,15 +101,27 @@ class Output:
                 number = lower[start : len(shape) - len(shape[start:].lstrip("0"))]
                 form = shape[max(0, at - 8) : start].replace("0", "").strip()
                 self.counts = self.counts or self.positions.setdefault(form, number) != number
+                if has_number and not self.counts:
+                    self.compare_thread(form + shape[start:].replace("0", ""))
         if self.scores and self.counts:
             self.writes_left = 0
             record.add(counts=True)
+            if is_independent_task():
+                record.add(rank=0, world=0)
             # The workers of a pool share one output, like ranks, but not one model.
             is_worker = record.identify(os.getpid()) != record.own
             if is_worker and not (process.world_size() or process.rank() or shares_model):
                 others, _ = record.enter("workers-" + record.own)
                 if others:
                     record.add(pooled=True)
+
+    def compare_thread(self, form: str) -> None:
+        """Record a pool if two threads print scores for the first position."""
+        own = _thread.get_ident()
+        is_repeated = self.threads.setdefault(form, own) != own
+        if is_repeated and self.scores and not self.has_parallel_threads:
+            self.has_parallel_threads = True
+            record.add(pooled=True)
 
 
 class Files:
@@ -169,6 +195,8 @@ def stepped(optimizer: "Any", loaded: bool) -> None:
             record.add(rank=process.rank(), world=process.world_size())
         elif process.rank() == 0:
             record.add(world=process.world_size())
+    elif is_independent_task():
+        record.add(rank=0, world=0)
 
 
 def install(needs_anchor: bool) -> None:

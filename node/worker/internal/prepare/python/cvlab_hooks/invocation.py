@@ -46,6 +46,9 @@ def begin(parent: str) -> bool:
     directory = streams.in_run(os.path.join(os.curdir, name)).rpartition("/")[0]
     place = process.word_before(words) if script == "-m" else streams.in_run(script) or script
     world = os.environ.get("WORLD_SIZE") or os.environ.get("SLURM_NTASKS", "")
+    task = os.environ.get("SLURM_PROCID", "0")
+    if task != "0":  # the program may select its settings by it
+        variables = {**variables, "SLURM_PROCID": task}
     record.add(
         began=time.time(),
         parent=parent if parent != record.own else "",
