@@ -52,7 +52,7 @@ type wireRow struct {
 	Values map[string]float64 `json:"values"`
 	Source fsm.RowSource      `json:"source,omitzero"`
 	Peaks  []metrics.Peak     `json:"peaks,omitempty"`
-	Final []string `json:"final,omitempty"`
+	Final  []string           `json:"final,omitempty"`
 }
 
 // MarshalJSON encodes an unknown step or epoch as null.
