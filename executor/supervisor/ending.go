@@ -188,13 +188,18 @@ func (j *job) withdrawRequest(why message.Message, wait time.Duration) {
 // othersEnded records background work that failed on its own. A helper that did little compared
 // with the main process does not count.
 func (j *job) othersEnded(d death) {
-	if j.phase != draining || j.failure != nil || d.status == 0 || d.status.Signal() == unix.SIGPIPE {
+	hasFailed := j.failure != nil && !j.intended
+	if j.phase != draining || hasFailed || d.status == 0 || d.status.Signal() == unix.SIGPIPE {
 		return
 	}
 	main := j.rest.main
-	launched := main.used < time.Second && (d.used >= main.used/4 || Boottime()-main.ended > time.Second/2)
+	endsWithMain := Boottime()-main.ended <= time.Second/2
+	launched := main.used < time.Second && (d.used >= main.used/4 || !endsWithMain)
 	if d.used >= main.used || launched {
 		j.failure, j.endedAt = &d.status, time.Now()
+		// A script's last act is often to stop its monitor. A shutdown looks the same at first, so
+		// the failure counts until awaitShutdown has ruled that out.
+		j.intended = endsWithMain && (d.status.Signal() == unix.SIGTERM || d.status.Signal() == unix.SIGKILL)
 	}
 }
 
@@ -355,10 +360,14 @@ func (j *job) ended() *syscall.WaitStatus {
 func (j *job) exit() Exit {
 	j.blameRequest() // the work may have run in the background
 	e := Exit{Token: j.rec.Token, Reason: j.reason, Message: j.message}
+	status := j.ended()
 	if e.Reason == "" {
 		e.Reason = ReasonExited
+		if j.intended {
+			status = j.status
+		}
 	}
-	switch status := j.ended(); {
+	switch {
 	case status == nil: // not reaped, but no child is left, so it exited
 		e.Code, e.Message = -1, message.New("job.exit_code_unknown").Encode()
 	case status.Signaled():

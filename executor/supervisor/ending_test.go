@@ -35,3 +35,32 @@ func TestShutdownAfterAnExit(t *testing.T) {
 		})
 	}
 }
+
+func TestAScriptMayStopItsMonitor(t *testing.T) {
+	const (
+		terminated  = syscall.WaitStatus(syscall.SIGTERM)
+		exitedWith3 = syscall.WaitStatus(3 << 8)
+		atOnce      = -time.Hour // however slow the machine is
+	)
+	for name, c := range map[string]struct {
+		after  time.Duration
+		others []syscall.WaitStatus
+		want   int
+	}{
+		"at its end":       {atOnce, []syscall.WaitStatus{terminated}, 0},
+		"later":            {time.Minute, []syscall.WaitStatus{terminated}, 143},
+		"before a failure": {atOnce, []syscall.WaitStatus{terminated, exitedWith3}, 3},
+		"after a failure":  {atOnce, []syscall.WaitStatus{exitedWith3, terminated}, 3},
+	} {
+		j := newJob(Record{}, Proc{}, nil, nil, slog.New(slog.DiscardHandler))
+		j.status = new(syscall.WaitStatus)
+		j.phase = draining
+		j.rest = newBackground(mainRun{ended: Boottime() - c.after}, nil, time.Now())
+		for _, status := range c.others {
+			j.othersEnded(death{status: status, used: time.Second})
+		}
+		if got := j.exit().Code; got != c.want {
+			t.Errorf("%s: the exit code is %d, want %d", name, got, c.want)
+		}
+	}
+}

@@ -48,6 +48,7 @@ type job struct {
 	request  request             // the newest one for a checkpoint
 	rest     *background         // what goes on after the main process; nil while that lives
 	failure  *syscall.WaitStatus // of work in the background
+	intended bool                // that failure is a helper that the script has stopped
 	first    []Proc              // those who heard of the end first, while the others wait for them
 	heard    bool                // the supervisor was told to end, and that has been dealt with
 	refused  map[Proc]bool       // those who could not be signalled, so that it is said once
