@@ -106,6 +106,18 @@ read -ru 5; read -ru 5; kill -USR1 $!; wait $!
 	sh("cvlab logs 7", "restart 1")
 }
 
+func TestTableNamesTrainingsOnOtherMachines(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	sh := projectShell(t, newLab(t, 2, "--cpu-slots", "1"), map[string]string{
+		"train.py": "for epoch in 1, 2, 3:\n    print(f'epoch {epoch} val_acc: 0.{epoch}')\n",
+		"job.sh":   "#!/bin/bash\n#SBATCH --nodes=2\nsrun " + needs.Python(t, "sys") + " train.py\n",
+	})
+	const warning = "the results cover only the first"
+	sh("cvlab run -f --project p --sbatch job.sh", warning)
+	sh("cvlab table p", warning)
+}
+
 func TestTableAveragesArrayTasks(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()

@@ -38,6 +38,7 @@ func (c *Charts) read(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 	}
 	status := trainings.Status{
 		Attempt: describe(a), Over: complete, Class: a.Class, Script: trainings.IsScript(v.Spec(e)), Saved: math.NaN(), Rules: rulesOf(v, a),
+		Gang: len(a.Gang) > 1,
 	}
 	if a.Addition != nil {
 		status.Added = a.Addition.Args

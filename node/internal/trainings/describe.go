@@ -83,7 +83,16 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 	if s.omitted {
 		others = append(others, message.New("training.too_many", "most", fsm.MaxTrainings))
 	}
+	if slices.ContainsFunc(s.List, (*Training).mayHaveUnreadPeers) {
+		others = append(others, message.New("training.other_machines"))
+	}
 	r.Warning, r.Caveat = message.All(slices.Concat(problems, others)), message.All(others)
+}
+
+// mayHaveUnreadPeers reports whether the run's other machines may have trainings of their own.
+func (t *Training) mayHaveUnreadPeers() bool {
+	a := t.attempts[len(t.attempts)-1]
+	return a.Gang && a.Script && t.trains() && t.last().Local
 }
 
 func (x *execution) name() string {

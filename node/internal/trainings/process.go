@@ -22,6 +22,8 @@ type process struct {
 	ID, Parent   string
 	Began, Ended float64
 	Rank, World  int
+	// Local is set if it is known to train without other machines.
+	Local bool
 
 	// Program is the name of its script, Place is the script's path, and Command has its arguments.
 	// Digest covers what else may affect it, such as its config files.

@@ -30,6 +30,8 @@ type Status struct {
 	// Saved is the time of the newest save that it has started with, or NaN.
 	Saved float64
 	Rules []string
+	// Gang is set if it runs on several machines, of which only the first is read.
+	Gang bool
 }
 
 // Reader follows the trainings of one attempt. It is safe for concurrent use.

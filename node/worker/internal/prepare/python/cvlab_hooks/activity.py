@@ -5,7 +5,7 @@ import os
 import sys
 import time
 
-from . import Guard, process, record, streams
+from . import Guard, group, process, record, streams
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,17 +31,6 @@ MAX_OPENS = 10_000
 shares_model = False
 # Set once it has printed a score or taken a step.
 has_trained = False
-
-
-def is_independent_task() -> bool:
-    """Report whether this is a task of srun that trains without a way to reach the others."""
-    if os.environ.get("SLURM_NTASKS", "1") == "1" or not record.own.startswith(f"{os.getpid()}-"):
-        return False
-    variables = "WORLD_SIZE", "LOCAL_RANK", "OMPI_COMM_WORLD_SIZE", "TF_CONFIG"
-    libraries = "horovod", "mpi4py", "jax", "tensorflow", "paddle", "mxnet"
-    has_launcher = any(name in os.environ for name in variables)
-    may_communicate = any(name in sys.modules for name in libraries)
-    return not (process.world_size() or has_launcher or may_communicate)
 
 
 class Output:
@@ -106,8 +95,7 @@ class Output:
         if self.scores and self.counts:
             self.writes_left = 0
             record.add(counts=True)
-            if is_independent_task():
-                record.add(rank=0, world=0)
+            group.observe()
             # The workers of a pool share one output, like ranks, but not one model.
             is_worker = record.identify(os.getpid()) != record.own
             if is_worker and not (process.world_size() or process.rank() or shares_model):
@@ -184,19 +172,12 @@ def stepped(optimizer: "Any", loaded: bool) -> None:
     """Record the first step of this process, and whether it follows the load of a checkpoint."""
     global has_trained, shares_model
     has_trained = True
-    first = [p for group in optimizer.param_groups for p in group["params"][:1]]
+    first = [p for part in optimizer.param_groups for p in part["params"][:1]]
     # A tensor on a GPU always counts as shared.
     on_cpu = [p for p in first if type(p).__name__ == "Parameter" and p.device.type == "cpu"]
     shares_model = not process.world_size() and any(not p.is_sparse and p.is_shared() for p in on_cpu)
     record.add(stepped=True, loaded=loaded)
-    if process.world_size():
-        is_worker = record.identify(os.getpid()) != record.own
-        if not is_worker:
-            record.add(rank=process.rank(), world=process.world_size())
-        elif process.rank() == 0:
-            record.add(world=process.world_size())
-    elif is_independent_task():
-        record.add(rank=0, world=0)
+    group.observe()
 
 
 def install(needs_anchor: bool) -> None:
