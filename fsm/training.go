@@ -14,6 +14,9 @@ const (
 	MaxLogs      = 100 // files in Attempt.Logs
 )
 
+// TrainingKey is the parameter that numbers trainings whose difference is unknown.
+const TrainingKey = "training"
+
 // TrainingState says whether a training has finished.
 type TrainingState string
 

@@ -87,6 +87,25 @@ func TestTrainingsAreRankedByTheirMean(t *testing.T) {
 	}
 }
 
+func TestNumberedTrainingsHaveNoWinner(t *testing.T) {
+	l := newLab(t)
+	l.completedWith(loopOver(fsm.TrainingKey, 60, 90, 63), "--model a")
+	l.completedWith(loopOver(fsm.TrainingKey, 80, 81, 82), "--model b")
+	for by, want := range map[string]float64{"": 0, "model": 81, "model,training": 90} {
+		table := decoded[api.MeanTable](t, l.ask("GET", "/api/table?project=p&by="+by, tokenViewer, ""))
+		var best float64
+		for _, row := range table.Rows {
+			if row.Cells[0].Best {
+				best = float64(row.Cells[0].Mean)
+			}
+		}
+		hasNote := strings.Contains(fmt.Sprint(table.Notes), "to average them, group by model.")
+		if best != want || hasNote != (want == 0) {
+			t.Errorf("by %q, the best is %v, want %v; the notes are %q", by, best, want, table.Notes)
+		}
+	}
+}
+
 func TestTrainingsWithProblemsAreNamed(t *testing.T) {
 	l := newLab(t)
 	r := loopOver("stage", 1, 2, 3)

@@ -18,7 +18,6 @@ const (
 	placeKey   = "script"
 	foldKey    = "fold"
 	stageKey   = "stage"
-	numberKey  = "training"
 )
 
 // The roles of api.SettingKey.
@@ -152,7 +151,7 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		}
 		if params = append(params, all[i].Params...); slices.Max(numbers) > 1 {
 			labels := filter(table.Settings(k), func(p fsm.Param) bool { return roles[p.Key] == labelRole })
-			params = append(params, paramOf(parameter(numberKey, numbers[k])))
+			params = append(params, paramOf(parameter(fsm.TrainingKey, numbers[k])))
 			params = append(params, labels[:min(len(labels), 1)]...)
 		}
 		all[i].Params = params

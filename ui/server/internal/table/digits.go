@@ -54,6 +54,7 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 	if b.Digits != nil {
 		n.format, n.digits = 'f', *b.Digits
 	}
+	hasBest := c.Goal != "" && len(means) > 1 && !b.hasNumberedRows()
 	for i := range cells {
 		cell := &cells[i]
 		cell.Text = Missing
@@ -62,7 +63,7 @@ func (b *builder) display(c api.TableColumn, cells []api.TableCell) api.TableCol
 		}
 		cell.Text = n.text(float64(cell.Mean))
 		// Readers would take a bold number beside an equal plain one for a mistake.
-		cell.Best = c.Goal != "" && len(means) > 1 && cell.Text == n.text(means[0])
+		cell.Best = hasBest && cell.Text == n.text(means[0])
 		if cell.N > 1 {
 			cell.Text += " ± " + n.text(float64(cell.Deviation))
 		}

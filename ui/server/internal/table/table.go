@@ -362,7 +362,10 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	if runs := b.repeated(settings); runs != nil {
 		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", analysis.ListRuns(runs...)))
 	}
-	if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
+	if b.hasNumberedRows() {
+		by := slices.DeleteFunc(slices.Clone(b.out.By), func(key string) bool { return key == fsm.TrainingKey })
+		b.notes = append(b.notes, message.New("table.numbered", "keys", cmp.Or(strings.Join(by, ","), "none")))
+	} else if len(groups) > 1 && !slices.ContainsFunc(b.out.Rows, func(r api.TableRow) bool { return len(r.Runs) != 1 }) {
 		b.notes = append(b.notes, message.New("table.single"))
 	}
 	if b.out.At == api.AtBest {
@@ -376,6 +379,18 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	}
 	b.out.Caption = b.out.Codes.SayAll("caption", []message.Message{mean, at})
 	b.out.Notes = b.out.Codes.SayAll("notes", b.notes)
+}
+
+// hasNumberedRows reports whether some rows may be folds, of which the best is only the luckiest.
+// A user who groups by their number knows better.
+func (b *builder) hasNumberedRows() bool {
+	if !slices.Contains(b.out.By, fsm.TrainingKey) || slices.Contains(splitLists(b.By, nil), fsm.TrainingKey) {
+		return false
+	}
+	isNumber := func(p fsm.Param) bool { return p.Key == fsm.TrainingKey }
+	return slices.ContainsFunc(b.runs, func(e *fsm.Experiment) bool {
+		return e.Training != nil && slices.ContainsFunc(e.Training.Params, isNumber)
+	})
 }
 
 // bestAtStart returns the runs among members that have never improved on their value at step 0.
