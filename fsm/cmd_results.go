@@ -29,6 +29,8 @@ type Results struct {
 	// Trainings is empty unless the run has several, or a script's only one did not finish. With
 	// several, Metrics and Rows are means, or empty if the trainings are not repetitions.
 	Trainings []Training `json:"trainings,omitempty" since:"19"`
+	// Goal is the project's metric at the time when Metrics were derived from several trainings.
+	Goal string `json:"goal,omitempty" since:"19"`
 	// Shared holds, for each program, the parameters that all its trainings have in common. They
 	// have the form of Experiment.Received.
 	Shared []string `json:"shared,omitempty" since:"19"`
@@ -98,7 +100,7 @@ func (r *Results) Equal(o *Results) bool {
 	if r == nil || o == nil {
 		return r == o
 	}
-	if r.Rules != o.Rules || r.Incomplete != o.Incomplete || r.Warning != o.Warning {
+	if r.Rules != o.Rules || r.Goal != o.Goal || r.Incomplete != o.Incomplete || r.Warning != o.Warning {
 		return false
 	}
 	if !slices.EqualFunc(r.Trainings, o.Trainings, Training.equal) || !slices.Equal(r.Shared, o.Shared) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -56,6 +57,17 @@ func (v View) RulesTags() map[string]string {
 	return tags
 }
 
+// GoalMetrics returns the metric of each project that has chosen one.
+func (v View) GoalMetrics() map[string]string {
+	metrics := map[string]string{}
+	for _, p := range v.projects.all() {
+		if p.Metric != "" && !v.HidesProject(p.Name) {
+			metrics[p.Name] = p.Metric
+		}
+	}
+	return metrics
+}
+
 // FromCopies is appended to Results.Rules if the machine of an attempt was away when the run was
 // read. Copies may be incomplete, so the run is read again when that machine returns.
 const FromCopies = "+copies"
@@ -81,7 +93,14 @@ func (v View) ResultAttempt(e *Experiment) *Attempt {
 }
 
 // AwaitsRules reports whether an experiment's results have yet to be computed with the rules that
-// have the given tag.
+// have the given tag, or for their project's goal.
 func (v View) AwaitsRules(e *Experiment, tag string) bool {
-	return strings.TrimSuffix(e.ReadWith(), FromCopies) != tag && v.ResultAttempt(e) != nil
+	hasOldRules := strings.TrimSuffix(e.ReadWith(), FromCopies) != tag
+	return (hasOldRules || v.HasOldGoal(e)) && v.ResultAttempt(e) != nil
+}
+
+// HasOldGoal reports whether the results of several trainings were combined for another metric
+// than their project has now.
+func (v View) HasOldGoal(e *Experiment) bool {
+	return e.Results.HasSeveral() && e.Results.Goal != cmp.Or(v.Project(e.Project), &Project{}).Metric
 }

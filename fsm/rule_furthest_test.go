@@ -16,7 +16,7 @@ func takeoverCommands() map[string]fsm.Command {
 		"observe-outlook":  &fsm.Observe{Token: token, Node: node, Outlook: outlook},
 		"observe-logs":     &fsm.Observe{Token: token, Node: node, Logs: []string{"code/train.log"}},
 		"measure-trainings": &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{
-			Shared: []string{"train\nlr\t0.1\t--lr"}, Warning: message.Plain("w"), Caveat: message.Plain("c"),
+			Goal: "acc", Shared: []string{"train\nlr\t0.1\t--lr"}, Warning: message.Plain("w"), Caveat: message.Plain("c"),
 			Trainings: []fsm.Training{{
 				Program: "train", Params: []fsm.Param{{Key: "seed", Value: []byte("1")}}, State: fsm.TrainingKilled,
 				Problem: message.New("training.killed"), Averaged: true, Interrupted: true, Log: "1.log", Results: &fsm.Results{Epoch: 2},

@@ -77,6 +77,12 @@ func (t Training) isMalformed() bool {
 // HasSeveral reports whether a run has more than one training. r may be nil.
 func (r *Results) HasSeveral() bool { return r != nil && len(r.Trainings) > 1 }
 
+// IsSummary reports whether the metrics are the program's own summary of its trainings, rather than
+// their mean. r may be nil.
+func (r *Results) IsSummary() bool {
+	return r.HasSeveral() && len(r.Metrics) > 0 && !slices.ContainsFunc(r.Trainings, func(t Training) bool { return t.Averaged })
+}
+
 // AsRuns returns a copy of the experiment for each of its trainings, as if they had been submitted
 // separately. A run without Results.Trainings stands for itself.
 func (e *Experiment) AsRuns() []*Experiment {

@@ -9,10 +9,14 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// Trainings replaces each experiment by its trainings.
+// Trainings replaces each experiment by its trainings, unless it is ranked by its own summary.
 func Trainings(experiments []*fsm.Experiment) (all []*fsm.Experiment) {
 	for _, e := range experiments {
-		all = append(all, e.AsRuns()...)
+		if e.Results.IsSummary() {
+			all = append(all, e)
+		} else {
+			all = append(all, e.AsRuns()...)
+		}
 	}
 	return all
 }
@@ -46,7 +50,9 @@ func TrainingNotes(v fsm.View, trainings []*fsm.Experiment) []message.Message {
 		if e.Training != nil {
 			add(e, e.Training.Problem)
 		}
-		if run := cmp.Or(v.Experiment(e.ID), e); !seen[e.ID] && run.Results != nil {
+		if e.Results.IsSummary() {
+			add(e, e.Results.Warning)
+		} else if run := cmp.Or(v.Experiment(e.ID), e); !seen[e.ID] && run.Results != nil {
 			add(run, run.Results.Caveat)
 		}
 		seen[e.ID] = true

@@ -246,7 +246,7 @@ type Project struct {
 	Metric string `json:"metric"`
 	Goal   string `json:"goal"`
 	// Rules say where its runs print metrics. Rereading is the number of runs whose results do not
-	// reflect them yet.
+	// reflect them, or Metric, yet.
 	Rules     []string `json:"rules,omitempty"`
 	Rereading int      `json:"rereading,omitempty"`
 	// Preview is set in the response to a patch that adds rules.

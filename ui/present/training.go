@@ -6,6 +6,7 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -42,8 +43,8 @@ func (s *Presenter) trainings(e *fsm.Experiment) (list []api.Training) {
 func (s *Presenter) Trainings(q Query, experiments ...*fsm.Experiment) (all []*fsm.Experiment) {
 	for _, e := range experiments {
 		list := s.foundTrainings(e, q.terms)
-		if len(list) == 0 {
-			list = e.AsRuns()
+		if len(list) == 0 || e.Results.IsSummary() {
+			list = analysis.Trainings([]*fsm.Experiment{e})
 		}
 		all = append(all, list...)
 	}

@@ -87,6 +87,22 @@ func TestTrainingsAreRankedByTheirMean(t *testing.T) {
 	}
 }
 
+func TestSummaryCountsAsOneRun(t *testing.T) {
+	l := newLab(t)
+	r := loopOver("fold", 60, 90, 63)
+	r.Metrics = []fsm.Metric{{Name: "val_auc", Last: 75, Min: 75, Max: 75}}
+	r.Warning = message.Plain("fold=4 failed")
+	l.completedWith(r, "")
+	table := decoded[api.MeanTable](t, l.ask("GET", "/api/table?project=p&rank=val_auc", tokenViewer, ""))
+	if cell := table.Rows[0].Cells[0]; cell.Mean != 75 || cell.N != 1 || !slices.Contains(table.Notes, "#1: fold=4 failed") {
+		t.Errorf("the table is %+v", table)
+	}
+	results := decoded[api.ResultTable](t, l.ask("GET", "/api/results?project=p&analysis=true", tokenViewer, ""))
+	if len(results.Runs) != 1 || len(results.Runs[0].Trainings) > 0 {
+		t.Errorf("the results are %+v", results.Runs)
+	}
+}
+
 func TestNumberedTrainingsHaveNoWinner(t *testing.T) {
 	l := newLab(t)
 	l.completedWith(loopOver(fsm.TrainingKey, 60, 90, 63), "--model a")

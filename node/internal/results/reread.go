@@ -25,17 +25,18 @@ const (
 	maxRuledResults = 12
 )
 
-// FollowRules recomputes results that were read with other rules than their project has, or while a
-// machine was away, until ctx ends. Results record both, so a machine that was offline finds its work
-// when it returns.
+// FollowRules recomputes results that depend on other rules or another goal than their project has,
+// or were read while a machine was away, until ctx ends. Results record all that, so a machine that
+// was offline finds its work when it returns.
 func (c *Charts) FollowRules(ctx context.Context) error {
 	tick := time.NewTicker(rereadEvery)
 	defer tick.Stop()
-	var tags map[string]string
+	var tags, goals map[string]string
 	for due := true; ; {
 		changed, v := c.Member.State().Changed(), c.Member.State().View()
-		if now := v.RulesTags(); due || !maps.Equal(now, tags) {
-			tags = now
+		newTags, newGoals := v.RulesTags(), v.GoalMetrics()
+		if due || !maps.Equal(newTags, tags) || !maps.Equal(newGoals, goals) {
+			tags, goals = newTags, newGoals
 			if err := c.rereadOutdated(ctx, v, tags); err != nil {
 				c.Logger.DebugContext(ctx, "could not apply reading rules", "error", err)
 			}
@@ -59,9 +60,11 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string]string) error {
 	leader, _ := c.Member.Leader()
 	batch, sent := &fsm.Measure{}, time.Now()
+	goals := v.GoalMetrics()
 	for e := range v.Newest() {
 		tag := tags[e.Project]
-		if e.ReadWith() == tag {
+		hasOldGoal := v.HasOldGoal(e)
+		if e.ReadWith() == tag && !hasOldGoal {
 			continue
 		}
 		a := v.ResultAttempt(e)
@@ -92,10 +95,13 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string
 		if r.IsProvisional() {
 			tag = tags[e.Project] + fsm.FromCopies
 		}
-		if tag == e.ReadWith() { // an earlier attempt is still unreachable
+		if tag == e.ReadWith() && !hasOldGoal { // an earlier attempt is still unreachable
 			continue
 		}
 		r.Rules = tag
+		if r.HasSeveral() { // also if its files are gone, or it would be read forever
+			r.Goal = goals[e.Project]
+		}
 		batch.Runs = append(batch.Runs, fsm.Measured{Token: a.Token, Results: r})
 	}
 	return c.tell(ctx, batch)

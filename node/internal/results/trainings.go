@@ -131,24 +131,40 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 			own.Interrupted = len(h.Attempts) > 1
 		}
 	}
-	whole, ofParent, goals := all.Metrics, set.ParentKeys(), goalsOf(v, v.Spec(e))
-	if len(goals) > 0 && slices.Contains(ofParent, goals[0].Metric) {
-		return &all // the program has summed up its trainings itself
+	if p := v.Project(e.Project); p != nil {
+		all.Goal = p.Metric
 	}
-	set.Average(&all, goals)
-	all.Former = formerMetrics(whole, ofParent, &all)
+	whole, summary, goals := all.Metrics, set.SummaryKeys(), goalsOf(v, v.Spec(e))
+	if len(goals) > 0 && slices.Contains(summary, fsm.MatchMetric(goals[0].Metric, all.Names())) {
+		keepMetrics(&all, summary) // the program has summed up its trainings itself
+	} else {
+		set.Average(&all, goals)
+	}
+	all.Former = formerMetrics(whole, summary, &all)
 	return &all
 }
 
+// keepMetrics removes all but the named metrics from r.
+func keepMetrics(r *fsm.Results, names []string) {
+	old := *r
+	r.Metrics = slices.DeleteFunc(slices.Clone(r.Metrics), func(m fsm.Metric) bool { return !slices.Contains(names, m.Name) })
+	r.Rows = nil
+	for _, row := range old.Rows {
+		if slices.Contains(names, row.Metric) {
+			r.Rows = append(r.Rows, curves.Expand(&row, old.Metrics).Compact(r.Metrics))
+		}
+	}
+}
+
 // formerMetrics returns the metrics of the whole run that r lacks, and that belong to one training
-// or to their parent. Those that mix several trainings measure nothing.
-func formerMetrics(whole []fsm.Metric, ofParent []string, r *fsm.Results) []fsm.Metric {
+// or to their summary. Those that mix several trainings measure nothing.
+func formerMetrics(whole []fsm.Metric, summary []string, r *fsm.Results) []fsm.Metric {
 	var former []fsm.Metric
 	for _, m := range whole {
 		hasIt := func(t fsm.Training) bool {
 			return t.Results != nil && slices.ContainsFunc(t.Results.Metrics, m.SameValues)
 		}
-		isUnmixed := slices.Contains(ofParent, m.Name) || slices.ContainsFunc(r.Trainings, hasIt)
+		isUnmixed := slices.Contains(summary, m.Name) || slices.ContainsFunc(r.Trainings, hasIt)
 		if isUnmixed && !slices.Contains(r.Names(), m.Name) {
 			former = append(former, m)
 		}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,8 +17,8 @@ import (
 )
 
 // runScripts runs each script with the real hooks, as one attempt. All but the last are preempted.
-func runScripts(t *testing.T, scripts ...string) *fsm.Experiment {
-	m, bin := newMachine(t), t.TempDir()
+func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
+	bin := t.TempDir()
 	m.now = time.Now()
 	fixture.Must(t, os.Symlink(needs.Python(t, "sys"), filepath.Join(bin, "python")))
 	hooks, err := filepath.Abs("../../worker/internal/prepare/python")
@@ -91,6 +92,26 @@ func outline(e *fsm.Experiment) string {
 		}
 	}
 	return strings.Join(parts, "; ")
+}
+
+func TestResultOfTrainingsFollowsTheGoal(t *testing.T) {
+	m := newMachine(t)
+	e := runScripts(t, m, `echo 'print("Test accuracy: 75.0")' >>train.py; FOLDS=3 HEADING='Fold {}' python train.py`)
+	if former := e.Results.Former; !slices.ContainsFunc(former, func(m fsm.Metric) bool { return m.Last == 75 }) {
+		t.Errorf("the summary is not among %v", former)
+	}
+	for _, c := range []struct{ goal, want string }{{"test_accuracy", "-/75"}, {"val_acc", "71"}} {
+		m.commit(&fsm.SetProject{Name: "p", Metric: &c.goal, Goal: new(fsm.Max)})
+		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), nil))
+		if got, want := outline(m.View().Experiment(e.ID)), c.want+"; fold=0 60; fold=1 90; fold=2 63"; got != want {
+			t.Errorf("with the goal %s, got %s, want %s", c.goal, got, want)
+		}
+		before := m.View().Index()
+		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), nil))
+		if m.View().Index() != before {
+			t.Error("the run was read again for the same goal")
+		}
+	}
 }
 
 func TestTrainingsOfScripts(t *testing.T) {
@@ -188,7 +209,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := runScripts(t, strings.Split(c.script, next)...)
+			e := runScripts(t, newMachine(t), strings.Split(c.script, next)...)
 			if got := outline(e); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
 			}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -67,22 +68,27 @@ func (t *Training) Metrics(_ context.Context, q curves.MetricsRequest) (got curv
 	return got, nil
 }
 
-// ParentKeys returns the series of the MLflow run in which the trainings are nested. They belong to
-// the whole run.
-func (s *Set) ParentKeys() (keys []string) {
-	if !slices.ContainsFunc(s.List, func(t *Training) bool { return t.last().selection.Tracked != "" }) {
-		return nil
-	}
+// SummaryKeys returns the series that belong to the whole run: those of the MLflow run in which the
+// trainings are nested, and the values that a program prints once, after its last pass.
+func (s *Set) SummaryKeys() (keys []string) {
+	var hasPasses, isNested bool
 	claimed := map[string]bool{}
-	for _, t := range s.List {
-		if t.Run != nil {
+	for _, training := range s.List {
+		hasPasses = hasPasses || training.last().pass > 0
+		isNested = isNested || training.last().selection.Tracked != ""
+		for _, t := range append(slices.Clip(training.Tests), training) {
+			if t.Run == nil {
+				continue
+			}
 			for _, series := range t.Run.Series() {
 				claimed[path.Base(series.Key)] = true
 			}
 		}
 	}
 	for _, series := range s.whole.Series() {
-		if !series.IsPrinted() && !claimed[path.Base(series.Key)] {
+		isOfParent := isNested && !series.IsPrinted() && series.File != metrics.SystemFile
+		isFinal := hasPasses && series.IsPrinted() && series.All.N == 1
+		if (isOfParent || isFinal) && !claimed[path.Base(series.Key)] {
 			keys = append(keys, series.Key)
 		}
 	}
@@ -108,7 +114,7 @@ func (s *Set) Metrics(ctx context.Context, q curves.MetricsRequest) (all curves.
 		}
 		all.AddNote(message.New("training.several", "count", len(s.List)))
 	}
-	if own.Keys = s.ParentKeys(); len(q.Keys) == 0 && len(own.Keys) > 0 {
+	if own.Keys = s.SummaryKeys(); len(q.Keys) == 0 && len(own.Keys) > 0 {
 		if all, err = curves.ReadSeries(s.whole, own); err != nil {
 			return all, err
 		}

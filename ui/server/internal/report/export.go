@@ -232,7 +232,10 @@ func (x *exporter) charts(ctx context.Context, b *api.ReportBlock) {
 	series, failed := make([][]api.MetricSeries, len(b.Runs)), make([]error, len(b.Runs))
 	var g sync.WaitGroup
 	for i, run := range b.Runs {
-		training := x.View.Experiment(run.ID).AsRuns()[max(run.Training-1, 0)]
+		training := x.View.Experiment(run.ID)
+		if run.Training > 0 {
+			training = training.AsRuns()[run.Training-1]
+		}
 		g.Go(func() {
 			series[i], failed[i] = x.Source.Series(ctx, training, append(slices.Clone(b.Metrics), "epoch"), exportPoints, b.Smoothing)
 		})

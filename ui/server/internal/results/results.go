@@ -97,7 +97,7 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	for _, e := range shown {
 		row := rowOf(e, indexes[e.ID][0])
 		for _, i := range indexes[e.ID] {
-			if e.Results.HasSeveral() {
+			if trainings[i].TrainingNumber > 0 {
 				row.Settings = present.SharedSettings(trainings[i], row.Settings)
 				row.Trainings = append(row.Trainings, rowOf(trainings[i], i))
 			}
