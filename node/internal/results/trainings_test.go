@@ -1,6 +1,7 @@
 package results
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +16,26 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
+
+// runPausing runs a command, and answers each byte on its descriptor 3 after a call of paused.
+func runPausing(t *testing.T, cmd *exec.Cmd, paused func()) {
+	requests, writer, err := os.Pipe()
+	fixture.Must(t, err)
+	defer requests.Close()
+	cmd.ExtraFiles = []*os.File{writer}
+	answers, err := cmd.StdinPipe()
+	fixture.Must(t, err)
+	fixture.Must(t, errors.Join(cmd.Start(), writer.Close()))
+	for request := make([]byte, 1); ; {
+		if _, err := requests.Read(request); err != nil {
+			break
+		}
+		paused()
+		_, err = answers.Write(request)
+		fixture.Must(t, err)
+	}
+	_ = cmd.Wait() // as if the script ended in an echo
+}
 
 // runScripts runs each script with the real hooks, as one attempt. All but the last are preempted.
 func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
@@ -43,7 +64,11 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 			"PATH=" + bin + ":/usr/bin:/bin", "PYTHONPATH=" + hooks, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
 			"CVLAB_FACTS=" + filepath.Join(dir, runs.FactsFile), "CVLAB_SHELL_DIR=" + t.TempDir(),
 		}
-		_ = cmd.Run() // as if the script ended in an echo
+		runPausing(t, cmd, func() {
+			v := m.View()
+			_, err := m.charts.reread(t.Context(), v, v.Experiment(id), v.Attempt(token))
+			fixture.Must(t, err)
+		})
 		fixture.Must(t, output.Close())
 		text, _ := os.ReadFile(output.Name())
 		if strings.Contains(string(text), "cvlab: ") {
@@ -125,6 +150,8 @@ func TestTrainingsOfScripts(t *testing.T) {
 		failed   = "61.5; seed=0 60; seed=1 89 failed; seed=2 63"
 		pair     = "75; seed=0 60; seed=1 90"
 		next     = "\n# next attempt\n"
+		report   = "import traceback\ntry: 1/0\nexcept Exception: traceback.print_exc()"
+		pause    = `os.write(3, b"."); os.read(0, 1)` // until runScripts has read the files
 		kill     = "os.kill(os.getpid(), 9)"
 		cutOff   = "python train.py --seed 0; CRASH='" + kill + "' python train.py --seed 1" + next
 		parallel = "mkfifo m; export MEET=m; t 0 & until grep -qs scores .cvlab-inputs-processes; do :; done; t 1; wait"
@@ -178,6 +205,15 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"no hooks, a crash":  {"PYTHONPATH=. CRASH=1/0 python train.py --seed 1", "89; command 89 failed", "seems to have failed"},
 		"exception":          {crash("1/0") + loop("2>&1 | tee t.log"), failed, "training 2 (seed=1) failed with ZeroDivisionError"},
 		"sys.exit":           {crash("sys.exit(3)") + loop("|| true"), failed, "code 3"},
+		"caught error":       {crash(report+"; exit()") + loop(">$s.log"), failed, "seems to have failed"},
+		"caught, no total":   {"export QUIET=1 TABLE={}.csv; " + crash(report+"; exit()") + loop(""), failed, "seems to have failed"},
+		"caught, goes on":    {crash(report) + loop(">$s.log"), seeds, ""},
+		"replaced stdout":    {`sed -i '/^settings/a sys.stdout = open(f"{args.seed}.txt", "w")' train.py; ` + loop(""), seeds, ""},
+		"moved while read":   {crash(pause) + "python train.py --seed 1 >t.txt; mv t.txt 1.log", "90", ""},
+		"removed while read": {crash(pause) + loop(">$s.log; rm -f 1.log"), "61.5; seed=0 60; seed=1 -; seed=2 63", "removed"},
+		"removed table":      {crash(pause) + "QUIET=1 TABLE=t.csv python train.py --seed 1; rm t.csv", "89", "t.csv was removed"},
+		"moved table":        {crash(pause) + "QUIET=1 TABLE=t.csv python train.py --seed 1; mkdir r; mv t.csv r", "90", ""},
+		"edited files":       {loop(">$s.log; sed -i 1i" + strings.Repeat("=", 80) + " $s.log"), seeds, ""},
 		"SystemExit":         {crash(`raise SystemExit("no data")`) + loop(""), failed, "no data"},
 		"os._exit":           {crash("os._exit(4)") + loop(""), failed, "code 4"},
 		"caught exit":        {crash("try: sys.exit(3)\nexcept SystemExit as e: kept = e") + loop(""), seeds, ""},

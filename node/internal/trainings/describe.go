@@ -82,6 +82,9 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 	if s.omitted {
 		others = append(others, message.New("training.too_many", "most", fsm.MaxTrainings))
 	}
+	if s.removed != "" && !s.HasSeveral() { // several trainings read only files that exist
+		others = append(others, message.New("training.removed", "file", message.Clip(hide(s.removed), maxError)))
+	}
 	if slices.ContainsFunc(s.List, (*Training).mayHaveUnreadPeers) {
 		others = append(others, message.New("training.other_machines"))
 	}
@@ -219,10 +222,11 @@ func (t *Training) problem(hide func(string) string) message.Message {
 // failure says how an execution has ended.
 func (x *execution) failure(hide func(string) string) message.Message {
 	text := message.Clip(strings.Join(strings.Fields(hide(x.Error)), " "), maxError)
+	hasExited := x.Ended > 0 && !x.Killed
 	switch {
 	case x.state == fsm.TrainingKilled:
 		return message.New("training.killed")
-	case text != "" && x.Code == 0 && (x.Began == 0 || x.pass > 0):
+	case text != "" && x.Code == 0 && (x.Began == 0 || hasExited || x.pass > 0):
 		return message.New("training.traceback", "error", text)
 	case text != "":
 		return message.New("training.failed", "error", text)

@@ -118,6 +118,7 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 			}
 		}
 	}
+	r.guessCaughtErrors(ctx, l, list)
 	isObserved := func(x *execution) bool { return x.hasValues || x.trains || x.Scores }
 	if !slices.ContainsFunc(list, isObserved) {
 		list = withUnobserved(list, r.unobserved(ctx, l))
@@ -174,12 +175,18 @@ func (r *Reader) newExecution(p *process) *execution {
 // choose reads an execution from the first stream that has an evaluation, or else any value. The logs
 // that a program opens itself come last. isSole spares most runs a second reading of their files.
 func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metrics.Section, isSole bool) {
+	// What was read from a file before it went may lack the last values.
+	streams = filter(streams, func(s metrics.Section) bool { return !r.isGone(ctx, s.File) })
 	if len(streams) == 0 && len(x.selection.Found) > 0 {
 		streams = []metrics.Section{{}}
 	}
 	for i, output := range slices.Concat(streams, logs) {
 		if x.evaluates || x.isMeasured || (x.hasValues && i >= len(streams)) {
 			return
+		}
+		isStream := i < len(streams)
+		if !isStream && r.isGone(ctx, output.File) {
+			continue
 		}
 		s, key, run := x.selection, fmt.Sprint(x.ID, " ", output.File, x.selection.FollowsTraining), r.whole
 		s.Output = output
@@ -188,7 +195,12 @@ func (r *Reader) choose(ctx context.Context, x *execution, streams, logs []metri
 		} else {
 			run = r.read(ctx, key, s)
 		}
-		if c := r.contentOf(run); x.run == nil || c.evaluates || (c.hasValues && !x.hasValues) {
+		c := r.contentOf(run)
+		hasCurves := c.trains && c.hasResults
+		if !isStream && mayBeLog(output.File) && !hasCurves {
+			continue
+		}
+		if x.run == nil || c.evaluates || (c.hasValues && !x.hasValues) {
 			x.run, x.selection, x.key, x.content = run, s, key, c
 		}
 	}

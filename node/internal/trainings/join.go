@@ -23,6 +23,7 @@ type Set struct {
 	// failures are the other programs that have failed, unless a script has expected that.
 	failures []*execution
 	omitted  bool
+	removed  string // of the last attempt
 	whole    *metrics.Run
 }
 
@@ -37,7 +38,8 @@ func (a *Attempt) IsSimple() bool {
 
 // Join returns the trainings of some attempts, of which each may continue those before it.
 func Join(ctx context.Context, attempts []*Attempt) *Set {
-	s := &Set{whole: attempts[len(attempts)-1].reader.whole}
+	last := attempts[len(attempts)-1]
+	s := &Set{whole: last.reader.whole, removed: last.removed}
 	var trained []*execution
 	for _, a := range attempts {
 		trained = append(trained, filter(a.executions, (*execution).showsTraining)...)

@@ -14,8 +14,8 @@ import (
 // This file finds what a program calls its passes.
 
 var (
-	// counter matches "Fold 2/5" or "seed_7".
-	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
+	// counter matches "Fold 2/5", "seed_7" or "Seed set to 7".
+	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)(?: set to)?[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
 	// innerLoop matches the headings of epochs that are only a step of one training.
 	innerLoop = pattern(`(?i)\b(?:round|client|episode)s?\b[^\n\d]{0,12}\d`)
 	// repeatCount matches the parameters that say how often a program trains.

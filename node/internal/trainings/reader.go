@@ -67,6 +67,7 @@ type Attempt struct {
 	reader     *Reader
 	executions []*execution
 	omitted    bool
+	removed    string // as the result of removedSource
 }
 
 // NewReader returns a Reader that keeps its columns in cache. whole reads all the attempt's files.
@@ -109,6 +110,10 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	a := &Attempt{Status: status, reader: r, omitted: r.processes.omitted}
 	a.executions = r.findExecutions(ctx)
 	a.Logs, a.Errors = logsOf(a.executions, slices.Clip(r.last.Logs))
+	if status.Over {
+		a.Logs = filter(a.Logs, func(name string) bool { return !r.isGone(ctx, name) })
+		a.removed = r.removedSource(ctx)
+	}
 	if output := soleOutput(a.executions); output != r.whole.Selected().Output && (r.err == nil || output.File != "") {
 		r.whole.Select(metrics.Selection{Output: output})
 		_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
@@ -123,6 +128,20 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 		p.used = false
 	}
 	return r.err
+}
+
+// removedSource returns a metrics file of the whole Run, if a script has removed all of them.
+func (r *Reader) removedSource(ctx context.Context) (name string) {
+	for _, s := range r.whole.Series() {
+		if s.File == metrics.SystemFile || s.File == name {
+			continue
+		}
+		if !r.status.Script || s.IsPrinted() || !r.isGone(ctx, s.File) {
+			return ""
+		}
+		name = s.File
+	}
+	return name
 }
 
 // note records the first error of an Update. Most attempts lack some of the files.
@@ -183,7 +202,8 @@ func logsOf(all []*execution, logs []string) (_ []string, errors string) {
 			errors = x.Stderr
 		}
 		names := []string{x.Stdout, x.Stderr}
-		if x.hasValues && !x.Scores {
+		isStream := slices.ContainsFunc(x.Streams, func(s stream) bool { return s.File == x.log() })
+		if x.hasValues && (!x.Scores || !isStream) {
 			names = append(names, x.log())
 		}
 		isNewest := i == len(all)-1 && x.state != fsm.TrainingFinished

@@ -3,6 +3,8 @@ package trainings
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -24,11 +26,12 @@ type layout struct {
 	leaders []*process
 	writers map[string][]writer // by file, in order
 	claimed map[string]bool     // the files that any process is known to have written
+	edited  map[string]bool     // those in which no line ends where their only writer has stopped
 	gap     outlog.Gap
 }
 
 func (r *Reader) layoutOf(ctx context.Context, leaders []*process) *layout {
-	l := &layout{leaders: leaders, writers: map[string][]writer{}, claimed: map[string]bool{}}
+	l := &layout{leaders: leaders, writers: map[string][]writer{}, claimed: map[string]bool{}, edited: map[string]bool{}}
 	if len(leaders) == 0 {
 		return l
 	}
@@ -61,7 +64,24 @@ func (r *Reader) layoutOf(ctx context.Context, leaders []*process) *layout {
 			l.writers[name] = append(l.writers[name], writer{p, opened.From})
 		}
 	}
+	for file, writers := range l.writers {
+		if size := writers[0].Sizes[file]; size > 0 && len(writers) == 1 && isOwnFile(file) {
+			l.edited[file] = !bytes.ContainsAny(r.text(ctx, file, size-1, size), "\r\n")
+		}
+	}
 	return l
+}
+
+// isGone reports whether a file has been moved or removed.
+func (r *Reader) isGone(ctx context.Context, file string) bool {
+	if !isOwnFile(file) {
+		return false
+	}
+	f, err := r.files.Open(ctx, file)
+	if err == nil {
+		f.Close()
+	}
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 func (l *layout) visible(file string, offset int64) int64 {
@@ -138,7 +158,7 @@ func (l *layout) sectionOf(p *process, file string) (s metrics.Section, mixed bo
 		return s, false
 	}
 	s = metrics.Section{File: file, From: writers[at].from, To: metrics.NoEnd}
-	if size, known := p.Sizes[file]; known {
+	if size, known := p.Sizes[file]; known && !l.edited[file] {
 		s.To = l.visible(file, size)
 	}
 	for i, w := range writers {
@@ -173,18 +193,28 @@ func (l *layout) outputsOf(p *process, files map[string]metrics.Section) (stream
 			streams = append(streams, s)
 		}
 	}
-	const maxLogs = 3
+	var own []metrics.Section
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
-		if s, _ := l.sectionOf(p, name); s.File != "" && isLog(name) && len(logs) < maxLogs {
-			logs = append(logs, s)
+		if s, _ := l.sectionOf(p, name); s.File != "" {
+			own = append(own, s)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if !l.claimed[name] && isLog(name) && len(logs) < maxLogs {
-			logs = append(logs, files[name])
+		if !l.claimed[name] {
+			own = append(own, files[name])
 		}
 	}
-	return streams, logs, mixed
+	logs = slices.Concat(
+		filter(own, func(s metrics.Section) bool { return isLog(s.File) }),
+		filter(own, func(s metrics.Section) bool { return mayBeLog(s.File) }),
+	)
+	const maxLogs = 4
+	return streams, logs[:min(len(logs), maxLogs)], mixed
+}
+
+// mayBeLog reports whether only its content can show that a file is a log.
+func mayBeLog(name string) bool {
+	return path.Ext(name) == ".txt" && !isLog(name) && !formats.OwnedByWandb(name)
 }
 
 func isLog(name string) bool {

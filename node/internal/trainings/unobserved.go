@@ -60,25 +60,6 @@ func withUnobserved(list, unobserved []*execution) []*execution {
 	return list
 }
 
-var (
-	traceback = pattern(`(?m)^(?:\[\w+\]: )?  File ".*\n(?:(?:\[\w+\]: )? .*\n)*(?:\[\w+\]: )?(\w.*)`)
-	// goesOn matches what shows that a traceback has ended no training.
-	goesOn = pattern(`(?s)Exception ignored|Logging error|Error.*\n[^\n]*(?i:epoch|step|iter)\W+\d[^\n]*\d\.\d`)
-)
-
-// guessFailure marks an execution as failed if its output ends in a traceback.
-func (r *Reader) guessFailure(ctx context.Context, x *execution) {
-	const searched = 16 << 10
-	output := x.selection.Output
-	if x.state == fsm.TrainingRunning || output.File == "" {
-		return
-	}
-	tail, _ := r.tail(ctx, output, searched)
-	if m := traceback().FindSubmatch(tail); m != nil && !goesOn().Match(tail) {
-		x.state, x.Error = fsm.TrainingFailed, string(m[1])
-	}
-}
-
 func parameter(key string, value any) spec.Parameter {
 	text, _ := json.Marshal(value) // a string or a number
 	return spec.Parameter{Key: key, Value: text}

@@ -1,0 +1,79 @@
+package trainings
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/fsm"
+)
+
+// This file guesses the failures that no exit code shows.
+
+var (
+	traceback = pattern(`(?m)^(?:\[\w+\]: )?  File ".*\n(?:(?:\[\w+\]: )?(?:[ >].*)?\n)*(?:\[\w+\]: )?(\w.*)`)
+	// goesOn matches what shows that a traceback has ended no training.
+	goesOn = pattern(`(?s)Exception ignored|Logging error|Error.*\n[^\n]*(?i:epoch|step|iter)\W+\d[^\n]*\d\.\d`)
+)
+
+// finalError returns the error of the traceback in which a section ends, or "".
+func (r *Reader) finalError(ctx context.Context, s metrics.Section) string {
+	const searched = 16 << 10
+	if s.File == "" {
+		return ""
+	}
+	tail, _ := r.tail(ctx, s, searched)
+	if !bytes.Contains(tail, []byte(`File "`)) { // much faster than the pattern
+		return ""
+	}
+	if m := traceback().FindSubmatch(tail); m != nil && !goesOn().Match(tail) {
+		return string(m[1])
+	}
+	return ""
+}
+
+// guessFailure marks an execution as failed if its output ends in a traceback.
+func (r *Reader) guessFailure(ctx context.Context, x *execution) {
+	if x.state == fsm.TrainingRunning {
+		return
+	}
+	if text := r.finalError(ctx, x.selection.Output); text != "" {
+		x.state, x.Error = fsm.TrainingFailed, text
+	}
+}
+
+// guessCaughtErrors marks the trainings that have exited with 0 after a traceback, and before their
+// last epoch. Where that is unknown, one without a traceback must have got further.
+func (r *Reader) guessCaughtErrors(ctx context.Context, l *layout, all []*execution) {
+	list := filter(all, func(x *execution) bool {
+		return x.state == fsm.TrainingFinished && x.trains && x.hasValues && x.pass == 0 && !x.isStopped
+	})
+	if len(list) < 2 && !r.status.Script {
+		return
+	}
+	errors := map[*execution]string{}
+	for _, x := range list {
+		leader := l.leaders[slices.IndexFunc(l.leaders, func(p *process) bool { return p.ID == x.ID })]
+		stderr, _ := l.sectionOf(leader, x.Stderr)
+		errors[x] = r.finalError(ctx, x.selection.Output)
+		if errors[x] == "" && stderr != x.selection.Output {
+			errors[x] = r.finalError(ctx, stderr)
+		}
+	}
+	for _, x := range filter(list, func(x *execution) bool { return errors[x] != "" }) {
+		gotFurther := func(o *execution) bool {
+			return o.Program == x.Program && errors[o] == "" && o.lastStep() > x.lastStep()
+		}
+		if left, known := x.run.EpochsLeft(); left > 0 || (!known && slices.ContainsFunc(list, gotFurther)) {
+			x.state, x.Error = fsm.TrainingFailed, errors[x]
+		}
+	}
+}
+
+func (x *execution) lastStep() (last float64) {
+	for _, s := range x.run.Series() {
+		last = max(last, s.All.To)
+	}
+	return last
+}
