@@ -67,6 +67,27 @@ func TestTrainingsOfALoop(t *testing.T) {
 	wantLines("#1.2", "#2.2")
 }
 
+func TestSummaryBesideTrainings(t *testing.T) {
+	l := newLab(t)
+	l.seedLoop("lucky", 60, 90, 63)
+	e := l.state.View().Experiment(1)
+	l.change(func() { l.series[e.Token] = append(l.series[e.Token], curve("val_auc", 10, 0, 75)) })
+	x := l.open("/runs/1")
+	x.click(`button[aria-label="Show val_auc in full screen"]`)
+	x.read("#1", "dialog .legend")
+
+	summary := &fsm.Results{Metrics: []fsm.Metric{{Name: "val_auc", Last: 75, Max: 75}}}
+	for _, training := range e.Results.Trainings {
+		training.Averaged = false
+		summary.Trainings = append(summary.Trainings, training)
+	}
+	node := l.state.View().Attempt(e.Token).Node
+	l.apply("machinery", &fsm.Measure{Node: node, Again: true, Runs: []fsm.Measured{{Token: e.Token, Results: *summary}}})
+	x.goTo("/projects/loop")
+	x.read("75", ".table")
+	x.click(`button[aria-label="Show val_auc in full screen"]`)
+}
+
 func TestQueueShowsParametersThatWereNotSwept(t *testing.T) {
 	l := newLab(t)
 	l.submit("minji", "lr: [0.3, 0.1]\ncvlab: {command: 'train --lr {lr}'}\n", spec.Request{})
