@@ -21,6 +21,14 @@ func Trainings(experiments []*fsm.Experiment) (all []*fsm.Experiment) {
 	return all
 }
 
+// HasNumbered reports whether some trainings differ in something unknown.
+func HasNumbered(trainings []*fsm.Experiment) bool {
+	isNumber := func(p fsm.Param) bool { return p.Key == fsm.TrainingKey }
+	return slices.ContainsFunc(trainings, func(e *fsm.Experiment) bool {
+		return e.Training != nil && slices.ContainsFunc(e.Training.Params, isNumber)
+	})
+}
+
 // ListRuns is like ListIDs, but names one of several trainings as in "#17.2 (seed=2)".
 func ListRuns(runs ...*fsm.Experiment) string {
 	byID := func(a, b *fsm.Experiment) int { return cmp.Compare(a.ID, b.ID) }

@@ -107,6 +107,9 @@ func TestNumberedTrainingsHaveNoWinner(t *testing.T) {
 	l := newLab(t)
 	l.completedWith(loopOver(fsm.TrainingKey, 60, 90, 63), "--model a")
 	l.completedWith(loopOver(fsm.TrainingKey, 80, 81, 82), "--model b")
+	if body := l.ask("GET", "/api/results?project=p&analysis=true", tokenViewer, "").Body.String(); !strings.Contains(body, "luckiest") {
+		t.Errorf("the analysis has no note: %s", body)
+	}
 	for by, want := range map[string]float64{"": 0, "model": 81, "model,training": 90} {
 		table := decoded[api.MeanTable](t, l.ask("GET", "/api/table?project=p&by="+by, tokenViewer, ""))
 		var best float64

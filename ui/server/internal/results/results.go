@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/curves"
@@ -72,7 +73,11 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	table := analysis.NewTable(trials)
 	out.Keys, out.Same = table.Keys(), table.Same()
 	if out.Ranking != nil && handler.Flag(r, "analysis") {
-		out.Analysis = new(table.Analyze(out.Ranking, analysis.TrainingNotes(presenter.View, trainings)...))
+		notes := analysis.TrainingNotes(presenter.View, trainings)
+		if analysis.HasNumbered(trainings) {
+			notes = append(notes, message.New("training.may_be_folds"))
+		}
+		out.Analysis = new(table.Analyze(out.Ranking, notes...))
 	}
 	indexes := map[uint64][]int{} // of each run's trainings
 	for i, e := range trainings {

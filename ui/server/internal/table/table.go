@@ -384,13 +384,8 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 // hasNumberedRows reports whether some rows may be folds, of which the best is only the luckiest.
 // A user who groups by their number knows better.
 func (b *builder) hasNumberedRows() bool {
-	if !slices.Contains(b.out.By, fsm.TrainingKey) || slices.Contains(splitLists(b.By, nil), fsm.TrainingKey) {
-		return false
-	}
-	isNumber := func(p fsm.Param) bool { return p.Key == fsm.TrainingKey }
-	return slices.ContainsFunc(b.runs, func(e *fsm.Experiment) bool {
-		return e.Training != nil && slices.ContainsFunc(e.Training.Params, isNumber)
-	})
+	isRequested := slices.Contains(splitLists(b.By, nil), fsm.TrainingKey)
+	return slices.Contains(b.out.By, fsm.TrainingKey) && !isRequested && analysis.HasNumbered(b.runs)
 }
 
 // bestAtStart returns the runs among members that have never improved on their value at step 0.
