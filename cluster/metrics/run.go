@@ -56,7 +56,7 @@ type Run struct {
 // made anew by the next Update.
 func Open(files Files, cache string) (*Run, error) {
 	r := &Run{files: files, cache: cache, sources: map[string]*source{}, columns: map[int]*column{}, clocks: map[string]clock{}}
-	r.timeline = timeline{offsets: map[string]int64{}, marks: map[string][]mark{}, recorded: map[string]float64{}, replaced: map[string]bool{}}
+	r.timeline = newTimeline()
 	if err := r.load(); err != nil {
 		r.rescueClocks()
 		if err := r.Reset(); err != nil {
@@ -70,7 +70,7 @@ func Open(files Files, cache string) (*Run, error) {
 
 // Update reads what is new in the attempt's files, and says whether anything was. complete says that the attempt has ended,
 // so that a last line without an end is a line. A file that is written anew each time is read whole, but for at most a tenth
-// of the time.
+// of the time unless it is tiny.
 func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed bool, err error) {
 	r.updating.Lock()
 	defer r.updating.Unlock()
@@ -136,6 +136,9 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	var known printed.Earlier
 	if isOutput {
 		known = r.earlierOutput()
+		if old != nil && old.Identity == identity {
+			r.compareLog(old, f)
+		}
 	}
 	if isOutput && (r.outputIsOutdated(f.Size) || (old != nil && old.Identity != identity)) {
 		if old != nil {
@@ -158,7 +161,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		rows = old.Rows
 	}
 	if old == nil || !old.continues(f, identity) {
-		if old != nil && now.Before(old.rest) && !complete {
+		if old != nil && now.Before(old.rest) && f.Size > probeSize && !complete {
 			return false, nil
 		}
 		s, anew = newSource(name), true
@@ -194,6 +197,9 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 	if old != nil {
 		if s != old {
 			s.Grown = old.Grown
+		}
+		if anew && !isOutput && !r.selection.isPartial() {
+			r.compareVersions(old, s)
 		}
 		if rows > 0 && s.Rows > rows {
 			s.Grown++

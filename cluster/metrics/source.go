@@ -69,6 +69,7 @@ type source struct {
 	Passes []Pass               `json:"passes,omitempty"`
 
 	finder    passFinder
+	longest   *source // an earlier version of the file with more rows, or nil
 	section   Section // of a metrics file
 	points    int64   // that the reader has given, apart from inherited ones
 	lineStart int64   // the offset of line

@@ -25,12 +25,20 @@ type Journal interface {
 
 // timeline holds what runs.SavesFile and runs.ClockFile say about when an attempt wrote what.
 type timeline struct {
-	offsets   map[string]int64 // of those two files
-	marks     map[string][]mark
-	rests     []history.Rest
-	firstStep float64            // see history.Start
-	recorded  map[string]float64 // the time of the latest line of runs.ClockFile, by file
-	replaced  map[string]bool    // see source.Replaced
+	offsets     map[string]int64 // of those two files
+	marks       map[string][]mark
+	rests       []history.Rest
+	firstStep   float64            // see history.Start
+	recorded    map[string]float64 // the time of the latest line of runs.ClockFile, by file
+	replaced    map[string]bool    // see source.Replaced
+	overwritten map[string]bool    // see Run.Overwritten
+}
+
+func newTimeline() timeline {
+	return timeline{
+		offsets: map[string]int64{}, marks: map[string][]mark{}, recorded: map[string]float64{},
+		replaced: map[string]bool{}, overwritten: map[string]bool{},
+	}
 }
 
 // mark says that the bytes of a file up to end were written by the given time.
@@ -47,8 +55,9 @@ type timelineEntry struct {
 	// Files holds the size and the modification time of the output and of the metrics files.
 	Files map[string][2]float64 `json:"files,omitempty"`
 
-	File     string `json:"file,omitempty"`
-	Replaced bool   `json:"replaced,omitempty"`
+	File        string `json:"file,omitempty"`
+	Replaced    bool   `json:"replaced,omitempty"`
+	Overwritten bool   `json:"overwritten,omitempty"`
 	sighted
 }
 
@@ -73,7 +82,7 @@ func (r *Run) readTimeline(ctx context.Context) {
 		for line, err := lines.ReadSlice('\n'); err == nil; line, err = lines.ReadSlice('\n') {
 			r.timeline.offsets[name] += int64(len(line))
 			var e timelineEntry
-			if json.Unmarshal(line, &e) == nil && (e.Replaced || r.selection.Covers(max(e.Since, e.First, e.At))) {
+			if json.Unmarshal(line, &e) == nil && (e.Replaced || e.Overwritten || r.selection.Covers(max(e.Since, e.First, e.At))) {
 				entries = append(entries, e)
 			}
 		}
@@ -92,6 +101,8 @@ func (r *Run) addTimeline(entries []timelineEntry) {
 		switch last := len(t.rests) - 1; {
 		case e.Replaced:
 			t.replaced[e.File] = true
+		case e.Overwritten:
+			t.overwritten[e.File] = true
 		case e.First > 0:
 			t.firstStep = cmp.Or(t.firstStep, e.First)
 		case e.File != "":
@@ -180,7 +191,8 @@ func (r *Run) sight(s *source, written time.Time, complete bool) {
 
 func (r *Run) record(e timelineEntry) {
 	journal, is := r.files.(Journal)
-	if line, err := json.Marshal(e); is && err == nil && !r.selection.isPartial() {
+	isResponsible := !r.selection.isPartial() || e.Overwritten // the whole Run does not read every log
+	if line, err := json.Marshal(e); is && err == nil && isResponsible {
 		journal.Record(append(line, '\n'))
 	}
 }

@@ -63,20 +63,28 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 		case x.Problem.IsZero():
 		case len(problems) == maxNamed, i > 0 && !x.State.Unfinished() && x.Problem == r.Trainings[i-1].Problem:
 			unnamed++
-		case s.HasSeveral():
-			problems = append(problems, message.New("training.numbered", "number", i+1, "label", x.Label(), "problem", x.Problem))
 		default:
-			problems = append(problems, message.New("training.only", "label", x.Label(), "problem", x.Problem))
+			problems = append(problems, s.about(r, i, x.Problem))
 		}
 	}
 	if unnamed > 0 {
 		problems = append(problems, message.New("training.more", "count", unnamed))
 	}
 	var others []message.Message
-	for _, x := range s.failures {
-		m := message.New("training.program", "program", x.name(), "problem", x.failure(hide))
+	add := func(m message.Message) {
 		if len(others) < maxNamed && !slices.Contains(others, m) {
 			others = append(others, m)
+		}
+	}
+	for _, x := range s.failures {
+		add(message.New("training.program", "program", x.name(), "problem", x.failure(hide)))
+	}
+	for i, t := range s.List {
+		for _, m := range t.caveats(hide) {
+			add(m)
+		}
+		if t.last().mayBeKilled {
+			add(s.about(r, i, message.New("training.unobserved")))
 		}
 	}
 	if s.omitted {
@@ -89,6 +97,15 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 		others = append(others, message.New("training.other_machines"))
 	}
 	r.Warning, r.Caveat = message.All(slices.Concat(problems, others)), message.All(others)
+}
+
+// about returns a sentence on a problem of the training with index i.
+func (s *Set) about(r *fsm.Results, i int, problem message.Message) message.Message {
+	label := r.Trainings[i].Label()
+	if s.HasSeveral() {
+		return message.New("training.numbered", "number", i+1, "label", label, "problem", problem)
+	}
+	return message.New("training.only", "label", label, "problem", problem)
 }
 
 // mayHaveUnreadPeers reports whether the run's other machines may have trainings of their own.

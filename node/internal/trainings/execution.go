@@ -19,6 +19,7 @@ import (
 type execution struct {
 	process
 	content
+	doubts
 	state fsm.TrainingState
 	// run has read selection under key. It is nil if there is nothing to read.
 	run       *metrics.Run
@@ -109,7 +110,7 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 			list = append(list, x)
 			continue
 		}
-		list = append(list, r.split(ctx, x)...)
+		list = append(list, r.split(ctx, l, x)...)
 	}
 	if slices.ContainsFunc(list, func(x *execution) bool { return x.hasResults }) {
 		for _, x := range list {
@@ -118,10 +119,12 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 			}
 		}
 	}
+	if !slices.ContainsFunc(list, func(x *execution) bool { return x.trains || x.Counts }) {
+		list = r.withUnobserved(ctx, l, list)
+	}
 	r.guessCaughtErrors(ctx, l, list)
-	isObserved := func(x *execution) bool { return x.hasValues || x.trains || x.Scores }
-	if !slices.ContainsFunc(list, isObserved) {
-		list = withUnobserved(list, r.unobserved(ctx, l))
+	for _, x := range list {
+		x.mayBeKilled = r.seemsKilled(ctx, x)
 	}
 	return append(list, r.failedLaunchers(list)...)
 }

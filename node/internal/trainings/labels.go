@@ -16,8 +16,10 @@ import (
 var (
 	// counter matches "Fold 2/5", "seed_7" or "Seed set to 7".
 	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)(?: set to)?[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
-	// innerLoop matches the headings of epochs that are only a step of one training.
-	innerLoop = pattern(`(?i)\b(?:round|client|episode)s?\b[^\n\d]{0,12}\d`)
+	// participant matches the headings of epochs that are only a step of one training, and round
+	// matches those that may be.
+	participant = pattern(`(?i)\b(?:client|episode|local[ _]epoch|(?:global|comm\w*)(?: training)? round)s?\b[^\n\d]{0,12}\d`)
+	round       = pattern(`(?i)\brounds?\b[^\n\d]{0,12}\d`)
 	// repeatCount matches the parameters that say how often a program trains.
 	repeatCount = pattern(`(?i)^(?:(?:n|k|num|nb)_?)?(?:runs|itr|folds|seeds|repeats|splits)$|^(?:n|k|num)_?(?:fold|run|seed)$|^repeat$`)
 	// stageName matches the words that announce a stage, but not a setting such as warmup=5.

@@ -5,33 +5,19 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
-	"strings"
 	"unicode"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
-	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
 // This file splits a process that trains several times, as over folds.
 
-// piece is what one pass has written to one log.
-type piece struct {
-	metrics.Pass
-	section metrics.Section
-	heading string // text that may name the pass
-}
-
-// headingSize is the number of bytes before a pass that are searched for its heading.
-const headingSize = 32 << 10
-
 // split returns the passes of an execution, or else the execution.
-func (r *Reader) split(ctx context.Context, x *execution) []*execution {
+func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*execution {
 	whole := []*execution{x}
 	if !x.hasValues {
 		return whole
@@ -41,7 +27,9 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 	for _, pieces := range files {
 		inFiles = max(inFiles, len(pieces))
 	}
-	output, n := r.outputPieces(ctx, x, inFiles > 1), inFiles
+	x.sharedFile = r.overwrittenFile(ctx, l, x)
+	printed := r.printedBy(ctx, x, inFiles > 1 || x.sharedFile != "")
+	output, n := r.outputPieces(ctx, x, printed), inFiles
 	lastMayLack := x.state != fsm.TrainingFinished
 	if inFiles < 2 || (lastMayLack && len(output) == n+1) {
 		n = len(output)
@@ -67,16 +55,17 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 	if labels == nil {
 		labels = r.countedLabels(x, n)
 	}
-	if labels == nil && len(output) == n && !x.isMeasured {
+	if labels == nil && len(output) == n && inFiles < 2 {
 		labels = stageLabels(output)
 	}
-	if labels == nil && inFiles < 2 && !r.hasPasses(ctx, x, output) {
+	if labels == nil && inFiles < 2 && !r.hasPasses(ctx, x, printed, output) {
 		return whole
 	}
-	areAlike := n > 2
-	if labels != nil {
-		areAlike = labels[0].Key != stageKey
+	areStages := labels != nil && labels[0].Key == stageKey
+	if logsOneCurve := x.isMeasured && inFiles < 2 && x.sharedFile == ""; areStages && logsOneCurve {
+		return whole
 	}
+	areAlike := !areStages && (labels != nil || n > 2)
 	if areAlike && len(output) == n && !lastMayLack {
 		r.cutSummary(ctx, output[n-2].section, &output[n-1].section)
 	}
@@ -90,8 +79,14 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 	if labels == nil {
 		labels = labelsOf(loggedHeadings(list))
 	}
-	if mayBeRanks := n == x.World && list[0].selection.Tracked != ""; labels == nil && (mayBeRanks || n > fsm.MaxTrainings) {
+	if mayBeRanks := n == x.World && list[0].selection.Tracked != ""; labels == nil && (mayBeRanks || inFiles > fsm.MaxTrainings) {
+		x.isMerged = !mayBeRanks && x.evaluates
 		return whole
+	}
+	if x.isMeasured {
+		list[0].sharedFile = x.unsplitFile(list)
+	} else {
+		list[0].sharedFile = x.sharedFile
 	}
 	for i, label := range labels {
 		list[i].label = label
@@ -100,31 +95,56 @@ func (r *Reader) split(ctx context.Context, x *execution) []*execution {
 }
 
 // hasPasses reports whether epochs that start again in the output, without a name, are trainings.
-func (r *Reader) hasPasses(ctx context.Context, x *execution, output []piece) bool {
-	if x.isMeasured || len(output) > fsm.MaxTrainings || innerLoop().MatchString(output[1].heading) {
-		return false
-	}
-	// The passes are an inner loop if a series counts on through them.
+// If they only may be, it sets x.isMerged.
+func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.Run, output []piece) bool {
+	n, series := len(output), printed.Series()
 	countsOn := func(s metrics.Series) bool {
-		return s.IsPrinted() && !s.Unsorted && s.All.From <= 1 && s.All.To >= 2 && int(s.All.N) >= len(output) && len(output) > 2
+		return s.IsPrinted() && !s.Unsorted && s.All.From <= 1 && s.All.To >= 2 && int(s.All.N) >= n && n > 2
 	}
-	if slices.ContainsFunc(x.run.Series(), countsOn) {
-		return false
-	}
-	if !slices.ContainsFunc(output, func(p piece) bool { return p.Sum != output[0].Sum }) {
-		x.selection.Output, x.isRepeated = output[0].section, true
-		x.key += " once"
-		x.run = r.read(ctx, x.key, x.selection)
+	isInner := participant().MatchString(output[1].heading)
+	mayBeInner := isInner || round().MatchString(output[1].heading) || slices.ContainsFunc(series, countsOn)
+	if !mayBeInner && !slices.ContainsFunc(output, func(p piece) bool { return p.Sum != output[0].Sum }) && x.sharedFile == "" {
+		if !x.isMeasured {
+			x.selection.Output, x.isRepeated = output[0].section, true
+			x.key += " once"
+			x.run = r.read(ctx, x.key, x.selection)
+		}
 		return false
 	}
 	isPrintingRank := func(p *process) bool { return p.Rank > 0 && p.Counts && p.Program == x.Program }
-	return len(output) > x.World || !slices.ContainsFunc(r.processes.all, isPrintingRank)
+	if n <= x.World && slices.ContainsFunc(r.processes.all, isPrintingRank) {
+		return false
+	}
+	// An inner loop is rarely validated after each of its epochs.
+	eachValidates := slices.ContainsFunc(series, func(s metrics.Series) bool {
+		return s.IsPrinted() && s.Unsorted && int(s.All.N) > n+1 && fsm.SplitOf(s.Key, nil).HeldOut()
+	})
+	var separate bool
+	switch {
+	case isInner:
+	case x.isMeasured && x.sharedFile == "": // its files say otherwise, and it may print its history again
+		separate = eachValidates && n > 2
+	default:
+		separate = eachValidates || (!mayBeInner && n <= fsm.MaxTrainings)
+	}
+	x.isMerged = !separate && (eachValidates || (x.evaluates && !isInner))
+	return separate
+}
+
+// unsplitFile returns a metrics file with evaluations, if the passes have none.
+func (x *execution) unsplitFile(passes []*execution) string {
+	for _, log := range x.run.Logs() {
+		if log.File != "" && log.Evaluates && !passes[0].evaluates {
+			return log.File
+		}
+	}
+	return ""
 }
 
 // pass returns one of the n passes of an execution.
 func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]piece, output []piece) *execution {
 	x := *of
-	x.key, x.pass = fmt.Sprint(of.key, " ", i), i+1
+	x.key, x.pass, x.doubts = fmt.Sprint(of.key, " ", i), i+1, doubts{}
 	if !x.isParallel { // the passes share one list
 		x.written = nil
 	}
@@ -164,9 +184,6 @@ func (r *Reader) pass(ctx context.Context, of *execution, i, n int, files [][]pi
 	x.run = r.read(ctx, x.key, *s)
 	x.content = r.contentOf(x.run)
 	x.trains = x.trains || (i < len(output) && (of.trains || output[0].Advances > 0))
-	if left, _ := x.run.EpochsLeft(); left > 0 && x.state == fsm.TrainingFinished { // it may have caught an error
-		r.guessFailure(ctx, &x)
-	}
 	return &x
 }
 
@@ -191,130 +208,4 @@ func (r *Reader) cutSummary(ctx context.Context, before metrics.Section, last *m
 			last.To = offset
 		}
 	}
-}
-
-// foldLine matches a line that begins with the number of a fold or seed.
-var foldLine = pattern(`(?im)^[^\w\n]*(?:fold|seed)[ :=#]{0,3}(\d{1,6})\b.*`)
-
-// foldPieces splits an output whose epochs never advance at the headings of its folds.
-func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
-	const longest = 1 << 20
-	whole := x.selection.Output
-	if !x.evaluates || x.state == fsm.TrainingRunning {
-		return nil
-	}
-	text, offset := r.tail(ctx, whole, longest)
-	var numbers []string
-	for _, at := range foldLine().FindAllSubmatchIndex(text, 100*fsm.MaxTrainings) {
-		if number := string(text[at[2]:at[3]]); !slices.Contains(numbers, number) && offset == whole.From {
-			p := piece{section: whole, heading: string(text[at[0]:at[1]])}
-			if n := len(list); n > 0 {
-				p.section.From = offset + int64(at[0])
-				list[n-1].section.To = p.section.From
-			}
-			numbers, list = append(numbers, number), append(list, p)
-		}
-	}
-	return list[:min(len(list), fsm.MaxTrainings+1)]
-}
-
-// certain omits a last pass of a single position, which is rather the test of an early checkpoint.
-func (x *execution) certain(passes []metrics.Pass) []metrics.Pass {
-	if n := len(passes); n > 1 && passes[n-1].Advances == 0 && !x.state.Unfinished() {
-		return passes[:n-1]
-	}
-	return passes
-}
-
-// outputPieces returns the passes in the output. Beside metrics files, that is read only if needed.
-func (r *Reader) outputPieces(ctx context.Context, x *execution, needed bool) (list []piece) {
-	run, whole := x.run, x.selection.Output
-	if whole.File == "" {
-		return nil
-	}
-	if x.isMeasured {
-		if !needed && (x.state == fsm.TrainingRunning || !foldName().Match(r.text(ctx, whole.File, whole.From, whole.From+headingSize))) {
-			return nil
-		}
-		s := x.selection
-		s.Files, s.Stores = map[string]metrics.Section{}, false
-		run = r.read(ctx, x.key+" output", s)
-	}
-	advances := func(log metrics.Log) bool { return len(log.Passes) > 0 && log.Passes[0].Advances > 0 }
-	if !x.isMeasured && !slices.ContainsFunc(run.Logs(), advances) {
-		return r.foldPieces(ctx, x)
-	}
-	for _, log := range run.Logs() {
-		if log.File != "" || (len(log.Passes) < 2 && x.state == fsm.TrainingRunning) {
-			continue
-		}
-		for i, pass := range x.certain(log.Passes) {
-			const firstLine = 200 // bytes
-			p, start := piece{Pass: pass, section: whole}, whole.From+pass.Offset
-			if i > 0 {
-				p.section.From, list[i-1].section.To = start, start
-			}
-			before := r.text(ctx, whole.File, max(whole.From+pass.After, start-headingSize), start)
-			first, _, _ := bytes.Cut(r.text(ctx, whole.File, start, start+firstLine), []byte("\n"))
-			p.heading = string(before) + string(first)
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
-// filePieces returns the passes of each metrics file that has several, and of each series of files.
-func (x *execution) filePieces() (all [][]piece) {
-	series := map[string][]piece{}
-	for _, log := range x.run.Logs() {
-		section := x.selection.Files[log.File]
-		passes := x.certain(log.Passes)
-		switch {
-		case log.File == "", section.File == "" && (len(passes) == 0 || passes[0].ID == ""):
-		case len(passes) > 1:
-			pieces := make([]piece, len(passes))
-			for i, pass := range passes {
-				pieces[i] = piece{Pass: pass, section: section, heading: pass.Name}
-				if i > 0 {
-					pieces[i].section.Skip, pieces[i-1].section.Limit = pass.Point, pass.Point
-				}
-			}
-			all = append(all, pieces)
-		case formats.IsWandb(log.File):
-			p := piece{section: section}
-			p.Began = x.Files[log.File].At
-			if name := (spec.Received{Parameters: x.Configs[log.File]}).Find("run_name"); name != nil {
-				p.heading = string(name.Value)
-			}
-			series[log.Kind] = append(series[log.Kind], p)
-		case len(passes) == 1 && log.Evaluates && (passes[0].Advances > 0 || x.state.Unfinished()):
-			p := piece{Pass: passes[0], section: section, heading: strings.ReplaceAll(log.File, "/", "\n")}
-			p.Began = cmp.Or(p.Began, x.Files[log.File].At)
-			if i := slices.IndexFunc(x.selection.Found, func(f runs.File) bool { return f.Path == log.File }); i >= 0 {
-				p.Ended = cmp.Or(p.Ended, metrics.Seconds(x.selection.Found[i].Modified))
-			}
-			series[log.Kind] = append(series[log.Kind], p)
-		}
-	}
-	for _, kind := range slices.Sorted(maps.Keys(series)) {
-		pieces := series[kind]
-		slices.SortStableFunc(pieces, func(a, b piece) int { return cmp.Compare(a.Began, b.Began) })
-		if len(pieces) > 1 && isSequence(pieces) {
-			all = append(all, pieces)
-		}
-	}
-	return all
-}
-
-// isSequence reports whether each file starts again after the one before, unlike those of ranks.
-func isSequence(pieces []piece) bool {
-	const flush = 0.05 // seconds by which the next file may be opened before the last one is closed
-	for i, next := range pieces[1:] {
-		last := pieces[i]
-		slack := min(flush, max(0, last.Ended-last.Began)/4)
-		if next.Began < last.Ended-slack || (next.First > last.First && next.First >= last.Last) {
-			return false
-		}
-	}
-	return true
 }

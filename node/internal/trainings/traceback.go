@@ -47,28 +47,37 @@ func (r *Reader) guessFailure(ctx context.Context, x *execution) {
 // last epoch. Where that is unknown, one without a traceback must have got further.
 func (r *Reader) guessCaughtErrors(ctx context.Context, l *layout, all []*execution) {
 	list := filter(all, func(x *execution) bool {
-		return x.state == fsm.TrainingFinished && x.trains && x.hasValues && x.pass == 0 && !x.isStopped
+		return x.state == fsm.TrainingFinished && x.trains && x.hasValues && !x.isStopped
 	})
-	if len(list) < 2 && !r.status.Script {
+	if len(all) < 2 && !r.status.Script {
 		return
 	}
-	errors := map[*execution]string{}
+	reached := map[*execution]float64{}
 	for _, x := range list {
-		leader := l.leaders[slices.IndexFunc(l.leaders, func(p *process) bool { return p.ID == x.ID })]
-		stderr, _ := l.sectionOf(leader, x.Stderr)
-		errors[x] = r.finalError(ctx, x.selection.Output)
-		if errors[x] == "" && stderr != x.selection.Output {
-			errors[x] = r.finalError(ctx, stderr)
+		reached[x] = x.lastStep()
+	}
+	for _, x := range list {
+		isAhead := func(o *execution) bool { return o.Program == x.Program && reached[o] > reached[x] }
+		left, known := x.run.EpochsLeft()
+		if stoppedEarly := left > 0 || (!known && slices.ContainsFunc(list, isAhead)); !stoppedEarly {
+			continue
+		}
+		isClean := func(o *execution) bool { return isAhead(o) && r.printedError(ctx, l, o) == "" }
+		if text := r.printedError(ctx, l, x); text != "" && (known || slices.ContainsFunc(list, isClean)) {
+			x.state, x.Error = fsm.TrainingFailed, text
 		}
 	}
-	for _, x := range filter(list, func(x *execution) bool { return errors[x] != "" }) {
-		gotFurther := func(o *execution) bool {
-			return o.Program == x.Program && errors[o] == "" && o.lastStep() > x.lastStep()
-		}
-		if left, known := x.run.EpochsLeft(); left > 0 || (!known && slices.ContainsFunc(list, gotFurther)) {
-			x.state, x.Error = fsm.TrainingFailed, errors[x]
-		}
+}
+
+// printedError is like finalError for an execution, whose errors may have a file of their own.
+func (r *Reader) printedError(ctx context.Context, l *layout, x *execution) string {
+	text := r.finalError(ctx, x.selection.Output)
+	i := slices.IndexFunc(l.leaders, func(p *process) bool { return p.ID == x.ID })
+	if text != "" || x.pass > 0 || i < 0 || x.Stderr == x.selection.Output.File {
+		return text
 	}
+	stderr, _ := l.sectionOf(l.leaders[i], x.Stderr)
+	return r.finalError(ctx, stderr)
 }
 
 func (x *execution) lastStep() (last float64) {

@@ -26,7 +26,7 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 			x.Values = []spec.Parameter{parameter("output_of", file)}
 		}
 		r.choose(ctx, x, []metrics.Section{{File: file, To: metrics.NoEnd}}, nil, true)
-		list := r.split(ctx, x)
+		list := r.split(ctx, l, x)
 		// Otherwise a traceback may be that of a program whose end is known.
 		if r.status.Script && (x.hasValues || len(l.writers[file]) == 0) {
 			for _, pass := range list {
@@ -46,9 +46,21 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	return list
 }
 
-// withUnobserved adds such executions to the others, unless their values may be those of parallel
-// programs whose printing the hooks have missed.
-func withUnobserved(list, unobserved []*execution) []*execution {
+// withUnobserved adds such executions to the others, of which none trains.
+func (r *Reader) withUnobserved(ctx context.Context, l *layout, list []*execution) []*execution {
+	evaluates := func(x *execution) bool { return x.hasValues || x.Scores }
+	hasEpochs := func(log metrics.Log) bool { return len(log.Passes) > 0 && log.Passes[0].Advances > 0 }
+	tests := filter(list, evaluates)
+	if len(tests) > 0 && !slices.ContainsFunc(r.whole.Logs(), hasEpochs) {
+		return list
+	}
+	unobserved := r.unobserved(ctx, l)
+	if len(tests) > len(unobserved) || (len(tests) > 0 && !r.status.Script) {
+		return list
+	}
+	// What a test has printed is read with the training before it.
+	list = filter(list, func(x *execution) bool { return !evaluates(x) || x.isMixed || x.log() != "" })
+	// The values may also be those of parallel programs whose printing the hooks have missed.
 	mixed := filter(list, func(x *execution) bool { return x.isMixed })
 	hasValues := len(unobserved) > 0 && unobserved[0].hasValues
 	if len(mixed) < 2 || mixed[0].Program != mixed[1].Program || !hasValues {

@@ -75,7 +75,7 @@ func (s *Handlers) Table(w http.ResponseWriter, r *http.Request) error {
 	if out.Ranking != nil && handler.Flag(r, "analysis") {
 		notes := analysis.TrainingNotes(presenter.View, trainings)
 		if analysis.HasNumbered(trainings) {
-			notes = append(notes, message.New("training.may_be_folds"))
+			notes = append(notes, message.New("training.inferred"))
 		}
 		out.Analysis = new(table.Analyze(out.Ranking, notes...))
 	}
