@@ -13,8 +13,8 @@ import (
 
 // This file decides whether the output of a Run is read, and with which knowledge of its past.
 
-// MaxExtraOutput is the size up to which the output is read although the files have metrics.
-const MaxExtraOutput = 16 << 20
+// maxExtraOutput is the size up to which the output is read although the files have metrics.
+const maxExtraOutput = 16 << 20
 
 // ReadFor makes Update read the output as a later attempt does, and even if the files have metrics,
 // because its epochs and values show how the attempts join.
@@ -70,7 +70,7 @@ func (r *Run) EpochsLeft() (left float64, known bool) {
 func (r *Run) needsOutput() bool { return !r.measured() || len(r.ruled) > 0 }
 
 // skipsOutput reports whether an output is too long to be read only for a history.
-func (r *Run) skipsOutput(size int64) bool { return !r.needsOutput() && size > MaxExtraOutput }
+func (r *Run) skipsOutput(size int64) bool { return !r.needsOutput() && size > maxExtraOutput }
 
 // lookAtOutput reads what is new in the output. It starts again if that shows a line to be misread.
 func (r *Run) lookAtOutput(ctx context.Context, now time.Time, complete bool) (bool, error) {

@@ -50,6 +50,7 @@ func (r *Run) compareVersions(old, s *source) {
 		s.longest = old
 	}
 	var compared, changed int
+	var isCourse bool // unlike the latest scores of each class
 	for _, was := range old.Keys {
 		if was.N < 2 || was.Unsorted || fitnessOf(was.Name) < fitScore {
 			continue
@@ -59,12 +60,13 @@ func (r *Run) compareVersions(old, s *source) {
 			continue
 		}
 		compared++
+		isCourse = isCourse || was.Counter == "" || isTrainingLoss(was.Name)
 		if was.Head.differs(s.Keys[i].Head) {
 			changed++
 		}
 	}
 	// A few columns may be computed anew, such as a smoothed loss.
-	if old.drawn() && changed > 0 && 2*changed >= compared {
+	if old.drawn() && isCourse && 2*changed >= compared {
 		r.noteOverwritten(s.File)
 	}
 }

@@ -156,6 +156,8 @@ type Log struct {
 	// Kind is equal for the files that repetitions of one training would write.
 	Kind      string
 	Evaluates bool
+	// Repeats is set if it has rows of several seeds or folds, and none that it began with.
+	Repeats bool
 }
 
 // Logs describes the sources that have a loss or a score.
@@ -164,7 +166,7 @@ func (r *Run) Logs() (list []Log) {
 	defer r.mu.RUnlock()
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		s := r.sources[name]
-		log := Log{File: name, Passes: s.Passes, Kind: withoutDigits(name)}
+		log := Log{File: name, Passes: s.Passes, Kind: withoutDigits(name), Repeats: s.Repeats}
 		log.Evaluates = slices.ContainsFunc(s.Keys, func(k key) bool { return isEvaluation(k.Name) })
 		switch {
 		case name == SystemFile, !s.drawn(), len(s.Passes) == 0 && !log.Evaluates:

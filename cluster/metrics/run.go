@@ -184,7 +184,10 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		err = s.readPrinted(ctx, f, complete, r.store)
 	} else {
 		s.marks = r.timeline.marks[name]
-		err = s.read(f, f.Size, complete, r.store)
+		isDocument := endsDocument(name, f)
+		if err = s.read(f, f.Size, complete || isDocument, r.store); isDocument {
+			s.reader = nil // it cannot go on after a last line
+		}
 	}
 	if err != nil {
 		return false, errors.Join(err, r.drop(s, anew))

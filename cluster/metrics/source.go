@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
+	"path"
 	"slices"
 	"time"
 
@@ -67,6 +68,8 @@ type source struct {
 	// Former lists the series that earlier releases named differently.
 	Former []formats.FormerName `json:"former,omitempty"`
 	Passes []Pass               `json:"passes,omitempty"`
+	// Repeats is as in formats.Findings.
+	Repeats bool `json:"repeats,omitempty"`
 
 	finder    passFinder
 	longest   *source // an earlier version of the file with more rows, or nil
@@ -198,6 +201,17 @@ func (s *source) continues(f *runs.Reader, identity string) bool {
 	return err == nil && head == s.Head && tail == s.Tail
 }
 
+// endsDocument reports whether a small file ends like JSON that json.dump has written. Waiting for a
+// newline would hide its values until the end of the run.
+func endsDocument(name string, f *runs.Reader) bool {
+	if path.Ext(name) != ".json" || f.Size == 0 || f.Size > alwaysWhole {
+		return false
+	}
+	var last [1]byte
+	_, _ = f.ReadAt(last[:], f.Size-1) // reading the file reports the error
+	return last[0] == '}' || last[0] == ']'
+}
+
 // probe gives the checksums of the first bytes and of those before offset.
 func probe(f io.ReaderAt, offset int64) (head, tail uint32, err error) {
 	n := min(offset, probeSize)
@@ -243,7 +257,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	}
 	told := s.reader.Told()
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
-	s.Placed, s.Strides = told.Placed, told.Strides
+	s.Placed, s.Strides, s.Repeats = told.Placed, told.Strides, told.Repeats && s.skip == nil
 	s.OnlyEvaluates = complete && told.OnlyEvaluates
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)

@@ -63,6 +63,9 @@ func parse(text []byte, to any) bool {
 // object reads one row.
 func (r *jsonReader) object(object map[string]any, sink Sink) {
 	n := &r.norm
+	if seed, is := object["seed"].(float64); is {
+		n.noteRepetition(n.Label("seed"), seed)
+	}
 	delete(object, "seed")
 	n.object("", object, 0)
 	if r.strict && n.Rows == 0 && n.counter() == nil {

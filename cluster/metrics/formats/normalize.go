@@ -27,6 +27,7 @@ type Normalizer struct {
 	steps   StepCount
 	at      Point // position of the latest record that had a counter
 	counted bool  // at is valid
+	repeats bool  // see Findings
 }
 
 // Datum is one named value of a record.
@@ -39,16 +40,18 @@ type Datum struct {
 
 // Label is what the name of a column or key implies.
 type Label struct {
-	name    string
-	rank    int  // 1 + index in countNames; 0 if it is not a counter
-	epoch   bool // counts epochs
-	local   bool // counts steps, perhaps from the start of each epoch
-	hidden  bool // never a series
-	wall    bool // may hold a timestamp
-	splits  bool // may hold a split
-	heldOut bool // names the validation or test split
-	result  bool // measures the model, unlike a time or a learning rate
-	shared  bool // one series for all splits
+	name       string
+	rank       int      // 1 + index in countNames; 0 if it is not a counter
+	epoch      bool     // counts epochs
+	local      bool     // counts steps, perhaps from the start of each epoch
+	hidden     bool     // never a series
+	wall       bool     // may hold a timestamp
+	splits     bool     // may hold a split
+	heldOut    bool     // names the validation or test split
+	result     bool     // measures the model, unlike a time or a learning rate
+	shared     bool     // one series for all splits
+	repetition bool     // numbers a seed or a fold
+	first      *float64 // if so, its first value
 
 	// The series of its latest value, which saves a lookup per cell.
 	stream *stream
@@ -76,7 +79,7 @@ func newLabel(name string) *Label {
 		name: name, rank: 1 + slices.Index(CountNames(), plain), epoch: IsEpoch(plain), hidden: IsCount(plain),
 		local: slices.Contains([]string{"step", "steps", "iter", "iteration"}, plain),
 		wall:  slices.Contains(wallNames(), plain), splits: slices.Contains(splitNames(), plain),
-		heldOut: HeldOut(split), result: Worth(name) <= 1,
+		heldOut: HeldOut(split), result: Worth(name) <= 1, repetition: plain == "seed" || plain == "fold",
 	}
 }
 
@@ -95,8 +98,18 @@ func (n *Normalizer) Label(name string) *Label {
 	return l
 }
 
+func (n *Normalizer) noteRepetition(l *Label, v float64) {
+	if l.first == nil {
+		l.first = new(v)
+	}
+	n.repeats = n.repeats || v != *l.first
+}
+
 // Number adds a number to the current record.
 func (n *Normalizer) Number(l *Label, v float64) {
+	if l.repetition && Finite(v) {
+		n.noteRepetition(l, v)
+	}
 	if l.wall && dateOf(v) > 0 { // otherwise it is a duration
 		n.wall = dateOf(v)
 	} else if l.rank == 0 || Finite(v) {

@@ -34,6 +34,8 @@ type Findings struct {
 	Dropped int
 	// Long is the number of lines dropped because they are too long.
 	Long int
+	// Repeats is set if the rows of a file name several seeds or folds.
+	Repeats bool
 	// FromZero is set if an output counts epochs from 0.
 	FromZero bool
 	// Forms describes the lines in which an output names the position of its training.
@@ -71,7 +73,7 @@ func (r *lineReader) Restart() { r.norm.steps = StepCount{} }
 
 // Told implements reader.
 func (r *lineReader) Told() Findings {
-	return Findings{Kind: r.kind, Rows: r.norm.Rows, Notes: r.notes.list, Dropped: r.norm.Keys.Dropped, Long: r.text.lines.dropped}
+	return Findings{Kind: r.kind, Rows: r.norm.Rows, Notes: r.notes.list, Dropped: r.norm.Keys.Dropped, Long: r.text.lines.dropped, Repeats: r.norm.repeats}
 }
 
 // Kind classifies a file that contains numbers.
