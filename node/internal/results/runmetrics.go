@@ -32,6 +32,8 @@ type runFiles struct {
 	assigned  time.Time
 	rules     func() []string
 	record    func(line []byte)
+	// isRecent reports whether the copies of the attempt may still lag behind its directory.
+	isRecent func() bool
 }
 
 // Rules implements metrics.WithRules.
@@ -88,10 +90,14 @@ func (f runFiles) Open(ctx context.Context, path string) (*runs.Reader, error) {
 	return nil, message.Err("metrics.file_unreachable", "file", path).Because(errors.Join(errUnreachable, err))
 }
 
-// lacks reports whether a local run has never written one of the files that only some runs have.
-// Opening it would ask every machine.
+// lacks reports whether a local run has removed a file, or never written it. Opening it would ask
+// every machine, and may find an outdated copy.
 func (f runFiles) lacks(name string) bool {
-	if f.dir == "" || !slices.Contains([]string{runs.FactsFile, runs.SavesFile, runs.ClockFile, runs.ProcessesFile}, name) {
+	if f.dir == "" {
+		return false
+	}
+	isOptional := slices.Contains([]string{runs.FactsFile, runs.SavesFile, runs.ClockFile, runs.ProcessesFile}, name)
+	if !isOptional && (runs.Bookkeeping(name) || !f.isRecent()) {
 		return false
 	}
 	_, err := os.Lstat(filepath.Join(string(f.dir), name))
@@ -105,8 +111,18 @@ func nameOf(a *fsm.Attempt) string {
 func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 	f := runFiles{runs: c.Files, run: runs.Of(a), inherited: new(inheritedList), assigned: a.AssignedAt}
 	f.rules = func() []string { return rulesOf(c.Member.State().View(), a) }
+	f.isRecent = func() bool {
+		now := c.Member.State().View().Attempt(a.Token)
+		return now != nil && (now.Open() || time.Since(now.EndedAt) < time.Minute)
+	}
 	f.record = func(line []byte) {
-		if a.Node == c.Self && c.Running != nil && slices.Contains(c.Running(), a.Token.String()) {
+		if a.Node != c.Self || c.Running == nil {
+			return
+		}
+		// The last reading follows the exit, and the directory is final once that is reported.
+		now := c.Member.State().View().Attempt(a.Token)
+		isUnreported := now != nil && !now.StartedAt.IsZero() && now.Parts()[0].Open()
+		if isUnreported || slices.Contains(c.Running(), a.Token.String()) {
 			_ = appendTo(c.RunsDir, a, runs.ClockFile, line) // the cache has the times too
 		}
 	}

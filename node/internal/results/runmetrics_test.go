@@ -1,12 +1,15 @@
 package results
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
@@ -32,5 +35,17 @@ func TestColumnsOfOthersAreBounded(t *testing.T) {
 	fixture.Must(t, err)
 	if want := []string{dirs[2], dirs[0]}; !slices.Equal(left, want) {
 		t.Errorf("%q are left, want %q", left, want)
+	}
+}
+
+func TestRemovedFileIsNotReadFromACopy(t *testing.T) {
+	m := newMachine(t)
+	token := m.commit(&fsm.Assign{Experiment: m.submit(), Node: fixture.NodeA}).Token
+	a, copies := m.View().Attempt(token), runDirs{root: t.TempDir()}
+	fixture.WriteFiles(t, m.dirs.of(runs.Of(a)), map[string]string{runs.Output: ""})
+	fixture.WriteFiles(t, copies.of(runs.Of(a)), map[string]string{"t.csv": "epoch,loss\n"})
+	m.charts.Files = copies
+	if _, err := m.charts.filesOf(a).Open(t.Context(), "t.csv"); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got the error %v", err)
 	}
 }
