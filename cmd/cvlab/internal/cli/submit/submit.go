@@ -101,6 +101,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	environments := append(environmentsToSnapshot(f, request, at), kitEnvironments(ctx, c, f, at, code)...)
 	here.passVariables(&request, at)
 	here.warnUserSite(environments)
+	here.warnDroppedHooks(&request, at, environments)
 	suggestSbatch(env.IO, &request, at)
 	u := newUpload(ctx, c, f, request, at, code)
 	u.data = newDataSearch(ctx, env, c, request)

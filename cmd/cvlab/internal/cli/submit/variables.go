@@ -231,3 +231,13 @@ func (t *caller) warnUserSite(environments []string) {
 		t.warn("packages in ~/.local are not copied to other machines: %s; install them into the environment with python -s -m pip install, or export PYTHONNOUSERSITE=1", ship.List(names))
 	}
 }
+
+// warnDroppedHooks warns if Python will run without the hooks. In a snapshotted environment, they do
+// not depend on PYTHONPATH.
+func (t *caller) warnDroppedHooks(r *api.AddRequest, h submittedCommand, environments []string) {
+	_, _, isCopied := spec.EnvironmentSource(r.Environment)
+	commands := strings.Join(append(shellScripts(r, h), strings.Join(h.words, " ")), "\n")
+	if len(environments) == 0 && !isCopied && dropsHook(commands) {
+		t.warn("the command replaces PYTHONPATH or isolates Python, so cvlab may not see where a training begins or whether it crashes; write PYTHONPATH=DIR:$PYTHONPATH")
+	}
+}

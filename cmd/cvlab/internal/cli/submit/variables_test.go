@@ -75,3 +75,18 @@ func TestPassVariables(t *testing.T) {
 		t.Errorf("the warning about user packages is %q", &out)
 	}
 }
+
+func TestWarnDroppedHooks(t *testing.T) {
+	for _, c := range []struct {
+		path         string
+		environments []string
+		warns        bool
+	}{{".", nil, true}, {".:$PYTHONPATH", nil, false}, {".", []string{"/env"}, false}} {
+		var out strings.Builder
+		r := api.AddRequest{Sbatch: true, Script: "#!/bin/sh\nexport PYTHONPATH=" + c.path + "\npython train.py\n"}
+		(&caller{ios: &term.IO{Stderr: &out}}).warnDroppedHooks(&r, lookHere(r), c.environments)
+		if strings.Contains(out.String(), "PYTHONPATH") != c.warns {
+			t.Errorf("%+v: printed %q", c, &out)
+		}
+	}
+}
