@@ -27,7 +27,8 @@ type Results struct {
 	// Incomplete is set if the values of an earlier attempt are lost.
 	Incomplete bool `json:"incomplete,omitempty" since:"19"`
 	// Trainings is empty unless the run has several, or a script's only one did not finish. With
-	// several, Metrics and Rows are means, or empty if the trainings are not repetitions.
+	// several, Metrics and Rows are means, or empty if the trainings are not repetitions. A
+	// program's own summary takes their place if it has the goal.
 	Trainings []Training `json:"trainings,omitempty" since:"19"`
 	// Goal is the project's metric at the time when Metrics were derived from several trainings.
 	Goal string `json:"goal,omitempty" since:"19"`
@@ -35,7 +36,7 @@ type Results struct {
 	// have the form of Experiment.Received.
 	Shared []string `json:"shared,omitempty" since:"19"`
 	// Former holds metrics of single trainings under the names that earlier releases gave them in
-	// the whole run, such as fold1/acc. Nothing is ranked by them.
+	// the whole run, such as fold1/acc, and the program's summary. Nothing is ranked by them.
 	Former []Metric `json:"former,omitempty" since:"19"`
 	// Warning names the trainings that have a problem, and other programs that failed unnoticed.
 	Warning message.Message `json:"warning,omitzero" since:"19"`

@@ -2,11 +2,9 @@ package trainings
 
 import (
 	"context"
-	"path"
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -16,7 +14,7 @@ import (
 type doubts struct {
 	// sharedFile has held the values of several trainings, which cannot be told apart there.
 	sharedFile string
-	// isMerged is set if its epochs start again, which was taken for an inner loop.
+	// isMerged is set if it is read as one training, but shows signs of several.
 	isMerged bool
 	// mayBeKilled is set if it has stopped early, and its end was not observed.
 	mayBeKilled bool
@@ -37,12 +35,8 @@ func (t *Training) caveats(hide func(string) string) (list []message.Message) {
 
 // overwrittenFile returns a source of an execution's values that has lost earlier ones, or "". The
 // layout already accounts for the files that several known processes have written.
-func (r *Reader) overwrittenFile(ctx context.Context, l *layout, x *execution) string {
-	if !x.hasValues {
-		return ""
-	}
-	logs := x.run.Logs()
-	for _, log := range logs {
+func (r *Reader) overwrittenFile(l *layout, x *execution) string {
+	for _, log := range x.run.Logs() {
 		file := log.File
 		if file == "" && !x.isMeasured {
 			file = x.log()
@@ -50,15 +44,38 @@ func (r *Reader) overwrittenFile(ctx context.Context, l *layout, x *execution) s
 		if (r.whole.Overwritten(file) || x.run.Overwritten(file)) && len(l.writers[file]) < 2 {
 			return file
 		}
-		// TensorBoard never reuses a name, so programs clear its directory instead.
-		isSuccessor := func(o metrics.Log) bool {
-			return o.Kind == log.Kind && path.Dir(o.File) == path.Dir(file) && o.File > file
-		}
-		if formats.IsEvents(file) && slices.ContainsFunc(logs, isSuccessor) && r.isGone(ctx, file) {
-			return path.Dir(file)
-		}
 	}
 	return ""
+}
+
+// filesRepeat reports whether the metrics files of an execution seem to hold several trainings.
+func (x *execution) filesRepeat() bool {
+	if slices.ContainsFunc(x.run.Logs(), func(log metrics.Log) bool { return log.Repeats && log.Evaluates }) {
+		return true
+	}
+	var trainsAgain, validatesAgain bool
+	for _, s := range x.run.Series() {
+		if s.Unsorted && !s.IsPrinted() {
+			trainsAgain = trainsAgain || isTrainingLoss(s.Key)
+			validatesAgain = validatesAgain || fsm.SplitOf(s.Key, nil).HeldOut()
+		}
+	}
+	return trainsAgain && validatesAgain && x.World < 2
+}
+
+// endsRepeatedly reports whether an output has several losses for one late epoch, and no others. That
+// is what remains of trainings that each draw one progress bar. printed may be nil.
+func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
+	mayResume := r.status.Number > 1 || x.Loaded
+	if printed == nil || mayResume || x.World > 1 {
+		return false
+	}
+	if passes := printedPasses(printed); len(passes) != 1 || passes[0].Advances > 0 {
+		return false
+	}
+	return slices.ContainsFunc(printed.Series(), func(s metrics.Series) bool {
+		return isTrainingLoss(s.Key) && s.All.N > 1 && s.All.From == s.All.To && s.All.To > 1
+	})
 }
 
 var (
@@ -88,5 +105,6 @@ func (r *Reader) seemsKilled(ctx context.Context, x *execution) bool {
 	if passes := printedPasses(run); len(passes) > 0 && passes[0].Advances > 0 {
 		stride = max(stride, (passes[0].Last-passes[0].First)/float64(passes[0].Advances))
 	}
-	return left >= stride && !earlyStop().Match(tail)
+	isRead := ctx.Err() == nil // otherwise the later epochs may only be unread
+	return isRead && left >= stride && !earlyStop().Match(tail)
 }

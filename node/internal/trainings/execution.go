@@ -56,17 +56,18 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
 			continue
 		}
-		split := fsm.SplitOf(s.Key, nil)
-		isTrainingLoss := fsm.IsLoss(s.Key) && !split.HeldOut()
-		advances := s.All.To > s.All.From && (!s.Stepped || isTrainingLoss || hasPositions)
+		split, isLoss := fsm.SplitOf(s.Key, nil), isTrainingLoss(s.Key)
+		advances := s.All.To > s.All.From && (!s.Stepped || isLoss || hasPositions)
 		c.hasValues = true
-		c.evaluates = c.evaluates || (isResult && !isTrainingLoss && split != fsm.SplitTrain)
+		c.evaluates = c.evaluates || (isResult && !isLoss && split != fsm.SplitTrain)
 		c.hasResults = c.hasResults || isResult
-		c.trains = c.trains || advances || (isTrainingLoss && !s.Stepped)
+		c.trains = c.trains || advances || (isLoss && !s.Stepped)
 		c.isMeasured = c.isMeasured || !s.IsPrinted()
 	}
 	return c
 }
+
+func isTrainingLoss(key string) bool { return fsm.IsLoss(key) && !fsm.SplitOf(key, nil).HeldOut() }
 
 // log returns the file that an execution is read from in place of the run's output, or "".
 func (x *execution) log() string {

@@ -24,7 +24,9 @@ var (
 	repeatCount = pattern(`(?i)^(?:(?:n|k|num|nb)_?)?(?:runs|itr|folds|seeds|repeats|splits)$|^(?:n|k|num)_?(?:fold|run|seed)$|^repeat$`)
 	// stageName matches the words that announce a stage, but not a setting such as warmup=5.
 	stageName = pattern(`(?m)\b(warm-?up|warming|pre-?train|fine[- ]?tun|unfreez|freez)(?:e|ing)?(?:[ .,\]]|$)`)
-	foldName  = pattern(`(?i)\bfold\W{0,3}\d`)
+	// score matches a result in lower case, which is no setting.
+	score    = pattern(`(?:acc|accuracy|loss|auc|f1|score|val|valid|test|train|time)[ :=]+[\d.]+`)
+	foldName = pattern(`(?i)\bfold\W{0,3}\d`)
 )
 
 // countedLabels numbers n passes as repetitions if an option such as --runs asks for that many, or
@@ -76,7 +78,7 @@ func labelsOf(pieces []piece) []spec.Parameter {
 			for _, at := range counter().FindAllStringSubmatchIndex(line, -1) {
 				number, _ := strconv.Atoi(line[at[4]:at[5]]) // the pattern has checked it
 				rest, _, _ := strings.Cut(counter().ReplaceAllString(line[at[1]:], ""), "epoch")
-				last[line[at[2]:at[3]]] = mention{number, rest}
+				last[line[at[2]:at[3]]] = mention{number, score().ReplaceAllString(rest, "")}
 			}
 		}
 		for word, m := range last {

@@ -27,7 +27,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 	for _, pieces := range files {
 		inFiles = max(inFiles, len(pieces))
 	}
-	x.sharedFile = r.overwrittenFile(ctx, l, x)
+	x.sharedFile = r.overwrittenFile(l, x)
 	printed := r.printedBy(ctx, x, inFiles > 1 || x.sharedFile != "")
 	output, n := r.outputPieces(ctx, x, printed), inFiles
 	lastMayLack := x.state != fsm.TrainingFinished
@@ -39,6 +39,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 		if labels := append(labelsOf(output), r.countedLabels(x, 1)...); len(labels) > 0 {
 			x.label = labels[0]
 		}
+		x.isMerged = x.filesRepeat() || r.endsRepeatedly(x, printed)
 		return whole
 	}
 	hasAll := func(pieces []piece) bool { return len(pieces) == n || (lastMayLack && len(pieces) == n-1) }
@@ -98,12 +99,17 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 // If they only may be, it sets x.isMerged.
 func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.Run, output []piece) bool {
 	n, series := len(output), printed.Series()
+	if hasNoEpochs := output[0].Advances == 0; hasNoEpochs { // only headings have divided it
+		return true
+	}
 	countsOn := func(s metrics.Series) bool {
 		return s.IsPrinted() && !s.Unsorted && s.All.From <= 1 && s.All.To >= 2 && int(s.All.N) >= n && n > 2
 	}
+	namesRound := func(p piece) bool { return round().MatchString(p.heading) }
 	isInner := participant().MatchString(output[1].heading)
-	mayBeInner := isInner || round().MatchString(output[1].heading) || slices.ContainsFunc(series, countsOn)
-	if !mayBeInner && !slices.ContainsFunc(output, func(p piece) bool { return p.Sum != output[0].Sum }) && x.sharedFile == "" {
+	mayBeInner := isInner || slices.ContainsFunc(output[1:], namesRound) || slices.ContainsFunc(series, countsOn)
+	differs := func(p piece) bool { return p.Sum != output[0].Sum }
+	if printsAgain := !mayBeInner && x.sharedFile == "" && !slices.ContainsFunc(output, differs); printsAgain {
 		if !x.isMeasured {
 			x.selection.Output, x.isRepeated = output[0].section, true
 			x.key += " once"
@@ -127,14 +133,21 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 	default:
 		separate = eachValidates || (!mayBeInner && n <= fsm.MaxTrainings)
 	}
-	x.isMerged = !separate && (eachValidates || (x.evaluates && !isInner))
+	evaluatesOften := x.evaluates && (x.isMeasured || slices.ContainsFunc(series, func(s metrics.Series) bool {
+		return s.IsPrinted() && s.All.N > 1 && fsm.GuessGoal(s.Key) != "" && !isTrainingLoss(s.Key)
+	}))
+	x.isMerged = !separate && (eachValidates || (evaluatesOften && !isInner))
 	return separate
 }
 
 // unsplitFile returns a metrics file with evaluations, if the passes have none.
 func (x *execution) unsplitFile(passes []*execution) string {
+	isCovered := func(p *execution) bool { return p.evaluates || p.selection.Tracked != "" } // see SummaryKeys
+	if slices.ContainsFunc(passes, isCovered) {
+		return ""
+	}
 	for _, log := range x.run.Logs() {
-		if log.File != "" && log.Evaluates && !passes[0].evaluates {
+		if log.File != "" && log.Evaluates {
 			return log.File
 		}
 	}

@@ -27,8 +27,8 @@ type piece struct {
 // headingSize is the number of bytes before a pass that are searched for its heading.
 const headingSize = 32 << 10
 
-// foldLine matches a line that begins with the number of a fold or seed.
-var foldLine = pattern(`(?im)^[^\w\n]*(?:fold|seed)[ :=#]{0,3}(\d{1,6})\b.*`)
+// foldLine matches a line that begins with the number of a fold, a seed or the like.
+var foldLine = pattern(`(?im)^[^\w\n]*(fold|seed|run|repeat|split|trial)[ :=#\[]{0,3}(\d{1,6})\b.*`)
 
 // foldPieces splits an output whose epochs never advance at the headings of its folds.
 func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
@@ -38,15 +38,23 @@ func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
 		return nil
 	}
 	text, offset := r.tail(ctx, whole, longest)
-	var numbers []string
+	if offset != whole.From {
+		return nil
+	}
+	byWord, seen := map[string][]piece{}, map[string]bool{}
 	for _, at := range foldLine().FindAllSubmatchIndex(text, 100*fsm.MaxTrainings) {
-		if number := string(text[at[2]:at[3]]); !slices.Contains(numbers, number) && offset == whole.From {
-			p := piece{section: whole, heading: string(text[at[0]:at[1]])}
-			if n := len(list); n > 0 {
-				p.section.From = offset + int64(at[0])
-				list[n-1].section.To = p.section.From
-			}
-			numbers, list = append(numbers, number), append(list, p)
+		word, number := strings.ToLower(string(text[at[2]:at[3]])), string(text[at[4]:at[5]])
+		if seen[word+number] {
+			continue
+		}
+		p, pieces := piece{section: whole, heading: string(text[at[0]:at[1]])}, byWord[word]
+		if n := len(pieces); n > 0 {
+			p.section.From = offset + int64(at[0])
+			pieces[n-1].section.To = p.section.From
+		}
+		seen[word+number], byWord[word] = true, append(pieces, p)
+		if len(byWord[word]) > len(list) {
+			list = byWord[word]
 		}
 	}
 	return list[:min(len(list), fsm.MaxTrainings+1)]
@@ -61,7 +69,7 @@ func (x *execution) certain(passes []metrics.Pass) []metrics.Pass {
 }
 
 // printedBy returns a Run that has read only the output of an execution, or nil. Beside metrics files,
-// that waits for its end and skips a long one, unless there is a reason to expect passes.
+// that waits for its end and for a sign of passes, unless the caller expects them.
 func (r *Reader) printedBy(ctx context.Context, x *execution, expectsPasses bool) *metrics.Run {
 	s := x.selection
 	switch {
@@ -70,14 +78,8 @@ func (r *Reader) printedBy(ctx context.Context, x *execution, expectsPasses bool
 	case !x.isMeasured:
 		return x.run
 	case expectsPasses:
-	case x.state == fsm.TrainingRunning:
+	case x.state == fsm.TrainingRunning, !r.mayHavePasses(ctx, s.Output):
 		return nil
-	default:
-		_, end := r.tail(ctx, s.Output, 0)
-		isLong := end-s.Output.From > metrics.MaxExtraOutput
-		if isLong && !foldName().Match(r.text(ctx, s.Output.File, s.Output.From, s.Output.From+headingSize)) {
-			return nil
-		}
 	}
 	s.Files, s.Stores = map[string]metrics.Section{}, false
 	return r.read(ctx, x.key+" output", s)

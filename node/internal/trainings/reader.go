@@ -44,6 +44,7 @@ type Reader struct {
 	status    Status
 	processes processList
 	anchors   map[string]int64
+	restarts  map[metrics.Section]bool // the results of mayHavePasses
 	parts     map[string]*part
 	err       error // of the current Update
 	last      *Attempt
@@ -83,6 +84,7 @@ func (r *Reader) Reset() {
 	defer r.mu.Unlock()
 	r.processes = processList{byID: map[string]*process{}}
 	r.anchors, r.parts = map[string]int64{}, map[string]*part{}
+	r.restarts = map[metrics.Section]bool{}
 	r.last = &Attempt{reader: r}
 }
 
