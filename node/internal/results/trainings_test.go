@@ -226,6 +226,8 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"a row for each seed":   {finals(`print(json.dumps(dict(seed=s, val_acc=v)), file=open("r.jsonl", "a"))`), "90", "as one training"},
 		"only last epochs":      {"FOLDS=3 python train.py --first 4", "89", "as one training"},
 		"unnamed clients":       {lossOnly + `printf '    if fold in (1, 3): print("Round", fold)\nprint("val_acc=70.0")' >>train.py; FOLDS=4 python train.py`, "70", ""},
+		"seeds within lines":    {finals(`print(f"12:00:01 INFO fold 0 of seed {s}: val_acc={v}")`), seeds, ""},
+		"folds after scores":    {finals(`print(f"val_acc={v}\nFold {s} done")`), "90", "as one training"},
 		"rounds":                {"FOLDS=3 HEADING='Round {}' python train.py", unnamed, ""},
 		"rounds with a test":    {oneScore + "FOLDS=3 HEADING='Round {}' python train.py", "89", "as one training"},
 		"clients":               {oneScore + "FOLDS=3 HEADING='Client {}' python train.py", "89", ""},

@@ -60,6 +60,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 		labels = stageLabels(output)
 	}
 	if labels == nil && inFiles < 2 && !r.hasPasses(ctx, x, printed, output) {
+		x.isMerged = x.isMerged || x.filesRepeat()
 		return whole
 	}
 	areStages := labels != nil && labels[0].Key == stageKey
@@ -75,6 +76,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 		list[i] = r.pass(ctx, x, i, n, files, output)
 	}
 	if inFiles < 2 && (!list[0].hasValues || (!list[n-1].hasValues && !lastMayLack)) { // the lines are no headings
+		x.isMerged = list[0].evaluates && list[1].evaluates // they may follow each training instead
 		return whole
 	}
 	if labels == nil {

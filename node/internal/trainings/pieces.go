@@ -27,8 +27,11 @@ type piece struct {
 // headingSize is the number of bytes before a pass that are searched for its heading.
 const headingSize = 32 << 10
 
-// foldLine matches a line that begins with the number of a fold, a seed or the like.
-var foldLine = pattern(`(?im)^[^\w\n]*(fold|seed|run|repeat|split|trial)[ :=#\[]{0,3}(\d{1,6})\b.*`)
+// firstLine is the number of bytes at its beginning that are searched too.
+const firstLine = 200
+
+// foldLine matches the number of a fold or seed. Less certain words for one must begin a line.
+var foldLine = pattern(`(?im)(?:^[^\w\n]*(run|repeat|split|trial)|\b(fold|seed))[ :=#\[]{0,3}(\d{1,6}(?:\.\d+)?)\b`)
 
 // foldPieces splits an output whose epochs never advance at the headings of its folds.
 func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
@@ -43,13 +46,15 @@ func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
 	}
 	byWord, seen := map[string][]piece{}, map[string]bool{}
 	for _, at := range foldLine().FindAllSubmatchIndex(text, 100*fsm.MaxTrainings) {
-		word, number := strings.ToLower(string(text[at[2]:at[3]])), string(text[at[4]:at[5]])
-		if seen[word+number] {
+		word, number := strings.ToLower(string(foldLine().Expand(nil, []byte("$1$2"), text, at))), string(text[at[6]:at[7]])
+		if isScore := strings.Contains(number, "."); isScore || seen[word+number] {
 			continue
 		}
-		p, pieces := piece{section: whole, heading: string(text[at[0]:at[1]])}, byWord[word]
+		start := bytes.LastIndexByte(text[:at[0]], '\n') + 1
+		line, _, _ := bytes.Cut(text[start:min(len(text), at[1]+firstLine)], []byte("\n"))
+		p, pieces := piece{section: whole, heading: string(line[max(0, len(line)-2*firstLine):])}, byWord[word]
 		if n := len(pieces); n > 0 {
-			p.section.From = offset + int64(at[0])
+			p.section.From = offset + int64(start)
 			pieces[n-1].section.To = p.section.From
 		}
 		seen[word+number], byWord[word] = true, append(pieces, p)
@@ -108,7 +113,6 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, printed *metric
 		return nil
 	}
 	for i, pass := range x.certain(passes) {
-		const firstLine = 200 // bytes
 		p, start := piece{Pass: pass, section: whole}, whole.From+pass.Offset
 		if i > 0 {
 			p.section.From, list[i-1].section.To = start, start
