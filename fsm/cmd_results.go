@@ -40,7 +40,8 @@ type Results struct {
 	Former []Metric `json:"former,omitempty" since:"19"`
 	// Warning names the trainings that have a problem, and other programs that failed unnoticed.
 	Warning message.Message `json:"warning,omitzero" since:"19"`
-	// Caveat is the part of Warning that is not the Problem of a training.
+	// Caveat is the part of Warning that is not the Problem of a training. Doubts about the values of
+	// a single training are here before the run has a Warning.
 	Caveat message.Message `json:"caveat,omitzero" since:"19"`
 }
 
@@ -101,7 +102,7 @@ func (r *Results) Equal(o *Results) bool {
 	if r == nil || o == nil {
 		return r == o
 	}
-	if r.Rules != o.Rules || r.Goal != o.Goal || r.Incomplete != o.Incomplete || r.Warning != o.Warning {
+	if r.Rules != o.Rules || r.Goal != o.Goal || r.Incomplete != o.Incomplete || r.Warning != o.Warning || r.Caveat != o.Caveat {
 		return false
 	}
 	if !slices.EqualFunc(r.Trainings, o.Trainings, Training.equal) || !slices.Equal(r.Shared, o.Shared) {
@@ -135,7 +136,7 @@ func (r Real) equal(o Real) bool {
 // begins makes room for the results and files of a new attempt.
 func (e *Experiment) begins(version int) {
 	if version >= Version3 && e.Results != nil && (len(e.Results.Metrics) > 0 || e.Results.HasSeveral()) {
-		e.Earlier = &Results{Metrics: e.Results.Metrics, Rows: e.Results.Rows, Trainings: e.Results.Trainings}
+		e.Earlier = &Results{Metrics: e.Results.Metrics, Rows: e.Results.Rows, Trainings: e.Results.Trainings, Caveat: e.Results.Caveat}
 	}
 	e.Results, e.FilesDeleted = nil, nil
 }

@@ -118,7 +118,7 @@ func (r *Run) earlierOutput() printed.Earlier {
 		known.Forms = union(known.Forms, old.Earlier.Forms, old.Mistaken)
 	}
 	// An attempt that another one continues may have been interrupted before it trained.
-	mayTrain := r.isContinued() || (r.past != nil && slices.ContainsFunc(r.past.printedSeries(), isTrainingLoss))
+	mayTrain := r.isContinued() || (r.past != nil && slices.ContainsFunc(r.past.printedSeries(), IsTrainingLoss))
 	known.OnlyEvaluates = (old.OnlyEvaluates || old.Earlier.OnlyEvaluates) && !mayTrain
 	return known
 }
@@ -133,7 +133,8 @@ func (p *past) printedSeries() (names []string) {
 	return union(names)
 }
 
-func isTrainingLoss(key string) bool { return roleOf(key) == history.TrainingLoss }
+// IsTrainingLoss reports whether a series is a loss on data that is not held out.
+func IsTrainingLoss(key string) bool { return roleOf(key) == history.TrainingLoss }
 
 func union(lists ...[]string) []string {
 	all := slices.Concat(lists...)

@@ -31,7 +31,8 @@ func (r *Run) noteOverwritten(file string) {
 func (r *Run) compareLog(old *source, f *runs.Reader) {
 	log := r.selection.Output
 	hasCurves := len(old.Passes) > 0 && old.Passes[0].Advances > 0
-	if !hasCurves || log.File == runs.Output || log.To != NoEnd {
+	isUnchanged := old.Size == f.Size && old.Mtime == f.Modified.UnixNano()
+	if isUnchanged || !hasCurves || log.File == runs.Output || log.To != NoEnd {
 		return
 	}
 	head, _, err := probe(f, old.Offset)
@@ -50,7 +51,7 @@ func (r *Run) compareVersions(old, s *source) {
 		s.longest = old
 	}
 	var compared, changed int
-	var isCourse bool // unlike the latest scores of each class
+	var isCurve bool // rather than a list of scores by class
 	for _, was := range old.Keys {
 		if was.N < 2 || was.Unsorted || fitnessOf(was.Name) < fitScore {
 			continue
@@ -60,13 +61,13 @@ func (r *Run) compareVersions(old, s *source) {
 			continue
 		}
 		compared++
-		isCourse = isCourse || was.Counter == "" || isTrainingLoss(was.Name)
+		isCurve = isCurve || was.Counter == "" || IsTrainingLoss(was.Name)
 		if was.Head.differs(s.Keys[i].Head) {
 			changed++
 		}
 	}
-	// A few columns may be computed anew, such as a smoothed loss.
-	if old.drawn() && isCourse && 2*changed >= compared {
+	// A few columns may be recomputed, such as a smoothed loss.
+	if old.drawn() && isCurve && 2*changed >= compared {
 		r.noteOverwritten(s.File)
 	}
 }

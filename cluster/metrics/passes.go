@@ -156,7 +156,7 @@ type Log struct {
 	// Kind is equal for the files that repetitions of one training would write.
 	Kind      string
 	Evaluates bool
-	// Repeats is set if it has rows of several seeds or folds, and none that it began with.
+	// Repeats is set if its rows name several seeds or folds.
 	Repeats bool
 }
 

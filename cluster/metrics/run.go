@@ -100,6 +100,12 @@ func (r *Run) Update(ctx context.Context, now time.Time, complete bool) (changed
 			all = append(all, err)
 		}
 	}
+	for name, s := range r.sources {
+		// A temporary document must not take the place of the output.
+		if s.Document && !s.Complete && !slices.Contains(names, name) {
+			changed, all = true, append(all, r.drop(s, false))
+		}
+	}
 	if r.needsOutput() || r.past != nil || r.isContinued() {
 		news, err := r.lookAtOutput(ctx, now, complete)
 		changed = changed || news
@@ -184,10 +190,8 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		err = s.readPrinted(ctx, f, complete, r.store)
 	} else {
 		s.marks = r.timeline.marks[name]
-		isDocument := endsDocument(name, f)
-		if err = s.read(f, f.Size, complete || isDocument, r.store); isDocument {
-			s.reader = nil // it cannot go on after a last line
-		}
+		s.Document = endsDocument(name, f)
+		err = s.read(f, f.Size, complete || s.Document, r.store)
 	}
 	if err != nil {
 		return false, errors.Join(err, r.drop(s, anew))
@@ -201,7 +205,7 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 		if s != old {
 			s.Grown = old.Grown
 		}
-		if anew && !isOutput && !r.selection.isPartial() {
+		if s != old && !isOutput && !r.selection.isPartial() {
 			r.compareVersions(old, s)
 		}
 		if rows > 0 && s.Rows > rows {

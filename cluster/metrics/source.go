@@ -51,6 +51,8 @@ type source struct {
 	Grown int            `json:"grown,omitempty"`
 	// Complete says that its last line was read although it had no end.
 	Complete bool `json:"complete,omitempty"`
+	// Document is the result of endsDocument.
+	Document bool `json:"document,omitempty"`
 	// FromZero is set if the output counts epochs from 0.
 	FromZero bool `json:"from_zero,omitempty"`
 	// Earlier is what was known when the output was read. The next five are formats.Findings.
@@ -194,7 +196,7 @@ const (
 
 // continues says whether the file still begins with what was read of it.
 func (s *source) continues(f *runs.Reader, identity string) bool {
-	if s.Offset == 0 || s.reader == nil || s.Identity != identity || f.Size < s.Offset || f.Size <= alwaysWhole {
+	if s.Offset == 0 || s.reader == nil || s.Document || s.Identity != identity || f.Size < s.Offset || f.Size <= alwaysWhole {
 		return false
 	}
 	head, tail, err := probe(f, s.Offset)
@@ -257,7 +259,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	}
 	told := s.reader.Told()
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
-	s.Placed, s.Strides, s.Repeats = told.Placed, told.Strides, told.Repeats && s.skip == nil
+	s.Placed, s.Strides, s.Repeats = told.Placed, told.Strides, told.Repeats
 	s.OnlyEvaluates = complete && told.OnlyEvaluates
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)

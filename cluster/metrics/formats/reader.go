@@ -34,7 +34,7 @@ type Findings struct {
 	Dropped int
 	// Long is the number of lines dropped because they are too long.
 	Long int
-	// Repeats is set if the rows of a file name several seeds or folds.
+	// Repeats is set if the rows of a file name several seeds or folds, since the last Restart.
 	Repeats bool
 	// FromZero is set if an output counts epochs from 0.
 	FromZero bool
@@ -69,7 +69,12 @@ func (r *lineReader) Feed(data []byte, sink Sink) {
 func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(line, sink) }) }
 
 // Restart implements Restarter.
-func (r *lineReader) Restart() { r.norm.steps = StepCount{} }
+func (r *lineReader) Restart() {
+	r.norm.steps, r.norm.repeats = StepCount{}, false
+	for _, l := range r.norm.labels {
+		l.first = nil
+	}
+}
 
 // Told implements reader.
 func (r *lineReader) Told() Findings {

@@ -56,7 +56,8 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 	r := c.results(ctx, v, ended(), o, at)
 	if r != nil && !timely {
 		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
-		if v.Version() >= fsm.Version19 {                                  // it may have further trainings, also if there are no rules
+		// Even without rules, the rest may show further trainings.
+		if v.Version() >= fsm.Version19 {
 			r.Rules = unread
 			if !slices.ContainsFunc(r.Trainings, func(t fsm.Training) bool { return t.State.Unfinished() }) {
 				r.Warning = r.Caveat // the values that seem to be missing have only not been read

@@ -61,8 +61,9 @@ func (c *Charts) join(ctx context.Context, v fsm.View, a *fsm.Attempt, o *opened
 	isDue := j.retry.due()
 	var unread error
 	hadSeveral := e != nil && e.Earlier.HasSeveral()
+	hadDoubts := e != nil && e.Earlier != nil && !e.Earlier.Caveat.IsZero()
 	// The Run of a plain training has its own copy of the past.
-	needsEarlier := !attempts[0].IsSimple() || hadSeveral
+	needsEarlier := !attempts[0].IsSimple() || hadSeveral || hadDoubts
 	for old := continued(v, a); old != nil && needsEarlier; old = continued(v, old) {
 		known := j.earlier[old.Token]
 		if isDue && (known == nil || !slices.Equal(known.Rules, attempts[0].Rules)) {
@@ -113,6 +114,9 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 	if !set.HasSeveral() {
 		// The status of any other run says what has become of its training.
 		if all.Warning.IsZero() || a.Class != fsm.ClassCompleted {
+			if r != nil && set.HasDoubtfulValues() {
+				r.Caveat = all.Caveat
+			}
 			return r
 		}
 		all.Shared = nil

@@ -46,7 +46,11 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 	fixture.Must(t, err)
 	program, err := os.ReadFile("testdata/train.py")
 	fixture.Must(t, err)
-	id := m.commit(&fsm.Submit{Spec: fsm.Spec{Project: "p", Command: []string{"bash", "job.sh"}, Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
+	command := []string{"bash", "job.sh"}
+	if strings.HasSuffix(scripts[0], "# no script") {
+		command = []string{"python", "train.py"}
+	}
+	id := m.commit(&fsm.Submit{Spec: fsm.Spec{Project: "p", Command: command, Device: fsm.Device{Kind: fsm.DeviceCPU}}}).Experiments[0]
 	for i, script := range scripts {
 		token := m.commit(&fsm.Assign{Experiment: id, Node: fixture.NodeA}).Token
 		m.commit(&fsm.Start{Token: token, Node: fixture.NodeA, BootID: "b"})
@@ -228,6 +232,14 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"unnamed clients":       {lossOnly + `printf '    if fold in (1, 3): print("Round", fold)\nprint("val_acc=70.0")' >>train.py; FOLDS=4 python train.py`, "70", ""},
 		"seeds within lines":    {finals(`print(f"12:00:01 INFO fold 0 of seed {s}: val_acc={v}")`), seeds, ""},
 		"folds after scores":    {finals(`print(f"val_acc={v}\nFold {s} done")`), "90", "as one training"},
+		"seeds in a grid":       {finals(`print(f"lr={s // 2} seed={s % 2} val_acc={v}")`), "75; seed=0 60; seed=1 90", "as one training"},
+		"seeds after bars":      {finals(`print(f"Seed {s}\n" + ("#" * 99 + "\r") * 6000 + f"\nval_acc={v}")`), seeds, ""},
+		"number of episodes":    {oneScore + "FOLDS=3 HEADING='episodes: 600' python train.py", "89", "as one training"},
+		"last epochs again":     {":" + next + "FOLDS=3 python train.py --first 4", "89", "as one training"},
+		"appended seeds":        {`echo '{"seed": 9, "val_acc": 1}' >r.jsonl; python test.py 1 >/dev/null; ` + finals(`print(json.dumps(dict(seed=s, val_acc=v)), file=open("r.jsonl", "a"))`), "90", "as one training"},
+		"temporary JSON":        {crash(`print("{\"epoch\": 2, \"val_acc\": 89}", end="", file=open("metrics.json", "w"), flush=True); `+pause+`; os.remove("metrics.json")`) + "python train.py --seed 1", "90", ""},
+		"replaced earlier":      {watched + "FOLDS=2 QUIET=1 TABLE=t.csv python train.py # no script" + next + "FOLDS=3 SKIPPED=2 QUIET=1 TABLE=t.csv python train.py", "63", "written to t.csv"},
+		"removed by itself":     {crash(pause) + "QUIET=1 TABLE=t.csv python train.py --seed 1; rm t.csv # no script", "89", "t.csv was removed"},
 		"rounds":                {"FOLDS=3 HEADING='Round {}' python train.py", unnamed, ""},
 		"rounds with a test":    {oneScore + "FOLDS=3 HEADING='Round {}' python train.py", "89", "as one training"},
 		"clients":               {oneScore + "FOLDS=3 HEADING='Client {}' python train.py", "89", ""},

@@ -33,6 +33,20 @@ func (t *Training) caveats(hide func(string) string) (list []message.Message) {
 	return list
 }
 
+// HasDoubtfulValues reports whether the values of a training may be those of several.
+func (s *Set) HasDoubtfulValues() bool {
+	isDoubtful := func(x *execution) bool { return x.sharedFile != "" || x.isMerged }
+	return slices.ContainsFunc(s.List, func(t *Training) bool { return slices.ContainsFunc(t.executions, isDoubtful) })
+}
+
+// mostValues returns the length of the longest series of an execution.
+func (x *execution) mostValues() (most int) {
+	for _, s := range x.run.Series() {
+		most = max(most, int(s.All.N))
+	}
+	return most
+}
+
 // overwrittenFile returns a source of an execution's values that has lost earlier ones, or "". The
 // layout already accounts for the files that several known processes have written.
 func (r *Reader) overwrittenFile(l *layout, x *execution) string {
@@ -56,7 +70,7 @@ func (x *execution) filesRepeat() bool {
 	var trainsAgain, validatesAgain bool
 	for _, s := range x.run.Series() {
 		if s.Unsorted && !s.IsPrinted() {
-			trainsAgain = trainsAgain || isTrainingLoss(s.Key)
+			trainsAgain = trainsAgain || metrics.IsTrainingLoss(s.Key)
 			validatesAgain = validatesAgain || fsm.SplitOf(s.Key, nil).HeldOut()
 		}
 	}
@@ -66,7 +80,8 @@ func (x *execution) filesRepeat() bool {
 // endsRepeatedly reports whether an output has several losses for one late epoch, and no others. That
 // is what remains of trainings that each draw one progress bar. printed may be nil.
 func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
-	mayResume := r.status.Number > 1 || x.Loaded
+	mayLoad := x.Loaded || (!x.Stepped && r.status.Saved > 0)
+	mayResume := r.status.Number > 1 && mayLoad
 	if printed == nil || mayResume || x.World > 1 {
 		return false
 	}
@@ -74,7 +89,7 @@ func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
 		return false
 	}
 	return slices.ContainsFunc(printed.Series(), func(s metrics.Series) bool {
-		return isTrainingLoss(s.Key) && s.All.N > 1 && s.All.From == s.All.To && s.All.To > 1
+		return metrics.IsTrainingLoss(s.Key) && s.All.N > 1 && s.All.From == s.All.To && s.All.To > 1
 	})
 }
 

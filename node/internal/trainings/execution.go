@@ -56,7 +56,7 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 		if s.File == metrics.SystemFile || (!isResult && formats.Worth(s.Key) > formats.Worthless) {
 			continue
 		}
-		split, isLoss := fsm.SplitOf(s.Key, nil), isTrainingLoss(s.Key)
+		split, isLoss := fsm.SplitOf(s.Key, nil), metrics.IsTrainingLoss(s.Key)
 		advances := s.All.To > s.All.From && (!s.Stepped || isLoss || hasPositions)
 		c.hasValues = true
 		c.evaluates = c.evaluates || (isResult && !isLoss && split != fsm.SplitTrain)
@@ -66,8 +66,6 @@ func (r *Reader) contentOf(run *metrics.Run) (c content) {
 	}
 	return c
 }
-
-func isTrainingLoss(key string) bool { return fsm.IsLoss(key) && !fsm.SplitOf(key, nil).HeldOut() }
 
 // log returns the file that an execution is read from in place of the run's output, or "".
 func (x *execution) log() string {

@@ -16,15 +16,15 @@ import (
 var (
 	// counter matches "Fold 2/5", "seed_7" or "Seed set to 7".
 	counter = pattern(`(?i)(?:\b|_)(fold|seed|run|repeat|split|stage|phase)(?: set to)?[ _:=#\[-]{0,3}(\d{1,6})(?:\b|_)`)
-	// participant matches the headings of epochs that are only a step of one training, and round
-	// matches those that may be.
-	participant = pattern(`(?i)\b(?:client|episode|local[ _]epoch|(?:global|comm\w*)(?: training)? round)s?\b[^\n\d]{0,12}\d`)
-	round       = pattern(`(?i)\brounds?\b[^\n\d]{0,12}\d`)
+	// innerLoop matches the headings of epochs that are only a step of one training, and
+	// possibleLoop matches those that may be.
+	innerLoop    = pattern(`(?i)\b(?:client|episode|local[ _]epoch|(?:global|comm\w*)(?: training)? round)\b[^\n\d]{0,12}\d`)
+	possibleLoop = pattern(`(?i)\b(?:rounds?|clients|episodes)\b[^\n\d]{0,12}\d`)
 	// repeatCount matches the parameters that say how often a program trains.
 	repeatCount = pattern(`(?i)^(?:(?:n|k|num|nb)_?)?(?:runs|itr|folds|seeds|repeats|splits)$|^(?:n|k|num)_?(?:fold|run|seed)$|^repeat$`)
 	// stageName matches the words that announce a stage, but not a setting such as warmup=5.
 	stageName = pattern(`(?m)\b(warm-?up|warming|pre-?train|fine[- ]?tun|unfreez|freez)(?:e|ing)?(?:[ .,\]]|$)`)
-	// score matches a result in lower case, which is no setting.
+	// score matches a result in a heading, such as "acc: 0.9". Unlike a setting, it may differ.
 	score    = pattern(`(?:acc|accuracy|loss|auc|f1|score|val|valid|test|train|time)[ :=]+[\d.]+`)
 	foldName = pattern(`(?i)\bfold\W{0,3}\d`)
 )

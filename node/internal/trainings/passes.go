@@ -91,6 +91,10 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 	} else {
 		list[0].sharedFile = x.sharedFile
 	}
+	// If the numbers of the headings repeat, as in a grid, the last pass has all the rest.
+	if hasNoEpochs := inFiles < 2 && output[0].Advances == 0; hasNoEpochs {
+		list[n-1].isMerged = list[n-1].mostValues() >= 2*list[0].mostValues()
+	}
 	for i, label := range labels {
 		list[i].label = label
 	}
@@ -107,8 +111,8 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 	countsOn := func(s metrics.Series) bool {
 		return s.IsPrinted() && !s.Unsorted && s.All.From <= 1 && s.All.To >= 2 && int(s.All.N) >= n && n > 2
 	}
-	namesRound := func(p piece) bool { return round().MatchString(p.heading) }
-	isInner := participant().MatchString(output[1].heading)
+	namesRound := func(p piece) bool { return possibleLoop().MatchString(p.heading) }
+	isInner := innerLoop().MatchString(output[1].heading)
 	mayBeInner := isInner || slices.ContainsFunc(output[1:], namesRound) || slices.ContainsFunc(series, countsOn)
 	differs := func(p piece) bool { return p.Sum != output[0].Sum }
 	if printsAgain := !mayBeInner && x.sharedFile == "" && !slices.ContainsFunc(output, differs); printsAgain {
@@ -136,7 +140,7 @@ func (r *Reader) hasPasses(ctx context.Context, x *execution, printed *metrics.R
 		separate = eachValidates || (!mayBeInner && n <= fsm.MaxTrainings)
 	}
 	evaluatesOften := x.evaluates && (x.isMeasured || slices.ContainsFunc(series, func(s metrics.Series) bool {
-		return s.IsPrinted() && s.All.N > 1 && fsm.GuessGoal(s.Key) != "" && !isTrainingLoss(s.Key)
+		return s.IsPrinted() && s.All.N > 1 && fsm.GuessGoal(s.Key) != "" && !metrics.IsTrainingLoss(s.Key)
 	}))
 	x.isMerged = !separate && (eachValidates || (evaluatesOften && !isInner))
 	return separate

@@ -27,43 +27,8 @@ type piece struct {
 // headingSize is the number of bytes before a pass that are searched for its heading.
 const headingSize = 32 << 10
 
-// firstLine is the number of bytes at its beginning that are searched too.
+// firstLine is the number of bytes at the beginning of a pass that may also name it.
 const firstLine = 200
-
-// foldLine matches the number of a fold or seed. Less certain words for one must begin a line.
-var foldLine = pattern(`(?im)(?:^[^\w\n]*(run|repeat|split|trial)|\b(fold|seed))[ :=#\[]{0,3}(\d{1,6}(?:\.\d+)?)\b`)
-
-// foldPieces splits an output whose epochs never advance at the headings of its folds.
-func (r *Reader) foldPieces(ctx context.Context, x *execution) (list []piece) {
-	const longest = 1 << 20
-	whole := x.selection.Output
-	if !x.evaluates || x.state == fsm.TrainingRunning {
-		return nil
-	}
-	text, offset := r.tail(ctx, whole, longest)
-	if offset != whole.From {
-		return nil
-	}
-	byWord, seen := map[string][]piece{}, map[string]bool{}
-	for _, at := range foldLine().FindAllSubmatchIndex(text, 100*fsm.MaxTrainings) {
-		word, number := strings.ToLower(string(foldLine().Expand(nil, []byte("$1$2"), text, at))), string(text[at[6]:at[7]])
-		if isScore := strings.Contains(number, "."); isScore || seen[word+number] {
-			continue
-		}
-		start := bytes.LastIndexByte(text[:at[0]], '\n') + 1
-		line, _, _ := bytes.Cut(text[start:min(len(text), at[1]+firstLine)], []byte("\n"))
-		p, pieces := piece{section: whole, heading: string(line[max(0, len(line)-2*firstLine):])}, byWord[word]
-		if n := len(pieces); n > 0 {
-			p.section.From = offset + int64(start)
-			pieces[n-1].section.To = p.section.From
-		}
-		seen[word+number], byWord[word] = true, append(pieces, p)
-		if len(byWord[word]) > len(list) {
-			list = byWord[word]
-		}
-	}
-	return list[:min(len(list), fsm.MaxTrainings+1)]
-}
 
 // certain omits a last pass of a single position, which is rather the test of an early checkpoint.
 func (x *execution) certain(passes []metrics.Pass) []metrics.Pass {

@@ -45,6 +45,7 @@ type Reader struct {
 	processes processList
 	anchors   map[string]int64
 	restarts  map[metrics.Section]bool // the results of mayHavePasses
+	headings  map[string]*headings     // by the key of an execution
 	parts     map[string]*part
 	err       error // of the current Update
 	last      *Attempt
@@ -84,7 +85,7 @@ func (r *Reader) Reset() {
 	defer r.mu.Unlock()
 	r.processes = processList{byID: map[string]*process{}}
 	r.anchors, r.parts = map[string]int64{}, map[string]*part{}
-	r.restarts = map[metrics.Section]bool{}
+	r.restarts, r.headings = map[metrics.Section]bool{}, map[string]*headings{}
 	r.last = &Attempt{reader: r}
 }
 
@@ -125,6 +126,7 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 		hasKey := func(x *execution) bool { return x.key == key }
 		if !p.used && !slices.ContainsFunc(a.executions, hasKey) {
 			delete(r.parts, key)
+			delete(r.headings, key)
 			r.note(os.RemoveAll(r.dirOf(key)))
 		}
 		p.used = false
@@ -132,13 +134,13 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	return r.err
 }
 
-// removedSource returns a metrics file of the whole Run, if a script has removed all of them.
+// removedSource returns a metrics file of the whole Run, if the run has removed all of them.
 func (r *Reader) removedSource(ctx context.Context) (name string) {
 	for _, s := range r.whole.Series() {
 		if s.File == metrics.SystemFile || s.File == name {
 			continue
 		}
-		if !r.status.Script || s.IsPrinted() || !r.isGone(ctx, s.File) {
+		if s.IsPrinted() || !r.isGone(ctx, s.File) {
 			return ""
 		}
 		name = s.File

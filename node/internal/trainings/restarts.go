@@ -12,9 +12,15 @@ import (
 // This file is a quick test for passes. Parsing a long output takes seconds, which would delay the end
 // of every run that has metrics files.
 
+// Limits of a search through an output, in bytes.
+const (
+	searchStep  = 1 << 20
+	maxSearched = 128 << 20
+)
+
 // mayHavePasses reports whether the output of a process that has ended is worth parsing.
 func (r *Reader) mayHavePasses(ctx context.Context, s metrics.Section) bool {
-	const short, chunk, longest = 64 << 10, 1 << 20, 128 << 20 // bytes
+	const short = 64 << 10 // bytes
 	if may, known := r.restarts[s]; known {
 		return may
 	}
@@ -23,8 +29,8 @@ func (r *Reader) mayHavePasses(ctx context.Context, s metrics.Section) bool {
 		return true
 	}
 	may, counters := foldName().Match(r.text(ctx, s.File, s.From, s.From+headingSize)), epochCounters{}
-	for at := s.From; at < min(end, s.From+longest) && !may && ctx.Err() == nil; at += chunk {
-		may = counters.startAgain(r.text(ctx, s.File, at, min(end, at+chunk)))
+	for at := s.From; at < min(end, s.From+maxSearched) && !may && ctx.Err() == nil; at += searchStep {
+		may = counters.startAgain(r.text(ctx, s.File, at, min(end, at+searchStep)))
 	}
 	if ctx.Err() == nil {
 		r.restarts[s] = may
