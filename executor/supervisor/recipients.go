@@ -136,7 +136,7 @@ func (p *process) isRank(parent *process) bool {
 
 // forkedBy reports whether a process was forked from its parent without a later exec.
 func (p *process) forkedBy(parent *process) bool {
-	return parent != nil && p.Stack != 0 && p.Stack == parent.Stack
+	return parent != nil && p.Stack != 0 && p.SameImage(parent.Stat)
 }
 
 func killedBy(all []*process, sig unix.Signal) (some []*process) {
@@ -152,13 +152,7 @@ func killedBy(all []*process, sig unix.Signal) (some []*process) {
 // catches all fatal signals as soon as a script sets an EXIT trap.
 func (p *process) diesInOrder() bool { return p.isShell() && p.caught.Has(unix.SIGXCPU) }
 
-func (p *process) isShell() bool {
-	switch p.Name {
-	case "sh", "bash", "dash", "zsh", "ksh", "mksh", "ash", "busybox", "fish":
-		return true
-	}
-	return false
-}
+func (p *process) isShell() bool { return proc.IsShell(p.Name) }
 
 // startsElsewhere reports whether a launcher forwards signals to programs that are not its
 // descendants, because they run in a container or on other machines.

@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
@@ -113,11 +112,10 @@ type renames struct {
 // noteRenames begins to note renames, before the job's first instruction, and gives a function that ends it when all that
 // have happened are noted. Where inotify cannot be had, mostly since all watches are taken, the directory is looked at instead.
 func (s *standing) noteRenames() func() {
-	i := slices.IndexFunc(s.rec.Env, func(kv string) bool { return strings.HasPrefix(kv, checkpointVar+"=") })
-	if i < 0 {
+	dir := s.pathIn(checkpointVar)
+	if dir == "" {
 		return func() {}
 	}
-	dir := mounts.Outside(s.rec.Mounts, s.rec.Env[i][len(checkpointVar)+1:])
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	if r, err := s.watchRenames(dir); err == nil {

@@ -264,7 +264,9 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	if s.rec.Terminal.Interactive() {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}
+	stopObserving := s.observePrograms(b.main, out)
 	j.loop(ctx, ctl.questions(), deaths)
+	stopObserving()
 	j.closeSessions()
 	term.end()
 	freeShared()

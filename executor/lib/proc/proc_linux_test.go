@@ -31,7 +31,7 @@ func dirWith(t *testing.T, name, content string) Dir {
 const statTail = " S 1 2 2 0 -1 4194304 100 0 0 0 250 50 7 3 20 0 9 0 12345 1000000 5000 18446744073709551615 1 1 4096\n"
 
 func TestParseStat(t *testing.T) {
-	want := Stat{ID: ID{77, 12345}, Parent: 1, State: 'S', Ticks: 300, TotalTicks: 310, Resident: 5000, Stack: 4096}
+	want := Stat{ID: ID{77, 12345}, Parent: 1, State: 'S', Ticks: 300, TotalTicks: 310, Resident: 5000, Stack: 4096, CodeEnd: 1}
 	for _, want.Name = range []string{"cvlab", "a) b (c)", "1 2 3", "a\nb", ""} {
 		if got, err := parseStat("77 (" + want.Name + ")" + statTail); err != nil || got != want {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)

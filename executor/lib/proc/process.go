@@ -85,3 +85,25 @@ func (d Dir) OOMScore() int {
 func (d Dir) SetOOMScore(score int) error {
 	return os.WriteFile(d.Path("oom_score_adj"), []byte(strconv.Itoa(score)), 0)
 }
+
+// Children returns the PIDs of a process's children. It may miss some while others exit.
+func (d Dir) Children() (pids []int) {
+	threads, _ := os.ReadDir(d.Path("task"))
+	for _, thread := range threads {
+		for field := range strings.FieldsSeq(d.Read("task/" + thread.Name() + "/children")) {
+			if pid, err := strconv.Atoi(field); err == nil {
+				pids = append(pids, pid)
+			}
+		}
+	}
+	return pids
+}
+
+// IsShell reports whether name is that of a shell's executable.
+func IsShell(name string) bool {
+	switch name {
+	case "sh", "bash", "dash", "zsh", "ksh", "mksh", "ash", "busybox", "fish":
+		return true
+	}
+	return false
+}

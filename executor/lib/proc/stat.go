@@ -32,7 +32,12 @@ type Stat struct {
 	TotalTicks uint64 // CPU time, including that of the children that it has waited for
 	Resident   uint64 // in pages
 	Stack      uint64 // where its stack begins, which a fork keeps and an exec changes
+	CodeEnd    uint64 // where its executable's code ends
 }
+
+// SameImage reports whether no exec lies between two states of a process, or between a parent and its
+// child. Without random addresses, the stacks of two programs may coincide.
+func (s Stat) SameImage(o Stat) bool { return s.Stack == o.Stack && s.CodeEnd == o.CodeEnd }
 
 // Exited reports whether the process only waits to be reaped.
 func (s Stat) Exited() bool { return s.State == 'Z' || s.State == 'X' }
@@ -62,7 +67,7 @@ func parseStat(text string) (Stat, error) {
 	s := Stat{ID: ID{pid, number(22)}, Parent: int(number(4)), Name: text[open+2 : end], State: fields[0][0]}
 	s.Ticks = number(14) + number(15)
 	s.TotalTicks = s.Ticks + number(16) + number(17)
-	s.Resident, s.Stack = number(24), number(28)
+	s.Resident, s.CodeEnd, s.Stack = number(24), number(27), number(28)
 	if err != nil {
 		return Stat{}, fmt.Errorf("read process %d: %w", pid, err)
 	}

@@ -1,0 +1,157 @@
+package programs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
+)
+
+// Job tells an Observer what to look at.
+type Job struct {
+	Main int // PID
+	// Roots returns the processes from which all others descend.
+	Roots func() []int
+	// Ignores reports whether a process is no part of the command. Its children may be.
+	Ignores func(proc.Stat) bool
+	// Dir is the run directory, and Output is the job's output.
+	Dir    *os.Root
+	Output *os.File
+	// Locate returns the name in Dir of a path that a process has open, or OutputName, or "".
+	Locate func(path string) string
+	// Records returns the destination of the lines. It is not called until there is one.
+	Records func() (io.Writer, error)
+}
+
+// Observer follows the processes of a job. It is not safe for concurrent use.
+type Observer struct {
+	job      Job
+	exits    *exits
+	known    map[int]*process // by PID
+	changed  time.Time        // when a program last began or ended
+	found    int              // programs, other than the main process
+	recorded int
+	err      error // of the first write that has failed
+}
+
+// maxProcesses bounds the descriptors and the memory of an Observer.
+const maxProcesses = 1000
+
+// New returns an Observer, which the caller must close.
+func New(job Job) *Observer {
+	return &Observer{job: job, exits: newExits(), known: map[int]*process{}, changed: time.Now()}
+}
+
+// Close records the programs that have ended since the last scan, and returns the first error.
+func (o *Observer) Close() error {
+	o.collect()
+	for _, p := range o.known {
+		if p.exit != nil {
+			p.exit.stop()
+		}
+	}
+	o.exits.close()
+	return o.err
+}
+
+// Run scans until ctx ends, and then closes the Observer. It scans often after a program has ended,
+// because a script then starts the next. That rate falls with the job's age, so that a script with
+// many short commands does not pay for each.
+func (o *Observer) Run(ctx context.Context) error {
+	const minPause, maxPause = 2 * time.Millisecond, 5 * time.Second
+	began, scanned := time.Now(), time.Now()
+	for {
+		pause := min(max(minPause, scanned.Sub(o.changed)/4, scanned.Sub(began)/200), maxPause)
+		select {
+		case <-ctx.Done():
+			return o.Close()
+		case <-o.exits.wake:
+			o.collect()
+		case <-time.After(time.Until(scanned.Add(pause))):
+			o.Scan()
+			scanned = time.Now()
+		}
+	}
+}
+
+// Scan finds new programs, and records those that have ended.
+func (o *Observer) Scan() {
+	for _, pid := range o.job.Roots() {
+		o.visit(pid)
+	}
+	// This comes second, so that all predecessors of a new program end before it begins.
+	o.collect()
+	for _, p := range o.known {
+		if p.record != nil {
+			o.measure(p)
+		}
+	}
+}
+
+// visit updates what is known about a process and its descendants.
+func (o *Observer) visit(pid int) {
+	stat, err := proc.Of(pid).Stat()
+	p := o.known[pid]
+	if err != nil || stat.Exited() || (p == nil && len(o.known) >= maxProcesses) {
+		return
+	}
+	if p == nil {
+		p = &process{Stat: proc.Stat{ID: stat.ID}}
+		o.known[pid] = p
+	}
+	if hasExecuted := p.ID == stat.ID && !p.SameImage(stat); hasExecuted {
+		o.identify(p, stat)
+	}
+	for _, child := range proc.Of(pid).Children() {
+		o.visit(child)
+	}
+}
+
+// collect records the programs that have ended, and forgets all processes that have.
+func (o *Observer) collect() {
+	ended := slices.DeleteFunc(slices.Collect(maps.Values(o.known)), (*process).exists)
+	now := time.Now()
+	for _, p := range ended {
+		// Ever longer programs are left out, which bounds the lines of an endless loop.
+		shortest := time.Duration(o.recorded-100) * time.Millisecond
+		if r := p.record; r != nil && o.found > 0 && r.Began > 0 && r.Began < seconds(now.Add(-shortest)) {
+			r.Ended = seconds(now)
+			o.finish(p)
+		}
+		if p.exit != nil {
+			p.exit.stop()
+			o.changed = now
+		}
+		delete(o.known, p.PID)
+	}
+}
+
+// finish completes the record of a program, and writes it.
+func (o *Observer) finish(p *process) {
+	r := p.record
+	p.awaitFilters()
+	for name, span := range r.Output {
+		span.To = max(span.Seen, o.size(name))
+		r.Output[name] = span
+	}
+	if p.exit != nil {
+		r.Code, r.Signal = p.exit.wait()
+	}
+	w, err := o.job.Records()
+	if err == nil {
+		err = json.NewEncoder(w).Encode(Line{r})
+	}
+	if err != nil {
+		o.err = cmp.Or(o.err, fmt.Errorf("record the end of %s: %w", r.Name, err))
+	}
+	o.recorded++
+}
+
+func seconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }

@@ -1,0 +1,105 @@
+package programs
+
+import (
+	"fmt"
+	"hash/crc32"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
+)
+
+// process is a process of the job, as it was after its latest exec.
+type process struct {
+	proc.Stat
+	isIgnored bool
+	input     string  // the target of its standard input
+	record    *Record // nil unless it may be a training
+	exit      *exit   // nil for forks, and for the main process
+	filters   []proc.ID
+}
+
+var (
+	// utilities never train, and scripts often kill them or ignore their failure.
+	utilities = []string{"sleep", "tee", "cat", "tail", "head", "grep", "sed", "tr", "cut", "ts", "xargs", "watch", "nvidia-smi"}
+	scripts   = []string{".py", ".r", ".jl", ".lua", ".js", ".pl", ".rb", ".m", ".jar"}
+)
+
+// exists reports whether the process still runs, or its exit status has yet to be collected.
+func (p *process) exists() bool {
+	if p.exit != nil && len(p.exit.status) > 0 {
+		return false
+	}
+	stat, err := p.Dir().Stat()
+	return err == nil && stat.ID == p.ID
+}
+
+// identify finds out what a process runs.
+func (o *Observer) identify(p *process, stat proc.Stat) {
+	args := p.Dir().Args()
+	isIgnored := o.job.Ignores(stat)
+	parent, _ := proc.Of(stat.Parent).Stat()
+	if now, _ := p.Dir().Stat(); len(args) == 0 || !now.SameImage(stat) {
+		return // it is in the middle of an exec or an exit
+	}
+	p.Stat, p.isIgnored, p.input, p.record = stat, isIgnored, p.Dir().Link("fd/0"), nil
+	if isFork := p.SameImage(parent); isFork || isIgnored || slices.ContainsFunc(args, startsWorker) {
+		return
+	}
+	isMain := p.PID == o.job.Main
+	if p.exit == nil && !isMain {
+		p.exit = o.exits.watch(p.PID)
+	}
+	o.changed = time.Now()
+	isPiped := strings.HasPrefix(p.input, "pipe:")
+	isUtility := slices.Contains(utilities, p.Name) || (isPiped && strings.HasSuffix(p.Name, "awk"))
+	if isUtility || proc.IsShell(path.Base(args[0])) {
+		return
+	}
+	if !isMain {
+		o.found++
+	}
+	pids := strings.Fields(strconv.Itoa(p.PID) + " " + p.Dir().Status().Field("NSpid"))
+	p.record = &Record{
+		ID:     fmt.Sprintf("%s-%d", pids[len(pids)-1], p.Start), // as seen in its container
+		Name:   p.Name,
+		Digest: digest(p.Dir(), parent.Dir(), args),
+		Main:   isMain,
+		Piped:  isPiped,
+		Output: map[string]Span{},
+	}
+	if i := slices.IndexFunc(args, isScript); i >= 0 {
+		p.record.Name = args[i][strings.LastIndexAny(args[i], "/=")+1:]
+	}
+}
+
+// incidental matches the arguments and variables that differ between the ranks or attempts of one
+// training, such as times and ports.
+var incidental = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`--local.rank=\d+|\d[\d_:T-]{6,}\d|port[= ]\d+|\w*(?:CVLAB|PATH|PWD|PORT|RANK|DEVICES)\w*=\S*`)
+})
+
+// digest returns a checksum of a program's arguments, and of the variables that its script has set.
+func digest(program, parent proc.Dir, args []string) uint16 {
+	if shell := parent.Args(); len(shell) > 0 && proc.IsShell(path.Base(shell[0])) {
+		inherited := parent.Environ()
+		set := slices.DeleteFunc(program.Environ(), func(entry string) bool { return slices.Contains(inherited, entry) })
+		slices.Sort(set)
+		args = slices.Concat(args, set)
+	}
+	return uint16(crc32.ChecksumIEEE(incidental().ReplaceAll([]byte(strings.Join(args, " ")), nil)))
+}
+
+// startsWorker reports whether an argument makes Python a worker of its parent.
+func startsWorker(word string) bool {
+	return strings.HasPrefix(word, "from multiprocessing.") || strings.Contains(word, "loky.backend.")
+}
+
+func isScript(word string) bool {
+	return !strings.ContainsAny(word, " \n") && slices.Contains(scripts, strings.ToLower(path.Ext(word)))
+}
