@@ -15,7 +15,8 @@ type Pass struct {
 	// Point is the index of its first point in the file.
 	Point int64
 	// Offset is where its first line of the output begins. Its heading lies between After and there.
-	Offset, After int64
+	// End is where its last line with a position ends.
+	Offset, After, End int64
 	// First and Last are positions, and Advances counts the increases between them.
 	First, Last float64
 	Advances    int
@@ -62,7 +63,7 @@ func (f *passFinder) add(name string, p *formats.Point, offset int64) {
 		}
 		if name == f.lead && inEpochs == f.inEpochs {
 			f.follow(at, p.Wall)
-			f.leadEnd = p.Line.End
+			f.leadEnd, f.list[len(f.list)-1].End = p.Line.End, p.Line.End
 		}
 	}
 	f.points++

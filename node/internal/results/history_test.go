@@ -30,7 +30,7 @@ import (
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-var programs = flag.Int("programs", 60, "number of programs that TestInterruptionsChangeNothing simulates")
+var programCount = flag.Int("programs", 60, "number of programs that TestInterruptionsChangeNothing simulates")
 
 // runDirs serves the directories of attempts, as the archive does.
 type runDirs struct {
@@ -235,7 +235,7 @@ func (m *machine) report(e *fsm.Experiment, withValues bool) (r report) {
 // A program that is killed at any line, up to three times, has the curves, the result and the best
 // checkpoint of its undisturbed run. If it is not deterministic, the checkpoint has what is claimed.
 func TestInterruptionsChangeNothing(t *testing.T) {
-	for seed := range uint64(*programs) {
+	for seed := range uint64(*programCount) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(66, seed))
 			p, m := newProgram(random), newMachine(t)

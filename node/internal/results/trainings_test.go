@@ -3,6 +3,7 @@ package results
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,20 +13,23 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/executor/programs"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// runPausing runs a command, and answers each byte on its descriptor 3 after a call of paused.
+// runPausing runs a command, and answers each byte on its descriptor 3 on 4, after a call of paused.
 func runPausing(t *testing.T, cmd *exec.Cmd, paused func()) {
 	requests, writer, err := os.Pipe()
 	fixture.Must(t, err)
 	defer requests.Close()
-	cmd.ExtraFiles = []*os.File{writer}
-	answers, err := cmd.StdinPipe()
+	input, answers, err := os.Pipe()
 	fixture.Must(t, err)
-	fixture.Must(t, errors.Join(cmd.Start(), writer.Close()))
+	defer answers.Close()
+	cmd.ExtraFiles = []*os.File{writer, input}
+	fixture.Must(t, errors.Join(cmd.Start(), writer.Close(), input.Close()))
 	for request := make([]byte, 1); ; {
 		if _, err := requests.Read(request); err != nil {
 			break
@@ -35,6 +39,22 @@ func runPausing(t *testing.T, cmd *exec.Cmd, paused func()) {
 		fixture.Must(t, err)
 	}
 	_ = cmd.Wait() // as if the script ended in an echo
+}
+
+// observe takes the supervisor's place. It only finds the programs that wait for a scan.
+func observe(t *testing.T, cmd *exec.Cmd, output *os.File) *programs.Observer {
+	dir, err := os.OpenRoot(cmd.Dir)
+	fixture.Must(t, err)
+	records, err := dir.OpenFile(runs.ProcessesFile, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	fixture.Must(t, err)
+	t.Cleanup(func() { fixture.Must(t, errors.Join(dir.Close(), records.Close())) })
+	return programs.New(programs.Job{
+		Dir: dir, Output: output,
+		Roots:   func() []int { return []int{cmd.Process.Pid} },
+		Ignores: func(proc.Stat) bool { return false },
+		Locate:  func(path string) string { return strings.TrimPrefix(path, cmd.Dir+"/") },
+		Records: func() (io.Writer, error) { return records, nil },
+	})
 }
 
 // runScripts runs each script with the real hooks, as one attempt. All but the last are preempted.
@@ -68,12 +88,14 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 			"PATH=" + bin + ":/usr/bin:/bin", "PYTHONPATH=" + hooks, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1",
 			"CVLAB_FACTS=" + filepath.Join(dir, runs.FactsFile), "CVLAB_SHELL_DIR=" + t.TempDir(),
 		}
+		observer := observe(t, cmd, output)
 		runPausing(t, cmd, func() {
+			observer.Scan()
 			v := m.View()
 			_, err := m.charts.reread(t.Context(), v, v.Experiment(id), v.Attempt(token))
 			fixture.Must(t, err)
 		})
-		fixture.Must(t, output.Close())
+		fixture.Must(t, errors.Join(observer.Close(), output.Close()))
 		text, _ := os.ReadFile(output.Name())
 		if strings.Contains(string(text), "cvlab: ") {
 			t.Errorf("a hook has failed:\n%s", text)
@@ -165,8 +187,9 @@ func TestTrainingsOfScripts(t *testing.T) {
 		pair     = "75; seed=0 60; seed=1 90"
 		next     = "\n# next attempt\n"
 		report   = "import traceback\ntry: 1/0\nexcept Exception: traceback.print_exc()"
-		pause    = `os.write(3, b"."); os.read(0, 1)` // until runScripts has read the files
+		pause    = `os.write(3, b"."); os.read(4, 1)` // until runScripts has read the files
 		watched  = `sed -i '/^        score/a\        ` + pause + "' train.py; "
+		foreign  = watched + "sed -i 's,/4,,; s/== 3 and/== 4 and/' train.py; export PYTHONPATH=. CRASH='exit(3)'; "
 		lossOnly = "sed -i 's/ val_acc={score:.1f}//' train.py; "
 		oneScore = lossOnly + `echo '    print(f"val_acc={score:.1f}")' >>train.py; `
 		kill     = "os.kill(os.getpid(), 9)"
@@ -247,10 +270,21 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"many inner loops":      {oneScore + "FOLDS=120 python train.py", "89", "as one training"},
 		"no hooks, a table":     {"export PYTHONPATH=. TABLE=t.csv; " + loop(""), unnamed, ""},
 		"no hooks, replaced":    {watched + "export PYTHONPATH=.; " + loop(">t.log"), "63", "written to t.log"},
-		"no hooks, killed":      {crash(kill) + "PYTHONPATH=. python train.py --seed 1 | tee t.log", "89", "may have been killed"},
-		"no hooks, no total":    {"sed -i 's,/4,,' train.py; " + crash(kill) + "PYTHONPATH=. python train.py --seed 1; :", "89", "may have been killed"},
+		"no hooks, killed":      {crash(kill) + "PYTHONPATH=. python train.py --seed 1 | tee t.log", "89", "may be incomplete"},
+		"exit behind a pipe":    {foreign + "python train.py --seed 1 2>&1 | tee t.log", "90; command 90 failed", "code 3"},
+		"exit by a signal":      {foreign + crash(kill) + loop(""), "-; training=1 60; training=2 90 killed; training=3 63", "killed"},
+		"exit of a pass":        {foreign + "FOLDS=2 python train.py >t.log", "60; training=1 60; training=2 90 failed", "code 3"},
+		"exit with a table":     {foreign + "QUIET=1 TABLE=t.csv python train.py --seed 1", "90; command 90 failed", "code 3"},
+		"exit before values":    {foreign + `sed -i '/^settings/a ` + pause + "; args.seed and exit(2)' train.py; python train.py; python train.py --seed 1", "60", "(train.py) exited with code 2"},
+		"exit and a skip":       {foreign + "python train.py; python train.py --seed 1" + next + foreign + "sed -i 's/exec(/str(/' train.py; python train.py --seed 1; python train.py --seed 2", unnamed, ""},
+		"exit and a retry":      {foreign + "python train.py --seed 1 || CRASH= python train.py --seed 1 --first 4", "90", ""},
+		"exit of a probe":       {foreign + "python train.py; python -c 'import os; " + pause + "; exit(1)' || :", "60", ""},
+		"exit of a monitor":     {foreign + "python -c 'import signal; signal.pause()' & python train.py; kill $!; wait", "60", ""},
+		"exit in a driver":      {foreign + `python -c 'import os; os.system("python train.py --seed 1")'`, "90", "because train.py exited"},
+		"exit before the total": {watched + "PYTHONPATH=. CRASH='exit()' python train.py --seed 1", "89", ""},
+		"hooks for the first":   {"python train.py --first 2; PYTHONPATH=. python train.py --seed 1", "90", "as one training"},
 		"no hooks, stopped":     {crash(`print("Early stopping"); exit()`) + "PYTHONPATH=. python train.py --seed 1", "89", ""},
-		"no hooks, a driver":    {crash(kill) + `python -c 'import os; os.system("python -uI train.py --seed 1 | cat")'`, "89", "may have been killed"},
+		"no hooks, a driver":    {crash(kill) + `python -c 'import os; os.system("python -uI train.py --seed 1 | cat")'`, "89", "may be incomplete"},
 		"hooks for the test":    {"(export PYTHONPATH=.; " + loop("") + "); python test.py 1", unnamed, ""},
 		"no hooks":              {"export PYTHONPATH=.; " + loop(""), unnamed, ""},
 		"no hooks, a file":      {"PYTHONPATH=. python train.py >t.log", "60", ""},
@@ -297,6 +331,9 @@ func TestTrainingsOfScripts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if strings.HasPrefix(name, "exit ") {
+				needs.Root(t) // on older kernels
+			}
 			e := runScripts(t, newMachine(t), strings.Split(c.script, next)...)
 			if got := outline(e); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)

@@ -83,7 +83,11 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 		for _, m := range t.caveats(hide) {
 			add(m)
 		}
-		if t.last().mayBeKilled {
+		switch x := t.last(); {
+		case t.state != fsm.TrainingFinished:
+		case x.suspect != nil:
+			add(s.about(r, i, message.New("training.suspect", "program", x.suspect.name(), "problem", x.suspect.failure(hide))))
+		case x.mayBeKilled:
 			add(s.about(r, i, message.New("training.unobserved")))
 		}
 	}

@@ -1,6 +1,7 @@
 package trainings
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -16,9 +17,21 @@ type doubts struct {
 	sharedFile string
 	// isMerged is set if it is read as one training, but shows signs of several.
 	isMerged bool
-	// mayBeKilled is set if it has stopped early, and its end was not observed.
+	// mayBeKilled is as the result of seemsKilled.
 	mayBeKilled bool
+	// suspect is a program that has failed, and may or may not have produced its values.
+	suspect *execution
+	ending  ending
 }
+
+// ending is what the supervisor knows about the end of a training without the hooks.
+type ending int
+
+const (
+	endMissed  ending = iota // no program accounts for its values
+	endUnknown               // the kernel has not reported the exit code
+	endSeen
+)
 
 // caveats returns the doubts about a training's values. hide is as for Describe.
 func (t *Training) caveats(hide func(string) string) (list []message.Message) {
@@ -93,29 +106,22 @@ func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
 	})
 }
 
-var (
-	earlyStop = pattern(`(?i)early[ _-]?stop\w*\b(?:[^ ]| [^c])|stop\w* early`) // not "EarlyStopping counter"
-	// fatalSignal matches what a shell prints about a command that a signal has ended.
-	fatalSignal = pattern(`(?m)(?:^|: line \d+: +\d+ )(?:Killed|Aborted|Segmentation fault|Bus error)(?:$|  | \()`)
-)
+var earlyStop = pattern(`(?i)early[ _-]?stop\w*\b(?:[^ ]| [^c])|stop\w* early`) // not "EarlyStopping counter"
 
-// seemsKilled reports whether a training that has run without the hooks has stopped unexpectedly.
+// seemsKilled reports whether neither an exit code nor its epochs show that a training has finished.
 func (r *Reader) seemsKilled(ctx context.Context, x *execution) bool {
 	isOfScript := x.Began == 0 && r.status.Script
 	isOfChild := x.Began > 0 && x.activity() < printsScores && !x.isMeasured && x.selection.Output.File == x.Stdout
-	if !x.trains || !x.hasValues || x.state != fsm.TrainingFinished || (!isOfScript && !isOfChild) {
+	if !x.trains || !x.hasValues || x.state != fsm.TrainingFinished || x.ending == endSeen || (!isOfScript && !isOfChild) {
 		return false
+	}
+	run := cmp.Or(r.printedBy(ctx, x, false), x.run)
+	left, known := run.EpochsLeft()
+	if !known {
+		return x.ending == endUnknown
 	}
 	const searched = 4 << 10
 	tail, _ := r.tail(ctx, x.selection.Output, searched)
-	run := r.printedBy(ctx, x, false)
-	if run == nil {
-		return fatalSignal().Match(tail)
-	}
-	left, known := run.EpochsLeft()
-	if !known {
-		return fatalSignal().Match(tail)
-	}
 	stride := 1.0 // many programs print only some epochs
 	if passes := printedPasses(run); len(passes) > 0 && passes[0].Advances > 0 {
 		stride = max(stride, (passes[0].Last-passes[0].First)/float64(passes[0].Advances))

@@ -75,8 +75,8 @@ func (x *execution) log() string {
 	return ""
 }
 
-// findExecutions returns the executions of the attempt, in order.
-func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
+// findExecutions returns the executions of the attempt, in order, and the result of applyExits.
+func (r *Reader) findExecutions(ctx context.Context) (list, failures []*execution) {
 	l := r.layoutOf(ctx, r.processes.leaders())
 	active := filter(l.leaders, func(p *process) bool { return p.activity() > silent })
 	seesSteps := slices.ContainsFunc(active, func(p *process) bool { return p.Stepped })
@@ -122,10 +122,11 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution) {
 		list = r.withUnobserved(ctx, l, list)
 	}
 	r.guessCaughtErrors(ctx, l, list)
+	failures = r.applyExits(ctx, l, list)
 	for _, x := range list {
 		x.mayBeKilled = r.seemsKilled(ctx, x)
 	}
-	return append(list, r.failedLaunchers(list)...)
+	return append(list, r.failedLaunchers(list)...), failures
 }
 
 // digests reports whether x has read the values of another program, as one does that plots them.

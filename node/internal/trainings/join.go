@@ -81,7 +81,7 @@ func (x *execution) showsTraining() bool {
 // add adds the executions of an attempt, and returns their trainings. trained holds the executions
 // of all attempts that show a training.
 func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
-	s.failures = nil
+	s.failures = slices.Clip(a.failures)
 	for i, x := range a.executions {
 		t := s.continuedBy(x, a)
 		switch {

@@ -66,12 +66,15 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	// The parameters of a pass include its tracker's config.
 	isSame := last.identity() == x.identity() && ((last.Command == x.Command && x.pass == 0) || hasSeed())
 	goesOn := isOpen && x.firstPosition() > max(1, t.executions[0].firstPosition())
+	lacksDigest := last.Digest == "" || x.Digest == "" // without the hooks, only its exit supplies one
 	switch {
 	case isSame && (goesOn || (isRetry && last.Expected)):
 		return resumed
 	case isSame && isEarlier && last.Digest == x.Digest:
 		return sameCommandAndConfig
-	case isSame && isEarlier && !s.editsConfig(last):
+	case x.Began == 0 && !lacksDigest && !isOpen && x.log() == "": // nothing else tells its command
+		return unrelated
+	case isSame && isEarlier && (!s.editsConfig(last) || (isOpen && lacksDigest)):
 		return sameCommand
 	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
 		return resumedDifferently

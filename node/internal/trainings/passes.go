@@ -76,7 +76,9 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 		list[i] = r.pass(ctx, x, i, n, files, output)
 	}
 	if inFiles < 2 && (!list[0].hasValues || (!list[n-1].hasValues && !lastMayLack)) { // the lines are no headings
-		x.isMerged = list[0].evaluates && list[1].evaluates // they may follow each training instead
+		mayFollowEach := list[0].evaluates && list[1].evaluates
+		isOfNextProgram := output[n-1].Advances > 0 && output[n-1].section.From >= x.selection.Output.To
+		x.isMerged = mayFollowEach || isOfNextProgram
 		return whole
 	}
 	if labels == nil {

@@ -132,6 +132,7 @@ const (
 type processList struct {
 	all    []*process
 	byID   map[string]*process
+	exits  []*exit // in the order of their ends
 	offset int64
 	// omitted is set if a process that may have trained did not fit.
 	omitted bool
@@ -157,11 +158,16 @@ func (l *processList) read(file io.ReaderAt, size int64) error {
 }
 
 func (l *processList) add(line []byte) {
-	var news process
+	var news struct {
+		process
+		Exit *exit // as in programs.Line
+	}
 	if json.Unmarshal(line, &news) != nil || len(news.Streams) > maxStreams {
 		return
 	}
 	switch p := l.byID[news.ID]; {
+	case news.Exit != nil:
+		l.addExit(news.Exit)
 	case p != nil && len(p.Files)+len(p.Reads) > maxFiles && len(news.Files)+len(news.Reads) > 0:
 	case p != nil:
 		if news.Values != nil { // decoding would overwrite the list that a training has
@@ -172,8 +178,8 @@ func (l *processList) add(line []byte) {
 			p.hasLogs = p.hasLogs || formats.Holds(name)
 		}
 	case news.Began > 0 && l.makeRoom():
-		l.all = append(l.all, &news)
-		l.byID[news.ID] = &news
+		l.all = append(l.all, &news.process)
+		l.byID[news.ID] = &news.process
 	}
 }
 

@@ -68,6 +68,7 @@ type Attempt struct {
 
 	reader     *Reader
 	executions []*execution
+	failures   []*execution // of programs without the hooks
 	omitted    bool
 	removed    string // as the result of removedSource
 }
@@ -79,7 +80,7 @@ func NewReader(files metrics.Files, whole *metrics.Run, cache string) *Reader {
 	return r
 }
 
-// Reset makes the next Update start anew.
+// Reset makes the next Update start over.
 func (r *Reader) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +112,7 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
 	}
 	a := &Attempt{Status: status, reader: r, omitted: r.processes.omitted}
-	a.executions = r.findExecutions(ctx)
+	a.executions, a.failures = r.findExecutions(ctx)
 	a.Logs, a.Errors = logsOf(a.executions, slices.Clip(r.last.Logs))
 	if status.Over {
 		a.Logs = filter(a.Logs, func(name string) bool { return !r.isGone(ctx, name) })

@@ -19,7 +19,7 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	found := r.whole.Selected().Found
 	read := func(file string) []*execution {
 		x := r.newExecution(&process{Stdout: file, Stderr: file, Command: file})
-		x.selection = metrics.Selection{Files: map[string]metrics.Section{}}
+		x.selection = metrics.Selection{Files: map[string]metrics.Section{}, Found: found}
 		if file == runs.Output {
 			x.selection = new(layout).selectionOf(&x.process, found)
 		} else {

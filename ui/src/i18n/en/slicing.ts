@@ -38,7 +38,7 @@ export const slicing = {
   "retry.edit": "Edit the command or config",
   "best.download": "Download best checkpoint",
   "best.download.guess": "Download best checkpoint (a guess)",
-  "best.several": "Each training has its own best checkpoint. Download one with",
+  "best.several": "If a training has saved checkpoints, download its best one with",
   "best.mark": "best",
   "best.mark.guess": "best (a guess)",
   "files.inputs": "Show code and inputs ({count})",

@@ -40,7 +40,7 @@ export const slicing = {
   "retry.edit": "명령이나 Config 수정",
   "best.download": "최고 체크포인트 내려받기",
   "best.download.guess": "최고 체크포인트 내려받기 (추정)",
-  "best.several": "최고 체크포인트는 학습마다 따로 있습니다. 내려받는 명령:",
+  "best.several": "학습이 체크포인트를 저장했다면 그중 최고를 내려받는 명령:",
   "best.mark": "최고",
   "best.mark.guess": "최고 (추정)",
   "files.inputs": "코드와 입력 파일 표시 ({count})",

@@ -238,6 +238,6 @@ func (t *caller) warnDroppedHooks(r *api.AddRequest, h submittedCommand, environ
 	_, _, isCopied := spec.EnvironmentSource(r.Environment)
 	commands := strings.Join(append(shellScripts(r, h), strings.Join(h.words, " ")), "\n")
 	if len(environments) == 0 && !isCopied && dropsHook(commands) {
-		t.warn("the command replaces PYTHONPATH or isolates Python, so cvlab may not see where a training begins or whether it crashes; write PYTHONPATH=DIR:$PYTHONPATH")
+		t.warn("the command replaces PYTHONPATH or isolates Python, so cvlab may not see where a training begins or which parameters it has; write PYTHONPATH=DIR:$PYTHONPATH")
 	}
 }
