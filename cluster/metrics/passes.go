@@ -157,8 +157,9 @@ type Log struct {
 	// Kind is equal for the files that repetitions of one training would write.
 	Kind      string
 	Evaluates bool
-	// Repeats is set if its rows name several seeds or folds.
+	// Repeats is set if its rows name several seeds or folds. Seeds holds the first of each.
 	Repeats bool
+	Seeds   []float64
 }
 
 // Logs describes the sources that have a loss or a score.
@@ -167,7 +168,7 @@ func (r *Run) Logs() (list []Log) {
 	defer r.mu.RUnlock()
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		s := r.sources[name]
-		log := Log{File: name, Passes: s.Passes, Kind: withoutDigits(name), Repeats: s.Repeats}
+		log := Log{File: name, Passes: s.Passes, Kind: withoutDigits(name), Repeats: s.Repeats, Seeds: s.Seeds}
 		log.Evaluates = slices.ContainsFunc(s.Keys, func(k key) bool { return isEvaluation(k.Name) })
 		switch {
 		case name == SystemFile, !s.drawn(), len(s.Passes) == 0 && !log.Evaluates:

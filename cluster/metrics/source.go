@@ -70,8 +70,9 @@ type source struct {
 	// Former lists the series that earlier releases named differently.
 	Former []formats.FormerName `json:"former,omitempty"`
 	Passes []Pass               `json:"passes,omitempty"`
-	// Repeats is as in formats.Findings.
-	Repeats bool `json:"repeats,omitempty"`
+	// Repeats and Seeds are as in formats.Findings.
+	Repeats bool      `json:"repeats,omitempty"`
+	Seeds   []float64 `json:"seeds,omitempty"`
 
 	finder    passFinder
 	longest   *source // an earlier version of the file with more rows, or nil
@@ -259,7 +260,7 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 	}
 	told := s.reader.Told()
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
-	s.Placed, s.Strides, s.Repeats = told.Placed, told.Strides, told.Repeats
+	s.Placed, s.Strides, s.Repeats, s.Seeds = told.Placed, told.Strides, told.Repeats, told.Seeds
 	s.OnlyEvaluates = complete && told.OnlyEvaluates
 	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
 	return store(s)

@@ -25,9 +25,10 @@ type Normalizer struct {
 	labels  map[string]*Label
 	streams map[string]*stream // by split
 	steps   StepCount
-	at      Point // position of the latest record that had a counter
-	counted bool  // at is valid
-	repeats bool  // see Findings
+	at      Point     // position of the latest record that had a counter
+	counted bool      // at is valid
+	repeats bool      // see Findings
+	seeds   []float64 // see Findings
 }
 
 // Datum is one named value of a record.
@@ -101,6 +102,9 @@ func (n *Normalizer) Label(name string) *Label {
 func (n *Normalizer) noteRepetition(l *Label, v float64) {
 	if l.first == nil {
 		l.first = new(v)
+		if len(n.seeds) < 2 { // a seed and a fold
+			n.seeds = append(n.seeds, v)
+		}
 	}
 	n.repeats = n.repeats || v != *l.first
 }

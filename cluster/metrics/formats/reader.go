@@ -35,7 +35,9 @@ type Findings struct {
 	// Long is the number of lines dropped because they are too long.
 	Long int
 	// Repeats is set if the rows of a file name several seeds or folds, since the last Restart.
+	// Seeds holds the first of each.
 	Repeats bool
+	Seeds   []float64
 	// FromZero is set if an output counts epochs from 0.
 	FromZero bool
 	// Forms describes the lines in which an output names the position of its training.
@@ -70,7 +72,7 @@ func (r *lineReader) Flush(sink Sink) { r.text.flush(func(line []byte) { r.line(
 
 // Restart implements Restarter.
 func (r *lineReader) Restart() {
-	r.norm.steps, r.norm.repeats = StepCount{}, false
+	r.norm.steps, r.norm.repeats, r.norm.seeds = StepCount{}, false, nil
 	for _, l := range r.norm.labels {
 		l.first = nil
 	}
@@ -78,7 +80,7 @@ func (r *lineReader) Restart() {
 
 // Told implements reader.
 func (r *lineReader) Told() Findings {
-	return Findings{Kind: r.kind, Rows: r.norm.Rows, Notes: r.notes.list, Dropped: r.norm.Keys.Dropped, Long: r.text.lines.dropped, Repeats: r.norm.repeats}
+	return Findings{Kind: r.kind, Rows: r.norm.Rows, Notes: r.notes.list, Dropped: r.norm.Keys.Dropped, Long: r.text.lines.dropped, Repeats: r.norm.repeats, Seeds: r.norm.seeds}
 }
 
 // Kind classifies a file that contains numbers.

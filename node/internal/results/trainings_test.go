@@ -178,6 +178,9 @@ func TestTrainingsOfScripts(t *testing.T) {
 	finals := func(code string) string {
 		return "echo 'import json\nfor s, v in enumerate([60.0, 90.0, 63.0]): " + code + "' >t.py; python t.py"
 	}
+	row := func(seed string) string {
+		return finals("s == "+seed+` and print(json.dumps(dict(seed=s, val_acc=v)), file=open("r.jsonl", "a"))`) + " # no script"
+	}
 	crash := func(code string) string { return "export CRASH='" + code + "'; " }
 	const (
 		seeds    = "71; seed=0 60; seed=1 90; seed=2 63"
@@ -251,6 +254,8 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"runs without epochs":   {finals(`print(f"Run {s}: val_acc={v}")`), strings.ReplaceAll(seeds, "seed", "run"), ""},
 		"trials without epochs": {finals(`print(f"Seed: 7\nTrial {s}\nval_acc={v}")`), unnamed, ""},
 		"a row for each seed":   {finals(`print(json.dumps(dict(seed=s, val_acc=v)), file=open("r.jsonl", "a"))`), "90", "as one training"},
+		"a row in each attempt": {row("0") + next + row("1"), "90", "as one training"},
+		"the same row again":    {row("1") + next + row("1"), "90", ""},
 		"only last epochs":      {"FOLDS=3 python train.py --first 4", "89", "as one training"},
 		"unnamed clients":       {lossOnly + `printf '    if fold in (1, 3): print("Round", fold)\nprint("val_acc=70.0")' >>train.py; FOLDS=4 python train.py`, "70", ""},
 		"seeds within lines":    {finals(`print(f"12:00:01 INFO fold 0 of seed {s}: val_acc={v}")`), seeds, ""},

@@ -35,15 +35,33 @@ const (
 
 // caveats returns the doubts about a training's values. hide is as for Describe.
 func (t *Training) caveats(hide func(string) string) (list []message.Message) {
+	var earlier []float64
 	for _, x := range t.executions {
+		seeds := x.finalSeeds()
+		changesSeed := earlier != nil && seeds != nil && !slices.Equal(earlier, seeds)
+		if seeds != nil {
+			earlier = seeds
+		}
 		if x.sharedFile != "" {
 			list = append(list, message.New("training.shared_file", "file", message.Clip(hide(x.sharedFile), maxError)))
 		}
-		if x.isMerged {
+		if x.isMerged || changesSeed {
 			list = append(list, message.New("training.merged"))
 		}
 	}
 	return list
+}
+
+// finalSeeds returns the seed and fold beside the scores of an execution without curves, or nil.
+func (x *execution) finalSeeds() []float64 {
+	if x.hasValues {
+		for _, log := range x.run.Logs() {
+			if log.Evaluates && len(log.Passes) == 0 && log.Seeds != nil {
+				return log.Seeds
+			}
+		}
+	}
+	return nil
 }
 
 // HasDoubtfulValues reports whether the values of a training may be those of several.

@@ -33,7 +33,8 @@ func (s *Set) HasSeveral() bool { return len(s.List) > 1 }
 // IsSimple reports whether an attempt has a single program, whose exit code is the run's.
 func (a *Attempt) IsSimple() bool {
 	isLaunched := func(x *execution) bool { return x.Parent != "" && x.World == 0 }
-	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, isLaunched)
+	mayLoop := func(x *execution) bool { return isLaunched(x) || x.finalSeeds() != nil }
+	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, mayLoop)
 }
 
 // Join returns the trainings of some attempts, of which each may continue those before it.
