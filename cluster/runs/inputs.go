@@ -178,6 +178,7 @@ const FactsFile = InputsFile + "-facts"
 
 // ProcessesFile is the file in a run's directory in which each Python program records its start,
 // where its output goes, and its end.
+// The supervisor adds the exits of all programs.
 const ProcessesFile = InputsFile + "-processes"
 
 // SavesFile is the file in a run's directory in which the Python hooks record how far the output
