@@ -16,7 +16,8 @@ type Line struct{ Exit *Record }
 type Record struct {
 	// ID is the one that the Python hooks give to the same process.
 	ID string
-	// Name is that of its script or executable. Arguments may be secret, so only their Digest is kept.
+	// Name is that of its script or executable. Arguments may be secret, so only their Digest is
+	// kept.
 	Name   string
 	Digest uint16
 	// Main is set if its exit code is the job's, and Piped if its input is a pipe.

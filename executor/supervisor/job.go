@@ -81,8 +81,8 @@ func newJob(rec Record, main Proc, group *cgroup.Group, a *alarm, log *slog.Logg
 	}
 }
 
-// loop stands over the job until nothing of it lives. The end of ctx means stop. Between two events it sleeps:
-// the job is to have the machine.
+// loop stands over the job until nothing of it lives. The end of ctx means stop. Between two events
+// it sleeps: the job is to have the machine.
 func (j *job) loop(ctx context.Context, asks <-chan ask, deaths <-chan death) {
 	defer j.endWait()
 	j.armLimit()

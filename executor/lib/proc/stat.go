@@ -35,8 +35,8 @@ type Stat struct {
 	CodeEnd    uint64 // where its executable's code ends
 }
 
-// SameImage reports whether no exec lies between two states of a process, or between a parent and its
-// child. Without random addresses, the stacks of two programs may coincide.
+// SameImage reports whether no exec lies between two states of a process, or between a parent and
+// its child. Without random addresses, the stacks of two programs may coincide.
 func (s Stat) SameImage(o Stat) bool { return s.Stack == o.Stack && s.CodeEnd == o.CodeEnd }
 
 // Exited reports whether the process only waits to be reaped.

@@ -20,7 +20,8 @@ import (
 	"github.com/deveronica/cvlab/node/internal/fixture"
 )
 
-// runPausing runs a command, and answers each byte on its descriptor 3 on 4, after a call of paused.
+// runPausing runs a command, and answers each byte on its descriptor 3 on 4, after a call of
+// paused.
 func runPausing(t *testing.T, cmd *exec.Cmd, paused func()) {
 	requests, writer, err := os.Pipe()
 	fixture.Must(t, err)

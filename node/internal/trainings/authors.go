@@ -9,8 +9,8 @@ import (
 
 // This file finds the authors of an execution: the programs that may have written its values.
 
-// printersOf returns the programs that have run while most of an execution's values were printed, and
-// whose output reaches the same file.
+// printersOf returns the programs that have run while most of an execution's values were printed,
+// and whose output reaches the same file.
 func (r *Reader) printersOf(ctx context.Context, l *layout, x *execution, major map[string]bool) []*exit {
 	printed := r.printedBy(ctx, x, false)
 	if printed == nil {
@@ -62,8 +62,9 @@ func latestOf(list []*exit) []*exit {
 	})
 }
 
-// mixes reports whether the authors of an execution seem to be several trainings. They are invocations
-// of one program that run side by side with different arguments, or that do not continue each other.
+// mixes reports whether the authors of an execution seem to be several trainings. They are
+// invocations of one program that run side by side with different arguments, or that do not
+// continue each other.
 func (x *execution) mixes(authors []*exit) bool {
 	hasFinalScores := !x.trains && x.evaluates && x.mostValues() > 1
 	startsAgain := hasFinalScores || slices.ContainsFunc(x.run.Series(), func(s metrics.Series) bool { return s.Unsorted })

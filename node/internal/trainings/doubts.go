@@ -126,7 +126,8 @@ func (r *Reader) endsRepeatedly(x *execution, printed *metrics.Run) bool {
 
 var earlyStop = pattern(`(?i)early[ _-]?stop\w*\b(?:[^ ]| [^c])|stop\w* early`) // not "EarlyStopping counter"
 
-// seemsKilled reports whether neither an exit code nor its epochs show that a training has finished.
+// seemsKilled reports whether neither an exit code nor its epochs show that a training has
+// finished.
 func (r *Reader) seemsKilled(ctx context.Context, x *execution) bool {
 	isOfScript := x.Began == 0 && r.status.Script
 	isOfChild := x.Began > 0 && x.activity() < printsScores && !x.isMeasured && x.selection.Output.File == x.Stdout

@@ -123,8 +123,8 @@ func (r *Reader) applyExits(ctx context.Context, l *layout, all []*execution) []
 	return r.unclaimedFailures(a, isEmpty)
 }
 
-// unclaimedFailures returns the failed programs that seem to be trainings, although no values are known
-// to be theirs. isEmpty says that the attempt has neither values nor another error.
+// unclaimedFailures returns the failed programs that seem to be trainings, although no values are
+// known to be theirs. isEmpty says that the attempt has neither values nor another error.
 func (r *Reader) unclaimedFailures(a attribution, isEmpty bool) (list []*execution) {
 	exits := r.processes.exits
 	for _, e := range filter(exits, func(e *exit) bool { return e.hasCrashed() && !a.claimed[e] }) {
@@ -168,8 +168,8 @@ func (r *Reader) conclude(x *execution, authors []*exit) {
 	}
 }
 
-// hasEndedInTime reports whether a program has printed the last epoch of an execution, and has exited
-// before the attempt was stopped.
+// hasEndedInTime reports whether a program has printed the last epoch of an execution, and has
+// exited before the attempt was stopped.
 func (r *Reader) hasEndedInTime(x *execution, e *exit) bool {
 	s, passes := x.selection.Output, printedPasses(x.run)
 	return len(passes) > 0 && e.Output[s.File].To >= s.From+passes[len(passes)-1].End && !r.executionOf(e).isStopped
