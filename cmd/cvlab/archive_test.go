@@ -44,7 +44,8 @@ func originals(l *lab, host *machine, id uint64) map[string]string {
 	output, err := os.ReadFile(filepath.Join(host.Dir, "attempts", l.get(host, id).Attempts[0].Token.String(), "out.log"))
 	l.must(err)
 	found[".cvlab/out.log"] = string(output)
-	delete(found, ".cvlab-inputs") // listings omit the input manifest
+	// Listings omit the input manifest and the records beside it.
+	maps.DeleteFunc(found, func(name, _ string) bool { return strings.HasPrefix(name, ".cvlab-inputs") })
 	return found
 }
 

@@ -47,7 +47,7 @@ func (m *machine) wantFiles(want attemptFiles) {
 		if f.Path == "system.jsonl" && want.Files[f.Path] == "" {
 			continue // the node adds it to a run that lasts a second
 		}
-		if f.Path == ".cvlab-inputs" {
+		if strings.HasPrefix(f.Path, ".cvlab-inputs") {
 			continue // a node that runs a release lists the manifest that an upgraded one wrote
 		}
 		r, _, err := c.OpenFile(t.Context(), q, f.Path, 0)

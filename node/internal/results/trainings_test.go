@@ -277,7 +277,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"no hooks, a table":     {"export PYTHONPATH=. TABLE=t.csv; " + loop(""), unnamed, ""},
 		"no hooks, replaced":    {watched + "export PYTHONPATH=.; " + loop(">t.log"), "63", "written to t.log"},
 		"no hooks, killed":      {crash(kill) + "PYTHONPATH=. python train.py --seed 1 | tee t.log", "89", "may be incomplete"},
-		"exit behind a pipe":    {foreign + "python train.py --seed 1 2>&1 | tee t.log", "90; command 90 failed", "code 3"},
+		"exit behind a pipe":    {foreign + crash(`os.system("until grep -qs 90 t.log; do :; done"); `+pause+"; exit(3)") + "python train.py --seed 1 2>&1 | tee t.log", "90; command 90 failed", "code 3"},
 		"exit by a signal":      {foreign + crash(kill) + loop(""), "-; training=1 60; training=2 90 killed; training=3 63", "killed"},
 		"exit of a pass":        {foreign + "FOLDS=2 python train.py >t.log", "60; training=1 60; training=2 90 failed", "code 3"},
 		"exit with a table":     {foreign + "QUIET=1 TABLE=t.csv python train.py --seed 1", "90; command 90 failed", "code 3"},
