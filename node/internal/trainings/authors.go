@@ -24,11 +24,17 @@ func (r *Reader) printersOf(ctx context.Context, l *layout, x *execution, major 
 	} else {
 		_, s.To = r.tail(ctx, s, 0)
 	}
+	prints := map[string]bool{} // the programs during which values have certainly appeared
+	for _, e := range r.processes.exits {
+		if span := e.Output[s.File]; span.Seen > span.From && l.visible(s.File, span.Seen) > s.From {
+			prints[e.Name] = true
+		}
+	}
 	covered := map[string]int64{} // bytes, by program
 	list := filter(r.processes.exits, func(e *exit) bool {
 		span := e.Output[s.File]
 		// What follows a short probe is rather the next command's.
-		if major[e.Name] || l.visible(s.File, span.Seen) > s.From {
+		if major[e.Name] || prints[e.Name] {
 			span.Seen = span.To
 		}
 		size := max(0, min(s.To, l.visible(s.File, span.Seen))-max(s.From, l.visible(s.File, span.From)))
