@@ -422,9 +422,18 @@ func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	m.write(t, "model.bin", weights)
 	l.finish(m.run)
 	until(t, "the only copy there can be", func() error { return l.machines["b"].copied(m.run, "model.bin", weights) })
+	until(t, "the record of the end", func() error {
+		if !l.machines["b"].hasFinal(m.run) {
+			return errors.New("not ended there")
+		}
+		return nil
+	})
+	// The restart empties the queue, whose tasks ask only the preferred machines and so overlook b.
+	m.stop()
 	l.mu.Lock()
 	clear(l.gone)
 	l.mu.Unlock()
+	m.start()
 	to := []string{"b", peer.Prefer(m.run.Experiment, late)[0]}
 	for id, other := range l.machines {
 		if id == "a" {
