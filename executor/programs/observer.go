@@ -36,9 +36,9 @@ type Observer struct {
 	exits    *exits
 	known    map[int]*process // by PID
 	changed  time.Time        // when a program last began or ended
-	found    int              // programs, other than the main process
-	recorded int
-	err      error // of the first write that has failed
+	isScript bool             // a program other than the main process has run
+	recorded int              // exits
+	err      error            // of the first write that has failed
 }
 
 // maxProcesses bounds the descriptors and the memory of an Observer.
@@ -89,8 +89,13 @@ func (o *Observer) Scan() {
 	// This comes second, so that all predecessors of a new program end before it begins.
 	o.collect()
 	for _, p := range o.known {
-		if p.record != nil {
-			o.measure(p)
+		if p.record == nil {
+			continue
+		}
+		o.measure(p)
+		if r := p.record; !r.Running && o.isWorthRecording(r) {
+			r.Running = true
+			o.write(r)
 		}
 	}
 }
@@ -119,10 +124,8 @@ func (o *Observer) collect() {
 	ended := slices.DeleteFunc(slices.Collect(maps.Values(o.known)), (*process).exists)
 	now := time.Now()
 	for _, p := range ended {
-		// Ever longer programs are left out, which bounds the lines of an endless loop.
-		shortest := time.Duration(o.recorded-100) * time.Millisecond
-		if r := p.record; r != nil && o.found > 0 && r.Began > 0 && r.Began < seconds(now.Add(-shortest)) {
-			r.Ended = seconds(now)
+		if r := p.record; r != nil && (r.Running || o.isWorthRecording(r)) {
+			r.Running, r.Ended = false, seconds(now)
 			o.finish(p)
 		}
 		if p.exit != nil {
@@ -131,6 +134,13 @@ func (o *Observer) collect() {
 		}
 		delete(o.known, p.PID)
 	}
+}
+
+// isWorthRecording reports whether a program has run long enough. The threshold rises, which bounds
+// the lines of an endless loop.
+func (o *Observer) isWorthRecording(r *Record) bool {
+	shortest := time.Duration(o.recorded-100) * time.Millisecond
+	return o.isScript && r.Began > 0 && r.Began < seconds(time.Now().Add(-shortest))
 }
 
 // finish completes the record of a program, and writes it.
@@ -144,14 +154,18 @@ func (o *Observer) finish(p *process) {
 	if p.exit != nil {
 		r.Code, r.Signal = p.exit.wait()
 	}
+	o.write(r)
+	o.recorded++
+}
+
+func (o *Observer) write(r *Record) {
 	w, err := o.job.Records()
 	if err == nil {
 		err = json.NewEncoder(w).Encode(Line{r})
 	}
 	if err != nil {
-		o.err = cmp.Or(o.err, fmt.Errorf("record the end of %s: %w", r.Name, err))
+		o.err = cmp.Or(o.err, fmt.Errorf("record the program %s: %w", r.Name, err))
 	}
-	o.recorded++
 }
 
 func seconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }

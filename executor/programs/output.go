@@ -14,13 +14,14 @@ func (o *Observer) measure(p *process) {
 	const maxFiles = 16
 	t := tracer{Observer: o, sizes: map[string]int64{}}
 	t.follow(p, "fd/1")
+	stdout := t.first
 	t.follow(p, "fd/2")
 	stat, err := p.Dir().Stat()
 	if err != nil || !p.SameImage(stat) {
 		return // the sizes may be those after the next command
 	}
 	p.filters, p.record.Began = t.filters, cmp.Or(p.record.Began, seconds(time.Now()))
-	p.record.CPU = float64(stat.Ticks) * proc.Tick.Seconds()
+	p.record.CPU, p.record.Stdout = float64(stat.Ticks)*proc.Tick.Seconds(), stdout
 	for name, size := range t.sizes {
 		span, known := p.record.Output[name]
 		if !known || size < span.Seen { // tee may truncate it only now
@@ -36,20 +37,25 @@ func (o *Observer) measure(p *process) {
 type tracer struct {
 	*Observer
 	sizes   map[string]int64 // of the files that it reaches
+	first   string           // among them
 	filters []proc.ID        // the processes on the way
+}
+
+func (t *tracer) reach(name string) {
+	t.sizes[name], t.first = t.size(name), cmp.Or(t.first, name)
 }
 
 func (t *tracer) follow(p *process, fd string) {
 	target := p.Dir().Link(fd)
 	if isFile := strings.HasPrefix(target, "/") && !strings.HasPrefix(target, "/dev/pts/"); isFile || target == "" {
 		if name := t.job.Locate(target); name != "" {
-			t.sizes[name] = t.size(name)
+			t.reach(name)
 		}
 		return
 	}
 	next := t.readerOf(p, target)
 	if next == nil { // the supervisor or a container's runtime passes it on
-		t.sizes[OutputName] = t.size(OutputName)
+		t.reach(OutputName)
 		return
 	}
 	if slices.Contains(t.filters, next.ID) {

@@ -47,6 +47,9 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if now, _ := p.Dir().Stat(); len(args) == 0 || !now.SameImage(stat) {
 		return // it is in the middle of an exec or an exit
 	}
+	if r := p.record; r != nil && r.Running { // it was a wrapper, such as nohup
+		o.write(&Record{ID: r.ID})
+	}
 	p.Stat, p.isIgnored, p.input, p.record = stat, isIgnored, p.Dir().Link("fd/0"), nil
 	if isFork := p.SameImage(parent); isFork || isIgnored || slices.ContainsFunc(args, startsWorker) {
 		return
@@ -61,9 +64,7 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if isUtility || proc.IsShell(path.Base(args[0])) {
 		return
 	}
-	if !isMain {
-		o.found++
-	}
+	o.isScript = o.isScript || !isMain
 	pids := strings.Fields(strconv.Itoa(p.PID) + " " + p.Dir().Status().Field("NSpid"))
 	p.record = &Record{
 		ID:     fmt.Sprintf("%s-%d", pids[len(pids)-1], p.Start), // as seen in its container
