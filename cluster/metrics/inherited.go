@@ -61,6 +61,28 @@ func prefixes(name string, f io.ReaderAt, size int64, like map[string]runs.Prefi
 	return found, values, err
 }
 
+// InheritedSize returns the size that a file came with, if the attempt has appended to it, or 0.
+func InheritedSize(ctx context.Context, files Files, name string) int64 {
+	with, is := files.(WithInputs)
+	if !is {
+		return 0
+	}
+	f, err := files.Open(ctx, name)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	if was := with.Inputs(ctx)[name]; 0 < was.Size && was.Size < f.Size && beginsWith(f, was) {
+		return was.Size
+	}
+	return 0
+}
+
+func beginsWith(f io.ReaderAt, was runs.Input) bool {
+	head, tail, err := probe(f, was.Size)
+	return err == nil && head == was.Head && tail == was.Tail
+}
+
 // skipInherited makes a new source drop the points that f came with, if f still begins with them.
 // The points are counted rather than cut off by offset, because readers need the header and may
 // hold rows back.
@@ -79,7 +101,7 @@ func (s *source) skipInherited(ctx context.Context, files Files, f *runs.Reader)
 		return nil
 	}
 	shipped := was.Supplied()
-	if head, tail, err := probe(f, was.Size); err == nil && head == was.Head && tail == was.Tail {
+	if beginsWith(f, was) {
 		if shipped && f.Size == was.Size {
 			return nil // written again: the same seed gave the same values
 		}

@@ -106,13 +106,18 @@ func runScripts(t *testing.T, m *machine, scripts ...string) *fsm.Experiment {
 		if i == len(scripts)-1 {
 			end.Class, end.ExitCode = fsm.ClassCompleted, new(0)
 		}
-		m.commit(end)
-		v := m.View()
-		r, err := m.charts.reread(t.Context(), v, v.Experiment(id), v.Attempt(token))
-		fixture.Must(t, err)
-		m.commit(&fsm.Measure{Node: fixture.NodeA, Again: true, Runs: []fsm.Measured{{Token: token, Results: r}}})
+		m.finishAndMeasure(end)
 	}
 	return m.View().Experiment(id)
+}
+
+func (m *machine) finishAndMeasure(end *fsm.Finish) {
+	m.commit(end)
+	v := m.View()
+	a := v.Attempt(end.Token)
+	r, err := m.charts.reread(m.t.Context(), v, v.Experiment(a.Experiment), a)
+	fixture.Must(m.t, err)
+	m.commit(&fsm.Measure{Node: fixture.NodeA, Again: true, Runs: []fsm.Measured{{Token: end.Token, Results: r}}})
 }
 
 // threads trains in two threads, which wait for each other after each epoch.
@@ -315,6 +320,11 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"probes":                {"python -c 'import apex' || :\nif ! python check.py; then :; fi\npython train.py", "60", ""},
 		"fallback":              {"python train.py --lr x || python train.py", "60", ""},
 		"failed stage":          {"python check.py; python train.py", "60", "no_such_module"},
+		"failed stage, skipped": {"python check.py; python train.py" + next + "python train.py", "60", "no_such_module"},
+		"failed stage, again":   {"python check.py; python train.py" + next + "touch no_such_module.py; python check.py; python train.py", "60", ""},
+		"skipped repetitions":   {"python train.py >a.log; python train.py >b.log" + next + "python train.py >c.log", "60; train 60; train 60; train 60", ""},
+		"skipped passes":        {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 SKIPPED=1 python train.py", "-; training=1 90; training=2 63", "may have skipped it"},
+		"repeated passes":       {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 python train.py", unnamed, ""},
 		"parallel files":        {"t() { python train.py --seed $1 >$1.log; }; " + parallel, pair, ""},
 		"parallel tee":          {"t() { python train.py --seed $1 | tee $1.log; }; " + parallel, pair, ""},
 		"parallel tables":       {"t() { TABLE={}.csv python train.py --seed $1; }; " + parallel, pair, ""},

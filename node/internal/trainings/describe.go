@@ -89,6 +89,10 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 			add(s.about(r, i, message.New("training.suspect", "program", x.suspect.name(), "problem", x.suspect.failure(hide))))
 		case x.mayBeKilled:
 			add(s.about(r, i, message.New("training.unobserved")))
+		case x.lacksEnd:
+			add(s.about(r, i, message.New("training.buffered")))
+		case s.mayHaveReplacedAnother(t):
+			add(message.New("training.replaced"))
 		}
 	}
 	if s.omitted {
@@ -159,7 +163,7 @@ func (s *Set) tellApart(all []fsm.Training, program string, of *fsm.Spec, named 
 		all[i].Params = params[:min(len(params), maxParams)]
 		// Trainings with the same parameters are repetitions only if nothing else differs either.
 		x, key := s.List[i].described(), textOf(all[i].Params)
-		command := fmt.Sprint(x.identity(), x.Digest, max(1, x.pass))
+		command := fmt.Sprint(x.identity(), x.Digest, x.authors, max(1, x.pass))
 		if !slices.Contains(commands[key], command) {
 			commands[key] = append(commands[key], command)
 		}
@@ -245,6 +249,10 @@ func (x *execution) failure(hide func(string) string) message.Message {
 	text := message.Clip(strings.Join(strings.Fields(hide(x.Error)), " "), maxError)
 	hasExited := x.Ended > 0 && !x.Killed
 	switch {
+	case x.state == fsm.TrainingFinished:
+		return message.New("training.unaccounted")
+	case x.state == fsm.TrainingCutOff:
+		return message.New("training.cut_off")
 	case x.state == fsm.TrainingKilled:
 		return message.New("training.killed")
 	case text != "" && x.Code == 0 && (x.Began == 0 || hasExited || x.pass > 0):

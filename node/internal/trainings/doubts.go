@@ -1,6 +1,7 @@
 package trainings
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -19,6 +20,10 @@ type doubts struct {
 	isMerged bool
 	// mayBeKilled is as the result of seemsKilled.
 	mayBeKilled bool
+	// lacksEnd is as the result of that method.
+	lacksEnd bool
+	// hasGuessedAuthor is set if only the order of the programs says which has written it.
+	hasGuessedAuthor bool
 	// suspect is a program that has failed, and may or may not have produced its values.
 	suspect *execution
 	ending  ending
@@ -50,6 +55,31 @@ func (t *Training) caveats(hide func(string) string) (list []message.Message) {
 		}
 	}
 	return list
+}
+
+// mayHaveReplacedAnother reports whether a later attempt has changed the values of a finished
+// training that only its place in the order identifies. That attempt may have skipped it.
+func (s *Set) mayHaveReplacedAnother(t *Training) bool {
+	last := t.last()
+	isReplaced := func(x *execution) bool {
+		return x.reader != last.reader && x.state == fsm.TrainingFinished && x.firstPass().Sum != last.firstPass().Sum
+	}
+	isTwin := func(o *Training) bool {
+		x := o.last()
+		hasSameName := string(o.label().Value) == string(t.label().Value) && slices.Equal(x.authors, last.authors)
+		return o != t && hasSameName && x.identity() == last.identity() && x.config() == last.config() && len(differences(x, last)) == 0
+	}
+	return last.trains && slices.ContainsFunc(t.executions, isReplaced) && slices.ContainsFunc(s.List, isTwin)
+}
+
+// lacksEnd reports whether an interruption has cut the output of an execution within a line, as it
+// does that of a buffering filter.
+func (r *Reader) lacksEnd(ctx context.Context, x *execution) bool {
+	if !r.status.wasStopped() || !x.hasValues || x.isMeasured || x.selection.Output.To != metrics.NoEnd {
+		return false
+	}
+	tail, _ := r.tail(ctx, x.selection.Output, 1)
+	return len(tail) > 0 && !bytes.ContainsAny(tail, "\r\n")
 }
 
 // finalSeeds returns the seed and fold beside the scores of an execution without curves, or nil.

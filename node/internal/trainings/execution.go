@@ -30,6 +30,9 @@ type execution struct {
 	// pass counts from 1 if its process has several. label is what the program calls it, if anything.
 	pass  int
 	label spec.Parameter
+	// authors is the result of commandsOf for its authors, if it lacks the hooks.
+	authors         []string
+	hasDirectAuthor bool // see printsDirectly
 
 	isParallel bool
 	isMixed    bool // with the output of another process
@@ -76,7 +79,7 @@ func (x *execution) log() string {
 }
 
 // findExecutions returns the executions of the attempt, in order, and the result of applyExits.
-func (r *Reader) findExecutions(ctx context.Context) (list, failures []*execution) {
+func (r *Reader) findExecutions(ctx context.Context) (list []*execution, invocations []invocation) {
 	l := r.layoutOf(ctx, r.processes.leaders())
 	active := filter(l.leaders, func(p *process) bool { return p.activity() > silent })
 	seesSteps := slices.ContainsFunc(active, func(p *process) bool { return p.Stepped })
@@ -122,11 +125,12 @@ func (r *Reader) findExecutions(ctx context.Context) (list, failures []*executio
 		list = r.withUnobserved(ctx, l, list)
 	}
 	r.guessCaughtErrors(ctx, l, list)
-	failures = r.applyExits(ctx, l, list)
+	invocations = r.applyExits(ctx, l, list)
 	for _, x := range list {
 		x.mayBeKilled = r.seemsKilled(ctx, x)
+		x.lacksEnd = r.lacksEnd(ctx, x)
 	}
-	return append(list, r.failedLaunchers(list)...), failures
+	return append(list, r.failedLaunchers(list)...), invocations
 }
 
 // digests reports whether x has read the values of another program, as one does that plots them.
@@ -151,9 +155,8 @@ func (r *Reader) newExecution(p *process) *execution {
 	if len(status.Added) > 0 {
 		x.Command = strings.TrimSpace(strings.Replace(x.Command, strings.Join(status.Added, " "), "", 1))
 	}
-	hasExited := slices.Contains([]fsm.Class{fsm.ClassCompleted, fsm.ClassUserError, fsm.ClassGPUOOM, fsm.ClassHostOOM}, status.Class)
 	isFollowed := slices.ContainsFunc(r.processes.all, func(o *process) bool { return o.Began >= p.end() })
-	x.isStopped = status.Class != "" && !hasExited && !isFollowed && p.end() > status.Ended-stopTime
+	x.isStopped = status.wasStopped() && !isFollowed && p.end() > status.Ended-stopTime
 	// The attempt's exit code is all that is known about these.
 	isTheRun := p.Replaced || p.Began == 0 || (!status.Script && p.Parent == "")
 	switch {

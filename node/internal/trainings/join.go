@@ -20,7 +20,7 @@ type Set struct {
 	// Missing says why some trainings or their values could not be read, or is nil.
 	Missing error
 
-	// failures are the other programs that have failed, unless a script has expected that.
+	// failures are the other programs that have failed unexpectedly, or whose values are missing.
 	failures []*execution
 	omitted  bool
 	removed  string // of the last attempt
@@ -32,7 +32,7 @@ func (s *Set) HasSeveral() bool { return len(s.List) > 1 }
 
 // IsSimple reports whether an attempt has a single program, whose exit code is the run's.
 func (a *Attempt) IsSimple() bool {
-	isLaunched := func(x *execution) bool { return x.Parent != "" && x.World == 0 }
+	isLaunched := func(x *execution) bool { return (x.Parent != "" && x.World == 0) || x.authors != nil }
 	mayLoop := func(x *execution) bool { return isLaunched(x) || x.finalSeeds() != nil }
 	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, mayLoop)
 }
@@ -51,6 +51,7 @@ func Join(ctx context.Context, attempts []*Attempt) *Set {
 		own = s.add(a, trained)
 	}
 	s.attachTests()
+	s.failures = append(s.failures, s.unaccounted(attempts)...)
 	if len(s.List) > fsm.MaxTrainings {
 		s.List, s.omitted = s.List[:fsm.MaxTrainings], true
 	}
@@ -82,10 +83,15 @@ func (x *execution) showsTraining() bool {
 // add adds the executions of an attempt, and returns their trainings. trained holds the executions
 // of all attempts that show a training.
 func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
-	s.failures = slices.Clip(a.failures)
+	// A failure stands until its command runs again.
+	s.failures = filter(s.failures, func(x *execution) bool {
+		return !x.isStopped && !a.commands[x.identity()]
+	})
 	for i, x := range a.executions {
 		t := s.continuedBy(x, a)
 		switch {
+		case x.quotesOneOf(trained):
+			continue
 		case x.showsTraining(), x.repeatsOneOf(trained):
 		case a.Script && x.isUnexpectedFailure(len(trained) == 0 && i == len(a.executions)-1):
 			s.failures = append(s.failures, x)
@@ -104,6 +110,14 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 		own = append(own, t)
 	}
 	return own
+}
+
+// quotesOneOf reports whether an execution is only a script's excerpt of an earlier attempt's logs.
+func (x *execution) quotesOneOf(trained []*execution) bool {
+	if !x.hasValues || x.Began > 0 || x.isMeasured || x.log() != "" || x.hasDirectAuthor {
+		return false
+	}
+	return x.isAmong(filter(trained, func(o *execution) bool { return o.reader != x.reader && o.authors != nil && o.log() != "" }))
 }
 
 // repeatsOneOf reports whether an execution without values is a training, because its program is.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
@@ -13,6 +14,11 @@ var changing = pattern(`\d[\d_:T-]{6,}\d|tcp://\S*|port[= ]\d+`)
 // identity is equal for the executions of one command.
 func (x *execution) identity() string {
 	return fmt.Sprint(x.Program, " ", x.Place, " ", changing().ReplaceAllString(x.Command, ""))
+}
+
+// config tells the executions of one command apart, as far as anything does.
+func (x *execution) config() string {
+	return x.Digest + " " + changing().ReplaceAllString(x.log(), "")
 }
 
 // likeness is how certainly an execution belongs to an earlier training.
@@ -41,7 +47,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	last, label := t.last(), t.label()
 	isEarlier := t.attempts[len(t.attempts)-1] != a
 	isRetry := !isEarlier && last.end() <= x.Began
-	isOpen := t.state.Unfinished() && (isEarlier || isRetry)
+	isOpen := (t.state.Unfinished() || last.suspect != nil) && (isEarlier || isRetry)
 	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
 	isOtherPass := isPass && label.Key == x.label.Key && string(label.Value) != string(x.label.Value)
 	// An attempt under an earlier release has no records, so only the order is known.
@@ -65,17 +71,27 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	}
 	// The parameters of a pass include its tracker's config.
 	isSame := last.identity() == x.identity() && ((last.Command == x.Command && x.pass == 0) || hasSeed())
-	goesOn := isOpen && x.firstPosition() > max(1, t.executions[0].firstPosition())
-	lacksDigest := last.Digest == "" || x.Digest == "" // without the hooks, only its exit supplies one
+	mayBeSitting := x.Began == 0 && isSame && t == s.List[len(s.List)-1]
+	goesOn := (isOpen || mayBeSitting) && x.firstPosition() > max(1, t.executions[0].firstPosition())
+	hasSameAuthors, hasOtherAuthors := compareAuthors(last, x)
+	if mayBeHelpers := (x.Began > 0 || !a.Script) && isOpen && !isPass; mayBeHelpers {
+		hasOtherAuthors = false
+	}
 	switch {
+	case hasOtherAuthors && !goesOn:
+		return unrelated
+	case hasOtherAuthors && last.lacksEnd && t.attempts[len(t.attempts)-1].hasInvoked(x.authors):
+		return unrelated // it resumes the next one, whose beginning was lost in a buffer
+	case hasOtherAuthors && isSame:
+		return resumedDifferently
 	case isSame && (goesOn || (isRetry && last.Expected)):
 		return resumed
-	case isSame && isEarlier && last.Digest == x.Digest:
+	case isSame && isEarlier && last.config() == x.config():
 		return sameCommandAndConfig
-	case x.Began == 0 && !lacksDigest && !isOpen && x.log() == "": // nothing else tells its command
-		return unrelated
-	case isSame && isEarlier && (!s.editsConfig(last) || (isOpen && lacksDigest)):
+	case isSame && isEarlier && !s.editsConfig(last):
 		return sameCommand
+	case isOpen && isEarlier && hasSameAuthors && x.Began == 0: // its log has another name
+		return resumedDifferently
 	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
 		return resumedDifferently
 	case goesOn && (len(s.List) == 1 || hasSeed()):
@@ -88,7 +104,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 func (s *Set) editsConfig(x *execution) bool {
 	return slices.ContainsFunc(s.List, func(t *Training) bool {
 		first := t.executions[0]
-		return first.reader == x.reader && first.Digest != x.Digest && first.identity() == x.identity()
+		return first.reader == x.reader && first.config() != x.config() && first.identity() == x.identity()
 	})
 }
 
@@ -108,13 +124,15 @@ func differences(a, b *execution) (roles []string) {
 }
 
 // firstPosition returns the first epoch or step of an execution, or 0.
-func (x *execution) firstPosition() float64 {
+func (x *execution) firstPosition() float64 { return x.firstPass().First }
+
+func (x *execution) firstPass() metrics.Pass {
 	if x.hasValues {
 		for _, log := range x.run.Logs() {
 			if len(log.Passes) > 0 {
-				return log.Passes[0].First
+				return log.Passes[0]
 			}
 		}
 	}
-	return 0
+	return metrics.Pass{}
 }

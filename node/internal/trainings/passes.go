@@ -22,7 +22,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 	if !x.hasValues {
 		return whole
 	}
-	files := x.filePieces()
+	files := x.filePieces(ctx)
 	var inFiles int
 	for _, pieces := range files {
 		inFiles = max(inFiles, len(pieces))
@@ -89,7 +89,7 @@ func (r *Reader) split(ctx context.Context, l *layout, x *execution) []*executio
 		return whole
 	}
 	if x.isMeasured {
-		list[0].sharedFile = x.unsplitFile(list)
+		list[0].sharedFile = cmp.Or(x.unsplitFile(list), l.appendedByOthers(x, files))
 	} else {
 		list[0].sharedFile = x.sharedFile
 	}
@@ -157,6 +157,18 @@ func (x *execution) unsplitFile(passes []*execution) string {
 	for _, log := range x.run.Logs() {
 		if log.File != "" && log.Evaluates {
 			return log.File
+		}
+	}
+	return ""
+}
+
+// appendedByOthers returns a file whose passes may be those of earlier invocations, or "". The
+// hooks have not seen its writers.
+func (l *layout) appendedByOthers(x *execution, files [][]piece) string {
+	hasPredecessor := slices.ContainsFunc(l.leaders, func(p *process) bool { return p.Program == x.Program && p.Began < x.Began })
+	for _, pieces := range files {
+		if s := pieces[0].section; hasPredecessor && s.Limit > 0 && s.File != "" && !l.claimed[s.File] && pieces[0].Began < x.Began {
+			return s.File
 		}
 	}
 	return ""

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -32,10 +33,15 @@ const firstLine = 200
 
 // certain omits a last pass of a single position, which is rather the test of an early checkpoint.
 func (x *execution) certain(passes []metrics.Pass) []metrics.Pass {
-	if n := len(passes); n > 1 && passes[n-1].Advances == 0 && !x.state.Unfinished() {
+	if n := len(passes); n > 1 && passes[n-1].Advances == 0 && !x.mayEndEarly() {
 		return passes[:n-1]
 	}
 	return passes
+}
+
+// mayEndEarly reports whether a pass of an execution may have ended in its first epoch.
+func (x *execution) mayEndEarly() bool {
+	return x.state.Unfinished() || (x.activity() == silent && len(x.reader.processes.besideFailures()) > 0)
 }
 
 // printedBy returns a Run that has read only the output of an execution, or nil. Beside metrics files,
@@ -77,7 +83,7 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, printed *metric
 	if len(passes) < 2 && x.state == fsm.TrainingRunning {
 		return nil
 	}
-	for i, pass := range x.certain(passes) {
+	for i, pass := range r.cutAtFailures(ctx, x, x.certain(passes)) {
 		p, start := piece{Pass: pass, section: whole}, whole.From+pass.Offset
 		if i > 0 {
 			p.section.From, list[i-1].section.To = start, start
@@ -90,8 +96,35 @@ func (r *Reader) outputPieces(ctx context.Context, x *execution, printed *metric
 	return list
 }
 
+// cutAtFailures also begins a pass where an invocation starts from the first epoch, before or after
+// one that has failed. The epochs alone do not show a training that has lasted only one or two.
+func (r *Reader) cutAtFailures(ctx context.Context, x *execution, passes []metrics.Pass) []metrics.Pass {
+	if x.activity() > silent {
+		return passes
+	}
+	const searched = 1 << 20
+	whole := x.selection.Output
+	for _, e := range r.processes.besideFailures() {
+		at := e.Output[whole.File].To - whole.From
+		i := slices.IndexFunc(passes, func(p metrics.Pass) bool { return p.Offset < at && at < p.End })
+		if i < 0 {
+			continue
+		}
+		s := metrics.Selection{Output: whole, Files: map[string]metrics.Section{}}
+		s.Output.From, s.Output.To = whole.From+at, whole.From+min(passes[i].End, at+searched)
+		next := printedPasses(r.read(ctx, x.key+" after "+e.ID, s))
+		if len(next) > 0 && next[0].First <= math.Ceil(passes[i].First) {
+			first, second := passes[i], next[0]
+			second.After, second.Offset, second.End, first.End = at, at+second.Offset, first.End, at
+			passes = slices.Concat(passes[:i], []metrics.Pass{first, second}, passes[i+1:])
+		}
+	}
+	return passes
+}
+
 // filePieces returns the passes of each metrics file that has several, and of each series of files.
-func (x *execution) filePieces() (all [][]piece) {
+func (x *execution) filePieces(ctx context.Context) (all [][]piece) {
+	isContinued := func(file string) bool { return metrics.InheritedSize(ctx, x.reader.files, file) > 0 }
 	series := map[string][]piece{}
 	for _, log := range x.run.Logs() {
 		section := x.selection.Files[log.File]
@@ -114,7 +147,7 @@ func (x *execution) filePieces() (all [][]piece) {
 				p.heading = string(name.Value)
 			}
 			series[log.Kind] = append(series[log.Kind], p)
-		case len(passes) == 1 && log.Evaluates && (passes[0].Advances > 0 || x.state.Unfinished()):
+		case len(passes) == 1 && log.Evaluates && (passes[0].Advances > 0 || x.mayEndEarly() || isContinued(log.File)):
 			p := piece{Pass: passes[0], section: section, heading: strings.ReplaceAll(log.File, "/", "\n")}
 			p.Began = cmp.Or(p.Began, x.Files[log.File].At)
 			if i := slices.IndexFunc(x.selection.Found, func(f runs.File) bool { return f.Path == log.File }); i >= 0 {
@@ -125,12 +158,29 @@ func (x *execution) filePieces() (all [][]piece) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(series)) {
 		pieces := series[kind]
-		slices.SortStableFunc(pieces, func(a, b piece) int { return cmp.Compare(a.Began, b.Began) })
+		slices.SortStableFunc(pieces, func(a, b piece) int { return cmp.Or(cmp.Compare(a.Began, b.Began), cmp.Compare(a.Ended, b.Ended)) })
+		x.guessBeginnings(pieces)
 		if len(pieces) > 1 && isSequence(pieces) {
 			all = append(all, pieces)
 		}
 	}
 	return all
+}
+
+// guessBeginnings dates the files whose opening the hooks have not seen. Each follows the one
+// before if it ends much later, unlike the files of ranks.
+func (x *execution) guessBeginnings(pieces []piece) {
+	for i := 1; i < len(pieces) && pieces[i].Began == 0; i++ {
+		before, p := pieces[i-1], &pieces[i]
+		started := max(x.Began, x.reader.status.Began)
+		for _, e := range x.reader.processes.runningAt(p.Ended) {
+			started = max(started, e.Began)
+		}
+		share := (p.Ended - started) / float64(len(pieces))
+		if p.Ended-before.Ended > share/4 {
+			p.Began = max(started, before.Ended)
+		}
+	}
 }
 
 // isSequence reports whether each file starts again after the one before, unlike those of ranks.

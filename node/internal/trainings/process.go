@@ -132,7 +132,7 @@ const (
 type processList struct {
 	all    []*process
 	byID   map[string]*process
-	exits  []*exit // in the order of their ends
+	exits  []*exit
 	offset int64
 	// omitted is set if a process that may have trained did not fit.
 	omitted bool

@@ -1,6 +1,7 @@
 package trainings
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -32,6 +33,11 @@ type Status struct {
 	Rules []string
 	// Gang is set if it runs on several machines, of which only the first is read.
 	Gang bool
+}
+
+// wasStopped reports whether the attempt has ended before its command.
+func (s *Status) wasStopped() bool {
+	return !slices.Contains([]fsm.Class{"", fsm.ClassCompleted, fsm.ClassUserError, fsm.ClassGPUOOM, fsm.ClassHostOOM}, s.Class)
 }
 
 // Reader follows the trainings of one attempt. It is safe for concurrent use.
@@ -66,11 +72,12 @@ type Attempt struct {
 	Logs   []string
 	Errors string
 
-	reader     *Reader
-	executions []*execution
-	failures   []*execution // of programs without the hooks
-	omitted    bool
-	removed    string // as the result of removedSource
+	reader      *Reader
+	executions  []*execution
+	invocations []invocation
+	commands    map[string]bool // the identities of its Python programs, unless it is the first
+	omitted     bool
+	removed     string // as the result of removedSource
 }
 
 // NewReader returns a Reader that keeps its columns in cache. whole reads all the attempt's files.
@@ -111,8 +118,14 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	if f, err := r.files.Open(ctx, runs.ProcessesFile); err == nil {
 		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
 	}
-	a := &Attempt{Status: status, reader: r, omitted: r.processes.omitted}
-	a.executions, a.failures = r.findExecutions(ctx)
+	a := &Attempt{Status: status, reader: r, commands: map[string]bool{}, omitted: r.processes.omitted}
+	r.processes.settleExits(cmp.Or(status.Ended, metrics.Seconds(time.Now())))
+	a.executions, a.invocations = r.findExecutions(ctx)
+	if status.Number > 1 {
+		for _, p := range r.processes.all {
+			a.commands[r.newExecution(p).identity()] = true
+		}
+	}
 	a.Logs, a.Errors = logsOf(a.executions, slices.Clip(r.last.Logs))
 	if status.Over {
 		a.Logs = filter(a.Logs, func(name string) bool { return !r.isGone(ctx, name) })

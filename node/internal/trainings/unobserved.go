@@ -13,37 +13,87 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// unobserved returns the executions of programs without the hooks: those in the output and the metrics
-// files, or else those in the logs that the run has written.
+// unobserved returns the executions of programs without the hooks. They are in the metrics files,
+// in the logs to which programs have printed, in the output, or else in any logs of the run.
 func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
-	found := r.whole.Selected().Found
-	read := func(file string) []*execution {
-		x := r.newExecution(&process{Stdout: file, Stderr: file, Command: file})
-		x.selection = metrics.Selection{Files: map[string]metrics.Section{}, Found: found}
-		if file == runs.Output {
-			x.selection = new(layout).selectionOf(&x.process, found)
-		} else {
-			x.Values = []spec.Parameter{parameter("output_of", file)}
-		}
-		r.choose(ctx, x, []metrics.Section{{File: file, To: metrics.NoEnd}}, nil, true)
-		list := r.split(ctx, l, x)
-		// Otherwise a traceback may be that of a program whose end is known.
-		if r.status.Script && (x.hasValues || len(l.writers[file]) == 0) {
-			for _, pass := range list {
-				r.guessFailure(ctx, pass)
-			}
-		}
-		return filter(list, func(x *execution) bool { return x.hasValues || x.Error != "" })
-	}
-	list := read(runs.Output)
-	if slices.ContainsFunc(list, func(x *execution) bool { return x.hasValues }) {
+	list := r.executionsIn(ctx, l, runs.Output)
+	if slices.ContainsFunc(list, func(x *execution) bool { return x.isMeasured }) {
 		return list
 	}
-	logs := filter(found, func(f runs.File) bool { return isLog(f.Path) && !l.claimed[f.Path] && !f.LooksSupplied() })
-	for _, f := range logs[:min(len(logs), fsm.MaxTrainings+1)] {
-		list = append(list, read(f.Path)...)
+	hasValues := slices.ContainsFunc(list, func(x *execution) bool { return x.hasValues })
+	redirected := map[string]bool{}
+	for _, e := range r.processes.exits {
+		for _, file := range r.processes.ownLogs(e) {
+			redirected[file] = true
+		}
 	}
-	return list
+	logs := filter(r.whole.Selected().Found, func(f runs.File) bool {
+		isCandidate := (isLog(f.Path) && !hasValues) || (redirected[f.Path] && (isLog(f.Path) || mayBeLog(f.Path)))
+		return isCandidate && !l.claimed[f.Path] && !f.LooksSupplied()
+	})
+	var logged []*execution
+	for _, f := range logs[:min(len(logs), fsm.MaxTrainings+1)] {
+		isValid := func(x *execution) bool { return isLog(f.Path) || (x.trains && x.hasResults) }
+		logged = append(logged, filter(r.executionsIn(ctx, l, f.Path), isValid)...)
+	}
+	if !hasValues {
+		return append(list, logged...)
+	}
+	if !slices.ContainsFunc(logged, func(x *execution) bool { return x.trains && x.evaluates }) {
+		return list
+	}
+	// What no program has printed is an excerpt of the logs, as from tail.
+	major := r.processes.majorPrograms()
+	return append(logged, filter(list, func(x *execution) bool {
+		return x.hasValues && (!x.isAmong(logged) || slices.ContainsFunc(r.printersOf(ctx, l, x, major), r.processes.printsDirectly))
+	})...)
+}
+
+// isAmong reports whether one of some executions has all the metrics of x.
+func (x *execution) isAmong(others []*execution) bool {
+	return slices.ContainsFunc(others, func(o *execution) bool {
+		if !o.hasValues {
+			return false
+		}
+		has := map[string]bool{}
+		for _, s := range o.run.Series() {
+			has[s.Key] = true
+		}
+		return !slices.ContainsFunc(x.run.Series(), func(s metrics.Series) bool { return s.IsPrinted() && !has[s.Key] })
+	})
+}
+
+// executionsIn returns the executions in a log, or in the output and the metrics files.
+func (r *Reader) executionsIn(ctx context.Context, l *layout, file string) []*execution {
+	x, found := r.newExecution(&process{Stdout: file, Stderr: file, Command: file}), r.whole.Selected().Found
+	x.selection = metrics.Selection{Files: map[string]metrics.Section{}, Found: found}
+	section := metrics.Section{File: file, To: metrics.NoEnd}
+	if file == runs.Output {
+		x.selection = new(layout).selectionOf(&x.process, found)
+	} else {
+		x.Values = []spec.Parameter{parameter("output_of", file)}
+		section.From = r.appendedAt(ctx, file)
+	}
+	r.choose(ctx, x, []metrics.Section{section}, nil, true)
+	list := r.split(ctx, l, x)
+	// Otherwise a traceback may be that of a program whose end is known.
+	if r.status.Script && (x.hasValues || len(l.writers[file]) == 0) {
+		for _, pass := range list {
+			r.guessFailure(ctx, pass)
+		}
+	}
+	return filter(list, func(x *execution) bool { return x.hasValues || x.Error != "" })
+}
+
+// appendedAt returns where the attempt has begun to write to a log that it may have inherited.
+func (r *Reader) appendedAt(ctx context.Context, file string) int64 {
+	size := metrics.InheritedSize(ctx, r.files, file)
+	for _, e := range r.processes.exits {
+		if span, reaches := e.Output[file]; reaches && span.From < size {
+			return 0 // the same text was written again
+		}
+	}
+	return size
 }
 
 // withUnobserved adds such executions to the others, of which none trains.
