@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -24,6 +25,8 @@ type Job struct {
 	// Dir is the run directory, and Output is the job's output.
 	Dir    *os.Root
 	Output *os.File
+	// Account is the job's user, or nil for the caller's.
+	Account *account.Account
 	// Locate returns the name in Dir of a path that a process has open, or OutputName, or "".
 	Locate func(path string) string
 	// Records returns the destination of the lines. It is not called until there is one.

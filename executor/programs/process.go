@@ -2,13 +2,10 @@ package programs
 
 import (
 	"fmt"
-	"hash/crc32"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
@@ -69,7 +66,7 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	p.record = &Record{
 		ID:     fmt.Sprintf("%s-%d", pids[len(pids)-1], p.Start), // as seen in its container
 		Name:   p.Name,
-		Digest: digest(p.Dir(), parent.Dir(), args),
+		Digest: o.digest(p.Dir(), parent.Dir(), args),
 		Main:   isMain,
 		Piped:  isPiped,
 		Output: map[string]Span{},
@@ -77,23 +74,6 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if i := slices.IndexFunc(args, isScript); i >= 0 {
 		p.record.Name = args[i][strings.LastIndexAny(args[i], "/=")+1:]
 	}
-}
-
-// incidental matches the arguments and variables that differ between the ranks or attempts of one
-// training, such as times and ports.
-var incidental = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`--local.rank=\d+|\d[\d_:T-]{6,}\d|port[= ]\d+|\w*(?:CVLAB|PATH|PWD|PORT|RANK|DEVICES)\w*=\S*`)
-})
-
-// digest returns a checksum of a program's arguments, and of the variables that its script has set.
-func digest(program, parent proc.Dir, args []string) uint16 {
-	if shell := parent.Args(); len(shell) > 0 && proc.IsShell(path.Base(shell[0])) {
-		inherited := parent.Environ()
-		set := slices.DeleteFunc(program.Environ(), func(entry string) bool { return slices.Contains(inherited, entry) })
-		slices.Sort(set)
-		args = slices.Concat(args, set)
-	}
-	return uint16(crc32.ChecksumIEEE(incidental().ReplaceAll([]byte(strings.Join(args, " ")), nil)))
 }
 
 // startsWorker reports whether an argument makes Python a worker of its parent.

@@ -1,5 +1,5 @@
 // Package programs records how the programs of a job end, in any language. A script can hide that
-// from the job's exit code. The package only reads /proc and the kernel's notifications, so the job
+// from the job's exit code. The package only reads files and the kernel's notifications, so the job
 // runs as it does in a terminal.
 package programs
 

@@ -72,7 +72,7 @@ func (s *standing) runObserver(ctx context.Context, main Proc, out *os.File, pat
 	resolved, _ := filepath.EvalSymlinks(path)
 	output, _ := os.Readlink(proc.FDPath(out.Fd()))
 	return programs.New(programs.Job{
-		Main: main.PID, Dir: dir, Output: out, Roots: s.roots(),
+		Main: main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(),
 		Ignores: func(p proc.Stat) bool {
 			isRuntime := s.rec.Container != nil && (p.PID == main.PID || container.IsRuntimeProcess(p.Name))
 			return isRuntime || hasEnv(p.PID, sessionMark(s.rec.Nonce))

@@ -199,6 +199,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		pause    = `os.write(3, b"."); os.read(4, 1)` // until runScripts has read the files
 		watched  = `sed -i '/^        score/a\        ` + pause + "' train.py; "
 		foreign  = watched + "sed -i 's,/4,,; s/== 3 and/== 4 and/' train.py; export PYTHONPATH=. CRASH='exit(3)'; "
+		fixable  = foreign + `CRASH='os.path.exists("fixed") or exit(3)'; `
 		lossOnly = "sed -i 's/ val_acc={score:.1f}//' train.py; "
 		oneScore = lossOnly + `echo '    print(f"val_acc={score:.1f}")' >>train.py; `
 		kill     = "os.kill(os.getpid(), 9)"
@@ -287,7 +288,9 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"exit of a pass":        {foreign + "FOLDS=2 python train.py >t.log", "60; training=1 60; training=2 90 failed", "code 3"},
 		"exit with a table":     {foreign + "QUIET=1 TABLE=t.csv python train.py --seed 1", "90; command 90 failed", "code 3"},
 		"exit before values":    {foreign + `sed -i '/^settings/a ` + pause + "; args.seed and exit(2)' train.py; python train.py; python train.py --seed 1", "60", "(train.py) exited with code 2"},
-		"exit and a skip":       {foreign + "python train.py; python train.py --seed 1" + next + foreign + "sed -i 's/exec(/str(/' train.py; python train.py --seed 1; python train.py --seed 2", unnamed, ""},
+		"exit and a skip":       {fixable + "python train.py; python train.py --seed 1" + next + fixable + "touch fixed; python train.py --seed 1; python train.py --seed 2", unnamed, ""},
+		"exit and a config":     {foreign + "echo 0 >c.conf; python train.py --output_dir c.conf" + next + foreign + "echo 2 >c.conf; python train.py --output_dir c.conf", "60; training=1 60 cut_off; training=2 60", "cut off"},
+		"exit and an excerpt":   {foreign + "sed -i 's/epoch {epoch} //' train.py; for s in 0 2; do python train.py --seed $s >seed$s.log; done; tail -n1 *.log", "61.5; seed=0 60; seed=2 63", ""},
 		"exit and a retry":      {foreign + "python train.py --seed 1 || CRASH= python train.py --seed 1 --first 4", "90", ""},
 		"exit of a probe":       {foreign + "python train.py; python -c 'import os; " + pause + "; exit(1)' || :", "60", ""},
 		"exit of a monitor":     {foreign + "python -c 'import signal; signal.pause()' & python train.py; kill $!; wait", "60", ""},
@@ -323,6 +326,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"failed stage, skipped": {"python check.py; python train.py" + next + "python train.py", "60", "no_such_module"},
 		"failed stage, again":   {"python check.py; python train.py" + next + "touch no_such_module.py; python check.py; python train.py", "60", ""},
 		"skipped repetitions":   {"python train.py >a.log; python train.py >b.log" + next + "python train.py >c.log", "60; train 60; train 60; train 60", ""},
+		"skipped config":        {"X=1 python train.py" + next + "X=2 python train.py; X=3 python train.py", "-; training=1 60; training=2 60; training=3 60", ""},
 		"skipped passes":        {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 SKIPPED=1 python train.py", "-; training=1 90; training=2 63", "may have skipped it"},
 		"repeated passes":       {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 python train.py", unnamed, ""},
 		"parallel files":        {"t() { python train.py --seed $1 >$1.log; }; " + parallel, pair, ""},

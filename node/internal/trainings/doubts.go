@@ -62,14 +62,16 @@ func (t *Training) caveats(hide func(string) string) (list []message.Message) {
 func (s *Set) mayHaveReplacedAnother(t *Training) bool {
 	last := t.last()
 	isReplaced := func(x *execution) bool {
-		return x.reader != last.reader && x.state == fsm.TrainingFinished && x.firstPass().Sum != last.firstPass().Sum
+		return x.reader != last.reader && x.state == fsm.TrainingFinished && !x.isStopped && x.firstPass().Sum != last.firstPass().Sum
 	}
 	isTwin := func(o *Training) bool {
 		x := o.last()
 		hasSameName := string(o.label().Value) == string(t.label().Value) && slices.Equal(x.authors, last.authors)
 		return o != t && hasSameName && x.identity() == last.identity() && x.config() == last.config() && len(differences(x, last)) == 0
 	}
-	return last.trains && slices.ContainsFunc(t.executions, isReplaced) && slices.ContainsFunc(s.List, isTwin)
+	hasOtherConfig := !s.HasSeveral() && t.executions[0].config() != last.config()
+	startsOver := last.trains && last.firstPosition() <= t.executions[0].firstPosition()
+	return startsOver && slices.ContainsFunc(t.executions, isReplaced) && (hasOtherConfig || slices.ContainsFunc(s.List, isTwin))
 }
 
 // lacksEnd reports whether an interruption has cut the output of an execution within a line, as it

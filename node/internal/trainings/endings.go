@@ -98,9 +98,10 @@ func (r *Reader) conclude(x *execution, authors []*exit, isShort bool) {
 	}
 	failed := filter(authors, func(e *exit) bool { return e.hasFailed() && !slices.ContainsFunc(finished, e.hasServed) })
 	crashed := filter(failed, (*exit).hasCrashed)
+	hasKnownPlace := x.trains || (isShort && x.log() != "")
 	isCertain := isShort || (len(crashed) > 0 && !x.hasGuessedAuthor)
 	switch failed = append(crashed, failed...); {
-	case len(failed) > 0 && len(finished) == 0 && x.trains && isCertain: // only a curve has a known place
+	case len(failed) > 0 && len(finished) == 0 && hasKnownPlace && isCertain:
 		end := r.executionOf(failed[0])
 		x.state, x.Code = end.state, end.Code
 	case len(failed) > 0:

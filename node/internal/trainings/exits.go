@@ -81,7 +81,7 @@ func (l *processList) hasHooks(e *exit) bool {
 // isServer reports whether a program was dismissed after another had worked beside it.
 func (l *processList) isServer(e *exit) bool {
 	return e.wasDismissed() && slices.ContainsFunc(l.exits, func(o *exit) bool {
-		return !o.Main && !o.wasDismissed() && o.overlaps(e) && e.hasServed(o) && 100*o.duration() > e.duration()
+		return !o.Main && !o.wasDismissed() && o.overlaps(e) && e.hasServed(o) && o.duration() > max(0.05, e.duration()/100)
 	})
 }
 

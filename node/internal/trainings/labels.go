@@ -29,6 +29,18 @@ var (
 	foldName = pattern(`(?i)\bfold\W{0,3}\d`)
 )
 
+// parametersOfLog returns what the name of a log says about a training without the hooks.
+func parametersOfLog(file string) []spec.Parameter {
+	const key = "output_of"
+	for _, at := range counter().FindAllStringSubmatchIndex(file, -1) {
+		if word := strings.ToLower(file[at[2]:at[3]]); word == seedRole || word == foldKey {
+			number, _ := strconv.Atoi(file[at[4]:at[5]]) // the pattern has checked it
+			return []spec.Parameter{parameter(key, file[:at[4]]+"#"+file[at[5]:]), parameter(word, number)}
+		}
+	}
+	return []spec.Parameter{parameter(key, file)}
+}
+
 // countedLabels numbers n passes as repetitions if an option such as --runs asks for that many, or
 // returns nil. A later attempt that finishes with fewer has skipped the first ones.
 func (r *Reader) countedLabels(x *execution, n int) (labels []spec.Parameter) {

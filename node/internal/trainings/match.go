@@ -45,7 +45,8 @@ func (s *Set) continuedBy(x *execution, a *Attempt) (best *Training) {
 
 func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	last, label := t.last(), t.label()
-	isEarlier := t.attempts[len(t.attempts)-1] != a
+	earlier := t.attempts[len(t.attempts)-1]
+	isEarlier := earlier != a
 	isRetry := !isEarlier && last.end() <= x.Began
 	isOpen := (t.state.Unfinished() || last.suspect != nil) && (isEarlier || isRetry)
 	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
@@ -80,7 +81,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	switch {
 	case hasOtherAuthors && !goesOn:
 		return unrelated
-	case hasOtherAuthors && last.lacksEnd && t.attempts[len(t.attempts)-1].hasInvoked(x.authors):
+	case hasOtherAuthors && last.lacksEnd && earlier.hasInvoked(x.authors):
 		return unrelated // it resumes the next one, whose beginning was lost in a buffer
 	case hasOtherAuthors && isSame:
 		return resumedDifferently
@@ -88,7 +89,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 		return resumed
 	case isSame && isEarlier && last.config() == x.config():
 		return sameCommandAndConfig
-	case isSame && isEarlier && !s.editsConfig(last):
+	case isSame && isEarlier && !earlier.editsConfig(last) && !a.editsConfig(x):
 		return sameCommand
 	case isOpen && isEarlier && hasSameAuthors && x.Began == 0: // its log has another name
 		return resumedDifferently
@@ -101,10 +102,9 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 }
 
 // editsConfig reports whether a script has run the command of an execution with several configs.
-func (s *Set) editsConfig(x *execution) bool {
-	return slices.ContainsFunc(s.List, func(t *Training) bool {
-		first := t.executions[0]
-		return first.reader == x.reader && first.config() != x.config() && first.identity() == x.identity()
+func (a *Attempt) editsConfig(x *execution) bool {
+	return slices.ContainsFunc(a.executions, func(o *execution) bool {
+		return o.showsTraining() && o.config() != x.config() && o.identity() == x.identity()
 	})
 }
 

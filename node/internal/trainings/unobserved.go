@@ -33,20 +33,22 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	})
 	var logged []*execution
 	for _, f := range logs[:min(len(logs), fsm.MaxTrainings+1)] {
-		isValid := func(x *execution) bool { return isLog(f.Path) || (x.trains && x.hasResults) }
+		isValid := func(x *execution) bool { return isLog(f.Path) || (x.hasResults && (x.trains || x.evaluates)) }
 		logged = append(logged, filter(r.executionsIn(ctx, l, f.Path), isValid)...)
 	}
 	if !hasValues {
 		return append(list, logged...)
 	}
-	if !slices.ContainsFunc(logged, func(x *execution) bool { return x.trains && x.evaluates }) {
-		return list
-	}
 	// What no program has printed is an excerpt of the logs, as from tail.
 	major := r.processes.majorPrograms()
-	return append(logged, filter(list, func(x *execution) bool {
+	direct := filter(list, func(x *execution) bool {
 		return x.hasValues && (!x.isAmong(logged) || slices.ContainsFunc(r.printersOf(ctx, l, x, major), r.processes.printsDirectly))
-	})...)
+	})
+	hasCurves := slices.ContainsFunc(logged, func(x *execution) bool { return x.trains && x.evaluates })
+	if len(direct) > 0 && !hasCurves {
+		return list
+	}
+	return append(logged, direct...)
 }
 
 // isAmong reports whether one of some executions has all the metrics of x.
@@ -71,7 +73,7 @@ func (r *Reader) executionsIn(ctx context.Context, l *layout, file string) []*ex
 	if file == runs.Output {
 		x.selection = new(layout).selectionOf(&x.process, found)
 	} else {
-		x.Values = []spec.Parameter{parameter("output_of", file)}
+		x.Values = parametersOfLog(file)
 		section.From = r.appendedAt(ctx, file)
 	}
 	r.choose(ctx, x, []metrics.Section{section}, nil, true)

@@ -5,7 +5,7 @@ import os
 from . import record
 
 MAX_VALUE = 300
-CONFIGS = ".yaml", ".yml", ".json", ".toml", ".gin", ".cfg", ".ini", ".py"
+CONFIGS = ".yaml", ".yml", ".json", ".toml", ".gin", ".cfg", ".conf", ".ini", ".py"
 # Variables with these parts say where a program runs, or are none of cvlab's business.
 IGNORED = (
     *("CVLAB", "SLURM", "CUDA", "NCCL", "TORCH", "CONDA", "MASTER", "RANK", "WORLD", "PORT"),
