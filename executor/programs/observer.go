@@ -18,6 +18,8 @@ import (
 // Job tells an Observer what to look at.
 type Job struct {
 	Main int // PID
+	// RecordsMain asks for a record of the main process even if no other program runs.
+	RecordsMain bool
 	// Roots returns the processes from which all others descend.
 	Roots func() []int
 	// Ignores reports whether a process is no part of the command. Its children may be.
@@ -39,7 +41,6 @@ type Observer struct {
 	exits    *exits
 	known    map[int]*process // by PID
 	changed  time.Time        // when a program last began or ended
-	isScript bool             // a program other than the main process has run
 	recorded int              // exits
 	err      error            // of the first write that has failed
 }
@@ -143,7 +144,7 @@ func (o *Observer) collect() {
 // the lines of an endless loop.
 func (o *Observer) isWorthRecording(r *Record) bool {
 	shortest := time.Duration(o.recorded-100) * time.Millisecond
-	return o.isScript && r.Began > 0 && r.Began < seconds(time.Now().Add(-shortest))
+	return o.job.RecordsMain && r.Began > 0 && r.Began < seconds(time.Now().Add(-shortest))
 }
 
 // finish completes the record of a program, and writes it.

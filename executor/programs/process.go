@@ -61,7 +61,7 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if isUtility || proc.IsShell(path.Base(args[0])) {
 		return
 	}
-	o.isScript = o.isScript || !isMain
+	o.job.RecordsMain = o.job.RecordsMain || !isMain
 	pids := strings.Fields(strconv.Itoa(p.PID) + " " + p.Dir().Status().Field("NSpid"))
 	p.record = &Record{
 		ID:     fmt.Sprintf("%s-%d", pids[len(pids)-1], p.Start), // as seen in its container

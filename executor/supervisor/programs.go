@@ -73,6 +73,8 @@ func (s *standing) runObserver(ctx context.Context, main Proc, out *os.File, pat
 	output, _ := os.Readlink(proc.FDPath(out.Fd()))
 	return programs.New(programs.Job{
 		Main: main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(),
+		// Otherwise a later attempt that trains would look like one that only prints old logs.
+		RecordsMain: !slices.Contains(s.rec.Env, "CVLAB_ATTEMPT=1"),
 		Ignores: func(p proc.Stat) bool {
 			isRuntime := s.rec.Container != nil && (p.PID == main.PID || container.IsRuntimeProcess(p.Name))
 			return isRuntime || hasEnv(p.PID, sessionMark(s.rec.Nonce))

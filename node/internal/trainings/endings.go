@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/programs"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -45,7 +46,10 @@ func (r *Reader) applyExits(ctx context.Context, l *layout, all []*execution) (l
 func (a *attribution) claim(x *execution, authors []*exit) {
 	latest, mixes := latestOf(authors), x.mixes(authors)
 	x.authors, x.isMerged = x.reader.processes.commandsOf(authors), x.isMerged || mixes
-	x.hasDirectAuthor = slices.ContainsFunc(authors, x.reader.processes.printsDirectly)
+	x.hasDirectAuthor = slices.ContainsFunc(authors, func(e *exit) bool {
+		span := e.Output[runs.Output]
+		return x.reader.printsDirectly(e) || (span.Seen > span.From && !e.wasDismissed()) || x.state != fsm.TrainingFinished
+	})
 	a.isPartial = a.isPartial || len(authors) == 0 || (x.hasGuessedAuthor && x.pass == 0)
 	// Behind a buffer, the end of one training is printed while the next one runs.
 	isResumed := func(e *exit) bool {

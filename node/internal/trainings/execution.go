@@ -32,7 +32,7 @@ type execution struct {
 	label spec.Parameter
 	// authors is the result of commandsOf for its authors, if it lacks the hooks.
 	authors         []string
-	hasDirectAuthor bool // see printsDirectly
+	hasDirectAuthor bool // it is no excerpt of a log
 
 	isParallel bool
 	isMixed    bool // with the output of another process
@@ -148,8 +148,10 @@ func (x *execution) isUnreadable() bool {
 	return !x.hasValues && (x.lostFiles || (x.Scores && (x.isMixed || isGone)))
 }
 
+// stopTime is the number of seconds between the exit of a stopped program and its attempt's end.
+const stopTime = 5
+
 func (r *Reader) newExecution(p *process) *execution {
-	const stopTime = 5 // seconds between the exit of a script's program and the end of its attempt
 	x, status := &execution{process: *p, reader: r}, &r.status
 	x.Error = r.processes.cause(p)
 	if len(status.Added) > 0 {

@@ -3,12 +3,12 @@ package trainings
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"syscall"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/programs"
 )
 
@@ -62,13 +62,23 @@ func (l *processList) addExit(e *exit) {
 }
 
 // settleExits lets the running programs end at a time, as if their attempt had been stopped then.
-func (l *processList) settleExits(at float64) {
+func (l *processList) settleExits(at float64, isCompleted bool) {
 	for _, e := range l.exits {
 		if e.Running {
 			e.Ended = max(at, e.Began)
 		}
-		if l.hasHooks(e) { // they report its failure
-			e.Code, e.Signal = 0, 0
+		if !l.hasHooks(e) {
+			continue
+		}
+		e.Code, e.Signal = 0, 0 // the hooks report its failure
+		// They cannot say where the output of a killed program ends, if its script prints more.
+		isFollowed := !e.Running && !e.Main && (isCompleted || e.Ended < at-stopTime)
+		if p := l.byID[e.ID]; p.Ended == 0 && p.Sizes == nil && isFollowed {
+			p.Sizes = map[string]int64{}
+			isExact := func(s stream) bool { return s.File == runs.Output && s.From >= 0 }
+			if span, reaches := e.Output[runs.Output]; reaches && slices.ContainsFunc(p.Streams, isExact) {
+				p.Sizes[runs.Output] = span.To
+			}
 		}
 	}
 }
@@ -88,18 +98,6 @@ func (l *processList) isServer(e *exit) bool {
 // isParallel reports whether a program has also run with other arguments at the same time.
 func (l *processList) isParallel(e *exit) bool {
 	return slices.ContainsFunc(l.exits, func(o *exit) bool { return o.Name == e.Name && o.Digest != e.Digest && o.overlaps(e) })
-}
-
-// ownLogs returns the files that take the place of the run's output for a program.
-func (l *processList) ownLogs(e *exit) []string {
-	return filter(slices.Collect(maps.Keys(e.Output)), func(file string) bool {
-		return isOwnFile(file) && (file == e.Stdout || l.isParallel(e))
-	})
-}
-
-// printsDirectly reports whether a program may have printed values to the run's output alone.
-func (l *processList) printsDirectly(e *exit) bool {
-	return len(l.ownLogs(e)) == 0 && !e.Main && !l.isServer(e)
 }
 
 // majorPrograms returns the names of the programs that have taken much of the attempt's time.

@@ -90,7 +90,7 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 	for i, x := range a.executions {
 		t := s.continuedBy(x, a)
 		switch {
-		case x.quotesOneOf(trained):
+		case a.isOnlyScript && x.quotesOneOf(trained):
 			continue
 		case x.showsTraining(), x.repeatsOneOf(trained):
 		case a.Script && x.isUnexpectedFailure(len(trained) == 0 && i == len(a.executions)-1):
@@ -110,14 +110,6 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 		own = append(own, t)
 	}
 	return own
-}
-
-// quotesOneOf reports whether an execution is only a script's excerpt of an earlier attempt's logs.
-func (x *execution) quotesOneOf(trained []*execution) bool {
-	if !x.hasValues || x.Began > 0 || x.isMeasured || x.log() != "" || x.hasDirectAuthor {
-		return false
-	}
-	return x.isAmong(filter(trained, func(o *execution) bool { return o.reader != x.reader && o.authors != nil && o.log() != "" }))
 }
 
 // repeatsOneOf reports whether an execution without values is a training, because its program is.

@@ -91,7 +91,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 		return sameCommandAndConfig
 	case isSame && isEarlier && !earlier.editsConfig(last) && !a.editsConfig(x):
 		return sameCommand
-	case isOpen && isEarlier && hasSameAuthors && x.Began == 0: // its log has another name
+	case isEarlier && hasSameAuthors && x.Began == 0 && (isOpen || last.log() == "" || x.log() == ""): // its log has another name
 		return resumedDifferently
 	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
 		return resumedDifferently
@@ -104,7 +104,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 // editsConfig reports whether a script has run the command of an execution with several configs.
 func (a *Attempt) editsConfig(x *execution) bool {
 	return slices.ContainsFunc(a.executions, func(o *execution) bool {
-		return o.showsTraining() && o.config() != x.config() && o.identity() == x.identity()
+		return (o.showsTraining() || o.state.Unfinished()) && o.config() != x.config() && o.identity() == x.identity()
 	})
 }
 

@@ -49,6 +49,7 @@ type Reader struct {
 	mu        sync.Mutex
 	status    Status
 	processes processList
+	ownLogs   map[string]bool // the result of findOwnLogs
 	anchors   map[string]int64
 	restarts  map[metrics.Section]bool // the results of mayHavePasses
 	headings  map[string]*headings     // by the key of an execution
@@ -72,12 +73,13 @@ type Attempt struct {
 	Logs   []string
 	Errors string
 
-	reader      *Reader
-	executions  []*execution
-	invocations []invocation
-	commands    map[string]bool // the identities of its Python programs, unless it is the first
-	omitted     bool
-	removed     string // as the result of removedSource
+	reader       *Reader
+	executions   []*execution
+	invocations  []invocation
+	commands     map[string]bool // the identities of its Python programs, unless it is the first
+	isOnlyScript bool            // its main process has never become another program
+	omitted      bool
+	removed      string // as the result of removedSource
 }
 
 // NewReader returns a Reader that keeps its columns in cache. whole reads all the attempt's files.
@@ -119,8 +121,10 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
 	}
 	a := &Attempt{Status: status, reader: r, commands: map[string]bool{}, omitted: r.processes.omitted}
-	r.processes.settleExits(cmp.Or(status.Ended, metrics.Seconds(time.Now())))
+	r.processes.settleExits(cmp.Or(status.Ended, metrics.Seconds(time.Now())), status.Class == fsm.ClassCompleted)
+	r.ownLogs = r.findOwnLogs()
 	a.executions, a.invocations = r.findExecutions(ctx)
+	a.isOnlyScript = status.Script && !slices.ContainsFunc(r.processes.exits, func(e *exit) bool { return e.Main })
 	if status.Number > 1 {
 		for _, p := range r.processes.all {
 			a.commands[r.newExecution(p).identity()] = true

@@ -21,14 +21,8 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 		return list
 	}
 	hasValues := slices.ContainsFunc(list, func(x *execution) bool { return x.hasValues })
-	redirected := map[string]bool{}
-	for _, e := range r.processes.exits {
-		for _, file := range r.processes.ownLogs(e) {
-			redirected[file] = true
-		}
-	}
 	logs := filter(r.whole.Selected().Found, func(f runs.File) bool {
-		isCandidate := (isLog(f.Path) && !hasValues) || (redirected[f.Path] && (isLog(f.Path) || mayBeLog(f.Path)))
+		isCandidate := (isLog(f.Path) && !hasValues) || (r.ownLogs[f.Path] && (isLog(f.Path) || mayBeLog(f.Path)))
 		return isCandidate && !l.claimed[f.Path] && !f.LooksSupplied()
 	})
 	var logged []*execution
@@ -42,27 +36,13 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	// What no program has printed is an excerpt of the logs, as from tail.
 	major := r.processes.majorPrograms()
 	direct := filter(list, func(x *execution) bool {
-		return x.hasValues && (!x.isAmong(logged) || slices.ContainsFunc(r.printersOf(ctx, l, x, major), r.processes.printsDirectly))
+		return x.hasValues && (!x.isAmong(logged) || slices.ContainsFunc(r.printersOf(ctx, l, x, major), r.printsDirectly))
 	})
 	hasCurves := slices.ContainsFunc(logged, func(x *execution) bool { return x.trains && x.evaluates })
 	if len(direct) > 0 && !hasCurves {
 		return list
 	}
 	return append(logged, direct...)
-}
-
-// isAmong reports whether one of some executions has all the metrics of x.
-func (x *execution) isAmong(others []*execution) bool {
-	return slices.ContainsFunc(others, func(o *execution) bool {
-		if !o.hasValues {
-			return false
-		}
-		has := map[string]bool{}
-		for _, s := range o.run.Series() {
-			has[s.Key] = true
-		}
-		return !slices.ContainsFunc(x.run.Series(), func(s metrics.Series) bool { return s.IsPrinted() && !has[s.Key] })
-	})
 }
 
 // executionsIn returns the executions in a log, or in the output and the metrics files.
