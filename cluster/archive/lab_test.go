@@ -430,10 +430,10 @@ func TestJoinedMachinesTakeTheirPart(t *testing.T) {
 	})
 	// The restart empties the queue, whose tasks ask only the preferred machines and so overlook b.
 	m.stop()
+	m.start()
 	l.mu.Lock()
 	clear(l.gone)
 	l.mu.Unlock()
-	m.start()
 	to := []string{"b", peer.Prefer(m.run.Experiment, late)[0]}
 	for id, other := range l.machines {
 		if id == "a" {
