@@ -188,6 +188,32 @@ func TestSIGTERMGoesFirstToWhoSaves(t *testing.T) {
 	}
 }
 
+func TestStopLetsFiltersFlush(t *testing.T) {
+	// The source waits for the file that sed creates when it starts.
+	const source = `{ echo epoch; until [ -e "$0" ]; do :; done; echo ready >&2; exec sleep 1000; }`
+	for _, c := range []struct{ name, script, want string }{
+		{"plain", source + ` | sed "w $0" && echo went on`, "epoch"},
+		{"with a trap", `trap : TERM; ` + source + ` | sed "w $0" && echo went on`, "ready"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			j := b.job("1-1", "sh", "-c", c.script, filepath.Join(t.TempDir(), "copy"))
+			j.Grace = time.Hour
+			b.start(j)
+			b.untilLog("1-1", "ready")
+			if err := b.Stop(t.Context(), "1-1", "enough"); err != nil {
+				t.Fatal(err)
+			}
+			b.wait("1-1")
+			log := b.log("1-1")
+			if !strings.Contains(log, c.want) || strings.Contains(log, "went on") {
+				t.Errorf("the output is %q", log)
+			}
+		})
+	}
+}
+
 // A shutdown sends SIGTERM to all processes, in any order. The work resumes later, whichever
 // process was signaled first.
 func TestShutdownIsNoFailure(t *testing.T) {

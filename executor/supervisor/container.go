@@ -97,7 +97,7 @@ func (j *job) terminate() {
 	if len(programs) == 0 {
 		programs = j.own()
 	}
-	for _, s := range programs {
+	for _, s := range toTerminate(programs) {
 		j.tell(s.ID, unix.SIGTERM)
 	}
 }

@@ -111,7 +111,7 @@ func (j *job) awaitFirst() {
 	j.hangUp()
 	ended := !j.saving()
 	j.first = nil
-	for _, s := range j.programs() {
+	for _, s := range toTerminate(j.programs()) {
 		if !told[s.ID] {
 			j.tell(s.ID, unix.SIGTERM)
 			j.tell(s.ID, unix.SIGCONT)
