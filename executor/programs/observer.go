@@ -96,8 +96,10 @@ func (o *Observer) Scan() {
 		if p.record == nil {
 			continue
 		}
+		r, files := p.record, len(p.record.Output)
 		o.measure(p)
-		if r := p.record; !r.Running && o.isWorthRecording(r) {
+		hasNews := !r.Running || len(r.Output) > files // tee may open its file late
+		if hasNews && o.isWorthRecording(r) {
 			r.Running = true
 			o.write(r)
 		}

@@ -23,8 +23,9 @@ type process struct {
 
 var (
 	// utilities never train, and scripts often kill them or ignore their failure.
-	utilities = []string{"sleep", "tee", "cat", "tail", "head", "grep", "sed", "tr", "cut", "ts", "xargs", "watch", "nvidia-smi"}
-	scripts   = []string{".py", ".r", ".jl", ".lua", ".js", ".pl", ".rb", ".m", ".jar"}
+	utilities = strings.Fields(`basename cat column cp cut date dirname find grep head ln ls mkdir mv nvidia-smi
+		paste rm sed seq sleep sort tail tee touch tr ts uniq watch wc xargs`)
+	scripts = []string{".py", ".r", ".jl", ".lua", ".js", ".pl", ".rb", ".m", ".jar"}
 )
 
 // exists reports whether the process still runs, or its exit status has yet to be collected.
