@@ -67,12 +67,16 @@ func InheritedSize(ctx context.Context, files Files, name string) int64 {
 	if !is {
 		return 0
 	}
+	was := with.Inputs(ctx)[name]
+	if was.Size <= 0 {
+		return 0
+	}
 	f, err := files.Open(ctx, name)
 	if err != nil {
 		return 0
 	}
 	defer f.Close()
-	if was := with.Inputs(ctx)[name]; 0 < was.Size && was.Size < f.Size && beginsWith(f, was) {
+	if was.Size < f.Size && beginsWith(f, was) {
 		return was.Size
 	}
 	return 0

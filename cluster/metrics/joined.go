@@ -28,6 +28,8 @@ type History struct {
 	Printed bool
 	// Warnings name the evaluations that no attempt has logged, and the partial series.
 	Warnings []message.Message
+	// HasGap is set if there are such evaluations.
+	HasGap bool
 	// Rewound is set if the attempt has replaced several evaluations that precede its save.
 	Rewound bool
 }
@@ -107,6 +109,7 @@ func (r *Run) makeHistory() (History, error) {
 	if gap.IsZero() && j.cutShort != "" && !h.Printed {
 		gap = message.New("metrics.cut_short", "metric", j.cutShort)
 	}
+	h.HasGap = !gap.IsZero()
 	h.Warnings = slices.DeleteFunc([]message.Message{gap, markPartial(h.Series, r.attempt.Number)}, message.Message.IsZero)
 	return h, err
 }

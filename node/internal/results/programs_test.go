@@ -23,6 +23,8 @@ import (
 type seedLoop struct {
 	// File receives the values. A # in it stands for the seed.
 	File string
+	// Best is the epoch with the best score.
+	Best int
 	// Buffer is the block size of a filter around the loop. Cat prints all logs at the end.
 	Buffer int
 	Cat    bool
@@ -59,7 +61,7 @@ func (l *seedLoop) log(seed, epoch int) {
 			l.write(name, "epoch,train_loss,val_acc\n")
 		}
 	}
-	l.buffered += fmt.Sprintf(format, epoch, 1/float64(epoch), bestOfSeed[seed]-float64(max(epoch-5, 5-epoch)))
+	l.buffered += fmt.Sprintf(format, epoch, 1/float64(epoch), bestOfSeed[seed]-float64(max(epoch-l.Best, l.Best-epoch)))
 	n := len(l.buffered) - len(l.buffered)%max(1, l.Buffer)
 	l.write(name, l.buffered[:n])
 	l.buffered = l.buffered[n:]
@@ -166,6 +168,7 @@ func randomSeedLoop(r *rand.Rand) *seedLoop {
 		l.Stop.Epoch = 7
 	}
 	l.Skips = []string{"begun", "ended", "epochs", "nothing"}[r.IntN(4)]
+	l.Best = 1 + r.IntN(6)
 	return l
 }
 

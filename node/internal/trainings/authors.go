@@ -19,7 +19,7 @@ func (r *Reader) authorsOf(ctx context.Context, l *layout, list []*execution, ma
 			authors[i] = r.writersOf(x)
 		}
 	}
-	hasAuthor := slices.ContainsFunc(authors, func(list []*exit) bool { return len(list) > 0 })
+	hasAuthor := len(slices.DeleteFunc(slices.Concat(authors...), r.processes.isServer)) > 0
 	if n := len(list); n > 0 && (list[n-1].pass == n || (n == 1 && !hasAuthor)) {
 		r.matchInOrder(list, authors)
 	}
@@ -30,7 +30,7 @@ func (r *Reader) authorsOf(ctx context.Context, l *layout, list []*execution, ma
 // Nothing else shows who has appended to a metrics file, or has printed through a buffer.
 func (r *Reader) matchInOrder(passes []*execution, authors [][]*exit) {
 	names := map[string]bool{}
-	for _, e := range slices.Concat(authors...) {
+	for _, e := range slices.DeleteFunc(slices.Concat(authors...), r.processes.isServer) {
 		names[e.Name] = true
 	}
 	if len(names) == 0 {

@@ -87,9 +87,11 @@ func (s *Set) describeProblems(r *fsm.Results, hide func(string) string) {
 		case t.state != fsm.TrainingFinished:
 		case x.suspect != nil:
 			add(s.about(r, i, message.New("training.suspect", "program", x.suspect.name(), "problem", x.suspect.failure(hide))))
+		case s.mayIncludeOthers(t):
+			add(s.about(r, i, message.New("training.quotes")))
 		case x.mayBeKilled:
 			add(s.about(r, i, message.New("training.unobserved")))
-		case x.lacksEnd:
+		case x.lacksEnd, s.lacksValues(t):
 			add(s.about(r, i, message.New("training.buffered")))
 		case s.mayHaveReplacedAnother(t):
 			add(message.New("training.replaced"))

@@ -1,7 +1,6 @@
 package trainings
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -20,8 +19,9 @@ type doubts struct {
 	isMerged bool
 	// mayBeKilled is as the result of seemsKilled.
 	mayBeKilled bool
-	// lacksEnd is as the result of that method.
-	lacksEnd bool
+	// lacksEnd is set if an interruption has cut its output within a line, and wasBuffered if the
+	// program would not have paused there.
+	lacksEnd, wasBuffered bool
 	// hasGuessedAuthor is set if only the order of the programs says which has written it.
 	hasGuessedAuthor bool
 	// suspect is a program that has failed, and may or may not have produced its values.
@@ -72,16 +72,6 @@ func (s *Set) mayHaveReplacedAnother(t *Training) bool {
 	hasOtherConfig := !s.HasSeveral() && t.executions[0].config() != last.config()
 	startsOver := last.trains && last.firstPosition() <= t.executions[0].firstPosition()
 	return startsOver && slices.ContainsFunc(t.executions, isReplaced) && (hasOtherConfig || slices.ContainsFunc(s.List, isTwin))
-}
-
-// lacksEnd reports whether an interruption has cut the output of an execution within a line, as it
-// does that of a buffering filter.
-func (r *Reader) lacksEnd(ctx context.Context, x *execution) bool {
-	if !r.status.wasStopped() || !x.hasValues || x.isMeasured || x.selection.Output.To != metrics.NoEnd {
-		return false
-	}
-	tail, _ := r.tail(ctx, x.selection.Output, 1)
-	return len(tail) > 0 && !bytes.ContainsAny(tail, "\r\n")
 }
 
 // finalSeeds returns the seed and fold beside the scores of an execution without curves, or nil.
@@ -173,9 +163,9 @@ func (r *Reader) seemsKilled(ctx context.Context, x *execution) bool {
 	}
 	const searched = 4 << 10
 	tail, _ := r.tail(ctx, x.selection.Output, searched)
-	stride := 1.0 // many programs print only some epochs
-	if passes := printedPasses(run); len(passes) > 0 && passes[0].Advances > 0 {
-		stride = max(stride, (passes[0].Last-passes[0].First)/float64(passes[0].Advances))
+	stride := 1.0
+	if passes := printedPasses(run); len(passes) > 0 {
+		stride = strideOf(passes[0])
 	}
 	isRead := ctx.Err() == nil // otherwise the later epochs may only be unread
 	return isRead && left >= stride && !earlyStop().Match(tail)

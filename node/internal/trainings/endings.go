@@ -48,6 +48,9 @@ func (a *attribution) claim(x *execution, authors []*exit) {
 	x.authors, x.isMerged = x.reader.processes.commandsOf(authors), x.isMerged || mixes
 	x.hasDirectAuthor = slices.ContainsFunc(authors, func(e *exit) bool {
 		span := e.Output[runs.Output]
+		if isMonitor := e.wasDismissed() && e.duration() < 1; isMonitor && span.Seen == span.From {
+			return false
+		}
 		return x.reader.printsDirectly(e) || (span.Seen > span.From && !e.wasDismissed()) || x.state != fsm.TrainingFinished
 	})
 	a.isPartial = a.isPartial || len(authors) == 0 || (x.hasGuessedAuthor && x.pass == 0)

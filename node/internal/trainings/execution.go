@@ -128,7 +128,9 @@ func (r *Reader) findExecutions(ctx context.Context) (list []*execution, invocat
 	invocations = r.applyExits(ctx, l, list)
 	for _, x := range list {
 		x.mayBeKilled = r.seemsKilled(ctx, x)
-		x.lacksEnd = r.lacksEnd(ctx, x)
+		line := r.unfinishedLine(ctx, x)
+		x.lacksEnd = len(line) > 0 && line[len(line)-1] != '\r'
+		x.wasBuffered = x.lacksEnd && !pendingLine().Match(line)
 	}
 	return append(list, r.failedLaunchers(list)...), invocations
 }

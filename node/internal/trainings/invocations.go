@@ -83,17 +83,17 @@ func unclaimed(attempts []*Attempt) (list []invocation) {
 }
 
 // unaccounted returns those of them that seem to be trainings.
-func (s *Set) unaccounted(attempts []*Attempt) (list []*execution) {
+func (s *Set) unaccounted() (list []*execution) {
 	shortest := map[string]float64{} // the seconds of each program's shortest training
 	hasValues := map[string]bool{}   // by command
-	for _, a := range attempts {
+	for _, a := range s.attempts {
 		for _, v := range filter(a.invocations, func(v invocation) bool { return v.isAuthor || v.mayBeAuthor }) {
 			shortest[v.Program] = min(cmp.Or(shortest[v.Program], v.seconds), v.seconds)
 			hasValues[v.Digest] = hasValues[v.Digest] || v.isAuthor
 		}
 	}
-	last := attempts[len(attempts)-1]
-	for _, v := range unclaimed(attempts) {
+	last := s.attempts[len(s.attempts)-1]
+	for _, v := range unclaimed(s.attempts) {
 		seconds, trains := shortest[v.Program]
 		// Until the end, the last attempt may still repeat it.
 		isMissing := !hasValues[v.Digest] && last.Class == fsm.ClassCompleted

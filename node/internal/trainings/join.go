@@ -22,6 +22,7 @@ type Set struct {
 
 	// failures are the other programs that have failed unexpectedly, or whose values are missing.
 	failures []*execution
+	attempts []*Attempt
 	omitted  bool
 	removed  string // of the last attempt
 	whole    *metrics.Run
@@ -30,17 +31,22 @@ type Set struct {
 // HasSeveral reports whether there is more than one training.
 func (s *Set) HasSeveral() bool { return len(s.List) > 1 }
 
-// IsSimple reports whether an attempt has a single program, whose exit code is the run's.
+// IsSimple reports whether an attempt has a single program, whose exit code is the run's, and whose
+// history shows all that earlier attempts have lost.
 func (a *Attempt) IsSimple() bool {
 	isLaunched := func(x *execution) bool { return (x.Parent != "" && x.World == 0) || x.authors != nil }
-	mayLoop := func(x *execution) bool { return isLaunched(x) || x.finalSeeds() != nil }
-	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, mayLoop)
+	needsEarlier := func(x *execution) bool {
+		mayLoop := isLaunched(x) || x.finalSeeds() != nil
+		mayBuffer := x.Began == 0 && !x.isMeasured
+		return mayLoop || mayBuffer
+	}
+	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, needsEarlier)
 }
 
 // Join returns the trainings of some attempts, of which each may continue those before it.
 func Join(ctx context.Context, attempts []*Attempt) *Set {
 	last := attempts[len(attempts)-1]
-	s := &Set{whole: last.reader.whole, removed: last.removed}
+	s := &Set{attempts: attempts, whole: last.reader.whole, removed: last.removed}
 	var trained []*execution
 	for _, a := range attempts {
 		trained = append(trained, filter(a.executions, (*execution).showsTraining)...)
@@ -51,7 +57,7 @@ func Join(ctx context.Context, attempts []*Attempt) *Set {
 		own = s.add(a, trained)
 	}
 	s.attachTests()
-	s.failures = append(s.failures, s.unaccounted(attempts)...)
+	s.failures = append(s.failures, s.unaccounted()...)
 	if len(s.List) > fsm.MaxTrainings {
 		s.List, s.omitted = s.List[:fsm.MaxTrainings], true
 	}
@@ -87,10 +93,17 @@ func (s *Set) add(a *Attempt, trained []*execution) (own []*Training) {
 	s.failures = filter(s.failures, func(x *execution) bool {
 		return !x.isStopped && !a.commands[x.identity()]
 	})
+	var earlier []*execution
+	for _, t := range s.List {
+		earlier = append(earlier, t.executions...)
+	}
 	for i, x := range a.executions {
 		t := s.continuedBy(x, a)
 		switch {
-		case a.isOnlyScript && x.quotesOneOf(trained):
+		case x.quotesOneOf(earlier, a):
+			if x.suspect != nil {
+				s.failures = append(s.failures, x.suspect)
+			}
 			continue
 		case x.showsTraining(), x.repeatsOneOf(trained):
 		case a.Script && x.isUnexpectedFailure(len(trained) == 0 && i == len(a.executions)-1):

@@ -52,7 +52,9 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	isPass := last.pass > 0 || x.pass > 0 || label.Key == foldKey
 	isOtherPass := isPass && label.Key == x.label.Key && string(label.Value) != string(x.label.Value)
 	// An attempt under an earlier release has no records, so only the order is known.
-	if lacksRecord := (last.Began == 0) != (x.Began == 0); lacksRecord && isEarlier && (x.hasValues || x.trains) {
+	lacksRecord := (last.Began == 0) != (x.Began == 0)
+	mayBeSummary := x.Began == 0 && !x.isMeasured && x.firstPass().Advances == 0 && len(s.List) > 1
+	if lacksRecord && isEarlier && (x.hasValues || x.trains) && !mayBeSummary {
 		if isOpen && x.firstPosition() > 1 {
 			return resumed
 		}
@@ -81,7 +83,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	switch {
 	case hasOtherAuthors && !goesOn:
 		return unrelated
-	case hasOtherAuthors && last.lacksEnd && earlier.hasInvoked(x.authors):
+	case hasOtherAuthors && (last.lacksEnd || !isOpen) && earlier.hasInvoked(x.authors):
 		return unrelated // it resumes the next one, whose beginning was lost in a buffer
 	case hasOtherAuthors && isSame:
 		return resumedDifferently
@@ -92,7 +94,7 @@ func (s *Set) compare(t *Training, x *execution, a *Attempt) likeness {
 	case isSame && isEarlier && !earlier.editsConfig(last) && !a.editsConfig(x):
 		return sameCommand
 	case isEarlier && hasSameAuthors && x.Began == 0 && (isOpen || last.log() == "" || x.log() == ""): // its log has another name
-		return resumedDifferently
+		return sameCommand
 	case isOpen && isEarlier && !isSame && len(differences(last, x)) == 0 && (len(s.List) == 1 || x.Loaded):
 		return resumedDifferently
 	case goesOn && (len(s.List) == 1 || hasSeed()):

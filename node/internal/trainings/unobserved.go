@@ -42,6 +42,7 @@ func (r *Reader) unobserved(ctx context.Context, l *layout) []*execution {
 	if len(direct) > 0 && !hasCurves {
 		return list
 	}
+	direct = slices.DeleteFunc(direct, func(x *execution) bool { return r.replaceCopy(ctx, logged, x, r.printersOf(ctx, l, x, major)) })
 	return append(logged, direct...)
 }
 
@@ -52,11 +53,13 @@ func (r *Reader) executionsIn(ctx context.Context, l *layout, file string) []*ex
 	section := metrics.Section{File: file, To: metrics.NoEnd}
 	if file == runs.Output {
 		x.selection = new(layout).selectionOf(&x.process, found)
+		section.To = r.endBeforeExcerpts(ctx)
+		x.isRepeated = section.To != metrics.NoEnd
 	} else {
 		x.Values = parametersOfLog(file)
 		section.From = r.appendedAt(ctx, file)
 	}
-	r.choose(ctx, x, []metrics.Section{section}, nil, true)
+	r.choose(ctx, x, []metrics.Section{section}, nil, !x.isRepeated)
 	list := r.split(ctx, l, x)
 	// Otherwise a traceback may be that of a program whose end is known.
 	if r.status.Script && (x.hasValues || len(l.writers[file]) == 0) {
