@@ -339,6 +339,7 @@ func TestTrainingsOfScripts(t *testing.T) {
 		"skipped and summed up":  {crash("1/0") + loop("") + next + "echo final val_acc=60.0; echo final val_acc=63.0", failed, "ZeroDivisionError"},
 		"lost beginning":         {crash(kill) + "python train.py --seed 1 | sed d" + next + "python train.py --seed 1 --first 3", "90", "may lack values"},
 		"lost middle":            {cutOff + "python train.py --seed 1 --first 4", "74.5; seed=0 60; seed=1 89", "(seed=1) may lack values"},
+		"lost rows":              {crash(`open("t.csv", "w"); `+kill) + "QUIET=1 TABLE=t.csv python train.py --seed 1 # no script" + next + "QUIET=1 TABLE=t.csv python train.py --seed 1 --first 3", "90", "may lack values"},
 		"late beginnings":        {"python train.py --first 3" + next + "python train.py --seed 1 --first 3", pair, ""},
 		"skipped passes":         {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 SKIPPED=1 python train.py", "-; training=1 90; training=2 63", "may have skipped it"},
 		"repeated passes":        {"FOLDS=2 CRASH='" + kill + "' python train.py" + next + "FOLDS=3 python train.py", unnamed, ""},

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // This file notices the values that an interruption has lost, usually in a buffer.
@@ -39,7 +41,7 @@ func (s *Set) lacksValues(t *Training) bool {
 		if x.trains && x.hasPositions() && !x.beginsLate() {
 			return false
 		}
-		if i > 0 && x.leavesGapAfter(logged[i-1]) {
+		if i > 0 && (x.leavesGapAfter(logged[i-1]) || logged[i-1].mayHaveLostBest(h)) {
 			return true
 		}
 	}
@@ -63,6 +65,24 @@ func (x *execution) leavesGapAfter(earlier *execution) bool {
 	return x.trains && printsEpochs && after.First-before.Last >= 2*stride
 }
 
+// mayHaveLostBest reports whether a history has abandoned the best score of an execution by its
+// time alone. Behind a buffer, a score appears long after the save that includes it.
+func (x *execution) mayHaveLostBest(h metrics.History) bool {
+	mayBeDelayed := x.Began == 0 || len(x.Filters) > 0
+	if !mayBeDelayed || x.hasPositions() || h.Continuation == history.StartedOver {
+		return false
+	}
+	return slices.ContainsFunc(x.scores(), func(own metrics.Series) bool {
+		return slices.ContainsFunc(h.Series, func(kept metrics.Series) bool {
+			isBetter := own.All.Max > kept.All.Max
+			if fsm.GuessGoal(own.Key) == fsm.Min {
+				isBetter = own.All.Min < kept.All.Min
+			}
+			return kept.Key == own.Key && isBetter
+		})
+	})
+}
+
 // lacksBeginning reports whether an earlier attempt has worked on the training whose first values
 // are those of x.
 func (s *Set) lacksBeginning(x *execution) bool {
@@ -74,13 +94,19 @@ func (s *Set) lacksBeginning(x *execution) bool {
 	for _, a := range s.attempts[:i] {
 		earlier = append(earlier, filter(a.executions, func(o *execution) bool { return o.Program == x.Program })...)
 	}
-	isIntact := func(o *execution) bool { return o.hasValues && !o.wasBuffered }
+	isIntact := func(o *execution) bool {
+		_, hasOtherAuthors := compareAuthors(o, x)
+		return o.hasValues && !o.wasBuffered && o.identity() == x.identity() && !hasOtherAuthors
+	}
 	hasLostValues := func(o *execution) bool { return o.activity() > silent && (!o.hasValues || o.lacksEnd) }
 	switch {
 	case x.activity() > silent && !slices.ContainsFunc(earlier, hasLostValues):
 		return false
 	case !x.hasPositions():
-		return s.attempts[i].Saved > 0 && !x.isMeasured && !slices.ContainsFunc(earlier, isIntact)
+		hasRun := func(a *Attempt) bool { return a.hasInvoked(x.authors) }
+		isSame := func(o *execution) bool { return o.identity() == x.identity() }
+		ranBefore := slices.ContainsFunc(s.attempts[:i], hasRun) && (x.Began == 0 || slices.ContainsFunc(earlier, isSame))
+		return ranBefore && s.attempts[i].Saved > 0 && !x.isMeasured && !slices.ContainsFunc(earlier, isIntact)
 	}
 	// A fine-tuning may count on from its pretrained model.
 	return !slices.ContainsFunc(s.attempts[0].executions, func(o *execution) bool {

@@ -37,8 +37,10 @@ func (a *Attempt) IsSimple() bool {
 	isLaunched := func(x *execution) bool { return (x.Parent != "" && x.World == 0) || x.authors != nil }
 	needsEarlier := func(x *execution) bool {
 		mayLoop := isLaunched(x) || x.finalSeeds() != nil
-		mayBuffer := x.Began == 0 && !x.isMeasured
-		return mayLoop || mayBuffer
+		mayBuffer := !x.isMeasured && (x.Began == 0 || x.log() != "")
+		h, _ := a.reader.whole.History() // Metrics reports the error
+		lacksPast := len(h.Attempts) == 1 && x.beginsLate()
+		return mayLoop || mayBuffer || lacksPast
 	}
 	return !a.Script && len(a.executions) <= 1 && !slices.ContainsFunc(a.executions, needsEarlier)
 }

@@ -143,6 +143,7 @@ func (x *execution) startAfter(earlier *execution, a *Attempt) history.Start {
 	switch {
 	case !x.trains && earlier.trains:
 		start.Known = history.Continued
+	case x.trains && !x.Stepped && !x.hasPositions(): // only its values can tell
 	case !x.Loaded: // positions that go on overrule this
 		start.Known = history.StartedOver
 	}
