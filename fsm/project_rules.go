@@ -75,6 +75,10 @@ const FromCopies = "+copies"
 // IsProvisional reports whether results are marked with FromCopies. r may be nil.
 func (r *Results) IsProvisional() bool { return r != nil && strings.HasSuffix(r.Rules, FromCopies) }
 
+// Unread is the tag of results that cover only a part of their files. No project has it, so they
+// are read again.
+const Unread = "unread"
+
 // ReadWith returns the value of Results.Rules, or "" if the experiment has no results.
 func (e *Experiment) ReadWith() string {
 	if e.Results == nil {

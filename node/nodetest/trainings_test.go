@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -114,6 +115,11 @@ func TestScriptsEqualSeparateRuns(t *testing.T) {
 			for _, id := range ids {
 				l.firstEnded(id)
 			}
+			l.WaitStatus(id, fsm.Completed)
+			until(t, "the complete results", func(context.Context) bool {
+				isUnread := func(id uint64) bool { return l.View().Experiment(id).ReadWith() == fsm.Unread }
+				return !isUnread(id) && !slices.ContainsFunc(ids, isUnread)
+			})
 			d := l.WaitStatus(id, fsm.Completed)
 			got, notes := l.means(together)
 			want, _ := l.means(apart)

@@ -55,12 +55,17 @@ func TrainingNotes(v fsm.View, trainings []*fsm.Experiment) []message.Message {
 	}
 	seen := map[uint64]bool{}
 	for _, e := range trainings {
+		run := cmp.Or(v.Experiment(e.ID), e)
+		if run.ReadWith() == fsm.Unread {
+			add(e, message.New("training.unread"))
+			continue
+		}
 		if e.Training != nil {
 			add(e, e.Training.Problem)
 		}
 		if e.Results.IsSummary() {
 			add(e, e.Results.Warning)
-		} else if run := cmp.Or(v.Experiment(e.ID), e); !seen[e.ID] && run.Results != nil {
+		} else if !seen[e.ID] && run.Results != nil {
 			add(run, run.Results.Caveat)
 		}
 		seen[e.ID] = true

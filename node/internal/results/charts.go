@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
@@ -58,6 +59,9 @@ type Charts struct {
 	mu   sync.Mutex
 	open map[fsm.Token]*opened
 	far  map[uint64]printed.Progress // of what runs here
+
+	// unread is the latest attempt for which Final has run out of time.
+	unread atomic.Pointer[fsm.Token]
 }
 
 // member is the part of the cluster member that Charts uses.

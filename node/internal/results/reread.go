@@ -35,6 +35,12 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 	for due := true; ; {
 		changed, v := c.Member.State().Changed(), c.Member.State().View()
 		newTags, newGoals := v.RulesTags(), v.GoalMetrics()
+		if token := c.unread.Load(); token != nil {
+			if a := v.Attempt(*token); a == nil || !a.Open() {
+				c.unread.CompareAndSwap(token, nil)
+				due = true
+			}
+		}
 		if due || !maps.Equal(newTags, tags) || !maps.Equal(newGoals, goals) {
 			tags, goals = newTags, newGoals
 			if err := c.rereadOutdated(ctx, v, tags); err != nil {

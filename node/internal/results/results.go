@@ -20,9 +20,6 @@ import (
 // resultsTime bounds the last look at an attempt's files: its end is reported after it.
 const resultsTime = 3 * time.Second
 
-// unread is a tag of rules that no project has, so that FollowRules reads such results again.
-const unread = "unread"
-
 // Final gives what an attempt of this machine has reached, from its files as they are now; nil when they say nothing.
 // class says how it has ended, or is empty if that is not known yet.
 func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results {
@@ -54,11 +51,15 @@ func (c *Charts) Final(ctx context.Context, token fsm.Token, class fsm.Class) *f
 	v = c.Member.State().View()
 	a = cmp.Or(v.Attempt(token), a)
 	r := c.results(ctx, v, ended(), o, at)
+	if r == nil && !timely && v.Version() >= fsm.Version19 {
+		r = new(fsm.Results) // its values may only be unread
+	}
 	if r != nil && !timely {
 		r.Rules = strings.TrimPrefix(r.Rules, fsm.RulesTag(rulesOf(v, a))) // FollowRules reads the rest
 		// Even without rules, the rest may show further trainings.
 		if v.Version() >= fsm.Version19 {
-			r.Rules = unread
+			r.Rules = fsm.Unread
+			c.unread.Store(&token)
 			if !slices.ContainsFunc(r.Trainings, func(t fsm.Training) bool { return t.State.Unfinished() }) {
 				r.Warning = r.Caveat // the values that seem to be missing have only not been read
 			}

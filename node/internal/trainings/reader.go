@@ -116,10 +116,7 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 	r.status = status
 	_, r.err = r.whole.Update(ctx, time.Now(), status.Over)
 	// This comes second, so that every value that was read is from a known process.
-	// While a machine is offline, no error shows whether the file ever existed.
-	if f, err := r.files.Open(ctx, runs.ProcessesFile); err == nil {
-		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
-	}
+	r.readProcesses(ctx)
 	a := &Attempt{Status: status, reader: r, commands: map[string]bool{}, omitted: r.processes.omitted}
 	r.processes.settleExits(cmp.Or(status.Ended, metrics.Seconds(time.Now())), status.Class == fsm.ClassCompleted)
 	r.ownLogs = r.findOwnLogs()
@@ -150,6 +147,20 @@ func (r *Reader) Update(ctx context.Context, status Status) error {
 		p.used = false
 	}
 	return r.err
+}
+
+// readProcesses reads the new records, even if the logs have used up the time. Otherwise a program
+// whose end is unread would count as killed.
+func (r *Reader) readProcesses(ctx context.Context) {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+	}
+	// While a machine is offline, no error shows whether the file ever existed.
+	if f, err := r.files.Open(ctx, runs.ProcessesFile); err == nil {
+		r.note(errors.Join(r.processes.read(f, f.Size), f.Close()))
+	}
 }
 
 // removedSource returns a metrics file of the whole Run, if the run has removed all of them.
