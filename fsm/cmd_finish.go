@@ -145,6 +145,7 @@ func (t *tx) afterAttempt(e *Experiment, a *Attempt, spec *Spec) {
 	case !a.Rejected.IsZero() && !e.Cancelling && a.Class != ClassCancelled:
 		e.Status, e.AvoidNode, e.Message = Pending, "", a.Rejected
 	case a.Class == ClassCompleted:
+		e.Message = completionMessage(e.Results, a)
 		t.end(e, Completed)
 	case a.Class == ClassCancelled || e.Cancelling:
 		e.Class = ClassCancelled

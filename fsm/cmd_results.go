@@ -251,6 +251,10 @@ func (t *tx) tell(a *Attempt, r *Results) {
 		if e.Results != nil && told.Tail == "" {
 			told.Tail = e.Results.Tail
 		}
+		// An imported run keeps the message that it came with.
+		if e.Status == Completed && e.Origin == "" && told.Warning != e.Results.warning() {
+			e.Message = completionMessage(&told, a)
+		}
 		e.Results = &told
 		t.putExperiment(e)
 	}

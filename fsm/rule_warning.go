@@ -8,11 +8,23 @@ func NewWarning(problem message.Message) message.Message {
 	return message.New("exit.warning", "problem", problem)
 }
 
-// WarnOfTrainings returns the final message of an attempt that completed although its results have
-// a warning. other is the message that it would have otherwise, and may be zero.
-func WarnOfTrainings(warning, other message.Message) message.Message {
-	if !other.IsZero() {
-		warning = message.All([]message.Message{warning, other})
+// warning returns r.Warning. r may be nil.
+func (r *Results) warning() message.Message {
+	if r == nil {
+		return message.Message{}
+	}
+	return r.Warning
+}
+
+// completionMessage returns the message of an experiment that an attempt has completed: the warning
+// of its results, followed by the attempt's own message. Either may be zero.
+func completionMessage(r *Results, a *Attempt) message.Message {
+	warning := r.warning()
+	if warning.IsZero() {
+		return a.Message
+	}
+	if !a.Message.IsZero() {
+		warning = message.All([]message.Message{warning, a.Message})
 	}
 	return message.New("training.warning", "problem", warning)
 }

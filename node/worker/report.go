@@ -31,9 +31,6 @@ func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
 	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows}
-	if r := finish.Results; r != nil && !r.Warning.IsZero() && o.Class == fsm.ClassCompleted {
-		finish.Message = fsm.WarnOfTrainings(r.Warning, o.Message)
-	}
 	if rp.gpuLoad != nil {
 		finish.Load = rp.gpuLoad(token)
 	}

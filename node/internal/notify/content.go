@@ -284,6 +284,9 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 		x.Warning = warning.In(w.language)
 		lines = append(lines, x.Warning)
 	}
+	if e.ReadWith() == fsm.Unread {
+		lines = append(lines, w.say("training.unread"))
+	}
 	return slices.Concat(lines, w.restart(e), w.result(x.Result, e), w.metrics(x, e))
 }
 

@@ -128,6 +128,7 @@ func TestResultsInTheText(t *testing.T) {
 			Trainings: []fsm.Training{{Averaged: true}, {Averaged: true}, {}},
 			Warning:   message.Plain("seed=3 failed"),
 		},
+		"Run 5 completed: x\n" + message.New("training.unread").String(): {Rules: fsm.Unread},
 		"Run 5 completed: x\nAt the best val_acc (epoch 3): val_acc 0.8, loss 0.6\nLast values: val_acc 0.1, loss 0.2": {
 			Metrics: []fsm.Metric{acc, {Name: "loss", Last: 0.2, Min: 0.2, Max: 2}},
 			Rows:    []fsm.Row{{Metric: "val_acc", Goal: fsm.Max, Step: 300, Epoch: 3, Values: []fsm.Real{0.8, 0.6}}},
