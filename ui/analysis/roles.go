@@ -35,12 +35,13 @@ var (
 		`|(^|[._])(out|output|save|log|logger|logging|ckpt|checkpoint|snapshot|result|metric|pred` +
 		`|run|exp|experiment|wandb|tb|tensorboard|default_root|cache|tmp)s?` +
 		`[._]?(dir|directory|folder|root|path|file|file_?name|name|prefix|suffix|tag|json|csv|to)$` +
-		`|(^|\.)(model_dir|dist_url|cuda_visible_devices|(gpu|device)(_?ids?)?)$|(^|[._])port$`)
+		`|(^|\.)(model_dir|file_?name|fname|dist_url|cuda_visible_devices|(gpu|device)(_?ids?)?)$|(^|[._])port$`)
 )
 
 var (
 	wordBoundary = lazyRegexp(`([a-z])([A-Z])|-`)
 	digitRun     = lazyRegexp(`\d+`)
+	namedSeed    = lazyRegexp(`(?i)(\b|_)(seed|fold)[-_=/]?\d+`)
 )
 
 func lazyRegexp(pattern string) func() *regexp.Regexp {
@@ -53,11 +54,16 @@ func (c *column) name() string {
 	return strings.ToLower(wordBoundary().ReplaceAllString(key, "${1}_$2"))
 }
 
+// namesSeeds reports whether every value names a seed or a fold, as splits/fold2.txt does.
+func (c *column) namesSeeds() bool {
+	return !slices.ContainsFunc(c.values, func(v value) bool { return !namedSeed().Match(v.json) })
+}
+
 // assignRoles sets the role of each column. In doubt a key is a setting, because separate rows
 // mislead nobody, unlike a mean over different experiments.
 func (t *Table) assignRoles() {
 	var index *column
-	var maybeLabels []*column
+	var seedPaths, maybeLabels []*column
 	for _, c := range t.columns {
 		startsLikeIndex := c.values[0].number <= 1
 		switch name := c.name(); {
@@ -71,22 +77,30 @@ func (t *Table) assignRoles() {
 			c.role = roleSeed
 		case maybeLabelKey().MatchString(name):
 			maybeLabels = append(maybeLabels, c)
+		case c.namesSeeds():
+			seedPaths = append(seedPaths, c)
 		default:
 			c.role = roleSetting
 		}
 	}
-	settings := t.withRole(roleSetting)
-	for _, c := range maybeLabels {
-		c.role = roleSetting
-		if groups := t.measured(c, settings); c.varies(groups) && t.followsSeeds(c, groups) {
-			c.role = roleLabel
-		}
-	}
+	t.assignLabels(seedPaths, namedSeed()) // any other number in them may be a setting
+	t.assignLabels(maybeLabels, digitRun())
 	if index != nil {
 		groups := t.measured(index, t.withRole(roleSetting))
 		index.role = roleSetting
-		if len(slices.Concat(groups...)) > 1 && t.followsSeeds(index, groups) {
+		if len(slices.Concat(groups...)) > 1 && t.followsSeeds(index, groups, digitRun()) {
 			index.role = roleLabel
+		}
+	}
+}
+
+// assignLabels makes labels of the columns that follow the seeds, and settings of the others.
+func (t *Table) assignLabels(columns []*column, variable *regexp.Regexp) {
+	settings := t.withRole(roleSetting)
+	for _, c := range columns {
+		c.role = roleSetting
+		if groups := t.measured(c, settings); c.varies(groups) && t.followsSeeds(c, groups, variable) {
+			c.role = roleLabel
 		}
 	}
 }
@@ -100,12 +114,12 @@ func (t *Table) measured(c *column, by []*column) [][]int {
 	return partition(members, by...)
 }
 
-// followsSeeds reports whether, within each group, the values of c differ only in their digits, and
-// only between trials that are known to have different seeds.
-func (t *Table) followsSeeds(c *column, groups [][]int) bool {
+// followsSeeds reports whether, within each group, the values of c differ only in what variable
+// matches, and only between trials that are known to have different seeds.
+func (t *Table) followsSeeds(c *column, groups [][]int, variable *regexp.Regexp) bool {
 	seeds := t.withRole(roleSeed)
 	pattern := func(trial int) string {
-		return digitRun().ReplaceAllString(string(c.values[c.at[trial]].json), "0")
+		return variable.ReplaceAllString(string(c.values[c.at[trial]].json), "0")
 	}
 	for _, members := range groups {
 		if c.varies(partition(members, seeds...)) {
