@@ -121,6 +121,11 @@ func TestScriptsEqualSeparateRuns(t *testing.T) {
 				return !isUnread(id) && !slices.ContainsFunc(ids, isUnread)
 			})
 			d := l.WaitStatus(id, fsm.Completed)
+			why, err := l.Client().Why(t.Context(), id)
+			fixture.Must(t, err)
+			if (why.Warning == "") != (d.Warning == "") {
+				t.Errorf("why warns %q, but the run warns %q", why.Warning, d.Warning)
+			}
 			got, notes := l.means(together)
 			want, _ := l.means(apart)
 			switch {

@@ -10,10 +10,10 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// TrainingWarning returns the warning about an experiment's trainings, unless its final message
-// already is one.
+// TrainingWarning returns the warning about an experiment's trainings, or zero. The message of a
+// completed experiment includes it, but that of its attempt does not.
 func TrainingWarning(e *fsm.Experiment) message.Message {
-	if e.Warned() || e.Results == nil || e.Results.Warning.IsZero() {
+	if e.Results == nil || e.Results.Warning.IsZero() {
 		return message.Message{}
 	}
 	return message.New("training.warning", "problem", e.Results.Warning)

@@ -280,7 +280,7 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	if x.Reason != "" {
 		lines = append(lines, x.Reason)
 	}
-	if warning := present.TrainingWarning(e); !warning.IsZero() {
+	if warning := present.TrainingWarning(e); !warning.IsZero() && !e.Warned() {
 		x.Warning = warning.In(w.language)
 		lines = append(lines, x.Warning)
 	}
