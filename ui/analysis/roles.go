@@ -35,7 +35,7 @@ var (
 		`|(^|[._])(out|output|save|log|logger|logging|ckpt|checkpoint|snapshot|result|metric|pred` +
 		`|run|exp|experiment|wandb|tb|tensorboard|default_root|cache|tmp)s?` +
 		`[._]?(dir|directory|folder|root|path|file|file_?name|name|prefix|suffix|tag|json|csv|to)$` +
-		`|(^|\.)(model_dir|file_?name|fname|dist_url|cuda_visible_devices|(gpu|device)(_?ids?)?)$|(^|[._])port$`)
+		`|(^|\.)(model_dir|dist_url|cuda_visible_devices|(gpu|device)(_?ids?)?)$|(^|[._])port$`)
 )
 
 var (
@@ -95,11 +95,11 @@ func (t *Table) assignRoles() {
 }
 
 // assignLabels makes labels of the columns that follow the seeds, and settings of the others.
-func (t *Table) assignLabels(columns []*column, variable *regexp.Regexp) {
+func (t *Table) assignLabels(columns []*column, seedPart *regexp.Regexp) {
 	settings := t.withRole(roleSetting)
 	for _, c := range columns {
 		c.role = roleSetting
-		if groups := t.measured(c, settings); c.varies(groups) && t.followsSeeds(c, groups, variable) {
+		if groups := t.measured(c, settings); c.varies(groups) && t.followsSeeds(c, groups, seedPart) {
 			c.role = roleLabel
 		}
 	}
@@ -114,12 +114,12 @@ func (t *Table) measured(c *column, by []*column) [][]int {
 	return partition(members, by...)
 }
 
-// followsSeeds reports whether, within each group, the values of c differ only in what variable
-// matches, and only between trials that are known to have different seeds.
-func (t *Table) followsSeeds(c *column, groups [][]int, variable *regexp.Regexp) bool {
+// followsSeeds reports whether, within each group, the values of c differ only in the matches of
+// seedPart, and only between trials that are known to have different seeds.
+func (t *Table) followsSeeds(c *column, groups [][]int, seedPart *regexp.Regexp) bool {
 	seeds := t.withRole(roleSeed)
 	pattern := func(trial int) string {
-		return variable.ReplaceAllString(string(c.values[c.at[trial]].json), "0")
+		return seedPart.ReplaceAllString(string(c.values[c.at[trial]].json), "0")
 	}
 	for _, members := range groups {
 		if c.varies(partition(members, seeds...)) {
