@@ -40,9 +40,9 @@ type Observer struct {
 	job      Job
 	exits    *exits
 	known    map[int]*process // by PID
-	changed  time.Time        // when a program last began or ended
-	recorded int              // exits
-	err      error            // of the first write that has failed
+	schedule schedule
+	recorded int   // exits
+	err      error // of the first write that has failed
 }
 
 // maxProcesses bounds the descriptors and the memory of an Observer.
@@ -50,7 +50,7 @@ const maxProcesses = 1000
 
 // New returns an Observer, which the caller must close.
 func New(job Job) *Observer {
-	return &Observer{job: job, exits: newExits(), known: map[int]*process{}, changed: time.Now()}
+	return &Observer{job: job, exits: newExits(), known: map[int]*process{}, schedule: newSchedule(time.Now())}
 }
 
 // Close records the programs that have ended since the last scan, and returns the first error.
@@ -65,22 +65,17 @@ func (o *Observer) Close() error {
 	return o.err
 }
 
-// Run scans until ctx ends, and then closes the Observer. It scans often after a program has ended,
-// because a script then starts the next. That rate falls with the job's age, so that a script with
-// many short commands does not pay for each.
+// Run scans until ctx ends, and then closes the Observer.
 func (o *Observer) Run(ctx context.Context) error {
-	const minPause, maxPause = 2 * time.Millisecond, 5 * time.Second
-	began, scanned := time.Now(), time.Now()
 	for {
-		pause := min(max(minPause, scanned.Sub(o.changed)/4, scanned.Sub(began)/200), maxPause)
 		select {
 		case <-ctx.Done():
 			return o.Close()
 		case <-o.exits.wake:
 			o.collect()
-		case <-time.After(time.Until(scanned.Add(pause))):
+		case <-time.After(time.Until(o.schedule.next())):
 			o.Scan()
-			scanned = time.Now()
+			o.schedule.noteScan(time.Now())
 		}
 	}
 }
@@ -133,10 +128,11 @@ func (o *Observer) collect() {
 		if r := p.record; r != nil && (r.Running || o.isWorthRecording(r)) {
 			r.Running, r.Ended = false, seconds(now)
 			o.finish(p)
+			o.schedule.noteProgram(time.Duration((r.Ended - r.Began) * float64(time.Second)))
 		}
 		if p.exit != nil {
 			p.exit.stop()
-			o.changed = now
+			o.schedule.changed = now
 		}
 		delete(o.known, p.PID)
 	}

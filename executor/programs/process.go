@@ -56,7 +56,7 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 	if p.exit == nil && !isMain {
 		p.exit = o.exits.watch(p.PID)
 	}
-	o.changed = time.Now()
+	o.schedule.changed = time.Now()
 	isPiped := strings.HasPrefix(p.input, "pipe:")
 	isUtility := slices.Contains(utilities, p.Name) || (isPiped && strings.HasSuffix(p.Name, "awk"))
 	if isUtility || proc.IsShell(path.Base(args[0])) {
