@@ -103,22 +103,19 @@ func (pathHook) Name() string { return "paths" }
 
 // Prestart rewrites the paths in a job to those that the job sees, and adds the mount for them.
 func (p pathHook) Prestart(_ context.Context, o hook.Request) (hook.Result, error) {
-	job, translate := o.Draft(), o.Visible
+	var res hook.Result
+	translate := o.Visible
 	if m := o.Place.Mount; m != nil {
-		job.Mounts = append(job.Mounts, *m)
+		res.Mounts = append(res.Mounts, *m)
 		if real := p.Dirs.RealRuns(); real != p.Dirs.Runs() { // the mount may hide the symlink
 			translate = func(s string) string {
 				return layout.ReplacePaths(s, o.Place.Real, o.Place.Visible, p.Dirs.Runs(), real)
 			}
 		}
 	}
-	job.Dir = translate(job.Dir)
-	for _, list := range [][]string{job.Argv, job.Env} {
-		for i, s := range list {
-			list[i] = translate(s)
-		}
-	}
-	return o.Changes(job), nil
+	res.Dir = translate(o.Job.Dir)
+	res.Rewrites = append(res.Rewrites, translate)
+	return res, nil
 }
 
 // recoverPlace restores what place reported for an attempt that an earlier daemon prepared.

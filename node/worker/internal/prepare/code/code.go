@@ -13,7 +13,6 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/cluster/archive"
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
@@ -106,9 +105,9 @@ func (c *Hook) Populate(ctx context.Context, o hook.Request) (hook.Result, error
 	if o.Spec.Code == "" {
 		return hook.Result{}, nil
 	}
-	job := o.Draft()
-	err := c.bringCode(ctx, o, job)
-	return o.Changes(job), err
+	var res hook.Result
+	err := c.bringCode(ctx, o, &res)
+	return res, err
 }
 
 // Cleanup implements hook.Cleaner. The copy of the code goes with the run's other inputs.
@@ -120,7 +119,8 @@ func (c *Hook) Cleanup(_ context.Context, e hook.Ended) error {
 }
 
 // bringCode gives an attempt its copy of the shipped code. A command of the user's own runs in it; cvlab-kit in the run directory.
-func (c *Hook) bringCode(ctx context.Context, o hook.Request, job *executor.Job) error {
+func (c *Hook) bringCode(ctx context.Context, o hook.Request, res *hook.Result) error {
+	job := o.Job
 	if c.source == nil {
 		return errors.New("this node cannot unpack shipped code")
 	}
@@ -135,12 +135,12 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, job *executor.Job)
 	if err != nil {
 		return err
 	}
-	// Git queries must leave no trace among the results.
-	job.Env = append(job.Env, "CVLAB_GIT_COMMIT="+list.Commit, "GIT_OPTIONAL_LOCKS=0")
-	if err := c.provideVenv(o, job, into); err != nil {
+	res.Set("CVLAB_GIT_COMMIT", list.Commit)
+	res.Set("GIT_OPTIONAL_LOCKS", "0") // queries must leave no trace among the results
+	if err := c.provideVenv(o, res, into); err != nil {
 		return err
 	}
-	if err := enterCopy(o, job, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
+	if err := enterCopy(o, res, list.origin(), into); err != nil || !o.Spec.NeedsKit() {
 		return err
 	}
 	return c.Dirs.LinkData(job.Account, job.Dir, into, c.kitDir)

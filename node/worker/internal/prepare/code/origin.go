@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
@@ -20,16 +19,16 @@ import (
 
 // enterCopy makes the copy at into stand in for the original tree: the command starts in the same
 // subdirectory, and absolute paths of shipped files lead to the copy.
-func enterCopy(o hook.Request, job *executor.Job, origin pathref.Origin, into string) error {
+func enterCopy(o hook.Request, res *hook.Result, origin pathref.Origin, into string) error {
 	for _, name := range []string{spec.ConfigFile, spec.JSONFile} {
 		if err := relocateFile(filepath.Join(filepath.Dir(into), name), origin, o.Visible(into)); err != nil {
 			return fmt.Errorf("point the config at the shipped code: %w", err)
 		}
 	}
-	job.Argv, _ = origin.RelocateWords(job.Argv, into)
-	env := hook.EnvMap(job.Env)
+	res.Argv, _ = origin.RelocateWords(o.Job.Argv, into)
+	given, env := hook.EnvMap(o.Job.Env), res.Env
 	for name := range o.OwnVariables() {
-		if value, set := env[name]; set {
+		if value, set := given[name]; set {
 			env[name], _ = origin.Relocate(name+"=", value, into)
 		}
 	}
@@ -41,10 +40,9 @@ func enterCopy(o hook.Request, job *executor.Job, origin pathref.Origin, into st
 		if err := makeStart(into, origin.Start); err != nil {
 			return fmt.Errorf("create the start directory %s in the shipped code: %w", origin.Start, err)
 		}
-		job.Dir = filepath.Join(into, origin.Start)
-		env["CVLAB_CODE_DIR"] = job.Dir
+		res.Dir = filepath.Join(into, origin.Start)
+		env["CVLAB_CODE_DIR"] = res.Dir
 	}
-	job.Env = hook.EnvList(env)
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -22,12 +21,12 @@ const projectVenv = ".venv"
 // are not results, so they are outside the run directory. uv points the environment at the calling
 // run's copy of the code, so concurrent runs cannot share one: each leases an environment from a
 // pool, and later runs of the same code reuse it.
-func (c *Hook) provideVenv(o hook.Request, job *executor.Job, into string) error {
+func (c *Hook) provideVenv(o hook.Request, res *hook.Result, into string) error {
 	if o.Spec.Env["UV_PROJECT_ENVIRONMENT"] != "" {
 		return nil
 	}
 	dir, name := c.store.Home(o.Spec.Code), layout.InstalledDir
-	if as := job.Account; as != nil {
+	if as := o.Job.Account; as != nil {
 		dir, name = filepath.Join(c.Dirs.OwnDir(as.UID), layout.InstalledDir), o.Spec.Code
 	}
 	n, err := c.store.lease(o.Spec.Code, o.Attempt.Token, c.Replica.Ended)
@@ -35,7 +34,7 @@ func (c *Hook) provideVenv(o hook.Request, job *executor.Job, into string) error
 		return fmt.Errorf("reserve an environment for uv: %w", err)
 	}
 	venv := filepath.Join(dir, name+"."+strconv.Itoa(n))
-	job.Env = append(job.Env, "UV_PROJECT_ENVIRONMENT="+venv)
+	res.Set("UV_PROJECT_ENVIRONMENT", venv)
 	if _, err := os.Lstat(filepath.Join(into, "uv.lock")); err != nil {
 		return nil
 	}

@@ -2,7 +2,6 @@
 package containers
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -42,22 +41,31 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 	if !o.InContainer() {
 		return hook.Result{}, nil
 	}
-	job := o.Draft()
-	if err := h.contain(ctx, o, job); err != nil {
-		return hook.Result{}, err
+	res, err := h.contain(ctx, o)
+	if err != nil {
+		return res, err
 	}
+	plan := res.Container
 	for _, m := range o.Job.Mounts { // the runtime performs them
 		if m.Layer == nil {
-			job.Container.Mounts = append(job.Container.Mounts, container.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})
+			plan.Mounts = append(plan.Mounts, container.Mount{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})
 		}
 	}
-	err := cmp.Or(layer.MountForContainer(o), h.openContainer(job))
-	return o.Changes(job), err
+	return res, h.openContainer(plan, o.Job)
+}
+
+// Seal mounts the layers, which now have their initial content.
+func (*Hook) Seal(_ context.Context, o hook.Request) (hook.Result, error) {
+	if !o.InContainer() {
+		return hook.Result{}, nil
+	}
+	return hook.Result{}, layer.MountForContainer(o)
 }
 
 // contain plans the container of a job. The run directory and users' files have the same paths as
 // on the host. It starts processes, so it must not be called from Account.Try.
-func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) error {
+func (h *Hook) contain(ctx context.Context, o hook.Request) (hook.Result, error) {
+	job := o.Job
 	env := hook.EnvMap(job.Env)
 	login := h.accounts.LoginOf(ctx, o.Person)
 	plan := &container.Plan{
@@ -77,7 +85,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) e
 	o.HoldLease() // a runtime may be slow to respond
 	caller := container.Caller{Account: job.Account, Env: hook.EnvList(host)}
 	if plan.Runtime, err = container.Find(ctx, caller, plan.Image, plan.Terminal, locate); err != nil {
-		return hook.NotHere(err)
+		return hook.Result{}, hook.NotHere(err)
 	}
 	if kind := plan.Runtime.Kind; (kind == container.Podman || kind == container.Docker) && len(job.GPUs) > 0 && !container.UsesAMD(job.GPUs) {
 		host[hook.VisibleDevices] = firstIndexes(len(job.GPUs)) // the container has only these GPUs
@@ -86,15 +94,12 @@ func (h *Hook) contain(ctx context.Context, o hook.Request, job *executor.Job) e
 	if err := h.portable.provide(plan); err != nil {
 		h.Logger.WarnContext(ctx, "the cvlab command will be missing in the container", "error", err)
 	}
-	if err := job.Account.Try(func() error { h.addMounts(plan, job, login["HOME"], env["HOME"]); return nil }); err != nil {
-		return err
-	}
-	job.Env, job.Container = hook.EnvList(host), plan
-	return nil
+	err = job.Account.Try(func() error { h.addMounts(plan, job, login["HOME"], env["HOME"]); return nil })
+	return hook.Result{Unset: slices.Collect(maps.Keys(env)), Env: host, Container: plan}, err
 }
 
 // addMounts adds the directories that every run needs: its own, cvlab's, and the user's home.
-func (h *Hook) addMounts(plan *container.Plan, job *executor.Job, homes ...string) {
+func (h *Hook) addMounts(plan *container.Plan, job executor.Job, homes ...string) {
 	dirs := []string{filepath.Dir(h.Dirs.Runs())}
 	if as := job.Account; as != nil { // only the user's files, none of the node's
 		dirs = []string{filepath.Dir(h.Dirs.RunDir(job.Experiment, job.Attempt)), h.Dirs.OwnDir(as.UID), h.Dirs.PythonDir(), h.Dirs.DataDir()}
@@ -110,11 +115,11 @@ func (h *Hook) addMounts(plan *container.Plan, job *executor.Job, homes ...strin
 // openContainer lets a job with a passage reach its mounts in the container. There, a closed
 // directory is the image's, such as /root, or comes with the host's /home. It is replaced with a
 // directory of the user's that holds nothing but mount points.
-func (h *Hook) openContainer(job *executor.Job) error {
+func (h *Hook) openContainer(plan *container.Plan, job executor.Job) error {
 	if job.Account == nil || job.Account.Passage == nil {
 		return nil
 	}
-	plan, passage := job.Container, job.Account.Passage
+	passage := job.Account.Passage
 	points := filepath.Join(h.Dirs.OwnDir(job.Account.UID), "mount-points")
 	dirs := slices.Clone(passage.Closed)
 	for _, m := range plan.Mounts {

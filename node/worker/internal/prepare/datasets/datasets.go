@@ -69,11 +69,9 @@ func (d *dataset) linkTarget() string { return filepath.Join(d.anchor, d.Sub) }
 
 // provision collects what an attempt needs in order to see its datasets.
 type provision struct {
-	h      *Hook
-	o      hook.Request
-	job    *executor.Job
-	mounts []executor.Mount
-	notes  []message.Message
+	hook.Result
+	h *Hook
+	o hook.Request
 }
 
 // CheckLocalData verifies that this machine has the directories that a run uses in place. The
@@ -92,10 +90,9 @@ func CheckLocalData(o hook.Request) error {
 // Prestart makes an attempt's datasets appear at their paths: with a writable layer if the
 // machine can mount one.
 func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error) {
-	v := &provision{h: h, o: o, job: o.Draft()}
+	v := &provision{h: h, o: o}
 	err := v.provide(ctx)
-	v.job.Mounts = v.mounts
-	return o.Changes(v.job, v.notes...), err
+	return v.Result, err
 }
 
 func (v *provision) provide(ctx context.Context) error {
@@ -121,13 +118,13 @@ func (v *provision) provide(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := v.job.Account.Try(func() error { return v.placeRelative(relative) }); err != nil {
+	if err := v.o.Job.Account.Try(func() error { return v.placeRelative(relative) }); err != nil {
 		return err
 	}
 	if err := v.provideWeights(all); err != nil {
 		return err
 	}
-	for _, m := range v.mounts {
+	for _, m := range v.Mounts {
 		if o.InContainer() && m.Layer == nil && strings.Contains(m.Source+m.Target, ":") { // the runtimes' separator
 			return hook.NotHere(message.Err("input.cannot_mount", "dataset", m.Source, "path", m.Target, "error", fs.ErrInvalid))
 		}
@@ -148,12 +145,12 @@ func (v *provision) try(ctx context.Context, d *dataset, mounts []executor.Mount
 	if d.layer != nil { // it has had its trial, so only the target is in doubt
 		mounts = []executor.Mount{{Source: v.h.Dirs.EmptyDir(), Target: mounts[0].Target}}
 	}
-	return v.h.TryMounts(ctx, v.job.Account, mounts)
+	return v.h.TryMounts(ctx, v.o.Job.Account, mounts)
 }
 
 func (v *provision) note(m message.Message) {
-	if !slices.ContainsFunc(v.notes, func(o message.Message) bool { return o.String() == m.String() }) {
-		v.notes = append(v.notes, m)
+	if !slices.ContainsFunc(v.Notes, func(o message.Message) bool { return o.String() == m.String() }) {
+		v.Notes = append(v.Notes, m)
 	}
 }
 
@@ -162,7 +159,7 @@ func (v *provision) note(m message.Message) {
 func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	target, why := d.Path, d.noMount
 	if !v.o.InContainer() {
-		if err := v.job.Account.Try(func() error { target = layout.RealPath(d.Path); return nil }); err != nil {
+		if err := v.o.Job.Account.Try(func() error { target = layout.RealPath(d.Path); return nil }); err != nil {
 			return err
 		}
 	}
@@ -178,14 +175,14 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 			top := d.layer.Mounts[0].Layer
 			top.Relink, top.Anchor = append(top.Relink, d.source[len(d.root)+1:]), d.anchor
 		}
-		v.mounts = append(v.mounts, mounts...)
+		v.Mounts = append(v.Mounts, mounts...)
 		return nil
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	moved := false
-	err := v.job.Account.Try(func() (err error) { moved, err = v.rewrite(d.Path, d.linkTarget()); return err })
+	err := v.o.Job.Account.Try(func() (err error) { moved, err = v.rewrite(d.Path, d.linkTarget()); return err })
 	if err != nil {
 		return fmt.Errorf("point the config at dataset %s: %w", d.Dataset, err)
 	}
@@ -204,10 +201,9 @@ func (v *provision) rewrite(from, to string) (found bool, _ error) {
 		found = found || moved != text
 		return moved
 	}
-	for _, list := range [][]string{v.job.Argv, v.job.Env} {
-		for i, s := range list {
-			list[i] = replace(s)
-		}
+	v.Rewrites = append(v.Rewrites, replace)
+	for _, text := range slices.Concat(v.o.Job.Argv, v.o.Job.Env) {
+		replace(text)
 	}
 	for _, name := range []string{spec.ConfigFile, spec.JSONFile} {
 		file := filepath.Join(v.o.Place.Real, name)

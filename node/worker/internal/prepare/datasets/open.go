@@ -64,7 +64,7 @@ func (v *provision) reader(d *dataset) *account.Account {
 	case d.layer != nil:
 		return d.layer.Reader
 	case d.reachable:
-		return v.job.Account
+		return v.o.Job.Account
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 	if t := v.h.Replica.View().Tree(d.Tree); t != nil { // a transfer does not change this owner
 		d.original, d.own = t.Path, t.Owner == v.o.Experiment.User
 	}
-	d.reachable = v.job.Account.Try(func() error { _, err := resolveDir(d.root); return err }) == nil
+	d.reachable = v.o.Job.Account.Try(func() error { _, err := resolveDir(d.root); return err }) == nil
 	d.layer, err = v.h.Layers.OverTree(ctx, v.o, d.Tree, lease)
 	switch {
 	case errors.Is(err, layer.ErrUnsupported):
@@ -91,7 +91,7 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 	case d.layer.Linked > 0 && !d.reachable: // the links would not resolve
 		return d.unreadable(d.root)
 	default:
-		v.mounts = append(v.mounts, d.layer.Mounts...)
+		v.Mounts = append(v.Mounts, d.layer.Mounts...)
 		v.noteDifferences(d)
 	}
 	if d.noMount != nil {
@@ -99,7 +99,7 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 		return nil
 	}
 	d.anchor = cmp.Or(v.originalPath(ctx, d), v.privatePath(d))
-	v.mounts = append(v.mounts, d.mounts(d.root, d.anchor)...)
+	v.Mounts = append(v.Mounts, d.mounts(d.root, d.anchor)...)
 	v.keepHubToken(d)
 	return nil
 }
@@ -121,7 +121,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 		return ""
 	}
 	taken := true
-	_ = v.job.Account.Try(func() error { // after an error the path counts as taken
+	_ = v.o.Job.Account.Try(func() error { // after an error the path counts as taken
 		target = layout.RealPath(d.original)
 		taken = (!d.lease.Original || target != d.root) && hasFiles(target)
 		return nil
@@ -135,7 +135,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	}
 	switch {
 	case slices.ContainsFunc(v.o.Spec.LocalData, overlaps), slices.ContainsFunc(v.o.Spec.Inputs, claims),
-		slices.ContainsFunc(v.mounts, func(m executor.Mount) bool { return m.Target == target }):
+		slices.ContainsFunc(v.Mounts, func(m executor.Mount) bool { return m.Target == target }):
 	case taken:
 		if !overlaps(d.Path) {
 			v.note(message.New("layer.path_taken", "path", d.original, "dataset", d.Dataset, "actual", d.Path))
@@ -150,7 +150,7 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 // mayCreateInContainer reports whether a runtime is certain to accept a mount target. It has no trial,
 // and cannot create one in a directory of the host that is closed to the user.
 func (v *provision) mayCreateInContainer(target string) bool {
-	return !strings.ContainsAny(target, ":,") && v.job.Account.Try(func() error { return os.MkdirAll(target, 0o755) }) == nil
+	return !strings.ContainsAny(target, ":,") && v.o.Job.Account.Try(func() error { return os.MkdirAll(target, 0o755) }) == nil
 }
 
 // hasFiles reports whether a path holds anything but empty directories, such as old mount points.
@@ -171,7 +171,7 @@ func (v *provision) privatePath(d *dataset) string { return v.viewFor("dataset",
 func (v *provision) keepHubToken(d *dataset) {
 	if d.layer != nil && d.own && d.Hub != "" && d.anchor == d.root && slices.Contains(d.lease.Withheld, "token") {
 		token := filepath.Join(d.root, "token")
-		v.mounts = append(v.mounts, executor.Mount{Source: token, Target: token, ReadOnly: true, NoFollow: true, Optional: true})
+		v.Mounts = append(v.Mounts, executor.Mount{Source: token, Target: token, ReadOnly: true, NoFollow: true, Optional: true})
 	}
 }
 

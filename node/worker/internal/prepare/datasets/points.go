@@ -44,7 +44,7 @@ func byEntry(points []point) map[string][]point {
 
 // placeRelative provides datasets whose paths are relative to the job's working directory.
 func (v *provision) placeRelative(all []*dataset) error {
-	start, err := filepath.Rel(v.o.Place.Real, v.job.Dir)
+	start, err := filepath.Rel(v.o.Place.Real, v.o.Job.Dir)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 	if !d.mounted() {
 		return unlessExists(os.Symlink(d.linkTarget(), at))
 	}
-	v.mounts = append(v.mounts, d.mounts(d.source, visible)...)
+	v.Mounts = append(v.Mounts, d.mounts(d.source, visible)...)
 	return unlessExists(os.Mkdir(at, 0o755))
 }
 
@@ -116,7 +116,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {
-				v.mounts = append(v.mounts, pt.mounts(pt.source, there(pt))...)
+				v.Mounts = append(v.Mounts, pt.mounts(pt.source, there(pt))...)
 			}
 		}
 		return nil
@@ -138,7 +138,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 // viewFor returns the path of the view that key identifies.
 func (v *provision) viewFor(name string, key []string) string {
 	base := v.h.Dirs.DataDir()
-	if as := v.job.Account; as != nil {
+	if as := v.o.Job.Account; as != nil {
 		base = filepath.Join(v.h.Dirs.OwnDir(as.UID), "data")
 	}
 	sum := sha256.Sum256([]byte(strings.Join(key, "\x00")))

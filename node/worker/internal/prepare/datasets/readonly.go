@@ -34,7 +34,7 @@ func (v *provision) withoutLayer(ctx context.Context, d *dataset, why error) err
 		if d.lease.Original {
 			return d.unreadable(d.root)
 		}
-		if err := d.lease.Grant(v.job.Account.UID); err != nil {
+		if err := d.lease.Grant(v.o.Job.Account.UID); err != nil {
 			return d.notHere(err)
 		}
 		d.reachable = true
@@ -43,7 +43,7 @@ func (v *provision) withoutLayer(ctx context.Context, d *dataset, why error) err
 		v.note(message.New("input.unprotected", "dataset", d.Dataset, "path", d.root))
 		return nil
 	}
-	if d.noMount != nil && v.job.Account == nil {
+	if d.noMount != nil && v.o.Job.Account == nil {
 		if err := d.lease.Protect(); err != nil {
 			return d.notHere(err)
 		}
@@ -59,7 +59,7 @@ func (v *provision) withoutLayer(ctx context.Context, d *dataset, why error) err
 // allow.
 func (v *provision) mayRead(name string) bool {
 	info, err := os.Stat(name)
-	return err == nil && readableBy(info, v.job.Account)
+	return err == nil && readableBy(info, v.o.Job.Account)
 }
 
 // readableBy reports whether a file's mode lets an account read it. A nil account is the node's.
@@ -90,7 +90,7 @@ func (v *provision) findCovers(d *dataset) error {
 		file := filepath.Join(d.root, name)
 		info, err := os.Lstat(file)
 		if d.reachable && errors.Is(err, fs.ErrPermission) { // a file server may deny root
-			err = v.job.Account.Try(func() (err error) { info, err = os.Lstat(file); return err })
+			err = v.o.Job.Account.Try(func() (err error) { info, err = os.Lstat(file); return err })
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist), d.reachable && errors.Is(err, fs.ErrPermission):

@@ -44,21 +44,22 @@ func (v *provision) provideWeights(all []*dataset) error {
 		for _, d := range caches {
 			key = append(key, d.Tree, d.anchor)
 		}
-		view, env := v.viewFor(library, key), hook.EnvMap(v.job.Env)
+		view, env := v.viewFor(library, key), hook.EnvMap(v.Apply(v.o.Job).Env)
 		if err := v.makeView(view, caches); err != nil {
 			return err
 		}
 		own, levels := localdata.CacheOf(library, func(name string) string { return env[name] }), []string{"."}
 		if library == fsm.HubTorch {
-			env["TORCH_HOME"], levels = view, []string{"hub/checkpoints", "hub", "."}
+			v.Set("TORCH_HOME", view)
+			levels = []string{"hub/checkpoints", "hub", "."}
 		} else {
-			env["HF_HUB_CACHE"], env["HUGGINGFACE_HUB_CACHE"] = view, view
+			v.Set("HF_HUB_CACHE", view)
+			v.Set("HUGGINGFACE_HUB_CACHE", view)
 			if env["TRANSFORMERS_CACHE"] != "" { // it takes precedence
-				env["TRANSFORMERS_CACHE"] = view
+				v.Set("TRANSFORMERS_CACHE", view)
 			}
 		}
-		v.job.Env = hook.EnvList(env)
-		err := v.job.Account.Try(func() error {
+		err := v.o.Job.Account.Try(func() error {
 			if slices.ContainsFunc(caches, func(d *dataset) bool { return d.layer != nil && subpath.Within(layout.RealPath(own), d.anchor) }) {
 				return nil // the job sees the dataset there
 			}
@@ -87,7 +88,7 @@ func linkOwnCache(view, own string, levels []string) error {
 
 // makeView creates a view of weights unless it exists. It appears complete or not at all.
 func (v *provision) makeView(view string, caches []*dataset) error {
-	if v.job.Account.Try(func() error { _, err := os.Stat(view); return err }) == nil {
+	if v.o.Job.Account.Try(func() error { _, err := os.Stat(view); return err }) == nil {
 		return nil
 	}
 	var entries []cached
@@ -98,7 +99,7 @@ func (v *provision) makeView(view string, caches []*dataset) error {
 		}
 		entries = append(entries, slices.DeleteFunc(found, func(c cached) bool { return d.layer.Hides(c.source) })...)
 	}
-	err := v.job.Account.Try(func() error {
+	err := v.o.Job.Account.Try(func() error {
 		if err := os.MkdirAll(filepath.Dir(view), 0o755); err != nil {
 			return err
 		}
@@ -139,7 +140,7 @@ func (v *provision) listCached(d *dataset) (entries []cached, _ error) {
 		if err == nil {
 			info, err = e.Info()
 		}
-		if err != nil || d.layer == nil && !d.reachable && !readableBy(info, v.job.Account) {
+		if err != nil || d.layer == nil && !d.reachable && !readableBy(info, v.o.Job.Account) {
 			return d.unreadable(filepath.Join(d.root, name))
 		}
 		below, _ := filepath.Rel(hub.From, name) // both are relative

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -22,35 +21,39 @@ const DefaultEnvironment = "default"
 
 // surround wraps an experiment's command in its Python environment. It runs last, when the
 // directory and variables are known.
-func (h *Hook) surround(o hook.Request, job *executor.Job, copies snapshots) error {
-	s := &o.Spec
+func (h *Hook) surround(o hook.Request, copies snapshots) (hook.Result, error) {
+	s, res := &o.Spec, copies.Result
 	if s.NeedsKit() && !Selected(s) {
-		return nil
+		return res, nil
 	}
-	env := hook.EnvMap(job.Env)
+	job := res.Apply(o.Job)
+	res.Argv = job.Argv
+	res.Env = hook.EnvMap(job.Env)
+	res.Unset = []string{"PYTHONHOME", "VIRTUAL_ENV"} // unless activation leaves them in res.Env
 	var steps string
 	err := job.Account.Try(func() (err error) {
-		hasBash := hook.FindProgram("bash", env["PATH"], job.Dir) != ""
-		if (s.Shell != "" || s.Interactive) && job.Argv[0] == "bash" && !hasBash {
-			job.Argv[0] = "sh"
+		hasBash := hook.FindProgram("bash", res.Env["PATH"], job.Dir) != ""
+		if (s.Shell != "" || s.Interactive) && res.Argv[0] == "bash" && !hasBash {
+			res.Argv[0] = "sh"
 		}
-		steps, err = h.activate(s, job, env, copies)
+		steps, err = h.activate(o, &res, copies)
 		if !hasBash {
 			steps = ""
 		}
 		return err
 	})
 	if err != nil {
-		return hook.NotHere(err)
+		return res, hook.NotHere(err)
 	}
-	copies.addLibraries(env)
-	job.Env = hook.EnvList(env)
-	return wrap(o, job, steps)
+	copies.addLibraries(res.Env)
+	err = wrap(o, &res, steps)
+	return res, err
 }
 
 // activate has the same effect as activating a spec's Python environments in a shell. It returns
 // the steps that only bash can perform.
-func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, copies snapshots) (steps string, _ error) {
+func (h *Hook) activate(o hook.Request, res *hook.Result, copies snapshots) (steps string, _ error) {
+	s, env := &o.Spec, res.Env
 	if s.Environment == fsm.EnvironmentNone {
 		return "", nil
 	}
@@ -87,11 +90,11 @@ func (h *Hook) activate(s *fsm.Spec, job *executor.Job, env map[string]string, c
 	if s.Environment == "" && len(missing) > 0 {
 		notes = append(notes, message.New("sbatch.environment_absent", "node", h.NodeName, "directories", strings.Join(missing, ", ")))
 	}
-	if len(copies.known) == 0 && steps == "" && hook.FindProgram(job.Argv[0], env["PATH"], job.Dir) == "" {
+	if len(copies.known) == 0 && steps == "" && hook.FindProgram(res.Argv[0], env["PATH"], o.Job.Dir) == "" {
 		return "", nil // the supervisor explains a missing program better than sh
 	}
 	for _, note := range slices.Backward(notes) {
-		job.Argv = append([]string{"sh", "-c", `printf 'cvlab: %s\n' "$1" >&2; shift; exec "$@"`, "sh", note.String()}, job.Argv...)
+		res.Argv = append([]string{"sh", "-c", `printf 'cvlab: %s\n' "$1" >&2; shift; exec "$@"`, "sh", note.String()}, res.Argv...)
 	}
 	return steps, nil
 }

@@ -18,9 +18,11 @@ func runIn(t *testing.T, w *Hook, s fsm.Spec, argv ...string) (string, error) {
 	t.Helper()
 	job := executor.Job{Argv: argv, Dir: t.TempDir(), Env: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")}}
 	job.Env = append(job.Env, hook.EnvList(s.Env)...)
-	if err := w.surround(hook.Request{Spec: s, StateDir: t.TempDir() + "/environment"}, &job, snapshots{}); err != nil {
+	res, err := w.surround(hook.Request{Spec: s, Job: job, StateDir: t.TempDir() + "/environment"}, snapshots{})
+	if err != nil {
 		return "", err
 	}
+	job = res.Apply(job)
 	c := exec.Command(hook.FindProgram(job.Argv[0], hook.EnvMap(job.Env)["PATH"], job.Dir), job.Argv[1:]...)
 	c.Env, c.Dir = job.Env, job.Dir
 	out, err := c.CombinedOutput()
@@ -71,7 +73,8 @@ func TestShellCommandsRunInBash(t *testing.T) {
 	// A machine without bash falls back to sh.
 	dir := t.TempDir()
 	job := executor.Job{Argv: []string{"bash", "-c", "true"}, Env: []string{"PATH=" + dir}, Dir: dir}
-	if err := w.surround(hook.Request{Spec: fsm.Spec{Shell: "true"}}, &job, snapshots{}); err != nil || job.Argv[0] != "sh" {
+	res, err := w.surround(hook.Request{Spec: fsm.Spec{Shell: "true"}, Job: job}, snapshots{})
+	if job = res.Apply(job); err != nil || job.Argv[0] != "sh" {
 		t.Errorf("%q, %v", job.Argv, err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -67,7 +66,7 @@ func condaVariables(files *envtree.Environment, dir string) map[string]string {
 
 // wrap makes a job perform the steps of activation before its command. They cannot change the
 // submission's variables, the GPUs or the choice of environments.
-func wrap(o hook.Request, job *executor.Job, steps string) error {
+func wrap(o hook.Request, res *hook.Result, steps string) error {
 	if steps == "" {
 		return nil
 	}
@@ -76,10 +75,11 @@ func wrap(o hook.Request, job *executor.Job, steps string) error {
 	text := fmt.Sprintf("%s\n__cvlab_begin %[3]s\n%[2]s__cvlab_end %[3]s\n", activateScript, o.Visible(steps), strings.Join(fixed, " "))
 	dir := o.StateDir + "-activation" // unlike the rest of the hook's state, it belongs to the user
 	script := filepath.Join(dir, "activate")
-	if err := cmp.Or(layout.MakeStateDir(dir), os.WriteFile(script, []byte(text), 0o600), layout.HandOver(dir, job.Account)); err != nil {
+	if err := cmp.Or(layout.MakeStateDir(dir), os.WriteFile(script, []byte(text), 0o600), layout.HandOver(dir, o.Job.Account)); err != nil {
 		return fmt.Errorf("write the activation script: %w", err)
 	}
-	job.Argv, job.Env = append([]string{"bash", script}, job.Argv...), append(job.Env, "CVLAB_ACTIVATION="+script)
+	res.Argv = append([]string{"bash", script}, res.Argv...)
+	res.Set("CVLAB_ACTIVATION", script)
 	return nil
 }
 

@@ -32,18 +32,15 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 	if o.InContainer() {
 		return hook.Result{}, nil
 	}
-	job := o.Draft()
-	copies, err := h.provideSnapshots(ctx, o, job)
+	copies, err := h.provideSnapshots(ctx, o)
 	if err != nil {
 		return hook.Result{}, err
 	}
-	program := job.Argv[0]
-	if err := h.surround(o, job, copies); err != nil {
-		return hook.Result{}, err
+	res, err := h.surround(o, copies)
+	if err == nil {
+		res.Packages = listPackages(o, res.Apply(o.Job), copies.Apply(o.Job).Argv[0])
 	}
-	res := o.Changes(job)
-	res.Packages = listPackages(o, job, program)
-	return res, nil
+	return res, err
 }
 
 // Exists reports whether dir is an environment, or a project with one.

@@ -14,7 +14,7 @@ import (
 
 // listPackages returns the packages of a job's environment snapshots or, without any, of the Python
 // that its program is or would find. Each list has a heading that says which it is.
-func listPackages(o hook.Request, job *executor.Job, program string) string {
+func listPackages(o hook.Request, job executor.Job, program string) string {
 	var text strings.Builder
 	add := func(rootDir, prefix, heading string) {
 		if list := envtree.Packages(rootDir, prefix); len(list) > 0 {

@@ -23,7 +23,7 @@ import (
 
 // mountSnapshots adds the mounts that show copies at their original paths, and returns a relocation
 // for each copy. If this machine cannot do that, it leaves the job unchanged and returns the reason.
-func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor.Job, copies []copied, provided *snapshots) ([]*envtree.Relocation, error) {
+func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, copies []copied, provided *snapshots) ([]*envtree.Relocation, error) {
 	if h.CheckMounts == nil {
 		return nil, errors.ErrUnsupported
 	}
@@ -55,7 +55,7 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 		moves = append(moves, move)
 		for i, prefix := range c.Prefixes {
 			var targets []mountTarget
-			if err := job.Account.Try(func() (err error) { targets, err = h.targetsOf(o, prefix); return err }); err != nil {
+			if err := o.Job.Account.Try(func() (err error) { targets, err = h.targetsOf(o, prefix); return err }); err != nil {
 				return nil, err
 			}
 			for _, t := range targets {
@@ -75,10 +75,11 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, job *executor
 			}
 		}
 	}
-	if err := h.TryMounts(ctx, job.Account, list); err != nil {
+	if err := h.TryMounts(ctx, o.Job.Account, list); err != nil {
 		return nil, err
 	}
-	job.Mounts, provided.layered = append(job.Mounts, list...), append(provided.layered, layered...)
+	provided.Mounts = append(provided.Mounts, list...)
+	provided.layered = append(provided.layered, layered...)
 	return moves, nil
 }
 
@@ -107,15 +108,15 @@ func (h *Hook) writable(o hook.Request, in fsm.Input, dir string, l *layer.Layer
 
 // protectOriginal puts layers over an environment of which this machine has no copy, as with a shared
 // home. If it cannot protect the environment at all, it returns the reason.
-func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input, provided *snapshots) error {
+func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, in fsm.Input, provided *snapshots) error {
 	var e *envtree.Environment
-	if err := job.Account.Try(func() (err error) { e, err = envtree.Inspect("/", in.Path); return err }); err != nil {
+	if err := o.Job.Account.Try(func() (err error) { e, err = envtree.Inspect("/", in.Path); return err }); err != nil {
 		return err
 	}
 	var list []executor.Mount
 	var layered []string
 	for i, prefix := range e.Prefixes {
-		l, err := h.layers.OverDir(ctx, o, fmt.Sprint(in.Tree, "-", i), prefix.Dir, job.Account)
+		l, err := h.layers.OverDir(ctx, o, fmt.Sprint(in.Tree, "-", i), prefix.Dir, o.Job.Account)
 		s, err := h.writable(o, in, prefix.Dir, l, err)
 		if err != nil {
 			return err
@@ -127,10 +128,11 @@ func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, job *executo
 			layered = append(layered, prefix.Dir)
 		}
 	}
-	if err := h.TryMounts(ctx, job.Account, list); err != nil {
+	if err := h.TryMounts(ctx, o.Job.Account, list); err != nil {
 		return err
 	}
-	job.Mounts, provided.layered = append(job.Mounts, list...), append(provided.layered, layered...)
+	provided.Mounts = append(provided.Mounts, list...)
+	provided.layered = append(provided.layered, layered...)
 	return nil
 }
 

@@ -21,6 +21,7 @@ import (
 // snapshots describes the environments that a job gets from this machine's copies. The node cannot
 // look at them by their paths, because only the job's mount namespace has those.
 type snapshots struct {
+	hook.Result // provides them
 	// known holds the environments by their original paths.
 	known map[string]pythonEnvironment
 	// conda is the path of a conda installation among them, or "".
@@ -42,7 +43,7 @@ type copied struct {
 
 // provideSnapshots makes a job see the snapshots of its environments. They are mounted at their
 // original paths. A machine without mounts uses an unchanged original, or else relocates its copy.
-func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *executor.Job) (snapshots, error) {
+func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request) (snapshots, error) {
 	s := snapshots{known: map[string]pythonEnvironment{}}
 	var copies []copied
 	for _, in := range o.Spec.Inputs {
@@ -51,7 +52,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		}
 		held := o.Trees[in.Tree]
 		if held == nil || held.Original {
-			if why := h.sharedButIncompatible(ctx, o, job, in); !why.IsZero() {
+			if why := h.sharedButIncompatible(ctx, o, in); !why.IsZero() {
 				return s, h.unusable(in, &message.Error{Message: why})
 			}
 		}
@@ -59,7 +60,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		case held == nil:
 			s.notes = append(s.notes, message.New("environment.not_copied", "node", h.NodeName, "directory", in.Path))
 		case held.Original:
-			if why := h.protectOriginal(ctx, o, job, in, &s); why != nil {
+			if why := h.protectOriginal(ctx, o, in, &s); why != nil {
 				s.notes = append(s.notes, h.inPlace(in, why))
 			}
 		default:
@@ -73,7 +74,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 	if len(copies) == 0 {
 		return s, nil
 	}
-	moves, why := h.mountSnapshots(ctx, o, job, copies, &s)
+	moves, why := h.mountSnapshots(ctx, o, copies, &s)
 	if ctx.Err() != nil {
 		return s, context.Cause(ctx)
 	}
@@ -84,7 +85,7 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 		case h.Trees.Intact(ctx, c.input.Tree):
 			s.notes = append(s.notes, h.inPlace(c.input, why))
 		default:
-			if job.Account == nil { // the relocated files are hard links to the copy's
+			if o.Job.Account == nil { // the relocated files are hard links to the copy's
 				if err := o.Trees[c.input.Tree].Protect(); err != nil {
 					return s, h.unusable(c.input, err)
 				}
@@ -93,10 +94,11 @@ func (h *Hook) provideSnapshots(ctx context.Context, o hook.Request, job *execut
 			if err != nil {
 				return s, h.unusable(c.input, err)
 			}
-			if err := job.Account.Try(func() error { return followMove(job, move) }); err != nil {
+			if err := o.Job.Account.Try(func() error { return followMove(o.Job, move) }); err != nil {
 				return s, h.unusable(c.input, err)
 			}
 			s.add(c, move)
+			s.Rewrites = append(s.Rewrites, move.Text)
 			s.notes = append(s.notes, message.New("environment.relocated", "node", h.NodeName, "directory", c.input.Path,
 				"why", message.Clip(why.Error(), 300), "path", move.Path(c.Prefixes[0].Dir)))
 		}
@@ -115,7 +117,7 @@ func (h *Hook) unusable(in fsm.Input, err error) error {
 // sharedButIncompatible returns the reason why the job cannot use the directory at the path of a
 // snapshot, if that is the snapshot's source. The planner learns of a shared directory only after
 // the machine has compared its files, which may be after the assignment.
-func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, job *executor.Job, in fsm.Input) (why message.Message) {
+func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, in fsm.Input) (why message.Message) {
 	if h.Replica.View().Tree(in.Tree) == nil { // the leader's order may overtake the log
 		h.Replica.AwaitAttempt(ctx, o.Attempt.Token)
 	}
@@ -125,7 +127,7 @@ func (h *Hook) sharedButIncompatible(ctx context.Context, o hook.Request, job *e
 		return why
 	}
 	if found := sched.IncompatibleAtPath(tree, self, o.Spec.Device.Node != "", len(o.Attempt.GPUs) > 0); !found.IsZero() {
-		_ = job.Account.Try(func() error { // a directory that the job cannot read is not used
+		_ = o.Job.Account.Try(func() error { // a directory that the job cannot read is not used
 			if localdata.HasMark(tree.Path, tree.Mark) {
 				why = found
 			}
@@ -174,14 +176,8 @@ func (s snapshots) addLibraries(env map[string]string) {
 	}
 }
 
-// followMove makes a job's command, its variables and the links in its copy of the code, such as
-// .venv, lead to a relocated environment.
-func followMove(job *executor.Job, move *envtree.Relocation) error {
-	for _, list := range [][]string{job.Argv, job.Env} {
-		for i, text := range list {
-			list[i] = move.Text(text)
-		}
-	}
+// followMove points the links in a job's copy of the code, such as .venv, to a relocated environment.
+func followMove(job executor.Job, move *envtree.Relocation) error {
 	for _, dir := range slices.Compact([]string{job.Dir, cmp.Or(hook.EnvMap(job.Env)[hook.CodeRootVariable], job.Dir)}) {
 		entries, _ := os.ReadDir(dir) // the job reports a directory that it cannot enter
 		for _, e := range entries {

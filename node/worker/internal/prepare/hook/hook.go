@@ -72,9 +72,11 @@ type Ended struct {
 
 // Result is what a hook adds to a job. The zero value changes nothing.
 type Result struct {
-	Env    map[string]string // variables to set
-	Unset  []string
-	Mounts []executor.Mount
+	// Rewrites translate the paths in the job's command and variables. They apply first.
+	Rewrites []func(string) string
+	Env      map[string]string // variables to set
+	Unset    []string
+	Mounts   []executor.Mount
 	// Argv and Dir replace the job's command and working directory.
 	Argv []string
 	Dir  string
@@ -86,8 +88,24 @@ type Result struct {
 	Packages string
 }
 
+// Set adds a variable.
+func (r *Result) Set(name, value string) {
+	if r.Env == nil {
+		r.Env = map[string]string{}
+	}
+	r.Env[name] = value
+}
+
 // Apply returns job with the changes of r.
 func (r Result) Apply(job executor.Job) executor.Job {
+	job.Argv, job.Env = slices.Clone(job.Argv), slices.Clone(job.Env)
+	for _, rewrite := range r.Rewrites {
+		for _, list := range [][]string{job.Argv, job.Env} {
+			for i, text := range list {
+				list[i] = rewrite(text)
+			}
+		}
+	}
 	if len(r.Env)+len(r.Unset) > 0 {
 		env := EnvMap(job.Env)
 		for _, name := range r.Unset {

@@ -3,7 +3,6 @@ package hook
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
 )
@@ -54,27 +52,6 @@ func (o Request) Visible(path string) string {
 
 // InContainer reports whether the job runs in a container.
 func (o Request) InContainer() bool { return o.Spec.Image != "" && !o.Spec.NeedsKit() }
-
-// Draft returns a copy of the job without its mounts, for a hook that rewrites the command or many
-// variables. Changes turns it into a Result.
-func (o Request) Draft() *executor.Job {
-	job := o.Job
-	job.Argv, job.Env, job.Mounts = slices.Clone(job.Argv), slices.Clone(job.Env), nil
-	return &job
-}
-
-// Changes returns what a hook has changed in a draft.
-func (o Request) Changes(draft *executor.Job, notes ...message.Message) Result {
-	r := Result{Env: EnvMap(draft.Env), Mounts: draft.Mounts, Argv: draft.Argv, Dir: draft.Dir, Container: draft.Container, Notes: notes}
-	for name, was := range EnvMap(o.Job.Env) {
-		if value, set := r.Env[name]; !set {
-			r.Unset = append(r.Unset, name)
-		} else if value == was {
-			delete(r.Env, name)
-		}
-	}
-	return r
-}
 
 // WhileWanted calls bring to fetch data for an attempt, and fails as soon as the attempt is closed.
 // The transfer may be slow and the leader reclaims attempts that do not report, so the attempt's

@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -28,8 +27,7 @@ import (
 // addArguments decides what a later attempt needs in order to continue, adds that to the job, and
 // passes on the facts of the earlier attempts. It acts with the user's permissions.
 func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) error {
-	job := &res.Job
-	job.Env = append(job.Env, "CVLAB_FACTS="+filepath.Join(o.Place.Real, runs.FactsFile))
+	res.added.Set("CVLAB_FACTS", filepath.Join(o.Place.Real, runs.FactsFile))
 	if o.Attempt.Number <= 1 || res.inherited.fresh {
 		return nil
 	}
@@ -41,7 +39,7 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 		res.inherited.output = h.outputEnds(ctx, res.inherited.from)
 	}
 	facts := &res.inherited.facts
-	return job.Account.Try(func() error {
+	return o.Job.Account.Try(func() error {
 		found := resume.Find(facts, o.Place.Visible, restoredFiles(o, res.inputs))
 		x := a.Addition // of rank 0
 		if a.Rank(h.Replica.ID()) <= 0 {
@@ -55,8 +53,11 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 				return fmt.Errorf("prepare the check of the first step: %w", err)
 			}
 		}
-		if x != nil && x.Via == fsm.ViaCommand && !appendArguments(job, x.Args) && x.Program == "" && !readsArguments(&o.Spec) {
-			x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
+		if via(x) == fsm.ViaCommand {
+			res.added.Argv = appendArguments(o.Job.Argv, x.Args)
+			if res.added.Argv == nil && x.Program == "" && !readsArguments(&o.Spec) {
+				x = &fsm.Addition{Note: message.New("resume.not_deliverable", "args", cmdline.QuoteWords(x.Args))}
+			}
 		}
 		if err := h.backUp(ctx, o, v, x, found, res); err != nil {
 			return err
@@ -72,10 +73,10 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
 		plan, err := json.Marshal(hookPlan{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms()})
 		if x.Program != "" && !readsArguments(&o.Spec) {
-			job.Env = append(job.Env, "CVLAB_RESUME_PLAN="+string(plan))
+			res.added.Set("CVLAB_RESUME_PLAN", string(plan))
 		}
 		if x.Via == fsm.ViaCommand {
-			job.Env = append(job.Env, argumentsVariable+"="+strings.Join(x.Args, " "))
+			res.added.Set(argumentsVariable, strings.Join(x.Args, " "))
 		}
 		return err
 	})
@@ -138,31 +139,29 @@ func restoredFiles(o hook.Request, in *runs.Inputs) (files []resume.File) {
 	return files
 }
 
-// appendArguments adds words to the end of a job's command. It reports false for a command that
+// appendArguments returns a command with words added to its end. It returns nil for a command that
 // consists of several shell commands, since it is unknown which of them trains.
-func appendArguments(job *executor.Job, words []string) bool {
-	argv := slices.Clone(job.Argv)
+func appendArguments(argv, words []string) []string {
+	argv = slices.Clone(argv)
 	at := 1 + slices.IndexFunc(argv, func(word string) bool { return word == "-c" || word == "-lc" || word == "-ec" })
 	if at < 2 || at == len(argv) || !hook.IsShell(argv[at-2]) {
-		job.Argv = append(argv, words...)
-		return true
+		return append(argv, words...)
 	}
 	script := strings.TrimSpace(strings.ReplaceAll(argv[at], "\\\n", " "))
 	switch {
 	case strings.Contains(script, argumentsVariable):
-		return false
+		return nil
 	case strings.Contains(script, "$@"):
 		if at == len(argv)-1 {
 			argv = append(argv, "sh") // $0
 		}
 		argv = append(argv, words...)
 	case strings.ContainsAny(script, ";&|#\n") && !leadsToOneCommand().MatchString(script):
-		return false
+		return nil
 	default:
 		argv[at] = script + " " + cmdline.QuoteWords(words)
 	}
-	job.Argv = argv
-	return true
+	return argv
 }
 
 // leadsToOneCommand matches a script that only sets up the shell before its last command.

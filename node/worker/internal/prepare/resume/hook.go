@@ -7,7 +7,6 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/code"
@@ -42,7 +41,7 @@ type Report struct {
 // start is the state that the hook keeps between its phases.
 type start struct {
 	Report
-	Job        executor.Job // the draft of the current phase
+	added      hook.Result // by the current phase
 	inherited  inherited
 	inputs     *runs.Inputs
 	resumeCopy string // path of CVLAB_RESUME_FROM in the run directory
@@ -79,14 +78,14 @@ func (h *Hook) Seal(ctx context.Context, o hook.Request) (hook.Result, error) {
 }
 
 func (h *Hook) phase(ctx context.Context, o hook.Request, steps ...func(context.Context, hook.Request, *start) error) (hook.Result, error) {
-	h.start.Job = *o.Draft()
+	h.start.added = hook.Result{}
 	for _, step := range steps {
 		archive.Progress(ctx, 0)
 		if err := step(ctx, o, &h.start); err != nil {
 			return hook.Result{}, err
 		}
 	}
-	return o.Changes(&h.start.Job), nil
+	return h.start.added, nil
 }
 
 // Report returns what the prepared attempt starts with.

@@ -251,7 +251,7 @@ func (h *Hook) placeGathered(ctx context.Context, o hook.Request, res *start) er
 	x := &res.inherited
 	missing := message.All(describe(x.omitted, pathsInState))
 	res.notes = append(res.notes, describe(x.omitted, pathsInOutput)...)
-	newest, err := install(o.Place.Real, res, x.deleted, func(name string) runs.Origin {
+	newest, err := install(o.Place.Real, o.Job.Dir, res, x.deleted, func(name string) runs.Origin {
 		if x.shared[name] {
 			return runs.FromRankZero
 		}
@@ -289,9 +289,9 @@ func (h *Hook) offerPrevious(ctx context.Context, o hook.Request, res *start) {
 		h.Logger.InfoContext(ctx, "starting without CVLAB_PREVIOUS_DIR", "token", o.Attempt.Token.String(), "error", errors.Join(err, os.RemoveAll(h.path(o, previousDir))))
 		return
 	}
-	start, err := filepath.Rel(h.path(o, "."), res.Job.Dir)
+	start, err := filepath.Rel(h.path(o, "."), o.Job.Dir)
 	if dir != "" && err == nil {
-		res.Job.Env = append(res.Job.Env, "CVLAB_PREVIOUS_DIR="+filepath.Join(dir, start))
+		res.added.Set("CVLAB_PREVIOUS_DIR", filepath.Join(dir, start))
 	}
 }
 
@@ -312,7 +312,7 @@ func (h *Hook) previous(ctx context.Context, o hook.Request, res *start) (string
 	switch local := h.Dirs.RunDir(last.Experiment, last.Number); {
 	case x.inPlace && x.from == nil:
 		return "", nil
-	case usable && fsutil.IsDir(local) && layout.OwnedBy(local, res.Job.Account):
+	case usable && fsutil.IsDir(local) && layout.OwnedBy(local, o.Job.Account):
 		return local, nil
 	case h.source == nil:
 		return "", nil

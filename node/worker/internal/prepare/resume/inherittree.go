@@ -86,7 +86,7 @@ func dropShared(dir string) error {
 // install applies an earlier state to the run directory dir: it removes the inputs that were
 // deleted, moves the gathered files into place, and adds them to the manifest. It returns when the
 // newest file was written, or zero if there is none.
-func install(dir string, res *start, deleted []string, originOf func(name string) runs.Origin) (newest time.Time, err error) {
+func install(dir, workDir string, res *start, deleted []string, originOf func(name string) runs.Origin) (newest time.Time, err error) {
 	gathered, in := filepath.Join(dir, gatheredDir), res.inputs
 	if !fsutil.IsDir(gathered) {
 		return newest, nil
@@ -96,7 +96,7 @@ func install(dir string, res *start, deleted []string, originOf func(name string
 		return newest, err
 	}
 	defer run.Close()
-	if gone := run.applyDeletions(in, deleted, res.Job.Dir); len(gone) > 0 {
+	if gone := run.applyDeletions(in, deleted, workDir); len(gone) > 0 {
 		res.notes = append(res.notes, message.New("resume.inputs_deleted", "paths", namePaths(gone, pathsInState)))
 	}
 	if err := run.resolveConflicts(in); err != nil {

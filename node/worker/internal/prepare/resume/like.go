@@ -44,7 +44,7 @@ func (h *Hook) bringOriginal(ctx context.Context, o hook.Request, res *start) er
 	if err != nil {
 		return err
 	}
-	_, err = install(o.Place.Real, res, x.deleted, func(string) runs.Origin { return runs.FromSubmission })
+	_, err = install(o.Place.Real, o.Job.Dir, res, x.deleted, func(string) runs.Origin { return runs.FromSubmission })
 	if err = errors.Join(err, h.dropStaging(o)); err != nil {
 		return fmt.Errorf("copy the files of experiment %d: %w", o.Original.ID, err)
 	}

@@ -123,7 +123,7 @@ func (h *Hook) noteForOlderNodes(_ context.Context, o hook.Request, res *start) 
 // sealInputs writes the manifest with the final change times of the supplied files. No later step
 // may touch them.
 func sealInputs(_ context.Context, o hook.Request, res *start) error {
-	err := res.Job.Account.Try(func() error {
+	err := o.Job.Account.Try(func() error {
 		run, err := openRun(o.Place.Real)
 		if err != nil {
 			return err

@@ -32,8 +32,7 @@ func prepareRun(t *testing.T, deleted []string, inherited ...string) *prepared {
 	t.Helper()
 	r, dir := &prepared{p: New(nil, nil, nil, code.New(nil, nil, t.TempDir(), ""))}, t.TempDir()
 	r.o = hook.Request{Attempt: fsm.Attempt{Number: 2}, Spec: fsm.Spec{Code: "d1"}, Place: hook.Placement{Real: dir}}
-	r.res.Job.Dir = filepath.Join(dir, layout.CodeDir)
-	for _, tree := range []string{r.p.code.Unpacked("d1"), r.res.Job.Dir} {
+	for _, tree := range []string{r.p.code.Unpacked("d1"), filepath.Join(dir, layout.CodeDir)} {
 		for _, name := range []string{"train.py", "conf/a.yaml", "pkg/__init__.py"} {
 			write(t, filepath.Join(tree, name), "a: 1\n")
 			must(t, os.Chtimes(filepath.Join(tree, name), fsm.CodeTime(), fsm.CodeTime()))
@@ -46,7 +45,7 @@ func prepareRun(t *testing.T, deleted []string, inherited ...string) *prepared {
 	for _, name := range inherited {
 		write(t, filepath.Join(dir, gatheredDir, name), "inherited")
 	}
-	_, err := install(dir, &r.res, deleted, func(string) runs.Origin { return runs.FromAttempt })
+	_, err := install(dir, filepath.Join(dir, layout.CodeDir), &r.res, deleted, func(string) runs.Origin { return runs.FromAttempt })
 	must(t, errors.Join(err, os.RemoveAll(filepath.Join(dir, gatheredDir)), sealInputs(t.Context(), r.o, &r.res)))
 	r.runRoot, err = openRun(dir)
 	must(t, err)
@@ -110,7 +109,7 @@ func TestCleanupRemovesOnlyUnchangedInputs(t *testing.T) {
 
 func TestCleanupFollowsNoLinkOutOfTheRun(t *testing.T) {
 	r, other := prepareRun(t, nil), filepath.Join(t.TempDir(), "other")
-	must(t, errors.Join(os.Rename(r.res.Job.Dir, other), r.Symlink(other, layout.CodeDir)))
+	must(t, errors.Join(os.Rename(filepath.Join(r.Name(), layout.CodeDir), other), r.Symlink(other, layout.CodeDir)))
 	must(t, r.removeSupplied(r.manifest(), runs.FromSubmission))
 	_, err := os.Stat(filepath.Join(other, "conf/a.yaml"))
 	must(t, err)

@@ -33,7 +33,7 @@ type Checkpoints interface {
 // resume brings the newest published checkpoint of the experiment that can be read whole to the attempt's own directory and tells
 // the job where it is. What is damaged or cannot be reached is passed over; if nothing is left, the attempt begins anew.
 func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
-	job := &res.Job
+	job := o.Job
 	if o.Attempt.Number <= 1 || h.checkpoints == nil || res.inherited.fresh {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (h *Hook) resume(ctx context.Context, o hook.Request, res *start) error {
 		at, from, err := h.fetchNewest(ctx, o, job.Dir, res)
 		if at != "" {
 			res.Resumed, res.resumeCopy = from, path.Join(layout.ResumeDir, filepath.Base(at))
-			job.Env = append(job.Env, "CVLAB_RESUME_FROM="+at)
+			res.added.Set("CVLAB_RESUME_FROM", at)
 		}
 		return err
 	})

@@ -61,65 +61,67 @@ func (h *Hook) Prestart(_ context.Context, o hook.Request) (hook.Result, error) 
 	if o.Spec.NeedsKit() {
 		return hook.Result{}, nil
 	}
-	job := o.Draft()
+	res := hook.Result{Argv: o.Job.Argv}
 	files := &scriptFiles{dir: h.scriptDir(o.Attempt.Experiment, o.Attempt.Number), texts: map[string]string{}}
 	if o.Spec.Script != "" {
-		runScript(job, o.Spec.Script, files)
+		res.Argv = runScript(o.Job, o.Spec.Script, files)
 	} else if o.Spec.Image == "" {
-		runWindowsScript(job, files)
+		res.Argv = runWindowsScript(o.Job, files)
 	}
 	if o.Spec.Sbatch {
-		if err := h.addSlurm(o, o.Rendezvous, job, files); err != nil {
+		if err := h.addSlurm(o, o.Rendezvous, &res, files); err != nil {
 			return hook.Result{}, err
 		}
 	}
 	if o.Spec.Stdin != "" {
-		job.Argv = append([]string{"sh", "-c", `exec <"$1" && shift && exec "$@"`, "sh", files.add("stdin", o.Spec.Stdin)}, job.Argv...)
+		res.Argv = append([]string{"sh", "-c", `exec <"$1" && shift && exec "$@"`, "sh", files.add("stdin", o.Spec.Stdin)}, res.Argv...)
 	}
 	if len(files.texts) == 0 {
-		return o.Changes(job), nil
+		return res, nil
 	}
 	if err := files.write(); err != nil {
 		return hook.Result{}, fmt.Errorf("write the script: %w", err)
 	}
-	return o.Changes(job), layout.HandOver(files.dir, job.Account)
+	return res, layout.HandOver(files.dir, o.Job.Account)
 }
 
-// runScript makes a job run a submitted script, which the first word of its command names. A
+// runScript returns the command for a submitted script, which the job's first word names. A
 // shipped file with the same text is preferred, so that the script finds the files beside it.
-func runScript(job *executor.Job, text string, files *scriptFiles) {
+func runScript(job executor.Job, text string, files *scriptFiles) []string {
 	file := job.Argv[0]
 	if readScript(job, file) != text {
 		file = files.add("script/"+filepath.Base(filepath.Join("script", filepath.Clean("/"+file))), text)
 	} else if !strings.Contains(file, "/") {
 		file = "./" + file
 	}
-	job.Argv = slices.Concat(InterpreterOf(text), []string{file}, job.Argv[1:])
+	return slices.Concat(InterpreterOf(text), []string{file}, job.Argv[1:])
 }
 
-// runWindowsScript makes a script with Windows line endings or a byte order mark runnable. The CLI
-// converts the scripts that it ships; this covers the others, such as those on a shared disk.
-func runWindowsScript(job *executor.Job, files *scriptFiles) {
+// runWindowsScript returns a command that also runs a script with Windows line endings or a byte
+// order mark. The CLI converts only the scripts that it ships, and not those on a shared disk.
+func runWindowsScript(job executor.Job, files *scriptFiles) []string {
+	argv := slices.Clone(job.Argv)
 	at := 0
-	if hook.IsShell(job.Argv[0]) && len(job.Argv) > 1 && !strings.HasPrefix(job.Argv[1], "-") {
+	if hook.IsShell(argv[0]) && len(argv) > 1 && !strings.HasPrefix(argv[1], "-") {
 		at = 1
-	} else if !strings.Contains(job.Argv[0], "/") {
-		return
+	} else if !strings.Contains(argv[0], "/") {
+		return argv
 	}
-	saved := readScript(job, job.Argv[at])
+	saved := readScript(job, argv[at])
 	text := spec.UnixText(saved)
 	first, _, _ := strings.Cut(text, "\n")
 	if strings.HasPrefix(saved, first+"\n") || text == saved || strings.Contains(text, "\x00") || at == 0 && !strings.HasPrefix(text, "#!") {
-		return
+		return argv
 	}
 	if at == 0 {
 		interpreter := InterpreterOf(text)
-		job.Argv, at = slices.Concat(interpreter, job.Argv), len(interpreter)
+		argv, at = slices.Concat(interpreter, argv), len(interpreter)
 	}
 	// Other interpreters accept both line endings.
-	if slices.ContainsFunc(job.Argv[:at], hook.IsShell) {
-		job.Argv[at] = files.add("script/"+filepath.Base(job.Argv[at]), text)
+	if slices.ContainsFunc(argv[:at], hook.IsShell) {
+		argv[at] = files.add("script/"+filepath.Base(argv[at]), text)
 	}
+	return argv
 }
 
 // InterpreterOf returns the command of a script's #! line, or bash if it has none.
@@ -133,7 +135,7 @@ func InterpreterOf(script string) []string {
 
 // readScript reads a file with the job's permissions. It returns "" for anything but a regular file
 // of a script's size.
-func readScript(job *executor.Job, name string) (text string) {
+func readScript(job executor.Job, name string) (text string) {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(job.Dir, name)
 	}

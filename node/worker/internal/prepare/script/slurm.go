@@ -4,14 +4,12 @@ import (
 	"cmp"
 	_ "embed"
 	"fmt"
-	"maps"
 	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
@@ -54,23 +52,25 @@ func NoticeOf(s *fsm.Spec) *supervisor.Notice {
 }
 
 // addSlurm provides a job with srun, scontrol and the variables of a Slurm batch job.
-func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, job *executor.Job, files *scriptFiles) error {
+func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, res *hook.Result, files *scriptFiles) error {
 	a, err := allocationOf(h.Replica.View(), o, meeting)
 	if err != nil {
 		return err
 	}
-	env := hook.EnvMap(job.Env)
-	maps.DeleteFunc(env, func(name, _ string) bool {
+	given, env := hook.EnvMap(o.Job.Env), map[string]string{}
+	for name := range given {
 		// A program that finds RANK would ignore SLURM_PROCID.
-		_, asked := o.Spec.Env[name]
-		return !asked && (strings.HasPrefix(name, "SLURM_") || slices.Contains([]string{"RANK", "LOCAL_RANK", "WORLD_SIZE"}, name))
-	})
+		misleads := strings.HasPrefix(name, "SLURM_") || slices.Contains([]string{"RANK", "LOCAL_RANK", "WORLD_SIZE"}, name)
+		if _, asked := o.Spec.Env[name]; misleads && !asked {
+			res.Unset = append(res.Unset, name)
+		}
+	}
 	for name, value := range a.variables() {
 		if _, asked := o.Spec.Env[name]; !asked {
 			env[name] = value
 		}
 	}
-	env["CVLAB_SLURM_DIR"], env["SLURM_JOB_USER"] = files.dir, cmp.Or(env["USER"], o.Experiment.User)
+	env["CVLAB_SLURM_DIR"], env["SLURM_JOB_USER"] = files.dir, cmp.Or(given["USER"], o.Experiment.User)
 	if len(a.hosts) > 1 {
 		env["CVLAB_SLURM_PORT"] = strconv.Itoa(meeting.Port)
 		files.add("bin/hostname", hostnameScript)
@@ -79,7 +79,8 @@ func (h *Hook) addSlurm(o hook.Request, meeting *hook.Rendezvous, job *executor.
 	}
 	files.add("bin/srun", srunScript)
 	files.add("bin/scontrol", scontrolScript)
-	job.Argv, job.Env = append([]string{"sh", files.add("batch.sh", batchScript)}, job.Argv...), hook.EnvList(env)
+	res.Env = env
+	res.Argv = append([]string{"sh", files.add("batch.sh", batchScript)}, res.Argv...)
 	return nil
 }
 
