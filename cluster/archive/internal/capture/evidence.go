@@ -39,6 +39,7 @@ func (o *observer) judge(ctx context.Context, job Job) (v saveCheck, err error) 
 	killed := job.State == Killed || job.State == Lost && o.quiet.Rev > 0
 	if job.State == Lost && len(l.saves) > 0 {
 		l.at = l.saves[0].written // it may have been the moment of the failure
+		l.unsynced = true
 	}
 	for _, f := range l.saves {
 		if cause := o.damage(l, f, killed); cause != "" {
@@ -70,11 +71,29 @@ func (o *observer) damage(l *look, f file, killed bool) runs.Cause {
 	switch {
 	case f.open() && !f.whole && (killed || f.size() < was.Content.Size):
 		return runs.CauseOpen
-	case (f.truncated || emptied) && !l.movedOn(f):
+	case o.cutOff(l, f), emptied && !l.movedOn(f):
 		return runs.CauseTruncated
 	}
 	return ""
 }
+
+// cutOff reports whether a file that seems to end early is taken for an unfinished save. Once its
+// writer has left it for a while, the content is no evidence: the first part of a split archive
+// looks the same. A checkpoint that is also smaller than the one before it remains suspect, because
+// a job may hang for long after a failed save.
+func (o *observer) cutOff(l *look, f file) bool {
+	if !f.truncated || l.movedOn(f) {
+		return false
+	}
+	if f.open() || l.unsynced || l.at.Sub(f.written) <= closedLong {
+		return true
+	}
+	was, _ := predecessor(o.quiet.Entries, f.Path)
+	return f.Checkpoint && f.size() < was.Content.Size
+}
+
+// closedLong exceeds the time that a program takes to exit after a failed save.
+const closedLong = 10 * time.Second
 
 // movedOn reports whether the job has left a damaged file behind and saved again since.
 func (l *look) movedOn(damaged file) bool {

@@ -129,6 +129,8 @@ func (j *fakeJob) play(script string) {
 		switch verb, name, _ := strings.Cut(step, ":"); verb {
 		case "torn":
 			j.write(name, map[string]string{".pt": "PK\x03\x04", ".png": "\x89PNG\r\n\x1a\n"}[filepath.Ext(name)]+text)
+		case "cut":
+			j.write(name, "PK\x03\x04"+text[500:])
 		case "short":
 			j.write(name, text[500:])
 		case "empty":

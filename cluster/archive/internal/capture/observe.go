@@ -80,6 +80,8 @@ type look struct {
 	removed []store.Entry
 	// reshaped is when a look last found a file gone, or other directories or links.
 	reshaped time.Time
+	// unsynced is set if a power cut may have taken the ends of files that were closed.
+	unsynced bool
 }
 
 // transient reports whether quiet snapshots omit a path. The output has its tail, and published

@@ -15,7 +15,6 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
-	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -65,7 +64,8 @@ func (r *reader) reset() {
 
 // readChanged stores the files that differ from the quiet snapshot. It omits streams and media that
 // change meanwhile, and in a busy directory also small files.
-func (r *reader) readChanged(ctx context.Context, l *look, quiet *snapshot.Snapshot, busy bool) (map[string]store.Entry, error) {
+func (r *reader) readChanged(ctx context.Context, l *look, o *observer, busy bool) (map[string]store.Entry, error) {
+	quiet := o.quiet
 	// Files that the job overwrites come first, the smallest first, because they change soonest.
 	order := func(f file) int {
 		switch _, overwritten := quiet.Entry(f.Path); {
@@ -76,7 +76,7 @@ func (r *reader) readChanged(ctx context.Context, l *look, quiet *snapshot.Snaps
 		}
 		return 1
 	}
-	todo := slices.DeleteFunc(slices.Clone(l.changed), func(f file) bool { return !f.Stream && (f.open() || f.truncated && !l.movedOn(f)) })
+	todo := slices.DeleteFunc(slices.Clone(l.changed), func(f file) bool { return !f.Stream && (f.open() || o.cutOff(l, f)) })
 	slices.SortFunc(todo, func(a, b file) int { return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.size(), b.size())) })
 	held := map[string]*runs.Reader{}
 	for _, f := range todo[:min(len(todo), maxHeld)] {

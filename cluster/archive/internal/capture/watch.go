@@ -194,7 +194,7 @@ func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
 	if w.quiet.Rev == 0 {
 		w.recognize(w.reader, l.tree, prepared(l.tree), true)
 	}
-	fresh, err := w.reader.readChanged(ctx, l, w.quiet, busy)
+	fresh, err := w.reader.readChanged(ctx, l, w.observer, busy)
 	if err == nil && !w.running() && slices.ContainsFunc(l.changed, file.open) {
 		err = runs.ErrChanged // keep the evidence
 	}
