@@ -81,6 +81,8 @@ type Job struct {
 	Account *account.Account
 	// Mounts apply in a mount namespace of the job's own. Dir, Argv and Env are as seen inside it.
 	Mounts []Mount
+	// State is as in supervisor.Record.
+	State string
 	// Container is set if Argv runs in a container.
 	Container *container.Plan
 	// Resources are its CPU weight and memory limit.
@@ -92,13 +94,6 @@ type Mount = supervisor.Mount
 
 // Layer puts a private writable layer over the source of a Mount.
 type Layer = mounts.Layer
-
-// LayerUpper is the subdirectory of Layer.Dir that holds a job's changes.
-const LayerUpper = mounts.Upper
-
-// Relinked returns the new targets of the links that mounting a layer has replaced, by their paths.
-// dir is Layer.Dir.
-func Relinked(dir string) map[string]string { return mounts.Relinked(dir) }
 
 // MountLayers mounts the layers in list in this process's own namespace, where a container runtime
 // finds them. The caller must unmount them.
@@ -264,7 +259,7 @@ func (r *Runner) record(job Job) supervisor.Record {
 		BootID: r.opts.BootID, Argv: slices.Clone(job.Argv), Env: slices.Clone(job.Env), Dir: job.Dir,
 		Limits:    supervisor.Limits{Grace: grace, TimeLimit: job.TimeLimit, Lease: job.Lease, Linger: r.opts.Linger, Spent: job.Spent, Notice: job.Notice},
 		CreatedAt: time.Now().UTC(), LeaseStart: leaseStart, ContactLoss: job.ContactLoss,
-		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Mounts: slices.Clone(job.Mounts), Container: job.Container,
+		GPUs: slices.Clone(job.GPUs), Terminal: job.Terminal, Account: job.Account, Mounts: slices.Clone(job.Mounts), Container: job.Container, State: job.State,
 	}
 }
 

@@ -109,6 +109,7 @@ func everyCommand() []fsm.Command {
 		&fsm.ScoreTrial{Token: token, Node: node.ID, Metric: "val_acc", Goal: fsm.Max, FirstCheck: 2, Checks: []fsm.Check{{Step: 2, Best: 0.5}}, Stop: message.Plain("behind")},
 		&fsm.ExtendSearch{Sweep: 7, Trials: 8, Priority: fsm.High},
 		&fsm.ReportLoad{Node: node.ID, Runs: []fsm.AttemptLoad{{Token: token, GPULoad: fsm.GPULoad{Measured: 60_000, Idle: 1500}}}},
+		&fsm.ReportLeft{Token: token, Left: fsm.Left{Node: node.ID, Paths: []string{"/data/out"}, Guessed: []string{"/home/ana"}}},
 		&fsm.ReportOutside{Node: node.ID, Used: []fsm.OutsideTime{{Account: "bob", GPUTime: 60_000}}},
 		&fsm.SetProject{Name: "p", Metric: ptr("val_acc"), Goal: ptr(fsm.Max), Tags: ptr([]string{"a"}), Notes: ptr("see wiki")},
 		&fsm.SetAccounts{Rule: fsm.AccountOfPerson, IDs: &fsm.IDRange{First: 2_100_000_000, Last: 2_100_000_999}, MayGain: ptr(true)},

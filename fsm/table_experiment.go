@@ -280,6 +280,9 @@ type Attempt struct {
 	// written to. Unsaved is set if it answered a request for a checkpoint without a visible one.
 	Outside []string `json:"outside,omitempty"`
 	Unsaved bool     `json:"unsaved,omitempty"`
+	// Left names all of its files that are only on its machines. Unlike Outside, it includes caches
+	// and downloads, and has no effect on later attempts.
+	Left []Left `json:"left,omitempty"`
 	// Refused is as in Finish.
 	Refused bool `json:"refused,omitempty"`
 	// Displaced explains why it, or one of its ranks, ran at another path than Experiment.WorkDir.

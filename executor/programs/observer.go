@@ -24,6 +24,8 @@ type Job struct {
 	Roots func() []int
 	// Ignores reports whether a process is no part of the command. Its children may be.
 	Ignores func(proc.Stat) bool
+	// Sees, if not nil, is called for each process after an exec.
+	Sees func(proc.Stat)
 	// Dir is the run directory, and Output is the job's output.
 	Dir    *os.Root
 	Output *os.File
@@ -114,6 +116,9 @@ func (o *Observer) visit(pid int) {
 	}
 	if hasExecuted := p.ID == stat.ID && !p.SameImage(stat); hasExecuted {
 		o.identify(p, stat)
+		if o.job.Sees != nil {
+			o.job.Sees(stat)
+		}
 	}
 	for _, child := range proc.Of(pid).Children() {
 		o.visit(child)

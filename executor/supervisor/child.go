@@ -118,12 +118,12 @@ func start(rec Record, group *cgroup.Group, ns *namespace, out *os.File, log *sl
 	if rec.Container != nil {
 		rec.Mounts = nil // its runtime mounts them itself
 	}
-	if mounts.Needed(rec.Mounts, rec.Account) {
+	if mounts.Needed(rec.Mounts, rec.Account) || rec.watchesWrites() {
 		pid, err := startStaged(rec, *attr, group, ns, log)
 		if !errors.Is(err, errNoNamespace) || mounts.Required(rec.Mounts, rec.Account) {
 			return pid, err
 		}
-		log.Info("starting the job without its optional mounts", "error", err)
+		log.Info("starting the job without a mount namespace", "error", err)
 	}
 	var path string
 	if as := rec.Account.Do(func() { path, err = locate(rec) }); as != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
+	"github.com/deveronica/cvlab/executor/internal/writes"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
@@ -93,7 +94,15 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNoNamespace, err)
 	}
-	if err := direct(ours, rec, func() error { return ns.open(pid) }); err != nil {
+	ready := func() (err error) {
+		if rec.watchesWrites() {
+			if ns.writes, err = writes.Start(pid, rec.Mounts, rec.State); err != nil {
+				log.Info("cannot watch the job's writes", "error", err)
+			}
+		}
+		return ns.open(pid)
+	}
+	if err := direct(ours, rec, ready); err != nil {
 		_ = unix.Kill(pid, unix.SIGKILL) // it is exiting anyway
 		for {
 			if _, werr := unix.Wait4(pid, nil, 0, nil); !errors.Is(werr, unix.EINTR) {
@@ -221,7 +230,10 @@ func execute(rec Record, parent int) error {
 // namespace is a job's mount namespace and root directory, which its sessions share because a layer
 // can be mounted only once. It is opened before the job's program could change either, and stays
 // open until the supervisor exits. The zero value is the machine's own.
-type namespace struct{ mounts, root *os.File }
+type namespace struct {
+	mounts, root *os.File
+	writes       *writes.Watcher // nil if it is not watched
+}
 
 func (n *namespace) open(pid int) (err error) {
 	if n.mounts, err = os.Open(proc.Of(pid).Path("ns/mnt")); err == nil {

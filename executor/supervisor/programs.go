@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -36,25 +35,17 @@ func (s *standing) pathIn(variable string) string {
 }
 
 // observePrograms records how the job's programs end, until the returned function is called.
-func (s *standing) observePrograms(main Proc, out *os.File) (stop func()) {
+func (s *standing) observePrograms(b birth, out *os.File) (stop func()) {
 	facts := s.pathIn(factsVar)
 	if facts == "" || s.rec.Terminal.Interactive() {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := s.runObserver(ctx, main, out, filepath.Dir(facts)); err != nil {
-			s.log.Warn("observe the job's programs", "error", err)
-		}
+	return s.observe("observe the job's programs", func(ctx context.Context) error {
+		return s.runObserver(ctx, b, out, filepath.Dir(facts))
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
-func (s *standing) runObserver(ctx context.Context, main Proc, out *os.File, path string) error {
+func (s *standing) runObserver(ctx context.Context, b birth, out *os.File, path string) error {
 	dir, err := os.OpenRoot(path)
 	if err != nil {
 		return err
@@ -72,11 +63,11 @@ func (s *standing) runObserver(ctx context.Context, main Proc, out *os.File, pat
 	resolved, _ := filepath.EvalSymlinks(path)
 	output, _ := os.Readlink(proc.FDPath(out.Fd()))
 	return programs.New(programs.Job{
-		Main: main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(),
+		Main: b.main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(), Sees: b.ns.noteProcess,
 		// Otherwise a later attempt that trains would look like one that only prints old logs.
 		RecordsMain: !slices.Contains(s.rec.Env, "CVLAB_ATTEMPT=1"),
 		Ignores: func(p proc.Stat) bool {
-			isRuntime := s.rec.Container != nil && (p.PID == main.PID || container.IsRuntimeProcess(p.Name))
+			isRuntime := s.rec.Container != nil && (p.PID == b.main.PID || container.IsRuntimeProcess(p.Name))
 			return isRuntime || hasEnv(p.PID, sessionMark(s.rec.Nonce))
 		},
 		Locate: func(file string) string {

@@ -60,6 +60,8 @@ type Record struct {
 	Account *account.Account `json:"account,omitempty"`
 	// Mounts apply in a mount namespace of the job's own. Dir, Argv and Env are as seen inside it.
 	Mounts []Mount `json:"mounts,omitempty"`
+	// State, if set, is the directory for the places.Seen of the job. Its parent has the run directory.
+	State string `json:"state,omitempty"`
 	// Container is set for a job whose Argv runs in a container.
 	Container *container.Plan `json:"container,omitempty"`
 }

@@ -264,10 +264,12 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	if s.rec.Terminal.Interactive() {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}
-	stopObserving := s.observePrograms(b.main, out)
+	stopObserving := s.observePrograms(b, out)
+	stopWatching := s.followWrites(b.ns.writes)
 	j.loop(ctx, ctl.questions(), deaths)
 	stopObserving()
 	j.closeSessions()
+	stopWatching()
 	term.end()
 	freeShared()
 	e := j.exit()

@@ -214,6 +214,10 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		w.watchRanks(watch, token, t)
 		return nil
 	})
+	g.Go(func() error {
+		w.followLeft(watch, token, t)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -237,6 +241,7 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 // finish takes out of an ended attempt's files what was only brought for it, and reports how it ended.
 func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit executor.Exit, cancelled bool) {
 	w.replica.AwaitAttempt(ctx, token)
+	w.reportLeft(ctx, token, t, true)
 	w.preparer.Cleanup(ctx, token, t.about.experiment, t.about.number)
 	exit, paused := w.afterPause(ctx, token, t, exit)
 	var tail []byte

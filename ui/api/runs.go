@@ -91,6 +91,8 @@ type RunFiles struct {
 	// Outside lists the places outside the run directory that attempts have written to, as
 	// MACHINE:PATH. Their files are not listed.
 	Outside []string `json:"outside,omitempty"`
+	// OutsideGuessed lists the places that may have been written to, where cvlab could not watch.
+	OutsideGuessed []string `json:"outside_guessed,omitempty"`
 }
 
 // FileSum is the checksum of a part of a file.

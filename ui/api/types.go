@@ -309,6 +309,10 @@ type Attempt struct {
 	Added string `json:"added,omitempty"`
 	// Outside lists the places outside its run directory that it has written to, as MACHINE:PATH.
 	Outside []string `json:"outside,omitempty"`
+	// OutsideGuessed lists the places that may have been written to, where cvlab could not watch.
+	OutsideGuessed []string `json:"outside_guessed,omitempty"`
+	// SavesOutside is set if its checkpoints or a declared output are among Outside.
+	SavesOutside bool `json:"saves_outside,omitempty"`
 }
 
 // Part is what one machine does of an attempt that several run together.

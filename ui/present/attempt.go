@@ -134,7 +134,9 @@ func (s *Presenter) attempt(a *fsm.Attempt) api.Attempt {
 	x.Evidence = x.Codes.Say("evidence", a.Evidence)
 	x.Anew = x.Codes.Say("anew", a.Anew)
 	x.Restored, x.Clean, x.Origin = s.restored(a.Restored), x.Codes.Say("clean", a.Clean), x.Codes.Say("origin", s.Origin(a))
-	x.Outside, x.Takeover = s.Outside(a), takeover(a.Takeover)
+	x.Outside, x.OutsideGuessed = s.Outside(a)
+	x.SavesOutside = len(a.Outside) > 0
+	x.Takeover = takeover(a.Takeover)
 	if a.Addition != nil {
 		x.Added = x.Codes.Say("added", a.Addition.Note)
 	}

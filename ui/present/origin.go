@@ -3,11 +3,13 @@ package present
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
+	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -174,10 +176,24 @@ func (s *Presenter) Interrupted(e *fsm.Experiment) bool {
 	return continued || a.Restored != nil && e.Earlier != nil
 }
 
-// Outside returns the places outside the run directory that an attempt has written to.
-func (s *Presenter) Outside(a *fsm.Attempt) (places []string) {
-	for _, path := range a.Outside {
-		places = append(places, cmp.Or(s.NodeName(a.Node), a.Node)+":"+path)
+// Outside returns the places outside the run directory that an attempt has written to, and those
+// that it may have.
+func (s *Presenter) Outside(a *fsm.Attempt) (known, guessed []string) {
+	for rank, part := range a.Parts() {
+		left := s.View.LeftOn(a, part.Node)
+		if rank == 0 {
+			left.Paths = slices.Concat(a.Outside, left.Paths)
+		}
+		machine := cmp.Or(s.NodeName(part.Node), part.Node) + ":"
+		for i, path := range slices.Concat(left.Paths, left.Guessed) {
+			switch path = machine + path; {
+			case slices.ContainsFunc(known, func(dir string) bool { return subpath.Within(path, dir) }):
+			case i < len(left.Paths):
+				known = append(known, path)
+			default:
+				guessed = append(guessed, path)
+			}
+		}
 	}
-	return places
+	return known, guessed
 }

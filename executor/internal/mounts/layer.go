@@ -16,14 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to a
 // directory of its own. Layers are mounted before all other mounts, whose sources may lie in them.
-// Their targets must exist, and only the node may be able to modify the way there.
+// Their targets must be real paths that exist.
 type Layer struct {
-	// Dir holds the changes in its subdirectory Upper, which must exist.
+	// Dir holds the changes in its subdirectory places.Upper, which must exist.
 	Dir string `json:"dir"`
 	// Patch, if set, is a read-only layer over Source. Stubs means that it has metacopy files.
 	Patch string `json:"patch,omitempty"`
@@ -36,24 +37,6 @@ type Layer struct {
 	// replaced by links into Anchor, where the job sees the whole layer.
 	Relink []string `json:"relink,omitempty"`
 	Anchor string   `json:"anchor,omitempty"`
-}
-
-// Upper is the subdirectory of Layer.Dir that holds the changes.
-const Upper = "upper"
-
-// relinkedFile, in Layer.Dir, tells the links that Relink has replaced from those of the job. It
-// holds the name and the new target of each, both ended by a null byte.
-const relinkedFile = "relinked"
-
-// Relinked returns the links that Relink has replaced in the layer whose Dir is dir. It maps their
-// paths in the layer to their new targets.
-func Relinked(dir string) map[string]string {
-	record, _ := os.ReadFile(filepath.Join(dir, relinkedFile)) // most layers have none
-	links := map[string]string{}
-	for fields := strings.Split(string(record), "\x00"); len(fields) > 2; fields = fields[2:] {
-		links[fields[0]] = fields[1]
-	}
-	return links
 }
 
 // ApplyLayers mounts the layers in list in the caller's mount namespace, for a job of user.
@@ -120,10 +103,14 @@ func (o *overlay) mount(m Mount, user *account.Account) error {
 	if o.Patch != "" {
 		lower = o.open(o.Patch) + ":" + lower
 	}
-	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,index=off", lower, o.open(filepath.Join(o.Dir, Upper)), o.open(o.temporary()))
-	switch {
+	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,index=off", lower, o.open(filepath.Join(o.Dir, places.Upper)), o.open(o.temporary()))
+	// The target may lie in another layer, where an earlier attempt may have left a link.
+	target := o.open(m.Target)
+	switch opened, _ := os.Readlink(target); {
 	case o.err != nil:
 		return o.err
+	case opened != m.Target:
+		return fmt.Errorf("%s contains a symlink", m.Target)
 	case os.Geteuid() != 0:
 		options += ",userxattr"
 	case o.Stubs:
@@ -132,9 +119,9 @@ func (o *overlay) mount(m Mount, user *account.Account) error {
 		options += ",redirect_dir=on"
 	}
 	// Without volatile, which needs Linux 5.10, the end of each job would sync the whole disk.
-	err = mountOverlay(m.Target, options+",volatile")
+	err = mountOverlay(target, options+",volatile")
 	if errors.Is(err, unix.EINVAL) {
-		err = mountOverlay(m.Target, options)
+		err = mountOverlay(target, options)
 	}
 	return err
 }
@@ -229,7 +216,7 @@ func (l *Layer) relink(layer, sub string) error {
 		return err
 	}
 	defer root.Close()
-	file, err := os.OpenFile(filepath.Join(l.Dir, relinkedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(l.Dir, places.RelinkedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

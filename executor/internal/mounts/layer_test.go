@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -63,7 +64,7 @@ func BenchmarkLayerReads(b *testing.B) {
 	}
 	for b.Loop() {
 		m := Mount{Source: source, Target: b.TempDir(), Layer: &Layer{Dir: b.TempDir(), Mapped: true}}
-		must(b, cmp.Or(os.Mkdir(filepath.Join(m.Layer.Dir, Upper), 0o755), ApplyLayers([]Mount{m}, &account.Account{UID: 30001, GID: 30001})))
+		must(b, cmp.Or(os.Mkdir(filepath.Join(m.Layer.Dir, places.Upper), 0o755), ApplyLayers([]Mount{m}, &account.Account{UID: 30001, GID: 30001})))
 		read("direct-disk", source, true)
 		read("warm-up", source, false)
 		read("direct", source, false)

@@ -23,13 +23,13 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 	}
 	const maxLinks = 40
 	at, rest := "/", strings.Split(name, "/")
-	for links := 0; !isNetwork(kinds[at]); {
+	for links := 0; !IsNetwork(kinds[at]); {
 		if len(rest) == 0 || links > maxLinks {
 			return false
 		}
 		next := path.Join(at, rest[0])
 		rest = rest[1:]
-		if isNetwork(kinds[next]) {
+		if IsNetwork(kinds[next]) {
 			break
 		}
 		target, err := os.Readlink(next)
@@ -46,7 +46,8 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 	return true
 }
 
-func isNetwork(kind string) bool {
+// IsNetwork reports whether a type of file system is that of a file server.
+func IsNetwork(kind string) bool {
 	return slices.Contains([]string{
 		"nfs", "nfs4", "autofs", "cifs", "smb3", "lustre", "gpfs", "beegfs", "ceph", "afs", "9p", "virtiofs", "wekafs",
 		"glusterfs", "sshfs", "ceph-fuse", "juicefs", "mfs",

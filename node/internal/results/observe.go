@@ -143,11 +143,20 @@ func (x *observation) outside(v fsm.View, a *fsm.Attempt, final bool) (paths []s
 	declared := x.declared
 	for i, name := range slices.Concat(declared, x.facts.Outputs()) {
 		known := slices.ContainsFunc(slices.Concat(a.Outside, paths), func(dir string) bool { return subpath.Within(name, dir) })
-		if !known && path.IsAbs(name) && !subpath.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (i >= len(declared) || changedSince(name, a.StartedAt)) {
+		isCertain := i >= len(declared) && !mayBeInLayer(v, e, name)
+		if !known && path.IsAbs(name) && !subpath.Within(name, cmp.Or(e.WorkDir, "/dev")) && !localdata.Shared(name) && (isCertain || changedSince(name, a.StartedAt)) {
 			paths = append(paths, message.Clip(name, 1000))
 		}
 	}
 	return paths[:min(len(paths), fsm.MaxOutside)]
+}
+
+// mayBeInLayer reports whether a path is in a dataset, so that writes may not reach the machine's.
+func mayBeInLayer(v fsm.View, e *fsm.Experiment, name string) bool {
+	return slices.ContainsFunc(v.Spec(e).Inputs, func(in fsm.Input) bool {
+		t := v.Tree(in.Tree)
+		return in.Kind == fsm.TreeDataset && (subpath.Within(name, in.Path) || (t != nil && subpath.Within(name, t.Path)))
+	})
 }
 
 // changedSince reports whether a file, a directory or one of its first entries is newer than t.

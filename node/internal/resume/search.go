@@ -64,6 +64,17 @@ func (s Search) Each(yield func(File), stopped func() bool) {
 	}
 }
 
+// Paths returns the absolute paths below which Each would search.
+func (s Search) Paths() (paths []string) {
+	mentioned, _ := s.mentions()
+	for _, name := range slices.Concat(s.Declared, mentioned) {
+		if name = path.Clean(s.expandHome(name)); !s.isUnrelated(name) {
+			paths = append(paths, name)
+		}
+	}
+	return paths
+}
+
 // isUnrelated reports whether a path is too unlikely to have the run's output for a guess.
 func (s Search) isUnrelated(name string) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")

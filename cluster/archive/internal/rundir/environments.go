@@ -3,10 +3,7 @@ package rundir
 import (
 	"cmp"
 	"context"
-	"encoding/csv"
-	"encoding/json"
 	"hash/maphash"
-	"io"
 	"maps"
 	"path"
 	"regexp"
@@ -16,13 +13,13 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/pypackages"
 )
 
 // Limits for the installers' records, which a job can forge. Files beyond them count as results.
 const (
-	maxPackages   = 5000
-	maxRecordSize = 32 << 20
-	maxInstalled  = 1 << 20
+	maxPackages  = 5000
+	maxInstalled = 1 << 20
 )
 
 // unrecorded matches what installers put into an environment without a record: its skeleton, caches,
@@ -213,7 +210,7 @@ func (p *packageRecords) of(d *Dir, e *environment, record string) []uint64 {
 	if known {
 		return hashes
 	}
-	for _, name := range readRecord(record, io.LimitReader(f, maxRecordSize)) {
+	for _, name := range pypackages.ReadRecord(record, f) {
 		name = path.Join(record, "../..", runs.EscapePath(name))
 		rest, _ := e.below(name)
 		top, _, _ := strings.Cut(rest, "/")
@@ -227,19 +224,4 @@ func (p *packageRecords) of(d *Dir, e *environment, record string) []uint64 {
 	p.parsed[key] = hashes
 	p.size += len(hashes) + len(record)
 	return hashes
-}
-
-// readRecord returns the files of a conda package or a wheel, relative to the parent of the record's
-// directory.
-func readRecord(name string, r io.Reader) []string {
-	var record struct{ Files []string }
-	if path.Ext(name) == ".json" {
-		_ = json.NewDecoder(r).Decode(&record) // it may be incomplete, and is then read again
-		return record.Files
-	}
-	rows := csv.NewReader(r)
-	for row, err := rows.Read(); err == nil && len(record.Files) < maxInstalled; row, err = rows.Read() {
-		record.Files = append(record.Files, row[0])
-	}
-	return record.Files
 }

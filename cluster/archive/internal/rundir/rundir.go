@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -67,7 +68,8 @@ type Dir struct {
 	path  string // for messages
 	owner uint32
 	// ours says that only cvlab writes there: then it has given the second names itself, to files that it had looked at.
-	ours bool
+	ours   bool
+	layers func() layers // nil if ours
 }
 
 // Open opens the run directory of an attempt; close it. It is found from the directory of all runs, so that a link in its place is not
@@ -101,6 +103,7 @@ func OpenBelow(dir, below string) (*Dir, error) {
 		return nil, errors.Join(fmt.Errorf("open the run directory %s: %w", d.path, err), d.Close())
 	}
 	d.owner = info.stat.Uid
+	d.layers = sync.OnceValue(func() layers { return readLayers(workdir.State(d.path)) })
 	return d, nil
 }
 
@@ -152,11 +155,20 @@ func (d *Dir) inParent(name string, do func(dir int, base string) error) error {
 	if !filepath.IsLocal(name) {
 		return fmt.Errorf("%w: the path escapes the run directory", fs.ErrInvalid)
 	}
-	above, base := path.Split(runs.UnescapePath(path.Clean(name)))
-	if above == "" {
-		return do(d.fd, base)
+	name = runs.UnescapePath(path.Clean(name))
+	if !d.ours && runs.InDataset(name) {
+		return d.inLayer(name, do)
 	}
-	dir, err := descend(d.fd, strings.TrimSuffix(above, "/"))
+	return inParentBelow(d.fd, name, do)
+}
+
+// inParentBelow is inParent for a clean path on disk below an open directory.
+func inParentBelow(top int, name string, do func(dir int, base string) error) error {
+	above, base := path.Split(name)
+	if above == "" {
+		return do(top, base)
+	}
+	dir, err := descend(top, strings.TrimSuffix(above, "/"))
 	if err != nil {
 		return err
 	}
@@ -170,6 +182,9 @@ func (d *Dir) Stat(name string) (fs.FileInfo, error) {
 		info, err = d.look(dir, base)
 		return err
 	})
+	if errors.Is(err, fs.ErrNotExist) && len(d.layerEntries(name)) > 0 {
+		return &fileInfo{path.Base(name), syscall.Stat_t{Mode: unix.S_IFDIR | 0o755}}, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("stat %s: %w", name, err)
 	}

@@ -111,15 +111,21 @@ func (w *Walker) look(ctx context.Context, name string, below []string, seen boo
 
 // next gives the first names of a directory from one on, sorted, however many there are.
 func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
+	var names []string
+	for _, name := range w.Dir.layerEntries(dir) {
+		if name = runs.EscapePath(name); name >= from {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
 	d, _, err := w.Dir.Open(dir)
 	if dir != "." && errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // it was there a moment ago
+		return names, nil // it was there a moment ago, or only leads to layers
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	var names []string
 	for {
 		some, err := d.Readdirnames(1024)
 		if w.names += len(some); w.names > maxNames {
@@ -134,6 +140,7 @@ func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
 		ended := errors.Is(err, io.EOF)
 		if ended || len(names) > 4*w.Batch {
 			slices.Sort(names)
+			names = slices.Compact(names)
 			names = names[:min(len(names), w.Batch)]
 		}
 		if ended {

@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
 )
 
@@ -32,6 +33,7 @@ func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 		p.script,
 		p.environments,
 		p.shells,
+		&outputs.Hook{Node: p.Node},
 		pathHook{p.Node},
 		p.containers,
 	}
@@ -54,6 +56,7 @@ func (p *Preparer) runHooks(ctx context.Context, o hook.Request, hooks []hook.Ho
 			return err
 		}
 	}
+	res.Job.State = layout.RealPath(workdir.State(o.Place.Real))
 	var text strings.Builder
 	for _, note := range res.notes {
 		fmt.Fprintf(&text, "cvlab: %s\n", note)
@@ -74,12 +77,14 @@ func runPhase[H any](ctx context.Context, dirs *layout.Layout, o hook.Request, h
 		}
 		archive.Progress(ctx, 0)
 		o.Job, o.StateDir = res.Job, dirs.StateDir(o.Attempt.Experiment, o.Attempt.Number, h.Name())
+		o.Places = res.places
 		added, err := call(phase, ctx, o)
 		if err != nil {
 			return err
 		}
 		res.Job = added.Apply(res.Job)
 		res.notes = append(res.notes, added.Notes...)
+		res.places = append(res.places, added.Places...)
 		res.Packages += added.Packages
 	}
 	return nil
@@ -89,8 +94,9 @@ func runPhase[H any](ctx context.Context, dirs *layout.Layout, o hook.Request, h
 // results remain. Call it before the exit is reported.
 func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint64, attempt int) {
 	p.Vacate(ctx, token, experiment, attempt)
-	e := hook.Ended{Token: token, RunDir: p.Dirs.RunDir(experiment, attempt)}
+	e := hook.Ended{Token: token, RunDir: p.Dirs.RunDir(experiment, attempt), Record: p.recordOf(experiment, attempt)}
 	e.Attempt, e.Spec = p.Replica.SpecOf(token)
+	layer.Unmount(workdir.State(e.RunDir))
 	for _, h := range slices.Backward(p.hooks(p.resumer())) {
 		if c, ok := h.(hook.Cleaner); ok {
 			e.StateDir = p.Dirs.StateDir(experiment, attempt, h.Name())
@@ -102,13 +108,9 @@ func (p *Preparer) Cleanup(ctx context.Context, token fsm.Token, experiment uint
 	p.dropAccess(ctx, token, e.RunDir)
 }
 
-// leftWrites returns the directory with an ended attempt's writes to datasets, if Cleanup has not
-// moved all of them to its results.
+// leftWrites returns a layer of an ended attempt whose files Cleanup has not moved to its results.
 func (p *Preparer) leftWrites(experiment uint64, attempt int) string {
-	if dir := p.Dirs.StateDir(experiment, attempt, (*datasets.Hook)(nil).Name()); datasets.HasWrites(dir) {
-		return dir
-	}
-	return ""
+	return outputs.Unkept(workdir.State(p.Dirs.RunDir(experiment, attempt)), p.recordOf(experiment, attempt))
 }
 
 // FinalRemarks returns the remarks on an attempt after its Cleanup. It needs no record of a failed
@@ -122,10 +124,13 @@ func (p *Preparer) FinalRemarks(experiment uint64, attempt int) outcome.Remarks 
 }
 
 // DropState removes the state directories of an attempt that is not running. They stay if they have
-// the only copy of what it has written into a dataset.
+// the only copy of what it has written into a layer.
 func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int) {
-	dir := workdir.State(p.Dirs.RunDir(experiment, attempt))
+	run := p.Dirs.RunDir(experiment, attempt)
+	dir := workdir.State(run)
 	layer.Unmount(dir)
+	// An attempt that was never launched has had no Cleanup, and its layers may have inherited files.
+	_ = (&outputs.Hook{Node: p.Node}).Cleanup(ctx, hook.Ended{RunDir: run, Record: p.recordOf(experiment, attempt)})
 	if p.leftWrites(experiment, attempt) != "" {
 		return
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/resources"
@@ -103,7 +104,8 @@ type Result struct {
 	WorkDir   string          // this machine's path for the running attempt
 	Displaced message.Message // why the job does not get the path of the first attempt
 
-	notes []message.Message // for the beginning of the job's output
+	notes  []message.Message // for the beginning of the job's output
+	places []places.Place
 }
 
 // Preparer prepares the attempts of one machine. It is safe for concurrent use.

@@ -131,9 +131,12 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 		return handler.Answer(w, http.StatusOK, out)
 	}
 	for a := range s.View(r).Attempts(q.e.ID) {
-		out.Outside = append(out.Outside, present.New(s.View(r)).Outside(a)...)
+		known, guessed := q.presenter.Outside(a)
+		out.Outside = append(out.Outside, known...)
+		out.OutsideGuessed = append(out.OutsideGuessed, guessed...)
 	}
 	out.Outside = slices.Compact(slices.Sorted(slices.Values(out.Outside)))
+	out.OutsideGuessed = slices.Compact(slices.Sorted(slices.Values(out.OutsideGuessed)))
 	id, name := q.node()
 	page, err := listResultsFirst(r.Context(), s.files(r.Context()), q.run(), cursor, limit)
 	switch {

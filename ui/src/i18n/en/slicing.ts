@@ -27,6 +27,7 @@ export const slicing = {
   "onresume.saved": "Arguments on resume saved",
   "built": "Not listed: the Python environments that the run built in",
   "outside": "Also written to, outside the run directory:",
+  "outside.guessed": "May also have written to:",
   "retry.datasets": "Continue with the current datasets",
   "retry.resources": "Retry with other resources…",
   "retry.unchanged": "unchanged",

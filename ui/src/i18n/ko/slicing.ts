@@ -29,6 +29,7 @@ export const slicing = {
   "onresume.saved": "재개 시 인수를 저장했습니다",
   "built": "실험이 만든 Python 환경은 목록에서 제외됨:",
   "outside": "실험 디렉터리 밖에도 기록함:",
+  "outside.guessed": "기록했을 수도 있는 곳:",
   "retry.datasets": "현재 데이터셋으로 계속",
   "retry.resources": "다른 자원으로 재시도…",
   "retry.unchanged": "그대로",

@@ -16,6 +16,7 @@ import { Skeleton } from "../../parts/skeleton";
 import { Table, type Column } from "../../parts/table";
 import { BestMark } from "./best";
 import { rowsOf, treeOf, type Row } from "./tree";
+import { Outside } from "./outside";
 
 /** The maximum number of files in the first response, in each later one, and in total. */
 const limits = { first: 1000, page: 10_000, all: 200_000 };
@@ -142,7 +143,7 @@ export function Files({ run, rank, query, best }: { run: Detail; rank: number; q
         phone={{ high: 44, cell: (r) => <div class="row twig">{name(r)}<span class="muted small">{r.file ? "" : `${kind(r)} · `}{bytes(r.size)}</span></div> }}
         empty={<Empty title={found.error ? <Refusal error={found.error} silent={t("run.nofiles.now")} /> : found.last?.note ? <Said of={found.last} field="note" /> : t(files.length ? "run.files.nomatch" : "run.nofiles")} />} />
       {!!found.built?.length && <p class="pane-note muted">{st("built")} <code>{found.built.join(", ")}</code></p>}
-      {!!found.last?.outside?.length && <p class="pane-note warn">{st("outside")} <code>{found.last.outside.join(", ")}</code></p>}
+      {found.last && <Outside of={found.last} look="pane-note muted" />}
       {(more ? files.length >= limits.all : !!found.error && files.length > 0) && <p class="pane-note muted">{t("run.somefiles", { count: number(files.length) })}</p>}
       {at >= 0 && <Viewer key={opened} from={from} file={viewable[at]!} kind={viewOf(viewable[at]!)} at={at} count={viewable.length} go={(to) => turn(viewable[to]!.path)} close={() => turn("")} />}
     </>

@@ -25,6 +25,7 @@ import { pausedBefore, Resumability, TakeoverLine, type Controls } from "./slici
 import { Trainings } from "./trainings";
 import { Forecast } from "./waiting";
 import { ending, resumed, sweepAddress, where } from "./words";
+import { Outside } from "./outside";
 
 /** A run's progress, history, spec, tags and notes. goal is its ranking metric. */
 export function Overview({ run, goal, known, attempt, controls }: { run: Detail; goal: string; known: Known; attempt: number; controls: Controls }) {
@@ -152,7 +153,7 @@ function Timeline({ run }: { run: Detail }) {
               {a.verdict && <p class={a.verdict === "resumed" ? "muted small" : "warn"}>{st(`verdict.${a.verdict as Verdict}`)}{a.evidence && <>: <Said of={a} field="evidence" /></>}</p>}
               {a.takeover && a.verdict !== "started_over" && <TakeoverLine of={a.takeover} />}
               {a.added && <p class="muted small"><Said of={a} field="added" /></p>}
-              {!!a.outside?.length && <p class="warn">{st("outside")} <code>{a.outside.join(", ")}</code></p>}
+              <Outside of={a} look={a.saves_outside ? "warn" : "muted"} />
               {a.displaced && <p class="warn"><Said of={a} field="displaced" /></p>}
               <p class="muted small">
                 {waited >= 1 && <>{pausedBefore(run, a.number) ? st("paused.for", { time: duration(waited) }) : t("run.waited", { time: duration(waited) })} · </>}

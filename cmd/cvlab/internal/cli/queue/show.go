@@ -133,6 +133,9 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		if len(a.Outside) > 0 {
 			line("outside", fmt.Sprintf("attempt %d wrote to %s, which is not among its files", a.Number, strings.Join(a.Outside, ", ")))
 		}
+		if len(a.OutsideGuessed) > 0 {
+			line("outside", fmt.Sprintf("attempt %d may have written to %s, which is not among its files", a.Number, strings.Join(a.OutsideGuessed, ", ")))
+		}
 		if a.Displaced != "" {
 			line("warning", fmt.Sprintf("attempt %d: %s", a.Number, a.Displaced))
 		}
@@ -322,7 +325,7 @@ func origin(a api.Attempt, checkpoint string) string {
 		return files
 	case a.Verdict == api.Resumed:
 		return "resumed from its output outside the run directory; "
-	case len(a.Outside) > 0 && a.Number > 1:
+	case a.SavesOutside && a.Number > 1:
 		return "restarted; "
 	case a.Anew != "":
 		return fmt.Sprintf("restarted from the beginning: %s; ", a.Anew)

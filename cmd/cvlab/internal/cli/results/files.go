@@ -113,9 +113,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	}
 	defer noteAuxiliary(ios, skipped)
 	defer noteEnvironments(ios, all.Environments)
-	if len(all.Outside) > 0 && !ios.JSON {
-		defer fmt.Fprintf(ios.Stderr, "note: it has also written to %s, outside its run directory; cvlab neither lists nor copies those files\n", term.Plain(strings.Join(all.Outside, ", ")))
-	}
+	defer noteOutside(ios, all)
 	switch {
 	case ios.JSON:
 		return ios.PrintJSON(all)
@@ -180,4 +178,15 @@ func noteEnvironments(ios *term.IO, dirs []string) {
 	if len(dirs) > 0 && !ios.JSON {
 		fmt.Fprintf(ios.Stderr, "note: left out the Python environments that the run built in: %s\n", term.Plain(strings.Join(dirs, ", ")))
 	}
+}
+
+// noteOutside names the files that a run has left on its machines.
+func noteOutside(ios *term.IO, files api.RunFiles) {
+	note := func(verb string, paths []string) {
+		if len(paths) > 0 && !ios.JSON {
+			fmt.Fprintf(ios.Stderr, "note: it %s written to %s, outside its run directory; cvlab neither lists nor copies those files\n", verb, term.Plain(strings.Join(paths, ", ")))
+		}
+	}
+	note("has also", files.Outside)
+	note("may also have", files.OutsideGuessed)
 }

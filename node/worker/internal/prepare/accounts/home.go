@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -22,6 +23,7 @@ import (
 // account. If possible, that appears at the usual path, so that ~ leads to the snapshots and datasets
 // that are mounted below it.
 func (a *Hook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, _ error) {
+	res.Declare(places.Machine, hook.EnvMap(o.Job.Env)["HOME"])
 	user := o.Person
 	if user == nil || o.Spec.Env["HOME"] != "" {
 		return res, nil
@@ -51,6 +53,7 @@ func (a *Hook) Fetch(ctx context.Context, o hook.Request) (res hook.Result, _ er
 	} else {
 		res.Env = map[string]string{"HOME": own}
 	}
+	res.Declare(places.Machine, own)
 	res.Notes = append(res.Notes, message.New("login.home_replaced", "home", user.Home, "node", a.NodeName, "directory", own))
 	return res, nil
 }

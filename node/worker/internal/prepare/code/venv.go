@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -35,6 +36,7 @@ func (c *Hook) provideVenv(o hook.Request, res *hook.Result, into string) error 
 	}
 	venv := filepath.Join(dir, name+"."+strconv.Itoa(n))
 	res.Set("UV_PROJECT_ENVIRONMENT", venv)
+	res.Declare(places.Temporary, venv)
 	if _, err := os.Lstat(filepath.Join(into, "uv.lock")); err != nil {
 		return nil
 	}

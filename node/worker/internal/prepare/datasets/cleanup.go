@@ -12,15 +12,14 @@ import (
 )
 
 // Cleanup removes the links and mount points of an attempt's datasets from its run directory, and
-// the directories that are empty without them. What the job has written into the datasets becomes a
-// result.
-func (h *Hook) Cleanup(ctx context.Context, e hook.Ended) error {
+// the directories that are empty without them.
+func (h *Hook) Cleanup(_ context.Context, e hook.Ended) error {
 	if e.Spec == nil || len(e.Spec.Inputs) == 0 {
 		return nil
 	}
 	root, err := os.OpenRoot(e.RunDir + layout.OnlyDir)
 	if err != nil {
-		return h.keepWrites(ctx, e) // the job has removed it
+		return nil //nolint:nilerr // the job has removed it
 	}
 	defer root.Close()
 	start := h.Code.StartOf(e.Spec)
@@ -29,7 +28,7 @@ func (h *Hook) Cleanup(ctx context.Context, e hook.Ended) error {
 			removePoint(root, path.Join(start, in.Path))
 		}
 	}
-	return h.keepWrites(ctx, e)
+	return nil
 }
 
 // removePoint removes the links and empty directories on the way to name, from its end. A root does

@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -35,8 +36,10 @@ type Hook struct {
 	Layers *layer.Maker
 }
 
+const hookName = "datasets"
+
 // Name implements hook.Hook.
-func (*Hook) Name() string { return "datasets" }
+func (*Hook) Name() string { return hookName }
 
 // tree is one version of a dataset on this machine.
 type tree struct {
@@ -108,6 +111,8 @@ func (v *provision) provide(ctx context.Context) error {
 		}
 		all = append(all, d)
 	}
+	v.Declare(places.Machine, o.Spec.LocalData...)
+	v.declare(all)
 	if len(all) == 0 {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -129,6 +130,7 @@ func (v *provision) placeBehind(link, dir string, points []point) error {
 		}
 	}
 	view := v.viewFor(filepath.Base(link), key)
+	v.Declare(places.Machine, view)
 	if err := v.fillView(view, dir, points); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -49,6 +50,7 @@ func (v *provision) provideWeights(all []*dataset) error {
 			return err
 		}
 		own, levels := localdata.CacheOf(library, func(name string) string { return env[name] }), []string{"."}
+		v.Declare(places.Machine, view, own)
 		if library == fsm.HubTorch {
 			v.Set("TORCH_HOME", view)
 			levels = []string{"hub/checkpoints", "hub", "."}

@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -37,6 +39,7 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, copies []copi
 			return nil, err
 		}
 		list = append(list, root.layers...)
+		provided.declare(whole)
 		var scripts source
 		move, base := c.BaseOnly(""), ""
 		if c.Base != nil {
@@ -83,6 +86,13 @@ func (h *Hook) mountSnapshots(ctx context.Context, o hook.Request, copies []copi
 	return moves, nil
 }
 
+// declare adds the place of a layer, which may be nil.
+func (s *snapshots) declare(l *layer.Layer) {
+	if l != nil {
+		s.Places = append(s.Places, places.Place{Kind: places.Environment, Layer: l.State, Name: strconv.Itoa(len(s.Places) + 1)})
+	}
+}
+
 // source is a directory from which an environment is mounted. It is read-only without layers.
 type source struct {
 	dir    string
@@ -121,6 +131,7 @@ func (h *Hook) protectOriginal(ctx context.Context, o hook.Request, in fsm.Input
 		if err != nil {
 			return err
 		}
+		provided.declare(l)
 		m := s.mount("", prefix.Dir)
 		m.NoFollow = true
 		list = append(append(list, s.layers...), m)

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -49,7 +50,7 @@ type Prestarter interface {
 	Prestart(context.Context, Request) (Result, error)
 }
 
-// Sealer is a hook that records the final content of the run directory.
+// Sealer is a hook that acts once the job is complete, to record or move its files.
 type Sealer interface {
 	Seal(context.Context, Request) (Result, error)
 }
@@ -68,6 +69,7 @@ type Ended struct {
 	Spec    *fsm.Spec
 
 	RunDir, StateDir string
+	Record           places.Record
 }
 
 // Result is what a hook adds to a job. The zero value changes nothing.
@@ -77,6 +79,8 @@ type Result struct {
 	Env      map[string]string // variables to set
 	Unset    []string
 	Mounts   []executor.Mount
+	// Places are the directories outside the run directory that the hook lets the job write to.
+	Places []places.Place
 	// Argv and Dir replace the job's command and working directory.
 	Argv []string
 	Dir  string
@@ -94,6 +98,13 @@ func (r *Result) Set(name, value string) {
 		r.Env = map[string]string{}
 	}
 	r.Env[name] = value
+}
+
+// Declare adds places that are no layers.
+func (r *Result) Declare(kind places.Kind, paths ...string) {
+	for _, path := range paths {
+		r.Places = append(r.Places, places.Place{Kind: kind, Path: path})
+	}
 }
 
 // Apply returns job with the changes of r.

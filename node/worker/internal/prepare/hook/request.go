@@ -9,6 +9,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -29,8 +30,9 @@ type Request struct {
 	// Original is the experiment whose files a shell gets, or nil.
 	Original *fsm.Experiment
 
-	// Job has the results of the hooks that have run so far.
-	Job executor.Job
+	// Job and Places have the results of the hooks that have run so far.
+	Job    executor.Job
+	Places []places.Place
 	// StateDir is for the hook's own files, and is removed after the attempt. A hook that needs it
 	// calls layout.MakeStateDir.
 	StateDir string

@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -40,6 +41,8 @@ type Layer struct {
 	// Dir is where Mounts show the tree. It can be the source of the job's other mounts.
 	Dir    string
 	Mounts []executor.Mount
+	// State is the value of places.Place.Layer.
+	State string
 }
 
 // ErrUnsupported matches the errors which mean that a job must do without a layer.
@@ -114,19 +117,17 @@ func (m *Maker) probe(ctx context.Context, o hook.Request) error {
 // maxTried limits the parts in a trial. A dataset of links to class directories has thousands.
 const maxTried = 16
 
-// pathFile, in the directory of a part, holds the part's path in the tree.
-const pathFile = "path"
-
 // try creates the directories of a layer, and tries its mounts.
 func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *trees.View, mapped bool) (*Layer, error) {
 	state := layout.RealPath(o.StateDir)
 	l := &Layer{View: view, Dir: filepath.Join(filepath.Dir(state), mountsDir, filepath.Base(state)+"-"+name)}
+	l.State = filepath.Join(filepath.Base(state), name)
 	err := cmp.Or(rmtree.Remove(filepath.Join(state, name)), os.MkdirAll(l.Dir, 0o700))
 	for i, part := range view.Parts {
 		dir := filepath.Join(state, name, strconv.Itoa(i))
 		// The top directory of an overlay has the attributes of the upper one.
-		upper := filepath.Join(dir, executor.LayerUpper)
-		err = cmp.Or(err, os.MkdirAll(upper, 0o700), os.WriteFile(filepath.Join(dir, pathFile), []byte(part.Path), 0o600),
+		upper := filepath.Join(dir, places.Upper)
+		err = cmp.Or(err, os.MkdirAll(upper, 0o700), os.WriteFile(filepath.Join(dir, places.PathFile), []byte(part.Path), 0o600),
 			layout.HandOver(upper, o.Job.Account), os.Chmod(upper, part.Mode), os.Chtimes(upper, part.ModTime, part.ModTime))
 		source := part.Dir
 		if view.Reader == nil { // the node's data directory may lie behind a link

@@ -218,6 +218,8 @@ func isOwn(path string, s *fsm.Spec) bool {
 	switch {
 	case path == runs.InputsFile, path == runs.InheritedFile, path == runs.FactsFile: // read and removed
 		return false
+	case path == runs.LayersFile:
+		return false
 	case s.Code != "" && subpath.Within(path, layout.CodeDir+"/.git"):
 		return true
 	}

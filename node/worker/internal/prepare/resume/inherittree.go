@@ -104,7 +104,7 @@ func install(dir, workDir string, res *start, deleted []string, originOf func(na
 	}
 	files := map[string]runs.Input{}
 	err = walkFiles(gathered, func(name string, info fs.FileInfo) error {
-		if info.Mode().IsRegular() && info.ModTime().After(newest) {
+		if info.Mode().IsRegular() && info.ModTime().After(newest) && !runs.Bookkeeping(name) {
 			newest = info.ModTime()
 		}
 		files[name] = runs.NewInput(originOf(name), info)

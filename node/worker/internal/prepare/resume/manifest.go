@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
@@ -35,6 +36,9 @@ func (h *Hook) listSupplied(_ context.Context, o hook.Request, res *start) error
 	}
 	defer run.Close()
 	res.inputs, err = h.findSupplied(run, &o.Spec, func(name string, info fs.FileInfo) runs.Origin {
+		if isLink(info) && filepath.IsAbs(run.readlink(name)) { // such as ./data, for any hook
+			res.added.Declare(places.Machine, run.readlink(name))
+		}
 		switch {
 		case res.resumeCopy != "" && subpath.Within(name, res.resumeCopy):
 			return runs.FromCheckpoint

@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -76,6 +78,21 @@ func (h *Hook) searchOf(o hook.Request, period resume.Period, res *start) resume
 	slices.Sort(others)
 	s.Sources = slices.Concat(s.Sources, code, others)
 	return s
+}
+
+// Mentioned returns the paths that the command, code and output of a launched attempt name.
+func (h *Hook) Mentioned(ctx context.Context, a *fsm.Attempt, user *account.Account, home string) (paths []string) {
+	v, dir := h.Replica.View(), h.Dirs.RunDir(a.Experiment, a.Number)
+	e := v.Experiment(a.Experiment)
+	o := hook.Request{Experiment: *e, Spec: *v.Spec(e), Place: hook.Placement{Real: dir}}
+	o.Job = executor.Job{Dir: dir, Argv: o.Spec.Command, Env: append(hook.EnvList(o.OwnVariables()), "HOME="+home)}
+	res := start{inputs: &runs.Inputs{}, inherited: inherited{output: h.outputEnds(ctx, a)}}
+	if run, err := openRun(dir); err == nil {
+		defer run.Close()
+		res.inputs = cmp.Or(run.readInputs(runs.InputsFile, runs.ReadInputs), res.inputs)
+	}
+	_ = user.Do(func() { paths = h.searchOf(o, resume.Period{}, &res).Paths() }) // they are only hints
+	return paths
 }
 
 // outputEnds returns the beginning and the end of an attempt's output, as far as they can be read

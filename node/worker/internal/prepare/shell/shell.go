@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/accounts"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
@@ -70,10 +71,14 @@ func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error
 		// In a shared directory, a run loads the build of other code, or waits for a dead run's lock.
 		"TORCH_EXTENSIONS_DIR": cmp.Or(env["TORCH_EXTENSIONS_DIR"], filepath.Join(dir, "torch_extensions")),
 	}}
+	res.Declare(places.Temporary, sockets)
 	if !o.InContainer() { // an image may rely on its profile to activate its environment
 		res.Env["CVLAB_BASH_ENV"], res.Env["BASH_ENV"] = env["BASH_ENV"], filepath.Join(dir, "bashenv")
 		res.Env["CVLAB_ZDOTDIR"], res.Env["ZDOTDIR"] = env["ZDOTDIR"], dir
 		res.Mounts = h.editorMounts(ctx, o, env["HOME"])
+		for _, m := range res.Mounts {
+			res.Declare(places.Temporary, m.Source)
+		}
 	}
 	if o.Spec.Interactive && (!o.InContainer() || hook.IsShell(o.Job.Argv[0])) {
 		res.Argv = append([]string{"sh", filepath.Join(dir, "interactive")}, o.Job.Argv...)

@@ -1,0 +1,126 @@
+package writes
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/subpath"
+)
+
+const (
+	// maxFollowed is how many files are followed through renames. Beyond it, one file of each
+	// directory and the large ones remain, because a program moves those as its results.
+	maxFollowed = 20_000
+	largeFile   = 1 << 20
+	// maxPaths limits places.Seen.Paths.
+	maxPaths = 1000
+	// clockTick exceeds the granularity of file times.
+	clockTick = 20 * time.Millisecond
+)
+
+// fileSet holds the files that a job has written. Mount marks report no renames, and programs move
+// results out of their working directory, so it finds each file again by its handle.
+type fileSet struct {
+	inside   string // the directory whose files cvlab keeps
+	since    time.Time
+	followed map[uint64]file // by inode and device
+	settled  []string        // a summary of the outside files that are no longer followed
+}
+
+type file struct {
+	path    string
+	handle  unix.FileHandle // zero if the file system has none
+	isLarge bool
+}
+
+func newFileSet(inside string) fileSet {
+	return fileSet{inside: inside, since: time.Now().Add(-clockTick), followed: map[uint64]file{}}
+}
+
+func identity(st *unix.Stat_t) uint64 { return st.Ino ^ st.Dev<<44 }
+
+// add adds an open file, unless the job has only opened it for writing.
+func (s *fileSet) add(path string, fd int) {
+	var st unix.Stat_t
+	if places.IsBytecode(path) || unix.Fstat(fd, &st) != nil || time.Unix(st.Ctim.Unix()).Before(s.since) {
+		return
+	}
+	if len(s.followed) >= maxFollowed {
+		s.thin()
+	}
+	handle, _, _ := unix.NameToHandleAt(fd, "", unix.AT_EMPTY_PATH)
+	s.followed[identity(&st)] = file{path: path, handle: handle, isLarge: st.Size >= largeFile}
+}
+
+// thin stops following at least half of the files.
+func (s *fileSet) thin() {
+	s.settled = s.outside()
+	kept, hasOne := 0, map[string]bool{}
+	for id, f := range s.followed {
+		dir := filepath.Dir(f.path)
+		if kept >= maxFollowed/2 || (hasOne[dir] && !f.isLarge) {
+			delete(s.followed, id)
+			continue
+		}
+		hasOne[dir] = true
+		kept++
+	}
+}
+
+// outside returns a summary of the files that now exist outside s.inside.
+func (s *fileSet) outside() []string {
+	var st unix.Stat_t
+	paths := slices.DeleteFunc(slices.Clone(s.settled), func(path string) bool { return unix.Lstat(path, &st) != nil })
+	for id, f := range s.followed {
+		if isInPlace := unix.Lstat(f.path, &st) == nil && identity(&st) == id; !isInPlace {
+			var exists bool
+			if f.path, exists = f.find(); !exists {
+				delete(s.followed, id)
+				continue
+			}
+			s.followed[id] = f
+		}
+		if !subpath.Within(f.path, s.inside) {
+			paths = append(paths, f.path)
+		}
+	}
+	return places.Summarize(paths, maxPaths)
+}
+
+// find returns the path of a file that has been renamed or deleted. If the kernel cannot tell, it
+// returns what remains of the file's directory.
+func (f file) find() (path string, exists bool) {
+	dir := filepath.Dir(f.path)
+	mount, err := unix.Open(dir, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	for err != nil && dir != "/" {
+		dir = filepath.Dir(dir)
+		mount, err = unix.Open(dir, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	}
+	defer func() { _ = unix.Close(mount) }() // it was not written to
+	if f.handle == (unix.FileHandle{}) {
+		return dir + "/", true
+	}
+	fd, err := unix.OpenByHandleAt(mount, f.handle, unix.O_PATH|unix.O_CLOEXEC)
+	if err != nil {
+		return dir + "/", !errors.Is(err, unix.ESTALE)
+	}
+	defer func() { _ = unix.Close(fd) }()       // only a path
+	if path, exists = pathOf(fd); path == "/" { // its name has left the kernel's cache
+		path = dir + "/"
+	}
+	return path, exists
+}
+
+// pathOf returns the current path of an open file.
+func pathOf(fd int) (path string, exists bool) {
+	var st unix.Stat_t
+	path, err := os.Readlink(proc.FDPath(uintptr(fd)))
+	return path, err == nil && unix.Fstat(fd, &st) == nil && st.Nlink > 0
+}

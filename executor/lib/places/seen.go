@@ -1,0 +1,78 @@
+package places
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Seen is what a supervisor has seen a job write outside its run directory and its layers.
+type Seen struct {
+	Paths []string `json:"paths"`
+	// Partial is set if some processes of the job could not be watched.
+	Partial bool `json:"partial"`
+	// Final is set once the job has ended.
+	Final bool `json:"final"`
+}
+
+const seenFile = "seen.json"
+
+// Write stores s in an attempt's state directory.
+func (s Seen) Write(state string) error { return writeJSON(filepath.Join(state, seenFile), s) }
+
+// ReadSeen returns what Write has stored. The result is Partial if there is nothing.
+func ReadSeen(state string) (s Seen) {
+	if !readJSON(filepath.Join(state, seenFile), &s) {
+		return Seen{Partial: true}
+	}
+	return s
+}
+
+// IsBytecode reports whether a path is in one of Python's caches of compiled modules.
+func IsBytecode(path string) bool { return strings.Contains("/"+path+"/", "/__pycache__/") }
+
+// Summarize returns at most limit sorted paths, such that each of the given absolute paths is at or
+// below one of them. It tells the upper directories apart first.
+func Summarize(paths []string, limit int) (summary []string) {
+	if len(paths) == 0 {
+		return nil
+	}
+	all := make([][]string, len(paths))
+	for i, path := range paths {
+		all[i] = strings.Split(strings.TrimSuffix(path, "/"), "/")
+	}
+	slices.SortFunc(all, slices.Compare)
+	for groups := [][][]string{all}; len(groups) > 0; {
+		common, parts := split(groups[0])
+		groups = groups[1:]
+		if len(parts) > 0 && len(summary)+len(groups)+len(parts) <= limit {
+			groups = append(groups, parts...)
+		} else {
+			summary = append(summary, cmp.Or(strings.Join(common, "/"), "/"))
+		}
+	}
+	slices.Sort(summary)
+	return summary
+}
+
+// split returns the common beginning of sorted paths, and groups them by the name that follows it.
+// There are no groups if that beginning is itself one of the paths.
+func split(paths [][]string) (common []string, groups [][][]string) {
+	first, last := paths[0], paths[len(paths)-1]
+	depth := 0
+	for depth < len(first) && first[depth] == last[depth] {
+		depth++
+	}
+	if depth == len(first) {
+		return first, nil
+	}
+	start := 0
+	for i, path := range paths {
+		if path[depth] != paths[start][depth] {
+			groups = append(groups, paths[start:i])
+			start = i
+		}
+	}
+	return first[:depth], append(groups, paths[start:])
+}

@@ -1,0 +1,45 @@
+package prepare
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/datasets"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/outputs"
+)
+
+// recordOf returns the places of an attempt.
+func (p *Preparer) recordOf(experiment uint64, attempt int) places.Record {
+	dir, v := p.Dirs.RunDir(experiment, attempt), p.Replica.View()
+	record, found := places.Read(workdir.State(dir))
+	if found {
+		return record
+	}
+	for a := range v.Attempts(experiment) {
+		if a.Number == attempt {
+			return outputs.Reconstruct(dir, a, datasets.Places(v.Spec(v.Experiment(experiment))))
+		}
+	}
+	return record
+}
+
+// Left returns the files that a launched attempt has left on this machine. After its end, call it
+// before Cleanup, which removes the code that may name them.
+func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Account, ended bool) fsm.Left {
+	v := p.Replica.View()
+	dir, record := p.Dirs.RunDir(a.Experiment, a.Number), p.recordOf(a.Experiment, a.Number)
+	nodeDir := filepath.Dir(p.Dirs.RealRuns())
+	if !ended {
+		if err := outputs.NoteDeletions(dir, record); err != nil {
+			p.Logger.InfoContext(ctx, "failed to record the deletions in datasets", "token", a.Token.String(), "error", err)
+		}
+	}
+	return outputs.Finder{
+		RunDir: dir, NodeDir: nodeDir, Record: record, Account: user, Reported: v.LeftOn(a, p.Replica.ID()), Ended: ended,
+		Mentioned: func() []string { return p.resumer().Mentioned(ctx, a, user, record.Home) },
+	}.Find(ctx)
+}

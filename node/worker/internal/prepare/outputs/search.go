@@ -1,0 +1,117 @@
+package outputs
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
+)
+
+const (
+	// A search reads minEntries, and one more for each timePerEntry that the job has run. It thus
+	// takes about a hundredth of the job's time.
+	minEntries   = 2000
+	timePerEntry = time.Millisecond
+	// maxUnread is how many paths stand for the directories that a search has not reached.
+	maxUnread = 3
+)
+
+// search guesses what a job has written from the owners and change times of files.
+type search struct {
+	Finder
+	kinds placeKinds
+	uid   uint32   // of the job
+	known []string // paths that need no search
+
+	skipped map[string]bool // paths that are done, or not to be entered
+	// changed and others are the directories to read. Those with new entries come first.
+	changed, others []string
+	found           []string
+	budget          int // entries
+}
+
+// run returns the value of fsm.Left.Guessed. It must be called with the job's permissions.
+func (s *search) run(roots, mentioned []string) []string {
+	deadline := time.Now().Add(searchTime / 2)
+	s.budget = minEntries + int(time.Since(s.Record.Made)/timePerEntry)
+	s.skipped = map[string]bool{s.NodeDir: true, "/": true}
+	mounts, _ := proc.Self.Mounts() // without them, only the timeout guards against a file server
+	for _, m := range mounts {
+		s.skipped[m.Point] = s.skipped[m.Point] || localdata.IsNetwork(m.Type)
+	}
+	roots = slices.Sorted(slices.Values(roots))
+	for _, path := range mentioned {
+		if s.isLocal(path) {
+			roots = append(roots, layout.RealPath(path))
+		}
+	}
+	for _, root := range roots {
+		s.visit(root)
+	}
+	var unread []string
+	for len(s.changed)+len(s.others) > 0 {
+		queue := &s.changed
+		if len(*queue) == 0 {
+			queue = &s.others
+		}
+		dir := (*queue)[0]
+		*queue = (*queue)[1:]
+		if s.budget <= 0 || time.Now().After(deadline) || !s.read(dir) {
+			unread = append(unread, dir)
+		}
+	}
+	guessed := places.Summarize(s.found, fsm.MaxLeft-maxUnread)
+	guessed = append(guessed, places.Summarize(unread, maxUnread)...)
+	slices.Sort(guessed)
+	return slices.Compact(guessed)
+}
+
+// read visits the entries of a directory, and reports whether the budget was enough.
+func (s *search) read(path string) bool {
+	dir, err := os.Open(path + layout.OnlyDir)
+	if err != nil {
+		return true // the job could not enter it either
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(s.budget) // those that could be read
+	for _, name := range names {
+		s.visit(filepath.Join(path, name))
+	}
+	s.budget -= len(names)
+	return s.budget > 0
+}
+
+func (s *search) visit(path string) {
+	isKnown := slices.ContainsFunc(s.known, func(dir string) bool { return subpath.Within(path, dir) })
+	if isKnown || s.skipped[path] || s.kinds.isTemporary(path) || places.IsBytecode(path) {
+		return
+	}
+	var st unix.Stat_t
+	if unix.Lstat(path, &st) != nil {
+		return
+	}
+	isChanged := !time.Unix(st.Ctim.Unix()).Before(s.Record.Made)
+	switch st.Mode & unix.S_IFMT {
+	case unix.S_IFDIR:
+		s.skipped[path] = true
+		if isChanged {
+			s.changed = append(s.changed, path)
+		} else {
+			s.others = append(s.others, path)
+		}
+	case unix.S_IFREG:
+		// The job may also have changed another user's file that it can write.
+		if isChanged && (st.Uid == s.uid || st.Mode&0o022 != 0) {
+			s.found = append(s.found, path)
+		}
+	}
+}
