@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor"
+	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
 )
@@ -58,6 +59,9 @@ func newMachine(s *story, logs string) *machine {
 func (m *machine) Prepare(_ context.Context, job executor.Job) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if job.State != "" {
+		_ = places.Seen{Final: true}.Write(job.State) // or the worker would search the real home
+	}
 	if m.prepare != nil {
 		if err := m.prepare(job); err != nil {
 			return err

@@ -42,7 +42,7 @@ type search struct {
 // run returns the value of fsm.Left.Guessed. It must be called with the job's permissions.
 func (s *search) run(roots, mentioned []string) []string {
 	deadline := time.Now().Add(searchTime / 2)
-	s.budget = minEntries + int(time.Since(s.Record.Made)/timePerEntry)
+	s.budget = minEntries + max(0, int(time.Since(s.Record.Made)/timePerEntry))
 	s.skipped = map[string]bool{s.NodeDir: true, "/": true}
 	mounts, _ := proc.Self.Mounts() // without them, only the timeout guards against a file server
 	for _, m := range mounts {
