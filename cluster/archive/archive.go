@@ -199,6 +199,8 @@ func (a *Archive) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return a.server.Run(ctx, l) })
 	g.Go(func() error { return a.service.Run(ctx) })
 	g.Go(func() error { return a.catalog.Run(ctx) })
+	g.Go(func() error { return a.catalog.Scrub(ctx) })
+	g.Go(func() error { return a.restorer.Run(ctx) })
 	for backoff.Sleep(ctx, 2*peer.IdleFor) == nil {
 		a.topo.Pool.CloseUnused()
 	}

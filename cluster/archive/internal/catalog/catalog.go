@@ -63,22 +63,25 @@ type Catalog struct {
 	// which the start of a node does not wait.
 	indexed func()
 	writing [16]sync.Mutex // by experiment; before mu
+	// rehashed has the damageKey of each intact file whose list of chunks could not be stored.
+	rehashed sync.Map
 
-	mu      sync.Mutex
-	index   map[uint64][]Summary // by experiment
-	tailed  map[string]bool      // directories that may have tails
-	extra   map[uint64]plan.Room // see SetExtra
-	placed  map[uint64]placement // see Surveying
-	loaded  map[Scope]*Holdings
-	corrupt map[uint64]bool // stamps of the files in run directories that differ from their digest
+	mu     sync.Mutex
+	index  map[uint64][]Summary // by experiment
+	tailed map[string]bool      // directories that may have tails
+	extra  map[uint64]plan.Room // see SetExtra
+	placed map[uint64]placement // see Surveying
+	loaded map[Scope]*Holdings
+	scrub  scrubState
 }
 
 // Open returns the catalog in a directory, which it creates if necessary.
 func Open(cfg Config) (*Catalog, error) {
 	c := &Catalog{
 		Config: cfg, opened: time.Now(), index: map[uint64][]Summary{}, tailed: map[string]bool{},
-		extra: map[uint64]plan.Room{}, placed: map[uint64]placement{}, loaded: map[Scope]*Holdings{}, corrupt: map[uint64]bool{},
+		extra: map[uint64]plan.Room{}, placed: map[uint64]placement{}, loaded: map[Scope]*Holdings{},
 	}
+	c.loadScrub()
 	if err := c.makeDirs(); err != nil {
 		return nil, err
 	}

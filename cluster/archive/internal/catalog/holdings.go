@@ -37,7 +37,8 @@ type Holdings struct {
 	claimed map[store.Content]bool    // retained in the store
 	places  map[store.Content][]place // in run directories, the newest attempt first
 	final   map[store.Content]bool    // listed by a final snapshot
-	// opened caches lists of chunks, because another machine opens a file for every megabyte.
+	// opened caches lists of chunks, because another machine opens a file for every megabyte. The
+	// key is an opened for content in the store, and a store.Content otherwise.
 	opened sync.Map
 	synced sync.Map // the directories that makeDurable has synced
 }
@@ -125,9 +126,7 @@ func (p place) kind(status plan.Status) plan.Hold {
 
 // has reports whether a file with a stamp still has the content of a place.
 func (h *Holdings) has(p place, now rundir.Stamp) bool {
-	h.catalog.mu.Lock()
-	defer h.catalog.mu.Unlock()
-	return now.Matches(p.entry.Stamp) && !h.catalog.corrupt[p.entry.Stamp]
+	return now.Matches(p.entry.Stamp) && !h.catalog.isDamaged(p, now)
 }
 
 // Check returns where each content is now, and the runs whose directories exist.
@@ -174,6 +173,7 @@ const freshFor = 5 * time.Minute
 // Plain is an open file in a run directory that has known content, or starts with it.
 type Plain struct {
 	rundir.Section
+	place
 	// Fresh is set if this process has hashed the file within freshFor. Doing so again would only
 	// read the page cache.
 	Fresh bool
@@ -188,19 +188,37 @@ func (p *Plain) Unchanged() bool {
 
 // open returns nil if a place has lost its content.
 func (h *Holdings) open(p place) *Plain {
+	f := h.openUntouched(p)
+	if f != nil && h.catalog.isDamaged(p, f.stamp) {
+		f.Close()
+		return nil
+	}
+	return f
+}
+
+// openUntouched returns nil unless the file of a place has the stamp with which it was hashed.
+func (h *Holdings) openUntouched(p place) *Plain {
 	r, err := h.catalog.Files.Open(p.of.Run, p.entry.Path)
 	if err != nil {
 		return nil
 	}
-	file := r.Content.(rundir.Section).File
-	if info, err := file.Stat(); err == nil && h.has(p, rundir.StampOf(info)) {
-		stamp := rundir.StampOf(info)
-		age := time.Since(stamp.Changed()) // it was hashed after its last change
-		fresh := p.of.Checked() && p.entry.Stamp == stamp.Hash() && age >= 0 && age < min(freshFor, time.Since(h.catalog.opened))
-		return &Plain{rundir.Section{SectionReader: io.NewSectionReader(r, 0, p.entry.Content.Size), File: file}, fresh, stamp}
+	if f, err := h.plain(p, r.Content.(rundir.Section)); err == nil && f.stamp.Matches(p.entry.Stamp) {
+		return f
 	}
 	r.Close()
 	return nil
+}
+
+func (h *Holdings) plain(p place, file rundir.Section) (*Plain, error) {
+	info, err := file.File.Stat()
+	if err != nil {
+		return nil, err
+	}
+	stamp := rundir.StampOf(info)
+	age := time.Since(stamp.Changed()) // it was hashed after its last change
+	fresh := p.of.Checked() && p.entry.Stamp == stamp.Hash() && age >= 0 && age < min(freshFor, time.Since(h.catalog.opened))
+	file.SectionReader = io.NewSectionReader(file.SectionReader, 0, p.entry.Content.Size)
+	return &Plain{file, p, fresh, stamp}, nil
 }
 
 // OpenPlain opens a file in a run directory that has some content. It returns nil if there is none.
@@ -213,11 +231,14 @@ func (h *Holdings) OpenPlain(content store.Content) *Plain {
 	return nil
 }
 
-// Open opens content wherever it is on this machine. The error wraps store.ErrMissing if it is not
-// here.
-func (h *Holdings) Open(content store.Content) (runs.Content, error) {
+// Open opens content wherever it is on this machine, for verified reads. The error wraps
+// store.ErrMissing if it is not here.
+func (h *Holdings) Open(ctx context.Context, content store.Content) (runs.Content, error) {
 	if f := h.OpenPlain(content); f != nil {
-		return f.Section, nil
+		if r, err := h.verified(ctx, f); err == nil {
+			return r, nil
+		}
+		f.Close()
 	}
 	s := h.catalog.Store
 	key := opened{content, s.Lost()}

@@ -122,7 +122,7 @@ func (c *Catalog) Summary(run runs.Ref) Summary {
 // nothing.
 func (c *Catalog) Version(experiment uint64) (version uint64) {
 	for _, s := range c.Runs(experiment) {
-		version += s.version
+		version += s.version + uint64(len(c.damageKeys(experiment)))
 	}
 	return version
 }

@@ -55,18 +55,7 @@ func (h *Holdings) verifyPlace(ctx context.Context, p place, suspect bool) bool 
 	if f.Fresh && !suspect {
 		return h.makeDurable(p, f) == nil
 	}
-	c := h.catalog
-	pins := c.Store.Pin()
-	defer pins.Release()
-	// Name returns the digest even if the disk has no room for the list of chunks.
-	got, err := c.Store.Name(ctx, store.WithContext(ctx, f), pins)
-	if err == nil && got != p.entry.Content && f.Unchanged() {
-		c.Logger.Warn("a file of a run is damaged; it will be restored from other machines", "experiment", p.of.Run.Experiment, "path", p.entry.Path)
-		c.mu.Lock()
-		c.corrupt[p.entry.Stamp] = true
-		c.mu.Unlock()
-	}
-	return got == p.entry.Content && f.Unchanged() && h.makeDurable(p, f) == nil
+	return h.catalog.rehash(ctx, f) == nil && h.makeDurable(p, f) == nil
 }
 
 // makeDurable syncs a file that the job may not have synced, and the directories above it.

@@ -45,7 +45,7 @@ func (k kept) versions(name string) (entries []store.Entry) {
 }
 
 // openCopy opens a file of a run from its tail or its best snapshot.
-func (lr *Local) openCopy(run runs.Ref, name string) (*runs.Reader, error) {
+func (lr *Local) openCopy(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
 	k, err := lr.kept(run)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (lr *Local) openCopy(run runs.Ref, name string) (*runs.Reader, error) {
 	var found *runs.Reader
 	err = fs.ErrNotExist
 	for _, e := range k.versions(name) {
-		if content, oerr := k.Open(e.Content); oerr == nil {
+		if content, oerr := k.Open(ctx, e.Content); oerr == nil {
 			found = copied(runs.File{Path: name, Size: e.Content.Size, Modified: e.Modified, Final: k.best.Ended}, content)
 			break
 		}

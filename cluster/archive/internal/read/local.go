@@ -27,14 +27,23 @@ type Local struct {
 	Catalog *catalog.Catalog
 }
 
-// Intact reports whether the directory of a local run exists and has all its large files.
-func (lr *Local) Intact(run runs.Ref) bool {
+// Intact reports whether the directory of a local run exists, has all its large files, and has no
+// file that is known to be damaged.
+func (lr *Local) Intact(ctx context.Context, run runs.Ref) bool {
 	d, err := rundir.Open(lr.Files.RunsDir, run)
 	if err != nil {
 		return false
 	}
 	defer d.Close()
-	return !slices.ContainsFunc(lr.final(run).Entries, func(e store.Entry) bool {
+	if !lr.Topo.Over(run) {
+		return true
+	}
+	h, err := lr.Catalog.Load(catalog.Only(run))
+	if err != nil {
+		return true
+	}
+	final := snapshot.Best(h.Snapshots, run, snapshot.Final)
+	return len(h.Damaged(ctx, run)) == 0 && !slices.ContainsFunc(final.Entries, func(e store.Entry) bool {
 		if e.Content.Size < plan.LargeFile || runs.Bookkeeping(e.Path) {
 			return false
 		}
@@ -43,20 +52,10 @@ func (lr *Local) Intact(run runs.Ref) bool {
 	})
 }
 
-// final returns the final snapshot of a run, or an empty one.
-func (lr *Local) final(run runs.Ref) *snapshot.Snapshot {
-	if lr.Topo.Over(run) {
-		if h, err := lr.Catalog.Load(catalog.Only(run)); err == nil {
-			return snapshot.Best(h.Snapshots, run, snapshot.Final)
-		}
-	}
-	return &snapshot.Snapshot{}
-}
-
 // List lists the files of a run that this machine has, either originals or copies.
 func (lr *Local) List(ctx context.Context, q peer.Request) (peer.Response, error) {
 	run := q.Run
-	if own := lr.Catalog.Owns(run); !own || !lr.Intact(run) {
+	if own := lr.Catalog.Owns(run); !own || !lr.Intact(ctx, run) {
 		if r, err := lr.listCopy(ctx, run); err == nil || !own {
 			return r, err
 		}
@@ -97,22 +96,36 @@ func (lr *Local) Resolve(run runs.Ref, name string) (string, error) {
 }
 
 // openHere opens a file of a run from this machine's disk: either the original or a copy.
-func (lr *Local) openHere(run runs.Ref, path string) (*runs.Reader, error) {
+func (lr *Local) openHere(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
 	if !lr.Catalog.Owns(run) {
-		return lr.openCopy(run, path)
+		return lr.openCopy(ctx, run, path)
 	}
-	f, err := lr.Files.Open(run, path)
-	if err == nil {
-		// A power failure may have cut off the original after it was copied.
-		if e, _ := lr.final(run).Entry(path); f.Size < e.Content.Size && !f.Modified.After(e.Modified) {
-			f.Close()
-			return lr.openCopy(run, path)
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) && lr.Topo.Over(run) {
-		return lr.openCopy(run, path)
+	f, err := lr.openOriginal(ctx, run, path)
+	if errors.Is(err, store.ErrDamaged) || errors.Is(err, fs.ErrNotExist) && lr.Topo.Over(run) {
+		return lr.openCopy(ctx, run, path)
 	}
 	return f, err
+}
+
+// openOriginal opens a file in a run directory, for reads that are verified if it has a digest.
+func (lr *Local) openOriginal(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
+	f, err := lr.Files.Open(run, path)
+	if err != nil {
+		return nil, err
+	}
+	// The followers of a running job must not wait while its snapshots are written.
+	polled := f.Size < plan.LargeFile || runs.Bookkeeping(path) || lr.Files.Classifier.Traits(path).Stream
+	if polled && !lr.Topo.Over(run) {
+		return f, nil
+	}
+	h, err := lr.Catalog.Load(catalog.Only(run))
+	if err != nil {
+		return f, nil //nolint:nilerr // a broken archive must not hide the originals
+	}
+	if err := h.Guard(ctx, run, f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func copied(f runs.File, c runs.Content) *runs.Reader {
@@ -161,7 +174,7 @@ func (lr *Local) Read(ctx context.Context, q peer.Request) (Piece, error) {
 		}
 	}
 	over := own && lr.Topo.Over(q.Run) // before the file is opened, as in Follow
-	f, err := lr.openHere(q.Run, q.Path)
+	f, err := lr.openHere(ctx, q.Run, q.Path)
 	if err != nil {
 		return Piece{}, err
 	}
@@ -176,7 +189,7 @@ func (lr *Local) Read(ctx context.Context, q peer.Request) (Piece, error) {
 
 // Sum serves peer.AskSum.
 func (lr *Local) Sum(ctx context.Context, q peer.Request) ([]byte, error) {
-	f, err := lr.openHere(q.Run, q.Path)
+	f, err := lr.openHere(ctx, q.Run, q.Path)
 	if err != nil {
 		return nil, err
 	}

@@ -34,6 +34,9 @@ func (rd *Reader) open(ctx context.Context, run runs.Ref, path string) (*runs.Re
 	var refused error
 	err := rd.Topo.Ask(ctx, run, func(node string) (bool, error) {
 		f, err := rd.OpenAt(ctx, node, run, path)
+		if errors.Is(err, store.ErrDamaged) { // the machine knows that now, and may have another copy
+			f, err = rd.OpenAt(ctx, node, run, path)
+		}
 		if errors.Is(err, runs.ErrNotRegular) || errors.Is(err, peer.ErrAbsent) {
 			refused = err
 		} else if errors.Is(err, store.ErrDamaged) {

@@ -112,7 +112,7 @@ const Timeout = 10 * time.Second
 // OpenAt opens a file of a run on the given machine.
 func (rd *Reader) OpenAt(ctx context.Context, node string, run runs.Ref, path string) (*runs.Reader, error) {
 	if node == rd.Topo.Self {
-		return rd.Local.openHere(run, path)
+		return rd.Local.openHere(ctx, run, path)
 	}
 	r := &remote{reader: rd, ctx: ctx, node: node, run: run, path: path, version: firstVersion}
 	p, err := r.fetch(0, 64<<10)

@@ -3,8 +3,6 @@ package restore
 import (
 	"bytes"
 	"os"
-
-	"golang.org/x/sys/unix"
 )
 
 // destination is a file that is being restored. It leaves holes for zeros, so that a sparse file,
@@ -27,10 +25,4 @@ func (d destination) WriteAt(p []byte, at int64) (int, error) {
 	}
 	n, err := d.File.WriteAt(p, at)
 	return n, writeError(err)
-}
-
-// isSparse reports whether a file takes less space than its size, or may do so.
-func isSparse(f *os.File) bool {
-	var stat unix.Stat_t
-	return unix.Fstat(int(f.Fd()), &stat) != nil || stat.Blocks*512 < stat.Size
 }

@@ -273,7 +273,7 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 		res.Broken = append(res.Broken, res.HeldBack...)
 	}
 	res.Final, res.Complete = s.Ended, whole && len(res.Missing)+len(res.Skipped) == 0
-	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(c.run)
+	res.Intact = res.Final && res.Complete && len(res.HeldBack) == 0 && c.Catalog.Owns(c.run) && c.Reader.Local.Intact(ctx, c.run)
 	return res, nil
 }
 

@@ -144,12 +144,11 @@ func (w *writer) fill(ctx context.Context, f *file, to destination) error {
 	if !f.Content.Digest.IsZero() {
 		if plain := w.local.OpenPlain(f.Content); plain != nil {
 			defer plain.Close()
-			if plain.Fresh && plain.Whole() && !isSparse(plain.File) && copyInKernel(ctx, plain, to) {
-				return nil
-			}
 			if err := w.copyWhole(ctx, f, plain.Section, to); settles(ctx, err) {
 				return err
 			}
+			progress.Report(ctx, progress.ReadingTime(f.Content.Size))
+			w.local.Recheck(ctx, f.Content)
 		}
 		if err := w.copyChunks(ctx, f.Content, to); settles(ctx, err) {
 			return err
@@ -180,18 +179,6 @@ func (w *writer) byPath(ctx context.Context, names []string, use func(*runs.Read
 		return false, err
 	})
 	return cmp.Or(result, err)
-}
-
-// copyInKernel copies or clones a file that needs no verification, and reports whether it has.
-func copyInKernel(ctx context.Context, from *catalog.Plain, to destination) bool {
-	const step = 64 << 20
-	for left := from.Size(); left > 0; left -= step {
-		progress.Report(ctx, read.Timeout)
-		if _, err := io.CopyN(to.File, from.File, min(left, step)); err != nil || ctx.Err() != nil {
-			return false
-		}
-	}
-	return from.Unchanged()
 }
 
 // copyWhole copies a file and verifies the copy. A local file is cloned if the file system can.

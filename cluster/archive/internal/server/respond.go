@@ -183,7 +183,11 @@ func (s *session) sendChunks(q peer.Request) error {
 		}
 	}
 	for spans := range slices.Chunk(q.Spans, 8) {
-		chunks, err := from.Chunks(q.Content, spans, &s.buf)
+		// The store comes first, because only the receiver would notice damage in a run directory.
+		chunks, err := s.srv.Store.Chunks(q.Content, spans, &s.buf)
+		if err != nil {
+			chunks, err = from.Chunks(q.Content, spans, &s.buf)
+		}
 		for i := 0; err == nil && i < len(chunks); i++ {
 			err = s.link.SendChunks(chunks[i : i+1])
 		}

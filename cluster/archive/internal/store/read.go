@@ -11,7 +11,7 @@ import (
 
 // File reads content from its chunks; each is checked as a whole before a byte of it is given. It may be used by many at once.
 type File struct {
-	get   func(Digest) ([]byte, error)
+	get   func(Span) ([]byte, error)
 	parts []Part
 	ends  []int64 // where each part ends
 
@@ -27,7 +27,8 @@ func (s *Store) Read(c Content) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{get: s.Get, parts: parts, ends: make([]int64, len(parts)), held: -1}
+	get := func(span Span) ([]byte, error) { return s.Get(span.Digest) }
+	f := &File{get: get, parts: parts, ends: make([]int64, len(parts)), held: -1}
 	end := int64(0)
 	for i, p := range parts {
 		end += int64(p.Size)
@@ -37,7 +38,13 @@ func (s *Store) Read(c Content) (*File, error) {
 }
 
 // Reopen returns an independent reader of the same content.
-func (f *File) Reopen() *File { return &File{get: f.get, parts: f.parts, ends: f.ends, held: -1} }
+func (f *File) Reopen() *File { return f.From(f.get) }
+
+// From is like Reopen, but takes the chunks from get, which must verify them. A chunk need only be
+// valid until the next call.
+func (f *File) From(get func(Span) ([]byte, error)) *File {
+	return &File{get: get, parts: f.parts, ends: f.ends, held: -1}
+}
 
 // Parts gives the chunks of some content, in order.
 func (s *Store) Parts(c Content) ([]Part, error) {
@@ -83,7 +90,8 @@ func (f *File) readLocked(p []byte, at int64) (int, error) {
 			return done, io.EOF
 		}
 		if f.held != i {
-			chunk, err := f.get(f.parts[i].Digest)
+			f.held = -1
+			chunk, err := f.get(Span{f.parts[i], f.ends[i] - int64(f.parts[i].Size)})
 			if err == nil && len(chunk) != f.parts[i].Size {
 				err = fmt.Errorf("read chunk %s: %w: size mismatch", f.parts[i].Digest, ErrDamaged)
 			}

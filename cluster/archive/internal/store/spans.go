@@ -75,6 +75,15 @@ func (s *Store) ChunksOf(f io.ReaderAt, spans []Span, buf *[]byte) ([]Chunk, err
 	return s.Pack(chunks, slices.Repeat([]bool{true}, len(chunks))), nil
 }
 
+// ReadSpan reads one chunk of a file outside the store into buf, and verifies it.
+func (s *Store) ReadSpan(f io.ReaderAt, span Span, buf *[]byte) ([]byte, error) {
+	*buf = grow(*buf, span.Size)
+	if n, err := f.ReadAt(*buf, span.Offset); n < span.Size {
+		return nil, fmt.Errorf("read a chunk: %w", err)
+	}
+	return s.Check(Chunk{Digest: span.Digest, Size: span.Size, Stored: *buf}, nil)
+}
+
 // Contents returns the content of each entry.
 func Contents(entries []Entry) []Content {
 	contents := make([]Content, len(entries))
