@@ -44,6 +44,12 @@ func (h *pythonHooks) writePython() (string, error) {
 	if h.seen != nil && slices.Equal(h.seen, stampsOf(dir, names)) {
 		return dir, nil
 	}
+	if h.seen == nil {
+		// Python does not sync its bytecode, and checks only the header.
+		for _, sub := range []string{"", "cvlab_hooks"} {
+			_ = os.RemoveAll(filepath.Join(dir, sub, "__pycache__")) // fails only while a run writes new files
+		}
+	}
 	for _, name := range names {
 		text, err := pythonFiles.ReadFile(name)
 		if err != nil {

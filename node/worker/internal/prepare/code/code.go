@@ -41,14 +41,12 @@ type codeStore struct{ layout.Store }
 func (s *codeStore) path(digest string) string { return filepath.Join(s.Home(digest), "tree") }
 
 // checkOut gives a run its own copy of a tree. Where the filesystem can, it shares blocks with ours until one of them is written to.
-func (s *codeStore) checkOut(ctx context.Context, from Code, digest, into string, reach reach) error {
+func (c *Hook) checkOut(ctx context.Context, digest, into string, reach reach) error {
+	s := &c.store
 	ctx, done := s.Together(ctx, digest)
 	defer done()
 	defer s.Lock(digest)()
-	if err := os.MkdirAll(s.Home(digest), 0o700); err != nil {
-		return fmt.Errorf("unpack the code: %w", err)
-	}
-	if err := from.Unpack(ctx, digest, s.path(digest)); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := c.unpack(ctx, digest); err != nil {
 		return fmt.Errorf("unpack the code: %w", err)
 	}
 	if err := os.RemoveAll(into); err != nil { // of a start that was broken off
@@ -126,7 +124,7 @@ func (c *Hook) bringCode(ctx context.Context, o hook.Request, job *executor.Job)
 	}
 	digest, into := o.Spec.Code, filepath.Join(job.Dir, layout.CodeDir)
 	err := o.WhileWanted(ctx, c.Replica, func(ctx context.Context) error {
-		return c.store.checkOut(ctx, c.source, digest, into, c.reachAs(job.Account))
+		return c.checkOut(ctx, digest, into, c.reachAs(job.Account))
 	})
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(into))

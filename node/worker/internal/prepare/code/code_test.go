@@ -40,7 +40,10 @@ func (s *shelf) Unpack(_ context.Context, _, into string) error {
 		return fs.ErrExist
 	}
 	s.times++
-	dir := filepath.Join(filepath.Dir(into), ".unpack")
+	dir, err := os.MkdirTemp(filepath.Dir(into), ".unpack")
+	if err != nil {
+		return err
+	}
 	for name, text := range map[string]string{
 		"train.py": "print(1)\n", "conf/a.yaml": "a: 1\n", "pkg/__init__.py": "", ".cvlab/code.json": `{"files":[{"path":"data","link":"/mnt/data"},{"path":"sub/up","link":"../../x"},{"path":"here","link":"train.py"}]}`,
 	} {
@@ -59,14 +62,15 @@ func asIs(to string) (string, error) { return to, nil }
 
 // While one experiment's code is unpacked, another one ends, and what nobody needs any more is deleted.
 func TestCodeIsUnpackedWhileOthersEnd(t *testing.T) {
-	s, into := codeStore{layout.Store{Dir: filepath.Join(t.TempDir(), "code")}}, filepath.Join(t.TempDir(), "run")
-	must(t, s.checkOut(t.Context(), &shelf{}, "old", filepath.Join(t.TempDir(), "run"), asIs))
-	from := &shelf{during: func() {
+	c := hookIn(t.TempDir(), "boot", &shelf{})
+	s, into := &c.store, filepath.Join(t.TempDir(), "run")
+	must(t, c.checkOut(t.Context(), "old", filepath.Join(t.TempDir(), "run"), asIs))
+	c.source = &shelf{during: func() {
 		if err := s.Drop(func(digest string) bool { return digest == "d1" }); err != nil {
 			t.Error(err)
 		}
 	}}
-	must(t, s.checkOut(t.Context(), from, "d1", into, asIs))
+	must(t, c.checkOut(t.Context(), "d1", into, asIs))
 	if text, err := os.ReadFile(filepath.Join(into, "train.py")); string(text) != "print(1)\n" {
 		t.Errorf("the run has %q, %v", text, err)
 	}
@@ -77,11 +81,13 @@ func TestCodeIsUnpackedWhileOthersEnd(t *testing.T) {
 
 // Each run has a copy of its own of code that is unpacked once.
 func TestRunsHaveTheirOwnCopyOfTheCode(t *testing.T) {
-	s, from, runs := codeStore{layout.Store{Dir: filepath.Join(t.TempDir(), "code")}}, &shelf{}, t.TempDir()
+	from, runs := &shelf{}, t.TempDir()
+	c := hookIn(t.TempDir(), "boot", from)
+	s := &c.store
 	var starting sync.WaitGroup
 	for i := range 4 {
 		starting.Go(func() {
-			if err := s.checkOut(t.Context(), from, "d1", filepath.Join(runs, fmt.Sprint(i)), asIs); err != nil {
+			if err := c.checkOut(t.Context(), "d1", filepath.Join(runs, fmt.Sprint(i)), asIs); err != nil {
 				t.Error(err)
 			}
 		})
