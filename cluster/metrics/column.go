@@ -22,6 +22,8 @@ type column struct {
 	dir string
 	id  int
 	n   int64 // points
+	// checksum is the checksumOf all levels.
+	checksum uint32
 	// skip, at, steps and epochs are those of the part that is read.
 	skip          int64
 	at            *history.Point
@@ -70,6 +72,7 @@ func (c *column) append(points []formats.Point) error {
 	if err := appendFile(c.path(0), data); err != nil {
 		return fmt.Errorf("store series: %w", err)
 	}
+	c.checksum += checksumOf(data, pointSize)
 	before := c.n
 	c.n += int64(len(points))
 	for level := 1; level <= maxLevel && records(c.n, level) > 0; level++ {
@@ -97,6 +100,7 @@ func (c *column) summarize(level int, from, to int64) error {
 		}
 		data = putBucket(data, &b)
 	}
+	c.checksum += checksumOf(data, bucketSize)
 	return appendFile(c.path(level), data)
 }
 
@@ -239,6 +243,7 @@ func (c *column) remove() error {
 		}
 	}
 	c.n = 0
+	c.checksum = 0
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // indexFile changes whenever the records or what the readers produce change. A binary that does not
@@ -24,6 +25,8 @@ type index struct {
 	Rules   []string         `json:"rules,omitempty"`
 	Clocks  map[string]clock `json:"clocks,omitempty"`
 	Output  Section          `json:"output,omitzero"`
+	// Boot is the boot during which the columns were written or last verified.
+	Boot string `json:"boot"`
 }
 
 // readIndex reads a line with a checksum, and the JSON after it.
@@ -56,6 +59,7 @@ func (r *Run) load() error {
 	if err := readIndex(filepath.Join(r.cache, indexFile), &x); err != nil {
 		return err
 	}
+	boot := proc.BootID()
 	r.next = x.Next
 	r.selection.Output = x.Output
 	r.setRules(x.Rules)
@@ -63,18 +67,21 @@ func (r *Run) load() error {
 	for _, src := range x.Sources {
 		r.sources[src.File] = src
 		for _, k := range src.Keys {
-			c := &column{dir: r.cache, id: k.Column, n: k.N}
-			if err := c.trim(); err != nil {
+			c := &column{dir: r.cache, id: k.Column, n: k.N, checksum: k.Checksum}
+			if err := c.reopen(x.Boot != boot); err != nil {
 				return err
 			}
 			r.columns[k.Column] = c
 		}
 	}
+	if x.Boot != boot {
+		_ = r.save() // otherwise they are verified again
+	}
 	return nil
 }
 
 func (r *Run) save() error {
-	x := index{Next: r.next, Rules: r.rules, Clocks: r.clocks, Output: r.selection.Output}
+	x := index{Next: r.next, Rules: r.rules, Clocks: r.clocks, Output: r.selection.Output, Boot: proc.BootID()}
 	for _, name := range slices.Sorted(maps.Keys(r.sources)) {
 		x.Sources = append(x.Sources, r.sources[name])
 	}

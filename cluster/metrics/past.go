@@ -11,6 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Attempt identifies the attempt of a Run. Its times are Unix times in seconds.
@@ -41,6 +42,8 @@ type past struct {
 	CutShort string `json:"cut_short,omitempty"`
 	// Partial is set if some files of the earlier attempts could not be read.
 	Partial bool `json:"partial,omitempty"`
+	// Boot is as in index.
+	Boot string `json:"boot"`
 }
 
 type pastAttempt struct {
@@ -96,6 +99,7 @@ func (r *Run) Continue(earlier *Run, tag string, partial bool) error {
 	p, err := earlier.copyHistory(dir)
 	if err == nil {
 		p.Tag, p.Partial = tag, p.Partial || partial
+		p.Boot = proc.BootID()
 		err = writeIndex(dir, p)
 	}
 	if err != nil {
@@ -117,10 +121,16 @@ func (r *Run) loadPast() {
 	if readIndex(filepath.Join(r.pastDir(), indexFile), p) != nil {
 		return
 	}
-	for i := range p.Entries {
-		if c := (column{dir: r.pastDir(), id: p.Entries[i].Column, n: p.Entries[i].N}); c.trim() != nil {
+	boot := proc.BootID()
+	for _, e := range p.Entries {
+		c := column{dir: r.pastDir(), id: e.Column, n: e.N, checksum: e.Checksum}
+		if c.reopen(p.Boot != boot) != nil {
 			return
 		}
+	}
+	if p.Boot != boot {
+		p.Boot = boot
+		_ = writeIndex(r.pastDir(), p) // otherwise they are verified again
 	}
 	r.setPast(p)
 }
@@ -204,6 +214,7 @@ func (r *Run) copyEntry(e *entry, to *pastEntry, into *column) error {
 				to.Clock = to.Clock.extended(p, points, r.attempt.Began)
 				to.sum(points)
 				err = into.append(points)
+				to.Checksum = into.checksum
 			}
 		}
 		if err != nil {

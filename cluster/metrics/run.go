@@ -242,6 +242,7 @@ func (r *Run) store(s *source) error {
 			return err
 		}
 		k.sum(points)
+		k.Checksum = r.columns[k.Column].checksum
 	}
 	if s.File == outputFile {
 		s.Former = s.reader.Told().Former

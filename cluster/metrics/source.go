@@ -100,6 +100,8 @@ type key struct {
 	Name   string `json:"name"`
 	Column int    `json:"column"`
 	N      int64  `json:"n"`
+	// Checksum is that of the column.
+	Checksum uint32 `json:"checksum"`
 	// All is the whole series in one bucket, for lists of runs.
 	All savedBucket `json:"all"`
 	// Head is how it begins, to find it again in other files.
