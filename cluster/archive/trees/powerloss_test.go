@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -100,4 +101,23 @@ func TestPowerLossOnExt4(t *testing.T) {
 	info, _, err := checkCopy(mountImage(t, image+"2"), id, images(fewEntries))
 	must(t, err)
 	equal(t, "has a copy", info.Copy, true)
+}
+
+func TestPowerLossWhileVolatileFilesAreSaved(t *testing.T) {
+	disk := powerloss.New(t)
+	id := scan(t, openCache(t, Config{DataDir: disk.Dir}), files{"a": "text", "labels.cache": "labels"}.create(t), pets).ID
+	found := 0
+	disk.EachCrash(func(c powerloss.Crash) error {
+		saved, err := filepath.Glob(filepath.Join(c.Dir, DirName, id.String(), savedDir, "*"))
+		for _, name := range saved {
+			found++
+			if text, _ := os.ReadFile(name); string(text) != "labels" {
+				return fmt.Errorf("the saved file has %q", text)
+			}
+		}
+		return err
+	})
+	if found == 0 {
+		t.Error("nothing was saved")
+	}
 }

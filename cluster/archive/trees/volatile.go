@@ -69,8 +69,8 @@ func (t *tree) restorable() func(*entry) bool {
 	}
 }
 
-// saveVolatile saves the volatile files of an original, smallest first. They are not synced, but
-// verified whenever they are read.
+// saveVolatile saves the volatile files of an original, smallest first. They are synced, because
+// the original may have changed by the time that a damaged one is noticed.
 func (c *Cache) saveVolatile(ctx context.Context, t *tree, found *scanned) error {
 	if len(found.volatile) == 0 {
 		return nil
@@ -92,7 +92,7 @@ func (c *Cache) saveVolatile(ctx context.Context, t *tree, found *scanned) error
 		temp := filepath.Join(c.dir, tempDir, rand.Text())
 		err := files.copy(ctx, &e, join(found.origin.real, e.path), temp)
 		if err == nil {
-			err = os.Rename(temp, t.savedPath(&e))
+			err = commitFile(temp, t.savedPath(&e))
 			c.resized(t)
 		}
 		if err != nil {
@@ -101,6 +101,18 @@ func (c *Cache) saveVolatile(ctx context.Context, t *tree, found *scanned) error
 		}
 	}
 	return failure
+}
+
+// commitFile renames a file once its content is durable.
+func commitFile(from, to string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(from, to)
 }
 
 // readSaved sets the content of the parts that were saved.

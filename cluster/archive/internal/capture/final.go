@@ -48,6 +48,9 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	}
 	// Without a manifest, only the removal of the inputs tells them from results with their time.
 	t.Files = slices.DeleteFunc(t.Files, func(f rundir.File) bool { return f.Input && t.Inputs != nil })
+	if job.State == Lost {
+		dropSpoiledInputs(t)
+	}
 	old, quiet := snapshot.Best(h.Snapshots, run, snapshot.Final), snapshot.Best(h.Snapshots, run, snapshot.Quiet)
 	if old.Adopted() {
 		old = &snapshot.Snapshot{}
@@ -62,6 +65,9 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	defer r.close()
 	a.recognize(r, t, job.Started, false)
 	entries, err := r.readFinal(ctx, t, old, quiet, job, &v)
+	if err == nil && job.State == Lost && old.Rev == 0 {
+		a.findSpoiled(entries, t.Inputs, quiet, &v)
+	}
 	s := &snapshot.Snapshot{
 		Run: run, Rev: nextRev(h.Snapshots...), Ended: true, Entries: entries, Evidence: v.Evidence, Damaged: v.Damaged,
 		Shape: t.Shape, Deleted: t.Deleted, Omitted: t.Omitted, Skipped: t.Skipped,

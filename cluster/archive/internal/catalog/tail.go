@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
@@ -116,11 +117,17 @@ func (c *Catalog) AppendTail(run runs.Ref, path string, at int64, data []byte) e
 	return nil
 }
 
-// TailMarks says what is here of a run's growing files.
+// TailMarks says what is here of a run's growing files. It omits those from before the boot, so
+// that they are sent again: a power cut may have left holes, which a mark does not reveal.
 func (c *Catalog) TailMarks(run runs.Ref) (map[string]snapshot.Mark, error) {
+	var system syscall.Sysinfo_t
+	_ = syscall.Sysinfo(&system) // fails only for a bad address
+	uptime := time.Duration(system.Uptime) * time.Second
 	marks := map[string]snapshot.Mark{}
 	err := c.EachTail(run, func(t *Tail) (err error) {
-		marks[t.Path], err = snapshot.MarkOf(t, t.Size())
+		if time.Since(t.Modified) <= uptime {
+			marks[t.Path], err = snapshot.MarkOf(t, t.Size())
+		}
 		return err
 	})
 	return marks, err
