@@ -68,7 +68,8 @@ func TestClientOnABadDay(t *testing.T) {
 		case "/api/queue/1/files":
 			fmt.Fprint(w, `{"files": [], "next": "", "missing": [{"path": "last.pt"}], "missing_note": "lost with gpu2"}`)
 		case "/api/queue/1/files/best.pt":
-			if ranges = append(ranges, r.Header.Get("Range")); len(ranges) == 1 {
+			if ranges = append(ranges, r.Header.Get("Range")+r.Header.Get("If-Range")); len(ranges) == 1 {
+				w.Header().Set("ETag", `"v1"`)
 				w.Header().Set("Content-Length", "10")
 				fmt.Fprint(w, "0123") // then the connection is closed
 				return
@@ -108,7 +109,7 @@ func TestClientOnABadDay(t *testing.T) {
 	if len(keys) != 2 || keys[0] == "" || keys[0] != keys[1] {
 		t.Errorf("a repeat has the keys %q", keys)
 	}
-	if !slices.Equal(ranges, []string{"", "bytes=4-"}) {
+	if !slices.Equal(ranges, []string{"", `bytes=4-"v1"`}) {
 		t.Errorf("the file was asked for by %q", ranges)
 	}
 }

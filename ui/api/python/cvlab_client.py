@@ -652,16 +652,19 @@ class Lab:
 
     def _copy(self, path: str, out: Any) -> None:
         """Streams a file to out, and resumes from the current offset if the transfer is interrupted."""
+        unchanged: Dict[str, str] = {}  # so that no two versions of a file are mixed
         for _ in range(100):
             have = out.tell()
             try:
-                answer = self._open("GET", path, headers={"Range": f"bytes={have}-"} if have else {})
+                answer = self._open("GET", path, headers={"Range": f"bytes={have}-", **unchanged} if have else {})
             except Refused as e:
                 if have and e.status == 416:  # the file is already complete
                     return
                 raise
             with answer:
                 size = int(answer.headers.get("Content-Length", -1))
+                if "ETag" in answer.headers:
+                    unchanged = {"If-Range": answer.headers["ETag"]}
                 if have and answer.status != 206:
                     out.seek(0)
                     out.truncate()
