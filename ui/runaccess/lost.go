@@ -16,6 +16,9 @@ func Lost(v fsm.View, run runs.Ref, name string) message.Message {
 	node := run.Node
 	if n := v.Node(node); n != nil {
 		node = n.Name
+		if !n.Removed && name != "" && name != runs.Output {
+			return message.New("api.lost_on_disk", "file", message.Clip(name, 200), "experiment", run.Experiment, "node", node)
+		}
 	}
 	switch name {
 	case "":

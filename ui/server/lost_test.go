@@ -36,6 +36,8 @@ func TestMissingFilesAreNamed(t *testing.T) {
 	}
 	get(403, "/files/.cvlab/previous/code/.git/config")
 	says(get(410, "/files/out/best.pt"), "out/best.pt of experiment 1 is lost")
+	says(get(410, "/files/out/best.pt"), "no machine has an intact copy")
+	says(get(200, "/files"), "no machine has an intact copy")
 	says(get(410, "/logs"), "is lost")
 	says(l.ask("GET", api.QueuePath(1, "/logs"), tokenViewer, "", "Accept", "text/event-stream"), "is lost")
 	w := get(200, "/zip")

@@ -104,6 +104,9 @@ func (q asked) isMember() bool {
 // missingNote introduces a list of missing files.
 func (q asked) missingNote(lost bool) message.Message {
 	id, name := q.node()
+	if lost && q.isMember() {
+		return message.New("api.missing_on_disk", "node", name)
+	}
 	if lost {
 		return message.New("api.missing_lost", "node", cmp.Or(name, id))
 	}
