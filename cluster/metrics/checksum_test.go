@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
@@ -16,13 +17,15 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// logTwice makes two levels of a column grow in two steps.
+// logTwice appends to a column twice, several disk blocks each time.
 func (p *place) logTwice() {
-	text := ""
-	for step := 1; step <= 2*fan; step++ {
-		text += fmt.Sprintf(`{"step":%d,"loss":%d}`+"\n", step, step)
-		if step%fan == 0 {
-			p.write("metrics.jsonl", text)
+	const rows = 512
+	padding := strings.Repeat(" ", alwaysWhole/rows) // a small file would be read anew
+	var text strings.Builder
+	for step := 1; step <= 2*rows; step++ {
+		fmt.Fprintf(&text, `{"step":%d,"loss":%d}%s`+"\n", step, step, padding)
+		if step%rows == 0 {
+			p.write("metrics.jsonl", text.String())
 			p.update(true)
 		}
 	}
@@ -42,7 +45,7 @@ func TestPowerLossWhileColumnsGrow(t *testing.T) {
 			return err
 		}
 		if got := p.shows(); got != want {
-			return fmt.Errorf("got %s", got)
+			return fmt.Errorf("got %.100s", got)
 		}
 		return nil
 	})
@@ -61,7 +64,8 @@ func TestOnlyIntactColumnsSurviveAReboot(t *testing.T) {
 	if p.run.past == nil {
 		t.Fatal("an intact past was dropped")
 	}
-	if err := os.WriteFile(p.run.columns[-1].path(1), make([]byte, 2*bucketSize), 0o600); err != nil {
+	c := p.run.columns[-1]
+	if err := os.WriteFile(c.path(1), make([]byte, records(c.n, 1)*bucketSize), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv(proc.BootIDVariable, "third")
