@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,12 +24,39 @@ echo SWAPPED >train/other; ln -s ../opened train/up; ln -s ../opened train/moved
 	l.keepsWritesOfACancelledRun()
 	l.namesWritesThatItCannotMove()
 
-	id := l.first(l.sh(`run --device m2 --dataset shots -- sh -ec 'cd data/shots; touch data.lock; echo x >labels.cache'`))
-	l.waitStatus(l.machines[0], id, fsm.Completed)
-	if warning := l.get(l.machines[0], id).Warning; warning != "" {
-		l.t.Errorf("a lock and a cache cause the warning %q", warning)
+	l.storesASweepsCacheOnce()
+}
+
+// storesASweepsCacheOnce runs a sweep that only reads its dataset.
+func (l viewLab) storesASweepsCacheOnce() {
+	const size, count = 4 << 20, 20
+	stored := func(m *machine) (bytes int64) {
+		for _, dir := range []string{"runs", "archive"} {
+			_ = filepath.Walk(filepath.Join(m.Dir, dir), func(_ string, info os.FileInfo, err error) error {
+				if err == nil && info.Mode().IsRegular() {
+					bytes += info.Size()
+				}
+				return nil
+			})
+		}
+		return bytes
 	}
-	l.wantWrites(id, "data.lock", "labels.cache")
+	before := map[*machine]int64{}
+	for _, m := range l.machines {
+		before[m] = stored(m)
+	}
+	first := l.first(l.sh(fmt.Sprintf(`head -c %d /dev/urandom >%s/labels
+run --dataset shots --set "seed=[$(seq -s, %d)]" -- sh -ec 'cd data/shots; touch data.lock; cp "$0/labels" labels.cache' %[2]s {seed}`, size, l.witness, count)))
+	for id := first; id < first+count; id++ {
+		l.waitStatus(l.machines[0], id, fsm.Completed)
+		if warning := l.get(l.machines[0], id).Warning; warning != "" {
+			l.t.Errorf("a lock and a cache cause the warning %q", warning)
+		}
+	}
+	for _, m := range l.machines {
+		l.eventually(time.Minute, "one cache on "+m.Name, func() bool { return stored(m)-before[m] < 2*size })
+	}
+	l.wantWrites(first, "data.lock", "labels.cache")
 }
 
 // wantWrites checks the complete list of what a run has kept of the dataset shots.
@@ -59,8 +87,8 @@ echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train
 			l.t.Errorf("the kept link %s points to %q, want %q", link, got, want)
 		}
 	}
-	command := regexp.MustCompile(`cvlab get \S+ \S+`).FindString(l.get(l.machines[0], id).Warning)
-	l.sh("mkdir got-"+machine+"; cd got-"+machine+"; "+command+"; find . -name changed -exec cat {} +", "changed\nmore\n")
+	command := regexp.MustCompile(`cvlab get \S+ \S+ -o \S+/shots`).FindString(l.get(l.machines[0], id).Warning)
+	l.sh("cp -a ~/shots ~/shots-"+machine+"; "+command+"-"+machine+"; cat ~/shots-"+machine+"/changed", "changed\nmore\n")
 	l.sh(`cd ~/shots; test "$(cat changed swapped | xargs)" = "changed swapped" && test ! -e model && echo untouched`, "untouched")
 }
 
@@ -83,10 +111,11 @@ until [ -e "$0/go-$CVLAB_EXPERIMENT" ]; do sleep 0.1; done' ` + l.witness))
 	l.must(os.WriteFile(filepath.Join(l.witness, "go-"+word(id)), nil, 0o644))
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 	state := filepath.Join("runs", word(id), "state-1", "datasets")
-	if warning := l.get(l.machines[0], id).Warning; !strings.Contains(warning, state+" on m2") {
+	if warning := l.get(l.machines[0], id).Warning; !strings.Contains(warning, state) {
 		l.t.Errorf("the warning is %q", warning)
 	}
-	left := filepath.Join(l.machines[1].Dir, state, "writes", "shots", "1.png")
+	layer := regexp.MustCompile(`runs/\S+`).FindString(l.get(l.machines[0], id).Warning)
+	left := filepath.Join(l.machines[1].Dir, layer, "0", "upper", "1.png")
 	if text, err := os.ReadFile(left); string(text) != "mask\n" {
 		l.t.Errorf("the file has %q: %v", text, err)
 	}

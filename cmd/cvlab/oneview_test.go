@@ -192,7 +192,7 @@ until [ -e notes.txt ]; do sleep 0.1; done' ` + l.witness))
 	l.eventually(time.Minute, "the run", func() bool { return len(l.witnessed(id)) > 0 })
 	l.sh("cvlab exec "+word(id)+" -- sh -c 'cat data/db/last.pt; echo stop >data/db/notes.txt'", "weights")
 	l.waitStatus(l.machines[0], id, fsm.Completed)
-	l.sh("cvlab show "+word(id), "Warning", "dataset-writes-1/db", "--local-data")
+	l.sh("cvlab show "+word(id), "Warning", "dataset-writes-1/db/. -o "+l.local+"/db")
 	l.sh("cvlab files "+word(id), "dataset-writes-1/db/last.pt", "dataset-writes-1/db/notes.txt")
 	if left, err := filepath.Glob(filepath.Join(l.machines[1].Dir, "runs", "*", "state-*")); err != nil || len(left) > 0 {
 		l.t.Errorf("layers remain: %v, %v", left, err)

@@ -16,7 +16,7 @@ import (
 )
 
 // drop carries out those drops of a plan that all their verifiers confirm, and removes the others
-// from the plan. It is the only place that removes content of a run that was not deleted.
+// from the plan. It is the only place where a machine gives up content of an undeleted run.
 func (rc *Reconciler) drop(ctx context.Context, scope catalog.Scope, p *plan.Plan) error {
 	planned := p.Drops
 	p.Drops = nil

@@ -86,7 +86,11 @@ func (rc *Reconciler) reconcile(ctx context.Context, t task) (plan.Plan, error) 
 func (rc *Reconciler) finalize(ctx context.Context, experiment uint64) (failed error) {
 	for _, sum := range rc.Catalog.Runs(experiment) {
 		if rc.Catalog.Owns(sum.Run) && rc.Topo.Over(sum.Run) && !rc.Topo.Deleted(sum.Run) {
-			if _, err := rc.Archiver.Finalize(ctx, sum.Run); !errors.Is(err, fs.ErrNotExist) {
+			final, err := rc.Archiver.Finalize(ctx, sum.Run)
+			if err == nil {
+				err = rc.Archiver.PackCaches(ctx, final)
+			}
+			if !errors.Is(err, fs.ErrNotExist) {
 				failed = errors.Join(failed, err)
 			}
 		}

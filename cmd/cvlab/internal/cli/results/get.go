@@ -99,6 +99,9 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 			if !ok {
 				continue
 			}
+			if d.contents {
+				name = strings.TrimPrefix(name, path.Base(wanted)+"/")
+			}
 			if q.Attempt == 0 { // a newer attempt may begin meanwhile
 				q.Attempt, g.query.Attempt = f.Attempt, f.Attempt
 			}

@@ -9,6 +9,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
@@ -24,6 +25,8 @@ type download struct {
 	query client.FilesQuery
 	dir   string
 	all   bool
+	// contents is set if the files of a directory go directly into dir.
+	contents bool
 }
 
 var errNoSuchFile = errors.New("no such file or directory")
@@ -44,6 +47,8 @@ func (d download) run(ctx context.Context, env *cli.Env, args []string) error {
 		source += "/" + args[1]
 	case len(args) == 2:
 		wanted = path.Clean(args[1])
+		// For other paths, releases have ignored this ending.
+		d.contents = runs.InDataset(wanted) && strings.HasSuffix(args[1], "/.")
 	}
 	c, err := env.ConnectAll(ctx)
 	if err != nil {

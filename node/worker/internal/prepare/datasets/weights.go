@@ -206,7 +206,7 @@ func writeCached(dir string, entries []cached) error {
 		case c.link != "":
 			err = root.Symlink(c.link, c.name)
 		case c.text != nil:
-			err = root.WriteFile(c.name, c.text, 0o644)
+			err = writeDurably(root, c)
 		default:
 			err = root.MkdirAll(c.name, 0o755)
 		}
@@ -215,4 +215,14 @@ func writeCached(dir string, entries []cached) error {
 		}
 	}
 	return nil
+}
+
+// writeDurably syncs a file of a view. A view has downloads, so it is not made again after a reboot.
+func writeDurably(root *os.Root, c cached) error {
+	f, err := root.OpenFile(c.name, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(c.text)
+	return errors.Join(err, f.Sync(), f.Close())
 }

@@ -1,0 +1,51 @@
+package archive
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
+)
+
+func TestWritesToADatasetOutliveTheirMachine(t *testing.T) {
+	tr := newTraining(t, 2)
+	tr.a.write(t, "log.txt", "1\n")
+	state := workdir.State(tr.a.path("."))
+	for name, text := range map[string]string{
+		"0/upper/features/1.npy": "1", "0/upper/token": "secret", "1/path": "train/cats", "1/upper/2.npy": "2",
+	} {
+		name = filepath.Join(state, "layer", name)
+		must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)))
+	}
+	const kept = "dataset-writes-1/pets"
+	must(t, places.Record{Places: []places.Place{{Kind: places.Dataset, Layer: "layer", Kept: kept, Secrets: []string{"token"}}}}.Write(state))
+	want := map[string]string{"log.txt": "1\n", kept + "/features/1.npy": "1", kept + "/train/cats/2.npy": "2"}
+	tr.awaitPoint(tr.machines["b"], want)
+	if _, err := tr.a.Open(t.Context(), tr.a.run, kept+"/token"); err == nil {
+		t.Error("the token can be read")
+	}
+	tr.wipe()
+	got, _, _ := tr.restored(t, tr.machines["b"])
+	wantFiles(t, "restored", got, want)
+}
+
+func TestTheCacheOfADatasetMovesToTheStore(t *testing.T) {
+	tr := newTraining(t, 2)
+	const name = "dataset-writes-1/pets/labels.cache"
+	text := string(noise(1, 1<<20))
+	tr.a.write(t, name, text)
+	tr.end(JobSucceeded)
+	until(t, "the move", func() error {
+		if fsutil.Lexists(tr.a.path(name)) {
+			return errors.New("the file is still there")
+		}
+		return nil
+	})
+	tr.machines["b"].stop()
+	got, _, _ := tr.restored(t, tr.a)
+	wantFiles(t, "restored", got, map[string]string{name: text})
+}
