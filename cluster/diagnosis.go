@@ -26,6 +26,7 @@ type diagnosis struct {
 	location *discovery.Locator
 	reach    *reachability
 	diskOf   func(id string) raftlog.DiskState
+	adviceOf func(payload []byte) message.Message // may be nil
 }
 
 // diskNote returns a message naming the given nodes that are short of disk space, or the zero
@@ -50,7 +51,15 @@ func (d *diagnosis) diskNote(ids []string) message.Message {
 	if len(parts) == 0 {
 		return message.Message{}
 	}
-	return message.New("cluster.free_disk", "nodes", parts)
+	notes := []message.Message{message.New("cluster.free_disk", "nodes", parts)}
+	if d.adviceOf != nil {
+		for _, id := range slices.Concat(full, low) {
+			if advice := d.adviceOf(d.gossip.Health.Last(id)); !advice.IsZero() {
+				notes = append(notes, message.New("disk.of_machine", "node", d.location.Names([]string{id}), "advice", advice))
+			}
+		}
+	}
+	return message.All(notes)
 }
 
 // OutOfSpace explains that new experiments are rejected because too many voters have a full disk, and

@@ -10,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 // Options say where a member lives and how it comes by its cluster. Dir, Identity, Mesh, PeerList, Self and Logger are
@@ -36,6 +37,8 @@ type Options struct {
 	Disk raftlog.DiskLimits
 	// DiskOf reads a node's word on its disk out of what it gave to SendHealth or PublishHealth; nil means that nobody says any.
 	DiskOf func(payload []byte) raftlog.DiskState
+	// DiskAdviceOf reads the cause and the remedy of a short disk from the same payload. It may be nil.
+	DiskAdviceOf func(payload []byte) message.Message
 	// MissingOf reads there what a leader gave from Member.Unavailable; nil means that nobody tells.
 	UnavailableOf func(payload []byte) []Unavailable
 	// Health gives what this node would say of itself now. It is told to all once more when the disk ends the node.

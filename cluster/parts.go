@@ -101,6 +101,7 @@ func newParts(o Options, log *slog.Logger, file *membership.FileStore, gossip *m
 	}
 	diagnosis := &diagnosis{
 		id: id, gossip: gossip, state: state, raft: node, stall: stall, leader: leader, location: location, reach: reach, diskOf: guard.DiskOf,
+		adviceOf: o.DiskAdviceOf,
 	}
 
 	// The read and write paths.

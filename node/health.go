@@ -29,6 +29,7 @@ func (n *Node) alerts(k health.AttemptStatus, aside []message.Message) health.No
 	}
 	b.Astray, b.Replica = n.onWrongGPU(), n.member.ReplicaCheck()
 	b.Account = localtoken.Account()
+	b.DiskAdvice = n.advice.Get(n.storage)
 	b.Stalls = n.stalls.Statuses()
 	if n.member.IsLeader() {
 		b.Missing = n.member.Unavailable()

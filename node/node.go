@@ -108,6 +108,7 @@ type Node struct {
 	inputs   *inputs.Service
 	doctor   *doctor.Cluster
 	storage  *storage.Service
+	advice   storage.AdviceCache
 	budget   *diskbudget.Budget
 
 	kitInventory *kit.Inventory
@@ -263,7 +264,7 @@ func (n *Node) openExecutor(ctx context.Context) error {
 func (n *Node) openCluster(ctx context.Context) error {
 	o := cluster.Options{
 		Dir: n.o.DataDir, Identity: n.id, Mesh: n.mesh, Peers: n.peerList, GossipAddr: n.o.Gossip, Advertise: n.o.Advertise,
-		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
+		Self: n.self, Disk: n.o.Disk, DiskOf: health.DiskOf, DiskAdviceOf: health.DiskAdviceOf, UnavailableOf: health.UnavailableOf, Health: n.word, Logger: n.o.Logger, At: n.o.At, Clock: n.o.Clock,
 		Tuning: cluster.Tuning{Gossip: membership.GossipTuning{ForgetDead: n.o.Forget}}, Finishing: worker.Interrupted(n.found, n.boot),
 	}
 	if n.o.Join == "" {
@@ -341,6 +342,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if err != nil {
 		return err
 	}
+	datadir.ReserveInodes(n.o.DataDir)
 	n.storage = storage.New(storage.Options{
 		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
 	})

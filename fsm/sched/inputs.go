@@ -181,7 +181,8 @@ func (ct *copyTracker) obstacles(missing []input, m *machine) message.Message {
 	}
 	space, room := ct.spaceOn(m, missing), m.cacheRoom()
 	if space > room {
-		return message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytesize.GiB(uint64(space)), "room", bytesize.GiB(uint64(room)))
+		why := message.New("plan.node_no_room", "inputs", namesOfInputs(missing), "size", bytesize.GiB(uint64(space)), "room", bytesize.GiB(uint64(room)))
+		return withAdvice(why, m.diskAdvice)
 	}
 	return message.Message{}
 }

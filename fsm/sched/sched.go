@@ -60,6 +60,8 @@ type Health struct {
 	Unable message.Message
 	// DiskShort is set while its disk is below the floor.
 	DiskShort bool
+	// DiskAdvice names the cause of DiskShort, and a larger disk if the machine has one.
+	DiskAdvice message.Message
 	// Inputs is the status of its datasets and environments.
 	Inputs InputStatus
 	// Runs holds what it has measured of its running experiments, by ID. Only estimates use it.

@@ -67,6 +67,8 @@ type machine struct {
 	begins   map[fsm.Token]time.Duration // as Health.Begins
 	cpu      float64
 	reported []GPUHealth
+	// diskAdvice is Health.DiskAdvice.
+	diskAdvice message.Message
 	// full says that its cards and runs are not loaded; see survey.load.
 	full     bool
 	cards    []*card
@@ -168,7 +170,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	}
 	for n := range v.Nodes() {
 		h, heard := in.Health[n.ID]
-		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Inputs}
+		m := &machine{Node: n, out: s.outOfService(n, h, heard), begins: h.Begins, cpu: h.CPU, reported: h.GPUs, inputs: h.Inputs, diskAdvice: h.DiskAdvice}
 		m.avoidOutside = settings.AvoidOutside
 		if m.online, m.quiet = heard && h.Heard <= s.limits.MaxHeard, h.Heard; !heard {
 			m.quiet = in.Leading
@@ -224,9 +226,17 @@ func (s *survey) outOfService(n *fsm.Node, h Health, heard bool) message.Message
 	case h.Unreached:
 		return message.New("plan.node_unreached")
 	case h.DiskShort:
-		return message.New("plan.node_disk_short")
+		return withAdvice(message.New("plan.node_disk_short"), h.DiskAdvice)
 	}
 	return message.Message{}
+}
+
+// withAdvice adds a machine's own advice, if it has any, to a reason.
+func withAdvice(why, advice message.Message) message.Message {
+	if advice.IsZero() {
+		return why
+	}
+	return message.All([]message.Message{why, advice})
 }
 
 func heardAgo(h Health) message.Message {

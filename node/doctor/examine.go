@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/datadir"
@@ -65,9 +66,25 @@ func examineRoom(dataDir string) Finding {
 		f.Detail, f.Fix = fmt.Sprintf("%s is on %s: %s", dataDir, kind, fault), "choose a directory on a local disk with --data"
 		return f
 	}
-	f.OK = free >= littleRoom
-	if !f.OK {
-		f.Fix = "free up disk space, or choose another disk with --data"
+	disk, _ := diskbudget.Measure(datadir.Nearest(dataDir)) // it could be measured just now
+	larger, room := disk.Larger()
+	f.OK = free >= littleRoom && disk.FitsFiles(0)
+	move := "choose another disk with --data"
+	if datadir.Begun(dataDir) {
+		move = "move to another disk with sudo cvlab install --move-to"
+	}
+	if larger != "" {
+		f.Detail += fmt.Sprintf(", while %s has %d GiB", filepath.Dir(larger), room>>30)
+		move += " " + larger
+	}
+	switch {
+	case !disk.FitsFiles(0):
+		f.Detail += fmt.Sprintf("; only %d inodes are left", disk.FreeInodes)
+		f.Fix = "remove small files, which du --inodes -x finds, or " + move
+	case !f.OK:
+		f.Fix = "free up disk space, or " + move
+	case larger != "":
+		return warning(f.Check, message.Plain(f.Detail), message.Plain(move))
 	}
 	return f
 }

@@ -41,6 +41,16 @@ type Disk struct {
 	Total, Free int64
 	// Floor is the free space below which the machine accepts no runs.
 	Floor int64
+	// Inodes and FreeInodes count files. They are 0 on a file system without a limit.
+	Inodes, FreeInodes int64
+}
+
+// InodeFloor returns the number of inodes that runs and copies should leave free.
+func (d Disk) InodeFloor() int64 { return min(max(d.Inodes/50, 20_000), 500_000, d.Inodes/8) }
+
+// FitsFiles reports whether some more files would leave the floor of inodes.
+func (d Disk) FitsFiles(files int64) bool {
+	return d.Inodes == 0 || d.FreeInodes-files >= d.InodeFloor()
 }
 
 // Keep returns the space that a use leaves free. A machine accepts runs again at a quarter above
@@ -92,7 +102,10 @@ func (b *Budget) Disk() (Disk, error) {
 		return Disk{}, fmt.Errorf("measure the disk of %s: %w", b.dir, err)
 	}
 	total := int64(st.Blocks) * st.Bsize
-	return Disk{Total: total, Free: int64(st.Bavail) * st.Bsize, Floor: b.floor(total)}, nil
+	return Disk{
+		Total: total, Free: int64(st.Bavail) * st.Bsize, Floor: b.floor(total),
+		Inodes: int64(min(st.Files, 1<<50)), FreeInodes: int64(min(st.Ffree, 1<<50)),
+	}, nil
 }
 
 // Room returns how many more bytes a use may take. If it is negative, the use must give that much

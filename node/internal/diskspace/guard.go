@@ -125,18 +125,13 @@ func (g *Guard) poll(ctx context.Context, force bool) (time.Duration, error) {
 
 // statfs returns what is free, and sets the floors.
 func (g *Guard) statfs() (amount, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(g.Dir, &fs); err != nil {
-		return amount{}, fmt.Errorf("measure the file system of %s: %w", g.Dir, err)
-	}
-	inodes := int64(min(fs.Files, 1<<50)) // 0 on a file system without a limit
 	disk, err := g.Budget.Disk()
 	if err != nil {
 		return amount{}, err
 	}
 	g.ledgers[Bytes].floor = disk.Floor
-	g.ledgers[Inodes].floor = min(max(inodes/50, 20_000), 500_000, inodes/8)
-	return amount{Bytes: disk.Free, Inodes: int64(min(fs.Ffree, 1<<50))}, nil
+	g.ledgers[Inodes].floor = disk.InodeFloor()
+	return amount{Bytes: disk.Free, Inodes: disk.FreeInodes}, nil
 }
 
 // measure updates the ledgers and acts on them. Large run directories are walked only if the others

@@ -71,6 +71,8 @@ type NodeAlerts struct {
 	Account string `json:"as,omitempty"`
 	// Unable is the reason why the machine runs no experiments, unless its settings are the cause.
 	Unable message.Message `json:"q,omitzero"`
+	// DiskAdvice is as in sched.Health. Older versions do not send it.
+	DiskAdvice message.Message `json:"disk_advice,omitzero"`
 }
 
 type startReport struct {
@@ -217,6 +219,12 @@ func DiskOf(payload []byte) raftlog.DiskState {
 	return b.room()
 }
 
+// DiskAdviceOf returns only the DiskAdvice of a report.
+func DiskAdviceOf(payload []byte) message.Message {
+	b, _ := Decode(payload) // an unreadable report has none
+	return b.DiskAdvice
+}
+
 // UnavailableOf returns the members that the leader considers unavailable, or nil if the report
 // cannot be decoded.
 func UnavailableOf(payload []byte) []cluster.Unavailable {
@@ -252,7 +260,7 @@ func Decode(data []byte) (Report, error) {
 // SchedHealth converts a health report for the planner, identifying GPUs by their UUIDs in the
 // registry.
 func (b Report) SchedHealth(n *fsm.Node) sched.Health {
-	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), Inputs: b.Inputs.status()}
+	h := sched.Health{Node: n.ID, CPU: b.CPU / 100, Unable: b.Unable, DiskShort: b.Room.Short(), DiskAdvice: b.DiskAdvice, Inputs: b.Inputs.status()}
 	h.Runs, h.Stalled = b.runHealth()
 	if b.Begins != nil {
 		h.Begins = map[fsm.Token]time.Duration{}

@@ -218,7 +218,11 @@ func (w writer) storage(x *Event, h fsm.Happening) {
 		title, fix = "storage.title_unreplicated", "storage.fix_unreplicated"
 	}
 	x.Title, x.Reason, x.URL = w.say(title, "node", x.Machine), h.Detail.In(w.language), w.page("/storage")
-	x.Text = x.Reason + "\n" + w.say(fix, "node", x.Machine)
+	x.Text = x.Reason
+	// Machines name the cause of a short disk and its remedy, unless they run an older release.
+	if h.Problem != fsm.StorageShort || h.Detail.Code() == "storage.short" {
+		x.Text += "\n" + w.say(fix, "node", x.Machine)
+	}
 }
 
 // machine describes an event that concerns only a machine.

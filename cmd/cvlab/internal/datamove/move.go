@@ -26,6 +26,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 // Owner is a Unix account and its primary group.
@@ -130,6 +131,7 @@ func (m *Move) Committed() bool {
 func (m *Move) Commit(ctx context.Context, copying func(size uint64)) error {
 	err := m.setOwner(m.Old, Owner{}, 0o700)
 	if err == nil {
+		datadir.ReleaseInodes(m.From)
 		err = atomicfile.Write(filepath.Join(m.From, m.marker()), nil, 0o600)
 	}
 	if err != nil {

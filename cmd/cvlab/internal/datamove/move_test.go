@@ -19,6 +19,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 func TestMain(m *testing.M) {
@@ -303,5 +304,24 @@ func TestPowerLossAfterACopy(t *testing.T) {
 		if d := cmp.Diff(describe(t, m.To), describe(t, mount(fmt.Sprint(image, i))+"/cvlab")); d != "" {
 			t.Errorf("a power cut after step %d changes the data:\n%s", i, d)
 		}
+	}
+}
+
+func TestMoveWithoutFreeInodes(t *testing.T) {
+	top, to := disk(t, "8m,nr_inodes=200"), tempDir(t)+"/cvlab"
+	from := usersNode(t, top+"/home")
+	datadir.ReserveInodes(from)
+	exhaust := func() {
+		for i := 0; os.WriteFile(fmt.Sprint(top, "/", i), nil, 0o600) == nil; {
+			i++
+		}
+	}
+	exhaust()
+	datadir.ReleaseInodes(from)
+	m := planned(t, top+"/journal", from, to)
+	exhaust()
+	must(t, m.Commit(t.Context(), func(uint64) {}), m.Adopt(t.Context()), m.Retire(), m.Forget())
+	if text, err := os.ReadFile(to + "/runs/1/1/best.pt"); string(text) != "weights" {
+		t.Errorf("the model has %q, %v", text, err)
 	}
 }

@@ -107,6 +107,7 @@ func (i *installation) planMove(f *installFlags) error {
 func convert(ctx context.Context, ios *term.IO, i *installation, f *installFlags, earlier *datamove.Move) error {
 	m := i.move
 	m.Args = commandWords(f.up)
+	datadir.ReleaseInodes(m.From) // the journal and the unit may be on the same disk
 	if err := i.startAsBefore(ctx, ios); err != nil {
 		return err
 	}

@@ -136,6 +136,9 @@ func runInstall(ctx context.Context, env *cli.Env, f *installFlags) (err error) 
 		}
 	}
 	i, err := planInstall(ctx, env, f)
+	if err == nil && !f.print {
+		i, err = offerLargerDisk(ctx, env, f, i)
+	}
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func report(ctx context.Context, ios *term.IO, i *installation, f *installFlags,
 		}
 		say("This machine stays in the %s, with its data in %s", cluster, i.dir)
 	}
+	reportDisk(ios, i.dir)
 	converted := m != nil && m.Committed()
 	if converted && m.From != m.To {
 		say("Moved the data from %s", m.From)

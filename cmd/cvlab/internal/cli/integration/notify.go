@@ -57,7 +57,7 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 		}),
 	}
 	c.Flags().StringVar(&q.Project, "project", "", "notify about all runs of this project instead of your own runs")
-	c.Flags().StringSliceVar(&on, "on", nil, "events: ended, failed, idle, stalled, lost (default: all); add each to be notified of every run in a sweep")
+	c.Flags().StringSliceVar(&on, "on", nil, "events: ended, failed, idle, stalled, lost, storage (default: all); add each to be notified of every run in a sweep")
 	c.Flags().StringVar(&q.Language, "language", "", "language: en or ko (default: the terminal's language)")
 	return c
 }
