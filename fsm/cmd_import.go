@@ -26,6 +26,8 @@ type Import struct {
 	Notes    string   `json:"notes,omitempty" since:"18"`
 	ExitCode *int     `json:"exit_code,omitempty" since:"18"`
 	Received string   `json:"received,omitempty" since:"18"`
+	// Finishes names an experiment that gets the run as its last attempt; see View.AwaitsImport.
+	Finishes uint64 `json:"finishes,omitempty" since:"19"`
 }
 
 // maxOrigin is the length of an origin in bytes.
@@ -53,19 +55,36 @@ func (c *Import) apply(t *tx) Result {
 		r.Experiments = []uint64{e.ID}
 		return r
 	}
-	b := &Batch{ID: t.meta.Experiments + 1, Count: 1, User: cmp.Or(c.User, t.by), Spec: c.Spec}
-	t.texts.ofBatch(b)
-	t.put(b)
-	t.meta.Experiments++
+	var e *Experiment
+	switch {
+	case c.Finishes == 0:
+		b := &Batch{ID: t.meta.Experiments + 1, Count: 1, User: cmp.Or(c.User, t.by), Spec: c.Spec}
+		t.texts.ofBatch(b)
+		t.put(b)
+		t.meta.Experiments++
+		e = newExperiment(b, 0, t.now)
+		e.Origin = c.Origin
+		e.CreatedAt = c.StartedAt.UTC()
+	case t.view().AwaitsImport(c.Finishes):
+		if open := t.view().Attempt(t.view().Experiment(c.Finishes).Token); open != nil && open.Open() {
+			t.endAttempt(open.clone(), ClassCancelled, message.Message{})
+		}
+		e = t.experiment(c.Finishes)
+		e.ImportedAttempt = e.Attempts + 1
+		t.end(e, Failed)
+	default:
+		return refuse(Conflict, message.New("import.changed", "experiment", c.Finishes))
+	}
+	e.Attempts++
 	a := &Attempt{
-		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: b.ID, Number: 1, Node: c.Node, State: AttemptEnded,
+		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: e.Attempts, Node: c.Node, State: AttemptEnded,
 		AssignedAt: c.StartedAt.UTC(), StartedAt: c.StartedAt.UTC(), EndedAt: c.EndedAt.UTC(), Class: c.Class, Message: c.Message,
-		ExitCode: c.ExitCode,
+		ExitCode: c.ExitCode, Previous: e.Token, EndIndex: e.EndIndex,
 	}
 	t.putAttempt(a)
-	e := newExperiment(b, 0, t.now)
-	e.Origin, e.Attempts, e.Token, e.Class, e.Message = c.Origin, 1, a.Token, c.Class, c.Message
-	e.CreatedAt, e.StartedAt, e.EndedAt, e.Status = a.StartedAt, a.StartedAt, a.EndedAt, Failed
+	e.Token, e.Class, e.Message = a.Token, a.Class, c.Message
+	e.StartedAt, e.EndedAt = a.StartedAt, a.EndedAt
+	e.Status = Failed
 	e.Tags, e.Notes, e.ExitCode = c.Tags[:min(len(c.Tags), MaxTags)], c.Notes, c.ExitCode
 	if len(c.Received) <= MaxReceived {
 		e.Received = c.Received
@@ -89,4 +108,15 @@ func (c *Import) apply(t *tx) Result {
 // ByOrigin gives the experiment that was made of a run from elsewhere, nil if there is none.
 func (v View) ByOrigin(origin string) *Experiment {
 	return v.Experiment(v.origins.get(origin))
+}
+
+// AwaitsImport reports whether an import may finish an experiment: it has not ended, and is not
+// running again since the cluster was restored.
+func (v View) AwaitsImport(id uint64) bool {
+	e := v.Experiment(id)
+	if e == nil || e.Status.Ended() || v.Version() < Version19 {
+		return false
+	}
+	a := v.Attempt(e.Token)
+	return a == nil || a.State != AttemptStarted || a.Token.RecoveryEpoch < v.meta.Epoch
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,16 +28,27 @@ func (s *Secret) SealedFor(node string) bool {
 	return slices.ContainsFunc(s.Copies, func(c SealedCopy) bool { return c.Node == node })
 }
 
+// IsFor reports whether it belongs to a user or to a project.
+func (s *Secret) IsFor(user, project string) bool {
+	return (s.User != "" && s.User == user) || (s.Project != "" && s.Project == project)
+}
+
+// ValueID identifies the value, also after it is retired.
+func (s *Secret) ValueID() string { return s.Name + "@" + strconv.FormatUint(s.Index, 10) }
+
 // SecretName identifies a secret. Either User or Project is set, or neither for a cluster secret,
 // which no run receives.
 type SecretName struct {
 	User    string `json:"user,omitempty"`
 	Project string `json:"project,omitempty"`
 	Name    string `json:"name"`
+	// Retired is the log index at which the value was removed or replaced, or 0. No run receives a
+	// retired value; it is kept to mask what earlier runs wrote.
+	Retired uint64 `json:"retired,omitempty" since:"19"`
 }
 
 func (n SecretName) compare(o SecretName) int {
-	return cmp.Or(strings.Compare(n.User, o.User), strings.Compare(n.Project, o.Project), strings.Compare(n.Name, o.Name))
+	return cmp.Or(cmp.Compare(n.Retired, o.Retired), strings.Compare(n.User, o.User), strings.Compare(n.Project, o.Project), strings.Compare(n.Name, o.Name))
 }
 
 // SealedCopy is a value encrypted for one machine.
@@ -49,6 +61,7 @@ type SealedCopy struct {
 const (
 	MaxSecret       = 16 << 10 // bytes per value
 	maxSecrets      = 200      // per user or project
+	maxRetired      = 400      // per user or project
 	maxSealedCopies = 200
 	maxSealed       = MaxSecret + 2<<10
 )
@@ -78,6 +91,9 @@ func (c *SetSecret) apply(t *tx) Result {
 	}
 	if count >= maxSecrets && t.view().Secret(c.Secret) == nil {
 		return refuse(Invalid, message.New("state.too_many_secrets", "limit", maxSecrets))
+	}
+	if old := t.view().Secret(c.Secret); old != nil {
+		t.retireSecret(old)
 	}
 	t.put(&Secret{SecretName: c.Secret, Copies: copies, By: t.by, At: t.now, Index: t.index})
 	return ok()
@@ -133,7 +149,27 @@ func (c *RemoveSecret) apply(t *tx) Result {
 		return refuse(NotFound, message.New("state.secret_not_found", "secret", c.Secret.Name))
 	}
 	t.drop(old)
+	t.retireSecret(old)
 	return ok()
+}
+
+// retireSecret keeps a value that is being removed or replaced, if runs can have received it.
+func (t *tx) retireSecret(old *Secret) {
+	if t.meta.version() < Version19 || old.User+old.Project == "" {
+		return
+	}
+	var earlier []*Secret
+	for s := range t.view().SealedValues() {
+		if s.Retired != 0 && s.User == old.User && s.Project == old.Project {
+			earlier = append(earlier, s)
+		}
+	}
+	if len(earlier) >= maxRetired {
+		t.drop(earlier[0])
+	}
+	retired := *old
+	retired.Retired = t.index
+	t.put(&retired)
 }
 
 // dropSecretsOf deletes the secrets of a removed user, so that a later user with the same name does
@@ -141,12 +177,13 @@ func (c *RemoveSecret) apply(t *tx) Result {
 func (t *tx) dropSecretsOf(user string) {
 	for _, s := range slices.Collect(t.view().SecretsOf(user, "")) {
 		t.drop(s)
+		t.retireSecret(s)
 	}
 }
 
 // dropCopiesFor deletes the copies that were sealed for a machine.
 func (t *tx) dropCopiesFor(node string) {
-	for _, old := range slices.Collect(t.view().Secrets()) {
+	for _, old := range slices.Collect(t.view().SealedValues()) {
 		if i := slices.IndexFunc(old.Copies, func(c SealedCopy) bool { return c.Node == node }); i >= 0 {
 			s := *old
 			s.Copies = slices.Delete(slices.Clone(old.Copies), i, i+1)
@@ -158,8 +195,19 @@ func (t *tx) dropCopiesFor(node string) {
 // Secret returns the named secret, or nil if there is none.
 func (v View) Secret(n SecretName) *Secret { return v.sealed.get(n) }
 
-// Secrets iterates over all secrets.
-func (v View) Secrets() iter.Seq[*Secret] { return values(v.sealed.all()) }
+// SealedValues iterates over the current secrets, and then over the retired ones, oldest first.
+func (v View) SealedValues() iter.Seq[*Secret] { return values(v.sealed.all()) }
+
+// Secrets iterates over the current secrets.
+func (v View) Secrets() iter.Seq[*Secret] {
+	return func(yield func(*Secret) bool) {
+		for s := range v.SealedValues() {
+			if s.Retired != 0 || !yield(s) {
+				return
+			}
+		}
+	}
+}
 
 // SecretsOf iterates over the secrets of a user or project.
 func (v View) SecretsOf(user, project string) iter.Seq[*Secret] {

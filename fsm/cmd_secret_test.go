@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -66,5 +67,32 @@ func TestSecrets(t *testing.T) {
 	}
 	if n := fsm.FitNode(fsm.Node{SealKey: []byte("k")}, 4); n.SealKey != nil {
 		t.Error("older machines are told of a key that they do not know")
+	}
+}
+
+func TestRetiredSecretsAreBoundedAndFollowMachines(t *testing.T) {
+	l := foundedAs(t, fsm.Newest)
+	l.ok(&fsm.Admit{Node: machine("b", 0), Access: "j"})
+	name := fsm.SecretName{User: "ana", Name: "KEY"}
+	for range 410 {
+		l.ok(&fsm.SetSecret{Secret: name, Copies: []fsm.SealedCopy{{Node: "a", Data: []byte("x")}}})
+	}
+	last := l.state.View().Secret(name)
+	l.ok(&fsm.RemoveSecret{Secret: name})
+	kept := slices.Collect(l.state.View().SealedValues())
+	if len(kept) != 400 || kept[399].ValueID() != last.ValueID() {
+		t.Fatalf("%d values are kept, want the last 400", len(kept))
+	}
+	if current := slices.Collect(l.state.View().Secrets()); len(current) > 0 {
+		t.Errorf("runs would receive %+v", current[0])
+	}
+	retired := kept[399].SecretName
+	l.ok(&fsm.ShareSecret{Secret: retired, Index: last.Index, Copies: []fsm.SealedCopy{{Node: "b", Data: []byte("y")}}})
+	if !l.state.View().Secret(retired).SealedFor("b") {
+		t.Error("a new machine gets no copy")
+	}
+	l.ok(&fsm.Remove{Node: "b", Off: true})
+	if l.state.View().Secret(retired).SealedFor("b") {
+		t.Error("a removed machine keeps its copy")
 	}
 }

@@ -104,6 +104,7 @@ var commandKinds = sync.OnceValue(func() map[string]commandKind {
 		{new(ReportStorage), Version18},
 		{new(Transfer), Version18},
 		{new(ReportOutside), Version18},
+		{new(Withhold), Version19},
 	}
 	byName := make(map[string]commandKind, len(all))
 	for _, k := range all {

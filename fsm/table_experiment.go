@@ -105,6 +105,10 @@ type Experiment struct {
 
 	// Origin names the run that it was imported from, "" for what was submitted here.
 	Origin string `json:"origin,omitempty"`
+	// ImportedAttempt is the number of the attempt with which an import finished it, if any.
+	ImportedAttempt int `json:"imported_attempt,omitempty"`
+	// Withheld is set once files of an export have been imported.
+	Withheld *Withheld `json:"withheld,omitempty"`
 
 	Name     string   `json:"name"`
 	Project  string   `json:"project"`

@@ -178,7 +178,9 @@ func (e *Experiment) began(a *Attempt) time.Time {
 }
 
 // imported reports whether an attempt ran outside the cluster.
-func (e *Experiment) imported(a *Attempt) bool { return e.Origin != "" && a.Number == 1 }
+func (e *Experiment) imported(a *Attempt) bool {
+	return (e.Origin != "" && a.Number == 1) || a.Number == e.ImportedAttempt
+}
 
 func (v View) startedBefore(a *Attempt) bool {
 	for old := v.Attempt(a.Previous); old != nil; old = v.Attempt(old.Previous) {

@@ -78,6 +78,7 @@ import (
 //	   an experiment's datasets can be replaced, and access to them is checked at every start
 //	19 an attempt records the save from which it continued, how far it got, and while it runs, what
 //	   an interruption would do; attempts that started over are abandoned for one that got further;
+//	   removed and replaced secrets are retired; an import may finish a run, and withhold its files;
 //	   a metric keeps the names that earlier releases gave it;
 //	   results list the trainings of a run, and an attempt the files that they print to
 const (

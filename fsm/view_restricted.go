@@ -103,7 +103,7 @@ func (v View) redactExperiment(e *Experiment) *Experiment {
 		Hidden: true, Name: hiddenName, Project: v.restriction.aliases[e.Project], Message: v.restriction.notice,
 		ID: e.ID, Batch: e.Batch, Ordinal: e.Ordinal, User: e.User, Status: e.Status, Class: e.Class, Priority: e.Priority, Place: e.Place,
 		Attempts: e.Attempts, Token: e.Token, Cancelling: e.Cancelling, DiskBytes: e.DiskBytes,
-		Paused: e.Paused, Pauses: e.Pauses, AssignedAs: e.AssignedAs, Staging: e.Staging,
+		Paused: e.Paused, Pauses: e.Pauses, AssignedAs: e.AssignedAs, Staging: e.Staging, ImportedAttempt: e.ImportedAttempt,
 		CreatedAt: e.CreatedAt, QueuedAt: e.QueuedAt, StartedAt: e.StartedAt, EndedAt: e.EndedAt, EndIndex: e.EndIndex, ModifyIndex: e.ModifyIndex,
 	}
 	if e.Origin != "" {

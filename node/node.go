@@ -311,7 +311,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.peers = peer.NewClient(dial, logger.With("component", "peers"))
 	n.machines = &status.Machines{Member: n.member, Peers: n.peers, Logger: logger.With("component", "machines")}
 	n.vault = &vault.Vault{Key: n.sealed, Self: n.member.ID(), State: n.member.State(), Commit: n.member.Commit, Announce: n.member.Announce, Logger: logger.With("component", "secrets")}
-	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Values)
+	n.gate = runaccess.New(n.archive, n.member.State().View, n.vault.Masked)
 	n.notifier = notify.New(notify.Options{
 		Cluster: n.member, Health: n.machines.Health, Self: n.member.ID(), Open: n.vault.Open, Allow: n.o.NotifyAllow, URL: n.publicURL, Logger: logger.With("component", "notifications"),
 	})

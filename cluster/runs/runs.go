@@ -7,6 +7,7 @@ package runs
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/outlog"
@@ -82,6 +83,10 @@ type Page struct {
 	Files []File
 	// Links has the symbolic links of this part that point to a file or directory of the run.
 	Links []Link `json:",omitempty"`
+	// Symlinks has the targets of all symbolic links of this part as the job wrote them, and Modes the
+	// permissions of its files, by path. Older releases send neither.
+	Symlinks map[string]string      `json:",omitempty"`
+	Modes    map[string]fs.FileMode `json:",omitempty"`
 	// Missing has the files of this part whose content no reachable machine has. Lost is set if
 	// every machine has responded, so that waiting will not bring them back.
 	Missing []File `json:",omitempty"`

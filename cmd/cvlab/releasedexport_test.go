@@ -46,7 +46,9 @@ func TestReleasedExportsImport(t *testing.T) {
 			t.Fatalf("the export has %d runs, and the import reports %s", len(records), output)
 		}
 		for _, line := range lines {
-			complete := line.State == api.ImportNew && line.Warning == ""
+			// Release 18 recorded nothing about secrets. Other warnings would come first.
+			restricted := strings.HasPrefix(line.Warning, "its export does not say where secrets are")
+			complete := line.State == api.ImportNew && (line.Warning == "" || restricted)
 			if !complete || !slices.Contains(records, line.Run+"/run.json") {
 				t.Fatalf("the import reports %+v", line)
 			}

@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"path"
 	"strconv"
 	"strings"
@@ -31,6 +32,8 @@ const (
 	ExportFiles = "files"
 	// ExportProcesses is there too if it is needed to tell the run's trainings apart.
 	ExportProcesses = "processes.jsonl"
+	// ExportManifest is the Manifest of a part. Exports of earlier releases have none.
+	ExportManifest = "files.json"
 )
 
 // ExportedRun is the record of a run in an export.
@@ -78,11 +81,29 @@ func (p ExportedPart) Path(file string) string {
 	return path.Join(p.Dir, ExportFiles, file)
 }
 
+// Manifest describes the files of a part, by their escaped paths in its directory. It has what the
+// file system of an export may be unable to store. The entry ExportCode stands for all code, and "."
+// for whatever has no entry.
+type Manifest map[string]ExportedFile
+
+// ExportedFile is an entry of a Manifest.
+type ExportedFile struct {
+	Mode fs.FileMode `json:"mode,omitempty"` // permissions in the run; 0 if unknown
+	Link string      `json:"link,omitempty"` // the target of a symbolic link
+	// Shared is set if every reader of the project may see it as it was exported.
+	Shared bool `json:"shared,omitempty"`
+}
+
+// PrivateMode returns the permissions that the file has in an export.
+func (f ExportedFile) PrivateMode() fs.FileMode { return 0o600 | f.Mode&0o100 }
+
 // The reasons with which the lines of ExportProblems start.
 const (
 	ExportUnavailable = "unavailable" // a later export may get it
 	ExportLost        = "lost"
-	ExportWithheld    = "withheld" // only its owner and administrators may read it
+	ExportWithheld    = "withheld"   // only its owner and administrators may read it
+	ExportUnstorable  = "unstorable" // the destination refuses its name or size
+	ExportLink        = "link"       // a symbolic link that only the Manifest has
 )
 
 // PartialPrefix starts the names of files whose download is incomplete.
@@ -90,6 +111,14 @@ const PartialPrefix = ".cvlab-part-"
 
 // ExportOrigin starts the origin of an experiment that was imported from an export.
 const ExportOrigin = "export:"
+
+// RestoredOrigin replaces ExportOrigin for a second experiment of the same run.
+const RestoredOrigin = "restored:"
+
+// FromExport reports whether an experiment was made or finished by importing an export.
+func FromExport(e *fsm.Experiment) bool {
+	return strings.HasPrefix(e.Origin, ExportOrigin) || strings.HasPrefix(e.Origin, RestoredOrigin) || e.ImportedAttempt > 0
+}
 
 // ExportKey returns the name of an experiment in exports: its ID, its date and a hash of its time.
 // An imported experiment retains the name that it had.

@@ -24,7 +24,7 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 	if err != nil {
 		return runs.Page{}, err
 	}
-	var page runs.Page
+	page := runs.Page{Symlinks: map[string]string{}, Modes: map[string]fs.FileMode{}}
 	hidden := false
 	length := func() int { return len(page.Files) + len(page.Links) + len(page.Missing) }
 	appendAllowed := func(list, files []runs.File) []runs.File {
@@ -48,10 +48,18 @@ func (f Files) List(ctx context.Context, run runs.Ref, after string, limit int) 
 				page.Environments = append(page.Environments, dir)
 			}
 		}
-		shown := len(page.Missing)
+		listed, shown := len(page.Files), len(page.Missing)
 		page.Files, page.Missing = appendAllowed(page.Files, more.Files), appendAllowed(page.Missing, more.Missing)
 		if len(page.Missing) > shown {
 			page.Lost = more.Lost && (page.Lost || shown == 0)
+		}
+		for _, file := range page.Files[listed:] {
+			page.Modes[file.Path] = more.Modes[file.Path]
+		}
+		for name, target := range more.Symlinks {
+			if g.allowsLink(name, target) {
+				page.Symlinks[name] = target
+			}
 		}
 		for _, link := range more.Links {
 			if g.check(link.Path) == nil && g.check(link.Target) == nil {

@@ -70,6 +70,7 @@ const (
 	userReader readerKind = iota
 	jobReader
 	sharedReader
+	projectReader // any reader of the project but the owner and administrators
 )
 
 // Files is one reader's view of the store. It implements Source. Permissions are checked on every
@@ -105,6 +106,7 @@ type grant struct {
 	names        credential.Mask
 	output       credential.Mask
 	text, binary credential.Mask
+	lost         []*fsm.Secret // see Masks
 }
 
 func (f Files) grant(experiment uint64) (*grant, error) {
@@ -122,6 +124,7 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 		return nil, message.Err("api.run_private", "experiment", e.ID, "user", e.User).Because(ErrDenied)
 	}
 	m, err := f.gate.masks.Of(v, e)
+	g.lost = m.lost
 	switch {
 	case owner:
 		g.output = m.Credentials
@@ -138,7 +141,7 @@ func (f Files) grant(experiment uint64) (*grant, error) {
 }
 
 func (f Files) readsProject(v fsm.View, e *fsm.Experiment) bool {
-	if f.kind == sharedReader || !v.For(f.user).Hides(e.ID) {
+	if f.kind == sharedReader || f.kind == projectReader || !v.For(f.user).Hides(e.ID) {
 		return true
 	}
 	if f.kind == jobReader { // roles belong to tokens, which a submission does not record
@@ -170,6 +173,9 @@ func (g *grant) check(name string) error {
 	for _, o := range g.origins(name) {
 		if (o.name == runs.Output || o.name == runs.OutputTimes) && g.view.Spec(o.experiment).Interactive {
 			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
+		}
+		if !g.derives && g.withholds(o) {
+			return errWithheld(o.experiment)
 		}
 		if runs.IsBackup(o.name) {
 			return message.Err("api.backup_private", "user", o.experiment.User).Because(ErrDenied)

@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 
-// Secrets returns the stored secrets of a user's runs in a project. If this node cannot decrypt
-// one, it returns the others and an error.
+// Secrets returns the current and retired secrets of a user's runs in a project, by
+// fsm.Secret.ValueID. It omits those that this node cannot decrypt, with an error if one is current.
 type Secrets func(user, project string) (map[string]string, error)
 
 // Masks hide the secrets of one submission.
@@ -23,6 +23,8 @@ type Masks struct {
 	// All also hides every other --env value. Those are mostly ordinary words, such as a model
 	// name, so they are not masked in file names, metric names and binary files.
 	All credential.Mask
+	// lost lists the retired secrets that this node cannot decrypt, as after a restore.
+	lost []*fsm.Secret
 }
 
 // Limits of a MaskCache. The cache is cleared when it exceeds either.
@@ -43,7 +45,7 @@ type MaskCache struct {
 	size         int
 }
 
-// secretsVersion changes whenever a secret is set or removed, because log indexes only grow.
+// secretsVersion changes whenever a secret is set, shared or removed, because log indexes only grow.
 type secretsVersion struct{ count, indexes uint64 }
 
 // NewMaskCache returns an empty cache. secrets may be nil if no secrets are stored.
@@ -53,8 +55,9 @@ func NewMaskCache(secrets Secrets) *MaskCache { return &MaskCache{secrets: secre
 // decrypted here, the masks lack it and the error wraps ErrSealed.
 func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 	var stored secretsVersion
-	for s := range v.Secrets() {
-		stored.count, stored.indexes = stored.count+1, stored.indexes+s.Index
+	for s := range v.SealedValues() {
+		stored.count += uint64(len(s.Copies))
+		stored.indexes += s.Index + s.Retired
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,8 +68,8 @@ func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 		c.stored, c.size = stored, 0
 		c.bySubmission, c.byValues = map[uint64]Masks{}, map[[sha256.Size]byte]credential.Mask{}
 	}
-	credentials, others, err := c.values(v, e)
-	m := Masks{Credentials: c.mask(credentials), All: c.mask(slices.Concat(credentials, others))}
+	credentials, others, lost, err := c.values(v, e)
+	m := Masks{Credentials: c.mask(credentials), All: c.mask(slices.Concat(credentials, others)), lost: lost}
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", ErrSealed, err)
 	}
@@ -76,7 +79,7 @@ func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
 
 // values collects the secrets of an experiment and of the owner's earlier runs that it copies files
 // from, directly or indirectly, because those files arrive unmasked.
-func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others []string, err error) {
+func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others []string, lost []*fsm.Secret, err error) {
 	seen, projects := map[uint64]bool{e.Batch: true}, map[string]bool{}
 	for queue := []*fsm.Experiment{e}; len(queue) > 0; queue = queue[1:] {
 		s := v.Spec(queue[0])
@@ -89,6 +92,11 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 			if failed != nil {
 				err = failed
 			}
+			for secret := range v.SealedValues() {
+				if secret.Retired != 0 && secret.IsFor(e.User, project) && stored[secret.ValueID()] == "" {
+					lost = append(lost, secret)
+				}
+			}
 		}
 		sources := []uint64{s.Like}
 		for _, f := range s.Files {
@@ -100,7 +108,7 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 			}
 		}
 	}
-	return credentials, others, err
+	return credentials, others, lost, err
 }
 
 func (c *MaskCache) mask(values []string) credential.Mask {

@@ -162,7 +162,7 @@ func New(o Options) (*Server, error) {
 func (s *Server) wire(o Options) {
 	var values runaccess.Secrets
 	if o.Secrets != nil {
-		values = o.Secrets.Values
+		values = o.Secrets.Masked
 	}
 	gate := runaccess.New(o.Runs, func() fsm.View { return o.Cluster.State().View() }, values)
 	base, status := s.Base, live.New(s.Base, o.Machines, o.Charts)
@@ -255,8 +255,8 @@ type Joins interface {
 
 // Secrets encrypts values for the machines of the cluster, and decrypts them on this node.
 type Secrets interface {
-	// Values returns the secrets that a user's runs in a project receive; see runaccess.Secrets.
-	Values(user, project string) (map[string]string, error)
+	// Masked implements runaccess.Secrets.
+	Masked(user, project string) (map[string]string, error)
 	// Seal encrypts a value for every machine, or only for the named ones.
 	Seal(name fsm.SecretName, value string, only ...string) ([]fsm.SealedCopy, error)
 	// Value decrypts a secret. It returns "" if the secret does not exist.

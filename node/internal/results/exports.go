@@ -31,6 +31,8 @@ type exportedRun struct {
 	dir string
 	// attempts holds its files as they were, for a cluster that still knows the run.
 	attempts []pastPart
+	// sharesCode is set if the code has no secret, and unlisted if some files have no manifest.
+	sharesCode, unlisted bool
 }
 
 const (
@@ -57,7 +59,9 @@ func findExports(ctx context.Context, root *os.Root, project string) ([]*pastRun
 	t := &exportTree{root: root, project: project}
 	t.find(ctx, ".", maxExportDepth)
 	slices.SortStableFunc(t.runs, func(a, b *pastRun) int {
-		return cmp.Or(a.export.Run.CreatedAt.Compare(b.export.Run.CreatedAt), cmp.Compare(a.export.Run.ID, b.export.Run.ID))
+		// Keys have the date and ID of the submission, even if the run was imported before.
+		x, y := strings.Split(a.export.Key, "-"), strings.Split(b.export.Key, "-")
+		return cmp.Or(cmp.Compare(x[1], y[1]), len(x[0])-len(y[0]), cmp.Compare(x[0], y[0]))
 	})
 	return t.runs, t.problems
 }
@@ -138,7 +142,17 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 	}
 	own, merged := &x.attempts[len(x.attempts)-1], &r.parts[0]
 	aside := path.Join(otherParts, strings.TrimPrefix(p.Dir, "attempts/"))
+	manifest := t.readManifest(dir)
+	describe := func(from, to string) pastFile {
+		entry, listed := manifest[runs.EscapePath(strings.TrimPrefix(from, dir+"/"))]
+		if !listed {
+			entry.Shared = manifest["."].Shared
+		}
+		return pastFile{from, to, entry}
+	}
+	x.sharesCode = x.sharesCode || describe(api.ExportCode, "").Shared
 	addFile := func(from, name string) {
+		x.unlisted = x.unlisted || manifest == nil
 		ownName, mergedName := name, name
 		if p.Rank > 0 {
 			ownName = path.Join(aside, name)
@@ -146,11 +160,26 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 		if p.Dir != "." {
 			mergedName = path.Join(aside, name)
 		}
-		own.files, merged.files = append(own.files, pastFile{from, ownName}), append(merged.files, pastFile{from, mergedName})
+		own.files, merged.files = append(own.files, describe(from, ownName)), append(merged.files, describe(from, mergedName))
 	}
-	t.walk(r, path.Join(dir, api.ExportFiles), "", addFile)
-	t.walk(r, path.Join(dir, "previous"), ".previous", addFile)
-	processes := pastFile{path.Join(dir, api.ExportProcesses), runs.ProcessesFile}
+	for key, entry := range manifest {
+		if name, ok := strings.CutPrefix(runs.UnescapePath(key), api.ExportFiles+"/"); ok && entry.Link != "" {
+			addFile(runs.UnescapePath(key), name)
+		}
+	}
+	addFound := func(from, name string, info fs.FileInfo) {
+		switch f := describe(from, name); {
+		case f.Link != "": // the link, or a copy in its place
+		case !info.Mode().IsRegular():
+			t.problems = append(t.problems, from+": not a regular file; links, pipes and devices are skipped")
+		case f.Mode != 0 || !strings.HasPrefix(info.Name(), api.PartialPrefix):
+			addFile(from, name)
+			r.size += info.Size()
+		}
+	}
+	t.walk(path.Join(dir, api.ExportFiles), "", addFound)
+	t.walk(path.Join(dir, "previous"), ".previous", addFound)
+	processes := describe(path.Join(dir, api.ExportProcesses), runs.ProcessesFile)
 	if _, err := t.root.Lstat(processes.from); err == nil && p.Rank == 0 {
 		own.files = append(own.files, processes)
 		if len(x.attempts) == 1 && p.Dir == "." { // its offsets are wrong for the log of several attempts
@@ -158,7 +187,10 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 		}
 	}
 	for name, record := range map[string]string{api.ExportLog: runs.Output, api.ExportPackages: runs.Packages} {
-		f := pastFile{path.Join(dir, name), path.Base(record)}
+		f := describe(path.Join(dir, name), path.Base(record))
+		if manifest == nil && name == api.ExportLog { // every export has masked it, except for variables
+			f.Shared = len(x.Run.Spec.Env) == 0
+		}
 		switch info, err := t.root.Lstat(f.from); {
 		case err != nil:
 		case p.Rank > 0:
@@ -169,8 +201,21 @@ func (t *exportTree) addPart(r *pastRun, p api.ExportedPart) {
 	}
 }
 
-// walk calls add for each regular file below dir. fs.WalkDir would refuse names that are not UTF-8.
-func (t *exportTree) walk(r *pastRun, dir, to string, add func(from, to string)) {
+// readManifest returns the manifest of the part in dir, or nil.
+func (t *exportTree) readManifest(dir string) (m api.Manifest) {
+	name := path.Join(dir, api.ExportManifest)
+	text, err := readRecord(t.root, name)
+	if err == nil {
+		err = decodeRecord(text, &m)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.problems = append(t.problems, fmt.Sprintf("%s: %v", name, err))
+	}
+	return m
+}
+
+// walk calls add for each file below dir. fs.WalkDir would refuse names that are not UTF-8.
+func (t *exportTree) walk(dir, to string, add func(from, to string, info fs.FileInfo)) {
 	entries, err := readDir(t.root, dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.problems = append(t.problems, err.Error())
@@ -181,12 +226,9 @@ func (t *exportTree) walk(r *pastRun, dir, to string, add func(from, to string))
 		case err != nil:
 			t.problems = append(t.problems, err.Error())
 		case info.IsDir():
-			t.walk(r, from, path.Join(to, e.Name()), add)
-		case !info.Mode().IsRegular():
-			t.problems = append(t.problems, from+": not a regular file; links, pipes and devices are skipped")
-		case !strings.HasPrefix(e.Name(), api.PartialPrefix):
-			add(from, path.Join(to, e.Name()))
-			r.size += info.Size()
+			t.walk(from, path.Join(to, e.Name()), add)
+		default:
+			add(from, path.Join(to, e.Name()), info)
 		}
 	}
 }
@@ -198,6 +240,7 @@ func (x *exportedRun) spec(project, config string) fsm.Spec {
 		Config: config, Command: was.Command, Shell: was.Shell, Script: x.Script, Name: x.Run.Name, Project: project, Epochs: was.Epochs,
 		Device: fsm.Device{Kind: fsm.DeviceAuto, Count: was.GPUs}, Launcher: was.Launcher, OnContactLoss: was.OnContactLoss, Environment: was.Environment, Image: was.Image,
 	}
+	s.Interactive = slices.ContainsFunc(was.Options, func(p fsm.Param) bool { return p.Key == "interactive" })
 	if was.GPUs == 0 {
 		s.Device.Kind = fsm.DeviceCPU
 	}

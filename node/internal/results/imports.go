@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -79,6 +80,7 @@ type importing struct {
 type importItem struct {
 	run   *pastRun
 	known *fsm.Experiment // nil if nobody has imported it
+	all   []pastPart      // as its experiment has them
 	parts []pastPart      // those that the cluster lacks
 	files string          // where their copies lie
 	err   error
@@ -153,6 +155,7 @@ func (m *Importer) nextBatch(ctx context.Context, found []*pastRun, q api.Import
 		a := &importItem{run: r}
 		a.line = api.Imported{State: api.ImportNew, Run: r.name, Project: r.project, Files: r.count(), Bytes: uint64(r.size), Outcome: string(r.class), Message: r.message}
 		a.known, a.parts = r.match(v, q.Project != "")
+		a.all = a.parts
 		if a.known == nil {
 			a.err = refused[r]
 		} else {
@@ -221,6 +224,9 @@ func (m *importing) take(ctx context.Context, batch []*importItem) error {
 	var coming []*importItem
 	var claimed int64
 	for i, a := range batch {
+		if a.line.State == api.ImportKnown && a.err == nil && api.FromExport(a.known) && a.known.Withheld == nil {
+			a.err = m.withhold(ctx, a) // it was imported before the cluster could record that
+		}
 		if a.line.State != api.ImportNew || a.err != nil {
 			continue
 		}
@@ -235,19 +241,26 @@ func (m *importing) take(ctx context.Context, batch []*importItem) error {
 	if len(coming) == 0 {
 		return nil
 	}
-	if err := each(ctx, coming, m.copy); err != nil {
+	if err := each(ctx, coming, importedAtOnce, m.copy); err != nil {
 		return err
 	}
 	if err := atomicfile.SyncDisk(m.stage); err != nil {
 		return err
 	}
-	return each(ctx, coming, m.settle)
+	atOnce := importedAtOnce
+	if coming[0].run.export != nil { // IDs keep their order
+		atOnce = 1
+	}
+	if err := each(ctx, coming, atOnce, m.store); err != nil {
+		return err
+	}
+	return each(ctx, coming, importedAtOnce, m.settle)
 }
 
 // each does a step for the runs to which nothing has happened yet; its error is the context's.
-func each(ctx context.Context, batch []*importItem, step func(context.Context, *importItem) error) error {
+func each(ctx context.Context, batch []*importItem, atOnce int, step func(context.Context, *importItem) error) error {
 	var g errgroup.Group
-	g.SetLimit(importedAtOnce)
+	g.SetLimit(atOnce)
 	for _, a := range batch {
 		if a.err == nil && ctx.Err() == nil {
 			g.Go(func() error {
@@ -259,21 +272,33 @@ func each(ctx context.Context, batch []*importItem, step func(context.Context, *
 	return errors.Join(g.Wait(), context.Cause(ctx))
 }
 
-// settle stores a run whose copy is complete, and gives the copy the number of its experiment.
-func (m *importing) settle(ctx context.Context, a *importItem) (err error) {
+// store commits a run whose copy is complete, unless the cluster knows it.
+func (m *importing) store(ctx context.Context, a *importItem) error {
 	c := m.command(ctx, a)
-	if a.known == nil {
-		res, err := m.commit(ctx, c)
-		if err != nil {
+	if a.known != nil {
+		return nil
+	}
+	res, err := m.commit(ctx, c)
+	if err == nil {
+		a.line.Experiment = res.Experiments[0]
+	}
+	return err
+}
+
+// settle gives the copy of a stored run the number of its experiment.
+func (m *importing) settle(ctx context.Context, a *importItem) (err error) {
+	if a.run.export != nil {
+		if err := m.withhold(ctx, a); err != nil {
 			return err
 		}
-		a.line.Experiment = res.Experiments[0]
-		if err := m.Member.WaitIndex(ctx, res.Index); err != nil {
-			return fmt.Errorf("could not store the run; repeat the import: %w", err)
-		}
 	}
+	v := m.Member.State().View()
 	for _, p := range a.parts {
-		if attempt := numbered(m.Member.State().View(), a.line.Experiment, p.attempt); attempt != nil {
+		number := p.attempt
+		if a.known == nil {
+			number = max(number, v.Experiment(a.line.Experiment).ImportedAttempt)
+		}
+		if attempt := numbered(v, a.line.Experiment, number); attempt != nil {
 			err = errors.Join(err, m.place(ctx, a.staged(p), p.records, runs.Of(attempt)))
 		}
 	}
@@ -306,7 +331,7 @@ func (m *importing) placeRecords(ctx context.Context, records []pastFile, run ru
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, f.to)))
 	}
 	for _, f := range records {
-		err = errors.Join(err, appendFrom(ctx, m.root, f.from, filepath.Join(dir, f.to), true))
+		err = errors.Join(err, appendFrom(ctx, m.root, f, filepath.Join(dir, f.to), true))
 	}
 	// The tombstone keeps the node from taking it for an attempt that it was about to start.
 	return errors.Join(err, supervisor.Bury(dir))
@@ -314,6 +339,10 @@ func (m *importing) placeRecords(ctx context.Context, records []pastFile, run ru
 
 func (a *importItem) staged(p pastPart) string {
 	return filepath.Join(a.files, strconv.Itoa(p.attempt))
+}
+
+func (a *importItem) warn(text string) {
+	a.line.Warning = strings.TrimPrefix(a.line.Warning+"; "+text, "; ")
 }
 
 // told is the line about a run.
@@ -337,7 +366,15 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 		}
 		c.Received = got.Encode(&c.Spec)
 		if c.Spec.Code, err = m.restoreCode(ctx, x); err != nil {
-			a.line.Warning = fmt.Sprint("its code could not be restored: ", err)
+			a.warn(fmt.Sprint("its code could not be restored: ", err))
+		}
+		v := m.Member.State().View()
+		switch e := x.submission(v); {
+		case a.known != nil || e == nil || e.Status.Ended():
+		case v.AwaitsImport(e.ID) && e.ImportedAttempt == 0 && r.origin == api.ExportOrigin+x.Key:
+			c.Finishes = e.ID
+		default:
+			a.warn(fmt.Sprintf("the cluster also runs it again; to stop that: cvlab cancel %d", e.ID))
 		}
 	} else if a.known == nil {
 		dir := a.staged(r.parts[0])
@@ -350,6 +387,9 @@ func (m *importing) command(ctx context.Context, a *importItem) *fsm.Import {
 
 func (m *importing) commit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	res, err := m.Member.Propose(ctx, fsm.Entry{By: m.by, At: time.Now().UTC(), Command: c})
+	if err == nil && !res.Refused() {
+		err = m.Member.WaitIndex(ctx, res.Index)
+	}
 	switch {
 	case err != nil:
 		return res, fmt.Errorf("could not store the run; repeat the import: %w", err)
@@ -368,9 +408,12 @@ func (m *importing) copy(ctx context.Context, a *importItem) error {
 		}
 		err := os.MkdirAll(dir, mode)
 		for _, f := range p.files {
-			if err == nil {
-				err = appendFrom(ctx, m.root, f.from, filepath.Join(dir, filepath.FromSlash(f.to)), false)
+			if err == nil && f.Link == "" {
+				err = appendFrom(ctx, m.root, f, filepath.Join(dir, filepath.FromSlash(f.to)), false)
 			}
+		}
+		if err == nil {
+			err = createLinks(dir, p.files)
 		}
 		config := filepath.Join(dir, "config.yaml")
 		if _, absent := os.Lstat(config); err == nil && absent != nil && a.run.config != "" {
@@ -383,12 +426,27 @@ func (m *importing) copy(ctx context.Context, a *importItem) error {
 	return nil
 }
 
+// createLinks creates the links among files. They come last, so that nothing is written through one.
+func createLinks(dir string, files []pastFile) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, f := range files {
+		if f.Link != "" {
+			err = errors.Join(err, root.MkdirAll(filepath.Dir(f.to), 0o755), root.Symlink(runs.UnescapePath(f.Link), f.to))
+		}
+	}
+	return err
+}
+
 // appendFrom appends a file of root to another one, which it creates if necessary.
-func appendFrom(ctx context.Context, root *os.Root, name, to string, sync bool) error {
+func appendFrom(ctx context.Context, root *os.Root, f pastFile, to string, sync bool) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	from, info, err := openRegular(root, name)
+	from, info, err := openRegular(root, f.from)
 	if err != nil {
 		return err
 	}
@@ -405,6 +463,9 @@ func appendFrom(ctx context.Context, root *os.Root, name, to string, sync bool) 
 	}
 	if errors.Is(err, io.EOF) {
 		err = nil
+	}
+	if err == nil && f.Mode != 0 {
+		err = out.Chmod(f.Mode.Perm() | 0o400)
 	}
 	if err == nil && sync {
 		err = out.Sync()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/kit"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // pastRun is a run that was made outside the cluster, in any of the formats that can be imported.
@@ -44,7 +45,10 @@ func (r *pastRun) count() (files int) {
 }
 
 // pastFile is a file's path in the imported directory, and in the new run directory.
-type pastFile struct{ from, to string }
+type pastFile struct {
+	from, to         string
+	api.ExportedFile // zero unless an export describes it
+}
 
 // findPastRuns returns the runs below root, and a message for everything that is skipped. A
 // non-empty project replaces the runs' own. Unless it is an export, the directory is W&B's if W&B
@@ -80,7 +84,7 @@ func findPastRuns(ctx context.Context, root *os.Root, project string, now time.T
 		}
 		part := pastPart{attempt: 1}
 		for _, name := range r.Files {
-			part.files = append(part.files, pastFile{name, path.Join("logs", name)})
+			part.files = append(part.files, pastFile{from: name, to: path.Join("logs", name)})
 		}
 		run.parts = []pastPart{part}
 		runs = append(runs, run)

@@ -215,7 +215,7 @@ func (w *wandbTree) take(r *pastRun, p wandbPart, dir, to string) {
 			w.problem(name, fmt.Sprintf("the run has more than %d files; this file and the remaining ones are skipped", maxWandbFiles))
 			return fs.SkipAll
 		default:
-			r.parts[0].files = append(r.parts[0].files, pastFile{name, path.Join(to, strings.TrimPrefix(name, dir+"/"))})
+			r.parts[0].files = append(r.parts[0].files, pastFile{from: name, to: path.Join(to, strings.TrimPrefix(name, dir+"/"))})
 			r.size += info.Size()
 		}
 		return nil

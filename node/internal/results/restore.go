@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
@@ -24,12 +25,55 @@ func (r *pastRun) match(v fsm.View, asNew bool) (*fsm.Experiment, []pastPart) {
 	last := x.Run.Attempts[len(x.Run.Attempts)-1]
 	if a := v.Attempt(last.Token); a != nil && a.Class == last.Class && api.ExportKey(v.Experiment(a.Experiment)) == x.Key {
 		e, parts = v.Experiment(a.Experiment), x.attempts
+	} else if same := x.submission(v); same != nil && same.ImportedAttempt > 0 && numbered(v, same.ID, same.ImportedAttempt).EndedAt.Equal(r.ended) {
+		e, parts = same, slices.Clone(r.parts)
+		parts[0].attempt = same.ImportedAttempt
 	}
 	if e != nil && e.FilesDeleted != nil && asNew {
-		r.origin = "restored:" + x.Key
+		r.origin = api.RestoredOrigin + x.Key
 		return v.ByOrigin(r.origin), r.parts
 	}
 	return e, parts
+}
+
+// submission returns the experiment as which the run was submitted, if the cluster has it.
+func (x *exportedRun) submission(v fsm.View) *fsm.Experiment {
+	if e := v.Experiment(x.Run.ID); e != nil && api.ExportKey(e) == x.Key {
+		return e
+	}
+	return nil
+}
+
+// withhold records which parts of an exported run other users must not read. Until then, they
+// cannot read any.
+func (m *importing) withhold(ctx context.Context, a *importItem) error {
+	v := m.Member.State().View()
+	switch {
+	case v.Version() < fsm.Version19:
+		a.warn("other users may be unable to read it until you upgrade all machines and repeat the import")
+		return nil
+	case a.run.export.unlisted && a.known == nil:
+		a.warn("its export does not say where secrets are, so only its owner and administrators can read its files and code")
+	}
+	w := fsm.Withheld{Code: !a.run.export.sharesCode && a.run.export.Run.Spec.Code != "", Output: a.run.spec().Interactive}
+	for _, p := range a.all {
+		for _, f := range p.files {
+			if !f.Shared {
+				w.AddFile(runs.EscapePath(f.to))
+			}
+		}
+		for _, f := range p.records {
+			switch name := path.Join(runs.Records, f.to); {
+			case f.Shared:
+			case name == runs.Output:
+				w.Output = true
+			default:
+				w.AddFile(name)
+			}
+		}
+	}
+	_, err := m.commit(ctx, &fsm.Withhold{Experiment: a.line.Experiment, Parts: w})
+	return err
 }
 
 // prepareProjects gives new projects the settings of their newest exported run. It returns the

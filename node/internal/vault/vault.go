@@ -6,6 +6,7 @@ import (
 	"crypto/hpke"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"time"
@@ -100,21 +101,26 @@ func (v *Vault) Value(name fsm.SecretName) (string, error) {
 // secrets override the project's. The error names a secret that this machine cannot open; the
 // others are still returned.
 func (v *Vault) Values(user, project string) (map[string]string, error) {
-	values := map[string]string{}
-	var failed error
-	for s := range v.State.View().Secrets() { // project secrets come first
-		if s.Project == "" && s.User == "" { // the cluster's own secrets
+	return v.openAll(v.State.View().Secrets(), user, project, func(s *fsm.Secret) string { return s.Name })
+}
+
+// Masked implements runaccess.Secrets.
+func (v *Vault) Masked(user, project string) (map[string]string, error) {
+	return v.openAll(v.State.View().SealedValues(), user, project, (*fsm.Secret).ValueID)
+}
+
+// openAll opens those of some secrets that are for a user's runs in a project.
+func (v *Vault) openAll(all iter.Seq[*fsm.Secret], user, project string, key func(*fsm.Secret) string) (values map[string]string, failed error) {
+	values = map[string]string{}
+	for s := range all { // project secrets come first
+		if !s.IsFor(user, project) {
 			continue
 		}
-		if s.Project != "" && s.Project != project || s.User != "" && s.User != user {
-			continue
-		}
-		value, err := v.Open(s)
-		if err != nil {
+		if value, err := v.Open(s); err == nil {
+			values[key(s)] = value
+		} else if s.Retired == 0 {
 			failed = message.Err("job.secret_not_here", "secret", s.Name)
-			continue
 		}
-		values[s.Name] = value
 	}
 	return values, failed
 }
@@ -149,7 +155,7 @@ func (v *Vault) share(ctx context.Context) error {
 			return err
 		}
 	}
-	for s := range view.Secrets() {
+	for s := range view.SealedValues() {
 		var lacking []string
 		for n := range view.Nodes() {
 			if !n.Removed && len(n.SealKey) > 0 && !s.SealedFor(n.ID) {

@@ -13,5 +13,5 @@ func (s Sealer) Seal(fsm.SecretName, string, ...string) ([]fsm.SealedCopy, error
 // Value returns the same value for every secret.
 func (Sealer) Value(fsm.SecretName) (string, error) { return "client-secret", nil }
 
-// Values returns no secrets.
-func (Sealer) Values(string, string) (map[string]string, error) { return nil, nil }
+// Masked returns no secrets.
+func (Sealer) Masked(string, string) (map[string]string, error) { return nil, nil }

@@ -46,12 +46,15 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 	}
 	defer d.Close()
 	inputs := rf.inputs.of(d)
-	page := &runs.Page{Source: rf.Self, Files: []runs.File{}}
+	page := &runs.Page{Source: rf.Self, Files: []runs.File{}, Symlinks: map[string]string{}, Modes: map[string]fs.FileMode{}}
 	w := Walker{Dir: d, built: rf.environments(d), Batch: max(limit, 256), Looks: maxLooks, Visit: func(name string, info fs.FileInfo, why error) error {
 		switch {
-		case len(page.Files)+len(page.Links) == limit:
+		case len(page.Files)+len(page.Links) == limit, len(page.Symlinks) == MaxPage:
 			return ErrEnough
 		case why != nil:
+			if target := d.Readlink(name); target != "" && store.ValidPath(name) {
+				page.Symlinks[name] = target
+			}
 			if link, ok := d.linked(run, name); ok {
 				page.Links = append(page.Links, link)
 			} else {
@@ -61,6 +64,7 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 			file := describe(name, StampOf(info))
 			file.Input = inputs.Supplied(name, info)
 			page.Files = append(page.Files, file)
+			page.Modes[name] = info.Mode().Perm()
 		}
 		return nil
 	}}

@@ -81,7 +81,7 @@ func (s *Service) Readable(r *http.Request, digest string) (c *api.CodeSnapshot,
 		if e.User != cmp.Or(whole.Owner, users[0].User) {
 			continue
 		}
-		m, err := s.Gate.Masks(e)
+		m, err := s.Gate.CodeMasks(e)
 		if err != nil {
 			return nil, nil, cmp.Or(output.Refusal(err), err)
 		}

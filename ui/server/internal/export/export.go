@@ -45,7 +45,7 @@ func (s *Handler) Get(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": dirName(cmp.Or(r.URL.Query().Get("project"), "cvlab-export")) + ".tar"}))
 	out := tar.NewWriter(&handler.DeadlineWriter{ResponseWriter: w, Control: control})
 	for _, id := range list {
-		if err = s.writeRun(out, r, id); err != nil {
+		if err = s.writeRun(out, control, r, id); err != nil {
 			break
 		}
 	}

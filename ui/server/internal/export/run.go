@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/ui/api"
@@ -24,54 +25,55 @@ import (
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
-	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
 // run writes the directory of one run.
 type run struct {
 	*Handler
-	out   *tar.Writer
-	r     *http.Request
-	v     fsm.View
-	e     *fsm.Experiment
-	dir   string
-	files runaccess.Files
+	out     *tar.Writer
+	control *http.ResponseController
+	r       *http.Request
+	v       fsm.View
+	e       *fsm.Experiment
+	dir     string
+	files   runaccess.Files
+	// sharesCode is set if the code was exported, and has no secret.
+	sharesCode bool
 	// missing describes what could not be read. Only err, the first error of writing, ends the export.
 	missing []string
 	err     error
 }
 
 // writeRun writes a run's record first, so that a reader knows what follows.
-func (s *Handler) writeRun(out *tar.Writer, r *http.Request, id uint64) error {
+func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r *http.Request, id uint64) error {
 	v, caller := s.View(r), s.CallerNow(r)
 	e, err := handler.Readable(v, id)
 	if err != nil || !s.StillSignedIn(r) {
 		return errors.Join(err, handler.ErrSignedOut)
 	}
 	x := &run{
-		Handler: s, out: out, r: r, v: v, e: e, dir: path.Join(dirName(e.Project), api.ExportKey(e)),
+		Handler: s, out: out, control: control, r: r, v: v, e: e, dir: path.Join(dirName(e.Project), api.ExportKey(e)),
 		files: s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller)),
 	}
-	wants := func(part string) bool { return !slices.Contains(r.URL.Query()["omit"], part) }
 	presenter := present.New(v)
 	record, submitted := x.record(presenter), presenter.Spec(e)
 	x.writeJSON(api.ExportRecord, record)
 	x.writeCommand(submitted)
-	if submitted.Code != "" && wants("code") {
+	if submitted.Code != "" && x.wants("code") {
 		x.writeCode(submitted.Code)
 	}
-	if last := v.Attempt(e.Token); last != nil && !last.FilesDeleted && wants("metrics") {
+	if last := v.Attempt(e.Token); last != nil && !last.FilesDeleted && x.wants("metrics") {
 		x.writeMetrics(last)
-		x.writeFile(api.ExportPackages, runs.Of(last), runs.Packages)
+		x.writeFile(api.ExportPackages, runs.Of(last), runs.Packages, 0o600)
 	}
 	for a := range v.Attempts(id) {
 		for _, p := range record.Parts {
-			if p.Attempt == a.Number && !a.FilesDeleted && wants("files") {
+			if p.Attempt == a.Number && !a.FilesDeleted {
 				x.writePart(p, runs.OfRank(a, p.Rank))
 				// Other readers have the trainings' results and curves in the record and the metrics.
 				isNeeded := len(a.Logs) > 0 || (e.Results != nil && len(e.Results.Trainings) > 0)
 				if isNeeded && p.Rank == 0 && x.files.Check(id, runs.ProcessesFile) == nil {
-					x.writeFile(path.Join(p.Dir, api.ExportProcesses), runs.Of(a), runs.ProcessesFile)
+					x.writeFile(path.Join(p.Dir, api.ExportProcesses), runs.Of(a), runs.ProcessesFile, 0o600)
 				}
 			}
 		}
@@ -79,8 +81,13 @@ func (s *Handler) writeRun(out *tar.Writer, r *http.Request, id uint64) error {
 	if len(x.missing) > 0 {
 		x.writeText(api.ExportProblems, strings.Join(x.missing, "\n")+"\n")
 	}
+	if x.wants("files") { // released clients omit the files, and expect no directory
+		x.write(&tar.Header{Typeflag: tar.TypeDir, Mode: 0o700}, strings.NewReader(""))
+	}
 	return x.err
 }
+
+func (x *run) wants(part string) bool { return !slices.Contains(x.r.URL.Query()["omit"], part) }
 
 func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 	record := api.ExportedRun{
@@ -154,11 +161,14 @@ func (x *run) writeCode(digest string) {
 	for _, name := range withheld {
 		x.note(path.Join(api.ExportCode, name), runaccess.ErrDenied)
 	}
+	masks, err := x.Gate.CodeMasks(x.e)
+	x.sharesCode = err == nil && !masks.Credentials.Contains([]byte(snapshot.Diff))
 	x.writeJSON(api.ExportCodeList, snapshot)
 	for _, f := range snapshot.Files {
 		h := &tar.Header{Name: path.Join(api.ExportCode, f.Path), Size: f.Size}
+		x.sharesCode = x.sharesCode && x.isClean(digest, f, masks.Credentials)
 		if f.Executable {
-			h.Mode = 0o755
+			h.Mode = 0o700
 		}
 		if f.Link != "" {
 			h.Typeflag, h.Linkname = tar.TypeSymlink, f.Link
@@ -174,6 +184,19 @@ func (x *run) writeCode(digest string) {
 			_ = content.Close() // only read
 		}
 	}
+}
+
+// isClean reports whether a file of shipped code has nothing that a mask hides.
+func (x *run) isClean(digest string, f api.CodeFile, mask credential.Mask) bool {
+	if named := mask.Contains([]byte(f.Path + "\n" + f.Link)); named || f.Link != "" || mask.Reach() == 0 {
+		return !named
+	}
+	content, err := x.Code.Store.File(x.r.Context(), digest, f.Path)
+	if err != nil {
+		return false
+	}
+	defer content.Close()
+	return runaccess.IsClean(content, f.Size, mask)
 }
 
 // writeMetrics writes every value of the series of all attempts from which the last one resumed.
@@ -202,40 +225,14 @@ func (x *run) writeMetrics(last *fsm.Attempt) {
 	}
 }
 
-// writePart writes the log and the files of a part, except for the unchanged ones that cvlab supplied.
-func (x *run) writePart(p api.ExportedPart, ref runs.Ref) {
-	for after, more := "", true; more && x.err == nil; more = after != "" {
-		page, err := x.files.List(x.r.Context(), ref, after, output.MaxFiles)
-		x.note(p.Path("."), err)
-		for _, link := range page.Links {
-			if !link.Dir {
-				page.Files = append(page.Files, link.File)
-			}
-		}
-		for _, f := range page.Files {
-			if !f.Input && fs.ValidPath(strings.ReplaceAll(f.Path, `\`, "/")) {
-				x.writeFile(runs.UnescapePath(p.Path(f.Path)), ref, f.Path)
-			}
-		}
-		for _, f := range page.Missing {
-			if page.Lost {
-				x.note(p.Path(f.Path), runs.ErrLost)
-			} else {
-				x.note(p.Path(f.Path), errors.New("its machine is offline"))
-			}
-		}
-		after = page.Next
-	}
-}
-
-func (x *run) writeFile(name string, ref runs.Ref, file string) {
+func (x *run) writeFile(name string, ref runs.Ref, file string, mode fs.FileMode) {
 	f, err := x.files.Open(x.r.Context(), ref, file)
 	if isOfPython := file == runs.Packages || file == runs.ProcessesFile; isOfPython && errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	x.note(name, err)
 	if err == nil {
-		x.write(&tar.Header{Name: name, Size: f.Size, ModTime: f.Modified}, f)
+		x.write(&tar.Header{Name: name, Size: f.Size, ModTime: f.Modified, Mode: int64(mode)}, f)
 		_ = f.Close() // only read
 	}
 }
@@ -251,7 +248,7 @@ func (x *run) writeText(name, text string) {
 }
 
 func (x *run) write(h *tar.Header, content io.Reader) {
-	h.Name, h.Mode = x.dir+"/"+h.Name, cmp.Or(h.Mode, 0o644)
+	h.Name, h.Mode = x.dir+"/"+h.Name, cmp.Or(h.Mode, 0o600)
 	if h.ModTime.IsZero() {
 		h.ModTime = x.e.EndedAt
 	}
@@ -271,10 +268,14 @@ func (x *run) note(name string, err error) {
 	reason := api.ExportUnavailable
 	no, refused := errors.AsType[*api.Error](err)
 	switch {
-	case errors.Is(err, runaccess.ErrDenied):
+	case errors.Is(err, runaccess.ErrDenied), refused && no.Status == http.StatusForbidden:
 		reason = api.ExportWithheld
 	case errors.Is(err, runs.ErrLost), errors.Is(err, fs.ErrNotExist), refused && no.Status == http.StatusNotFound:
 		reason = api.ExportLost
 	}
+	x.noteAs(reason, name)
+}
+
+func (x *run) noteAs(reason, name string) {
 	x.missing = append(x.missing, fmt.Sprintf("%s: %q", reason, name))
 }

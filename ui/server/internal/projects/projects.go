@@ -132,7 +132,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 	handler.SetEditTag(w, s.saidOf(r, name))
 	project := append(s.overviews(r, name), s.brief(r, name))[0]
 	if len(rules) > 0 {
-		project.Preview = new(s.preview(r.Context(), s.View(r), api.RulesRequest{Project: name, Rules: c.AddRules}, rules))
+		project.Preview = new(s.preview(r, s.View(r), api.RulesRequest{Project: name, Rules: c.AddRules}, rules))
 	}
 	return handler.Answer(w, http.StatusOK, project)
 }

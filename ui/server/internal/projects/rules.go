@@ -38,7 +38,7 @@ func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.Ru
 		problem := api.NewProblem("", message.Of(err), ruleExample())
 		return handler.Answer(w, http.StatusOK, api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}, Problem: &problem})
 	}
-	preview := s.preview(r.Context(), v, q, rules)
+	preview := s.preview(r, v, q, rules)
 	if metric, changes := ruledGoal(s.saidOf(r, q.Project), q.Rules, nil); changes {
 		preview.Metric, preview.Goal = metric, string(fsm.GuessGoal(metric))
 	}
@@ -93,8 +93,10 @@ func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]
 }
 
 // preview searches the output of a project's newest runs, and the files that they print to.
-func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, rules []*printed.Rule) api.RulesPreview {
-	ctx, cancel := context.WithTimeout(ctx, previewTime)
+func (s *Handlers) preview(r *http.Request, v fsm.View, q api.RulesRequest, rules []*printed.Rule) api.RulesPreview {
+	caller := handler.CallerOf(r)
+	files := s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller))
+	ctx, cancel := context.WithTimeout(r.Context(), previewTime)
 	defer cancel()
 	out := api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}}
 	for _, text := range q.Rules {
@@ -108,6 +110,10 @@ func (s *Handlers) preview(ctx context.Context, v fsm.View, q api.RulesRequest, 
 		}
 		var err error
 		for _, name := range append([]string{runs.Output}, a.Logs...) {
+			if denied := files.Check(a.Experiment, name); denied != nil { // samples show its lines
+				err = denied
+				continue
+			}
 			err = errors.Join(err, s.scanLog(ctx, a, name, printed.NewRuleScanner(rules, found)))
 		}
 		if err == nil {

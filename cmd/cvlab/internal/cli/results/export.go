@@ -26,7 +26,8 @@ func exportCommand(env *cli.Env) *cobra.Command {
 		Short: "Save finished runs as plain directories, such as on a NAS",
 		Long: `Write each finished run to DIR/PROJECT/RUN: its record, config, command, code, package list, log,
 metrics and files. The directories are useful without cvlab, and "cvlab project import DIR" reads
-them into any cluster. You get what you may read, masked as everywhere else.
+them into any cluster. You get what you may read, masked as everywhere else, and only your
+account can open it.
 
 Repeat the command to add new runs or to resume after an interruption. It deletes nothing, so the
 export also retains the files that were deleted in the cluster. It exits with 1 if files are
@@ -78,10 +79,13 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 	defer x.bar.Clear()
 	for _, e := range list {
 		changed, missing, err := x.run(ctx, e)
-		if err != nil {
-			return fmt.Errorf("export run %d: %w\nRepeat the command to resume", e.ID, err)
-		}
 		switch {
+		case isUnstorable(err): // the name of its project
+			sum.Incomplete = append(sum.Incomplete, e.ID)
+			x.bar.Clear()
+			fmt.Fprintf(ios.Stderr, "Run %d is unstorable: %s\n", e.ID, term.Plain(err.Error()))
+		case err != nil:
+			return fmt.Errorf("export run %d: %w\nRepeat the command to resume", e.ID, err)
 		case missing != "":
 			sum.Incomplete = append(sum.Incomplete, e.ID)
 			x.bar.Clear()
@@ -93,6 +97,10 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 		}
 	}
 	x.bar.Clear()
+	if x.exposed {
+		fmt.Fprintf(ios.Stderr, "warning: %s does not keep private permissions, and the export may contain secrets\n"+
+			"         Restrict who can read it in the options of its mount or share\n", dir)
+	}
 	sum.Unfinished, sum.Bytes = unfinished, x.bytes
 	text := fmt.Sprintf("Exported %s to %s (%s downloaded); %d already up to date", term.Count(sum.Exported, "run"), dir, term.Size(uint64(x.bytes)), sum.UpToDate)
 	if unfinished > 0 {
@@ -101,7 +109,7 @@ func export(ctx context.Context, ios *term.IO, c *client.Client, projects []stri
 	if err := ios.Done(sum, "%s", text); err != nil || len(sum.Incomplete) == 0 {
 		return err
 	}
-	return fmt.Errorf("files are missing from runs %s\nIf a machine is offline, repeat the command when it is back", display.Ranges(sum.Incomplete))
+	return fmt.Errorf("files are missing from runs %s\nIf a machine is offline, repeat the command when it is back. Export unstorable files to another file system", display.Ranges(sum.Incomplete))
 }
 
 // finishedRuns returns the readable runs of some projects that have started and finished, oldest
