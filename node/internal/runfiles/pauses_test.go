@@ -68,11 +68,11 @@ func TestRetentionOfPauses(t *testing.T) {
 		f, got := fixture.NewReplica(t), ""
 		for _, token := range playAttempts(f, story) {
 			run := runs.Of(f.View().Attempt(token))
-			next, superseded := Superseded(f.View(), run)
+			next, superseded := runs.Superseded(f.View(), run)
 			if superseded && next.Attempt != run.Attempt+1 {
 				t.Errorf("%s: attempt %d is superseded by attempt %d", story, run.Attempt, next.Attempt)
 			}
-			switch needed := Needed(f.View(), token); {
+			switch needed := runs.Needed(f.View(), token); {
 			case needed && superseded:
 				got += "!"
 			case needed:
