@@ -39,10 +39,10 @@ func (r Redundancy) SetLeaving(leaving bool) { r.a.service.SetLeaving(leaving) }
 // Staying returns the other machines that respond and are not leaving.
 func (r Redundancy) Staying(ctx context.Context) map[string]bool { return r.a.service.Staying(ctx) }
 
-// HandOver copies the missing files of some experiments to other machines, as far as they have
-// room. It reports whether another transfer of one of them is in progress.
-func (r Redundancy) HandOver(ctx context.Context, experiments []uint64) (busy bool) {
-	return r.a.service.HandOver(ctx, experiments)
+// HandOver gives the files of some experiments a first or also a second copy on the machines that
+// stay, as far as they have room. It reports whether another transfer of one of them is in progress.
+func (r Redundancy) HandOver(ctx context.Context, experiments []uint64, second bool) (busy bool) {
+	return r.a.service.HandOver(ctx, experiments, second)
 }
 
 // HandOverCode copies a code tree to one of some machines.

@@ -130,6 +130,9 @@ func TestALabsYear(t *testing.T) {
 	y.train(m1, m1, "last-of-m1")
 	m1.expect(t, 0, say("node leave --dry-run"), "dataset kim/pets")
 	m1.expect(t, 0, say("node leave"), "has left")
+	if out := m4.must("storage"); strings.Contains(out, "dataset kim/pets") {
+		t.Errorf("the dataset has one copy after its machine has left:\n%s", out)
+	}
 	y.verify(m4, "after a machine has left")
 	var no *api.Error
 	if _, _, err := m4.client().OpenFile(t.Context(), client.FilesQuery{ID: 1}, "never-written", 0); !errors.As(err, &no) || no.Status != http.StatusNotFound {
@@ -168,7 +171,7 @@ func TestALabsYear(t *testing.T) {
 	// Meanwhile m4 may have made room by giving up copies.
 	y.eventually(30*time.Second, "storage to name the full disk", func() bool {
 		m4.fill()
-		return strings.Contains(m6.must("storage"), "m4 accepts no runs")
+		return regexp.MustCompile(`m4 accepts no runs: .* Other files take`).MatchString(m6.must("storage"))
 	})
 	m6.expect(t, 0, say("delete scratch --yes"), "Deleted")
 	y.eventually(time.Minute, "the deleted run to leave the full disk", func() bool {
@@ -204,9 +207,13 @@ func TestALabsYear(t *testing.T) {
 	m7.restart()
 	m7.expect(t, 0, say("project import %s", nas), "remove it with cvlab node remove")
 	for _, node := range say("m4 m5 m6") {
-		m7.must("node", "remove", node, "--it-is-off")
+		m7.expect(t, 0, say("node remove %s --it-is-off", node), "Lost with the machine", "last-of-m1")
 	}
+	m7.expect(t, 0, say("show last-of-m1"), "are lost")
 	m7.expect(t, 0, say("project import %s", nas), " 0 skipped")
+	if out := m7.must("show", "last-of-m1"); strings.Contains(out, "are lost") {
+		t.Errorf("after the import:\n%s", out)
+	}
 	y.verify(m7, "after a restore and an import")
 	m7.expect(t, 0, say("project import %s", nas), "\n0 imported")
 
@@ -238,8 +245,9 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	stays.expect(t, 0, say("node remove m2 --dry-run"), "experiment 1 only-copy")
 	goes.expect(t, exitFailed, say("node leave"), "run 1 only-copy", "--accept-loss")
 	stays.empty()
-	goes.expect(t, 0, say("node leave"), "has left")
+	goes.expect(t, 0, say("node leave"), "has left", "Keep the machine's disk")
 	goes.exited()
+	stays.expect(t, 0, say("storage m1"), "Would be lost with m1: files of 1 run")
 	y.verify(stays, "once there was room")
 
 	y.must(os.WriteFile(filepath.Join(goes.Dir, "left"), []byte("the ID of an earlier boot\n"), 0o600))
@@ -256,6 +264,28 @@ func TestLeavingWithoutRoom(t *testing.T) {
 	y.eventually(time.Minute, "the log to be copied", func() bool { return stays.atRisk("m3").Largest[0].Files == 1 })
 	dies.kill()
 	stays.expect(t, 0, say("node remove m3 --it-is-off"), "Lost with the machine: files of 1 run", "experiment 2 lost")
+	stays.expect(t, 0, say("show lost"), "1 file of attempt 1 is lost")
 	delete(y.models, "lost")
 	y.verify(stays, "after a sudden death")
+}
+
+func TestLeavingMakesSecondCopies(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	needs.Root(t)
+	y := &labYear{t: t, lab: newLabOn(t, crowdedDisk(t), []string{diskLimits}, 2, "--cpu-slots", "2"), models: map[string]string{}}
+	m1, m2 := y.machines[0], y.machines[1]
+	y.train(m1, m1, "copy")
+	y.train(m2, m2, "original")
+	m1.waitSafe()
+	m3 := y.add(m1)
+	if _, errs, code := m2.cvlab("node", "leave"); code != 0 || strings.Contains(errs, "Keep") {
+		t.Fatalf("leaving with room: exit code %d\n%s", code, errs)
+	}
+	if x := m1.atRisk("m1"); x.Summary != "" {
+		t.Errorf("after the machine has left, only m1 has %s", x.Summary)
+	}
+
+	y.add(m1).leaveRoomForLogs()
+	m1.expect(t, 0, say("node remove %s", m3.Name), "Removed m3", "Keep the machine's disk", "files of 2 runs")
 }

@@ -18,6 +18,8 @@ type MessageAnswer struct {
 	Removal *UserRemoval `json:"removal,omitempty"`
 	// Lost is set only in the response to removing a machine that had the last copy of something.
 	Lost *AtRisk `json:"lost,omitempty"`
+	// SingleCopy is what the removal of a machine has left without a second copy. Keep its disk.
+	SingleCopy *AtRisk `json:"single_copy,omitempty"`
 }
 
 // QueuePath returns the path of an experiment or of one of its subresources.

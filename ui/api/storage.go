@@ -22,6 +22,9 @@ type MachineStorage struct {
 	// Disk is null if the machine did not respond. AtRisk is then what the others know of it.
 	Disk   *DiskUse `json:"disk"`
 	AtRisk AtRisk   `json:"at_risk"`
+	// Advice names the cause and the remedy if the state of Disk is not ok.
+	Advice string `json:"advice,omitempty"`
+	Codes  Codes  `json:"codes,omitzero"`
 }
 
 // DiskUse divides the file system of a data directory.
@@ -40,6 +43,8 @@ type DiskUse struct {
 	Free         int64 `json:"free"`
 	// Floor is the free space below which the disk is low.
 	Floor int64 `json:"floor"`
+	// NoInodes is set if the disk can take hardly any more files, whatever their size.
+	NoInodes bool `json:"no_inodes,omitempty"`
 }
 
 // AtRisk lists what would be lost with a machine, because no other reachable machine has it.
@@ -104,6 +109,9 @@ type Handover struct {
 	// Open is the number of attempts that still run there.
 	Open int    `json:"open"`
 	Left AtRisk `json:"left"`
+	// SingleCopy is what only one of the other machines has. Once Left is empty, that is copied too.
+	// What remains when the handover is done has found no room, so the disk should be kept.
+	SingleCopy *AtRisk `json:"single_copy,omitempty"`
 }
 
 // Departure holds the options for removing a machine.

@@ -171,6 +171,8 @@ type Detail struct {
 	Resumable Resumable `json:"resumable"`
 	// IfInterrupted is set while it runs, from its first save on.
 	IfInterrupted *IfInterrupted `json:"if_interrupted,omitempty"`
+	// FilesLost says which files were lost with removed machines.
+	FilesLost string `json:"files_lost,omitempty"`
 	// DataHistory says what earlier attempts read, if that differs from the inputs in Spec.
 	DataHistory []string `json:"data_history,omitempty"`
 	// NewerDatasets names the datasets whose current version a retry could switch to.

@@ -32,6 +32,7 @@ func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
 		}}
 		if len(s.Machines) == 0 {
 			m.AtRisk, m.Disk.State, m.Disk.Other, m.Disk.Free = onlyCopy(), "low", 475<<30, 5<<30
+			m.Advice = "its disk is below the floor of 10 GiB"
 		}
 		s.Machines = append(s.Machines, m)
 	}
@@ -44,7 +45,7 @@ func (f *storageOf) HandOver(context.Context, fsm.View, string, string) (api.Han
 	if f.requests.Add(1) == 1 {
 		return api.Handover{State: api.HandoverStuck, Left: onlyCopy()}, nil
 	}
-	return api.Handover{State: api.HandoverDone}, nil
+	return api.Handover{State: api.HandoverDone, SingleCopy: new(onlyCopy())}, nil
 }
 
 func TestStoragePage(t *testing.T) {
@@ -66,6 +67,7 @@ func TestStoragePage(t *testing.T) {
 	x.pictures("storage-remove")
 	x.click("dialog button.main")
 	x.until(`!document.querySelector("dialog, [data-node=gpu-2]")`)
+	x.read("Keep its disk", "body")
 	if l.state.View().FindNode("gpu-2") != nil {
 		t.Error("the machine is still a member")
 	}

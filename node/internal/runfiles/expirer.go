@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -25,8 +26,7 @@ type Expirer struct {
 	Files  runaccess.Source
 	Logger *slog.Logger
 
-	removed int               // removed machines that have runs
-	checked map[runs.Ref]bool // by discountLost, since that number changed
+	whole map[runs.Ref]bool // whether each checked run of a removed machine has all its files
 }
 
 const (
@@ -41,7 +41,11 @@ const (
 
 // Run blocks until ctx is done.
 func (k *Expirer) Run(ctx context.Context) error {
+	k.whole = map[runs.Ref]bool{}
 	return k.Member.Lead(ctx, func(ctx context.Context, _ uint64) error {
+		var losses sync.WaitGroup
+		defer losses.Wait()
+		losses.Go(func() { k.watchLosses(ctx) })
 		for wait := clocksSettle; ; wait = expireEvery {
 			if err := backoff.Sleep(ctx, wait); err != nil {
 				if errors.Is(err, context.Canceled) {
@@ -51,7 +55,6 @@ func (k *Expirer) Run(ctx context.Context) error {
 			}
 			k.expire(ctx)
 			k.collect(ctx)
-			k.discountLost(ctx)
 		}
 	})
 }

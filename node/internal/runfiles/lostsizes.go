@@ -3,64 +3,68 @@ package runfiles
 import (
 	"context"
 	"errors"
-	"io/fs"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/ui/runaccess"
 )
 
-// discountLost stops charging users for the files that were lost with a removed machine, which can
-// no longer report their size. A run is checked once after each removal.
-func (k *Expirer) discountLost(ctx context.Context) {
-	v := k.Member.State().View()
-	removed, sizes := map[string]bool{}, map[runs.Ref]uint64{}
-	for e := range v.Experiments() {
-		for a := range v.Attempts(e.ID) {
-			for rank, p := range a.Parts() {
-				if n := v.Node(p.Node); n == nil || n.Removed {
-					removed[p.Node], sizes[runs.OfRank(a, rank)] = true, p.DiskBytes
-				}
-			}
+// watchLosses calls discountLost when a machine joins or is removed, and every expireEvery.
+func (k *Expirer) watchLosses(ctx context.Context) {
+	var members []string
+	var last time.Time
+	for backoff.Sleep(ctx, diskPause) == nil {
+		var now []string
+		for n := range k.Member.State().View().Nodes() {
+			now = append(now, n.ID)
 		}
-	}
-	if len(removed) != k.removed {
-		k.removed, k.checked = len(removed), map[runs.Ref]bool{}
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute) // the next pass continues
-	defer cancel()
-	for run, size := range sizes {
-		if size == 0 || k.checked[run] || ctx.Err() != nil {
+		if !slices.Equal(now, members) {
+			maps.DeleteFunc(k.whole, func(_ runs.Ref, whole bool) bool { return whole })
+		} else if time.Since(last) < expireEvery {
 			continue
 		}
-		left, known := k.surviving(ctx, run, size)
-		if known && left < size {
-			report := &fsm.ReportSizes{Node: run.Node, Runs: []fsm.RunSize{{Token: run.Token, Bytes: left}}}
-			_, err := k.Member.Commit(ctx, fsm.Entry{By: k.Member.ID(), At: time.Now().UTC(), Command: report})
-			known = err == nil
-		}
-		k.checked[run] = known
+		members = now
+		k.discountLost(ctx)
+		last = time.Now()
 	}
 }
 
-// surviving returns the size of what is left of a run, or size if nothing is lost.
-func (k *Expirer) surviving(ctx context.Context, run runs.Ref, size uint64) (left uint64, known bool) {
-	lost := false
-	for after, more := "", true; more; more = after != "" {
-		page, err := k.Files.List(ctx, run, after, 10_000)
-		switch {
-		case errors.Is(err, runs.ErrLost):
-			return 0, true
-		case err != nil, len(page.Missing) > 0 && !page.Lost:
-			return size, errors.Is(err, fs.ErrNotExist)
+// discountLost stops charging users for the files that were lost with a removed machine, which can
+// no longer report their size. It charges them again if an import or a disk brings the files back.
+func (k *Expirer) discountLost(ctx context.Context) {
+	v := k.Member.State().View()
+	for a, p := range v.PartsWithFiles() {
+		if n := v.Node(p.Node); n != nil && !n.Removed || p.StartedAt.IsZero() {
+			continue
 		}
-		for _, f := range page.Files {
-			left += uint64(f.Size)
+		run := runs.OfRank(a, a.Rank(p.Node))
+		if !k.whole[run] && ctx.Err() == nil {
+			k.correctSize(ctx, run, p)
 		}
-		lost, after = lost || len(page.Missing) > 0, page.Next
 	}
-	if !lost {
-		return size, true
+}
+
+// correctSize reports what is left of a run. After a failure, the next pass tries again.
+func (k *Expirer) correctSize(ctx context.Context, run runs.Ref, p fsm.Part) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	left, lost, err := runaccess.Remains(ctx, k.Files, run)
+	if err != nil && !errors.Is(err, runs.ErrLost) {
+		return
 	}
-	return left, true
+	whole := err == nil && lost == 0
+	_, wasLost := k.whole[run]
+	shrunk := !whole && (left < p.DiskBytes || !p.DiskFinal)
+	returned := whole && left > p.DiskBytes && (wasLost || p.DiskBytes == 0)
+	if shrunk || returned {
+		report := &fsm.ReportSizes{Node: run.Node, Runs: []fsm.RunSize{{Token: run.Token, Bytes: left}}}
+		if _, err := k.Member.Commit(ctx, fsm.Entry{By: k.Member.ID(), At: time.Now().UTC(), Command: report}); err != nil {
+			return
+		}
+	}
+	k.whole[run] = whole
 }

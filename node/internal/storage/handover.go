@@ -41,12 +41,14 @@ type handover struct {
 	retry   bool // set by a new request for a stuck handover
 	total   int64
 	before  int64 // the bytes that the archive had sent at the start
+	second  secondCopies
 }
 
 // status is a machine's response about its handover.
 type status struct {
 	api.Handover
-	Only exposure `json:"only"`
+	Only   exposure `json:"only"`
+	Single exposure `json:"single"`
 }
 
 // HandOver implements server.Storage.
@@ -63,6 +65,9 @@ func (s *Service) HandOver(ctx context.Context, v fsm.View, node, by string) (ap
 	switch {
 	case err == nil:
 		st.Left = describe(v, node, st.Only)
+		if single := describe(v, node, st.Single); single.Summary != "" {
+			st.SingleCopy = &single
+		}
 		return st.Handover, nil
 	case responded && refusal.Status == http.StatusNotFound, !responded && node != s.self && !s.Trees.Online()[node]:
 		return unavailable, nil
@@ -79,6 +84,7 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 	h.mu.Lock()
 	if h.asked.IsZero() {
 		h.stuck, h.total, h.before = false, 0, s.copies.Sent()
+		h.second = secondCopies{}
 		s.copies.SetLeaving(true)
 		h.start <- struct{}{}
 	}
@@ -88,9 +94,7 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 	h.asked = time.Now()
 	h.mu.Unlock()
 
-	for range s.view().Open(s.self) { // before the survey, which then covers all that have ended
-		st.Open++
-	}
+	st.Open = s.open() // before the survey, which then covers all that have ended
 	staying := s.copies.Staying(ctx)
 	if st.Only, err = s.onlyOn(ctx, s.self, staying, briefly); err != nil {
 		return st, err
@@ -107,12 +111,17 @@ func (s *Service) progress(ctx context.Context, by string) (st status, err error
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if len(staying) > 1 { // what has no copy yet is sent twice
+		left += describe(s.view(), s.self, h.second.lacking).Bytes
+	}
 	h.total = max(h.total, left)
 	st.State, st.Total = api.HandoverCopying, h.total
 	st.Done = min(h.total, max(h.total-left, s.copies.Sent()-h.before)+arrived)
-	if st.Only.items() == 0 {
+	st.Single = h.second.lacking
+	current := h.second.open == st.Open && maps.Equal(h.second.staying, staying)
+	if st.Only.items() == 0 && current && h.second.over {
 		st.State = api.HandoverDone
-	} else if h.stuck {
+	} else if st.Only.items() > 0 && h.stuck {
 		st.State = api.HandoverStuck
 	}
 	h.refused = st.State == api.HandoverStuck
@@ -131,6 +140,9 @@ func (s *Service) drain(ctx context.Context, by string) error {
 	return nil
 }
 
+// open returns the number of attempts that have not ended on this machine.
+func (s *Service) open() int { return len(slices.Collect(s.view().Open(s.self))) }
+
 func (s *Service) draining() bool {
 	n := s.view().Node(s.self)
 	return n != nil && n.Draining
@@ -143,21 +155,56 @@ func (s *Service) runHandovers(ctx context.Context) error {
 			return err
 		}
 		tried := map[[2]string]bool{}
-		items, sent, advanced := -1, int64(0), time.Now()
+		var first, second stall
 		for {
 			began := time.Now()
-			left, busy := s.handOverOnce(ctx, tried)
-			if retry := s.takeRetry(); retry || busy || left != items || s.copies.Sent() != sent {
-				items, sent, advanced = left, s.copies.Sent(), time.Now()
-				if retry {
-					clear(tried)
-				}
+			if s.takeRetry() {
+				first, second = stall{}, stall{}
+				clear(tried)
 			}
-			if s.note(left, time.Since(advanced) > stuckAfter) || backoff.Sleep(ctx, min(max(time.Since(began), 500*time.Millisecond), stuckAfter/2)) != nil {
+			open := s.open()
+			s.copies.Check(ctx, s.copies.Unchecked())
+			staying := s.copies.Staying(ctx)
+			only := s.lacking(ctx, staying)
+			next := s.findSecondCopies(ctx, staying)
+			next.open = open
+			hasFirst := only.items() == only.Unchecked
+			stalled := second.lasts(next.lacking.items(), s.copies.Sent())
+			hasSecond := next.lacking.items()+only.Unchecked == 0
+			next.over = hasFirst && (hasSecond || stalled || len(staying) < 2)
+			s.handover.mu.Lock()
+			s.handover.second = next
+			s.handover.mu.Unlock()
+
+			busy := s.handOverInputs(ctx, only, staying, tried)
+			busy = s.copies.HandOver(ctx, only.experiments(), false) || busy
+			if !hasFirst || !next.over && s.makeSecondCopies(ctx, next, tried) {
+				second = stall{}
+			}
+			if busy || hasFirst && !next.over {
+				first = stall{}
+			}
+			pause := min(max(time.Since(began), 500*time.Millisecond), stuckAfter/2)
+			if s.note(only.items(), first.lasts(only.items(), s.copies.Sent())) || backoff.Sleep(ctx, pause) != nil {
 				break
 			}
 		}
 	}
+}
+
+// stall notices when copying makes no progress.
+type stall struct {
+	items int
+	sent  int64
+	since time.Time
+}
+
+// lasts reports whether the items left and the bytes sent have been the same for stuckAfter.
+func (s *stall) lasts(items int, sent int64) bool {
+	if s.since.IsZero() || items != s.items || sent != s.sent {
+		*s = stall{items, sent, time.Now()}
+	}
+	return time.Since(s.since) > stuckAfter
 }
 
 func (s *Service) takeRetry() (retry bool) {
@@ -182,22 +229,26 @@ func (s *Service) note(left int, idle bool) (ended bool) {
 	return ended
 }
 
-// handOverOnce tries to copy all that is only here. It returns how many items that were, and whether
-// transfers continue without it.
-func (s *Service) handOverOnce(ctx context.Context, tried map[[2]string]bool) (items int, busy bool) {
-	s.copies.Check(ctx, s.copies.Unchecked())
-	staying := s.copies.Staying(ctx)
-	x, err := s.onlyOn(ctx, s.self, staying, 0)
+// lacking returns what this machine has, and none of some others.
+func (s *Service) lacking(ctx context.Context, others map[string]bool) exposure {
+	x, _ := s.onlyOn(ctx, s.self, others, 0) // progress reports the error
+	return x
+}
+
+// handOverInputs tries to copy the trees and the code of an exposure to one of some machines. It
+// reports whether transfers continue without it.
+func (s *Service) handOverInputs(ctx context.Context, x exposure, to map[string]bool, tried map[[2]string]bool) (busy bool) {
 	for _, id := range x.Trees {
-		busy = s.handOverTree(ctx, id, staying, tried) || busy
+		busy = s.handOverTree(ctx, id, to, tried) || busy
 	}
+	var err error
 	for _, d := range x.Code {
-		err = cmp.Or(err, s.copies.HandOverCode(ctx, d, staying))
+		err = cmp.Or(err, s.copies.HandOverCode(ctx, d, to))
 	}
 	if err != nil && ctx.Err() == nil {
 		s.Logger.InfoContext(ctx, "could not hand over all code yet", "error", err)
 	}
-	return x.items(), s.copies.HandOver(ctx, x.experiments()) || busy
+	return busy
 }
 
 // handOverTree asks the machine with the most room to fetch a tree, unless one is at it or all have

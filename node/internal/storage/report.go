@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -62,6 +63,9 @@ func (s *Service) machines(ctx context.Context, v fsm.View, nodes []*fsm.Node, w
 				a.Only = s.absent(ctx, n.ID, online, within)
 			}
 			list[i] = api.MachineStorage{Node: n.Name, NodeID: n.ID, Disk: a.Disk, AtRisk: describe(v, n.ID, a.Only)}
+			if a.Disk != nil && raftlog.DiskState(a.Disk.State).Short() {
+				list[i].Advice = list[i].Codes.Say("advice", advise(a.Disk))
+			}
 		})
 	}
 	asking.Wait()
@@ -91,26 +95,63 @@ func (s *Service) askAll(ctx context.Context, nodes []string, q question) map[st
 	return answers
 }
 
-// absent returns what only a machine that does not respond has: what the others lack of the
-// experiments that they know, and its attempts that none of them knows.
+// absent returns what only a machine that does not respond may have: what the others lack of the
+// experiments that they know, and the attempts that none of them knows, wherever those ran.
 func (s *Service) absent(ctx context.Context, node string, online map[string]bool, within time.Duration) (x exposure) {
-	safe := maps.Clone(online)
-	delete(safe, node)
-	listed := map[fsm.Token]bool{}
-	for _, a := range s.askAll(ctx, slices.Collect(maps.Keys(safe)), question{About: node, Safe: safe, Within: within}) {
-		x.Runs, x.Running = append(x.Runs, a.Only.Runs...), append(x.Running, a.Only.Running...)
-		x.Trees, x.Unchecked = a.Only.Trees, max(x.Unchecked, a.Only.Unchecked)
-		for _, token := range a.Listed {
-			listed[token] = true
+	v := s.view()
+	safe := without(online, node)
+	ranOn := map[string][]*fsm.Attempt{node: nil}
+	for a, p := range v.PartsWithFiles() {
+		lostBefore := p.DiskFinal && p.DiskBytes == 0
+		mayHaveMoved := !safe[p.Node] && !p.Open() && !lostBefore
+		if !p.StartedAt.IsZero() && (p.Node == node || mayHaveMoved) {
+			ranOn[p.Node] = append(ranOn[p.Node], a)
 		}
 	}
-	v := s.view()
-	for a, p := range v.PartsWithFiles() {
-		if p.Node == node && !p.StartedAt.IsZero() && !listed[a.Token] {
-			x.Runs = append(x.Runs, archive.Exposed{Experiment: a.Experiment})
+	answers := s.askAll(ctx, slices.Collect(maps.Keys(safe)), question{About: node, Safe: safe, Within: within})
+	for _, a := range answers {
+		x.Runs, x.Running = append(x.Runs, a.Only.Runs...), append(x.Running, a.Only.Running...)
+		x.Trees, x.Unchecked = a.Only.Trees, max(x.Unchecked, a.Only.Unchecked)
+	}
+	for origin, attempts := range ranOn {
+		about := answers
+		if origin != node {
+			about = s.askAll(ctx, slices.Collect(maps.Keys(answers)), question{About: origin, Safe: safe})
+		}
+		listed := map[fsm.Token]bool{}
+		for _, a := range about {
+			for _, token := range a.Listed {
+				listed[token] = true
+			}
+		}
+		for _, a := range attempts {
+			if !listed[a.Token] {
+				x.Runs = append(x.Runs, archive.Exposed{Experiment: a.Experiment})
+			}
 		}
 	}
 	return x.settled(v, node)
+}
+
+// advise names what keeps a disk from accepting runs, and the remedy.
+func advise(d *api.DiskUse) message.Message {
+	floor := bytesize.Fixed(d.Floor)
+	// Caches on another disk are no part of this one's total.
+	caches := max(0, min(d.Datasets+d.Environments, d.Total-d.Free-d.RunFiles-d.Copies-d.Other))
+	own := d.RunFiles + d.Copies + caches
+	switch largest := max(d.RunFiles, d.Copies, caches); {
+	case d.NoInodes:
+		return message.New("storage.cause_inodes", "free", bytesize.Fixed(d.Free))
+	case d.State == string(raftlog.DiskFull) && d.Free > 2*d.Floor:
+		return message.New("storage.cause_unwritable", "free", bytesize.Fixed(d.Free))
+	case d.Other > own:
+		return message.New("storage.cause_other", "floor", floor, "size", bytesize.Fixed(d.Other), "own", bytesize.Fixed(own))
+	case largest == d.RunFiles:
+		return message.New("storage.cause_runs", "floor", floor)
+	case largest == caches:
+		return message.New("storage.cause_caches", "floor", floor, "size", bytesize.Fixed(caches))
+	}
+	return message.New("storage.cause_copies", "floor", floor, "size", bytesize.Fixed(d.Copies))
 }
 
 // describe returns an exposure as the user of a view may see it.

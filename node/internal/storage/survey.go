@@ -45,7 +45,7 @@ type question struct {
 type answer struct {
 	Disk *api.DiskUse `json:"disk,omitempty"`
 	Only exposure     `json:"only"`
-	// Listed holds the attempts of the machine About of which it has a snapshot.
+	// Listed holds the attempts of the machine About of which it has a snapshot or the directory.
 	Listed []fsm.Token `json:"listed,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func (s *Service) survey(ctx context.Context, q question) (a answer, err error) 
 		if p.Node != q.About {
 			continue
 		}
-		if listed, _ := s.copies.Knows(runs.OfRank(attempt, attempt.Rank(p.Node))); listed {
+		if listed, own := s.copies.Knows(runs.OfRank(attempt, attempt.Rank(p.Node))); listed || own {
 			a.Listed = append(a.Listed, attempt.Token)
 		}
 	}
@@ -109,9 +109,10 @@ func (s *Service) onlyOn(ctx context.Context, node string, safe map[string]bool,
 	for _, t := range v.TreesOnlyOn(node, safe) {
 		x.Trees = append(x.Trees, t.ID)
 	}
-	if alone(v) { // its archive lists nothing
+	if alone(v) { // its archive does not list its own runs
 		for a, p := range v.PartsWithFiles() {
-			if !p.StartedAt.IsZero() && s.hasDirectory(v, a, p) {
+			copied, _ := s.copies.Knows(runs.OfRank(a, a.Rank(p.Node)))
+			if !p.StartedAt.IsZero() && (copied || s.hasDirectory(v, a, p)) {
 				x.Runs = append(x.Runs, archive.Exposed{Experiment: a.Experiment})
 			}
 		}
@@ -147,7 +148,7 @@ func (x exposure) settled(v fsm.View, node string) exposure {
 		case e == nil || e.FilesDeleted != nil:
 		case run.Files > 0:
 			list = append(list, run)
-		case e.Status == fsm.Running && node != "":
+		case e.Status == fsm.Running && v.Attempt(e.Token).On(node) != nil:
 			x.Running = append(x.Running, e.ID)
 		default:
 			run.Bytes = bytesOn(v, e, node)
@@ -167,5 +168,5 @@ func bytesOn(v fsm.View, e *fsm.Experiment, node string) (bytes int64) {
 			bytes += int64(p.DiskBytes)
 		}
 	}
-	return bytes
+	return cmp.Or(bytes, int64(e.DiskBytes)) // a machine without an attempt has copies
 }

@@ -24,6 +24,8 @@ type Input struct {
 	Runs       map[runs.Ref]Status
 	Classifier runs.Classifier
 	Evict      Eviction
+	// SecondCopies makes a leaving machine place two copies on those that stay, instead of one.
+	SecondCopies bool
 }
 
 // Eviction asks to free space in the store of Self. The zero value asks for nothing.
@@ -82,6 +84,9 @@ func Decide(in Input) Plan {
 	}
 	if p.self.Leaving { // the first copy of everything comes before second ones
 		p.Copies = 1
+		if in.SecondCopies {
+			p.Copies = redundant
+		}
 	}
 	targets := make([][]*Machine, len(items))
 	for i, it := range items {
@@ -163,7 +168,7 @@ func (p *planner) place(it *item) (targets []*Machine) {
 // tierOfCopy is tierAfter, except that the last copies on a leaving machine may displace second
 // copies of other files.
 func (p *planner) tierOfCopy(it *item, copies int) Tier {
-	if p.self.Leaving {
+	if p.self.Leaving && copies == 0 {
 		return max(it.tier, Important)
 	}
 	return it.tierAfter(copies)
@@ -224,6 +229,10 @@ func (p *planner) maySend(s *snapshot.Snapshot) bool {
 // orderSends fills Sends. The preferred machines and all that have a part of the experiment get
 // every snapshot, also without content, so that a loss can be reported by name.
 func (p *planner) orderSends(current []*snapshot.Snapshot) {
+	keepers := max(p.Copies, redundant) - 1 // besides the run's own machine
+	if p.self.Leaving {
+		keepers = p.Copies
+	}
 	for _, s := range current {
 		p.Current = append(p.Current, s.ID())
 		others := 0
@@ -231,7 +240,7 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 			if m != p.Owner(s.Run) && !m.Leaving {
 				others++
 			}
-			involved := others < max(p.Copies, redundant) && !m.Leaving || len(m.Knows) > 0
+			involved := others <= keepers && !m.Leaving || len(m.Knows) > 0
 			if involved && m != p.self && !slices.Contains(m.Knows, s.ID()) && accepts(m, s) && p.maySend(s) {
 				r := route{m, s, false}
 				p.sends[r] = slices.Clip(p.sends[r])

@@ -93,6 +93,9 @@ func TestDecide(t *testing.T) {
 			in.add(&next)
 		}
 	}
+	leaving := func(in *Input) { in.Machine("a").Leaving = true }
+	second := func(in *Input) { in.SecondCopies = true }
+	noBulk := func(in *Input) { in.Machine("b").Room[Bulk] = 0 }
 	sound := snapshot.Snapshot{Ended: true, Verdict: &snapshot.Verdict{}}
 	overflowing := sound
 	overflowing.Skipped = []string{"z"}
@@ -144,6 +147,12 @@ func TestDecide(t *testing.T) {
 		"handover/an unchecked end":    {"a", []Hold{Spare, Packed}, changes{handOn(snapshot.Snapshot{Ended: true})}, ""},
 		"handover/too many files":      {"a", []Hold{Spare, Packed}, changes{handOn(overflowing)}, ""},
 		"handover/the new one is lost": {"a", []Hold{Spare, Packed}, changes{handOn(*sound.With(entry("new.pt", LargeFile, 1)))}, "missing"},
+
+		"leaving/one copy comes first":       {"a", []Hold{Original, 0, 0}, changes{leaving}, "send 1 to b"},
+		"leaving/then a second":              {"a", []Hold{Original, Packed, 0}, changes{leaving, second}, "send 1 to c"},
+		"leaving/the first displaces others": {"a", []Hold{Original, 0}, changes{leaving, noBulk}, "send 1 to b"},
+		"leaving/the second does not":        {"a", []Hold{Original, 0, Packed}, changes{leaving, second, noBulk}, "short"},
+		"leaving/the second is no surplus":   {"c", []Hold{Original, Packed, Packed}, changes{leaving}, ""},
 
 		"old/gets one transfer":       {"a", []Hold{Original, 0}, changes{old("b"), unaware}, "send 1 to b"},
 		"old/counts as a copy":        {"a", []Hold{Original, Packed, 0}, changes{old("b")}, ""},

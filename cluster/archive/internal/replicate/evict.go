@@ -95,7 +95,7 @@ func (s *Service) evict(ctx context.Context, want plan.Eviction) (freed int64, b
 			continue
 		}
 		scope := catalog.Scope{Experiment: experiment}
-		p, err := s.reconcile(ctx, task{scope, awake, plan.Eviction{Bytes: want.Bytes - freed, Below: want.Below}})
+		p, err := s.reconcile(ctx, task{scope: scope, holders: awake, evict: plan.Eviction{Bytes: want.Bytes - freed, Below: want.Below}})
 		if errors.Is(err, peer.ErrBusy) {
 			busy = peer.ErrBusy
 		}

@@ -34,9 +34,10 @@ func (s *Service) Check(ctx context.Context, experiments []uint64) {
 }
 
 // HandOver implements Redundancy.HandOver.
-func (s *Service) HandOver(ctx context.Context, experiments []uint64) bool {
+func (s *Service) HandOver(ctx context.Context, experiments []uint64, second bool) bool {
 	var busy atomic.Bool
-	s.each(ctx, experiments, func(t task) {
+	s.each(ctx, s.byUrgency(experiments, nil), func(t task) {
+		t.second = second
 		_, err := s.reconcile(ctx, t)
 		if errors.Is(err, peer.ErrBusy) {
 			busy.Store(true)

@@ -39,6 +39,7 @@ type task struct {
 	// holders lists other machines that are known to have a part of it.
 	holders []string
 	evict   plan.Eviction
+	second  bool // plan.Input.SecondCopies
 }
 
 // errUnverified means that content was retained because a verifier did not vouch for it.
@@ -131,7 +132,7 @@ func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan
 		}
 	}
 	usual = slices.DeleteFunc(slices.Clone(awake), func(node string) bool { return !slices.Contains(usual, node) })
-	in = plan.Input{Self: rc.Topo.Self, Copies: rc.Topo.Copies(), Classifier: rc.Catalog.Classifier, Evict: t.evict}
+	in = plan.Input{Self: rc.Topo.Self, Copies: rc.Topo.Copies(), Classifier: rc.Catalog.Classifier, Evict: t.evict, SecondCopies: t.second}
 	for _, nodes := range [][]string{usual, awake} {
 		if in.View, err = rc.Take(ctx, t.scope, nodes); err != nil {
 			return in, p, err

@@ -1,6 +1,7 @@
 package replicate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -52,11 +53,12 @@ func (s *Service) repair(ctx context.Context) error {
 		}
 		r := s.askVersions(ctx, experiments, present, awake)
 		s.repairTrees(ctx, r)
-		for i, experiment := range slices.Backward(experiments) {
-			before := done[experiment]
-			if ctx.Err() != nil || !s.hasWork(experiment) || s.waits(r, experiment) || s.fingerprint(r, i, before.short) == before.fingerprint {
-				continue
+		for _, experiment := range s.due(r, done) {
+			// A round can take hours, and the loss of a machine changes what is urgent.
+			if ctx.Err() != nil || machines != fmt.Sprint(s.Topo.Machines()) {
+				break
 			}
+			i, _ := slices.BinarySearch(experiments, experiment)
 			t := task{scope: catalog.Scope{Experiment: experiment}, holders: r.holders(i)}
 			if p, ok := s.Queue.handle(ctx, s.Reconciler, entry{task: t}); ok {
 				done[experiment] = settled{s.fingerprint(r, i, p.Short), p.Short}
@@ -64,6 +66,40 @@ func (s *Service) repair(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// due returns the experiments that a round must reconcile, the most urgent first.
+func (s *Service) due(r round, done map[uint64]settled) (experiments []uint64) {
+	copies := map[uint64]int{}
+	for i, experiment := range r.experiments {
+		before := done[experiment]
+		if !s.hasWork(experiment) || s.waits(r, experiment) || s.fingerprint(r, i, before.short) == before.fingerprint {
+			continue
+		}
+		experiments = append(experiments, experiment)
+		copies[experiment] = len(r.holders(i))
+	}
+	awake := map[string]bool{}
+	for _, node := range r.awake {
+		awake[node] = true
+	}
+	for _, only := range s.Catalog.OnlyOn(s.Topo.Self, awake) {
+		copies[only.Experiment] = 1 // other holders have only its names, or some of its files
+	}
+	return s.byUrgency(experiments, copies)
+}
+
+// byUrgency orders experiments by the fewest copies, then important ones first, then the newest.
+func (s *Service) byUrgency(experiments []uint64, copies map[uint64]int) []uint64 {
+	tiers := map[uint64]plan.Tier{}
+	for _, experiment := range experiments {
+		for _, sum := range s.Catalog.Runs(experiment) {
+			tiers[experiment] = max(tiers[experiment], s.Catalog.Status(sum.Run).Tier(plan.Resumable))
+		}
+	}
+	return slices.SortedFunc(slices.Values(experiments), func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(copies[a], copies[b]), cmp.Compare(tiers[b], tiers[a]), cmp.Compare(b, a))
+	})
 }
 
 // round is what the machines have reported at the start of a repair round.

@@ -37,10 +37,11 @@ func leaveCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this machine from its cluster permanently",
-		Long: `Drain this machine, wait for its runs to finish, copy whatever only it has to the other
-machines, hand over its vote, and remove it from the cluster. If the others have no room, the command
-lists that and refuses. cvlab then exits, and does not start again by itself. Its own copies of run
-files, datasets and environments stay in its data directory.
+		Long: `Drain this machine, wait for its runs to finish, copy what it has until two other
+machines have it, hand over its vote, and remove it from the cluster. cvlab then exits, and does not
+start again by itself. Its own copies of run files, datasets and environments stay in its data
+directory. Without room for one copy, the command lists that and refuses. Without room for the
+second, it tells you to keep the disk.
 
 If you press Ctrl-C while waiting, the machine remains a drained member. Undo that with "cvlab
 machine resume MACHINE".`,
@@ -96,7 +97,7 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 		return err
 	}
 	answer := map[string]any{"node": name, "left": true, "cluster": status.Name}
-	machines.ReportLoss(env.IO, answer, lost)
+	d.Report(env.IO, answer, lost)
 	if err := local.Until(ctx, "cvlab to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type Handlers struct {
 	NodeName string
 	NodeID   string
 	// Release returns an error until a machine has handed over its last copies, and then what is lost.
-	Release func(*http.Request, *fsm.Node, api.Departure) (*api.AtRisk, error)
+	Release func(*http.Request, *fsm.Node, api.Departure) (api.MessageAnswer, error)
 }
 
 // Backup serves the complete current state as JSON lines, followed by a checksum.
@@ -77,7 +77,7 @@ func (s *Handlers) Leave(w http.ResponseWriter, r *http.Request) (err error) {
 	v := s.Cluster.State().View()
 	// The only machine is refused below, and one that is no member any more has nothing to hand over.
 	if n := v.Node(s.NodeID); n != nil && !n.Removed && len(slices.Collect(v.Nodes())) > 1 {
-		if out.Lost, err = s.Release(r, n, api.Departure{AcceptLoss: handler.Flag(r, "accept_loss")}); err != nil {
+		if out, err = s.Release(r, n, api.Departure{AcceptLoss: handler.Flag(r, "accept_loss")}); err != nil {
 			return err
 		}
 	}

@@ -57,6 +57,9 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	shown := []api.Experiment{d.Experiment}
 	s.Live.FillIn(r.Context(), presenter.View, shown)
 	d.Experiment = shown[0]
+	if lost := s.lostFiles(r, presenter.View, e.ID); !lost.IsZero() {
+		d.FilesLost = d.Codes.Say("files_lost", lost)
+	}
 	if n := len(d.Attempts); d.Status == fsm.Running && d.Reason != "" && n > 0 {
 		last := &d.Attempts[n-1] // only the newest can be open
 		last.FrozenSince = d.FrozenSince

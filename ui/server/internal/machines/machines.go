@@ -110,8 +110,8 @@ func (s *Handlers) Remove(w http.ResponseWriter, r *http.Request) error {
 	if started > 0 && !d.Off { // refused before the handover drains it
 		return api.NewError(http.StatusConflict, message.New("state.node_may_run", "node", n.Name, "experiments", started))
 	}
-	var out api.MessageAnswer
-	if out.Lost, err = s.Release(r, n, d); err != nil {
+	out, err := s.Release(r, n, d)
+	if err != nil {
 		return err
 	}
 	remove := &fsm.Remove{Node: n.ID, Off: d.Off}

@@ -55,28 +55,28 @@ func (s *Handlers) HandOver(w http.ResponseWriter, r *http.Request) error {
 	return handler.Answer(w, http.StatusOK, h)
 }
 
-// Release returns an error until a machine may be removed, and then what is lost with it, if
-// anything. A reachable machine must first hand over its last copies, unless the loss is accepted.
-func (s *Handlers) Release(r *http.Request, n *fsm.Node, d api.Departure) (*api.AtRisk, error) {
+// Release returns an error until a machine may be removed, and then what is lost or left with one
+// copy. A reachable machine must first hand over its copies, unless the loss is accepted.
+func (s *Handlers) Release(r *http.Request, n *fsm.Node, d api.Departure) (out api.MessageAnswer, err error) {
 	for end := time.Now().Add(handoverWait); !d.AcceptLoss; {
 		h, err := s.Storage.HandOver(r.Context(), s.View(r), n.ID, handler.CallerOf(r).User)
 		switch {
 		case err != nil && !d.Off:
-			return nil, s.NotNow(r, err, message.New("storage.handover_unanswered", "node", n.Name))
+			return out, s.NotNow(r, err, message.New("storage.handover_unanswered", "node", n.Name))
 		case h.State == api.HandoverUnavailable:
 			d.AcceptLoss = true
 		case h.Open > 0 && !d.Off:
-			return nil, api.NewError(http.StatusConflict, message.New("storage.still_running", "node", n.Name, "count", h.Open))
+			return out, api.NewError(http.StatusConflict, message.New("storage.still_running", "node", n.Name, "count", h.Open))
 		case h.State == api.HandoverDone:
-			return nil, nil
+			return api.MessageAnswer{SingleCopy: h.SingleCopy}, nil
 		case h.State == api.HandoverStuck:
-			return nil, api.NewError(http.StatusConflict, message.New("storage.handover_stuck", "node", n.Name, "what", h.Left.Codes.Of("summary", h.Left.Summary)), message.New("storage.make_room", "node", n.Name))
+			return out, api.NewError(http.StatusConflict, message.New("storage.handover_stuck", "node", n.Name, "what", h.Left.Codes.Of("summary", h.Left.Summary)), message.New("storage.make_room", "node", n.Name))
 		case time.Now().After(end) || backoff.Sleep(r.Context(), 200*time.Millisecond) != nil:
-			return nil, handler.Unavailable(message.New("storage.handing_over", "node", n.Name))
+			return out, handler.Unavailable(message.New("storage.handing_over", "node", n.Name))
 		}
 	}
 	if lost := s.Storage.Report(r.Context(), s.View(r), n.ID).Machines[0].AtRisk; lost.Summary != "" {
-		return &lost, nil
+		out.Lost = &lost
 	}
-	return nil, nil
+	return out, nil
 }

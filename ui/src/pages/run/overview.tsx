@@ -66,7 +66,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
                 {key.startsWith("after") ? (v as number[]).map((id) => <a key={id} href={`/runs/${id}`}>#{id} </a>) : <code>{typeof v === "string" ? v : JSON.stringify(v)}</code>}
               </Pair>
             ))}
-            {(run.disk_bytes > 0 || run.files_deleted) && <Pair name={t("run.files")}><Disk run={run} /></Pair>}
+            {(run.disk_bytes > 0 || run.files_deleted || run.files_lost) && <Pair name={t("run.files")}><Disk run={run} /></Pair>}
             {run.work_dir && <Pair name={t("run.directory")}><code>{run.work_dir}</code><Copy text={run.work_dir} /></Pair>}
             {s.code && <Pair name={t("run.code")}><code>{s.code.slice(0, 12)}</code></Pair>}
           </dl>
@@ -85,6 +85,7 @@ function Disk({ run }: { run: Detail }) {
   return (
     <>
       {bytes(run.disk_bytes)}
+      {run.files_lost && <> · <span class="bad"><Said of={run} field="files_lost" /></span></>}
       {run.files_expire_at && <> · <span class="warn" title={t("files.keep.how")}>{t("files.expire", { when: when(run.files_expire_at) })}</span></>}
       {kept && <> · {t(`files.kept.${kept}`)}</>}
     </>

@@ -23,7 +23,9 @@ export function Removal({ machine: m, close }: { machine: MachineStorage; close:
   const remove = async (query: string): Promise<void> => {
     const done = await change<MessageAnswer>("DELETE", at + query);
     if (!done) return show(undefined);
-    toast([said(done, "message"), done.lost && st("removed.lost", { what: said(done.lost, "summary") })].filter(Boolean).join(" · "), { lasts: done.lost ? 60 : 8 });
+    const lost = done.lost && st("removed.lost", { what: said(done.lost, "summary") });
+    const single = done.single_copy && st("removed.single", { what: said(done.single_copy, "summary") });
+    toast([said(done, "message"), lost, single].filter(Boolean).join(" · "), { lasts: lost || single ? 60 : 8 });
     close();
   };
   const handOver = async (): Promise<void> => {

@@ -2,7 +2,7 @@ import "../../base";
 import type { JSX } from "preact";
 import type { DiskOwner, MachineStorage, Storage as Report } from "../../api.gen";
 import { Head } from "../../app/frame";
-import { t } from "../../i18n/i18n";
+import { said, t } from "../../i18n/i18n";
 import { st } from "../../i18n/storage";
 import { bytes } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
@@ -52,7 +52,7 @@ function Machine({ machine: m, admin }: { machine: MachineStorage; admin: boolea
         <>
           <div class="disk" aria-hidden="true">{kinds.map((k) => <i key={k} data-kind={k} style={{ flex: `${disk[k]} 0 0` }} />)}</div>
           <dl class="figures">{kinds.map((k) => <div key={k}><dt><i data-kind={k} />{st(k)}</dt><dd>{bytes(disk[k])}</dd></div>)}</dl>
-          {disk.state !== "ok" && <p class="bad">{st("short", { floor: bytes(disk.floor) })}</p>}
+          {disk.state !== "ok" && <p class="bad">{st("short", { advice: said(m, "advice") })}</p>}
         </>
       )}
       <Risk of={m.at_risk} />

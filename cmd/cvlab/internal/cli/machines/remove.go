@@ -25,9 +25,10 @@ func removeCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove MACHINE",
 		Short: "Remove a machine from the cluster permanently",
-		Long: `Remove a machine from the cluster. If it is reachable, it is drained and first copies whatever only
-it has to the other machines. If they have no room, the command lists that and refuses. An offline
-machine is removed at once, and the command lists what was lost with it.`,
+		Long: `Remove a machine from the cluster. If it is reachable, it is drained and first copies what it has
+until two other machines have it. Without room for one copy, the command lists that and refuses.
+Without room for the second, it tells you to keep the disk. An offline machine is removed at once,
+and the command lists what was lost with it.`,
 		Example: "  cvlab machine remove gpu2 --dry-run\n  cvlab machine remove gpu2\n  cvlab machine remove gpu3 --it-is-off",
 		Args:    cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
@@ -46,7 +47,8 @@ machine is removed at once, and the command lists what was lost with it.`,
 				return err
 			}
 			answer := map[string]any{"node": node, "removed": true}
-			ReportLoss(env.IO, answer, done.Lost)
+			d.single = done.SingleCopy
+			d.Report(env.IO, answer, done.Lost)
 			return env.Done(answer, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", node)
 		}),
 	}
@@ -56,7 +58,11 @@ machine is removed at once, and the command lists what was lost with it.`,
 }
 
 // Departure holds the flags that removing a machine and leaving have in common.
-type Departure struct{ DryRun, AcceptLoss bool }
+type Departure struct {
+	DryRun, AcceptLoss bool
+
+	single *api.AtRisk // what the handover has left without a second copy
+}
 
 // Define adds the flags.
 func (d *Departure) Define(f *pflag.FlagSet) {
@@ -98,7 +104,7 @@ func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, n
 // lookHandover is how often the progress of a handover is requested.
 const lookHandover = 300 * time.Millisecond
 
-// HandOver waits until a machine has copied what only it has, unless the loss is accepted.
+// HandOver waits until a machine has handed over its copies, unless the loss is accepted.
 func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client, node string) error {
 	bar := term.NewTransfer(ios.Stderr, "Handing over", 0)
 	defer bar.Clear()
@@ -107,6 +113,7 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 		if no, ok := errors.AsType[*api.Error](err); ok && (no.Status == http.StatusNotFound || no.Status == http.StatusMethodNotAllowed) {
 			return nil // an older release has no handover
 		}
+		d.single = h.SingleCopy
 		if err != nil || h.State == api.HandoverDone || h.State == api.HandoverUnavailable {
 			return err
 		}
@@ -117,9 +124,13 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 				"Free space on another machine (cvlab storage) and repeat the command, or add --accept-loss\n"+
 				"To use the machine again: cvlab machine resume %s", cmp.Or(h.Left.Summary, "runs whose copies cannot be counted"), list.String(), node)
 		}
-		if !announced && h.Left.Summary != "" {
+		step, what := "Copying to the other machines: ", h.Left.Summary
+		if what == "" && h.SingleCopy != nil && h.Done < h.Total {
+			step, what = "Making second copies: ", h.SingleCopy.Summary
+		}
+		if !announced && what != "" {
 			announced = true
-			term.PrintText(ios.Stderr, "", "Copying to the other machines: "+h.Left.Summary)
+			term.PrintText(ios.Stderr, "", step+what)
 		}
 		bar.Set(h.Done, h.Total)
 		if err := backoff.Sleep(ctx, lookHandover); err != nil {
@@ -129,14 +140,18 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 	return nil
 }
 
-// ReportLoss lists what was lost with a machine, and adds it to the command's JSON.
-func ReportLoss(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
-	if lost == nil {
-		return
+// Report lists what was lost with a machine or left with one copy, and adds it to the command's JSON.
+func (d *Departure) Report(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
+	report := func(key, title string, x *api.AtRisk) {
+		if x == nil {
+			return
+		}
+		answer[key] = x
+		if !ios.JSON {
+			term.PrintText(ios.Stderr, "", title+x.Summary)
+			printAtRisk(&term.IO{Stdout: ios.Stderr}, *x, x == lost)
+		}
 	}
-	answer["lost"] = lost
-	if !ios.JSON {
-		term.PrintText(ios.Stderr, "", "Lost with the machine: "+lost.Summary)
-		printAtRisk(&term.IO{Stdout: ios.Stderr}, *lost, true)
-	}
+	report("lost", "Lost with the machine: ", lost)
+	report("single_copy", "Keep the machine's disk until cvlab storage lists nothing; add a machine or free space. Without a second copy: ", d.single)
 }

@@ -62,7 +62,8 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 	safe := true
 	for _, m := range s.Machines {
 		if d := m.Disk; d != nil && d.State != "ok" {
-			term.PrintText(ios.Stdout, "", fmt.Sprintf("%s accepts no runs: its disk is below the floor of %s. Free space with: cvlab delete", m.Node, bytesize.Fixed(d.Floor)))
+			advice := cmp.Or(m.Advice, "its disk is below the floor of "+bytesize.Fixed(d.Floor)) // an older server has none
+			term.PrintText(ios.Stdout, "", m.Node+" accepts no runs: "+advice)
 		}
 		x := m.AtRisk
 		if x.Summary != "" {

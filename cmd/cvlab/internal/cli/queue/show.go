@@ -138,6 +138,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		}
 	}
 	line("files", filesLine(d.Experiment))
+	line("lost", d.FilesLost)
 	line("notes", d.Notes)
 	if len(d.Trainings) > 0 {
 		fmt.Fprintln(out)

@@ -1,0 +1,39 @@
+package experiments
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/runaccess"
+	"github.com/deveronica/cvlab/ui/server/internal/handler"
+)
+
+// lostFiles describes the newest attempt on a removed machine that has lost files, if there is one.
+// The state does not record that, because an import or a returning disk undoes it.
+func (s *Handlers) lostFiles(r *http.Request, v fsm.View, experiment uint64) message.Message {
+	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+	defer cancel()
+	caller := handler.CallerOf(r)
+	files := s.Gate.ForUser(caller.User, handler.IsAdmin(s.Cluster.State().View(), caller))
+	for _, a := range slices.Backward(slices.Collect(v.Attempts(experiment))) {
+		for rank, p := range a.Parts() {
+			if n := v.Node(p.Node); a.FilesDeleted || n != nil && !n.Removed {
+				continue
+			}
+			run := runs.OfRank(a, rank)
+			switch _, lost, err := runaccess.Remains(ctx, files, run); {
+			case errors.Is(err, runs.ErrLost):
+				return runaccess.Lost(v, run, "")
+			case lost > 0:
+				return message.New("storage.files_lost", "count", lost, "attempt", a.Number)
+			}
+		}
+	}
+	return message.Message{}
+}
