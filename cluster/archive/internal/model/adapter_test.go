@@ -32,12 +32,12 @@ const (
 func (l *lab) options(m *machine) archive.Options {
 	return archive.Options{
 		Dir: m.disk.archiveDir(), RunsDir: m.disk.runsDir(), Records: m.disk.records,
-		Self: m.id, Size: m.size, Patience: patience, Logger: l.logger(m),
+		Self: m.id, Size: m.size, Budget: m.disk.budget, Patience: patience, Logger: l.logger(m),
 		Cluster:   view{l, m.id},
 		Who:       func(c net.Conn) string { return c.(*conn).peer },
 		Job:       func(token string) archive.Job { return query(l, token, jobOf) },
-		Resumable: l.predicate((*attempt).resumable),
-		Retired:   l.predicate((*attempt).retired), Classifier: saves.Classifier{},
+		Resumable: l.predicate(l.needed),
+		Retired:   l.predicate(l.retired), Classifier: saves.Classifier{},
 		Important: func(id uint64) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()

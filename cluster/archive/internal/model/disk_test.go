@@ -2,8 +2,10 @@ package model
 
 import (
 	"bytes"
+	"cmp"
 	"io/fs"
 	"iter"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive"
+	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 )
 
 // A mark identifies a block of content in any file that stores it. Content is random, so it is not
@@ -59,6 +62,10 @@ type disk struct {
 	corrupted markSet
 	// packRemoved is set until the archive has had time to notice.
 	packRemoved bool
+	// If volume is set, the archive is there and has a budget. crowded means that other files fill it.
+	volume  string
+	budget  *diskbudget.Budget
+	crowded bool
 }
 
 type markSet map[mark]bool
@@ -77,7 +84,7 @@ func (l *lab) newDisk() *disk {
 	return &disk{dir: dir, scanned: map[archive.Stamp][]mark{}, corrupted: markSet{}}
 }
 
-func (d *disk) archiveDir() string          { return filepath.Join(d.dir, "archive") }
+func (d *disk) archiveDir() string          { return filepath.Join(cmp.Or(d.volume, d.dir), "archive") }
 func (d *disk) runsDir() string             { return filepath.Join(d.dir, "runs") }
 func (d *disk) records(token string) string { return filepath.Join(d.dir, "attempts", token) }
 
@@ -109,7 +116,11 @@ func (l *lab) scan() {
 		if m.up() && time.Since(m.started) > noticedAfter {
 			d.packRemoved = false
 		}
-		for path, info := range l.walk(d.dir) {
+		files := maps.Collect(l.walk(d.dir))
+		if d.volume != "" {
+			maps.Insert(files, l.walk(d.archiveDir()))
+		}
+		for path, info := range files {
 			if !info.Mode().IsRegular() || info.Size() < minMarked || info.Name() == "index" {
 				continue
 			}

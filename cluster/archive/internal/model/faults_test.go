@@ -40,6 +40,7 @@ func (l *lab) restart() {
 	l.logf("%s restarts with enough room", m.id)
 	m.stop()
 	m.size = ample
+	l.vacate(m.disk)
 	l.start(m)
 }
 

@@ -42,7 +42,7 @@ func (l *lab) work() {
 }
 
 func (l *lab) submit() *experiment {
-	e := &experiment{id: uint64(len(l.experiments) + 1), important: l.oneIn(3)}
+	e := &experiment{id: uint64(len(l.experiments) + 1), stateID: l.recordSubmission(), important: l.oneIn(3)}
 	l.update(func() { l.experiments = append(l.experiments, e) })
 	return e
 }
@@ -64,7 +64,8 @@ func (l *lab) launch(e *experiment, m *machine) *attempt {
 			delete(inherited, "best.pt")
 			l.must(os.RemoveAll(a.path("best.pt")))
 		}
-		l.logf("%v inherits %v (complete: %t)", a, inherited.diff(nil), a.resumed)
+		a.verdict = pick(l, fsm.VerdictResumed, fsm.VerdictResumed, fsm.VerdictResumed, fsm.VerdictResumed, fsm.VerdictStartedOver, "")
+		l.logf("%v inherits %v (complete: %t, verdict: %q)", a, inherited.diff(nil), a.resumed, a.verdict)
 	}
 	l.writeManifest(a, inherited)
 	l.advance(time.Millisecond)
@@ -72,7 +73,10 @@ func (l *lab) launch(e *experiment, m *machine) *attempt {
 	a.states = []state{{tree: maps.Clone(inherited), since: a.started}}
 	l.must(os.MkdirAll(a.disk.records(token.String()), 0o755))
 	l.appendLine(a, runs.Output)
-	l.update(func() { e.attempts, l.attempts = append(e.attempts, a), append(l.attempts, a) })
+	l.update(func() {
+		e.attempts, l.attempts = append(e.attempts, a), append(l.attempts, a)
+		l.recordStart(a)
+	})
 	return a
 }
 
@@ -114,16 +118,21 @@ func (l *lab) end(a *attempt, how outcome) {
 		l.closeFile(a, name)
 	}
 	l.must(a.publisher().DropEnded(how == succeeded, a.dir()))
-	l.update(func() { a.outcome, a.ended, a.experiment.finished = how, time.Now(), how == succeeded })
+	l.update(func() {
+		a.outcome, a.ended, a.experiment.finished = how, time.Now(), how == succeeded
+		l.recordEnd(a)
+	})
 	synctest.Wait()
 }
 
 // releaseInherited calls ReleaseInherited for the pauses that were passed, as the node does.
 func (l *lab) releaseInherited() {
 	for _, a := range filter(l.attempts, (*attempt).retained) {
-		if m := l.home(a); m != nil && m.id == a.run.Node && a.passed() && !a.released {
+		l.checkPermissions(a)
+		next := l.successor(a)
+		if m := l.home(a); m != nil && m.id == a.run.Node && next != nil && !a.released {
 			a.released = true
-			n, err := m.archive.ReleaseInherited(l.t.Context(), a.run, a.later()[0].run)
+			n, err := m.archive.ReleaseInherited(l.t.Context(), a.run, next.run)
 			l.logf("%v releases %d files (error: %v)", a, n, err)
 		}
 	}

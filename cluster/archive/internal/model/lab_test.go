@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 const (
@@ -42,6 +43,8 @@ type lab struct {
 	machines    []*machine
 	experiments []*experiment
 	attempts    []*attempt
+	state       *fsm.State
+	mute        string // the machine that cannot open connections
 	index       uint64
 	changed     chan struct{}
 }
@@ -57,7 +60,7 @@ type machine struct {
 }
 
 func (m *machine) up() bool    { return m.listener != nil }
-func (m *machine) roomy() bool { return m.size == ample }
+func (m *machine) roomy() bool { return m.size == ample && !m.disk.crowded }
 
 func filter[T any](list []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
@@ -214,7 +217,7 @@ func (v view) Dial(ctx context.Context, node string) (net.Conn, error) {
 	var ln *listener
 	v.mu.Lock()
 	for _, m := range v.machines {
-		if m.id == node {
+		if m.id == node && v.self != v.mute {
 			ln = m.listener
 		}
 	}

@@ -62,9 +62,11 @@ func newLab(t *testing.T, seed uint64) *lab {
 
 func (l *lab) run() {
 	l.advance(time.Until(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)))
+	l.foundState()
 	first := 0
-	if l.oneIn(3) {
-		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor, l.thirdCopyYields)()
+	if l.oneIn(2) {
+		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor, l.thirdCopyYields,
+			l.sharedDisks, l.replacement, l.lostAndImported, l.urgentRepairs)()
 		l.check()
 		first = *steps / 2
 	} else {
@@ -76,7 +78,10 @@ func (l *lab) run() {
 	faults := []func(){l.settle}
 	for range 4 {
 		faults = append(faults, pick(l, l.destroy, l.destroy, l.destroy, l.shrink, l.shrink, l.shrink,
-			l.corrupt, l.removePack, l.restart, l.outage, l.join, l.rejoin, l.deleteRun))
+			l.corrupt, l.removePack, l.restart, l.outage, l.join, l.rejoin, l.deleteRun, l.leave, l.leave, l.reimport))
+	}
+	if l.machines[0].disk.volume != "" {
+		faults = append(faults, l.crowd, l.crowd, l.crowd)
 	}
 	for l.step = first; l.step < *steps; l.step++ {
 		l.addLatency()

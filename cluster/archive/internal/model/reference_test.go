@@ -86,6 +86,7 @@ const (
 
 type experiment struct {
 	id        uint64
+	stateID   uint64
 	important bool
 	finished  bool
 	attempts  []*attempt
@@ -99,7 +100,9 @@ type attempt struct {
 	outcome        outcome
 	started, ended time.Time
 	deleted        bool
-	resumed        bool // it began with a complete state of the previous attempt
+	resumed        bool        // it began with a complete state of the previous attempt
+	verdict        fsm.Verdict // whether its job used that state, if that is known
+	token          fsm.Token   // in lab.state
 
 	disk   *disk
 	open   map[string]*os.File
@@ -157,8 +160,10 @@ func (a *attempt) retired() bool     { return len(a.later()) > 0 && !a.resumable
 
 // passed reports whether the experiment has verifiably continued past a pause.
 func (a *attempt) passed() bool {
-	startedOver := slices.ContainsFunc(a.later(), func(b *attempt) bool { return !b.resumed })
-	return a.outcome == paused && a.retired() && !startedOver
+	incomplete := slices.ContainsFunc(a.later(), func(b *attempt) bool { return !b.resumed })
+	judged := filter(a.later(), func(b *attempt) bool { return b.verdict != "" })
+	continued := len(judged) > 0 && judged[0].verdict == fsm.VerdictResumed
+	return a.outcome == paused && a.retired() && continued && !incomplete
 }
 
 // results returns the files that must stay retrievable: all that the attempt left, except large

@@ -248,4 +248,5 @@ func (l *lab) publish(a *attempt) {
 		Experiment: m.Experiment, Attempt: m.Attempt, Token: a.run.Token, Node: a.run.Node,
 		Seq: seq, Path: published, Files: len(m.Files), Size: m.Size(), Digest: digest,
 	}
+	l.recordCheckpoint(a)
 }
