@@ -27,6 +27,7 @@ const (
 	redialAfter    = 6 * time.Second         // a machine that has returned is used again
 	noticedAfter   = 15 * time.Second        // a restarted archive knows which packs are gone
 	repairedAfter  = 90 * time.Second        // missing copies have been made again
+	scrubbedAfter  = 15 * time.Minute        // damage has been found and repaired
 )
 
 func (l *lab) options(m *machine) archive.Options {

@@ -8,8 +8,9 @@ import (
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
-// floor is that of a volume, a small file system that an archive shares with other programs.
-const floor = 4 * largeFile
+// floor is that of a volume, a small file system that an archive shares with other programs. As on
+// a real disk, it is large enough to rewrite a pack.
+const floor = 2 << 20
 
 // mount gives a disk a volume. Without the right to mount one, the history is skipped.
 func (l *lab) mount(d *disk) *disk {
@@ -49,7 +50,7 @@ func (l *lab) fill(m *machine, free int64) {
 func (l *lab) crowd() {
 	for _, m := range l.online() {
 		if m.disk.volume != "" && !l.oneIn(3) {
-			l.fill(m, floor/2+l.rand.Int64N(2*floor))
+			l.fill(m, floor/4*pick[int64](l, 3, 5, 6)+l.rand.Int64N(4*largeFile))
 		}
 	}
 	l.advanceUpTo(evictedAfter)
@@ -58,27 +59,28 @@ func (l *lab) crowd() {
 // sharedDisks is an opening in which a copy must yield to other files or to a dataset, and must
 // then stay away.
 func (l *lab) sharedDisks() {
+	const keep = 3 * floor / 2 // what copies of large files leave free
 	for range 2 {
 		l.add(l.mount(l.newDisk()), ample)
 	}
 	a, keeper := l.open(), l.machines[1]
-	l.put(a, model, newFile(l.content(floor)))
+	l.put(a, model, newFile(l.content(4*largeFile)))
 	l.end(a, succeeded)
 	l.settle()
 	if l.oneIn(2) {
-		l.fill(keeper, 3*floor/4)
+		l.fill(keeper, keep-2*largeFile)
 	} else {
 		l.fill(keeper, 2*floor)
 		l.advance(evictedAfter)
-		if lack := keeper.disk.budget.Claim(l.t.Context(), diskbudget.Input, floor/2); lack > 0 {
+		if lack := keeper.disk.budget.Claim(l.t.Context(), diskbudget.Input, 2*largeFile); lack > 0 {
 			l.violate("2: a copy does not yield to a run's input", "%d bytes are lacking", lack)
 		}
-		l.fill(keeper, 7*floor/4)
+		l.fill(keeper, keep+largeFile)
 	}
 	l.advance(evictedAfter)
 	for range 10 {
-		if l.advance(evictedAfter / 10); l.free(keeper.disk) < floor {
-			l.violate("2: copies keep a disk below its floor", "%s has %d bytes free", keeper.id, l.free(keeper.disk))
+		if l.advance(evictedAfter / 10); l.free(keeper.disk) < keep {
+			l.violate("2: copies exceed the disk budget", "%s has %d bytes free", keeper.id, l.free(keeper.disk))
 		}
 	}
 	l.add(l.mount(l.newDisk()), ample)

@@ -220,7 +220,8 @@ func (l *lab) checkEvictionOrder(m *machine, before markSet) {
 // checkPublished fetches the last checkpoint that an attempt has published.
 func (l *lab) checkPublished(a *attempt) {
 	isFinal := !a.active() && a.published == a.last().tree[published]
-	due := l.home(a) != nil || isFinal && l.allUp() && len(a.excused) == 0
+	_, damaged := a.rotten[published]
+	due := l.home(a) != nil && !damaged || isFinal && l.allUp() && len(a.excused) == 0
 	into := l.scratch()
 	err := l.reader().archive.Fetch(l.t.Context(), a.checkpoint, into)
 	switch {

@@ -53,7 +53,7 @@ func (l *lab) launch(e *experiment, m *machine) *attempt {
 	a := &attempt{
 		run:        runs.Ref{Token: token, Experiment: e.id, Attempt: len(e.attempts) + 1, Node: m.id},
 		experiment: e, outcome: running, disk: m.disk, quiet: -1, degraded: !m.roomy(),
-		open: map[string]*os.File{}, excused: map[string]bool{},
+		open: map[string]*os.File{}, excused: map[string]bool{}, rotten: map[string]int64{},
 	}
 	l.logf("%v starts on %s (token %v, important: %t)", a, m.id, token, e.important)
 	l.must(os.MkdirAll(filepath.Dir(a.dir()), 0o755))

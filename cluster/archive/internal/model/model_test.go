@@ -66,7 +66,7 @@ func (l *lab) run() {
 	first := 0
 	if l.oneIn(2) {
 		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor, l.thirdCopyYields,
-			l.sharedDisks, l.replacement, l.lostAndImported, l.urgentRepairs)()
+			l.sharedDisks, l.replacement, l.lostAndImported, l.urgentRepairs, l.silentDamage)()
 		l.check()
 		first = *steps / 2
 	} else {
@@ -78,7 +78,7 @@ func (l *lab) run() {
 	faults := []func(){l.settle}
 	for range 4 {
 		faults = append(faults, pick(l, l.destroy, l.destroy, l.destroy, l.shrink, l.shrink, l.shrink,
-			l.corrupt, l.removePack, l.restart, l.outage, l.join, l.rejoin, l.deleteRun, l.leave, l.leave, l.reimport))
+			l.corrupt, l.removePack, l.restart, l.outage, l.join, l.rejoin, l.deleteRun, l.leave, l.leave, l.reimport, l.rot, l.rot))
 	}
 	if l.machines[0].disk.volume != "" {
 		faults = append(faults, l.crowd, l.crowd, l.crowd)

@@ -1,43 +1,65 @@
 #!/bin/bash
 # Disables one safety rule of the archive after the other, and expects the random histories to fail.
 # Usage: mutants.sh [HISTORIES [PATTERN]]
+#
+# The search for a failure begins at the seed that last found one. After a change to the histories
+# it takes longer, until you enter the seeds that it prints. The budget's mutants need root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 histories=${1:-2000} pattern=${2:-.} survived=0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-mutant() { # NAME FILE TEXT REPLACEMENT
+mutant() { # NAME SEED FILE TEXT REPLACEMENT
 	[[ $1 =~ $pattern ]] || return 0
 	local source
-	source=$(<"$2")
-	[[ $source == *"$3"* ]] || { echo "$1: $2 no longer has: $3" >&2 && exit 2; }
-	printf '%s\n' "${source/"$3"/"$4"}" >"$work/mutant.go"
-	printf '{"Replace": {"%s": "%s"}}' "$PWD/$2" "$work/mutant.go" >"$work/overlay.json"
-	go test -c -vet=off -overlay "$work/overlay.json" -o "$work/test" ./model
+	source=$(<"$3")
+	[[ $source == *"$4"* ]] || { echo "$1: $3 no longer has: $4" >&2 && exit 2; }
+	printf '%s\n' "${source/"$4"/"$5"}" >"$work/mutant.go"
+	printf '{"Replace": {"%s": "%s"}}' "$(realpath -s "$3")" "$work/mutant.go" >"$work/overlay.json"
+	go test -c -vet=off -ldflags=-w -overlay "$work/overlay.json" -o "$work/test" ./model
 	# A mutant that only crashes or hangs proves nothing about the checks.
-	"$work/test" -test.failfast -test.timeout 20m -histories "$histories" >"$work/log" || true
+	"$work/test" -test.failfast -test.timeout 20m -seed "$2" -histories "$histories" >"$work/log" || true
 	printf '%s: ' "$1"
 	grep -a -m1 -o 'violate .*' "$work/log" || { echo "NOT DETECTED" && survived=1; }
 }
 
-mutant "verifier exists" plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
-mutant "verifier verifies" catalog/verify.go 'verified[i] = h.Verify(' 'verified[i] = h.claimed[content] || h.Verify('
-mutant "lock" catalog/locks.go 'n < 0 || n > 0 && delta < 0' 'n != n'
-mutant "only content counts" catalog/holdings.go 'var spare *snapshot.Snapshot' 'var spare *snapshot.Snapshot; if h.final[content] { holds[i] |= plan.Packed }'
-mutant "repair" replicate/repair.go '!s.hasWork(experiment) ||' 'true ||'
-mutant "tiers" plan/want.go 'case s.Important:' 'case true: return Essential + Bulk - grade; case s.Important:'
-mutant "extra copies" plan/plan.go 'copies >= redundant &&' 'false &&'
-mutant "handover" plan/want.go 'return next.Checked() && len(next.Skipped) == 0' 'return next != nil'
-mutant "inherited" capture/final.go '&& inputs.Inherited(e.Path, e.Content.Size, e.Modified)' ''
-mutant "final entries" snapshot/snapshot.go 'retained = append(retained, was)' '_ = was'
-mutant "no step back" catalog/catalog.go 'if slot != slotFinal && !plan.Usable' 'if false && !plan.Usable'
-mutant "same snapshots" catalog/verify.go 'id.Label).Rev < id.Rev' 'id.Label).Rev < 0'
-mutant "running job" catalog/verify.go 'in &^= plan.Live' '_ = in'
-mutant "change time" rundir/stamp.go 's.mtime.Nano(), s.ctime.Nano()} {' 's.mtime.Nano(), 0} {'
-mutant "open file" capture/evidence.go 'return runs.CauseOpen' 'return ""'
-mutant "truncated file" capture/evidence.go 'return runs.CauseTruncated' 'return ""'
-mutant "burst" capture/evidence.go 'v.Evidence.Cause == "" && killed' 'false && killed'
-mutant "ownership" catalog/origin.go 'return marked' 'return marked && false'
-mutant "names" read/copy.go 'l.Absent = append(l.Absent, all[name])' '_ = name'
+mutant "verifier exists" 1 plan/plan.go 'case sacrifice && hold&Live != 0:' 'case sacrifice: return Drop{it.Content, removable, nil}; case false:'
+mutant "verifier verifies" 1 catalog/verify.go 'verified[i] = h.Verify(' 'verified[i] = h.claimed[content] || h.Verify('
+mutant "lock" 1 catalog/locks.go 'n < 0 || n > 0 && delta < 0' 'n != n'
+mutant "only content counts" 1 catalog/holdings.go 'var spare *snapshot.Snapshot' 'var spare *snapshot.Snapshot; if h.final[content] { holds[i] |= plan.Packed }'
+mutant "repair" 1 replicate/repair.go '!s.hasWork(experiment) ||' 'true ||'
+mutant "tiers" 1 plan/want.go 'case s.Important:' 'case true: return Essential + Bulk - grade; case s.Important:'
+mutant "extra copies" 1 plan/plan.go 'copies >= redundant &&' 'false &&'
+mutant "handover" 1 plan/want.go 'return next.Checked() && len(next.Skipped) == 0' 'return next != nil'
+mutant "inherited" 1 capture/final.go '&& inputs.Inherited(e.Path, e.Content.Size, e.Modified)' ''
+mutant "final entries" 1 snapshot/snapshot.go 'retained = append(retained, was)' '_ = was'
+mutant "no step back" 1 catalog/catalog.go 'if slot != slotFinal && !plan.Usable' 'if false && !plan.Usable'
+mutant "same snapshots" 1 catalog/verify.go 'id.Label).Rev < id.Rev' 'id.Label).Rev < 0'
+mutant "running job" 1 catalog/verify.go 'in &^= plan.Live' '_ = in'
+mutant "change time" 1 rundir/stamp.go 's.mtime.Nano(), s.ctime.Nano()} {' 's.mtime.Nano(), 0} {'
+mutant "open file" 1 capture/evidence.go 'return runs.CauseOpen' 'return ""'
+mutant "truncated file" 1 capture/evidence.go 'return runs.CauseTruncated' 'return ""'
+mutant "burst" 1 capture/evidence.go 'v.Evidence.Cause == "" && killed' 'false && killed'
+mutant "ownership" 1 catalog/origin.go 'return marked' 'return marked && false'
+mutant "names" 1 read/copy.go 'l.Absent = append(l.Absent, all[name])' '_ = name'
+mutant "budget" 1 catalog/space.go 'b.Room(diskbudget.Copy) +' 'b.Room(diskbudget.Upload) +'
+mutant "budget offer" 1 catalog/space.go 'sp.Budget.Offer(diskbudget.Copy, max(' 'sp.Budget.Offer(diskbudget.Copy, min('
+mutant "leaving" 1 replicate/handover.go 's.Leaving.Swap(leaving)' 's.Leaving.Load()'
+mutant "leaving: only here" 1 plan/groups.go 'add(holders, it.Size, 1)' 'add(nil, it.Size, 1)'
+mutant "leaving: unlisted files" 1 plan/groups.go 'add([]string{owner.ID}, 0, 0)' ''
+mutant "leaving: second copies" 1 plan/plan.go 'if in.SecondCopies {' 'if false {'
+mutant "import" 1 ../redundancy.go 'return a.catalog.Own(run)' 'return nil'
+mutant "order: fewest copies" 1 replicate/repair.go 'cmp.Compare(copies[a], copies[b]),' ''
+mutant "order: important runs" 1 replicate/repair.go 'cmp.Compare(tiers[b], tiers[a]),' ''
+mutant "damage: read" 1 catalog/original.go 'r.Content = content' '_ = content'
+mutant "damage: verifier" 1 catalog/verify.go 'f.Fresh && !suspect' '!suspect'
+mutant "damage: scrub of originals" 1 catalog/scrub.go '_ = h.catalog.rehash(ctx, f)' ''
+mutant "damage: scrub of packs" 1 catalog/verify.go 'time.Since(scrubbed) >= scrubEvery' 'time.Since(scrubbed) < 0'
+mutant "damage: repair" 1 restore/repair.go 'if !d.Repairable {' 'if true {'
+mutant "rule: needed" 1 ../../runs/retention.go 'len(later) < 2 ||' 'len(later) < 1 ||'
+mutant "rule: retired" 1 ../../runs/retention.go '|| Needed(v, token)' ''
+mutant "rule: only pauses" 1 ../../runs/retention.go 'a == nil || a.Class != fsm.ClassPaused' 'a == nil'
+mutant "rule: started over" 1 ../../runs/retention.go 'return !next.IgnoredSave()' 'return true'
+mutant "rule: fallback" 1 ../../runs/retention.go 'len(later) >= 2' 'len(later) >= 1'
 exit "$survived"

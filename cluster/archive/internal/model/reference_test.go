@@ -118,6 +118,8 @@ type attempt struct {
 	released   bool
 	// excused has the files that a fault may have destroyed, until they are read again.
 	excused map[string]bool
+	// rotten has the change times of the files that were damaged in the directory.
+	rotten map[string]int64
 
 	checkpoint fsm.Checkpoint // the last one that was published
 	published  *file
@@ -134,8 +136,12 @@ func (a *attempt) path(name string) string {
 	return filepath.Join(a.dir(), name)
 }
 
-// hasOriginal reports whether a file is still where the job wrote it.
+// hasOriginal reports whether a file is intact where the job wrote it.
 func (a *attempt) hasOriginal(name string) bool {
+	if changed, damaged := a.rotten[name]; damaged {
+		data, _ := os.ReadFile(a.path(name))
+		return changeTime(a.path(name)) != changed && bytes.Equal(data, a.last().tree[name].data)
+	}
 	_, err := os.Lstat(a.path(name))
 	return err == nil
 }
