@@ -346,6 +346,7 @@ func (n *Node) openHandlers(context.Context) error {
 	n.storage = storage.New(storage.Options{
 		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
 	})
+	n.doctor.LargerDisk = n.storage.LargerDisk
 	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {
 		return n.storage.Report(ctx, n.member.State().View(), "").Machines
 	}

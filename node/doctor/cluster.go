@@ -55,6 +55,8 @@ type Cluster struct {
 	TestJob func(context.Context) (string, error)
 	// Host may be nil, which skips its checks.
 	Host *Host
+	// LargerDisk names a much larger disk than that of the data directory, if any. It may be nil.
+	LargerDisk func() message.Message
 	// Storage returns the storage of all machines.
 	Storage      func(context.Context) []api.MachineStorage
 	Certificates *tlscert.Store
@@ -126,6 +128,11 @@ func (c *Cluster) ask(ctx context.Context, n *fsm.Node) (r report) {
 
 // here checks this machine.
 func (c *Cluster) here(ctx context.Context) (r report) {
+	if c.LargerDisk != nil {
+		if larger := c.LargerDisk(); !larger.IsZero() {
+			r.Findings = append(r.Findings, warning(checkStorage, larger, message.Message{}))
+		}
+	}
 	switch unable := c.Unable(); {
 	case c.NoExec:
 		r.Findings = append(r.Findings, skipped(checkJob, message.New("doctor.no_exec"), message.Message{}))
@@ -196,7 +203,10 @@ func judgeStorage(machines []api.MachineStorage) (found []Finding) {
 		}
 		if d := m.Disk; d != nil && raftlog.DiskState(d.State).Short() {
 			detail := message.New("storage.short", "free", size(d.Free), "total", size(d.Total), "floor", size(d.Floor))
-			add(failed(checkStorage, detail, message.New("storage.fix_short", "node", m.Node)))
+			if d.NoInodes {
+				detail = message.New("storage.title_short", "node", m.Node)
+			}
+			add(failed(checkStorage, detail, cmp.Or(m.Codes.Of("advice", m.Advice), message.New("storage.fix_short", "node", m.Node))))
 		}
 		x := m.AtRisk
 		if len(x.Experiments)+x.Code > 0 || slices.ContainsFunc(x.Trees, func(t api.TreeAtRisk) bool { return !t.Original }) {

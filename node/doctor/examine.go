@@ -83,7 +83,7 @@ func examineRoom(dataDir string) Finding {
 		f.Fix = "remove small files, which du --inodes -x finds, or " + move
 	case !f.OK:
 		f.Fix = "free up disk space, or " + move
-	case larger != "":
+	case larger != "" && !datadir.Begun(dataDir): // a node reports this itself
 		return warning(f.Check, message.Plain(f.Detail), message.Plain(move))
 	}
 	return f

@@ -12,14 +12,24 @@ import (
 func (s *Service) DiskAdvice() message.Message {
 	var parts []message.Message
 	if s.Member.Disk().Short() {
-		parts = append(parts, message.New("api.disks_full"))
-	}
-	if d, err := s.Budget.Disk(); err == nil {
-		if dir, free := d.Larger(); dir != "" {
-			parts = append(parts, message.New("disk.larger", "dir", dir, "free", bytesize.Short(free)))
+		if use, err := s.measure(); err == nil {
+			parts = append(parts, advise(use))
 		}
 	}
+	if larger := s.LargerDisk(); !larger.IsZero() {
+		parts = append(parts, larger)
+	}
 	return message.All(parts)
+}
+
+// LargerDisk says how to move to a much larger disk of this machine. It is zero without one.
+func (s *Service) LargerDisk() message.Message {
+	if d, err := s.Budget.Disk(); err == nil {
+		if dir, free := d.Larger(); dir != "" {
+			return message.New("disk.larger", "dir", dir, "free", bytesize.Short(free))
+		}
+	}
+	return message.Message{}
 }
 
 // AdviceCache spares health reports from measuring the disks each time.
