@@ -344,7 +344,8 @@ func (n *Node) openHandlers(context.Context) error {
 	}
 	datadir.ReserveInodes(n.o.DataDir)
 	n.storage = storage.New(storage.Options{
-		Member: n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
+		SharedDirs: func() []string { return worker.SharedDirs(n.o.DataDir) },
+		Member:     n.member, Peers: n.peers, Archive: n.archive, Trees: n.inputs.API, Cache: n.inputs.Space, Budget: n.budget, Health: n.machines.Health, Logger: logger.With("component", "storage"),
 	})
 	n.doctor.LargerDisk = n.storage.LargerDisk
 	n.doctor.Storage = func(ctx context.Context) []api.MachineStorage {

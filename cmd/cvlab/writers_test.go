@@ -140,6 +140,9 @@ func (l viewLab) accountsForWriter(r *rand.Rand, ending, last string) {
 			l.t.Errorf("%s: %q is in the file %q, want %q", ending, line, found[line], name)
 		}
 	}
+	for _, command := range []string{"storage", "machine remove --dry-run"} {
+		l.sh("cvlab "+command+" "+m.Name, "Only on "+m.Name, m.args[1], " "+word(id)+";")
+	}
 	_, notes, _ := strings.Cut(files, "note:")
 	l.t.Log(notes)
 }

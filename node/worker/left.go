@@ -2,11 +2,13 @@ package worker
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 
 // followLeft reports what a running attempt leaves on this machine, so that those files have names
@@ -38,4 +40,10 @@ func (w *Worker) reportLeft(ctx context.Context, token fsm.Token, t *task, ended
 		w.logger.InfoContext(ctx, "could not report the files outside a run", "token", token.String(), "error", err)
 	}
 	return took
+}
+
+// SharedDirs returns the directories in a data directory whose files outlive the runs that write
+// them: those for downloads, and the substitutes for homes.
+func SharedDirs(dataDir string) []string {
+	return layout.New(filepath.Join(dataDir, layout.RunsDir)).SharedDirs()
 }

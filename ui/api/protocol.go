@@ -20,6 +20,8 @@ type MessageAnswer struct {
 	Lost *AtRisk `json:"lost,omitempty"`
 	// SingleCopy is what the removal of a machine has left without a second copy. Keep its disk.
 	SingleCopy *AtRisk `json:"single_copy,omitempty"`
+	// Uncopied is MachineStorage.Uncopied of a machine that was removed.
+	Uncopied string `json:"uncopied,omitempty"`
 }
 
 // QueuePath returns the path of an experiment or of one of its subresources.

@@ -22,6 +22,12 @@ type MachineStorage struct {
 	// Disk is null if the machine did not respond. AtRisk is then what the others know of it.
 	Disk   *DiskUse `json:"disk"`
 	AtRisk AtRisk   `json:"at_risk"`
+	// Uncopied describes the files that runs have left there, which no handover copies: those in
+	// Downloads, and those that the experiments in Outside have written outside their directories.
+	Uncopied string   `json:"uncopied,omitempty"`
+	Outside  []uint64 `json:"outside,omitempty"`
+	// Downloads lists the directories that runs share, by path. A size of 0 is not measured yet.
+	Downloads []DiskOwner `json:"downloads,omitempty"`
 	// Advice names the cause and the remedy if the state of Disk is not ok.
 	Advice string `json:"advice,omitempty"`
 	Codes  Codes  `json:"codes,omitzero"`
@@ -43,6 +49,8 @@ type DiskUse struct {
 	Free         int64 `json:"free"`
 	// Floor is the free space below which the disk is low.
 	Floor int64 `json:"floor"`
+	// Downloads is the part of Other in the directories that runs share.
+	Downloads int64 `json:"downloads,omitempty"`
 	// NoInodes is set if the disk can take hardly any more files, whatever their size.
 	NoInodes bool `json:"no_inodes,omitempty"`
 }

@@ -12,7 +12,7 @@ import (
 func (s *Service) DiskAdvice() message.Message {
 	var parts []message.Message
 	if s.Member.Disk().Short() {
-		if use, err := s.measure(); err == nil {
+		if use, err := s.measure(s.listDownloads(time.Millisecond)); err == nil {
 			parts = append(parts, advise(use))
 		}
 	}

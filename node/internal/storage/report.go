@@ -62,7 +62,10 @@ func (s *Service) machines(ctx context.Context, v fsm.View, nodes []*fsm.Node, w
 			if a.Disk == nil {
 				a.Only = s.absent(ctx, n.ID, online, within)
 			}
-			list[i] = api.MachineStorage{Node: n.Name, NodeID: n.ID, Disk: a.Disk, AtRisk: describe(v, n.ID, a.Only)}
+			list[i] = api.MachineStorage{Node: n.Name, NodeID: n.ID, Disk: a.Disk, Downloads: a.Downloads, AtRisk: describe(v, n.ID, a.Only)}
+			if within > 0 {
+				describeUncopied(v, &list[i])
+			}
 			if a.Disk != nil && raftlog.DiskState(a.Disk.State).Short() {
 				list[i].Advice = list[i].Codes.Say("advice", advise(a.Disk))
 			}
@@ -144,6 +147,8 @@ func advise(d *api.DiskUse) message.Message {
 		return message.New("storage.cause_inodes", "free", bytesize.Fixed(d.Free))
 	case d.State == string(raftlog.DiskFull) && d.Free > 2*d.Floor:
 		return message.New("storage.cause_unwritable", "free", bytesize.Fixed(d.Free))
+	case d.Downloads > max(own, d.Other-d.Downloads):
+		return message.New("storage.cause_downloads", "floor", floor, "size", bytesize.Fixed(d.Downloads))
 	case d.Other > own:
 		return message.New("storage.cause_other", "floor", floor, "size", bytesize.Fixed(d.Other), "own", bytesize.Fixed(own))
 	case largest == d.RunFiles:

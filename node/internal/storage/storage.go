@@ -26,6 +26,8 @@ type Options struct {
 	Trees   *inputs.API
 	Cache   *inputs.Space
 	Budget  *diskbudget.Budget
+	// SharedDirs returns the directories that cvlab has made for what runs download.
+	SharedDirs func() []string
 	// Health returns the machines' last reports.
 	Health func() map[string]sched.Health
 	Logger *slog.Logger
@@ -34,14 +36,18 @@ type Options struct {
 // Service implements server.Storage. It is safe for concurrent use.
 type Service struct {
 	Options
-	self     string
-	copies   archive.Redundancy
-	handover handover
+	self      string
+	copies    archive.Redundancy
+	handover  handover
+	downloads downloads
 }
 
 // New returns the Service of a machine.
 func New(o Options) *Service {
-	return &Service{Options: o, self: o.Member.ID(), copies: o.Archive.Redundancy(), handover: handover{start: make(chan struct{}, 1)}}
+	return &Service{
+		Options: o, self: o.Member.ID(), copies: o.Archive.Redundancy(), handover: handover{start: make(chan struct{}, 1)},
+		downloads: downloads{wanted: make(chan struct{}, 1), measured: make(chan struct{})},
+	}
 }
 
 // Run carries out handovers and reports problems, until ctx is done.
@@ -49,6 +55,7 @@ func (s *Service) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.runHandovers(ctx) })
 	g.Go(func() error { return s.watch(ctx) })
+	g.Go(func() error { return s.measureDownloads(ctx) })
 	return g.Wait()
 }
 

@@ -43,8 +43,9 @@ type question struct {
 }
 
 type answer struct {
-	Disk *api.DiskUse `json:"disk,omitempty"`
-	Only exposure     `json:"only"`
+	Disk      *api.DiskUse    `json:"disk,omitempty"`
+	Only      exposure        `json:"only"`
+	Downloads []api.DiskOwner `json:"downloads,omitempty"`
 	// Listed holds the attempts of the machine About of which it has a snapshot or the directory.
 	Listed []fsm.Token `json:"listed,omitempty"`
 }
@@ -55,7 +56,8 @@ func (s *Service) survey(ctx context.Context, q question) (a answer, err error) 
 		return a, err
 	}
 	if q.About == "" {
-		a.Disk, err = s.measure()
+		a.Downloads = s.listDownloads(min(q.Within, responseTime/4))
+		a.Disk, err = s.measure(a.Downloads)
 		return a, err
 	}
 	for attempt, p := range s.view().PartsWithFiles() {
@@ -70,7 +72,7 @@ func (s *Service) survey(ctx context.Context, q question) (a answer, err error) 
 }
 
 // measure divides this machine's disk. It walks no directory: the state has the sizes of runs.
-func (s *Service) measure() (*api.DiskUse, error) {
+func (s *Service) measure(downloads []api.DiskOwner) (*api.DiskUse, error) {
 	d, err := s.Budget.Disk()
 	if err != nil {
 		return nil, err
@@ -87,6 +89,9 @@ func (s *Service) measure() (*api.DiskUse, error) {
 	other := d.Total - d.Free - use.RunFiles - use.Copies
 	if sameDisk {
 		other -= use.Datasets + use.Environments
+	}
+	for _, dir := range downloads {
+		use.Downloads += int64(dir.Bytes)
 	}
 	use.Other = max(0, other)
 	return use, nil

@@ -92,12 +92,12 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	if err := d.HandOver(ctx, env.IO, l.c, name); err != nil {
 		return err
 	}
-	lost, err := requestLeave(ctx, env.IO, l, d.AcceptLoss)
+	done, err := requestLeave(ctx, env.IO, l, d.AcceptLoss)
 	if err != nil {
 		return err
 	}
 	answer := map[string]any{"node": name, "left": true, "cluster": status.Name}
-	d.Report(env.IO, answer, lost)
+	d.Report(env.IO, answer, done)
 	if err := local.Until(ctx, "cvlab to exit", func() bool { return !datadir.Locked(l.dir) }); err != nil {
 		return err
 	}
@@ -129,26 +129,26 @@ func ownNode(env *cli.Env) (localNode, error) {
 }
 
 // requestLeave asks the node to leave until it has; others may need a moment to take over its part.
-func requestLeave(ctx context.Context, ios *term.IO, l localNode, acceptLoss bool) (lost *api.AtRisk, err error) {
+func requestLeave(ctx context.Context, ios *term.IO, l localNode, acceptLoss bool) (api.MessageAnswer, error) {
 	said := ""
 	for {
 		done, err := l.c.LeaveCluster(ctx, acceptLoss)
 		refusal, refused := errors.AsType[*api.Error](err)
 		switch {
 		case err == nil:
-			return done.Lost, nil
+			return done, nil
 		case datadir.Locked(l.dir) && refused && refusal.Status == http.StatusServiceUnavailable:
 			if refusal.Detail != said {
 				said = refusal.Detail
 				fmt.Fprintf(ios.Stderr, "Waiting: %s\n", term.Plain(said))
 			}
 		case !refused && ctx.Err() == nil && (!datadir.Locked(l.dir) || !datadir.Admitted(l.dir)):
-			return nil, nil // it has left, and its answer was lost
+			return done, nil // it has left, and its answer was lost
 		default:
-			return nil, err
+			return done, err
 		}
 		if err := backoff.Sleep(ctx, leaveAgain); err != nil {
-			return nil, err
+			return done, err
 		}
 	}
 }

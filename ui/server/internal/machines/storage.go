@@ -58,7 +58,7 @@ func (s *Handlers) HandOver(w http.ResponseWriter, r *http.Request) error {
 // Release returns an error until a machine may be removed, and then what is lost or left with one
 // copy. A reachable machine must first hand over its copies, unless the loss is accepted.
 func (s *Handlers) Release(r *http.Request, n *fsm.Node, d api.Departure) (out api.MessageAnswer, err error) {
-	for end := time.Now().Add(handoverWait); !d.AcceptLoss; {
+	for end, done := time.Now().Add(handoverWait), false; !d.AcceptLoss && !done; {
 		h, err := s.Storage.HandOver(r.Context(), s.View(r), n.ID, handler.CallerOf(r).User)
 		switch {
 		case err != nil && !d.Off:
@@ -68,15 +68,20 @@ func (s *Handlers) Release(r *http.Request, n *fsm.Node, d api.Departure) (out a
 		case h.Open > 0 && !d.Off:
 			return out, api.NewError(http.StatusConflict, message.New("storage.still_running", "node", n.Name, "count", h.Open))
 		case h.State == api.HandoverDone:
-			return api.MessageAnswer{SingleCopy: h.SingleCopy}, nil
+			out.SingleCopy = h.SingleCopy
+			done = true
 		case h.State == api.HandoverStuck:
 			return out, api.NewError(http.StatusConflict, message.New("storage.handover_stuck", "node", n.Name, "what", h.Left.Codes.Of("summary", h.Left.Summary)), message.New("storage.make_room", "node", n.Name))
 		case time.Now().After(end) || backoff.Sleep(r.Context(), 200*time.Millisecond) != nil:
 			return out, handler.Unavailable(message.New("storage.handing_over", "node", n.Name))
 		}
 	}
-	if lost := s.Storage.Report(r.Context(), s.View(r), n.ID).Machines[0].AtRisk; lost.Summary != "" {
-		out.Lost = &lost
+	m := s.Storage.Report(r.Context(), s.View(r), n.ID).Machines[0]
+	if d.AcceptLoss && m.AtRisk.Summary != "" {
+		out.Lost = &m.AtRisk
+	}
+	if m.Uncopied != "" {
+		out.Uncopied = out.Codes.Say("uncopied", m.Codes.Of("uncopied", m.Uncopied))
 	}
 	return out, nil
 }

@@ -44,6 +44,7 @@ export function Removal({ machine: m, close }: { machine: MachineStorage; close:
     <Dialog title={st("remove", { node: m.node })} close={close}>
       <p>{st(dead ? "remove.dead" : "remove.alive")}</p>
       <Risk of={left} />
+      {m.uncopied && <p class="at-risk warn">{said(m, "uncopied")}</p>}
       <div role="status">
         {working && <p><Bar share={progress.total ? progress.done / progress.total : 1} high={2} /> {st("remove.copying", { done: bytes(progress.done), total: bytes(progress.total) })}</p>}
         {working && progress.open > 0 && <p>{st("remove.waiting", { n: number(progress.open) })}</p>}

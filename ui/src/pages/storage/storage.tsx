@@ -56,6 +56,7 @@ function Machine({ machine: m, admin }: { machine: MachineStorage; admin: boolea
         </>
       )}
       <Risk of={m.at_risk} />
+      {m.uncopied && <p class="at-risk">{said(m, "uncopied")}</p>}
     </section>
   );
 }

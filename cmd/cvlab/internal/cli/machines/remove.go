@@ -47,8 +47,7 @@ and the command lists what was lost with it.`,
 				return err
 			}
 			answer := map[string]any{"node": node, "removed": true}
-			d.single = done.SingleCopy
-			d.Report(env.IO, answer, done.Lost)
+			d.Report(env.IO, answer, done)
 			return env.Done(answer, "Removed %s. To add it back as a new machine, run there: cvlab join HOST --as-new", node)
 		}),
 	}
@@ -88,6 +87,8 @@ func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, n
 	switch {
 	case ios.JSON:
 		return ios.PrintJSON(m)
+	case m.AtRisk.Summary == "" && m.Uncopied != "":
+		text = m.Node + " has nothing to hand over"
 	case m.AtRisk.Summary == "":
 		text = "Nothing exists only on " + m.Node
 	case m.Disk == nil:
@@ -95,6 +96,7 @@ func (*Departure) Preview(ctx context.Context, ios *term.IO, c *client.Client, n
 	}
 	term.PrintText(ios.Stdout, "", text)
 	printAtRisk(ios, m.AtRisk, true)
+	printUncopied(ios.Stdout, m.Uncopied)
 	if len(m.AtRisk.Running) > 0 {
 		fmt.Fprintf(ios.Stdout, "Still running there: %s\n", display.Ranges(m.AtRisk.Running))
 	}
@@ -141,7 +143,7 @@ func (d *Departure) HandOver(ctx context.Context, ios *term.IO, c *client.Client
 }
 
 // Report lists what was lost with a machine or left with one copy, and adds it to the command's JSON.
-func (d *Departure) Report(ios *term.IO, answer map[string]any, lost *api.AtRisk) {
+func (d *Departure) Report(ios *term.IO, answer map[string]any, done api.MessageAnswer) {
 	report := func(key, title string, x *api.AtRisk) {
 		if x == nil {
 			return
@@ -149,9 +151,15 @@ func (d *Departure) Report(ios *term.IO, answer map[string]any, lost *api.AtRisk
 		answer[key] = x
 		if !ios.JSON {
 			term.PrintText(ios.Stderr, "", title+x.Summary)
-			printAtRisk(&term.IO{Stdout: ios.Stderr}, *x, x == lost)
+			printAtRisk(&term.IO{Stdout: ios.Stderr}, *x, x == done.Lost)
 		}
 	}
-	report("lost", "Lost with the machine: ", lost)
-	report("single_copy", "Keep the machine's disk until cvlab storage lists nothing; add a machine or free space. Without a second copy: ", d.single)
+	report("lost", "Lost with the machine: ", done.Lost)
+	report("single_copy", "Keep the machine's disk until cvlab storage lists nothing; add a machine or free space. Without a second copy: ", cmp.Or(done.SingleCopy, d.single))
+	if done.Uncopied != "" {
+		answer["uncopied"] = done.Uncopied
+	}
+	if !ios.JSON {
+		printUncopied(ios.Stderr, done.Uncopied)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -70,6 +71,7 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 			term.PrintText(ios.Stdout, "", fmt.Sprintf("Would be lost with %s: %s", m.Node, x.Summary))
 			printAtRisk(ios, x, detailed)
 		}
+		printUncopied(ios.Stdout, m.Uncopied)
 		if len(x.Running) > 0 && detailed {
 			fmt.Fprintf(ios.Stdout, "Running there, and would lose what they wrote since their last copy: %s\n", display.Ranges(x.Running))
 		}
@@ -79,11 +81,24 @@ func printStorage(ios *term.IO, s api.Storage, detailed bool) error {
 		safe = safe && x.Summary == "" && x.Unchecked == 0
 	}
 	if safe {
-		fmt.Fprintf(ios.Stdout, "Nothing that has finished would be lost with %s\n", map[bool]string{true: "this machine", false: "any one machine"}[detailed])
+		which := "any one machine"
+		if detailed {
+			which = "this machine"
+		}
+		if slices.ContainsFunc(s.Machines, func(m api.MachineStorage) bool { return m.Uncopied != "" }) {
+			which += ", except for the files above"
+		}
+		fmt.Fprintln(ios.Stdout, "Nothing that has finished would be lost with", which)
 	} else if !detailed {
 		ios.Hint("For details: cvlab storage MACHINE")
 	}
 	return nil
+}
+
+func printUncopied(w io.Writer, text string) {
+	if text != "" {
+		term.PrintText(w, "", text)
+	}
 }
 
 func printOwners(w io.Writer, what string, owners []api.DiskOwner) {

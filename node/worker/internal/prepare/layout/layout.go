@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -81,6 +82,16 @@ func (l *Layout) OwnDir(uid uint32) string {
 
 // DataDir returns the directory for downloads that all runs share.
 func (l *Layout) DataDir() string { return filepath.Join(filepath.Dir(l.runs), "data") }
+
+// SharedDirs returns DataDir, and each user's directories for downloads and home, if they exist.
+func (l *Layout) SharedDirs() []string {
+	dirs, people := []string{l.DataDir()}, filepath.Dir(l.OwnDir(0))
+	entries, _ := os.ReadDir(people) // only a root node has it
+	for _, e := range entries {
+		dirs = append(dirs, filepath.Join(people, e.Name(), "data"), filepath.Join(people, e.Name(), "home"))
+	}
+	return slices.DeleteFunc(dirs, func(dir string) bool { return !fsutil.Lexists(dir) })
+}
 
 // PythonDir returns the directory of the modules that every Python of a run loads.
 func (l *Layout) PythonDir() string { return filepath.Join(filepath.Dir(l.runs), PythonDir) }
