@@ -33,7 +33,7 @@ func (r Redundancy) CodeOnlyHere(ctx context.Context, safe map[string]bool) ([]D
 }
 
 // SetLeaving starts or ends a handover. Meanwhile no other machine relies on this one's copies or
-// sends it any, and all experiments count as unchecked until they are surveyed again.
+// sends it any. Each call with true makes all experiments unchecked until they are surveyed again.
 func (r Redundancy) SetLeaving(leaving bool) { r.a.service.SetLeaving(leaving) }
 
 // Staying returns the other machines that respond and are not leaving.

@@ -289,3 +289,21 @@ func TestLeavingMakesSecondCopies(t *testing.T) {
 	y.add(m1).leaveRoomForLogs()
 	m1.expect(t, 0, say("node remove %s", m3.Name), "Removed m3", "Keep the machine's disk", "files of 2 runs")
 }
+
+// The small machines each have room for one model, and take their copy for a third one.
+func TestLeavingNoticesDisplacedCopies(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	needs.Root(t)
+	y := &labYear{t: t, lab: newLabOn(t, crowdedDisk(t), []string{diskLimits}, 2, "--cpu-slots", "2"), models: map[string]string{}}
+	stays, goes := y.machines[0], y.machines[1]
+	for _, name := range say("m3 m4") {
+		y.machine(name, "--archive-size", "5MiB").join(stays, strings.TrimSpace(stays.must("token", "create", "--join")))
+	}
+	for _, name := range say("a b c") {
+		y.train(goes, goes, name)
+		stays.waitSafe()
+	}
+	goes.expect(t, 0, say("node leave"), "has left", "Keep the machine's disk")
+	y.verify(stays, "after a machine has left")
+}

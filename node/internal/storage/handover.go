@@ -154,40 +154,53 @@ func (s *Service) runHandovers(ctx context.Context) error {
 		if err := chans.Wait(ctx, s.handover.start); err != nil {
 			return err
 		}
-		tried := map[[2]string]bool{}
-		var first, second stall
-		for {
-			began := time.Now()
-			if s.takeRetry() {
-				first, second = stall{}, stall{}
-				clear(tried)
-			}
-			open := s.open()
-			s.copies.Check(ctx, s.copies.Unchecked())
-			staying := s.copies.Staying(ctx)
-			only := s.lacking(ctx, staying)
-			next := s.findSecondCopies(ctx, staying)
-			next.open = open
-			hasFirst := only.items() == only.Unchecked
-			stalled := second.lasts(next.lacking.items(), s.copies.Sent())
-			hasSecond := next.lacking.items()+only.Unchecked == 0
-			next.over = hasFirst && (hasSecond || stalled || len(staying) < 2)
-			s.handover.mu.Lock()
-			s.handover.second = next
-			s.handover.mu.Unlock()
+		s.handOver(ctx)
+	}
+}
 
-			busy := s.handOverInputs(ctx, only, staying, tried)
-			busy = s.copies.HandOver(ctx, only.experiments(), false) || busy
-			if !hasFirst || !next.over && s.makeSecondCopies(ctx, next, tried) {
-				second = stall{}
-			}
-			if busy || hasFirst && !next.over {
-				first = stall{}
-			}
-			pause := min(max(time.Since(began), 500*time.Millisecond), stuckAfter/2)
-			if s.note(only.items(), first.lasts(only.items(), s.copies.Sent())) || backoff.Sleep(ctx, pause) != nil {
-				break
-			}
+// handOver makes first copies of everything, and then second ones, until the handover ends.
+func (s *Service) handOver(ctx context.Context) {
+	tried := map[[2]string]bool{}
+	var first, second stall
+	surveyed := s.copies.Sent() // the bytes sent before the last survey of all experiments
+	for {
+		began := time.Now()
+		if s.takeRetry() {
+			first, second = stall{}, stall{}
+			clear(tried)
+		}
+		open := s.open()
+		s.copies.Check(ctx, s.copies.Unchecked())
+		staying := s.copies.Staying(ctx)
+		only := s.lacking(ctx, staying)
+		next := s.findSecondCopies(ctx, staying)
+		next.open = open
+		hasFirst := only.items() == only.Unchecked
+		stalled := second.lasts(next.lacking.items(), s.copies.Sent())
+		hasSecond := next.lacking.items()+only.Unchecked == 0
+		next.over = hasFirst && (hasSecond || stalled || len(staying) < 2)
+		if sent := s.copies.Sent(); next.over && len(staying) > 1 && sent != surveyed {
+			// The new copies may displace others, and nobody tells this machine.
+			_ = backoff.Sleep(ctx, stuckAfter/2) // the next pass notices a cancellation
+			surveyed = sent
+			s.copies.SetLeaving(true)
+			continue
+		}
+		s.handover.mu.Lock()
+		s.handover.second = next
+		s.handover.mu.Unlock()
+
+		busy := s.handOverInputs(ctx, only, staying, tried)
+		busy = s.copies.HandOver(ctx, only.experiments(), false) || busy
+		if !hasFirst || !next.over && s.makeSecondCopies(ctx, next, tried) {
+			second = stall{}
+		}
+		if busy || hasFirst && !next.over {
+			first = stall{}
+		}
+		pause := min(max(time.Since(began), 500*time.Millisecond), stuckAfter/2)
+		if s.note(only.items(), first.lasts(only.items(), s.copies.Sent())) || backoff.Sleep(ctx, pause) != nil {
+			break
 		}
 	}
 }

@@ -140,7 +140,7 @@ func advise(d *api.DiskUse) message.Message {
 	caches := max(0, min(d.Datasets+d.Environments, d.Total-d.Free-d.RunFiles-d.Copies-d.Other))
 	own := d.RunFiles + d.Copies + caches
 	switch largest := max(d.RunFiles, d.Copies, caches); {
-	case d.NoInodes:
+	case d.NoInodes && d.Free >= d.Floor:
 		return message.New("storage.cause_inodes", "free", bytesize.Fixed(d.Free))
 	case d.State == string(raftlog.DiskFull) && d.Free > 2*d.Floor:
 		return message.New("storage.cause_unwritable", "free", bytesize.Fixed(d.Free))

@@ -68,7 +68,8 @@ func (s *Service) each(ctx context.Context, experiments []uint64, do func(task))
 
 // SetLeaving implements Redundancy.SetLeaving.
 func (s *Service) SetLeaving(leaving bool) {
-	if !s.Leaving.Swap(leaving) && leaving {
+	s.Leaving.Store(leaving)
+	if leaving {
 		s.Catalog.Outdate(s.Catalog.Experiments()...)
 	}
 }

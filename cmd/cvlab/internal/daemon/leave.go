@@ -104,7 +104,7 @@ func leave(ctx context.Context, env *cli.Env, d machines.Departure, now bool) er
 	if datadir.Admitted(l.dir) {
 		return fmt.Errorf("%s was removed from the cluster, but %s still contains the cluster's files\nDelete the directory before you start cvlab on it again", name, l.dir)
 	}
-	env.Hint("The machine's run files, datasets and environments stay in %s until you delete it", l.dir)
+	env.Hint("The machine's run files, datasets and environments stay in %s. Check cvlab storage on another machine before you delete it", l.dir)
 	return env.Done(answer,
 		env.Reword("%s has left %s and its node has stopped. Next: cvlab up (new cluster), cvlab join HOST (another cluster) or cvlab uninstall (remove the service)"), name, status.Name)
 }

@@ -137,8 +137,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 			line("warning", fmt.Sprintf("attempt %d: %s", a.Number, a.Displaced))
 		}
 	}
-	line("files", filesLine(d.Experiment))
-	line("lost", d.FilesLost)
+	line("files", strings.Trim(filesLine(d.Experiment)+"; "+d.FilesLost, "; "))
 	line("notes", d.Notes)
 	if len(d.Trainings) > 0 {
 		fmt.Fprintln(out)
