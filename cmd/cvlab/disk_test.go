@@ -135,6 +135,9 @@ func TestFullDisksAreToldByName(t *testing.T) {
 	if e := well.refused(30 * time.Second); e.Status != http.StatusInsufficientStorage || !strings.HasPrefix(e.Detail, want) {
 		t.Errorf("refused with %d: %v", e.Status, e)
 	}
+	l.eventually(time.Minute, "the refusal to name the cause", func() bool {
+		return strings.Contains(well.refused(30*time.Second).Detail, "Other files take")
+	})
 	if _, errs, code := well.cvlab("cancel", word(kept)); code != 0 {
 		t.Errorf("a cancel on full disks: exit code %d\n%s", code, errs)
 	}

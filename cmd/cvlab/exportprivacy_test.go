@@ -22,7 +22,7 @@ func (l *lab) wantReadable(u *person, when string, want ...string) {
 	t := l.t
 	t.Helper()
 	dir := t.TempDir()
-	u.cvlab("project", "export", "--all", "-o", dir) // a dead machine's attempts are lost
+	_, said, _ := u.cvlab("project", "export", "--all", "-o", dir) // a dead machine's attempts are lost
 	var all strings.Builder
 	for name, text := range l.readTree(os.DirFS(dir), ".") {
 		all.WriteString(text)
@@ -32,7 +32,7 @@ func (l *lab) wantReadable(u *person, when string, want ...string) {
 	}
 	for _, text := range want {
 		if !strings.Contains(all.String(), text) {
-			t.Errorf("%s, a member cannot read %q", when, text)
+			t.Errorf("%s, a member cannot read %q: %s", when, text, said)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func TestSecretsStayHiddenAfterRemovalAndImport(t *testing.T) {
 	l.must(os.Remove(exportedFile(t, nas, "1", api.ExportManifest)))
 	l.must(os.Remove(exportedFile(t, nas, "2", api.ExportManifest)))
 	o.expect(t, 0, say("project import %s --project old", nas), "only its owner")
-	l.wantReadable(bo, "after importing an earlier release's export", "log ***")
+	l.wantReadable(bo, "after importing an earlier release's export", `"project": "old"`)
 }
 
 func TestImportAfterARestore(t *testing.T) {

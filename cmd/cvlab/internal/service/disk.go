@@ -38,7 +38,10 @@ func offerLargerDisk(ctx context.Context, env *cli.Env, f *installFlags, i *inst
 	if f.node.TokenFile == "/dev/stdin" { // as in the line that adds machines
 		if tty, err := os.Open("/dev/tty"); err == nil {
 			defer tty.Close()
-			ios.Stdin = tty
+			// In a pipeline, sudo passes on no input until the command has claimed the terminal.
+			if unix.IoctlSetInt(int(tty.Fd()), unix.TCFLSH, unix.TCIFLUSH) == nil {
+				ios.Stdin = tty
+			}
 		}
 	}
 	question := fmt.Sprintf("%s has %s free for results and datasets.\nUse %s instead, which has %s?",
