@@ -155,10 +155,12 @@ export interface Attempt {
   number: number;
   origin?: string;
   outside?: Array<string> | null;
+  outside_guessed?: Array<string> | null;
   parts: Array<Part> | null;
   resources?: Resources | null;
   restored?: Restored | null;
   resumed: CheckpointRef | null;
+  saves_outside?: boolean;
   sentence: string;
   share: number;
   stalled?: boolean;
@@ -607,6 +609,7 @@ export interface Detail {
   files_deleted: FilesDeleted | null;
   files_expire_at: string | null;
   files_kept_for: string;
+  files_lost?: string;
   frozen_since: string | null;
   gpu_count?: number;
   gpu_seconds: number | null;
@@ -743,9 +746,11 @@ export interface DiskParts {
 export interface DiskUse {
   copies: number;
   datasets: number;
+  downloads?: number;
   environments: number;
   floor: number;
   free: number;
+  no_inodes?: boolean;
   other: number;
   run_files: number;
   state: string;
@@ -1076,6 +1081,7 @@ export interface Handover {
   done: number;
   left: AtRisk;
   open: number;
+  single_copy?: AtRisk | null;
   state: string;
   total: number;
 }
@@ -1362,10 +1368,15 @@ export interface MachineCache {
 }
 
 export interface MachineStorage {
+  advice?: string;
   at_risk: AtRisk;
+  codes?: Codes;
   disk: DiskUse | null;
+  downloads?: Array<DiskOwner> | null;
   node: string;
   node_id: string;
+  outside?: Array<number> | null;
+  uncopied?: string;
 }
 
 export interface Me {
@@ -1437,6 +1448,8 @@ export interface MessageAnswer {
   lost?: AtRisk | null;
   message: string;
   removal?: UserRemoval | null;
+  single_copy?: AtRisk | null;
+  uncopied?: string;
 }
 
 export interface MetricNote {
@@ -2277,6 +2290,7 @@ export interface RunFiles {
   next: string;
   note: string;
   outside?: Array<string> | null;
+  outside_guessed?: Array<string> | null;
   passed: number;
   source: string;
 }
