@@ -88,7 +88,7 @@ echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train
 		}
 	}
 	command := regexp.MustCompile(`cvlab get \S+ \S+ -o \S+/shots`).FindString(l.get(l.machines[0], id).Warning)
-	l.sh("cp -a ~/shots ~/shots-"+machine+"; "+command+"-"+machine+"; cat ~/shots-"+machine+"/changed", "changed\nmore\n")
+	l.sh("cp -a ~/shots ~/shots-"+machine+"; "+command+"-"+machine+"; cat ~/shots-"+machine+"/changed; readlink ~/shots-"+machine+"/latest", "changed\nmore\n/other/train\n")
 	l.sh(`cd ~/shots; test "$(cat changed swapped | xargs)" = "changed swapped" && test ! -e model && echo untouched`, "untouched")
 }
 

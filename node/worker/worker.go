@@ -80,6 +80,8 @@ type Options struct {
 	BootID string
 	// Jobs describes what this machine provides to its jobs.
 	Jobs JobConfig
+	// Masked provides the secrets to mask in the output that is reported. It may be nil.
+	Masked runaccess.Secrets
 	// KitFailed is called when the kit has turned out not to start any more; nil for nobody.
 	KitFailed func()
 	// Renewals and Fences keep the leases; without Renewals there are none.
@@ -167,7 +169,7 @@ func New(o Options) *Worker {
 		stopper: &stopper{replica: r, processes: o.Processes, pauser: pauses, logger: o.Logger},
 		pauser:  pauses,
 		reporter: &reporter{
-			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Jobs.Secrets), logPath: logPath,
+			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Masked), logPath: logPath,
 			metrics: o.Results, errorTail: o.ErrorTail, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
 		},
 	}

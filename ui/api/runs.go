@@ -69,6 +69,8 @@ type RunFiles struct {
 	// DirLinks maps the symbolic links on this page that point to a directory of the run to the path
 	// of that directory. Its files are listed once, and can be fetched through either path.
 	DirLinks map[string]string `json:"dir_links,omitempty"`
+	// Symlinks maps all symbolic links on this page to their targets, as the job wrote them.
+	Symlinks map[string]string `json:"symlinks,omitempty"`
 	// Environments lists the directories of Python environments that the job has built. Their files
 	// are not results, and are left out.
 	Environments []string `json:"environments,omitempty"`

@@ -140,6 +140,9 @@ func (s *Space) shrink(ctx context.Context) error {
 // makeRoom implements trees.Config.MakeRoom. Spare copies of run files yield first, then idle trees,
 // and then second copies. Nothing yields for a copy that would not fit anyway.
 func (s *Space) makeRoom(ctx context.Context, tree trees.Summary, need int64) error {
+	if err := s.checkInodes(tree, need); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tried, claimed := map[trees.ID]bool{tree.ID: true}, false; ; {

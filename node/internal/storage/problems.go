@@ -9,7 +9,6 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -41,8 +40,8 @@ func (s *Service) watch(ctx context.Context) error {
 			x, _ = s.onlyOn(ctx, s.self, s.Trees.Online(), 0) // the next pass tries again
 		}
 		var short message.Message
-		if d, err := s.Budget.Disk(); err == nil && s.Member.Disk().Short() {
-			short = message.New("storage.short", "free", bytesize.Short(d.Free), "total", bytesize.Short(d.Total), "floor", bytesize.Short(d.Floor))
+		if s.Member.Disk().Short() {
+			short = s.DiskAdvice()
 		}
 		pause = min(max(watchEvery, 100*time.Since(began)), time.Minute)
 		for _, c := range w.look(v, s.self, short, x, time.Now()) {

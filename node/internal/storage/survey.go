@@ -78,6 +78,7 @@ func (s *Service) measure(downloads []api.DiskOwner) (*api.DiskUse, error) {
 		return nil, err
 	}
 	use := &api.DiskUse{State: string(s.Member.Disk()), Total: d.Total, Free: d.Free, Floor: d.Floor, Copies: s.Archive.Used()}
+	use.NoInodes = !d.FitsFiles(0)
 	v := s.view()
 	for a, p := range v.PartsWithFiles() {
 		if s.hasDirectory(v, a, p) {

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"encoding/binary"
+	"io/fs"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
@@ -74,6 +75,9 @@ type Request struct {
 type Listing struct {
 	Files []runs.File `json:"files"` // sorted by path
 	Links []runs.Link `json:"links,omitempty"`
+	// Symlinks and Modes are as in runs.Page. Only the listing of a copy has them.
+	Symlinks map[string]string      `json:"symlinks,omitempty"`
+	Modes    map[string]fs.FileMode `json:"modes,omitempty"`
 	// Absent has the files whose content is not on that machine. Those in Replaced are no loss.
 	Absent   []runs.File `json:"absent,omitempty"`
 	Replaced []string    `json:"replaced,omitempty"`

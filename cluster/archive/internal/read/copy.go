@@ -98,6 +98,8 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 	}
 	holds, _ := k.Check(ctx, store.Contents(entries))
 	l := peer.Listing{Source: lr.Topo.Self, Omitted: k.best.Omitted, Environments: slices.Sorted(maps.Keys(k.best.Shape.Environments))}
+	l.Symlinks = k.best.Shape.Links
+	l.Modes = map[string]fs.FileMode{}
 	all, here := map[string]runs.File{}, map[string]bool{}
 	for i, e := range entries {
 		if k.best.Replaced(e, k.Snapshots) {
@@ -105,6 +107,7 @@ func (lr *Local) listCopy(ctx context.Context, run runs.Ref) (peer.Response, err
 		}
 		if !here[e.Path] {
 			all[e.Path] = runs.File{Path: e.Path, Size: e.Content.Size, Modified: e.Modified, Final: k.best.Ended}
+			l.Modes[e.Path] = e.Mode
 			here[e.Path] = holds[i].Counts() || e.Content.Size == 0
 		}
 	}

@@ -114,7 +114,12 @@ func (m Merged) page(after string, limit int) (runs.Page, error) {
 	}
 	l := m.Listing
 	page := runs.Page{Source: l.Source, Environments: l.Environments, Omitted: max(0, len(l.Omitted)-len(l.Links)), Lost: m.Everyone && len(l.Absent) > 0}
+	page.Symlinks = map[string]string{}
+	page.Modes = map[string]fs.FileMode{}
 	add := map[string]func(){}
+	for name := range l.Symlinks {
+		add[name] = func() {} // it may lead nowhere
+	}
 	for _, f := range l.Files {
 		add[f.Path] = func() { page.Files = append(page.Files, f) }
 	}
@@ -134,6 +139,11 @@ func (m Merged) page(after string, limit int) (runs.Page, error) {
 	}
 	for _, name := range paths {
 		add[name]()
+		if target := l.Symlinks[name]; target != "" {
+			page.Symlinks[name] = target
+		} else {
+			page.Modes[name] = l.Modes[name]
+		}
 	}
 	return page, nil
 }

@@ -185,6 +185,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 	if len(out.Missing) > 0 {
 		out.Lost, out.MissingNote = page.Lost, out.Codes.Say("missing_note", q.missingNote(page.Lost))
 	}
+	out.Symlinks = page.Symlinks
 	out.DirLinks = map[string]string{}
 	for _, link := range page.Links {
 		if link.Dir {

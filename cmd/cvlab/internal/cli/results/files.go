@@ -87,6 +87,7 @@ const filesShown = 1000
 func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.FilesQuery, auxiliary bool) error {
 	skipped := 0
 	all := api.RunFiles{Files: []api.RunFile{}}
+	symlinks := map[string]string{}
 	dirLinks := map[string]string{}
 	for {
 		page, err := c.Files(ctx, q)
@@ -104,7 +105,9 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 		page.MissingNote = all.MissingNote
 		page.Codes.Set("missing_note", all.Codes.Of("missing_note", all.MissingNote))
 		page.Environments = union(all.Environments, page.Environments)
+		maps.Copy(symlinks, page.Symlinks)
 		all = page
+		all.Symlinks = symlinks
 		all.DirLinks = dirLinks
 		q.Cursor = page.Next
 		if q.Cursor == "" || !ios.JSON && len(all.Files) >= filesShown {

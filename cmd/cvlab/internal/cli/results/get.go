@@ -67,7 +67,7 @@ func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) str
 // get fetches the file or directory wanted ("" is all) into a directory, which nothing leaves.
 // It returns errNoSuchFile if the attempt has nothing at that path.
 func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wanted string) error {
-	q, dir, skipped := d.query, d.dir, 0
+	q, dir := d.query, d.dir
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create the directory: %w", err)
 	}
@@ -87,7 +87,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 		}
 		if listed := len(page.Files); wanted == "" && !d.all {
 			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
-			skipped += listed - len(page.Files)
+			g.skipped += listed - len(page.Files)
 		}
 		for _, f := range page.Files {
 			if _, ok := placed(f.Path, source, wanted); ok {
@@ -98,9 +98,6 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 			name, ok := placed(f.Path, source, wanted)
 			if !ok {
 				continue
-			}
-			if d.contents {
-				name = strings.TrimPrefix(name, path.Base(wanted)+"/")
 			}
 			if q.Attempt == 0 { // a newer attempt may begin meanwhile
 				q.Attempt, g.query.Attempt = f.Attempt, f.Attempt
@@ -134,6 +131,12 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
 		}
 	}
+	return d.report(ios, g, absent, wanted)
+}
+
+// report prints the result of a download, or returns what is missing.
+func (d download) report(ios *term.IO, g *getter, absent api.RunFiles, wanted string) error {
+	dir := d.dir
 	g.bar.Clear()
 	if len(absent.Missing) > 0 {
 		have := g.got + g.had
@@ -141,13 +144,13 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
-			return fmt.Errorf("run %d has no files yet", q.ID)
+			return fmt.Errorf("run %d has no files yet", d.query.ID)
 		}
 		return errNoSuchFile
 	}
 	if wanted == "" {
 		noteEnvironments(ios, g.environments)
-		noteAuxiliary(ios, skipped)
+		noteAuxiliary(ios, g.skipped)
 	}
 	if g.passed > 0 && wanted == "" {
 		fmt.Fprintf(ios.Stderr, "Skipped %d pipes, devices or links that leave the run\n", g.passed)
@@ -181,6 +184,7 @@ type getter struct {
 	got, had int
 	bytes    int64 // fetched
 	passed   int
+	skipped  int // auxiliary files
 
 	environments []string // that the listing leaves out
 	restarted    int      // of the file in hand

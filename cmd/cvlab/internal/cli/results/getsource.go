@@ -25,8 +25,6 @@ type download struct {
 	query client.FilesQuery
 	dir   string
 	all   bool
-	// contents is set if the files of a directory go directly into dir.
-	contents bool
 }
 
 var errNoSuchFile = errors.New("no such file or directory")
@@ -47,8 +45,6 @@ func (d download) run(ctx context.Context, env *cli.Env, args []string) error {
 		source += "/" + args[1]
 	case len(args) == 2:
 		wanted = path.Clean(args[1])
-		// For other paths, releases have ignored this ending.
-		d.contents = runs.InDataset(wanted) && strings.HasSuffix(args[1], "/.")
 	}
 	c, err := env.ConnectAll(ctx)
 	if err != nil {
@@ -71,6 +67,12 @@ func (d download) run(ctx context.Context, env *cli.Env, args []string) error {
 		return d.get(ctx, env.IO, c, "")
 	}
 	d.dir = cmp.Or(d.dir, ".")
+	// For other paths, releases have ignored this ending.
+	if runs.InDataset(wanted) && strings.HasSuffix(args[len(args)-1], "/.") {
+		if err := d.getWrites(ctx, env.IO, c, wanted); !errors.Is(err, errNoSuchFile) {
+			return err
+		}
+	}
 	return d.getPath(ctx, env.IO, c, wanted)
 }
 
