@@ -32,7 +32,7 @@ func (*storageOf) Report(_ context.Context, v fsm.View, _ string) api.Storage {
 		}}
 		if len(s.Machines) == 0 {
 			m.AtRisk, m.Disk.State, m.Disk.Other, m.Disk.Free = onlyCopy(), "low", 475<<30, 5<<30
-			m.Advice = "its disk is below the floor of 10 GiB"
+			m.Advice = m.Codes.Say("advice", message.New("storage.cause_runs", "floor", "10 GiB"))
 		}
 		s.Machines = append(s.Machines, m)
 	}
