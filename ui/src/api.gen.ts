@@ -2293,6 +2293,7 @@ export interface RunFiles {
   outside_guessed?: Array<string> | null;
   passed: number;
   source: string;
+  symlinks?: Record<string, string>;
 }
 
 export interface RunResources {

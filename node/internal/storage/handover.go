@@ -179,7 +179,8 @@ func (s *Service) handOver(ctx context.Context) {
 		stalled := second.lasts(next.lacking.items(), s.copies.Sent())
 		hasSecond := next.lacking.items()+only.Unchecked == 0
 		next.over = hasFirst && (hasSecond || stalled || len(staying) < 2)
-		if sent := s.copies.Sent(); next.over && len(staying) > 1 && sent != surveyed {
+		mayEnd := next.over && open == 0 && s.draining() // a running job never stops sending
+		if sent := s.copies.Sent(); mayEnd && len(staying) > 1 && sent != surveyed {
 			// The new copies may displace others, and nobody tells this machine.
 			_ = backoff.Sleep(ctx, stuckAfter/2) // the next pass notices a cancellation
 			surveyed = sent

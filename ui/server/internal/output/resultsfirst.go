@@ -19,8 +19,10 @@ const (
 // maxEmptyPages is the number of pages without a file to list that one request skips.
 const maxEmptyPages = 50
 
-// isAuxiliary reports whether a file is no result of its run.
-func isAuxiliary(f runs.File) bool { return f.Input || strings.Contains("/"+f.Path, "/__pycache__/") }
+// isAuxiliary reports whether a file is unlikely to be a result of its run.
+func isAuxiliary(f runs.File) bool {
+	return f.Input || strings.Contains("/"+f.Path, "/__pycache__/") || strings.HasPrefix(f.Path, runs.EnvironmentWrites)
+}
 
 // splitCursor returns the prefix of a cursor, if any, and the machine's cursor.
 func splitCursor(cursor string) (pass, after string) {

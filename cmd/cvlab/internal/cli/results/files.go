@@ -66,13 +66,13 @@ func listCheckpointsAndMedia(ctx context.Context, ios *term.IO, c *client.Client
 	return nil
 }
 
-const allFilesUsage = "include the shipped code, other inputs and __pycache__"
+const allFilesUsage = "include the shipped code, other inputs, writes to environments and __pycache__"
 
 func isAuxiliary(f api.RunFile) bool { return f.Auxiliary }
 
 func noteAuxiliary(ios *term.IO, count int) {
 	if count > 0 && !ios.JSON {
-		fmt.Fprintf(ios.Stderr, "note: left out %s of shipped code, other inputs and __pycache__; to include them, pass --all\n", term.Count(count, "file"))
+		fmt.Fprintf(ios.Stderr, "note: left out %s of shipped code, other inputs, writes to environments and __pycache__; to include them, pass --all\n", term.Count(count, "file"))
 	}
 }
 
