@@ -98,6 +98,8 @@ func startStaged(rec Record, attr syscall.ProcAttr, group *cgroup.Group, ns *nam
 		if rec.watchesWrites() {
 			if ns.writes, err = writes.Start(pid, rec.Mounts, rec.State); err != nil {
 				log.Info("cannot watch the job's writes", "error", err)
+			} else if rec.Attempt > 1 {
+				ns.writes.Inherit()
 			}
 		}
 		return ns.open(pid)

@@ -2,6 +2,7 @@ package writes
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
@@ -56,7 +58,29 @@ func (s *fileSet) add(path string, fd int) {
 		s.thin()
 	}
 	handle, _, _ := unix.NameToHandleAt(fd, "", unix.AT_EMPTY_PATH)
-	s.followed[identity(&st)] = file{path: path, handle: handle, isLarge: st.Size >= largeFile}
+	s.follow(path, handle, &st)
+}
+
+func (s *fileSet) follow(path string, handle unix.FileHandle, st *unix.Stat_t) {
+	s.followed[identity(st)] = file{path: path, handle: handle, isLarge: st.Size >= largeFile}
+}
+
+// addInherited adds the files that earlier attempts have left below dir, because the job may move
+// them out without writing to them. It reports whether it could add all.
+func (s *fileSet) addInherited(dir string) bool {
+	seen := 0
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error { // it returns no error
+		if seen++; seen >= maxFollowed {
+			return fs.SkipAll
+		}
+		var st unix.Stat_t
+		if err == nil && d.Type().IsRegular() && unix.Lstat(path, &st) == nil && st.Mtim.Sec != fsm.CodeTime().Unix() {
+			handle, _, _ := unix.NameToHandleAt(unix.AT_FDCWD, path, 0)
+			s.follow(path, handle, &st)
+		}
+		return nil
+	})
+	return seen < maxFollowed
 }
 
 // thin stops following at least half of the files.

@@ -21,6 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
@@ -77,6 +78,13 @@ func diskMounts(all []proc.Mount) (points []string) {
 		}
 	}
 	return points
+}
+
+// Inherit makes the Watcher follow the files of earlier attempts. Call it before the job starts.
+func (w *Watcher) Inherit() {
+	if !w.files.addInherited(workdir.Of(w.state)) {
+		w.Miss()
+	}
 }
 
 // Covers reports whether a process writes through the watched mounts, or has exited.

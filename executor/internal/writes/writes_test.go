@@ -23,6 +23,7 @@ func watch(t testing.TB, script string) string {
 	run := filepath.Join(top, "run")
 	state := filepath.Join(run, "state")
 	must(t, os.MkdirAll(state, 0o700))
+	must(t, errors.Join(os.Mkdir(run+"/work", 0o700), os.WriteFile(run+"/work/best.pt", nil, 0o600)))
 	c := exec.Command("sh", "-ec", "pause() { echo; read line; }; pause; "+script)
 	c.Dir = run
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
@@ -31,6 +32,7 @@ func watch(t testing.TB, script string) string {
 	must(t, errors.Join(inErr, outErr, c.Start()))
 	w, err := Start(c.Process.Pid, nil, state)
 	must(t, err)
+	w.Inherit()
 	conn, err := w.events.SyscallConn()
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(top, "of another process"), []byte("text"), 0o600))
@@ -65,6 +67,7 @@ func TestWatcher(t *testing.T) {
 		"outside":           {"echo >../a; : >../empty", "a empty"},
 		"deleted":           {"echo >../a; pause; rm ../a", ""},
 		"moved out":         {"echo >a; pause; mv a ../b", "b"},
+		"inherited":         {"mv work/best.pt ..", "best.pt"},
 		"moved in":          {"echo >../a; pause; mv ../a .", ""},
 		"a moved directory": {"mkdir d; echo >d/a; pause; mv d ../e", "e/a"},
 		"a reused name":     {"for i in 1 2; do echo >a; pause; mv a ../$i; done", "1 2"},
