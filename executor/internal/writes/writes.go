@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -66,14 +65,10 @@ func Start(pid int, list []mounts.Mount, state string) (*Watcher, error) {
 // diskMounts returns the points of the mounts to watch. A file server may hang, and would keep a
 // deleted file for as long as an event refers to it.
 func diskMounts(all []proc.Mount) (points []string) {
-	skipped := []string{"/proc", "/sys", "/dev", "/run"}
+	skipped := append(localdata.RemotePoints(all), "/proc", "/sys", "/dev")
 	for _, m := range all {
-		if localdata.IsNetwork(m.Type) || m.Type == "fuse" || strings.HasPrefix(m.Type, "fuse.") {
-			skipped = append(skipped, m.Point)
-		}
-	}
-	for _, m := range all {
-		if !slices.ContainsFunc(skipped, func(dir string) bool { return subpath.Within(m.Point, dir) }) {
+		isRuntime := subpath.Within(m.Point, "/run") && !subpath.Within(m.Point, "/run/media")
+		if !isRuntime && !slices.ContainsFunc(skipped, func(dir string) bool { return subpath.Within(m.Point, dir) }) {
 			points = append(points, m.Point)
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/deveronica/cvlab/executor/lib/places"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -79,5 +81,19 @@ func TestWatcher(t *testing.T) {
 				t.Errorf("saw %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestEveryLocalDiskIsWatched(t *testing.T) {
+	var all []proc.Mount
+	for _, line := range []string{
+		"/ ext4", "/run tmpfs", "/run/user/7 tmpfs", "/run/media/ana/usb exfat", "/dev/shm tmpfs", "/ssd autofs", "/ssd xfs",
+		"/pool fuse.mergerfs", "/bucket fuse.rclone", "/nas autofs", "/nas/a nfs4", "/nas/a/b ext4",
+	} {
+		point, kind, _ := strings.Cut(line, " ")
+		all = append(all, proc.Mount{Point: point, Type: kind})
+	}
+	if got, want := strings.Join(slices.Compact(diskMounts(all)), " "), "/ /run/media/ana/usb /ssd /pool"; got != want {
+		t.Errorf("watched %q, want %q", got, want)
 	}
 }

@@ -17,19 +17,16 @@ func Shared(name string) bool {
 }
 
 func sharedIn(mounts []proc.Mount, name string) bool {
-	kinds := map[string]string{}
-	for _, m := range mounts {
-		kinds[m.Point] = m.Type
-	}
+	kinds := topKinds(mounts)
 	const maxLinks = 40
 	at, rest := "/", strings.Split(name, "/")
-	for links := 0; !IsNetwork(kinds[at]); {
+	for links := 0; !isNetwork(kinds[at]); {
 		if len(rest) == 0 || links > maxLinks {
 			return false
 		}
 		next := path.Join(at, rest[0])
 		rest = rest[1:]
-		if IsNetwork(kinds[next]) {
+		if isNetwork(kinds[next]) {
 			break
 		}
 		target, err := os.Readlink(next)
@@ -46,8 +43,29 @@ func sharedIn(mounts []proc.Mount, name string) bool {
 	return true
 }
 
-// IsNetwork reports whether a type of file system is that of a file server.
-func IsNetwork(kind string) bool {
+// RemotePoints returns the mount points that may be served by another machine, and may therefore
+// hang. Only the top mount at each point counts, since a local disk may be mounted on demand.
+func RemotePoints(mounts []proc.Mount) (points []string) {
+	onLocalDisks := []string{"fuse.mergerfs", "fuse.bindfs", "fuse.gocryptfs", "fuse.fuse-overlayfs"}
+	for point, kind := range topKinds(mounts) {
+		isFUSE := kind == "fuse" || strings.HasPrefix(kind, "fuse.")
+		if isNetwork(kind) || (isFUSE && !slices.Contains(onLocalDisks, kind)) {
+			points = append(points, point)
+		}
+	}
+	return points
+}
+
+// topKinds returns the type of the file system that is visible at each mount point.
+func topKinds(mounts []proc.Mount) map[string]string {
+	kinds := map[string]string{}
+	for _, m := range mounts {
+		kinds[m.Point] = m.Type
+	}
+	return kinds
+}
+
+func isNetwork(kind string) bool {
 	return slices.Contains([]string{
 		"nfs", "nfs4", "autofs", "cifs", "smb3", "lustre", "gpfs", "beegfs", "ceph", "afs", "9p", "virtiofs", "wekafs",
 		"glusterfs", "sshfs", "ceph-fuse", "juicefs", "mfs",
