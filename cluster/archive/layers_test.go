@@ -2,10 +2,13 @@ package archive
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
@@ -34,18 +37,28 @@ func TestWritesToADatasetOutliveTheirMachine(t *testing.T) {
 }
 
 func TestTheCacheOfADatasetMovesToTheStore(t *testing.T) {
-	tr := newTraining(t, 2)
-	const name = "dataset-writes-1/pets/labels.cache"
-	text := string(noise(1, 1<<20))
-	tr.a.write(t, name, text)
-	tr.end(JobSucceeded)
-	until(t, "the move", func() error {
-		if fsutil.Lexists(tr.a.path(name)) {
-			return errors.New("the file is still there")
-		}
-		return nil
-	})
-	tr.machines["b"].stop()
-	got, _, _ := tr.restored(t, tr.a)
-	wantFiles(t, "restored", got, map[string]string{name: text})
+	for _, c := range []struct{ machines, size int }{{2, 1 << 20}, {1, 100}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			tr := newTraining(t, c.machines)
+			const name = "dataset-writes-1/pets/labels.cache"
+			text := string(noise(1, c.size))
+			tr.a.write(t, name, text)
+			tr.end(JobSucceeded)
+			until(t, "the move", func() error {
+				if fsutil.Lexists(tr.a.path(name)) {
+					return errors.New("the file is still there")
+				}
+				return nil
+			})
+			if b := tr.machines["b"]; b != nil {
+				b.stop()
+			}
+			page, err := tr.a.List(t.Context(), tr.a.run, "", 10)
+			if !slices.ContainsFunc(page.Files, func(f runs.File) bool { return f.Path == name }) {
+				t.Errorf("listed %+v: %v", page, err)
+			}
+			got, _, _ := tr.restored(t, tr.a)
+			wantFiles(t, "restored", got, map[string]string{name: text})
+		})
+	}
 }

@@ -115,7 +115,7 @@ func (s *Service) onlyOn(ctx context.Context, node string, safe map[string]bool,
 	for _, t := range v.TreesOnlyOn(node, safe) {
 		x.Trees = append(x.Trees, t.ID)
 	}
-	if alone(v) { // its archive does not list its own runs
+	if alone(v) { // nothing has a second copy, so no survey is needed
 		for a, p := range v.PartsWithFiles() {
 			copied, _ := s.copies.Knows(runs.OfRank(a, a.Rank(p.Node)))
 			if !p.StartedAt.IsZero() && (copied || s.hasDirectory(v, a, p)) {

@@ -8,18 +8,16 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
-	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/localdata"
 )
 
 // PackCaches moves the caches that an ended run has written into its datasets from its directory to
 // the store. Every run of a sweep writes the same ones, and the store has equal content only once.
-// Small files stay, because a directory that lacks only those is taken for complete.
 func (a *Archiver) PackCaches(ctx context.Context, final *snapshot.Snapshot) (err error) {
 	for _, e := range final.Entries {
-		if runs.InDataset(e.Path) && localdata.IsVolatile(e.Path) && e.Content.Size >= plan.LargeFile {
+		if rundir.IsDatasetCache(e) {
 			err = errors.Join(err, a.pack(ctx, final, e))
 		}
 	}

@@ -28,7 +28,7 @@ mutant "verifier exists" 10 plan/plan.go 'case sacrifice && hold&Live != 0:' 'ca
 mutant "verifier verifies" 25 catalog/verify.go 'verified[i] = h.Verify(' 'verified[i] = h.claimed[content] || h.Verify('
 mutant "lock" 22 catalog/locks.go 'n < 0 || n > 0 && delta < 0' 'n != n'
 mutant "only content counts" 2 catalog/holdings.go 'var spare *snapshot.Snapshot' 'var spare *snapshot.Snapshot; if h.final[content] { holds[i] |= plan.Packed }'
-mutant "repair" 9 replicate/repair.go '!s.hasWork(experiment) ||' 'true ||'
+mutant "repair" 9 replicate/repair.go 'if s.waits(r, experiment) ||' 'if true ||'
 mutant "tiers" 9 plan/want.go 'case s.Important:' 'case true: return Essential + Bulk - grade; case s.Important:'
 mutant "extra copies" 54 plan/plan.go 'copies >= redundant &&' 'false &&'
 mutant "handover" 14 plan/want.go 'return next.Checked() && len(next.Skipped) == 0' 'return next != nil'

@@ -27,8 +27,8 @@ type Local struct {
 	Catalog *catalog.Catalog
 }
 
-// Intact reports whether the directory of a local run exists, has all its large files, and has no
-// file that is known to be damaged.
+// Intact reports whether the directory of a local run exists, has all its large files and caches,
+// and has no file that is known to be damaged.
 func (lr *Local) Intact(ctx context.Context, run runs.Ref) bool {
 	d, err := rundir.Open(lr.Files.RunsDir, run)
 	if err != nil {
@@ -44,7 +44,8 @@ func (lr *Local) Intact(ctx context.Context, run runs.Ref) bool {
 	}
 	final := snapshot.Best(h.Snapshots, run, snapshot.Final)
 	return len(h.Damaged(ctx, run)) == 0 && !slices.ContainsFunc(final.Entries, func(e store.Entry) bool {
-		if e.Content.Size < plan.LargeFile || runs.Bookkeeping(e.Path) {
+		mayHaveMoved := e.Content.Size >= plan.LargeFile || rundir.IsDatasetCache(e)
+		if !mayHaveMoved || runs.Bookkeeping(e.Path) {
 			return false
 		}
 		_, err := d.Stat(e.Path)

@@ -73,7 +73,7 @@ func (s *Service) due(r round, done map[uint64]settled) (experiments []uint64) {
 	copies := map[uint64]int{}
 	for i, experiment := range r.experiments {
 		before := done[experiment]
-		if !s.hasWork(experiment) || s.waits(r, experiment) || s.fingerprint(r, i, before.short) == before.fingerprint {
+		if s.waits(r, experiment) || s.fingerprint(r, i, before.short) == before.fingerprint {
 			continue
 		}
 		experiments = append(experiments, experiment)

@@ -65,7 +65,7 @@ func (s *Service) follow(ctx context.Context) error {
 			// A change to an experiment with one attempt, such as a tag, can wait for a repair
 			// round.
 			urgent := !s.Catalog.Summary(run).Ended || len(s.Catalog.Runs(run.Experiment)) > 1
-			if urgent && s.hasWork(run.Experiment) {
+			if urgent {
 				s.Queue.Add(catalog.Scope{Experiment: run.Experiment}, 0)
 			}
 		}
@@ -84,11 +84,4 @@ func (s *Service) register(run runs.Ref) {
 	if err := s.Catalog.Own(run); err != nil {
 		s.Logger.Debug("could not register a run in the archive", "experiment", run.Experiment, "error", err)
 	}
-}
-
-// hasWork reports whether an experiment may have something to copy or drop. A single machine need
-// not hash the runs that exist only in their directories.
-func (s *Service) hasWork(experiment uint64) bool {
-	known := s.Catalog.Runs(experiment)
-	return s.Topo.Members() > 1 || len(known) > 1 || len(known) == 1 && known[0].Rev > 0
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
@@ -78,4 +79,9 @@ func (d *Dir) inLayer(name string, do func(dir int, base string) error) error {
 		return errors.Join(inParentBelow(dir, places.Upper+below, do), unix.Close(dir))
 	}
 	return inParentBelow(d.fd, name, do)
+}
+
+// IsDatasetCache reports whether an entry of an ended run moves from its directory to the store.
+func IsDatasetCache(e store.Entry) bool {
+	return runs.InDataset(e.Path) && localdata.IsVolatile(e.Path) && e.Content.Size > 0
 }
