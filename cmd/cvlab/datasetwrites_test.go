@@ -15,7 +15,7 @@ import (
 // keepsWrites checks that no file that a run writes into a dataset is lost, whatever its name and
 // however the run ends.
 func (l viewLab) keepsWrites() {
-	l.sh(`mkdir -p ~/shots/train; cd ~/shots; for name in opened changed swapped; do echo $name >$name; done
+	l.sh(`mkdir -p ~/shots/train; cd ~/shots; for name in opened changed swapped rewritten; do echo $name >$name; done
 echo SWAPPED >train/other; ln -s ../opened train/up; ln -s ../opened train/moved; ln -s train latest`)
 	l.register("shots", "")
 	for _, machine := range []string{"m1", "m2"} {
@@ -23,8 +23,15 @@ echo SWAPPED >train/other; ln -s ../opened train/up; ln -s ../opened train/moved
 	}
 	l.keepsWritesOfACancelledRun()
 	l.namesWritesThatItCannotMove()
-
+	l.reportsDeletions()
 	l.storesASweepsCacheOnce()
+}
+
+// reportsDeletions runs a job that leaves no file in its dataset.
+func (l viewLab) reportsDeletions() {
+	id := l.first(l.sh(`run --dataset shots -- rm data/shots/changed`))
+	l.waitStatus(l.machines[0], id, fsm.Completed)
+	l.sh("cvlab show "+word(id), `"changed"`, "--local-data")
 }
 
 // storesASweepsCacheOnce runs a sweep that only reads its dataset.
@@ -74,7 +81,7 @@ func (l viewLab) wantWrites(id uint64, want ...string) {
 func (l viewLab) keepsEveryKindOfFile(machine string) {
 	// Mounting train by itself replaces its links, and opening a file copies it. Neither is a write.
 	id := l.first(l.sh(`run --device ` + machine + ` --dataset shots --dataset shots:train=/cvlab-test/train -- sh -ec 'cd data/shots
-: >>opened; echo more >>changed; cp -p train/other swapped
+: >>opened; echo rewritten >rewritten; echo more >>changed; cp -p train/other swapped
 ln -sfn /other/train latest; ln -sfn /other/opened train/moved
 mkdir model cached; echo {} >model/config.json; : >model/DONE; chmod 555 model
 echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train/1.png'`))

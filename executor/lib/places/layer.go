@@ -77,9 +77,11 @@ func readRelinked(layer string) map[string]string {
 type Change struct {
 	// Written is set for a directory, and for a file or link that has its content there.
 	Written bool
-	// Old is set if it may equal the original, because it is a link or older than the layer. Copied
-	// is set if it also came from the dataset: opening a file for writing copies it.
-	Old, Copied bool
+	// Old is set if it may equal the original, because it is a link or older than the layer.
+	Old bool
+	// Opened is set if it came from the dataset, because opening a file for writing copies it.
+	// Copied is set if it is also Old.
+	Opened, Copied bool
 	// Removes is set if the job has deleted what the dataset has at that path.
 	Removes bool
 	// Renamed is set if its content is at another path of the dataset.
@@ -110,7 +112,8 @@ func (p Part) Examine(name string) (c Change) {
 	case 0:
 		c.Written = !has("metacopy")
 		c.Old = !info.ModTime().After(p.created)
-		c.Copied = c.Old && has("origin")
+		c.Opened = has("origin")
+		c.Copied = c.Old && c.Opened
 	}
 	return c
 }

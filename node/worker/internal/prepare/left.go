@@ -40,6 +40,7 @@ func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Accou
 	}
 	return outputs.Finder{
 		RunDir: dir, NodeDir: nodeDir, Record: record, Account: user, Reported: v.LeftOn(a, p.Replica.ID()), Ended: ended,
+		Disks:     outputs.DiskDirs(),
 		Mentioned: func() []string { return p.resumer().Mentioned(ctx, a, user, record.Home) },
 	}.Find(ctx)
 }

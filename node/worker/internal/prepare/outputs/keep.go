@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -21,10 +20,6 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/pypackages"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
-	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/spec/cmdline"
-	"github.com/deveronica/cvlab/node/worker/internal/outcome"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
@@ -92,14 +87,15 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 	} else {
 		exempt = findInstalled(entries)
 	}
-	used, example := map[string]bool{}, ""
+	used := map[string]bool{}
+	var results []entry
 	for _, entry := range entries {
 		isResult := entry.isFile() && !exempt[entry.file()] && !places.IsBytecode(entry.below)
 		if isResult || (entry.isDir && p.Kind == places.Dataset) {
 			used[entry.part.Path] = true
 		}
-		if isResult && example == "" && !localdata.IsVolatile(entry.name()) && hasContent(entry.file()) {
-			example = entry.name()
+		if isResult {
+			results = append(results, entry)
 		}
 		if !isResult && !entry.isDir {
 			err = inParent(entry.part.Upper, entry.below, func(dir int, base string) error { return unix.Unlinkat(dir, base, 0) })
@@ -108,20 +104,16 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 			return err
 		}
 	}
+	written := exampleOf(results, entry.hasContent)
 	for _, part := range parts {
 		if used[part.Path] {
 			err = errors.Join(err, moveOut(part, e.RunDir, path.Join(p.Kept, part.Path)))
 		}
 	}
-	if err != nil || example == "" || p.Kind != places.Dataset {
+	if err != nil || p.Kind != places.Dataset {
 		return err
 	}
-	return h.announce(e.Attempt, p, example)
-}
-
-func hasContent(file string) bool {
-	info, err := os.Lstat(file)
-	return err == nil && info.Size() > 0
+	return h.announce(e.Attempt, p, written, exampleOf(entries, entry.isDeletion))
 }
 
 // moveOut renames a part as a whole, so that the archive need not read its files again.
@@ -143,26 +135,14 @@ func moveOut(part places.Part, runDir, name string) error {
 	})
 }
 
-// announce tells the user how to get the files into the dataset's original.
-func (h *Hook) announce(a *fsm.Attempt, p places.Place, example string) error {
-	v := h.Replica.View()
-	if a == nil || v.Version() < fsm.Version18 {
-		return nil
-	}
-	original := p.Path
-	if t := v.Tree(p.Tree); t != nil {
-		original = t.Path
-	}
-	command := []string{"cvlab", "get", strconv.FormatUint(a.Experiment, 10), p.Kept + "/.", "-o", original}
-	m := message.New("layer.moved", "dataset", p.Dataset, "example", message.Clip(strconv.Quote(example), 200), "command", cmdline.QuoteWords(command))
-	return h.Remark(a, func(r *outcome.Remarks) { r.Changes = append(r.Changes, m) })
-}
-
 // findUnchanged returns the files that the next attempt sees anyway, because the dataset has them.
 func (h *Hook) findUnchanged(ctx context.Context, p places.Place, entries []entry, changes datasetChanges) map[string]bool {
 	candidates := map[string]string{}
 	for _, e := range entries {
-		if e.Written && e.Old && !changes.covers(e.name()) {
+		// HDF5 rewrites a header and restores it. Every reader rewrites locks, and a comparison
+		// reads the dataset's whole manifest.
+		mayBeEqual := e.Old || (e.Opened && !localdata.IsVolatile(e.name()))
+		if e.Written && mayBeEqual && !changes.covers(e.name()) {
 			candidates[e.name()] = e.file()
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
@@ -26,6 +28,8 @@ type Finder struct {
 	Account *account.Account
 	// Mentioned returns further paths that the job may write to.
 	Mentioned func() []string
+	// Disks are searched last, as far as time permits.
+	Disks []string
 	// Reported is the last result, and Ended is set if the job has ended.
 	Reported fsm.Left
 	Ended    bool
@@ -41,6 +45,8 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 		seen.Paths = append(seen.Paths, f.Reported.Paths...)
 		seen.Partial = true
 	}
+	experiment := filepath.Dir(f.RunDir)
+	seen.Paths = append(seen.Paths, f.strays(experiment)...)
 	if len(seen.Paths) == 0 && !seen.Partial {
 		return left
 	}
@@ -54,6 +60,9 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 		if kind == places.Machine {
 			roots = append(roots, dir)
 		}
+	}
+	if f.Ended {
+		roots = append(roots, f.strays(filepath.Dir(experiment))...)
 	}
 	s := &search{Finder: f, kinds: kinds, known: left.Paths, uid: uint32(os.Getuid())}
 	if f.Account != nil {
@@ -73,6 +82,26 @@ func (f Finder) Find(ctx context.Context) (left fsm.Left) {
 	}
 	return left
 }
+
+// strays returns the entries that cvlab has not made in a directory above the run directory. A job
+// under the node's account can write there, with a path such as ../../out.
+func (f Finder) strays(dir string) (paths []string) {
+	if f.Account != nil {
+		return nil
+	}
+	entries, _ := os.ReadDir(dir) // the run may have been deleted
+	for _, e := range entries {
+		if !ownEntry().MatchString(e.Name()) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths
+}
+
+// ownEntry matches the names of experiments, attempts, their state and the node's temporary files.
+var ownEntry = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\.|(work|(state-|script-)?\d+)(\.|$))`)
+})
 
 // placeKinds holds the kinds of the places that are no layers, by their real paths.
 type placeKinds map[string]places.Kind

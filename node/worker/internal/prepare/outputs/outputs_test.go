@@ -102,10 +102,26 @@ func TestASearchNamesWhatItHasNotRead(t *testing.T) {
 	}
 	write(t, home, "a small/file")
 	f := Finder{
-		RunDir: t.TempDir(), NodeDir: t.TempDir(), Mentioned: func() []string { return nil },
+		RunDir: filepath.Join(t.TempDir(), "7/1"), NodeDir: t.TempDir(), Mentioned: func() []string { return nil },
 		Record: places.Record{Made: time.Now().Add(time.Hour), Places: []places.Place{{Kind: places.Machine, Path: home}}},
 	}
 	if left := f.Find(t.Context()); len(left.Paths) > 0 || !slices.Contains(left.Guessed, home+"/large") {
 		t.Errorf("got %+v", left)
+	}
+}
+
+func TestASearchFindsPathsThatNothingMentions(t *testing.T) {
+	top := t.TempDir()
+	write(t, top, "node/runs/7/1/result", "node/runs/7/state-1/a", "node/runs/8/work/a", "node/runs/.repair/a")
+	want := []string{"node/runs/7/up", "disk/ana/exp/model.pt", "node/runs/out/a"}
+	write(t, top, want...)
+	f := Finder{
+		RunDir: top + "/node/runs/7/1", NodeDir: top + "/node", Disks: []string{top}, Ended: true,
+		Mentioned: func() []string { return nil }, Record: places.Record{Made: time.Now().Add(-time.Hour)},
+	}
+	left := f.Find(t.Context())
+	got := strings.ReplaceAll(strings.Join(slices.Concat(left.Paths, left.Guessed), " "), top+"/", "")
+	if got != strings.Join(want, " ") {
+		t.Errorf("found %q, want %q", got, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,8 +18,8 @@ import (
 )
 
 const (
-	// A search reads minEntries, and one more for each timePerEntry that the job has run. It thus
-	// takes about a hundredth of the job's time.
+	// A walk reads minEntries, and one more for each timePerEntry that the job has run. It thus
+	// takes less than a hundredth of the job's time.
 	minEntries   = 2000
 	timePerEntry = time.Millisecond
 	// maxUnread is how many paths stand for the directories that a search has not reached.
@@ -37,16 +38,16 @@ type search struct {
 	changed, others []string
 	found           []string
 	budget          int // entries
+	// isWide is set outside the job's known places, where only the likeliest files count.
+	isWide bool
 }
 
 // run returns the value of fsm.Left.Guessed. It must be called with the job's permissions.
 func (s *search) run(roots, mentioned []string) []string {
-	deadline := time.Now().Add(searchTime / 2)
-	s.budget = minEntries + max(0, int(time.Since(s.Record.Made)/timePerEntry))
 	s.skipped = map[string]bool{s.NodeDir: true, "/": true}
 	mounts, _ := proc.Self.Mounts() // without them, only the timeout guards against a file server
-	for _, m := range mounts {
-		s.skipped[m.Point] = s.skipped[m.Point] || localdata.IsNetwork(m.Type)
+	for _, point := range localdata.RemotePoints(mounts) {
+		s.skipped[point] = true
 	}
 	roots = slices.Sorted(slices.Values(roots))
 	for _, path := range mentioned {
@@ -54,10 +55,25 @@ func (s *search) run(roots, mentioned []string) []string {
 			roots = append(roots, layout.RealPath(path))
 		}
 	}
+	unread := s.walk(roots, searchTime/2)
+	// A program may compute a path that nothing mentions. Whole disks are too large to finish, and
+	// naming them would say nothing.
+	s.isWide = true
+	s.walk(s.Disks, searchTime/10)
+
+	guessed := places.Summarize(s.found, fsm.MaxLeft-maxUnread)
+	guessed = append(guessed, places.Summarize(unread, maxUnread)...)
+	slices.Sort(guessed)
+	return slices.Compact(guessed)
+}
+
+// walk searches some paths with a budget of its own, and returns the directories that remain.
+func (s *search) walk(roots []string, limit time.Duration) (unread []string) {
+	deadline := time.Now().Add(limit)
+	s.budget = minEntries + max(0, int(time.Since(s.Record.Made)/timePerEntry))
 	for _, root := range roots {
 		s.visit(root)
 	}
-	var unread []string
 	for len(s.changed)+len(s.others) > 0 {
 		queue := &s.changed
 		if len(*queue) == 0 {
@@ -69,10 +85,7 @@ func (s *search) run(roots, mentioned []string) []string {
 			unread = append(unread, dir)
 		}
 	}
-	guessed := places.Summarize(s.found, fsm.MaxLeft-maxUnread)
-	guessed = append(guessed, places.Summarize(unread, maxUnread)...)
-	slices.Sort(guessed)
-	return slices.Compact(guessed)
+	return unread
 }
 
 // read visits the entries of a directory, and reports whether the budget was enough.
@@ -105,13 +118,26 @@ func (s *search) visit(path string) {
 		s.skipped[path] = true
 		if isChanged {
 			s.changed = append(s.changed, path)
-		} else {
+		} else if isLeaf := st.Nlink == 2; !isLeaf || !s.isWide {
 			s.others = append(s.others, path)
 		}
 	case unix.S_IFREG:
 		// The job may also have changed another user's file that it can write.
-		if isChanged && (st.Uid == s.uid || st.Mode&0o022 != 0) {
+		mayBeShared := !s.isWide && st.Mode&0o022 != 0
+		if isChanged && (st.Uid == s.uid || mayBeShared) {
 			s.found = append(s.found, path)
 		}
 	}
+}
+
+// DiskDirs returns the top directories that may have users' files, such as /data and /scratch.
+func DiskDirs() (dirs []string) {
+	system := strings.Fields("bin boot dev etc lib lib32 lib64 opt proc root run sbin snap sys tmp usr var")
+	entries, _ := os.ReadDir("/") // without them, only the known places are searched
+	for _, e := range entries {
+		if e.IsDir() && !slices.Contains(system, e.Name()) {
+			dirs = append(dirs, "/"+e.Name())
+		}
+	}
+	return dirs
 }
