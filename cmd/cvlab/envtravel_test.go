@@ -194,8 +194,9 @@ func TestAnIdenticalEnvironmentIsNotCopied(t *testing.T) {
 	l.sh("cvlab run -f --device m2"+editEnvironment, "result m2 42 edited", "installed")
 	l.sh("cvlab run -f --device m2"+replacePythonPath, "sees []")
 	l.mustOn(second, "grep submitted venv/lib/*/site-packages/edited.py; test ! -e venv/bin/added; test ! -e venv/lib/*/site-packages/cvlab-hooks.pth")
-	if copies := l.mustOn(second, `find "$CVLAB_DATA_DIR" -name edited.py`); copies != "" {
-		t.Errorf("m2 has copies:\n%s", copies)
+	copies := strings.Fields(l.mustOn(second, `find "$CVLAB_DATA_DIR" -name edited.py`))
+	if len(copies) != 1 || !strings.Contains(copies[0], "/environment-writes-1/") {
+		t.Errorf("m2 should have only the file that a run edited, but has %q", copies)
 	}
 	// Once that machine's environment changes, a waiting run gets a copy after all.
 	id := word(l.idIn(l.sh("cvlab run --hold" + train)))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/node/datadir"
 )
 
 // writersWorld creates a project and its surroundings in the current directory.
@@ -163,7 +164,8 @@ func (l viewLab) endWriter(id uint64, m *machine, ending string) bool {
 		l.sh("cvlab drain --now --yes " + m.Name)
 		defer l.sh("cvlab resume " + m.Name)
 	case "crash":
-		m.kill()
+		m.kill() // its PID namespace ends a moment later
+		l.eventually(time.Minute, "the end of "+m.Name, func() bool { return !datadir.Locked(m.Dir) })
 		m.restart()
 	}
 	l.waitStatus(l.machines[0], id, status)

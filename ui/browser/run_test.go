@@ -277,7 +277,7 @@ func TestLostFiles(t *testing.T) {
 	token := l.state.View().Experiment(id).Token
 	l.change(func() { l.files[token]["checkpoints/best.pt"] = written{size: 87_241_331, lost: true} })
 	x := l.open(fmt.Sprintf("/runs/%d?tab=files", id))
-	x.read("lost: they were on gpu-2", ".missing-files")
+	x.read("lost: they are damaged or gone on gpu-2", ".missing-files")
 	x.read("checkpoints/best.pt", ".missing-files")
 	x.accessible()
 	x.pictures("run-lost")
