@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
@@ -44,12 +47,7 @@ func TestTheCacheOfADatasetMovesToTheStore(t *testing.T) {
 			text := string(noise(1, c.size))
 			tr.a.write(t, name, text)
 			tr.end(JobSucceeded)
-			until(t, "the move", func() error {
-				if fsutil.Lexists(tr.a.path(name)) {
-					return errors.New("the file is still there")
-				}
-				return nil
-			})
+			awaitMove(t, tr.a.path(name))
 			if b := tr.machines["b"]; b != nil {
 				b.stop()
 			}
@@ -61,4 +59,43 @@ func TestTheCacheOfADatasetMovesToTheStore(t *testing.T) {
 			wantFiles(t, "restored", got, map[string]string{name: text})
 		})
 	}
+}
+
+func TestACacheIsNeverMissingWhileItMoves(t *testing.T) {
+	tr := newTraining(t, 1)
+	const name = "dataset-writes-1/pets/labels.cache"
+	tr.a.write(t, name, "labels")
+	unlock, ok := tr.a.catalog.Locks.TryDrop(tr.a.run.Experiment) // delays the move
+	if !ok {
+		t.Fatal("the experiment is locked")
+	}
+	tr.end(JobSucceeded)
+	var before *catalog.Holdings
+	var e store.Entry
+	until(t, "the final snapshot", func() (err error) {
+		before, err = tr.a.catalog.Load(catalog.Only(tr.a.run))
+		must(t, err)
+		if e, ok = snapshot.Best(before.Snapshots, tr.a.run, snapshot.Final).Entry(name); !ok {
+			return errors.New("it lacks the file")
+		}
+		return nil
+	})
+	unlock()
+	awaitMove(t, tr.a.path(name))
+	if holds, _ := before.Check(t.Context(), []store.Content{e.Content}); !holds[0].Counts() {
+		t.Error("a listing that began before the move takes the file for lost")
+	}
+	f, err := before.Open(t.Context(), e.Content)
+	must(t, err)
+	must(t, f.Close())
+}
+
+func awaitMove(t *testing.T, file string) {
+	t.Helper()
+	until(t, "the move", func() error {
+		if fsutil.Lexists(file) {
+			return errors.New("the file is still there")
+		}
+		return nil
+	})
 }

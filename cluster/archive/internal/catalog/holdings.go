@@ -33,6 +33,7 @@ type Holdings struct {
 	Own []runs.Ref
 
 	catalog *Catalog
+	scope   Scope
 	stored  map[runs.Ref]stored
 	claimed map[store.Content]bool    // retained in the store
 	places  map[store.Content][]place // in run directories, the newest attempt first
@@ -66,7 +67,7 @@ func (c *Catalog) Load(scope Scope) (*Holdings, error) {
 }
 
 func (c *Catalog) load(scope Scope) (*Holdings, error) {
-	h := &Holdings{catalog: c, stored: map[runs.Ref]stored{}, claimed: map[store.Content]bool{}, places: map[store.Content][]place{}, final: map[store.Content]bool{}}
+	h := &Holdings{catalog: c, scope: scope, stored: map[runs.Ref]stored{}, claimed: map[store.Content]bool{}, places: map[store.Content][]place{}, final: map[store.Content]bool{}}
 	list := slices.SortedFunc(slices.Values(c.Runs(scope.Experiment)), func(a, b Summary) int { return b.Run.Attempt - a.Run.Attempt })
 	for _, sum := range list {
 		if scope.Run != (runs.Ref{}) && sum.Run != scope.Run {
@@ -129,6 +130,15 @@ func (h *Holdings) has(p place, now rundir.Stamp) bool {
 	return now.Matches(p.entry.Stamp) && !h.catalog.isDamaged(p, now)
 }
 
+// latest returns the current holdings of the same scope, or else h. A file is claimed before it
+// moves from its directory to the store, so they account for one that has moved since h was loaded.
+func (h *Holdings) latest() *Holdings {
+	if now, err := h.catalog.Load(h.scope); err == nil {
+		return now
+	}
+	return h
+}
+
 // Check returns where each content is now, and the runs whose directories exist.
 func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds []plan.Hold, present []runs.Ref) {
 	c := h.catalog
@@ -142,11 +152,12 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 		}
 		trees[run], status[run] = t, c.Status(run)
 	}
+	latest := sync.OnceValue(h.latest)
 	holds = make([]plan.Hold, len(contents))
 	for i, content := range contents {
 		if c.Store.Has(content, nil) { // a pin would keep evicted content from being pruned
 			holds[i] = plan.Cached
-			if h.claimed[content] {
+			if h.claimed[content] || latest().claimed[content] {
 				holds[i] = plan.Packed
 			}
 		}
@@ -247,7 +258,8 @@ func (h *Holdings) Open(ctx context.Context, content store.Content) (runs.Conten
 	}
 	pins := s.Pin()
 	defer pins.Release()
-	if content.Size > 0 && !h.claimed[content] || !s.Has(content, pins) {
+	isClaimed := content.Size == 0 || h.claimed[content] || h.latest().claimed[content]
+	if !isClaimed || !s.Has(content, pins) {
 		return nil, store.ErrMissing
 	}
 	f, err := s.Read(content)
