@@ -65,11 +65,12 @@ func mountShare(t *testing.T) string {
 	needs.Root(t)
 	dir := t.TempDir()
 	root := &shareNode{&fs.LoopbackNode{RootData: &fs.LoopbackRoot{Path: t.TempDir()}}}
-	server, err := fs.Mount(dir, root, &fs.Options{MountOptions: fuse.MountOptions{DirectMountStrict: true}})
+	_, err := fs.Mount(dir, root, &fs.Options{MountOptions: fuse.MountOptions{DirectMountStrict: true}})
 	if err != nil {
 		needs.Missing(t, "FUSE: %v", err)
 	}
-	t.Cleanup(func() { _ = server.Unmount() })
+	// A plain unmount fails if the mount is busy for a moment. The server ends with its last user.
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return dir
 }
 

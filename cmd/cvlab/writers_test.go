@@ -31,14 +31,15 @@ var writablePlaces = []string{
 	".", "ignored", "data", "link", "BASE/own", "BASE/shared", "BASE/far", "$HF_HUB_CACHE", "$HOME", "$HOME/.hidden",
 }
 
-// writerEndings are the ends of a writer's first attempt, and its last command.
+// writerEndings are the ends of a writer's first attempt, and its last commands. A writer that gets
+// a second attempt closes its file, which would otherwise be held back as an unfinished save.
 var writerEndings = []struct{ name, command string }{
-	{"success", "exit 0"},
-	{"failure", "exit 3"},
-	{"signal", "kill -9 $$"},
-	{"cancel", "exec sleep 1000"},
-	{"drain", "exec sleep 1000"},
-	{"crash", "exec sleep 1000"},
+	{"success", "echo finished"},
+	{"failure", "exec 7>&-; echo finished; exit 3"},
+	{"signal", "echo finished; kill -9 $$"},
+	{"cancel", "echo finished; exec sleep 1000"},
+	{"drain", "exec 7>&-; echo finished; exec sleep 1000"},
+	{"crash", "exec 7>&-; echo finished; exec sleep 1000"},
 }
 
 // generateWriter returns a script that writes to every place. Each file has a line that begins with
@@ -108,7 +109,7 @@ func (l viewLab) accountsForWriter(r *rand.Rand, ending, last string) {
 	}
 	// The second user has registered no dataset.
 	user := pickOne(r, l.users...)
-	script = "set -e\nif [ $CVLAB_ATTEMPT != 1 ]; then " + listDatasets + "; exit; fi\n" + script + "echo finished\n" + last
+	script = "set -e\nif [ $CVLAB_ATTEMPT != 1 ]; then " + listDatasets + "; exit; fi\n" + script + last
 	script = strings.ReplaceAll(script, "BASE", l.local)
 	l.must(os.WriteFile(filepath.Join(l.localOf(l.machines[0]), "work/write.sh"), []byte(script), 0o644))
 	l.t.Logf("%s on %s:\n%s", ending, m.Name, script)
