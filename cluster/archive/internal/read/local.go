@@ -55,12 +55,21 @@ func (lr *Local) Intact(ctx context.Context, run runs.Ref) bool {
 
 // List lists the files of a run that this machine has, either originals or copies.
 func (lr *Local) List(ctx context.Context, q peer.Request) (peer.Response, error) {
-	run := q.Run
-	if own := lr.Catalog.Owns(run); !own || !lr.Intact(ctx, run) {
-		if r, err := lr.listCopy(ctx, run); err == nil || !own {
-			return r, err
+	if !lr.Catalog.Owns(q.Run) {
+		return lr.listCopy(ctx, q.Run)
+	}
+	r, err := lr.listOriginals(ctx, q)
+	// The check comes last, because files may move to the store during the listing.
+	if !lr.Intact(ctx, q.Run) {
+		if copied, err := lr.listCopy(ctx, q.Run); err == nil {
+			return copied, nil
 		}
 	}
+	return r, err
+}
+
+func (lr *Local) listOriginals(ctx context.Context, q peer.Request) (peer.Response, error) {
+	run := q.Run
 	if q.Limit > 0 {
 		page, err := lr.Files.Page(ctx, run, q.After, min(q.Limit, rundir.MaxPage))
 		return peer.Response{Page: page}, err
