@@ -99,3 +99,23 @@ func awaitMove(t *testing.T, file string) {
 		return nil
 	})
 }
+
+func TestAnEarlierStateHasTheLastDeletions(t *testing.T) {
+	tr := newTraining(t, 2)
+	want := map[string]string{"last.pt": zipped(t, 1), runs.LayersFile: "before"}
+	for name, text := range want {
+		tr.a.write(t, name, text)
+	}
+	tr.awaitPoint(tr.a, want)
+	tr.a.stop()
+	want[runs.LayersFile] = "with deletions"
+	tr.a.write(t, runs.LayersFile, want[runs.LayersFile])
+	must(t, os.Mkdir(tr.a.path("checkpoint-2"), 0o755)) // a save has begun
+	tr.end(JobKilled)
+	tr.a.start()
+	got, res, _ := tr.restored(t, tr.a)
+	if res.Final {
+		t.Error("the final state was restored")
+	}
+	wantFiles(t, "restored", got, want)
+}

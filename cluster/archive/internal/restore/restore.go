@@ -187,11 +187,23 @@ func (c *choice) states() []*snapshot.Snapshot {
 	case c.final.Verdict != nil:
 		return slices.Insert(states, 0, c.final.Undone())
 	case c.final.Checked():
+		for i, s := range states {
+			states[i] = c.withDeletions(s)
+		}
 		rest := c.final.With()
 		rest.Entries = slices.DeleteFunc(rest.Entries, func(e store.Entry) bool { return slices.Contains(rest.Damaged, e.Path) })
 		return append(states, rest)
 	}
 	return states
+}
+
+// withDeletions gives a quiet snapshot the final record of deletions in datasets, unless it holds
+// files back. That record is written after the deletions, so the snapshot's own may be outdated.
+func (c *choice) withDeletions(s *snapshot.Snapshot) *snapshot.Snapshot {
+	if e, ok := c.final.Entry(runs.LayersFile); ok && !c.lacks(e) && len(c.heldBack(s)) == 0 {
+		return s.With(e)
+	}
+	return s
 }
 
 // listed returns the single files that machines have of a run without a checked or quiet snapshot.

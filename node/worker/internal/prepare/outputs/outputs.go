@@ -43,6 +43,9 @@ func (h *Hook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ e
 		h.record.Places = append(h.record.Places, temporary)
 	}
 	h.carried = readCarried(o.Place.Real)
+	if len(h.carried) == 0 {
+		h.carried.infer(h.record.Places, o.Place.Real, o.Attempt.Number)
+	}
 	h.carried.assign(h.record.Places, o.Place.Real, o.Attempt.Number)
 	for _, p := range h.record.Places {
 		inherited := filepath.Join(o.Place.Real, p.Kept)
@@ -97,6 +100,18 @@ func (h *Hook) Seal(_ context.Context, o hook.Request) (res hook.Result, _ error
 func Reconstruct(runDir string, a *fsm.Attempt, known []places.Place) places.Record {
 	carried{}.assign(known, runDir, a.Number)
 	return places.Record{Places: append(known, temporary), Made: a.AssignedAt}
+}
+
+// infer finds the inherited files of each dataset by their usual paths. A snapshot lacks
+// runs.LayersFile if that was replaced while it was read.
+func (c carried) infer(list []places.Place, runDir string, attempt int) {
+	for _, p := range list {
+		for earlier := 1; earlier < attempt && p.Kind == places.Dataset; earlier++ {
+			if kept := path.Join(runs.DatasetWrites+strconv.Itoa(earlier), p.Name); fsutil.IsDir(filepath.Join(runDir, kept)) {
+				c[p.Name] = datasetChanges{Kept: kept}
+			}
+		}
+	}
 }
 
 // assign sets the field Kept of the layers in list. A dataset keeps the directory that an earlier

@@ -125,3 +125,15 @@ func TestASearchFindsPathsThatNothingMentions(t *testing.T) {
 		t.Errorf("found %q, want %q", got, want)
 	}
 }
+
+func TestInheritedWritesAreFoundWithoutTheirRecord(t *testing.T) {
+	run := t.TempDir()
+	write(t, run, "dataset-writes-2/pets/a")
+	list := []places.Place{{Kind: places.Dataset, Name: "pets"}, {Kind: places.Dataset, Name: "cars"}}
+	c := readCarried(run)
+	c.infer(list, run, 4)
+	c.assign(list, run, 4)
+	if list[0].Kept != "dataset-writes-2/pets" || list[1].Kept != "dataset-writes-4/cars" {
+		t.Errorf("got %+v", list)
+	}
+}
