@@ -53,14 +53,23 @@ func (m *machine) rot(t *testing.T, name string, at int64) {
 	s, err := m.service.Archiver.Finalize(t.Context(), m.run)
 	must(t, err)
 	m.overwrite(t, name, at)
-	s = s.With()
-	s.Rev = time.Now().UnixNano()
-	for i, e := range s.Entries {
-		info, err := os.Stat(m.path(e.Path))
-		must(t, err)
-		s.Entries[i].Stamp = StampOf(info).Hash()
-	}
-	must(t, m.catalog.Put(s))
+	until(t, "the new stamps", func() error {
+		next := s.With()
+		next.Rev = time.Now().UnixNano()
+		for i, e := range next.Entries {
+			info, err := os.Stat(m.path(e.Path))
+			must(t, err)
+			next.Entries[i].Stamp = StampOf(info).Hash()
+		}
+		must(t, m.catalog.Put(next))
+		// This waits for a background pass, which may have seen the change and undo the Put.
+		_, err := m.service.Archiver.Finalize(t.Context(), m.run)
+		want, _ := next.Entry(name)
+		if got, _ := m.best(m.run, snapshot.Final).Entry(name); got.Stamp != want.Stamp {
+			return errors.New("another snapshot has replaced them")
+		}
+		return err
+	})
 }
 
 func (m *machine) scrub(t *testing.T) { m.catalog.ScrubOnce(t.Context(), func(int64) {}) }

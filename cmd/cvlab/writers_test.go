@@ -32,7 +32,7 @@ var writablePlaces = []string{
 }
 
 // writerEndings are the ends of a writer's first attempt, and its last commands. A writer that gets
-// a second attempt closes its file, which would otherwise be held back as an unfinished save.
+// a second attempt closes its file, which would always be held back as an unfinished save.
 var writerEndings = []struct{ name, command string }{
 	{"success", "echo finished"},
 	{"failure", "exec 7>&-; echo finished; exit 3"},
@@ -119,11 +119,16 @@ func (l viewLab) accountsForWriter(r *rand.Rand, ending, last string) {
 	id := l.first(l.sh(user + `cd ~/work; run --env TMPDIR=/dev/shm --local-data none --dataset own=$HOME/own --dataset shared=$HOME/shared --dataset hf=$HOME/hf -- sh write.sh`))
 	l.eventually(time.Minute, "the writer", func() bool { return strings.Contains(l.sh("cvlab logs "+word(id)+" || true"), "finished\n") })
 	l.sh("cvlab resume " + others[0].Name + "; cvlab resume " + others[1].Name)
+	fetched := filepath.Join(l.witness, ending)
 	if l.endWriter(id, m, ending) {
-		l.sh("cvlab logs "+word(id), wantDatasets)
+		// An interruption right after the writes may pass for one in the middle of a save.
+		if log := l.sh("cvlab logs " + word(id)); strings.Contains(log, "Held back: ") {
+			l.sh(user + "cvlab get --all --attempt 1 " + word(id) + " -o " + fetched + "/1")
+		} else if !strings.Contains(log, wantDatasets) {
+			l.t.Errorf("%s: the second attempt sees other datasets:\n%s", ending, log)
+		}
 	}
 
-	fetched := filepath.Join(l.witness, ending)
 	l.sh(user + "cvlab get --all " + word(id) + " -o " + fetched)
 	found := markedFiles(l.t, fetched, mark)
 	files := l.sh(user + "cvlab files " + word(id))
