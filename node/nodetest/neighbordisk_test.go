@@ -104,7 +104,8 @@ func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 
 	l.open(victim, "save1")
 	wantEnd(t, l.firstEnded(victim), fsm.ClassNeighbor, fmt.Sprintf("disk was full: experiment %d of bob", careless))
-	if err := os.Remove(filepath.Join(l.DataDir(), "runs", fmt.Sprint(careless), "1", "cache")); err != nil {
+	// A removal would free nothing while the archive is hashing the file.
+	if err := os.Truncate(filepath.Join(l.DataDir(), "runs", fmt.Sprint(careless), "1", "cache"), 0); err != nil {
 		t.Fatal(err)
 	}
 	l.open(victim, "save2") // the second attempt may have started before the space was free

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
@@ -33,6 +34,9 @@ func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Accou
 	v := p.Replica.View()
 	dir, record := p.Dirs.RunDir(a.Experiment, a.Number), p.recordOf(a.Experiment, a.Number)
 	nodeDir := filepath.Dir(p.Dirs.RealRuns())
+	if isCleanedUp := ended && !fsutil.IsDir(workdir.State(dir)); isCleanedUp { // by an earlier daemon
+		return v.LeftOn(a, p.Replica.ID())
+	}
 	if !ended {
 		if err := outputs.NoteDeletions(dir, record); err != nil {
 			p.Logger.InfoContext(ctx, "failed to record the deletions in datasets", "token", a.Token.String(), "error", err)
