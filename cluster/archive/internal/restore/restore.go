@@ -197,8 +197,8 @@ func (c *choice) states() []*snapshot.Snapshot {
 	return states
 }
 
-// withDeletions gives a quiet snapshot the final record of deletions in datasets, unless it holds
-// files back. That record is written after the deletions, so the snapshot's own may be outdated.
+// withDeletions returns a quiet snapshot with the final runs.LayersFile, if it has all other final
+// files. That file is written after the deletions that it lists, so the snapshot's may be outdated.
 func (c *choice) withDeletions(s *snapshot.Snapshot) *snapshot.Snapshot {
 	if e, ok := c.final.Entry(runs.LayersFile); ok && !c.lacks(e) && len(c.heldBack(s)) == 0 {
 		return s.With(e)
