@@ -209,7 +209,9 @@ func (r *Run) look(ctx context.Context, name string, now time.Time, complete boo
 			r.compareVersions(old, s)
 		}
 		if rows > 0 && s.Rows > rows {
+			r.mu.Lock()
 			s.Grown++
+			r.mu.Unlock()
 		}
 	}
 	if anew {
@@ -244,6 +246,7 @@ func (r *Run) store(s *source) error {
 		k.sum(points)
 		k.Checksum = r.columns[k.Column].checksum
 	}
+	s.publish()
 	if s.File == outputFile {
 		s.Former = s.reader.Told().Former
 	}

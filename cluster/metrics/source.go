@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -80,6 +81,10 @@ type source struct {
 	points    int64   // that the reader has given, apart from inherited ones
 	lineStart int64   // the offset of line
 	stamped   bool    // marks has the time of each line
+
+	// told and purge wait for publish, because files are read without Run.mu.
+	told  *formats.Findings
+	purge *float64
 
 	reader  formats.Reader
 	line    formats.OutputLine // of the output, the one being read
@@ -261,17 +266,30 @@ func (s *source) read(f io.ReaderAt, size int64, complete bool, store func(*sour
 		s.reader.Flush(sink)
 	}
 	told := s.reader.Told()
+	told.OnlyEvaluates = complete && told.OnlyEvaluates
+	told.Notes = append(slices.Clip(told.Notes), s.leftOut(told)...)
+	s.told = &told
+	return store(s)
+}
+
+// publish sets the fields that others read from what the reader has found. It needs Run.mu.
+func (s *source) publish() {
+	s.Purge = cmp.Or(s.purge, s.Purge)
+	told := s.told
+	if told == nil {
+		return
+	}
 	s.FromZero, s.Forms, s.Mistaken = told.FromZero, told.Forms, told.Mistaken
 	s.Placed, s.Strides, s.Repeats, s.Seeds = told.Placed, told.Strides, told.Repeats, told.Seeds
-	s.OnlyEvaluates = complete && told.OnlyEvaluates
-	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, append(slices.Clip(told.Notes), s.leftOut(told)...), told.Dropped
-	return store(s)
+	s.OnlyEvaluates = told.OnlyEvaluates
+	s.Kind, s.Rows, s.Notes, s.Dropped = told.Kind, told.Rows, told.Notes, told.Dropped
+	s.told = nil
 }
 
 // add takes a point from the reader.
 func (s *source) add(name string, p formats.Point) {
 	if name == formats.PurgeKey {
-		s.Purge = new(p.Step)
+		s.purge = new(p.Step)
 		return
 	}
 	if left := s.skip[name].Values; left > 0 {
