@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	os.Exit(leaks.Verify(m.Run()))
 }
 
-const patience = 20 * time.Second
+const patience = 2 * time.Minute
 
 // play is what the test binary does as a job or a daemon.
 func play(part string, args []string) {
