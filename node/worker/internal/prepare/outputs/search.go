@@ -23,7 +23,7 @@ const (
 	minEntries   = 2000
 	timePerEntry = time.Millisecond
 	// maxUnread is how many paths stand for the directories that a search has not reached.
-	maxUnread = 3
+	maxUnread = 4
 )
 
 // search guesses what a job has written from the owners and change times of files.
@@ -33,11 +33,13 @@ type search struct {
 	uid   uint32   // of the job
 	known []string // paths that need no search
 
-	skipped map[string]bool // paths that are done, or not to be entered
-	// changed and others are the directories to read. Those with new entries come first.
-	changed, others []string
-	found           []string
-	budget          int // entries
+	skipped  map[string]bool // paths that are done, or not to be entered
+	writable map[string]bool // directories that the job may be able to write to
+	// The directories to read, in this order: those with new entries, those with subdirectories,
+	// and the rest.
+	changed, inner, leaves []string
+	found                  []string
+	budget                 int // entries
 	// isWide is set outside the job's known places, where only the likeliest files count.
 	isWide bool
 }
@@ -45,6 +47,7 @@ type search struct {
 // run returns the value of fsm.Left.Guessed. It must be called with the job's permissions.
 func (s *search) run(roots, mentioned []string) []string {
 	s.skipped = map[string]bool{s.NodeDir: true, "/": true}
+	s.writable = map[string]bool{}
 	mounts, _ := proc.Self.Mounts() // without them, only the timeout guards against a file server
 	for _, point := range localdata.RemotePoints(mounts) {
 		s.skipped[point] = true
@@ -56,10 +59,14 @@ func (s *search) run(roots, mentioned []string) []string {
 		}
 	}
 	unread := s.walk(roots, searchTime/2)
-	// A program may compute a path that nothing mentions. Whole disks are too large to finish, and
-	// naming them would say nothing.
+	// A program may compute a path that nothing mentions. Most of a whole disk is not the job's to
+	// write, and the part that remains changes with every search.
 	s.isWide = true
-	s.walk(s.Disks, searchTime/10)
+	for _, dir := range s.walk(s.Disks, searchTime/10) {
+		if s.Ended && s.writable[dir] {
+			unread = append(unread, dir)
+		}
+	}
 
 	guessed := places.Summarize(s.found, fsm.MaxLeft-maxUnread)
 	guessed = append(guessed, places.Summarize(unread, maxUnread)...)
@@ -74,18 +81,23 @@ func (s *search) walk(roots []string, limit time.Duration) (unread []string) {
 	for _, root := range roots {
 		s.visit(root)
 	}
-	for len(s.changed)+len(s.others) > 0 {
-		queue := &s.changed
-		if len(*queue) == 0 {
-			queue = &s.others
-		}
-		dir := (*queue)[0]
-		*queue = (*queue)[1:]
+	for dir := s.next(); dir != ""; dir = s.next() {
 		if s.budget <= 0 || time.Now().After(deadline) || !s.read(dir) {
 			unread = append(unread, dir)
 		}
 	}
 	return unread
+}
+
+// next takes the next directory to read, or returns "".
+func (s *search) next() (dir string) {
+	for _, queue := range []*[]string{&s.changed, &s.inner, &s.leaves} {
+		if len(*queue) > 0 {
+			dir, *queue = (*queue)[0], (*queue)[1:]
+			break
+		}
+	}
+	return dir
 }
 
 // read visits the entries of a directory, and reports whether the budget was enough.
@@ -113,18 +125,22 @@ func (s *search) visit(path string) {
 		return
 	}
 	isChanged := !time.Unix(st.Ctim.Unix()).Before(s.Record.Made)
+	isShared := st.Mode&0o022 != 0
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
 		s.skipped[path] = true
-		if isChanged {
+		s.writable[path] = st.Uid == s.uid || isShared
+		switch {
+		case isChanged:
 			s.changed = append(s.changed, path)
-		} else if isLeaf := st.Nlink == 2; !isLeaf || !s.isWide {
-			s.others = append(s.others, path)
+		case st.Nlink != 2:
+			s.inner = append(s.inner, path)
+		case s.writable[path] || !s.isWide: // the job may have overwritten a file
+			s.leaves = append(s.leaves, path)
 		}
 	case unix.S_IFREG:
 		// The job may also have changed another user's file that it can write.
-		mayBeShared := !s.isWide && st.Mode&0o022 != 0
-		if isChanged && (st.Uid == s.uid || mayBeShared) {
+		if isChanged && (st.Uid == s.uid || (isShared && !s.isWide)) {
 			s.found = append(s.found, path)
 		}
 	}
