@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
+
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -28,7 +31,7 @@ func TestWritesToADatasetOutliveTheirMachine(t *testing.T) {
 		must(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)))
 	}
 	const kept = "dataset-writes-1/pets"
-	must(t, places.Record{Places: []places.Place{{Kind: places.Dataset, Layer: "layer", Kept: kept, Secrets: []string{"token"}}}}.Write(state))
+	must(t, places.Record{Places: []places.Place{{Kind: places.Dataset, Name: "pets", Layer: "layer", Kept: kept, Secrets: []string{"token"}}}}.Write(state))
 	want := map[string]string{"log.txt": "1\n", kept + "/features/1.npy": "1", kept + "/train/cats/2.npy": "2"}
 	tr.awaitPoint(tr.machines["b"], want)
 	if _, err := tr.a.Open(t.Context(), tr.a.run, kept+"/token"); err == nil {
@@ -36,6 +39,7 @@ func TestWritesToADatasetOutliveTheirMachine(t *testing.T) {
 	}
 	tr.wipe()
 	got, _, _ := tr.restored(t, tr.machines["b"])
+	want[runs.LayersFile] = `{"pets":{"kept":"` + kept + `"}}`
 	wantFiles(t, "restored", got, want)
 }
 
@@ -100,22 +104,37 @@ func awaitMove(t *testing.T, file string) {
 	})
 }
 
-func TestAnEarlierStateHasTheLastDeletions(t *testing.T) {
+func TestDeletionsInADatasetOutliveTheirMachine(t *testing.T) {
 	tr := newTraining(t, 2)
-	want := map[string]string{"last.pt": zipped(t, 1), runs.LayersFile: "before"}
-	for name, text := range want {
-		tr.a.write(t, name, text)
+	// The cleanup has reached the layer of cars, and has removed its whiteouts.
+	cars := runs.Layer{Kept: "dataset-writes-1/cars", Removed: map[string]bool{"old": true}}
+	tr.a.write(t, runs.LayersFile, `{"cars":{"kept":"dataset-writes-1/cars","removed":{"old":true}}}`)
+	state := workdir.State(tr.a.path("."))
+	upper := filepath.Join(state, "pets/1", places.Upper)
+	must(t, os.MkdirAll(filepath.Join(upper, "cats"), 0o755))
+	must(t, os.WriteFile(filepath.Join(state, "pets/1", places.PathFile), []byte("train"), 0o644))
+	must(t, places.Record{Places: []places.Place{
+		{Kind: places.Dataset, Name: "pets", Layer: "pets", Kept: "dataset-writes-1/pets"},
+		{Kind: places.Dataset, Name: "cars", Layer: "cars", Kept: cars.Kept},
+	}}.Write(state))
+	b := tr.machines["b"]
+	awaitRemoved := func(count int) {
+		until(t, "a snapshot of the layer", func() error {
+			s := b.best(tr.a.run, snapshot.Quiet)
+			file, hasFile := s.Entry(runs.LayersFile)
+			if pets, ok := s.Shape.Layers["pets"]; !ok || len(pets.Removed) != count || !hasFile || file.Dropped {
+				return fmt.Errorf("it has %+v", s.Shape.Layers)
+			}
+			return nil
+		})
 	}
-	tr.awaitPoint(tr.a, want)
-	tr.a.stop()
-	want[runs.LayersFile] = "with deletions"
-	tr.a.write(t, runs.LayersFile, want[runs.LayersFile])
-	must(t, os.Mkdir(tr.a.path("checkpoint-2"), 0o755)) // a save has begun
-	tr.end(JobKilled)
-	tr.a.start()
-	got, res, _ := tr.restored(t, tr.a)
-	if res.Final {
-		t.Error("the final state was restored")
+	awaitRemoved(0)
+	must(t, unix.Mknod(filepath.Join(upper, "cats/1.jpg"), unix.S_IFCHR, 0))
+	awaitRemoved(1)
+	tr.wipe()
+	got, _, _ := tr.restored(t, b)
+	want := runs.Layers{"cars": cars, "pets": {Kept: "dataset-writes-1/pets", Removed: map[string]bool{"train/cats/1.jpg": true}}}
+	if diff := cmp.Diff(want, runs.ParseLayers([]byte(got[runs.LayersFile]))); diff != "" {
+		t.Error(diff)
 	}
-	wantFiles(t, "restored", got, want)
 }

@@ -1,6 +1,11 @@
 package runs
 
-import "strings"
+import (
+	"encoding/json"
+	"maps"
+	"path"
+	"strings"
+)
 
 // These begin the names of the directories with what a run has written into its layers. The number
 // of an attempt follows.
@@ -9,9 +14,50 @@ const (
 	EnvironmentWrites = "environment-writes-"
 )
 
-// LayersFile is the file in a run's directory that tells the next attempt which of its files belong
-// into which dataset, and what was deleted there.
-const LayersFile = InputsFile + "-layers"
-
 // InDataset reports whether a path of a run stands for one that the job has written in a dataset.
 func InDataset(name string) bool { return strings.HasPrefix(name, DatasetWrites) }
+
+// LayersFile is the file in a run's directory that holds its Layers. It lacks those that still
+// exist, which snapshots describe instead. The job can forge it.
+const LayersFile = InputsFile + "-layers"
+
+// MaxLayers limits the size of LayersFile. It suffices for millions of deletions.
+const MaxLayers = 256 << 20
+
+// Layers tells the next attempt which of a run's files belong into which dataset, and what was
+// deleted there. The keys identify the datasets in all attempts.
+type Layers map[string]Layer
+
+// Layer describes the changes to one dataset.
+type Layer struct {
+	// Kept is the directory of the run that has the written files.
+	Kept string `json:"kept"`
+	// Removed holds the deleted paths, as results of EscapePath.
+	Removed map[string]bool `json:"removed,omitempty"`
+	// Unsafe is set if the deletions must not be repeated, because the list is incomplete or some
+	// of the files may have new names that are not kept.
+	Unsafe bool `json:"unsafe,omitempty"`
+}
+
+// ParseLayers parses the content of a LayersFile. The result is empty if that is damaged.
+func ParseLayers(data []byte) (all Layers) {
+	if json.Unmarshal(data, &all) != nil || all == nil {
+		return Layers{}
+	}
+	return all
+}
+
+// Equal reports whether two layers have the same description.
+func (l Layer) Equal(other Layer) bool {
+	return l.Kept == other.Kept && l.Unsafe == other.Unsafe && maps.Equal(l.Removed, other.Removed)
+}
+
+// Hides reports whether a path in the dataset is at or below a deleted one.
+func (l Layer) Hides(name string) bool {
+	for ; len(name) > 0 && name != "." && name != "/"; name = path.Dir(name) {
+		if l.Removed[EscapePath(name)] {
+			return true
+		}
+	}
+	return false
+}

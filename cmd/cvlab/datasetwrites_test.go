@@ -27,11 +27,15 @@ echo SWAPPED >train/other; ln -s ../opened train/up; ln -s ../opened train/moved
 	l.storesASweepsCacheOnce()
 }
 
-// reportsDeletions runs a job that leaves no file in its dataset.
+// reportsDeletions runs a job that leaves no file in its dataset, and one that refills a directory.
 func (l viewLab) reportsDeletions() {
 	id := l.first(l.sh(`run --dataset shots -- rm data/shots/changed`))
 	l.waitStatus(l.machines[0], id, fsm.Completed)
 	l.sh("cvlab show "+word(id), `"changed"`, "--local-data")
+
+	id = l.first(l.sh(`run --dataset shots -- sh -ec 'cd data/shots; rm -r train; mkdir train; echo new | tee train/moved train/up'`))
+	l.waitStatus(l.machines[0], id, fsm.Completed)
+	l.sh("cvlab show "+word(id), `"train/other"`, "--local-data")
 }
 
 // storesASweepsCacheOnce runs a sweep that only reads its dataset.
@@ -93,6 +97,9 @@ echo latent >cached/1.npz; ln -s 1.npz cached/last; echo mask >/cvlab-test/train
 		if got, _ := os.Readlink(filepath.Join(runDir, "dataset-writes-1/shots", link)); got != want {
 			l.t.Errorf("the kept link %s points to %q, want %q", link, got, want)
 		}
+	}
+	if warning := l.get(l.machines[0], id).Warning; strings.Contains(warning, "--local-data") {
+		l.t.Errorf("new directories are taken for deletions: %s", warning)
 	}
 	command := regexp.MustCompile(`cvlab get \S+ \S+ -o \S+/shots`).FindString(l.get(l.machines[0], id).Warning)
 	l.sh("cp -a ~/shots ~/shots-"+machine+"; "+command+"-"+machine+"; cat ~/shots-"+machine+"/changed; readlink ~/shots-"+machine+"/latest", "changed\nmore\n/other/train\n")

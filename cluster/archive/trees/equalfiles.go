@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"cmp"
 	"context"
 	"os"
 
@@ -30,6 +31,25 @@ func (c *Cache) EqualFiles(ctx context.Context, id ID, files map[string]string) 
 		}
 	}
 	return same, entries.err
+}
+
+// FindPath returns the first path in a tree that matches, or "".
+func (c *Cache) FindPath(ctx context.Context, id ID, match func(path string) bool) (string, error) {
+	f, err := c.Manifest(id)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	entries, _, err := newDecoder(f)
+	if err != nil {
+		return "", err
+	}
+	for e := new(entry); ctx.Err() == nil && entries.next(e); {
+		if match(e.path) {
+			return e.path, nil
+		}
+	}
+	return "", cmp.Or(entries.err, ctx.Err())
 }
 
 // hasContentOf reports false if it cannot read the file.

@@ -50,6 +50,15 @@ func (o *Originals) EqualFiles(ctx context.Context, tree string, files map[strin
 	return o.cache.EqualFiles(ctx, id, files)
 }
 
+// FindPath returns the first path in a tree that matches, or "".
+func (o *Originals) FindPath(ctx context.Context, tree string, match func(path string) bool) (string, error) {
+	id, err := trees.ParseID(tree)
+	if err != nil {
+		return "", err
+	}
+	return o.cache.FindPath(ctx, id, match)
+}
+
 // View returns the view of a lease, and gives up an original that turns out to have changed.
 // progress may be nil.
 func (o *Originals) View(ctx context.Context, lease *trees.Lease, opts trees.ViewOptions, progress func()) (*trees.View, error) {

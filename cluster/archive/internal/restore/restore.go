@@ -187,23 +187,11 @@ func (c *choice) states() []*snapshot.Snapshot {
 	case c.final.Verdict != nil:
 		return slices.Insert(states, 0, c.final.Undone())
 	case c.final.Checked():
-		for i, s := range states {
-			states[i] = c.withDeletions(s)
-		}
 		rest := c.final.With()
 		rest.Entries = slices.DeleteFunc(rest.Entries, func(e store.Entry) bool { return slices.Contains(rest.Damaged, e.Path) })
 		return append(states, rest)
 	}
 	return states
-}
-
-// withDeletions returns a quiet snapshot with the final runs.LayersFile, if it has all other final
-// files. That file is written after the deletions that it lists, so the snapshot's may be outdated.
-func (c *choice) withDeletions(s *snapshot.Snapshot) *snapshot.Snapshot {
-	if e, ok := c.final.Entry(runs.LayersFile); ok && !c.lacks(e) && len(c.heldBack(s)) == 0 {
-		return s.With(e)
-	}
-	return s
 }
 
 // listed returns the single files that machines have of a run without a checked or quiet snapshot.
@@ -261,7 +249,11 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 	}
 	res.Skipped = slices.DeleteFunc(slices.Clone(s.Skipped), skip)
 	w := &writer{Restorer: c.Restorer, run: c.run, view: c.view}
-	if err := w.writeAll(ctx, c.into, files, s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || skip(name) })); err != nil {
+	shape := s.Shape.Without(func(name string) bool { return !store.ValidPath(name) || skip(name) })
+	if skip(runs.LayersFile) {
+		shape.Layers = nil
+	}
+	if err := w.writeAll(ctx, c.into, files, shape); err != nil {
 		return res, err
 	}
 	for _, f := range files {

@@ -1,10 +1,13 @@
 package restore
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 )
 
 // createShape makes the directories and links of a shape. Links come after all files and directories, so
@@ -41,4 +45,19 @@ func createShape(root *os.Root, s snapshot.Shape) error {
 		}
 	}
 	return nil
+}
+
+// addLayers adds to runs.LayersFile the layers that it lacks.
+func addLayers(root *os.Root, layers runs.Layers) error {
+	if len(layers) == 0 {
+		return nil
+	}
+	restored, _ := fsutil.ReadHead(filepath.Join(root.Name(), runs.LayersFile), unix.O_NOFOLLOW, runs.MaxLayers) // it may be absent
+	all := maps.Clone(layers)
+	maps.Copy(all, runs.ParseLayers(restored))
+	data, err := json.Marshal(all)
+	if err != nil {
+		return err
+	}
+	return errors.Join(root.RemoveAll(runs.LayersFile), root.WriteFile(runs.LayersFile, data, 0o644))
 }

@@ -90,7 +90,7 @@ func (w *writer) writeAll(ctx context.Context, into string, files []file, shape 
 		g.Go(func() error { return w.writeFile(work, &files[i]) })
 	}
 	if err = cmp.Or(g.Wait(), context.Cause(ctx)); err == nil {
-		err = writeError(errors.Join(w.setTimes(files), createShape(w.root, shape)))
+		err = writeError(errors.Join(w.setTimes(files), addLayers(w.root, shape.Layers), createShape(w.root, shape)))
 	}
 	if err != nil {
 		return errors.Join(err, writeError(os.RemoveAll(into)))

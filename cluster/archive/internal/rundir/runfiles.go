@@ -150,6 +150,7 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 		if err == nil && !place.records {
 			all.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
 			all.Deleted = all.Inputs.Deleted(t.mayHave, t.Shape.Readlink)
+			t.Shape.Layers = d.describeLayers()
 		}
 		if err = errors.Join(err, d.Close()); err != nil {
 			return nil, err

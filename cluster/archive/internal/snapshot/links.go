@@ -71,7 +71,7 @@ func (s *Snapshot) Links(files map[string]runs.File) (links []runs.Link) {
 
 // Without returns a copy that lacks the selected links and directories.
 func (s Shape) Without(drop func(name string) bool) Shape {
-	out := Shape{maps.Clone(s.Links), maps.Clone(s.Dirs), s.Environments}
+	out := Shape{maps.Clone(s.Links), maps.Clone(s.Dirs), s.Environments, s.Layers}
 	maps.DeleteFunc(out.Links, func(name, _ string) bool { return drop(name) })
 	maps.DeleteFunc(out.Dirs, func(name string, _ DirInfo) bool { return drop(name) })
 	return out

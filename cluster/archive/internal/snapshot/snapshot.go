@@ -60,11 +60,14 @@ type Shape struct {
 	// Environments has the directories of the Python environments whose files were left out. The value
 	// is true if the rest of the directory must not be restored either.
 	Environments map[string]bool `json:"environments,omitempty"`
+	// Layers describes the layers over the job's datasets. runs.LayersFile takes precedence.
+	Layers runs.Layers `json:"layers,omitempty"`
 }
 
-// Equal reports whether two shapes have the same links and directories, whatever their times.
+// Equal reports whether two shapes have the same links, layers and directories, whatever their times.
 func (s Shape) Equal(other Shape) bool {
-	return maps.Equal(s.Links, other.Links) && maps.EqualFunc(s.Dirs, other.Dirs, func(a, b DirInfo) bool { return a.Mode == b.Mode })
+	sameDirs := maps.EqualFunc(s.Dirs, other.Dirs, func(a, b DirInfo) bool { return a.Mode == b.Mode })
+	return sameDirs && maps.Equal(s.Links, other.Links) && maps.EqualFunc(s.Layers, other.Layers, runs.Layer.Equal)
 }
 
 // DirInfo describes a directory.

@@ -37,11 +37,6 @@ func (p *Preparer) Left(ctx context.Context, a *fsm.Attempt, user *account.Accou
 	if isCleanedUp := ended && !fsutil.IsDir(workdir.State(dir)); isCleanedUp { // by an earlier daemon
 		return v.LeftOn(a, p.Replica.ID())
 	}
-	if !ended {
-		if err := outputs.NoteDeletions(dir, record); err != nil {
-			p.Logger.InfoContext(ctx, "failed to record the deletions in datasets", "token", a.Token.String(), "error", err)
-		}
-	}
 	return outputs.Finder{
 		RunDir: dir, NodeDir: nodeDir, Record: record, Account: user, Reported: v.LeftOn(a, p.Replica.ID()), Ended: ended,
 		Disks:     outputs.DiskDirs(),

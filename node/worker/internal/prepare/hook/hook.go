@@ -165,6 +165,8 @@ type Trees interface {
 	Intact(ctx context.Context, tree string) bool
 	// EqualFiles returns the local files that equal a tree's. files maps its paths to local ones.
 	EqualFiles(ctx context.Context, tree string, files map[string]string) ([]string, error)
+	// FindPath returns the first path in a tree that matches, or "".
+	FindPath(ctx context.Context, tree string, match func(path string) bool) (string, error)
 }
 
 const remarksNote = layout.OwnPrefix + "-remarks.json"

@@ -1,9 +1,11 @@
 package outputs
 
 import (
+	"context"
 	"os"
 	"strconv"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
@@ -42,7 +44,7 @@ func (h *Hook) announce(a *fsm.Attempt, p places.Place, written, removed string)
 func exampleOf(entries []entry, matches func(entry) bool) string {
 	for _, e := range entries {
 		if !localdata.IsVolatile(e.name()) && matches(e) {
-			return message.Clip(strconv.Quote(e.name()), 200)
+			return quote(e.name())
 		}
 	}
 	return ""
@@ -53,5 +55,33 @@ func (e entry) hasContent() bool {
 	return err == nil && info.Size() > 0
 }
 
-// isDeletion excludes directories, because the kernel also makes new ones opaque.
-func (e entry) isDeletion() bool { return e.Removes && !e.isDir }
+// exampleOfRemoved is like exampleOf, for a path that the dataset has and the job has deleted.
+func (h *Hook) exampleOfRemoved(ctx context.Context, p places.Place, entries []entry, layer runs.Layer) string {
+	if example := exampleOf(entries, func(e entry) bool { return e.Removes && !e.isDir }); example != "" {
+		return example
+	}
+	// The kernel marks a new directory just like one that has replaced a directory of the dataset.
+	marked := exampleOf(entries, func(e entry) bool { return e.Removes })
+	if marked == "" || h.Trees == nil {
+		return ""
+	}
+	written := map[string]bool{}
+	for _, e := range entries {
+		written[e.name()] = true
+	}
+	name, err := h.Trees.FindPath(ctx, p.Tree, func(name string) bool {
+		return layer.Hides(name) && !written[name] && !localdata.IsVolatile(name)
+	})
+	if err != nil {
+		h.Logger.WarnContext(ctx, "failed to compare a run's directories with its dataset", "tree", p.Tree, "error", err)
+		return marked
+	}
+	return quote(name)
+}
+
+func quote(name string) string {
+	if name == "" {
+		return ""
+	}
+	return message.Clip(strconv.Quote(name), 200)
+}

@@ -1,7 +1,6 @@
 package outputs
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -25,53 +24,41 @@ import (
 // The functions in this file carry the changes to datasets from one attempt to the next. The user
 // owns the run directory and the content of the layers, so they follow no link out of either.
 
-// carried is the content of runs.LayersFile, by places.Place.Name. The job can forge it.
-type carried map[string]datasetChanges
-
-type datasetChanges struct {
-	Kept string `json:"kept"`
-	// Removed holds the deleted paths, as results of runs.EscapePath.
-	Removed map[string]bool `json:"removed,omitempty"`
-	// Renamed is set if some of them may have new names that are not kept. The deletions must then
-	// not be repeated.
-	Renamed bool `json:"renamed,omitempty"`
+func readLayers(runDir string) runs.Layers {
+	data, _ := fsutil.ReadHead(filepath.Join(runDir, runs.LayersFile), unix.O_NOFOLLOW, runs.MaxLayers) // most runs have none
+	return runs.ParseLayers(data)
 }
 
-// covers reports whether a path is at or below a deleted one.
-func (c datasetChanges) covers(name string) bool {
-	for ; len(name) > 0 && name != "." && name != "/"; name = path.Dir(name) {
-		if c.Removed[runs.EscapePath(name)] {
-			return true
-		}
+func writeLayers(runDir string, all runs.Layers) error {
+	name := filepath.Join(runDir, runs.LayersFile)
+	if len(all) == 0 {
+		return os.RemoveAll(name)
 	}
-	return false
-}
-
-// maxCarried limits the size of runs.LayersFile. It suffices for millions of deletions.
-const maxCarried = 256 << 20
-
-func readLayersFile(runDir string) []byte {
-	data, _ := fsutil.ReadHead(filepath.Join(runDir, runs.LayersFile), unix.O_NOFOLLOW, maxCarried) // most runs have none
-	return data
-}
-
-func readCarried(runDir string) (c carried) {
-	if json.Unmarshal(readLayersFile(runDir), &c) != nil || c == nil {
-		return carried{}
-	}
-	return c
-}
-
-func (c carried) write(runDir string) error {
-	data, err := json.Marshal(c)
-	if err != nil || len(c) == 0 || bytes.Equal(data, readLayersFile(runDir)) {
+	data, err := json.Marshal(all)
+	if err != nil {
 		return err
 	}
 	staged := filepath.Join(workdir.State(runDir), runs.LayersFile)
 	if err := os.WriteFile(staged, data, 0o644); err != nil {
 		return fmt.Errorf("record the changes to datasets: %w", err)
 	}
-	return os.Rename(staged, filepath.Join(runDir, runs.LayersFile))
+	return os.Rename(staged, name)
+}
+
+// recordLayer adds a dataset's layer to runs.LayersFile. It keeps the deletions that an interrupted
+// cleanup has recorded.
+func recordLayer(runDir string, p places.Place, entries []entry) (runs.Layer, error) {
+	all := readLayers(runDir)
+	layer := runs.Layer{Kept: p.Kept, Removed: map[string]bool{}, Unsafe: all[p.Name].Unsafe}
+	maps.Copy(layer.Removed, all[p.Name].Removed)
+	for _, e := range entries {
+		if e.Removes {
+			layer.Removed[runs.EscapePath(e.name())] = true
+		}
+		layer.Unsafe = layer.Unsafe || e.Renamed
+	}
+	all[p.Name] = layer
+	return layer, writeLayers(runDir, all)
 }
 
 // moveIn makes the inherited files of a place the content of its new layer.
@@ -92,10 +79,10 @@ func moveIn(runDir string, p places.Place, parts []places.Part) error {
 }
 
 // removeAgain hides the entries of a dataset that earlier attempts have deleted.
-func removeAgain(parts []places.Part, removed map[string]bool) (err error) {
-	for name := range removed {
+func removeAgain(parts []places.Part, layer runs.Layer) (err error) {
+	for name := range layer.Removed {
 		name = runs.UnescapePath(name)
-		if (datasetChanges{Removed: removed}).covers(path.Dir(name)) {
+		if layer.Hides(path.Dir(name)) {
 			continue
 		}
 		for _, part := range slices.Backward(parts) {
@@ -133,34 +120,4 @@ func inParent(top, name string, do func(dir int, base string) error) error {
 	}
 	defer dir.Close()
 	return do(int(dir.Fd()), path.Base(name))
-}
-
-// NoteDeletions brings runs.LayersFile of a running attempt up to date, in case its machine dies.
-func NoteDeletions(runDir string, record places.Record) error {
-	all := readCarried(runDir)
-	for _, p := range record.Places {
-		if p.Kind == places.Dataset && p.Layer != "" {
-			entries, _ := list(p.Parts(workdir.State(runDir)), false) // the job may be changing them
-			changes := all.update(p, entries)
-			// The archive leaves out copies, and one may be a file under its new name.
-			isCopy := func(e entry) bool { return e.Copied }
-			changes.Renamed = changes.Renamed || (len(changes.Removed) > 0 && slices.ContainsFunc(entries, isCopy))
-			all[p.Name] = changes
-		}
-	}
-	return all.write(runDir)
-}
-
-// update adds the deletions among the entries of a dataset's layer.
-func (c carried) update(p places.Place, entries []entry) datasetChanges {
-	changes := datasetChanges{Kept: p.Kept, Removed: map[string]bool{}}
-	maps.Copy(changes.Removed, c[p.Name].Removed)
-	for _, e := range entries {
-		if e.Removes {
-			changes.Removed[runs.EscapePath(e.name())] = true
-		}
-		changes.Renamed = changes.Renamed || e.Renamed
-	}
-	c[p.Name] = changes
-	return changes
 }

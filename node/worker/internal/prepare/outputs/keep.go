@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
@@ -76,14 +77,12 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 		return err
 	}
 	var exempt map[string]bool
-	var changes datasetChanges
+	var layer runs.Layer
 	if p.Kind == places.Dataset {
-		all := readCarried(e.RunDir)
-		changes = all.update(p, entries)
-		if err := all.write(e.RunDir); err != nil {
+		if layer, err = recordLayer(e.RunDir, p, entries); err != nil {
 			return err
 		}
-		exempt = h.findUnchanged(ctx, p, entries, changes)
+		exempt = h.findUnchanged(ctx, p, entries, layer)
 	} else {
 		exempt = findInstalled(entries)
 	}
@@ -113,7 +112,7 @@ func (h *Hook) keep(ctx context.Context, e hook.Ended, p places.Place, parts []p
 	if err != nil || p.Kind != places.Dataset {
 		return err
 	}
-	return h.announce(e.Attempt, p, written, exampleOf(entries, entry.isDeletion))
+	return h.announce(e.Attempt, p, written, h.exampleOfRemoved(ctx, p, entries, layer))
 }
 
 // moveOut renames a part as a whole, so that the archive need not read its files again.
@@ -136,13 +135,13 @@ func moveOut(part places.Part, runDir, name string) error {
 }
 
 // findUnchanged returns the files that the next attempt sees anyway, because the dataset has them.
-func (h *Hook) findUnchanged(ctx context.Context, p places.Place, entries []entry, changes datasetChanges) map[string]bool {
+func (h *Hook) findUnchanged(ctx context.Context, p places.Place, entries []entry, layer runs.Layer) map[string]bool {
 	candidates := map[string]string{}
 	for _, e := range entries {
 		// HDF5 rewrites a header and restores it. Every reader rewrites locks, and a comparison
 		// reads the dataset's whole manifest.
 		mayBeEqual := e.Old || (e.Opened && !localdata.IsVolatile(e.name()))
-		if e.Written && mayBeEqual && !changes.covers(e.name()) {
+		if e.Written && mayBeEqual && !layer.Hides(e.name()) {
 			candidates[e.name()] = e.file()
 		}
 	}

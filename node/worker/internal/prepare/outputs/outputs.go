@@ -25,8 +25,8 @@ import (
 // Hook prepares one attempt. It must follow the hooks that declare places.
 type Hook struct {
 	*hook.Node
-	record  places.Record
-	carried carried
+	record places.Record
+	layers runs.Layers // of earlier attempts
 }
 
 var temporary = places.Place{Kind: places.Temporary, Path: "/tmp"}
@@ -42,11 +42,11 @@ func (h *Hook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ e
 	if path.Clean(cmp.Or(env["TMPDIR"], temporary.Path)) == temporary.Path {
 		h.record.Places = append(h.record.Places, temporary)
 	}
-	h.carried = readCarried(o.Place.Real)
-	if len(h.carried) == 0 {
-		h.carried.infer(h.record.Places, o.Place.Real, o.Attempt.Number)
+	h.layers = readLayers(o.Place.Real)
+	if len(h.layers) == 0 {
+		h.layers = inferLayers(h.record.Places, o.Place.Real, o.Attempt.Number)
 	}
-	h.carried.assign(h.record.Places, o.Place.Real, o.Attempt.Number)
+	assign(h.record.Places, h.layers, o.Place.Real, o.Attempt.Number)
 	for _, p := range h.record.Places {
 		inherited := filepath.Join(o.Place.Real, p.Kept)
 		switch {
@@ -79,18 +79,15 @@ func (h *Hook) Seal(_ context.Context, o hook.Request) (res hook.Result, _ error
 		if p.Kind != places.Dataset || p.Layer == "" {
 			continue
 		}
-		changes := h.carried[p.Name]
 		if err := moveIn(o.Place.Real, p, p.Parts(state)); err != nil {
 			return res, fmt.Errorf("restore what earlier attempts wrote into dataset %s: %w", p.Dataset, err)
 		}
-		if changes.Renamed || removeAgain(p.Parts(state), changes.Removed) != nil {
+		if layer := h.layers[p.Name]; layer.Unsafe || removeAgain(p.Parts(state), layer) != nil {
 			res.Notes = append(res.Notes, message.New("layer.renames_undone", "dataset", p.Dataset))
-			changes = datasetChanges{}
 		}
-		changes.Kept = p.Kept
-		h.carried[p.Name] = changes
+		delete(h.layers, p.Name) // the new layer has it all
 	}
-	if err := h.carried.write(o.Place.Real); err != nil {
+	if err := writeLayers(o.Place.Real, h.layers); err != nil {
 		return res, err
 	}
 	return res, h.record.Write(state)
@@ -98,27 +95,29 @@ func (h *Hook) Seal(_ context.Context, o hook.Request) (res hook.Result, _ error
 
 // Reconstruct returns a record for an attempt that has none, with the layers that it may have.
 func Reconstruct(runDir string, a *fsm.Attempt, known []places.Place) places.Record {
-	carried{}.assign(known, runDir, a.Number)
+	assign(known, nil, runDir, a.Number)
 	return places.Record{Places: append(known, temporary), Made: a.AssignedAt}
 }
 
-// infer finds the inherited files of each dataset by their usual paths. A snapshot lacks
-// runs.LayersFile if that was replaced while it was read.
-func (c carried) infer(list []places.Place, runDir string, attempt int) {
+// inferLayers finds the inherited files of each dataset by their usual paths. They come without
+// runs.LayersFile if the job has deleted it, or if no snapshot has survived.
+func inferLayers(list []places.Place, runDir string, attempt int) runs.Layers {
+	all := runs.Layers{}
 	for _, p := range list {
 		for earlier := 1; earlier < attempt && p.Kind == places.Dataset; earlier++ {
 			if kept := path.Join(runs.DatasetWrites+strconv.Itoa(earlier), p.Name); fsutil.IsDir(filepath.Join(runDir, kept)) {
-				c[p.Name] = datasetChanges{Kept: kept}
+				all[p.Name] = runs.Layer{Kept: kept}
 			}
 		}
 	}
+	return all
 }
 
 // assign sets the field Kept of the layers in list. A dataset keeps the directory that an earlier
 // attempt has given it.
-func (c carried) assign(list []places.Place, runDir string, attempt int) {
+func assign(list []places.Place, inherited runs.Layers, runDir string, attempt int) {
 	for i, p := range list {
-		earlier := c[p.Name].Kept
+		earlier := inherited[p.Name].Kept
 		switch {
 		case p.Kind == places.Environment:
 			list[i].Kept = unusedPath(runDir, runs.EnvironmentWrites, attempt, p.Name)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
@@ -90,7 +92,7 @@ func TestNoLinkLeadsOutOfARunOrLayer(t *testing.T) {
 		t.Error("a directory was moved through a link")
 	}
 	must(t, os.Symlink(other, filepath.Join(upper, "link")))
-	if removeAgain(parts, map[string]bool{"link/new": true}) == nil {
+	if removeAgain(parts, runs.Layer{Removed: map[string]bool{"link/new": true}}) == nil {
 		t.Error("a deletion was repeated through a link")
 	}
 }
@@ -126,13 +128,45 @@ func TestASearchFindsPathsThatNothingMentions(t *testing.T) {
 	}
 }
 
+func TestASearchNamesTheRestOfADiskAtTheEnd(t *testing.T) {
+	disk := t.TempDir()
+	for i := range minEntries {
+		write(t, disk, "ana/large/"+strconv.Itoa(i))
+	}
+	f := Finder{RunDir: filepath.Join(t.TempDir(), "7/1"), Disks: []string{disk}, Mentioned: func() []string { return nil }}
+	f.Record.Made = time.Now().Add(time.Hour) // the smallest budget
+	if left := f.Find(t.Context()); len(left.Guessed) > 0 {
+		t.Errorf("a running job gets the guess %q", left.Guessed)
+	}
+	f.Ended = true
+	if left := f.Find(t.Context()); !slices.Contains(left.Guessed, disk+"/ana/large") {
+		t.Errorf("the directory that was not read is not in %q", left.Guessed)
+	}
+}
+
+func TestASearchFindsAnOverwrittenFile(t *testing.T) {
+	disk := t.TempDir()
+	write(t, disk, "ana/exp/model.pt")
+	changed := func(name string) time.Time {
+		var st unix.Stat_t
+		must(t, unix.Stat(filepath.Join(disk, name), &st))
+		return time.Unix(st.Ctim.Unix())
+	}
+	for !changed("ana/exp/model.pt").After(changed("ana/exp")) { // file times are coarse
+		write(t, disk, "ana/exp/model.pt=again")
+	}
+	f := Finder{RunDir: filepath.Join(t.TempDir(), "7/1"), Disks: []string{disk}, Mentioned: func() []string { return nil }}
+	f.Record.Made = changed("ana/exp/model.pt")
+	if left := f.Find(t.Context()); !slices.Equal(left.Guessed, []string{disk + "/ana/exp/model.pt"}) {
+		t.Errorf("got %+v", left)
+	}
+}
+
 func TestInheritedWritesAreFoundWithoutTheirRecord(t *testing.T) {
 	run := t.TempDir()
 	write(t, run, "dataset-writes-2/pets/a")
 	list := []places.Place{{Kind: places.Dataset, Name: "pets"}, {Kind: places.Dataset, Name: "cars"}}
-	c := readCarried(run)
-	c.infer(list, run, 4)
-	c.assign(list, run, 4)
+	assign(list, inferLayers(list, run, 4), run, 4)
 	if list[0].Kept != "dataset-writes-2/pets" || list[1].Kept != "dataset-writes-4/cars" {
 		t.Errorf("got %+v", list)
 	}
