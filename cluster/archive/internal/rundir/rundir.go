@@ -62,7 +62,8 @@ func (d *Dir) SyncParents(name string) error {
 
 // Dir reads below a directory in which a job may put anything, at any moment. Nothing is opened but directories and regular files, and
 // what is open is what was looked at: no link is followed, no pipe waited for.
-// Its methods take and return paths in the form of runs.EscapePath. It is not safe for concurrent use.
+// Its methods take and return paths in the form of runs.EscapePath.
+// It is not safe for concurrent use.
 type Dir struct {
 	fd    int
 	path  string // for messages

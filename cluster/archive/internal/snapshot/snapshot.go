@@ -64,7 +64,7 @@ type Shape struct {
 	Layers runs.Layers `json:"layers,omitempty"`
 }
 
-// Equal reports whether two shapes have the same links, layers and directories, whatever their times.
+// Equal reports whether two shapes are the same, whatever the times of their directories.
 func (s Shape) Equal(other Shape) bool {
 	sameDirs := maps.EqualFunc(s.Dirs, other.Dirs, func(a, b DirInfo) bool { return a.Mode == b.Mode })
 	return sameDirs && maps.Equal(s.Links, other.Links) && maps.EqualFunc(s.Layers, other.Layers, runs.Layer.Equal)
