@@ -284,7 +284,9 @@ func (c *choice) write(ctx context.Context, s *snapshot.Snapshot, partial bool) 
 // heldBack returns the final files that a state lacks or has in another version.
 func (c *choice) heldBack(s *snapshot.Snapshot) (names []string) {
 	for _, e := range c.final.Entries {
-		if got, ok := s.Entry(e.Path); (!ok || got.Content != e.Content || !got.Modified.Equal(e.Modified)) && !c.skip(e.Path) && !runs.Bookkeeping(e.Path) {
+		got, listed := s.Entry(e.Path)
+		same := listed && got.Content == e.Content && got.Modified.Equal(e.Modified) && got.Mode == e.Mode
+		if !same && !c.skip(e.Path) && !runs.Bookkeeping(e.Path) {
 			names = append(names, e.Path)
 		}
 	}
