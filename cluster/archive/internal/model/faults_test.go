@@ -112,6 +112,7 @@ func (l *lab) excuse(m *machine, wholeDisk bool) {
 			copies = l.copies(l.reader(), a)
 			l.logf("%v has %d copies", a, copies)
 			l.strained = l.strained || copies < 2 // its quiet snapshot may be only on m
+			a.manifestExcused = a.manifestExcused || copies < 2
 			a.replicated = a.replicated || copies >= 2 && l.home(a) != nil
 		}
 		for name, f := range a.last().regular() {

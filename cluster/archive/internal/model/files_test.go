@@ -221,7 +221,8 @@ func (l *lab) checkEvictionOrder(m *machine, before markSet) {
 func (l *lab) checkPublished(a *attempt) {
 	isFinal := !a.active() && a.published == a.last().tree[published]
 	_, damaged := a.rotten[published]
-	due := l.home(a) != nil && !damaged || isFinal && l.allUp() && len(a.excused) == 0
+	isIntact := len(a.excused) == 0 && !a.manifestExcused
+	due := (l.home(a) != nil && !damaged) || (isFinal && l.allUp() && isIntact)
 	into := l.scratch()
 	err := l.reader().archive.Fetch(l.t.Context(), a.checkpoint, into)
 	switch {

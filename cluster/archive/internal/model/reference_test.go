@@ -118,6 +118,8 @@ type attempt struct {
 	released   bool
 	// excused has the files that a fault may have destroyed, until they are read again.
 	excused map[string]bool
+	// manifestExcused is the same for the manifest of its checkpoint, which may have other holders.
+	manifestExcused bool
 	// rotten has the change times of the files that were damaged in the directory.
 	rotten map[string]int64
 
