@@ -33,7 +33,7 @@ func (p runner) follow(ctx context.Context, all []scenario, follow []int, verdic
 }
 
 // scenarioLimit bounds one run of one scenario, beyond the time that all have.
-const scenarioLimit = 8 * time.Minute
+const scenarioLimit = 12 * time.Minute
 
 // once runs one scenario and gives the cluster for the next one, nil if that needs a new one.
 func (p runner) once(ctx context.Context, f *faultLab, s scenario, v *verdict, rnd *rand.Rand) *faultLab {
