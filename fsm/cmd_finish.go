@@ -28,6 +28,8 @@ type Finish struct {
 	// Mismatch reports that the error of ClassUserError shows that the environment does not suit the
 	// machine.
 	Mismatch Mismatch `json:"mismatch,omitempty" since:"18"`
+	// Missing is the absolute path that the error names, if the machine does not have it.
+	Missing string `json:"missing,omitempty" since:"19"`
 	// Load is what was measured of its GPUs there; nil if nothing was.
 	Load *GPULoad `json:"load,omitempty" since:"6"`
 	// Refused reports that the program stopped, without progress, because its output already exists.
@@ -62,6 +64,9 @@ func (c *Finish) apply(t *tx) Result {
 	a.Lacks = c.Lacks && len(a.Gang) == 0
 	a.Refused = a.Refused || c.Refused
 	a.Fault = a.Fault || c.Fault
+	if validTreePath(c.Missing) {
+		a.Missing = c.Missing
+	}
 	if c.Mismatch != "" && c.Class == ClassUserError {
 		t.strikeMismatch(a, c.Node, c.Mismatch)
 	}

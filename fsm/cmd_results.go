@@ -135,7 +135,7 @@ func (r Real) equal(o Real) bool {
 
 // begins makes room for the results and files of a new attempt.
 func (e *Experiment) begins(version int) {
-	if version >= Version3 && e.Results != nil && (len(e.Results.Metrics) > 0 || e.Results.HasSeveral()) {
+	if version >= Version3 && e.Invalid.IsZero() && e.Results != nil && (len(e.Results.Metrics) > 0 || e.Results.HasSeveral()) {
 		e.Earlier = &Results{Metrics: e.Results.Metrics, Rows: e.Results.Rows, Trainings: e.Results.Trainings, Caveat: e.Results.Caveat}
 	}
 	e.Results, e.FilesDeleted = nil, nil

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -77,6 +78,7 @@ func (c *Start) apply(t *tx) Result {
 		if t.meta.version() >= Version3 {
 			a.Anew = c.Anew
 		}
+		t.setInvalid(a, cmp.Or(t.view().Predecessor(a), &Attempt{}).Invalid)
 	}
 	e := t.experiment(a.Experiment)
 	if t.meta.version() >= Version17 {

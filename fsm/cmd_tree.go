@@ -72,6 +72,7 @@ func (t *tx) register(info TreeInfo, node, original string) (*Tree, Result) {
 	if h := tree.Holder(node); original == "" || h == nil || h.State != HolderComplete || h.Original {
 		t.complete(tree, node, original)
 	}
+	tree.Holder(node).Reason = message.Message{}
 	return tree, ok()
 }
 
@@ -125,6 +126,7 @@ func (t *Tree) lose(node string, now time.Time) {
 func (t *tx) complete(tree *Tree, node, original string) {
 	h := tree.enter(node, HolderComplete, t.now)
 	h.Original, h.Path, h.Reason, h.Failures, h.Requested = original != "", original, message.Message{}, 0, false
+	h.Syncing = h.Syncing && h.Original
 }
 
 // WantTree asks machines to get a tree, or to try again after a failure.
@@ -134,6 +136,8 @@ type WantTree struct {
 	// Requested is set if a user asks, who must be allowed to use the tree unless Admin is set.
 	Requested bool `json:"requested,omitempty"`
 	Admin     bool `json:"admin,omitempty"`
+	// Local asks for the tree on the machines' own disks, even if they see it on a file server.
+	Local bool `json:"local,omitempty" since:"19"`
 }
 
 // Kind implements Command.
@@ -152,6 +156,9 @@ func (c *WantTree) apply(t *tx) Result {
 			h := tree.enter(node, HolderWanted, t.now)
 			h.Requested = h.Requested || c.Requested
 		}
+		if h := tree.Holder(node); c.Local && (h.State != HolderComplete || h.Original) {
+			h.Syncing = true
+		}
 	}
 	t.put(tree)
 	return ok()
@@ -163,6 +170,10 @@ type CompleteTree struct {
 	Node string `json:"node"`
 	// Original is as in RegisterTree.
 	Original string `json:"original,omitempty"`
+	// Final ends Holder.Syncing, even if the machine still has only the original.
+	Final bool `json:"final,omitempty" since:"19"`
+	// Reason says why an original could not be copied, or how the source of a copy has changed.
+	Reason message.Message `json:"reason,omitzero" since:"19"`
 }
 
 // Kind implements Command.
@@ -177,6 +188,8 @@ func (c *CompleteTree) apply(t *tx) Result {
 		return refuse(Invalid, message.New("state.tree_invalid"))
 	}
 	t.complete(tree, c.Node, c.Original)
+	h := tree.Holder(c.Node)
+	h.Syncing, h.Reason = h.Syncing && !c.Final, t.stored(c.Reason)
 	t.put(tree)
 	return ok()
 }

@@ -34,7 +34,7 @@ type RowSource struct {
 type RunResult struct {
 	// Metric is the run's own name for the goal's metric, or "" if it has no such metric.
 	Metric string
-	// Value is the best value. It is NaN if there is none or if the run has diverged.
+	// Value is the best value. It is NaN if there is none, or the run has diverged or is invalid.
 	Value float64
 	// Diverged reports that the loss or the goal became NaN or infinite and stayed so.
 	Diverged bool
@@ -56,7 +56,7 @@ func (e *Experiment) ResultFor(metric string, goal Goal) RunResult {
 		return r
 	}
 	r.Metric, r.Diverged = m.Name, r.Diverged || m.Diverged != nil && !m.Unmeasured
-	if value := m.Figure(string(goal)); !r.Diverged && !math.IsInf(value, 0) {
+	if value := m.Figure(string(goal)); !r.Diverged && e.Invalid.IsZero() && !math.IsInf(value, 0) {
 		r.Value = value
 	}
 	for i := range e.Results.Rows {

@@ -66,6 +66,9 @@ func (a *Attempt) ResumedByItself() bool {
 // FallsBack returns the attempt whose rejected addition a must do without, or nil.
 func (v View) FallsBack(a *Attempt) *Attempt {
 	for old := v.Attempt(a.Previous); old != nil; old = v.Attempt(old.Previous) {
+		if old.Discarded() { // its addition was not at fault
+			continue
+		}
 		if !old.Rejected.IsZero() {
 			return old
 		}
@@ -102,7 +105,11 @@ type Observe struct {
 	Node  string `json:"node"`
 	// Rejected explains why the attempt's tentative addition did not work. The attempt is stopped,
 	// and the next one starts from the same files, without the addition and without using a retry.
+	// It also applies to an attempt that has a Mismatch, whose successor keeps the addition.
 	Rejected message.Message `json:"rejected,omitzero"`
+	// Invalid explains why the attempt's results are wrong: it keeps running despite Mismatch.
+	Invalid  message.Message `json:"invalid,omitzero" since:"19"`
+	Mismatch Mismatch        `json:"mismatch,omitempty" since:"19"`
 	// Caveat is a doubt about how the attempt has continued. It is added to the earlier ones.
 	Caveat message.Message `json:"caveat,omitzero"`
 	// Outside and Unsaved are as in Attempt.
@@ -150,10 +157,19 @@ func (c *Observe) apply(t *tx) Result {
 	if !c.Caveat.IsZero() && !slices.ContainsFunc(a.Caveats, known) {
 		a.Caveats = append(slices.Clip(a.Caveats), c.Caveat)
 	}
-	if !c.Rejected.IsZero() && a.Rejected.IsZero() && a.Addition != nil && a.Addition.Tentative {
+	if !c.Invalid.IsZero() {
+		t.strikeMismatch(a, c.Node, c.Mismatch)
+		t.setInvalid(a, c.Invalid)
+	}
+	mayReject := a.Addition != nil && a.Addition.Tentative || a.Mismatch && !a.Invalid.IsZero()
+	if !c.Rejected.IsZero() && a.Rejected.IsZero() && mayReject {
 		a.Rejected = c.Rejected
+		why := message.New("resume.stopping_to_fall_back")
+		if a.Discarded() {
+			why = c.Rejected
+		}
 		if a.Preempting.IsZero() {
-			t.preemptAttempt(a, c.Node, message.New("resume.stopping_to_fall_back"))
+			t.preemptAttempt(a, c.Node, why)
 			return ok()
 		}
 	}

@@ -24,7 +24,8 @@ type DatasetChoice struct {
 	Dataset DatasetName `json:"dataset"`
 	// Version is 0 for the current one.
 	Version int `json:"version,omitempty"`
-	// Replaces is the local data directory that it replaces, by default the dataset's own.
+	// Replaces is the local data directory that it replaces, by default the dataset's own. An
+	// experiment that has neither that nor the dataset gets the dataset at this path.
 	Replaces string `json:"replaces,omitempty"`
 }
 
@@ -118,11 +119,31 @@ func (t *tx) chooseDataset(e *Experiment, c DatasetChoice) message.Message {
 	for _, dir := range v.ReplaceLocalData(&s, chosen, cmp.Or(c.Replaces, d.Path)) {
 		history, used = append(history, message.New("data.read_directory", "attempt", e.Attempts, "path", dir)), true
 	}
+	if !used && t.meta.version() >= Version19 && s.hasRoomAt(c.Replaces) {
+		chosen.Path = c.Replaces
+		s.Inputs, used = append(s.Inputs, chosen), true
+	}
 	if !used {
 		return message.New("data.not_used", "experiment", e.ID, "dataset", d.DatasetName)
 	}
 	e.setData(&s, slices.Compact(history))
 	return message.Message{}
+}
+
+// hasRoomAt reports whether a spec can get another dataset at an absolute path.
+func (s *Spec) hasRoomAt(dir string) bool {
+	overlaps := func(in Input) bool { return subpath.Within(dir, in.Path) || subpath.Within(in.Path, dir) }
+	return validTreePath(dir) && len(s.Inputs) < MaxInputs && !slices.ContainsFunc(s.Inputs, overlaps)
+}
+
+// Unrequested returns the dataset in which a path lies, if an experiment's user may use it and the
+// experiment does not. Otherwise it returns nil.
+func (v View) Unrequested(e *Experiment, name string) *Dataset {
+	d, s := v.DatasetAt(e.User, name), v.Spec(e)
+	if d == nil || !s.hasRoomAt(d.Path) || slices.ContainsFunc(s.Inputs, func(in Input) bool { return v.refersTo(in, d.DatasetName) }) {
+		return nil
+	}
+	return d
 }
 
 // setData gives e the data of s. history describes what that replaces.

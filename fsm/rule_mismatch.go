@@ -16,7 +16,7 @@ const (
 	MismatchKernels Mismatch = "kernels"
 	// MismatchDriver is a GPU model for which this machine's driver cannot compile the code.
 	MismatchDriver Mismatch = "driver"
-	// MismatchLibrary is a machine that lacks a system library.
+	// MismatchLibrary is a machine that lacks a system library or a compiler.
 	MismatchLibrary Mismatch = "library"
 )
 
@@ -60,6 +60,18 @@ func (t *tx) strikeMismatch(a *Attempt, node string, kind Mismatch) {
 	a.Mismatch = true
 	t.addStrike(e, node, s)
 }
+
+// setInvalid records why the results of an attempt are not valid, or with zero that they are.
+func (t *tx) setInvalid(a *Attempt, why message.Message) {
+	a.Invalid = why
+	if e := t.experiment(a.Experiment); e.Token == a.Token && e.Invalid != why {
+		e.Invalid = why
+		t.putExperiment(e)
+	}
+}
+
+// Discarded reports whether an attempt was rejected because its results are not valid.
+func (a *Attempt) Discarded() bool { return a.Mismatch && !a.Invalid.IsZero() && !a.Rejected.IsZero() }
 
 // rarestModel returns the model among some of a machine's GPUs of which it has the fewest, or "",
 // and whether there was a choice. An error does not name its GPU, and blaming that model leaves the

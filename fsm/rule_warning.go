@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/deveronica/cvlab/fsm/message"
+import (
+	"cmp"
+
+	"github.com/deveronica/cvlab/fsm/message"
+)
 
 // NewWarning returns the final message of an attempt that completed although its output shows a
 // problem.
@@ -17,9 +21,9 @@ func (r *Results) warning() message.Message {
 }
 
 // completionMessage returns the message of an experiment that an attempt has completed: the warning
-// of its results, followed by the attempt's own message. Either may be zero.
+// about its results, followed by the attempt's own message. Either may be zero.
 func completionMessage(r *Results, a *Attempt) message.Message {
-	warning := r.warning()
+	warning := cmp.Or(a.Invalid, r.warning())
 	if warning.IsZero() {
 		return a.Message
 	}

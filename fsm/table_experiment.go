@@ -193,6 +193,8 @@ type Experiment struct {
 
 	// Results are what its newest attempt has told of itself; nil until it has.
 	Results *Results `json:"results,omitempty"`
+	// Invalid is that of the newest attempt that has started. Its results then count nowhere.
+	Invalid message.Message `json:"invalid,omitzero"`
 	// Earlier are the metrics of the attempts before, for one that goes on from them when their files are gone.
 	Earlier *Results `json:"earlier,omitempty"`
 	// Received holds the parameters that its program was seen to receive; see spec.DecodeReceived.
@@ -325,6 +327,10 @@ type Attempt struct {
 	Fault bool `json:"fault,omitempty"`
 	// Mismatch is set if its environment did not suit one of its machines.
 	Mismatch bool `json:"mismatch,omitempty"`
+	// Invalid is as in Observe. An attempt that continues an invalid one inherits it.
+	Invalid message.Message `json:"invalid,omitzero"`
+	// Missing is as in Finish.
+	Missing string `json:"missing,omitempty"`
 	// Adopted says that the state of an earlier epoch made it, and this one took it up again.
 	Adopted bool `json:"adopted,omitempty"`
 	// DiskBytes is how much its files take on its machines, without copies; 0 until that is known. DiskFinal says that they were measured after its end.

@@ -111,7 +111,8 @@ type Holder struct {
 	State HolderState `json:"state"`
 	// Since is when the holder entered its state.
 	Since time.Time `json:"since"`
-	// Reason explains the last failure. Failures counts them until the tree is complete.
+	// Reason explains the last failure. Failures counts them until the tree is complete. A complete
+	// holder has the Reason of its last CompleteTree.
 	Reason   message.Message `json:"reason,omitzero"`
 	Failures int             `json:"failures,omitempty"`
 	// Original is set if the machine has the tree as the user's directory at Path, not as a copy.
@@ -122,6 +123,8 @@ type Holder struct {
 	Pinned bool `json:"pinned,omitempty"`
 	// Requested is set if a user asked for the copy, so the planner must not call it off.
 	Requested bool `json:"requested,omitempty"`
+	// Syncing is set while the machine is to replace an original on a file server with a copy.
+	Syncing bool `json:"syncing,omitempty"`
 }
 
 // Holder returns a machine's holder, or nil. The tree may be nil.

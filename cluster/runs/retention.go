@@ -7,10 +7,10 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// successors returns the attempts that have started after a and are not abandoned, oldest first.
+// successors returns the attempts that have started after a and still count, oldest first.
 func successors(v fsm.View, a *fsm.Attempt) (later []*fsm.Attempt) {
 	for other := range v.Attempts(a.Experiment) {
-		if other.Number > a.Number && !other.StartedAt.IsZero() && !other.Abandoned {
+		if other.Number > a.Number && !other.StartedAt.IsZero() && !other.Abandoned && !other.Discarded() {
 			later = append(later, other)
 		}
 	}

@@ -133,6 +133,9 @@ func (d *demand) lacksOf(e *fsm.Experiment) map[string]fsm.Lack {
 
 func (d *demand) intern(k needKey, b *batch, spec *fsm.Spec, lacks map[string]fsm.Lack) *need {
 	k.faultText = faultText(b.faults) + d.s.failures.mismatchText(b.id)
+	if d.s.suffersOutage(b.id) {
+		k.outage = b.id
+	}
 	if d.lastNeed != nil && d.lastNeed.needKey == k {
 		return d.lastNeed
 	}

@@ -94,7 +94,7 @@ func (s *survey) attainable(n *need, in input) bool {
 		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && (n.node == "" || m.ID == n.nodeID)
 		if !suits {
 			v := s.judge(n, m)
-			suits = v.fits() || v.lacking == uncopied || v.lacking == unchecked
+			suits = v.fits() || v.lacking == uncopied || v.lacking == unchecked || v.lacking == unanswered
 		}
 		if suits {
 			able++
@@ -113,6 +113,7 @@ const (
 	noShortage shortage = iota
 	uncopied            // it lacks trees, and all of them can be copied to it now
 	unchecked           // it has not reported on a local data directory yet
+	unanswered          // a file server that the need depends on does not respond there
 	unable              // it cannot get the inputs now, or cannot use them
 )
 

@@ -19,6 +19,8 @@ type InputStatus struct {
 	// Directories reports, by Directory.Key, whether the machine has a local data directory. A
 	// directory that it has not checked yet is absent.
 	Directories map[string]bool
+	// Outages names, by submission, a mount that its runs need and that does not respond.
+	Outages map[uint64]string
 }
 
 // Transfer is the progress of one incoming tree.

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -116,6 +117,29 @@ func (fh *failureHistory) hasSubstitute(n *need, user string, spec *fsm.Spec) bo
 		}
 	}
 	return false
+}
+
+// HasOtherHardware reports whether the experiment of an attempt with a mismatch could start again on
+// hardware that has none. It is false if the planner has already sent it back to the same hardware.
+func HasOtherHardware(v fsm.View, a *fsm.Attempt) bool {
+	for old := range v.Attempts(a.Experiment) {
+		if old.Discarded() && old.Node == a.Node && slices.Equal(modelsOf(v, old), modelsOf(v, a)) {
+			return false
+		}
+	}
+	d := &newSurvey(Input{View: v}).newPass().demand
+	q := v.Queued(v.Experiment(a.Experiment))
+	return len(d.needOf(d.batchOf(q.Submission), q).excluded.mismatches) > 0
+}
+
+// modelsOf returns the models of the GPUs of an attempt's first machine.
+func modelsOf(v fsm.View, a *fsm.Attempt) (models []string) {
+	for _, g := range cmp.Or(v.Node(a.Node), &fsm.Node{}).GPUs {
+		if slices.Contains(a.GPUs, g.UUID) {
+			models = append(models, g.Model())
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(models)))
 }
 
 // couldUse reports whether a machine would suit the need if it were idle and in service.

@@ -77,6 +77,8 @@ type needKey struct {
 	faultText, lackText string
 	// inputText identifies its inputs.
 	inputText string
+	// outage is the ID of its submission while a machine reports an outage for that, and otherwise 0.
+	outage uint64
 }
 
 func keyOf(spec *fsm.Spec, hasGPU bool) needKey {
@@ -266,7 +268,9 @@ func (v match) has(n *need) int {
 // judge compares one machine with a need, leaving what the need avoids to the caller.
 func (s *survey) judge(n *need, m *machine) match {
 	v := s.judgeSlots(n, m)
-	switch {
+	switch mount := m.inputs.Outages[n.outage]; {
+	case mount != "" && v.fits():
+		v.lacking, v.unfit = unanswered, message.New("plan.node_server_silent", "mount", mount)
 	case n.inputs == nil:
 	case v.fits():
 		v.lacking, v.unfit = s.copies.shortageOf(n, m)

@@ -72,11 +72,11 @@ func notBuiltFor(p fsm.Platform, capability string) message.Message {
 	return message.Message{}
 }
 
-// runs reports whether a GPU of compute capability v runs code for a target. Machine code (sm_86)
-// runs on later GPUs of the same major version, and PTX (compute_86) on all later ones. The suffix f
-// limits either to the major version, and the suffix a to that very capability.
+// runs reports whether a GPU of compute capability v runs code for a target, such as sm_86: later
+// GPUs of the same major version do, unless it has the suffix a. PTX (compute_86) counts for no
+// others, because libraries such as cuDNN in the same build then fail.
 func (v version) runs(target string) bool {
-	kind, name, _ := strings.Cut(target, "_")
+	_, name, _ := strings.Cut(target, "_")
 	number, err := strconv.Atoi(strings.TrimRight(name, "af"))
 	built := version{number / 10, number % 10}
 	switch {
@@ -84,8 +84,6 @@ func (v version) runs(target string) bool {
 		return true
 	case strings.HasSuffix(name, "a"):
 		return v == built
-	case kind == "compute" && !strings.HasSuffix(name, "f"):
-		return !v.before(built)
 	}
 	return v.major == built.major && v.minor >= built.minor
 }

@@ -13,7 +13,7 @@ import (
 func (p *pass) withdraw() {
 	for _, r := range p.runs {
 		a := r.attempt
-		if !r.assigned {
+		if !r.assigned || p.withdrawBlocked(a) {
 			continue
 		}
 		var m *machine

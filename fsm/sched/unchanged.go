@@ -48,5 +48,6 @@ func Unchanged(before Input, plan Plan, now Input) bool {
 // can wait for forecastAge.
 func (t InputStatus) like(o InputStatus) bool {
 	near := func(a, b int64) bool { return max(a, b)-min(a, b) <= max(a, b)/16 }
-	return t.RoomKnown == o.RoomKnown && near(t.Room, o.Room) && near(t.Rate, o.Rate) && maps.Equal(t.Directories, o.Directories)
+	return t.RoomKnown == o.RoomKnown && near(t.Room, o.Room) && near(t.Rate, o.Rate) &&
+		maps.Equal(t.Directories, o.Directories) && maps.Equal(t.Outages, o.Outages)
 }

@@ -8,6 +8,40 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
+// TooLarge returns the reason why no machines could run a spec even if they were idle, for lack of
+// GPUs, GPU memory, cores or memory. It returns the zero message if some could.
+func TooLarge(v fsm.View, spec *fsm.Spec) message.Message {
+	n := newNeed(v, keyOf(spec, v.HasGPUs()), spec)
+	n.kit, n.where = false, nil
+	var matches []match
+	fit := 0
+	for node := range v.Nodes() {
+		if node.NoExec {
+			continue
+		}
+		x := match{machine: &machine{Node: node}}
+		x.addCards()
+		x.unfit, x.asked = n.unfit(x.machine), n.askedOf(x.machine)
+		isUnknown := x.unfit.Code() == "plan.node_no_capacity" ||
+			slices.ContainsFunc(x.cards, func(c *card) bool { return c.total == 0 })
+		if isUnknown {
+			return message.Message{}
+		}
+		if x.fits() && len(x.asked) < n.gpus {
+			x.unfit = n.tooFew(x)
+		}
+		if x.fits() {
+			fit++
+		}
+		matches = append(matches, x)
+	}
+	isListed := slices.ContainsFunc(matches, func(x match) bool { return n.node == "" || x.ID == n.nodeID })
+	if fit >= n.nodes || !isListed {
+		return message.Message{}
+	}
+	return n.unfitNodes(matches)
+}
+
 // unfitNodes explains why the machines cannot satisfy the need, naming a few of them.
 func (n *need) unfitNodes(matches []match) message.Message {
 	if why := n.noneLargeEnough(matches); !why.IsZero() && n.nodeID == "" {

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -78,6 +79,9 @@ func Why(in Input, id uint64) Explanation {
 		x.Waited = ex.waited(e)
 		if e.Status == fsm.Running {
 			x.End = new(newEstimator(in).end(queue, e))
+			if m, mount := p.outageOf(in.View.Attempt(e.Token)); m != nil {
+				x.Hints = append(x.Hints, message.New("plan.runs_server_silent", "node", m.Name, "mount", mount))
+			}
 		}
 	}
 	return x
@@ -140,7 +144,7 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 		x.Line = ex.s.view.Position(e.ID)
 	case noSlot:
 		x.Copying, x.Hints = ex.copyingFor(e.ID), ex.directoryHints(n, e, matches)
-		if x.Start = ex.missingCopies(e.ID, n, matches, idle); !x.Start.IsZero() {
+		if x.Start = cmp.Or(n.awaitedServers(matches), ex.missingCopies(e.ID, n, matches, idle)); !x.Start.IsZero() {
 			return
 		}
 		if users := n.awaitedOutsiders(matches); users != nil {
