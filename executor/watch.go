@@ -121,7 +121,7 @@ func (r *Runner) autopsy(ctx context.Context, dir string, rec supervisor.Record,
 			r.log.Error("could not kill the processes of a lost attempt", "token", rec.Token, "error", err)
 		}
 	}
-	if err := supervisor.RemoveContainer(ctx, rec); err != nil {
+	if err := supervisor.EndContainers(ctx, dir, rec); err != nil {
 		r.log.Warn("the container of a lost attempt may be left behind", "token", rec.Token, "error", err)
 	}
 	lost := Exit{

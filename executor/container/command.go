@@ -75,7 +75,7 @@ func (l *launcher) apptainerCommand(mounts []Mount, command []string) []string {
 func (l *launcher) engineCommand(mounts []Mount, command []string) []string {
 	argv := slices.Concat([]string{l.Runtime.Program}, l.engineOptions(), l.limitOptions(), []string{"--workdir", l.Dir})
 	for _, m := range mounts {
-		argv = append(argv, "--volume", m.String())
+		argv = append(argv, "--volume", m.volume())
 	}
 	for _, name := range slices.Concat(l.Inherit, l.Override) {
 		argv = append(argv, "--env", name)

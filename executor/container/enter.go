@@ -43,7 +43,7 @@ func (l *launcher) enter(args, variables []string) ([]string, error) {
 	if !fsutil.IsDir(l.setUpApptainer()) {
 		return nil, errors.New("it has not started yet")
 	}
-	mounts, _, err := planMounts("/", l.Mounts, l.probe)
+	mounts, _, err := planMounts("/", &l.Plan, l.probe)
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (l *launcher) prepare(command []string) ([]string, error) {
 	if err := l.fetch(); err != nil {
 		return nil, err
 	}
-	mounts, notes, err := planMounts("/", l.Mounts, l.probe)
+	mounts, notes, err := planMounts("/", &l.Plan, l.probe)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
@@ -36,6 +38,31 @@ func (m Mount) String() string {
 	return m.Source + ":" + m.Target
 }
 
+// volume returns the mount in the syntax of Podman and Docker, which propagate no mounts by default.
+func (m Mount) volume() string {
+	switch {
+	case !m.follows:
+		return m.String()
+	case m.ReadOnly:
+		return m.String() + ",rslave"
+	}
+	return m.String() + ":rslave"
+}
+
+// hasAutomounts reports whether an automounter may mount something at or below a directory, and the
+// kernel can pass that on to a container.
+func hasAutomounts(table []proc.Mount, dir string) bool {
+	var parent proc.Mount
+	found := false
+	for _, m := range table {
+		found = found || m.Type == "autofs" && subpath.Within(m.Point, dir)
+		if (m.Point == "/" || subpath.Within(dir, m.Point)) && len(m.Point) >= len(parent.Point) {
+			parent = m
+		}
+	}
+	return found && (parent.Shared || parent.Slave)
+}
+
 // lister returns the entries that the image has in each of the directories.
 type lister func(dirs []string) (map[string][]string, error)
 
@@ -44,6 +71,8 @@ type lister func(dirs []string) (map[string][]string, error)
 type mounter struct {
 	root     string
 	required []Mount
+	table    []proc.Mount
+	silent   []string
 	mounts   []Mount
 	notes    []message.Message
 }
@@ -51,13 +80,17 @@ type mounter struct {
 // planMounts returns the required mounts and the host's data directories, with notes for the user.
 // A host directory never hides the image's files: if both have it, they are merged. The first call
 // of list happens in any case.
-func planMounts(root string, required []Mount, list lister) ([]Mount, []message.Message, error) {
-	m := &mounter{root: strings.TrimSuffix(root, "/"), required: required}
+func planMounts(root string, p *Plan, list lister) ([]Mount, []message.Message, error) {
+	m := &mounter{root: strings.TrimSuffix(root, "/"), required: p.Mounts, silent: p.Silent}
+	m.table, _ = proc.Self.Mounts() // without it, all directories count as local
+	for _, point := range m.silent {
+		m.note("container.server_silent", point)
+	}
 	shared := slices.DeleteFunc(m.entries("/", maxScanned), func(dir string) bool {
 		return slices.Contains(systemDirs, dir[1:]) || slices.Contains(mixedDirs, dir[1:]) || !fsutil.IsDir(m.root+dir)
 	})
 	scanned := slices.Concat([]string{"/"}, shared)
-	for _, r := range required {
+	for _, r := range m.required {
 		scanned = append(scanned, r.Source)
 		if r.Source == r.Target { // a parent's mount would show a link, but not its target
 			m.add(m.resolve(r.Source), r.ReadOnly)
@@ -143,7 +176,8 @@ func (m *mounter) resolve(name string) string {
 	return strings.TrimPrefix(resolved, m.root)
 }
 
-// entries returns the paths of up to limit entries of a host directory.
+// entries returns the paths of up to limit entries of a host directory, except those that would
+// block.
 func (m *mounter) entries(dir string, limit int) []string {
 	f, err := os.Open(m.root + dir)
 	if err != nil {
@@ -155,7 +189,9 @@ func (m *mounter) entries(dir string, limit int) []string {
 		names[i] = filepath.Join(dir, name)
 	}
 	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(names, func(name string) bool {
+		return len(m.silent) > 0 && slices.Contains(m.silent, localdata.ServerOf(m.table, m.root+name))
+	})
 }
 
 // linkTargets returns the directories below mixedDirs that the links in dirs point to.
@@ -225,6 +261,7 @@ func (m *mounter) result() []Mount {
 		switch {
 		case strings.Contains(mount.Source+mount.Target, ":"), mount.Target == "/":
 		case parent.Target == "", (differs || parent.Cover) && parent.Target != mount.Target:
+			mount.follows = hasAutomounts(m.table, m.root+mount.Source)
 			kept = append(kept, mount)
 		}
 	}

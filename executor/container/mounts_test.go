@@ -90,7 +90,7 @@ func TestMounts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			image := makeTree(t, c.image...)
-			mounts, notes, err := planMounts(makeTree(t, c.host...), c.required, func(dirs []string) (map[string][]string, error) {
+			mounts, notes, err := planMounts(makeTree(t, c.host...), &Plan{Mounts: c.required}, func(dirs []string) (map[string][]string, error) {
 				found := map[string][]string{}
 				for _, dir := range dirs {
 					entries, _ := os.ReadDir(image + dir)

@@ -46,6 +46,8 @@ type Plan struct {
 	GPUs     []string `json:"gpus,omitempty"` // UUIDs
 	// Mounts are always mounted. Launch adds the machine's data directories.
 	Mounts []Mount `json:"mounts,omitempty"`
+	// Silent lists the mounts that do not respond. Launch must not access them.
+	Silent []string `json:"silent,omitempty"`
 	// Inherit and Override name the variables of the runtime that the container receives. With
 	// Apptainer, only those in Override replace the image's. Passing names keeps the values out of
 	// process listings.
@@ -72,6 +74,8 @@ type Mount struct {
 	ReadOnly bool   `json:"read_only,omitempty"`
 	// Cover means that Source holds only the mount points of the mounts below Target.
 	Cover bool `json:"cover,omitempty"`
+
+	follows bool // what the host mounts below Source later must appear too
 }
 
 // SearchPath holds the directories to put around those of the image.

@@ -42,6 +42,7 @@ type leftover struct {
 	gpu       bool
 	serves    bool // it listens for connections
 	pause     bool // see isPause
+	opaque    bool // it waits for a container whose work cannot be seen
 }
 
 // mainRun summarizes the main process, including the children that it waited for.
@@ -112,7 +113,7 @@ func (b *background) working(left []leftover, now time.Time) (working, wrote boo
 		busy := float64(computed) >= busyShare*second*now.Sub(b.at).Seconds() && computed > 0
 		trickles := computed > 0 || written
 		switch {
-		case busy, p.state == 'D', p.gpu && !p.serves:
+		case busy, p.state == 'D', p.gpu && !p.serves, p.opaque && !b.main.failed:
 		case b.main.failed || p.serves || b.accompanied(p) || !trickles:
 			continue
 		}
@@ -163,12 +164,18 @@ func (j *job) leftBehind() []leftover {
 	for _, l := range append(proc.Self.TCPListeners(), proc.Self.UnixListeners()...) {
 		listening[l.Target] = true
 	}
+	inside := j.containers.processes()
+	for _, s := range inside { // a container has a network of its own
+		for _, l := range s.Dir().TCPListeners() {
+			listening[l.Target] = true
+		}
+	}
 	var all []leftover
-	for _, s := range j.own() {
+	for _, s := range append(j.own(), inside...) {
 		all = append(all, leftover{
 			Proc: s.ID, name: called(s), state: s.State, total: s.TotalTicks, written: written(s.PID),
 			startedAt: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
-			pause: isPause(s),
+			pause: isPause(s), opaque: isDockerClient(s) && len(inside) == 0,
 		})
 	}
 	return all

@@ -3,9 +3,11 @@ package supervisor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -84,6 +86,9 @@ func (j *job) programs() []proc.Stat {
 	if j.rec.Container != nil {
 		return j.contained()
 	}
+	if inside := j.containers.processes(); len(inside) > 0 {
+		return withoutRuntime(os.Getpid(), append(j.own(), inside...))
+	}
 	return j.own()
 }
 
@@ -98,26 +103,35 @@ func (j *job) terminate() {
 		programs = j.own()
 	}
 	for _, s := range toTerminate(programs) {
-		j.tell(s.ID, unix.SIGTERM)
+		j.tellToEnd(s.ID)
 	}
 }
 
-// RemoveContainer deletes what the container runtime of an ended attempt has left behind, if any.
-func RemoveContainer(ctx context.Context, rec Record) error {
-	return rec.Container.Remove(ctx, container.Caller{Account: rec.Account, Env: rec.Env})
+// tellToEnd sends SIGTERM. The kernel drops that for the first process of a container unless it has
+// a handler, so such a process gets SIGKILL, which ends it as the default action would.
+func (j *job) tellToEnd(p Proc) {
+	pids := strings.Fields(p.Dir().Status().Field("NSpid"))
+	if _, immune := handlers(p.PID); len(pids) > 1 && pids[len(pids)-1] == "1" && !immune.Has(unix.SIGTERM) {
+		j.tell(p, unix.SIGKILL)
+	}
+	j.tell(p, unix.SIGTERM)
 }
 
-// closeContainer removes the job's container, and amends e if the machine could not run it.
+// EndContainers deletes what the container runtime of the ended attempt in dir has left behind, and
+// kills the containers that its script has started.
+func EndContainers(ctx context.Context, dir string, rec Record) error {
+	removed := rec.Container.Remove(ctx, container.Caller{Account: rec.Account, Env: rec.Env})
+	return errors.Join(removed, stopOwnContainers(ctx, dir, rec))
+}
+
+// closeContainer ends the job's containers, and amends e if the machine could not run its image.
 func (s *standing) closeContainer(ctx context.Context, e *Exit) {
-	if s.rec.Container == nil {
-		return
-	}
-	if e.Reason == ReasonExited {
+	if s.rec.Container != nil && e.Reason == ReasonExited {
 		if why := s.rec.Container.Fault(e.Code, s.outputTail(), s.rec.Account); !why.IsZero() {
 			e.Reason, e.Message = ReasonNoContainer, why.Encode()
 		}
 	}
-	if err := RemoveContainer(context.WithoutCancel(ctx), s.rec); err != nil {
+	if err := EndContainers(context.WithoutCancel(ctx), s.path, s.rec); err != nil {
 		s.log.Warn("the container may be left behind", "error", err)
 	}
 }

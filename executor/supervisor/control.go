@@ -267,7 +267,7 @@ func (s *server) serve(ctx context.Context, conn *net.UnixConn) {
 }
 
 func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
-	if err := checkPeer(conn); err != nil {
+	if err := checkPeer(conn, uint32(os.Geteuid())); err != nil {
 		s.log.Warn("control request rejected", "error", err)
 		return Answer{Error: err.Error()}
 	}
@@ -292,8 +292,8 @@ func (s *server) answer(ctx context.Context, conn *net.UnixConn) Answer {
 	}
 }
 
-// checkPeer lets in the own user and root.
-func checkPeer(conn *net.UnixConn) error {
+// checkPeer lets in one user and root.
+func checkPeer(conn *net.UnixConn, uid uint32) error {
 	var cred *unix.Ucred
 	err := fsutil.WithFD(conn, func(fd int) (err error) {
 		cred, err = unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
@@ -302,7 +302,7 @@ func checkPeer(conn *net.UnixConn) error {
 	if err != nil {
 		return fmt.Errorf("identify caller: %w", err)
 	}
-	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
+	if cred.Uid != 0 && cred.Uid != uid {
 		return fmt.Errorf("caller's user %d is not this supervisor's", cred.Uid)
 	}
 	return nil

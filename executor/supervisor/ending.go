@@ -113,7 +113,7 @@ func (j *job) awaitFirst() {
 	j.first = nil
 	for _, s := range toTerminate(j.programs()) {
 		if !told[s.ID] {
-			j.tell(s.ID, unix.SIGTERM)
+			j.tellToEnd(s.ID)
 			j.tell(s.ID, unix.SIGCONT)
 		}
 	}
@@ -320,7 +320,7 @@ func (j *job) kill() {
 }
 
 func (j *job) signal(sig unix.Signal) {
-	for _, s := range proc.Descendants(os.Getpid()) {
+	for _, s := range append(proc.Descendants(os.Getpid()), j.containers.processes()...) {
 		j.tell(s.ID, sig)
 	}
 }

@@ -33,6 +33,10 @@ func (j *job) keepLease(now time.Duration) {
 			j.log.Warn("no contact with the cluster; requesting a checkpoint", "lease", j.lease.String(), "left", j.lease.Warning(), "reached", n)
 		}
 	case LeaseFreeze:
+		if j.containers.mayRun() { // another daemon's processes cannot be frozen
+			j.fence(ReasonLeaseExpired, message.New("job.lease_ended", "lease", j.lease.String()))
+			break
+		}
 		j.log.Warn("lease expired without contact with the cluster; freezing the job", "lease", j.lease.String())
 		j.freeze(now)
 	case LeaseKill:
@@ -65,6 +69,9 @@ func (j *job) opFreeze(r Request) {
 	if j.held == "" {
 		j.held = cmp.Or(r.Why, message.New("job.frozen_on_request").Encode())
 		j.log.Warn("frozen permanently", "why", j.held)
+	}
+	if j.containers.mayRun() {
+		j.fence(ReasonRevoked, message.New("job.not_frozen", "why", message.Decode(j.held)))
 	}
 	j.freeze(Boottime())
 }

@@ -63,6 +63,8 @@ type job struct {
 	term     *terminal // nil for a job in which nobody works
 	idle     idleness  // of an interactive job
 	sessions sessions
+	// containers are those that its script starts. It is nil in a trial.
+	containers *ownContainers
 	// idleLook is when that is looked at next; nil for never.
 	idleLook <-chan time.Time
 	limit    LimitChange      // the current time limit

@@ -35,17 +35,20 @@ func (s *standing) pathIn(variable string) string {
 }
 
 // observePrograms records how the job's programs end, until the returned function is called.
-func (s *standing) observePrograms(b birth, out *os.File) (stop func()) {
+func (s *standing) observePrograms(b birth, out *os.File, containers *ownContainers) (stop func()) {
 	facts := s.pathIn(factsVar)
 	if facts == "" || s.rec.Terminal.Interactive() {
 		return func() {}
 	}
 	return s.observe("observe the job's programs", func(ctx context.Context) error {
-		return s.runObserver(ctx, b, out, filepath.Dir(facts))
+		return s.runObserver(ctx, b, out, filepath.Dir(facts), func(p proc.Stat) {
+			b.ns.noteProcess(p)
+			containers.note(p, out)
+		})
 	})
 }
 
-func (s *standing) runObserver(ctx context.Context, b birth, out *os.File, path string) error {
+func (s *standing) runObserver(ctx context.Context, b birth, out *os.File, path string, sees func(proc.Stat)) error {
 	dir, err := os.OpenRoot(path)
 	if err != nil {
 		return err
@@ -63,7 +66,7 @@ func (s *standing) runObserver(ctx context.Context, b birth, out *os.File, path 
 	resolved, _ := filepath.EvalSymlinks(path)
 	output, _ := os.Readlink(proc.FDPath(out.Fd()))
 	return programs.New(programs.Job{
-		Main: b.main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(), Sees: b.ns.noteProcess,
+		Main: b.main.PID, Dir: dir, Output: out, Account: s.rec.Account, Roots: s.roots(), Sees: sees,
 		// Otherwise a later attempt that trains would look like one that only prints old logs.
 		RecordsMain: !slices.Contains(s.rec.Env, "CVLAB_ATTEMPT=1"),
 		Ignores: func(p proc.Stat) bool {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/docker"
 	"github.com/deveronica/cvlab/executor/internal/pty"
 	"github.com/deveronica/cvlab/executor/internal/session"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
@@ -34,6 +35,9 @@ const patience = 10 * time.Minute
 func Command(args []string, stderr io.Writer) int {
 	if len(args) > 0 && args[0] == launchWord {
 		return container.Launch(args[1:], stderr)
+	}
+	if len(args) > 1 && args[0] == docker.Argument {
+		return docker.Main(args[1:], markVar, stderr)
 	}
 	if len(args) != 1 {
 		fmt.Fprintln(stderr, "usage: supervise DIR (the directory of one attempt; started by the daemon, not by hand)")
@@ -246,6 +250,7 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 			return s.startFailed(ctx, ready, out, begun, fmt.Errorf("set up the terminal: %w", err))
 		}
 	}
+	containers := s.listenForDocker()
 	work.Go(func() { reap(launcherOf(s.rec), s.group, stdio, s.log, births, deaths) })
 	work.Go(func() {
 		if err := ctl.run(serving); err != nil {
@@ -260,15 +265,17 @@ func (s *standing) stand(ctx context.Context, ready *os.File) error {
 	confirm(ready, "started", nil)
 	noCore(s.log)
 	j := newJob(s.rec, b.main, s.group, bell, s.log)
-	j.lease, j.out, j.sessions.ns = lease, out, b.ns
+	j.lease, j.out, j.sessions.ns, j.containers = lease, out, b.ns, containers
 	if s.rec.Terminal.Interactive() {
 		j.term, j.out, j.idle.limit = term, term, s.rec.Terminal.IdleLimit
 	}
-	stopObserving := s.observePrograms(b, out)
+	stopObserving := s.observePrograms(b, out, containers)
+	stopServingDocker := containers.serve(b.ns)
 	stopWatching := s.followWrites(b.ns.writes)
 	j.loop(ctx, ctl.questions(), deaths)
 	stopObserving()
 	j.closeSessions()
+	stopServingDocker()
 	stopWatching()
 	term.end()
 	freeShared()

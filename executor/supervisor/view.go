@@ -66,7 +66,7 @@ func (s *standing) serveTerminal(ctx context.Context, t *terminal) {
 			err := errors.New("this is the supervisor of another attempt")
 			if subtle.ConstantTimeCompare([]byte(r.Header.Get(nonceHeader)), []byte(s.rec.Nonce)) == 1 {
 				conn, _ := r.Context().Value(connKey{}).(*net.UnixConn)
-				err = checkPeer(conn)
+				err = checkPeer(conn, uint32(os.Geteuid()))
 			}
 			if err != nil {
 				s.log.Warn("rejected a terminal connection", "error", err)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -117,7 +118,7 @@ func Apply(list []Mount, user *account.Account) error {
 	// Open all sources first, because one mount may hide the source of another.
 	sources, errs := make([]*os.File, len(list)), make([]error, len(list))
 	for i, m := range list {
-		if sources[i], errs[i] = os.OpenFile(m.Source, unix.O_PATH, 0); errs[i] == nil {
+		if sources[i], errs[i] = openSource(m.Source, user.Direct()); errs[i] == nil {
 			defer sources[i].Close()
 		}
 		if errs[i] == nil && m.NoFollow {
@@ -141,6 +142,18 @@ func Apply(list []Mount, user *account.Account) error {
 	return t.seal()
 }
 
+// openSource opens the source of a mount as root, or as the user if a file server denies root.
+func openSource(path string, user *account.Account) (f *os.File, err error) {
+	open := func() (err error) {
+		f, err = os.OpenFile(path, unix.O_PATH, 0)
+		return err
+	}
+	if err = open(); errors.Is(err, fs.ErrPermission) {
+		err = user.Try(open)
+	}
+	return f, err
+}
+
 func (t *tree) mount(m Mount, source *os.File) error {
 	info, err := source.Stat()
 	if err != nil {
@@ -149,10 +162,19 @@ func (t *tree) mount(m Mount, source *os.File) error {
 	if err := t.makePoint(m, info.IsDir()); err != nil {
 		return err
 	}
-	if err := bind(pathOf(source), m.Target); err != nil {
+	// The user can reach the target, whereas a file server may keep root out of its ancestors.
+	if err := t.user.Try(func() error { return attach(m, source) }); err != nil {
 		return err
 	}
 	delete(t.own, m.Target)
+	return nil
+}
+
+// attach performs a mount whose target exists.
+func attach(m Mount, source *os.File) error {
+	if err := bind(pathOf(source), m.Target); err != nil {
+		return err
+	}
 	if !m.ReadOnly {
 		return nil
 	}

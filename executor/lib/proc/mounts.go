@@ -12,6 +12,7 @@ type Mount struct {
 	Type    string
 	Options string // of the file system, separated by commas
 	Shared  bool   // mounts below it propagate to other namespaces
+	Slave   bool   // it receives the mounts of another namespace
 }
 
 // Mounts returns the mounts that a process sees. Of several on one point, the last is visible.
@@ -24,6 +25,7 @@ func (d Dir) Mounts() (mounts []Mount, err error) {
 			mounts = append(mounts, Mount{
 				Point: UnescapeMount(mount[4]), Root: UnescapeMount(mount[3]),
 				Type: system[0], Options: system[2], Shared: strings.Contains(mount[5], " shared:"),
+				Slave: strings.Contains(mount[5], " master:"),
 			})
 		}
 	}
