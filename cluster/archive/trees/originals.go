@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -76,6 +77,21 @@ func (c *Cache) Snapshot(ctx context.Context, dir string, h Header, progress fun
 	return result, errors.Join(c.dropOutdated(t, found), c.setOriginal(ctx, t, found))
 }
 
+// CopyOriginal makes a copy of a tree from its original on this machine, or resumes that.
+func (c *Cache) CopyOriginal(ctx context.Context, id ID, progress func(Progress)) error {
+	t, err := c.hold(id)
+	if err != nil {
+		return err
+	}
+	defer c.release(t)
+	info, _ := c.Info(id)
+	if info.Original == "" {
+		return &Error{Err: ErrChanged}
+	}
+	_, err = c.copyOriginal(ctx, t, info.Original, progress)
+	return err
+}
+
 // holdEquivalent returns and holds a tree that has a copy and the given core digest, or returns
 // nil.
 func (c *Cache) holdEquivalent(coreDigest ID) *tree {
@@ -108,6 +124,12 @@ func (c *Cache) abandon(id ID) error {
 // as the original. A dataset matches whatever was added, and whatever happened to volatile files
 // that can be restored. A directory that does not exist does not match. progress may be nil.
 func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Progress)) (bool, error) {
+	return c.AdoptSource(ctx, id, dir, time.Time{}, progress)
+}
+
+// AdoptSource is Adopt for the directory from which the tree was read at the time scanned. It reads
+// only the files that have changed since.
+func (c *Cache) AdoptSource(ctx context.Context, id ID, dir string, scanned time.Time, progress func(Progress)) (bool, error) {
 	t, err := c.hold(id)
 	if err != nil {
 		return false, err
@@ -125,6 +147,13 @@ func (c *Cache) Adopt(ctx context.Context, id ID, dir string, progress func(Prog
 	s := &scanner{cache: c, dir: filepath.Clean(dir), header: t.Header, quiet: true, expect: expect, progress: progress}
 	if t.Kind == Dataset {
 		s.expect, s.version = nil, newVersion(t, expect)
+	}
+	if !scanned.IsZero() {
+		entries, _, _ := newDecoder(whole(manifest)) // the header was just decoded
+		s.trust = &trust{entries: entries, since: scanned}
+		if s.trust.reader, err = c.accountOf(ctx, t.Owner); err != nil {
+			return false, err
+		}
 	}
 	s.totals.Store(&Progress{TotalFiles: t.Files, TotalBytes: t.Bytes})
 	found, err := s.run(ctx)

@@ -41,6 +41,7 @@ type scanner struct {
 	// With one of these, the scan is a check, and fails with ErrChanged at the first difference.
 	expect  *decoder // an environment's manifest
 	version *version // a dataset's
+	trust   *trust   // may be nil
 
 	survey     surveyWriter
 	volatile   []entry          // the files to save
@@ -100,7 +101,7 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 		return nil, err
 	}
 	defer discard(stamps)
-	w := &walker{header: &s.header, dir: s.dir, version: s.version, mounts: mountPoints()}
+	w := &walker{header: &s.header, dir: s.dir, version: s.version, trust: s.trust, mounts: mountPoints()}
 	w.modern = s.cache.cfg.Modern == nil || s.cache.cfg.Modern()
 	if w.guard, err = s.cache.newGuard(); err != nil {
 		return nil, err
@@ -138,7 +139,7 @@ func (s *scanner) run(ctx context.Context) (_ *scanned, err error) {
 	// The check of an older version must not make the directory's cache forget the newer files.
 	older := known != nil && w.added > 0 && w.entries < known.entries()
 	switch {
-	case known != nil && (older || known.id == about.ID) && !s.hashed.Load():
+	case known != nil && (older || known.id == about.ID) && !s.hashed.Load() && !w.trusted:
 		err = os.Chtimes(cachePath, time.Time{}, time.Now())
 	case older:
 		err = s.cache.writeStatCache(cachePath+about.ID.String(), about.ID, manifest, stamps)

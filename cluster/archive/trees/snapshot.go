@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// snapshotter fills a copy from the directory that was just scanned.
+// snapshotter fills a copy from an original on this machine.
 type snapshotter struct {
 	in      *Incoming
 	reader  *Reader
@@ -68,6 +68,7 @@ func (s *snapshotter) copyPiece(ctx context.Context, w Want, buf []byte) ([]byte
 		return buf, s.in.gotPiece(w.Piece)
 	}
 	parts = without(parts, w.Skip)
+	s.in.tree.readSaved(parts)
 	if buf, err = s.reader.readOriginal(ctx, &s.in.tree.Header, s.dir, parts, buf); err != nil {
 		return nil, err
 	}

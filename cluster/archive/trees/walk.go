@@ -38,6 +38,7 @@ type walker struct {
 	root    *resolved
 	guard   guard
 	known   [2]*recall         // the stat caches of the directory and of the version
+	trust   *trust             // nil unless the source is known to be the manifest's
 	modern  bool               // see format
 	mounts  map[[2]string]bool // mount points, by directory and name
 	version *version           // if set, only its entries are visited
@@ -52,6 +53,7 @@ type walker struct {
 	parts        int
 	added        int
 	probing      bool // see addition
+	trusted      bool // trust has filled in a file
 }
 
 // place is a directory that the walker is in.
@@ -272,8 +274,13 @@ func (w *walker) file(in place, name, path, target string, st *unix.Stat_t) erro
 	if st.Mode&0o111 != 0 {
 		f.typ = typeExecutable
 	}
-	// A file in the stat cache has passed the check for credentials.
-	if !w.recall(&f.entry, f.stamp) {
+	// A file in the stat cache or the manifest has passed the check for credentials.
+	if w.recall(&f.entry, f.stamp) {
+		return w.add(&f, st)
+	}
+	if w.trust.fill(&f.entry, st) {
+		w.trusted = true
+	} else {
 		var readErr error
 		read := func() (text []byte) {
 			text, readErr = readSmall(in.fd, name, st)
