@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
@@ -117,7 +118,8 @@ type Node struct {
 
 	// unable is why it cannot control processes, and noAccess why users cannot reach its data
 	// directory. See cannotRun.
-	unable, noAccess message.Message
+	unable   atomic.Pointer[message.Message]
+	noAccess message.Message
 
 	memberMu sync.Mutex // the monitor asks for held GPUs before there is a member
 }

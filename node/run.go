@@ -50,11 +50,11 @@ func (n *Node) Run(ctx context.Context) error {
 		Checkpoints: staged, Unfinished: staged.Measure, Saved: n.saves.Saved, Progress: n.charts.Here,
 		Renewals: renew, Fences: n.runner, At: n.o.At,
 		Cluster: n.member, Processes: n.runner, Records: n.runner, Found: n.found, Orders: orders, BootID: n.boot,
-		Results: n.charts.Final, ErrorTail: n.charts.ErrorTail, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
+		Results: n.charts.Final, ErrorTail: n.charts.ErrorTail, LogTail: n.charts.LogTail, GPULoad: n.gpuLoads.Of, KitFailed: n.kit.Retry, Logger: n.o.Logger.With("component", "worker"),
 		GPUFault: n.gpuFault, Crowding: n.crowding, Shortages: n.shortages, Meter: guard, Masked: n.vault.Masked,
 		Jobs: worker.JobConfig{
 			Renumbered: func() bool { return n.monitor.Reading().Renumbered },
-			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.inputs.Originals,
+			Secrets:    n.vault.Values, Earlier: runfiles.Inputs{Gate: n.gate}, Restorer: staged, Trees: n.inputs.Originals, Servers: n.inputs.Outages,
 			Login: func(ctx context.Context) map[string]string {
 				return worker.Login(ctx, n.o.Logger.With("component", "worker"))
 			}, Environments: n.o.Environments,

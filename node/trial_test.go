@@ -13,10 +13,11 @@ import (
 func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	n := &Node{o: Options{Logger: fixture.Quiet()}}
 	n.tryProcesses(t.Context(), []string{"false"})
-	if !strings.Contains(n.unable.String(), "could not stop them safely") {
-		t.Fatalf("it says %q", n.unable)
+	unable := n.cannotRun()
+	if !strings.Contains(unable.String(), "could not stop them safely") {
+		t.Fatalf("it says %q", unable)
 	}
-	data, err := health.Report{NodeAlerts: health.NodeAlerts{Unable: n.unable}}.Encode()
+	data, err := health.Report{NodeAlerts: health.NodeAlerts{Unable: unable}}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,14 +25,14 @@ func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h := heard.SchedHealth(&fsm.Node{}); h.Unable.String() != n.unable.String() {
+	if h := heard.SchedHealth(&fsm.Node{}); h.Unable.String() != unable.String() {
 		t.Errorf("the planner hears %q", h.Unable)
 	}
 }
 
 func TestAMachineWithoutExperimentsIsNotTried(t *testing.T) {
 	n := &Node{o: Options{NoExec: true, Logger: fixture.Quiet()}}
-	if n.tryProcesses(t.Context(), []string{"false"}); !n.unable.IsZero() {
-		t.Error(n.unable)
+	if n.tryProcesses(t.Context(), []string{"false"}); !n.cannotRun().IsZero() {
+		t.Error(n.cannotRun())
 	}
 }

@@ -33,6 +33,7 @@ const (
 	checkCUDA         = "CUDA"
 	checkSharedMemory = "shared memory"
 	checkLockedMemory = "locked memory"
+	checkMounts       = "private mounts"
 )
 
 const (

@@ -37,6 +37,8 @@ type hostSettings struct {
 	memlock uint64
 	rdma    bool // the machine has an InfiniBand or RoCE device
 	root    bool
+	// noNamespaces is set if AppArmor denies mounts in user namespaces, as on Ubuntu 24.04.
+	noNamespaces bool
 }
 
 // lastSystemUID is the usual end of the system accounts, whose shared memory logind leaves alone.
@@ -51,6 +53,8 @@ func readHostSettings(ctx context.Context, shared string) hostSettings {
 	}
 	devices, _ := os.ReadDir("/sys/class/infiniband") // missing without RDMA
 	s.rdma = len(devices) > 0
+	restricted, _ := os.ReadFile("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") // missing elsewhere
+	s.noNamespaces = strings.TrimSpace(string(restricted)) == "1"
 	return s
 }
 
@@ -69,6 +73,9 @@ func (s hostSettings) judge() (found []Finding) {
 			fix = message.New("doctor.memlock_user_fix")
 		}
 		found = append(found, warning(checkLockedMemory, message.New("doctor.memlock", "limit", bytesize.Short(s.memlock)), fix))
+	}
+	if s.noNamespaces && !s.root {
+		found = append(found, warning(checkMounts, message.New("doctor.userns"), message.New("doctor.userns_fix")))
 	}
 	return found
 }

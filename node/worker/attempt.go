@@ -31,7 +31,7 @@ func (w *Worker) begin(ctx context.Context, o Order, t *task) {
 	token := o.Attempt.Token
 	reached(w.o.At, StepOrdered)
 	w.awaitEarlier(ctx, o)
-	res, err := w.preparer.Prepare(w.tasks.getsOn(ctx, token), prepare.Request{
+	res, err := w.prepareUnlessBlocked(w.tasks.getsOn(ctx, token), t, prepare.Request{
 		Attempt: o.Attempt, Experiment: o.Experiment, Spec: o.Spec,
 		Meet:      func(ctx context.Context) (*hook.Rendezvous, error) { return w.gangs.meet(ctx, o, t) },
 		HoldLease: func() { w.leases.hold(token, time.Duration(o.Attempt.Lease), w.o.Boottime()) },
@@ -218,6 +218,10 @@ func (w *Worker) attend(ctx context.Context, token fsm.Token, t *task) {
 		w.followLeft(watch, token, t)
 		return nil
 	})
+	g.Go(func() error {
+		w.followValidity(watch, token, t)
+		return nil
+	})
 	var exit executor.Exit
 	g.Go(func() error {
 		x, err := w.o.Processes.Wait(ctx, token.String())
@@ -263,6 +267,8 @@ func (w *Worker) finish(ctx context.Context, token fsm.Token, t *task, exit exec
 		how = outcome.Outcome{Class: fsm.ClassPreempted, Code: how.Code, Ran: how.Ran, Usage: how.Usage, Message: message.New("sbatch.requeued")}
 	}
 	how = w.orRefusal(ctx, token, exit, w.orReboot(token, t, exit, w.orBrokenKit(ctx, token, how, tail)))
+	how.Missing = w.missingPath(token, t, how, tail)
+	w.judgeValidity(ctx, token, t)
 	how = w.judgeRestart(ctx, token, t, exit, how)
 	how = how.WithRemarks(w.preparer.FinalRemarks(t.about.experiment, t.about.number), tail)
 	w.preparer.DropState(ctx, t.about.experiment, t.about.number) // it may have explained a full disk

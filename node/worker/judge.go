@@ -53,6 +53,15 @@ func (w *Worker) refine(token fsm.Token, t *task, o outcome.Outcome) outcome.Out
 	return o
 }
 
+// missingPath returns the value of fsm.Finish.Missing.
+func (w *Worker) missingPath(token fsm.Token, t *task, o outcome.Outcome, tail []byte) string {
+	a, s := w.replica.SpecOf(token)
+	if a == nil || o.Class != fsm.ClassUserError || w.replica.View().Version() < fsm.Version19 {
+		return ""
+	}
+	return w.preparer.Missing(a, s, t.rights, outcome.NamedPaths(tail))
+}
+
 // orShortage attributes a failure to the shortage of memory or disk space that caused it, if any.
 func (w *Worker) orShortage(ctx context.Context, token fsm.Token, x executor.Exit, tail []byte, o outcome.Outcome) outcome.Outcome {
 	a, spec := w.replica.SpecOf(token)

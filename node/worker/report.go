@@ -21,6 +21,7 @@ type reporter struct {
 	logPath   func(token string) string
 	metrics   func(ctx context.Context, token fsm.Token, class fsm.Class) *fsm.Results // Options.Results
 	errorTail func(ctx context.Context, token fsm.Token, size int64) []byte            // Options.ErrorTail
+	logTail   func(ctx context.Context, token fsm.Token, size int64) []byte            // Options.LogTail
 	gpuLoad   func(token fsm.Token) *fsm.GPULoad                                       // Options.GPULoad
 	at        func(step string)                                                        // Options.At
 	logger    *slog.Logger
@@ -30,7 +31,7 @@ type reporter struct {
 func (rp *reporter) commitFinish(ctx context.Context, token fsm.Token, o outcome.Outcome) (uint64, error) {
 	rp.logger.InfoContext(ctx, "ended", "token", token.String(), "class", o.Class, "message", o.Message)
 	reached(rp.at, StepReporting)
-	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows}
+	finish := &fsm.Finish{Token: token, Node: rp.replica.ID(), Class: o.Class, ExitCode: o.Code, Message: o.Message, Ran: o.Ran, Results: rp.results(ctx, token, o), Lacks: o.Lacks, Refused: o.Refused, Fault: o.Fault, Mismatch: o.Mismatch, Usage: o.Usage, Follows: o.Follows, Missing: o.Missing}
 	if rp.gpuLoad != nil {
 		finish.Load = rp.gpuLoad(token)
 	}
@@ -67,6 +68,15 @@ func (rp *reporter) outputTail(ctx context.Context, token fsm.Token) []byte {
 	tail := rp.maskedOutput(token, func(size int64) int64 { return max(0, size-outcome.TailSize) })
 	if rp.errorTail != nil {
 		tail = append(tail, rp.errorTail(ctx, token, outcome.TailSize)...)
+	}
+	return tail
+}
+
+// recentOutput is like outputTail for an attempt that may be running.
+func (rp *reporter) recentOutput(ctx context.Context, a *fsm.Attempt) []byte {
+	tail := rp.maskedOutput(a.Token, func(size int64) int64 { return max(0, size-outcome.TailSize) })
+	if rp.logTail != nil && len(a.Logs) > 0 {
+		tail = append(tail, rp.logTail(ctx, a.Token, outcome.TailSize)...)
 	}
 	return tail
 }

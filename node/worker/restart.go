@@ -41,7 +41,8 @@ func (w *Worker) judgeRestart(ctx context.Context, token fsm.Token, t *task, exi
 	case o.Class == fsm.ClassPaused || o.Class == fsm.ClassPreempted:
 		// A program that handles the request has probably saved somewhere.
 		seen.Unsaved = (t.signaled.Load() || !t.asked.at.IsZero()) && len(a.Gang) == 0 && a.Rejected.IsZero() && !a.Continues() && !saved()
-	case o.Mismatch != "": // the machine is the cause, not the restart
+	case o.Mismatch != "", a.Discarded(), v.Unrequested(v.Experiment(a.Experiment), o.Missing) != nil:
+		// The machine is the cause, not the restart.
 	case !exited, len(ancestors) == 0, !a.Clean.IsZero():
 	case a.Node != w.replica.ID(): // rank 0 judges the rest, but it is stopped if another rank fails
 		if o.Class == fsm.ClassUserError && a.Addition.IsAutomatic() && a.Verdict == "" && o.Ran <= refusalTime {

@@ -49,6 +49,7 @@ type task struct {
 	gathers bool             // the launch waits until all parts of the attempt are ready
 	rights  *account.Account // the account of its processes; nil for the node's own
 	asked   asked            // set by pauser.follow
+	invalid bool             // judgeValidity has reported it
 }
 
 // identity holds the facts about an attempt that a machine knows locally, without the replicated
@@ -193,6 +194,16 @@ func (w *Worker) Begins() map[fsm.Token]time.Duration {
 		}
 	}
 	return idle
+}
+
+// idleFor returns how long the start of a task has made no progress of its own.
+func (ts *taskTable) idleFor(t *task) time.Duration {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if t.begins.gotOn.IsZero() || t.begins.others {
+		return 0
+	}
+	return time.Since(t.begins.gotOn)
 }
 
 // getsOn returns a context that records the progress of a starting attempt.

@@ -101,6 +101,8 @@ type Options struct {
 	// ErrorTail returns the masked end of the file that has an attempt's errors in place of its
 	// output, if any. It may be nil.
 	ErrorTail func(ctx context.Context, token fsm.Token, size int64) []byte
+	// LogTail returns the masked ends of the files in Attempt.Logs. It may be nil.
+	LogTail func(ctx context.Context, token fsm.Token, size int64) []byte
 	// GPULoad gives how long an attempt has left its GPUs idle and the peak of its GPU memory, nil for nothing known. Nil: nobody knows.
 	GPULoad func(token fsm.Token) *fsm.GPULoad
 	// Unfinished is called before an end is reported that another attempt may follow. It may be
@@ -170,7 +172,7 @@ func New(o Options) *Worker {
 		pauser:  pauses,
 		reporter: &reporter{
 			replica: r, orphans: orphans, masks: runaccess.NewMaskCache(o.Masked), logPath: logPath,
-			metrics: o.Results, errorTail: o.ErrorTail, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
+			metrics: o.Results, errorTail: o.ErrorTail, logTail: o.LogTail, gpuLoad: o.GPULoad, at: o.At, logger: o.Logger,
 		},
 	}
 	if o.Renewals == nil {

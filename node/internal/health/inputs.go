@@ -12,7 +12,7 @@ import (
 type InputSource interface {
 	// InputStatus returns the current status. It is called every second and must not block.
 	InputStatus() sched.InputStatus
-	// InputsChanged returns a channel that is closed when a directory check has a new result, so
+	// InputsChanged returns a channel that is closed when a check has a new result, so
 	// that the leader learns of it at once. It is called before InputStatus.
 	InputsChanged() <-chan struct{}
 }
@@ -25,6 +25,8 @@ type inputReport struct {
 	// Has and Lacks hold the keys of local data directories.
 	Has   []string `json:"h,omitempty"`
 	Lacks []string `json:"l,omitempty"`
+	// Outages lists, by mount, the submissions that wait for it.
+	Outages map[string][]uint64 `json:"u,omitempty"`
 }
 
 type transferReport struct {
@@ -38,6 +40,7 @@ type transferReport struct {
 const (
 	maxTransfers   = 16
 	maxDirectories = 1000 // each of Has and Lacks
+	maxOutages     = 1000
 )
 
 func newInputReport(t sched.InputStatus) inputReport {
@@ -56,6 +59,13 @@ func newInputReport(t sched.InputStatus) inputReport {
 		}
 	}
 	r.Has, r.Lacks = r.Has[:min(len(r.Has), maxDirectories)], r.Lacks[:min(len(r.Lacks), maxDirectories)]
+	// The newest submissions are left out, since they are the last to start.
+	for _, batch := range slices.Sorted(maps.Keys(t.Outages))[:min(len(t.Outages), maxOutages)] {
+		if r.Outages == nil {
+			r.Outages = map[string][]uint64{}
+		}
+		r.Outages[t.Outages[batch]] = append(r.Outages[t.Outages[batch]], batch)
+	}
 	return r
 }
 
@@ -75,6 +85,14 @@ func (r inputReport) status() sched.InputStatus {
 	}
 	for _, key := range r.Has {
 		t.Directories[key] = true
+	}
+	if len(r.Outages) > 0 {
+		t.Outages = map[uint64]string{}
+	}
+	for mount, batches := range r.Outages {
+		for _, batch := range batches {
+			t.Outages[batch] = mount
+		}
 	}
 	return t
 }

@@ -17,12 +17,16 @@ import (
 func (o *Originals) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
 	defer o.looked(id, time.Now())
 	for _, dir := range o.places(id, t) {
-		if o.probe(ctx, t.Owner, dir) != nil {
+		// An environment is checked at each start, which on a file server costs more than one copy.
+		prefersCopy := t.Kind == fsm.TreeEnvironment && localdata.Shared(dir)
+		if prefersCopy || o.probe(ctx, t.Owner, dir) != nil {
 			continue
 		}
+		began := time.Now()
 		same, err := o.compare(ctx, id, t, dir)
 		if same {
 			o.opts.Logger.InfoContext(ctx, "using an identical directory instead of a copy", "tree", id, "path", dir)
+			o.countAsCheck(id, dir, time.Since(began))
 			return true
 		}
 		o.opts.Logger.DebugContext(ctx, "a directory was not adopted", "tree", id, "path", dir, "error", err)
@@ -77,12 +81,17 @@ func (o *Originals) compare(ctx context.Context, id trees.ID, t *fsm.Tree, dir s
 	}
 	same := false
 	err = o.watch.run(ctx, dir, stallTime, func(ctx context.Context, alive func()) (err error) {
-		if err := o.mayAdopt(ctx, id, t, dir, alive); err != nil {
+		isSource, err := o.mayAdopt(ctx, id, t, dir, alive)
+		if err != nil {
 			return err
 		}
 		progress := advancing(alive, func(trees.Progress) {})
 		if known {
-			same, err = o.cache.Adopt(ctx, id, root, progress)
+			var scanned time.Time
+			if isSource {
+				scanned = t.CreatedAt
+			}
+			same, err = o.cache.AdoptSource(ctx, id, root, scanned, progress)
 			return err
 		}
 		// Without a manifest, a scan decides: the same content has the same ID.
@@ -101,15 +110,16 @@ func (o *Originals) isSource(t *fsm.Tree, dir string) bool {
 }
 
 // mayAdopt returns an error unless dir is a tree's source, or only the tree's owner can change it.
-func (o *Originals) mayAdopt(ctx context.Context, id trees.ID, t *fsm.Tree, dir string, alive func()) error {
+// It reports whether dir has the mark of the source.
+func (o *Originals) mayAdopt(ctx context.Context, id trees.ID, t *fsm.Tree, dir string, alive func()) (marked bool, _ error) {
 	owner, err := o.accountOf(ctx, t.Owner)
 	if err != nil {
-		return err
+		return false, err
 	}
 	info, _ := o.cache.Info(id)
 	x := newExclusive(owner, alive)
-	return o.asUser(ctx, t.Owner, func() error {
-		if o.isSource(t, dir) {
+	err = o.asUser(ctx, t.Owner, func() error {
+		if marked = localdata.HasMark(dir, t.Mark); marked || o.isSource(t, dir) {
 			return nil
 		}
 		for _, name := range append([]string{dir}, info.Include...) { // an environment is rooted at /
@@ -119,4 +129,5 @@ func (o *Originals) mayAdopt(ctx context.Context, id trees.ID, t *fsm.Tree, dir 
 		}
 		return nil
 	})
+	return marked, err
 }

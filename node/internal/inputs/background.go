@@ -50,6 +50,31 @@ func (s signal) send() {
 	chans.Notify(s)
 }
 
+// news wakes the health report when a check has a new result.
+type news struct {
+	mu      sync.Mutex
+	changed chan struct{} // nil while nobody waits
+}
+
+// next returns a channel that the next call of announce closes.
+func (n *news) next() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.changed == nil {
+		n.changed = make(chan struct{})
+	}
+	return n.changed
+}
+
+func (n *news) announce() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.changed != nil {
+		close(n.changed)
+		n.changed = nil
+	}
+}
+
 // lineage identifies the versions of one directory.
 type lineage struct {
 	owner, name string

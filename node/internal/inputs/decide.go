@@ -22,6 +22,7 @@ const (
 	discard  action = "discard"  // delete the copy
 	forget   action = "forget"   // delete everything, because the state has no such tree
 	verify   action = "verify"   // check that the original is unchanged
+	localize action = "localize" // replace an original on a file server with a copy
 	backUp   action = "back up"  // volunteer as the second holder
 )
 
@@ -36,6 +37,8 @@ type facts struct {
 	needed bool
 	// due is set if it is time to look at the original's directory again.
 	due bool
+	// source is set if the tree is the current version of a dataset that was registered here.
+	source bool
 	// damaged is set if the copy has failed verification.
 	damaged bool
 	// inherited is set for a copy that was here when the node started, until the state has listed
@@ -70,8 +73,12 @@ func (f facts) decide() action {
 		return lose
 	case f.here.Original == f.disk.Copy:
 		return announce
-	case f.here.Original && f.due:
+	case f.here.Syncing:
+		return localize
+	case f.due && (f.here.Original || f.source && f.disk.Original != ""):
 		return verify
+	case f.here.Original && f.disk.Partial:
+		return discard
 	}
 	return idle
 }

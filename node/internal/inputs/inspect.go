@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
+	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/sched"
 )
 
 // This file answers what others need to know about originals before they rely on the state.
@@ -121,4 +123,20 @@ func (o *Originals) differs(ctx context.Context, q comparison) (bool, error) {
 	err = o.awaitCheck(ctx, id, true)
 	info, _ := o.cache.Info(id)
 	return err != nil || info.Added > 0, nil
+}
+
+// Having implements server.Trees.
+func (a *API) Having(ctx context.Context, nodes []string, user, path string) map[string]bool {
+	return a.hasOp().callAll(ctx, a.machine, nodes, inspectTime, sched.Directory{User: user, Path: path})
+}
+
+func (a *API) hasOp() operation[sched.Directory, bool] {
+	return operation[sched.Directory, bool]{"/trees/has", func(ctx context.Context, q sched.Directory) (bool, error) {
+		if a.opts.NoExec {
+			return false, nil
+		}
+		var exists bool
+		err := a.examine(ctx, q.User, q.Path, func() { exists = fsutil.Exists(q.Path) })
+		return err == nil && exists, err
+	}}
 }

@@ -184,6 +184,7 @@ func (l *loop) factsOf(v fsm.View, id trees.ID, r *record) facts {
 	f := facts{tree: v.Tree(id.String()), needed: !r.neededAt.IsZero(), restored: epoch > 1}
 	f.here = f.tree.Holder(l.self)
 	f.disk, f.known = l.cache.Info(id)
+	f.source = f.disk.Copy && l.sourceOf(v, id.String()) != nil
 	lost := f.here != nil && f.here.State == fsm.HolderFailed && f.here.Original
 	r.inherited, r.damaged = r.inherited && f.here == nil && f.disk.Copy, r.damaged && f.disk.Copy
 	f.inherited, f.damaged = r.inherited, r.damaged
@@ -256,6 +257,8 @@ func (l *loop) perform(ctx context.Context, id trees.ID, act action) error {
 		return nil
 	case act == obtain:
 		return l.fetcher.obtain(ctx, id, t)
+	case act == localize:
+		return l.fetcher.localize(ctx, id, t)
 	case act == backUp:
 		// As a request, so that the planner does not call it off.
 		return l.report(ctx, &fsm.WantTree{Tree: t.ID, Nodes: []string{l.self}, Requested: true, Admin: true})
@@ -338,7 +341,7 @@ func (l *loop) incoming() (ids []trees.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, r := range l.records {
-		if r.doing == obtain {
+		if r.doing == obtain || r.doing == localize {
 			ids = append(ids, id)
 		}
 	}

@@ -28,6 +28,7 @@ type machine struct {
 	watch      watchdog
 	background background
 	lineages   locks
+	news       news
 	wakeup     signal // makes the loop look at the disk again
 }
 

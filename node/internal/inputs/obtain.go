@@ -3,7 +3,9 @@ package inputs
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +30,8 @@ type fetcher struct {
 
 	mu        sync.Mutex
 	fruitless map[trees.ID]int // the consecutive fetches that no online source could serve
+	// localizing holds the progress of the copies from file servers.
+	localizing map[trees.ID]treesync.Progress
 }
 
 // obtain gets a wanted tree, and reports that it is complete or has failed. If it returns an error,
@@ -46,7 +50,7 @@ func (f *fetcher) obtain(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 		f.opts.Logger.InfoContext(ctx, "copied a tree", "tree", t.ID, "received", p.Received, "bytes", t.Bytes, "took", time.Since(began).Round(time.Millisecond))
 		return f.announce(ctx, id)
 	}
-	if ctx.Err() != nil || errors.Is(err, errSourcesOffline) {
+	if ctx.Err() != nil || errors.Is(err, errSourcesOffline) || f.sourcesSufferOutage(ctx, id) {
 		return err
 	}
 	_, faulty := errors.AsType[*treesync.SourceError](err)
@@ -60,6 +64,19 @@ func (f *fetcher) obtain(ctx context.Context, id trees.ID, t *fsm.Tree) error {
 		}
 	}
 	return f.report(ctx, &fsm.FailTree{Tree: t.ID, Node: f.self, Reason: f.fetchFailure(t, err)})
+}
+
+// sourcesSufferOutage reports whether another machine cannot serve a tree only because a file server
+// does not respond.
+func (f *fetcher) sourcesSufferOutage(ctx context.Context, id trees.ID) bool {
+	var nodes []string
+	for _, h := range f.otherSources(id) {
+		if h.Original {
+			nodes = append(nodes, h.Node)
+		}
+	}
+	silent := f.originals.outages.silentOp().callAll(ctx, f.machine, nodes, forwardTime, id.String())
+	return slices.Contains(slices.Collect(maps.Values(silent)), true)
 }
 
 // exhausted reports whether a tree's fetches have failed too often, although a source is online.

@@ -2,12 +2,15 @@ package inputs
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/cluster/archive/treesync"
+	"github.com/deveronica/cvlab/executor/lib/chans"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
@@ -23,11 +26,15 @@ const (
 	// checkWait is how long the start of a run waits for the check of a dataset's original. That
 	// covers about 50,000 files on a local disk; a larger one is checked while the run starts.
 	checkWait = 300 * time.Millisecond
+	// adoptedFor is the least time for which an adoption on a file server counts as a check. It covers
+	// the start of the run that has waited for it.
+	adoptedFor = 10 * time.Second
 )
 
 // Originals adopts and checks the users' directories that hold trees, and provides trees to runs.
 type Originals struct {
 	*machine
+	outages  *Outages
 	adopting chan struct{}
 
 	mu      sync.Mutex
@@ -64,7 +71,32 @@ func (o *Originals) looked(id trees.ID, began time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	r := o.recordOf(id)
-	r.lookedAt, r.took = time.Now(), min(time.Since(began), time.Minute)
+	r.lookedAt, r.took = time.Now(), o.costOf(id, time.Since(began))
+}
+
+// costOf returns the duration of a look without what can only have been a wait for a file server.
+func (o *Originals) costOf(id trees.ID, took time.Duration) time.Duration {
+	info, _ := o.cache.Info(id)
+	if info.Original == "" {
+		info.Files = 0 // the look has ended early
+	}
+	return min(took, checkWait+time.Duration(info.Files)*checkTime, time.Minute)
+}
+
+// countAsCheck records that the original in dir has just been found intact.
+func (o *Originals) countAsCheck(id trees.ID, dir string, took time.Duration) {
+	if !localdata.Shared(dir) {
+		return
+	}
+	c := newCheck()
+	c.validUntil = time.Now().Add(max(adoptedFor, 20*o.costOf(id, took)))
+	close(c.decided)
+	close(c.done)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if r := o.recordOf(id); r.check == nil || chans.IsClosed(r.check.done) {
+		r.check = c
+	}
 }
 
 // nextLook returns when the next look is due. neededAt is as in record.
@@ -84,6 +116,10 @@ type check struct {
 	validUntil             time.Time // set before done is closed
 }
 
+func newCheck() *check {
+	return &check{reached: make(chan struct{}), decided: make(chan struct{}), done: make(chan struct{})}
+}
+
 // startCheck returns the running check of a tree's original, or a new one. With reuse, it may also
 // return a recent successful one, so that a sweep does not check a large dataset for every run.
 func (o *Originals) startCheck(id trees.ID, reuse bool) *check {
@@ -100,7 +136,7 @@ func (o *Originals) startCheck(id trees.ID, reuse bool) *check {
 			return c
 		}
 	}
-	c := &check{reached: make(chan struct{}), decided: make(chan struct{}), done: make(chan struct{})}
+	c := newCheck()
 	r.check = c
 	if o.background.start(func(ctx context.Context) { o.runCheck(ctx, id, c) }) == nil {
 		c.err = context.Canceled
@@ -127,12 +163,45 @@ func (o *Originals) runCheck(ctx context.Context, id trees.ID, c *check) {
 			return err
 		})
 	}
-	if took := time.Since(began); took > checkWait/3 { // a quick check is simply repeated
+	if took := o.costOf(id, time.Since(began)); took > checkWait/3 { // a quick check is simply repeated
 		c.validUntil = time.Now().Add(20 * took)
 	}
 	close(c.decided)
-	if c.err != nil && ctx.Err() == nil && !info.Copy {
+	switch {
+	case c.err == nil || ctx.Err() != nil || o.isOutage(ctx, info, c.err):
+	case !info.Copy:
 		o.giveUp(ctx, id, c.err)
+	case info.Original != "":
+		o.reportOutdated(ctx, id, c.err)
+	}
+}
+
+// isOutage reports whether the failure to read an original says nothing about its content.
+func (o *Originals) isOutage(ctx context.Context, info trees.Info, err error) bool {
+	return errors.Is(err, errStalled) || len(o.outages.Silent(ctx, []string{directoryOf(info)})) > 0
+}
+
+// sourceOf returns the dataset that was registered on this machine and whose current version a tree
+// is, or nil.
+func (m *machine) sourceOf(v fsm.View, tree string) *fsm.Dataset {
+	for _, d := range v.DatasetsOf(tree) {
+		if d.Node == m.self && d.Current().Tree == tree {
+			return d
+		}
+	}
+	return nil
+}
+
+// reportOutdated tells the owner of a dataset that its source differs from this machine's copy.
+func (o *Originals) reportOutdated(ctx context.Context, id trees.ID, cause error) {
+	d := o.sourceOf(o.view(), id.String())
+	if d == nil || o.view().Version() < fsm.Version19 {
+		return
+	}
+	c := o.completion(id)
+	c.Reason = message.New("cache.source_outdated", "node", o.name(), "path", d.Path, "reason", sourceFailure(cause), "dataset", d.Name, "user", d.Owner)
+	if err := o.report(ctx, c); err != nil {
+		o.opts.Logger.InfoContext(ctx, "could not report a changed source", "tree", id, "error", err)
 	}
 }
 
@@ -159,11 +228,9 @@ func (o *Originals) withdraw(ctx context.Context, id trees.ID, cause error) erro
 		return nil
 	}
 	o.opts.Logger.WarnContext(ctx, "this machine no longer has a tree", "tree", id, "original", h.Path, "error", cause)
-	for _, d := range v.DatasetsOf(key) {
-		if h.Original && d.Node == o.self && d.Current().Tree == key {
-			reason := message.New("cache.original_lost", "node", o.name(), "path", d.Path, "reason", sourceFailure(cause), "dataset", d.Name, "user", d.Owner)
-			return o.report(ctx, &fsm.FailTree{Tree: key, Node: o.self, Reason: reason})
-		}
+	if d := o.sourceOf(v, key); d != nil && h.Original {
+		reason := message.New("cache.original_lost", "node", o.name(), "path", d.Path, "reason", sourceFailure(cause), "dataset", d.Name, "user", d.Owner)
+		return o.report(ctx, &fsm.FailTree{Tree: key, Node: o.self, Reason: reason})
 	}
 	return o.report(ctx, &fsm.DropTree{Tree: key, Node: o.self, Reason: fsm.DropLost})
 }
@@ -178,7 +245,9 @@ func (o *Originals) suspect(id trees.ID, fault *treesync.SourceError) {
 	}
 	r.suspected = true
 	o.background.start(func(ctx context.Context) {
-		o.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
+		if info, _ := o.cache.Info(id); !o.isOutage(ctx, info, fault) {
+			o.giveUp(ctx, id, &trees.Error{Err: fault.Err, Path: fault.Path})
+		}
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		r.suspected = false

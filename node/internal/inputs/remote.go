@@ -128,6 +128,8 @@ func (a *API) Mount(mux *http.ServeMux) {
 	a.statusOp().mount(mux)
 	a.usableOp().mount(mux)
 	a.differsOp().mount(mux)
+	a.hasOp().mount(mux)
+	a.originals.outages.silentOp().mount(mux)
 }
 
 // StartScan implements server.Trees.

@@ -55,6 +55,7 @@ const maxParallel = 4
 type Service struct {
 	Scans     *Scans
 	Originals *Originals
+	Outages   *Outages
 	Space     *Space
 	Reporter  *Reporter
 	API       *API
@@ -67,9 +68,13 @@ type Service struct {
 func Open(o Options) (*Service, error) {
 	m := &machine{opts: o, self: o.Member.ID(), wakeup: newSignal()}
 	m.background.ctx, m.background.cancel = context.WithCancel(context.Background())
-	originals := &Originals{machine: m, adopting: make(chan struct{}, maxParallel), records: map[trees.ID]*original{}}
-	fetches := &fetcher{machine: m, originals: originals, slots: make(chan struct{}, maxParallel), fruitless: map[trees.ID]int{}}
-	l := &loop{machine: m, originals: originals, fetcher: fetches, directories: &directories{machine: m}, records: map[trees.ID]*record{}}
+	outages := &Outages{machine: m, resurvey: newSignal(), servers: map[string]*fileServer{}, blocked: map[uint64]string{}, suspected: map[uint64]string{}}
+	originals := &Originals{machine: m, outages: outages, adopting: make(chan struct{}, maxParallel), records: map[trees.ID]*original{}}
+	fetches := &fetcher{
+		machine: m, originals: originals, slots: make(chan struct{}, maxParallel),
+		fruitless: map[trees.ID]int{}, localizing: map[trees.ID]treesync.Progress{},
+	}
+	l := &loop{machine: m, originals: originals, fetcher: fetches, directories: &directories{machine: m, outages: outages}, records: map[trees.ID]*record{}}
 	l.space = newSpace(m, originals, l.claim)
 	disk, err := l.space.budget.Disk()
 	if err != nil {
@@ -88,8 +93,8 @@ func Open(o Options) (*Service, error) {
 	}
 	m.sync = treesync.New(treesync.Options{Cache: m.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Busy: o.Busy, Failed: l.suspect, Logger: o.Logger})
 
-	s := &Service{Scans: &Scans{machine: m, originals: originals}, Originals: originals, Space: l.space, machine: m, loop: l}
-	s.Reporter = &Reporter{sync: m.sync, space: l.space, directories: l.directories, incoming: l.incoming}
+	s := &Service{Scans: &Scans{machine: m, originals: originals}, Originals: originals, Outages: outages, Space: l.space, machine: m, loop: l}
+	s.Reporter = &Reporter{fetcher: fetches, outages: outages, space: l.space, directories: l.directories, incoming: l.incoming}
 	s.API = &API{machine: m, scans: s.Scans, originals: originals, space: l.space, reporter: s.Reporter, confirmed: map[string]time.Time{}}
 	return s, nil
 }
@@ -101,5 +106,6 @@ func (s *Service) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return s.machine.sync.Run(ctx, l) })
 	g.Go(func() error { return s.loop.follow(ctx) })
 	g.Go(func() error { return s.Space.tend(ctx) })
+	g.Go(func() error { return s.Outages.Run(ctx) })
 	return g.Wait()
 }

@@ -2,6 +2,7 @@ package inputs
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
-	"github.com/deveronica/cvlab/cluster/archive/treesync"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm/sched"
 )
@@ -26,7 +26,8 @@ const (
 
 // Reporter tells the planner about this machine's room, transfers and data directories.
 type Reporter struct {
-	sync        *treesync.Syncer
+	fetcher     *fetcher
+	outages     *Outages
 	space       *Space
 	directories *directories
 	incoming    func() []trees.ID
@@ -35,12 +36,12 @@ type Reporter struct {
 
 // InputStatus implements health.InputSource.
 func (r *Reporter) InputStatus() sched.InputStatus {
-	t := sched.InputStatus{Directories: r.directories.results()}
+	t := sched.InputStatus{Directories: r.directories.results(), Outages: r.outages.results()}
 	if m := r.space.last.Load(); m != nil {
 		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
 	}
 	for _, id := range r.incoming() {
-		p, active := r.sync.Progress(id)
+		p, active := r.fetcher.progress(id)
 		if !active || p.Total == 0 {
 			continue
 		}
@@ -58,24 +59,16 @@ func (r *Reporter) InputStatus() sched.InputStatus {
 }
 
 // InputsChanged implements health.InputSource.
-func (r *Reporter) InputsChanged() <-chan struct{} {
-	d := r.directories
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.changed == nil {
-		d.changed = make(chan struct{})
-	}
-	return d.changed
-}
+func (r *Reporter) InputsChanged() <-chan struct{} { return r.directories.news.next() }
 
 // directories tracks which of the runs' unregistered data directories this machine has.
 type directories struct {
 	*machine
+	outages *Outages
 
 	mu      sync.Mutex
 	all     map[sched.Directory]*directory
 	probing int
-	changed chan struct{} // nil while nobody waits
 }
 
 type directory struct {
@@ -83,8 +76,9 @@ type directory struct {
 	// batch is the newest batch that needed the directory when its last probe started.
 	batch    uint64
 	probing  bool
-	probedAt time.Time // zero before the first result
-	present  bool
+	probedAt time.Time
+	// known is set once a probe has had a result, which is present.
+	known, present bool
 }
 
 func (d *directories) results() map[string]bool {
@@ -95,7 +89,7 @@ func (d *directories) results() map[string]bool {
 	}
 	results := make(map[string]bool, len(d.all))
 	for _, dir := range d.all {
-		if !dir.probedAt.IsZero() {
+		if dir.known {
 			results[dir.key] = dir.present
 		}
 	}
@@ -131,19 +125,15 @@ func (d *directories) refresh(needed map[sched.Directory]uint64, next *earliest)
 func (d *directories) probeDirectory(ctx context.Context, name sched.Directory, dir *directory) {
 	holds := false
 	err := d.examine(ctx, name.User, name.Path, func() { holds = localdata.Holds(name.Path) })
-	d.set(dir, err == nil && holds)
-	d.wakeup.send()
-}
-
-// set records the result of a probe.
-func (d *directories) set(dir *directory, present bool) {
+	present := err == nil && holds
+	isOutage := errors.Is(err, errStalled) || !present && len(d.outages.Silent(ctx, []string{name.Path})) > 0
+	defer d.wakeup.send()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	news := dir.probedAt.IsZero() || dir.present != present
-	dir.probing, dir.probedAt, dir.present = false, time.Now(), present
+	dir.probing, dir.probedAt = false, time.Now()
 	d.probing--
-	if news && d.changed != nil {
-		close(d.changed)
-		d.changed = nil
+	if !isOutage && (!dir.known || dir.present != present) {
+		dir.known, dir.present = true, present
+		d.news.announce()
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/lib/chans"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
@@ -38,6 +40,10 @@ func (o *Originals) Use(ctx context.Context, tree string) (*trees.Lease, error) 
 func (o *Originals) Intact(ctx context.Context, tree string) bool {
 	id, err := trees.ParseID(tree)
 	info, _ := o.cache.Info(id)
+	if t := o.view().Tree(tree); t != nil && t.Kind == fsm.TreeEnvironment && info.Original == "" && localdata.Shared(t.Path) {
+		same, _ := o.compare(ctx, id, t, t.Path) // adopt has passed it over
+		return same
+	}
 	return err == nil && info.Original != "" && o.awaitCheck(ctx, id, false) == nil
 }
 

@@ -94,6 +94,12 @@ func (w *watchdog) refuses(dir string) bool {
 	return w.stalled[dir] > 0 || len(w.stalled) >= maxStalled
 }
 
+func (w *watchdog) anyStalled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.stalled) > 0
+}
+
 // count changes the number of stalled calls for dir. The caller must hold w.mu.
 func (w *watchdog) count(dir string, by int) {
 	if w.stalled == nil {

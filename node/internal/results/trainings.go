@@ -209,10 +209,31 @@ func (c *Charts) ErrorTail(ctx context.Context, token fsm.Token, size int64) []b
 		return nil
 	}
 	_ = c.read(ctx, v, a, o, true) // Final logs the error
-	name := o.reader.Last().Errors
-	if name == "" {
+	if name := o.reader.Last().Errors; name != "" {
+		return c.tailOf(ctx, v.Experiment(a.Experiment), o, name, size)
+	}
+	return nil
+}
+
+// LogTail returns the masked ends of the files that an attempt prints to in place of its output.
+func (c *Charts) LogTail(ctx context.Context, token fsm.Token, size int64) (tails []byte) {
+	v := c.Member.State().View()
+	a := v.Attempt(token)
+	if a == nil {
 		return nil
 	}
+	o, err := c.of(a)
+	if err != nil {
+		return nil
+	}
+	for _, name := range a.Logs {
+		tails = append(tails, c.tailOf(ctx, v.Experiment(a.Experiment), o, name, size)...)
+	}
+	return tails
+}
+
+// tailOf returns the masked end of a file of an attempt, or nil if it cannot be read.
+func (c *Charts) tailOf(ctx context.Context, e *fsm.Experiment, o *opened, name string, size int64) []byte {
 	f, err := o.files.Open(ctx, name)
 	if err != nil {
 		return nil
@@ -220,7 +241,7 @@ func (c *Charts) ErrorTail(ctx context.Context, token fsm.Token, size int64) []b
 	defer f.Close()
 	text := make([]byte, min(f.Size, 2*size)) // a secret may cross the beginning of the tail
 	n, _ := f.ReadAt(text, f.Size-int64(len(text)))
-	text = c.masked(v.Experiment(a.Experiment), text[:n])
+	text = c.masked(e, text[:n])
 	return text[max(0, int64(len(text))-size):]
 }
 

@@ -33,8 +33,9 @@ type Outcome struct {
 	Follows bool          // as fsm.Finish.Follows
 	Refused bool          // as fsm.Finish.Refused
 	Usage   *fsm.ResourceUsage
-	// Mismatch is as in fsm.Finish.
+	// Mismatch and Missing are as in fsm.Finish.
 	Mismatch fsm.Mismatch
+	Missing  string
 }
 
 // gpuOOM matches what PyTorch, JAX, CUDA and ROCm print when a card's memory is full.

@@ -67,6 +67,8 @@ type Config struct {
 	CodeDir string
 	// Trees provides datasets and environment snapshots. If nil, no attempt that needs one starts.
 	Trees hook.Trees
+	// Servers reports the outages of file servers. It may be nil.
+	Servers hook.Servers
 	// OpenFile opens a file of an earlier attempt, on any machine. It may be nil.
 	OpenFile func(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error)
 	// Earlier fetches files of earlier runs.
@@ -132,7 +134,7 @@ type Preparer struct {
 func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID string, logger *slog.Logger) *Preparer {
 	n := &hook.Node{
 		NodeName: cfg.NodeName, BootID: bootID, Replica: r, Dirs: layout.New(cfg.RunsDir), Logger: logger,
-		Trees: cfg.Trees, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts, OpenFile: cfg.OpenFile,
+		Trees: cfg.Trees, Servers: cfg.Servers, Budget: cfg.Budget, CheckMounts: cfg.CheckMounts, OpenFile: cfg.OpenFile,
 	}
 	users, layers := accounts.New(n, cfg.Login), &layer.Maker{Node: n}
 	return &Preparer{

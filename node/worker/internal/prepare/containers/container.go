@@ -21,7 +21,8 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 )
 
-// Hook wraps jobs in their containers. It must follow the hooks that add variables or mounts.
+// Hook wraps jobs in their containers, and lets other jobs start their own. It must follow the hooks
+// that add variables or mounts.
 type Hook struct {
 	*hook.Node
 	accounts *accounts.Hook
@@ -39,7 +40,7 @@ func (*Hook) Name() string { return "container" }
 // Prestart implements hook.Prestarter.
 func (h *Hook) Prestart(ctx context.Context, o hook.Request) (hook.Result, error) {
 	if !o.InContainer() {
-		return hook.Result{}, nil
+		return h.wrapDocker(o)
 	}
 	res, err := h.contain(ctx, o)
 	if err != nil {
@@ -71,7 +72,7 @@ func (h *Hook) contain(ctx context.Context, o hook.Request) (hook.Result, error)
 	plan := &container.Plan{
 		Image: o.Spec.Image, Name: "cvlab-" + job.Token + "-" + strings.ToLower(rand.Text()[:8]), Dir: job.Dir,
 		Shell:    o.Spec.Shell != "" || o.Spec.Interactive && slices.Index(o.Spec.Command, "bash") == 0,
-		Terminal: job.Terminal != nil, GPUs: job.GPUs,
+		Terminal: job.Terminal != nil, GPUs: job.GPUs, Silent: h.Silent(ctx),
 	}
 	host := splitEnvironment(plan, env, login, o.OwnVariables())
 	locate := func(name string) (path string) {

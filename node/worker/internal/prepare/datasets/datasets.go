@@ -46,7 +46,8 @@ type tree struct {
 	lease *trees.Lease
 	// root is its real path, and original the path at which it was registered.
 	root, original string
-	own            bool // the job's user registered it
+	mark           string // identifies the directory at original
+	own            bool   // the job's user registered it
 	// reachable is set if the job's account can enter root by its path. Otherwise a parent directory
 	// is private, and only a mount can provide it.
 	reachable bool
@@ -144,13 +145,23 @@ func (v *provision) try(ctx context.Context, d *dataset, mounts []executor.Mount
 			return fmt.Errorf("%s contains the run's own directory", m.Target)
 		}
 	}
-	if v.o.InContainer() { // only its runtime could tell
-		return nil
+	if v.o.InContainer() { // only its runtime could tell more
+		return closedToRuntime(mounts[0].Source, mounts[0].Target)
 	}
 	if d.layer != nil { // it has had its trial, so only the target is in doubt
 		mounts = []executor.Mount{{Source: v.h.Dirs.EmptyDir(), Target: mounts[0].Target}}
 	}
 	return v.h.TryMounts(ctx, v.o.Job.Account, mounts)
+}
+
+// closedToRuntime returns an error if a container runtime, which may be root, cannot reach a path.
+func closedToRuntime(paths ...string) error {
+	for _, name := range paths {
+		if dir := cmp.Or(localdata.ClosedToRoot(name), localdata.ClosedToRoot(layout.RealPath(name))); dir != "" {
+			return message.Err("container.closed_folder", "path", dir)
+		}
+	}
+	return nil
 }
 
 func (v *provision) note(m message.Message) {
@@ -160,7 +171,8 @@ func (v *provision) note(m message.Message) {
 }
 
 // placeAbsolute provides a dataset at an absolute path. Without a mount it rewrites the path where
-// the job names it. A link there would outlive the run, and could show only one version.
+// the job names it, or else uses what is there. A link there would outlive the run, and could show
+// only one version.
 func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	target, why := d.Path, d.noMount
 	if !v.o.InContainer() {
@@ -191,11 +203,27 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 	if err != nil {
 		return fmt.Errorf("point the config at dataset %s: %w", d.Dataset, err)
 	}
-	if !moved {
+	switch {
+	case moved:
+		v.note(message.New("input.moved", "dataset", d.Dataset, "path", d.Path, "actual", d.linkTarget()))
+	case v.isInPlace(d):
+		v.note(message.New("input.in_place", "dataset", d.Dataset, "path", d.Path, "error", why))
+		v.Declare(places.Machine, d.Path)
+	default:
 		return hook.NotHere(message.Err("input.cannot_mount", "dataset", d.Dataset, "path", d.Path, "error", why))
 	}
-	v.note(message.New("input.moved", "dataset", d.Dataset, "path", d.Path, "actual", d.linkTarget()))
 	return nil
+}
+
+// isInPlace reports whether the job can read, at a dataset's path, the directory that it came from.
+func (v *provision) isInPlace(d *dataset) (found bool) {
+	_ = v.o.Job.Account.Do(func() { // after an error it cannot
+		there, err := resolveDir(d.Path)
+		isOriginal := d.lease.Original && there == d.source
+		isSource := localdata.HasMark(d.original, d.mark) && there == layout.RealPath(filepath.Join(d.original, d.Sub))
+		found = err == nil && (isOriginal || isSource)
+	})
+	return found
 }
 
 // rewrite replaces a directory in the job's command, variables and config, and reports whether it

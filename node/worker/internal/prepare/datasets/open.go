@@ -14,6 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/account"
+	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"
@@ -77,7 +78,7 @@ func (v *provision) openTree(ctx context.Context, d *dataset) (err error) {
 		d.root = layout.RealPath(d.root)
 	}
 	if t := v.h.Replica.View().Tree(d.Tree); t != nil { // a transfer does not change this owner
-		d.original, d.own = t.Path, t.Owner == v.o.Experiment.User
+		d.original, d.mark, d.own = t.Path, t.Mark, t.Owner == v.o.Experiment.User
 	}
 	d.reachable = v.o.Job.Account.Try(func() error { _, err := resolveDir(d.root); return err }) == nil
 	d.layer, err = v.h.Layers.OverTree(ctx, v.o, d.Tree, lease)
@@ -120,10 +121,15 @@ func (v *provision) originalPath(ctx context.Context, d *dataset) (target string
 	if d.original == "" {
 		return ""
 	}
+	if silent := v.h.Silent(ctx, d.original); len(silent) > 0 { // a local copy does without the server
+		v.note(message.New("input.server_silent", "mount", silent[0], "dataset", d.Dataset, "path", d.original, "actual", d.Path))
+		return ""
+	}
 	taken := true
 	_ = v.o.Job.Account.Try(func() error { // after an error the path counts as taken
 		target = layout.RealPath(d.original)
-		taken = (!d.lease.Original || target != d.root) && hasFiles(target)
+		isSource := d.lease.Original && target == d.root || localdata.Shared(target) && localdata.HasMark(target, d.mark)
+		taken = !isSource && hasFiles(target)
 		return nil
 	})
 	overlaps := func(dir string) bool {

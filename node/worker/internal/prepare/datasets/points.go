@@ -113,7 +113,10 @@ func (v *provision) attach(d *dataset, at, visible string) error {
 func (v *provision) placeBehind(link, dir string, points []point) error {
 	there := func(pt point) string { return layout.RealPath(filepath.Join(dir, pt.below)) }
 	present := func(pt point) bool { return pt.isAt(there(pt)) }
-	lacksRoom := func(pt point) bool { return !present(pt) && (!pt.mounted() || !fsutil.IsDir(there(pt))) }
+	lacksRoom := func(pt point) bool {
+		isClosed := v.o.InContainer() && closedToRuntime(there(pt)) != nil
+		return !present(pt) && (!pt.mounted() || !fsutil.IsDir(there(pt)) || isClosed)
+	}
 	if !slices.ContainsFunc(points, lacksRoom) {
 		for _, pt := range points {
 			if !present(pt) {

@@ -147,6 +147,7 @@ type Node struct {
 	Dirs             *layout.Layout
 	Logger           *slog.Logger
 	Trees            Trees
+	Servers          Servers // may be nil
 	// OpenFile opens a file of an earlier attempt, on any machine. It may be nil.
 	OpenFile func(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error)
 	// Budget is that of the disk with the run directories. If nil, no space is kept free.
@@ -167,6 +168,24 @@ type Trees interface {
 	EqualFiles(ctx context.Context, tree string, files map[string]string) ([]string, error)
 	// FindPath returns the first path in a tree that matches, or "".
 	FindPath(ctx context.Context, tree string, match func(path string) bool) (string, error)
+}
+
+// Servers knows which of this machine's file servers do not respond.
+type Servers interface {
+	// Silent returns the mounts that do not respond, of those that some paths depend on, or with nil
+	// of all.
+	Silent(ctx context.Context, paths []string) []string
+	// Blocks reports whether an experiment needs such a mount, and if so has its attempts withdrawn.
+	// If its start is stuck, any silent mount is taken for the cause.
+	Blocks(ctx context.Context, e *fsm.Experiment, s *fsm.Spec, stuck bool) bool
+}
+
+// Silent is Servers.Silent.
+func (n *Node) Silent(ctx context.Context, paths ...string) []string {
+	if n.Servers == nil {
+		return nil
+	}
+	return n.Servers.Silent(ctx, paths)
 }
 
 const remarksNote = layout.OwnPrefix + "-remarks.json"
