@@ -80,12 +80,14 @@ type TreeHolder struct {
 	Path     string `json:"path"`
 	Pinned   bool   `json:"pinned"`
 	Online   bool   `json:"online"`
+	// Syncing is true while a complete holder copies its original from a file server.
+	Syncing bool `json:"syncing,omitempty"`
 	// Received is the number of bytes that a copying machine has so far, and Rate its speed in
 	// bytes per second. Remaining is the estimated number of seconds left, or 0 if unknown.
 	Received  int64   `json:"received"`
 	Rate      int64   `json:"rate"`
 	Remaining float64 `json:"remaining"`
-	Reason    string  `json:"reason"` // why it failed
+	Reason    string  `json:"reason"` // why the copy failed
 	Codes     Codes   `json:"codes,omitzero"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -127,10 +128,13 @@ func (u *unreachable) Error() string {
 	if x, ok := errors.AsType[*url.Error](why); ok {
 		why = x.Err
 	}
-	if x, ok := errors.AsType[*os.SyscallError](why); ok {
-		why = x.Err
+	text := why.Error()
+	if x, ok := errors.AsType[*net.OpError](why); ok {
+		if call, ok := errors.AsType[*os.SyscallError](x); ok {
+			text = strings.Replace(text, x.Error(), call.Err.Error(), 1)
+		}
 	}
-	return fmt.Sprintf("%v at %s: %v", ErrUnreachable, u.at, why)
+	return fmt.Sprintf("%v at %s: %s", ErrUnreachable, u.at, text)
 }
 
 // Unwrap gives both errors.

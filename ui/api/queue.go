@@ -179,7 +179,8 @@ type Explanation struct {
 	Line int `json:"line"`
 	// StartsBy is the promised latest start time, or null.
 	StartsBy *time.Time `json:"starts_by"`
-	// Hints lists changes to the submission that would let it start now.
+	// Hints lists changes to the submission that would let it start now. For one that has started,
+	// it names a file server that does not respond, or where to find a path that it failed on.
 	Hints []string `json:"hints"`
 	// Transfer is set while its datasets or its environment are being copied to a machine for it.
 	Transfer *Transfer `json:"transfer,omitempty"`

@@ -95,7 +95,7 @@ type TableRow struct {
 	// Runs lists the experiments that are averaged, once for each of their trainings.
 	Runs []uint64 `json:"runs"`
 	// Excluded lists the group's other experiments by outcome: failed, diverged, stopped,
-	// cancelled, unfinished, no_value or superseded.
+	// cancelled, unfinished, no_value, superseded or invalid.
 	Excluded map[string][]uint64 `json:"excluded"`
 	// Mixed lists the parts of Setup in which Runs differ.
 	Mixed []string `json:"mixed,omitempty"`

@@ -81,7 +81,7 @@ func describeOnResume(own *fsm.Spec, outlook *fsm.Outlook) []message.Message {
 func (s *Presenter) experience(e *fsm.Experiment, gotSame func(*fsm.Attempt) bool) (m message.Message, failed bool) {
 	for a := s.View.Attempt(e.Token); a != nil; a = s.View.Attempt(a.Previous) {
 		switch {
-		case !gotSame(a):
+		case !gotSame(a) || a.Discarded():
 		case !a.Rejected.IsZero() || a.IgnoredSave():
 			return message.New("resume.outlook_failed", "attempt", a.Number), true
 		case a.Verdict == fsm.VerdictResumed:

@@ -13,6 +13,9 @@ import (
 // TrainingWarning returns the warning about an experiment's trainings, or zero. The message of a
 // completed experiment includes it, but that of its attempt does not.
 func TrainingWarning(e *fsm.Experiment) message.Message {
+	if !e.Invalid.IsZero() && e.Status != fsm.Pending {
+		return message.New("training.warning", "problem", e.Invalid)
+	}
 	if e.Results == nil || e.Results.Warning.IsZero() {
 		return message.Message{}
 	}

@@ -1,10 +1,12 @@
 package present
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -60,22 +62,20 @@ func WarnKits(v fsm.View, s *fsm.Spec) []api.Problem {
 }
 
 // WarnNever warns the submitter if no machine has the requested device, which usually means a
-// mistyped name. A matching machine may still join later.
-func WarnNever(v fsm.View, d fsm.Device) []api.Problem {
-	hint := message.New("api.waits_for_machine")
-	if d.Node != "" {
-		if v.FindNode(d.Node) == nil {
-			return []api.Problem{api.NewProblem("device", message.New("api.device_node_unknown", "node", message.Clip(d.Node, 100)), hint)}
-		}
+// mistyped name, or if none is large enough. A matching machine may still join later.
+func WarnNever(v fsm.View, s *fsm.Spec) []api.Problem {
+	d := s.Device
+	hasGPUs := func(n *fsm.Node) bool { return !n.NoExec && len(n.GPUs) >= d.Count }
+	var why message.Message
+	switch tooLarge := sched.TooLarge(v, s); {
+	case d.Node != "" && v.FindNode(d.Node) == nil:
+		why = message.New("api.device_node_unknown", "node", message.Clip(d.Node, 100))
+	case d.Node == "" && d.Kind == fsm.DeviceGPU && !slices.ContainsFunc(slices.Collect(v.Nodes()), hasGPUs):
+		why = message.New("api.device_gpus_unknown", "gpus", d.Count)
+	case !tooLarge.IsZero():
+		why = message.New("api.no_machine_large_enough", "reason", tooLarge)
+	default:
 		return nil
 	}
-	if d.Kind != fsm.DeviceGPU {
-		return nil
-	}
-	for n := range v.Nodes() {
-		if !n.NoExec && len(n.GPUs) >= d.Count {
-			return nil
-		}
-	}
-	return []api.Problem{api.NewProblem("device", message.New("api.device_gpus_unknown", "gpus", d.Count), hint)}
+	return []api.Problem{api.NewProblem("device", why, message.New("api.waits_for_machine"))}
 }

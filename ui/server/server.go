@@ -182,7 +182,7 @@ func (s *Server) wire(o Options) {
 		return s.datasets.CheckInputs(r, spec)
 	}
 	s.events = events.New(base, status, o.NodeName, o.Version)
-	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines}
+	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines, Trees: o.Trees}
 	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}
 	s.kit = &kitapi.Handlers{Base: base, Charts: o.Charts}
 	s.logs = output.NewLogs(base, gate, status)

@@ -132,14 +132,14 @@ func newEndpoint(s Address, use *http.Client) (endpoint, error) {
 	if use != nil {
 		return endpoint{base: base, Http: use}, nil
 	}
-	return endpoint{base: base, Http: &http.Client{Transport: &http.Transport{
+	transport := &http.Transport{
 		TLSClientConfig:       pinned(s.Fingerprint),
 		DialContext:           (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 10 * time.Second}).DialContext,
 		TLSHandshakeTimeout:   5 * time.Second,
 		ResponseHeaderTimeout: 15 * time.Second, // the server bounds its own work by 10 s
 		IdleConnTimeout:       30 * time.Second,
-		Proxy:                 http.ProxyFromEnvironment,
-	}}}, nil
+	}
+	return endpoint{base: base, Http: &http.Client{Transport: withProxy(transport, base, http.ProxyFromEnvironment)}}, nil
 }
 
 func isLoopback(host string) bool {

@@ -174,12 +174,19 @@ func (c *Client) send(ctx context.Context, path string, query url.Values, kind s
 
 // patient returns a client that waits up to api.CodeTime for the response headers.
 func (e endpoint) patient() *http.Client {
-	t, ok := e.Http.Transport.(*http.Transport)
-	if !ok {
-		return e.Http
+	patient := func(t *http.Transport) *http.Transport {
+		t = t.Clone()
+		t.ResponseHeaderTimeout = api.CodeTime
+		t.DisableKeepAlives = true // the client is used only once
+		return t
 	}
-	t = t.Clone()
-	t.ResponseHeaderTimeout = api.CodeTime
-	t.DisableKeepAlives = true // the client is used only once
-	return &http.Client{Transport: t}
+	switch t := e.Http.Transport.(type) {
+	case *http.Transport:
+		return &http.Client{Transport: patient(t)}
+	case *proxyFallback:
+		both := &proxyFallback{direct: patient(t.direct), proxied: patient(t.proxied), proxy: t.proxy}
+		both.useProxy.Store(t.useProxy.Load())
+		return &http.Client{Transport: both}
+	}
+	return e.Http
 }

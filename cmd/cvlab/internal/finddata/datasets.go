@@ -73,12 +73,27 @@ func (d *Dataset) localDirs() []string {
 
 func (d *Dataset) own() bool { return d.Ref == d.Name }
 
-// maxSampled is how many entries Modified examines.
-const maxSampled = 2000
+// Modified examines at most maxSampled entries, for at most sampleTime.
+const (
+	maxSampled = 2000
+	sampleTime = 5 * time.Second
+)
 
 // Modified returns a path in the dataset's directory on this machine that was modified after the
-// current version was recorded, or "". It examines only the first entries, breadth first.
+// current version was recorded, or "". It examines only the first entries, breadth first, and gives
+// up on a file server that hangs.
 func (d *Dataset) Modified() string {
+	found := make(chan string, 1)
+	go func() { found <- d.firstModified() }()
+	select {
+	case name := <-found:
+		return name
+	case <-time.After(sampleTime):
+		return ""
+	}
+}
+
+func (d *Dataset) firstModified() string {
 	pending := []string{d.Path}
 	for seen := 0; seen < len(pending) && seen < maxSampled; seen++ {
 		info, err := os.Stat(pending[seen])

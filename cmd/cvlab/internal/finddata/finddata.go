@@ -44,6 +44,8 @@ type Found struct {
 type Result struct {
 	Datasets  []Found
 	LocalData []string
+	// Undecided lists the datasets that were all added because the run may read any of them.
+	Undecided []*Dataset
 }
 
 // maxListed is how many entries of one directory are listed as local data. Beyond that, the
@@ -85,6 +87,7 @@ func Find(s Submission, registered []Dataset) Result {
 			f.mention(m, strings.Contains(strings.ToLower(m.Key[strings.LastIndexByte(m.Key, '\n')+1:]+m.Path), "data"))
 		}
 	}
+	f.registeredInCode()
 	f.weights()
 	return f.Result
 }
@@ -310,7 +313,12 @@ func (f *finder) unprovidedEntries(d directory, whole bool) []string {
 			below[first] = append(below[first], rest)
 		}
 	}
-	if whole {
+	if requested := f.requestedBelow(d); whole && len(requested) > 0 { // that ends the guessing
+		for _, name := range requested {
+			below[name] = []string{""}
+		}
+	} else if whole {
+		defer f.noteUndecided(len(f.Datasets))
 		names := f.registeredBelow(d.local)
 		for _, e := range localdata.Entries(d.local) {
 			names = append(names, e.Name())

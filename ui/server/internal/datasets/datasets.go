@@ -30,6 +30,8 @@ type Trees interface {
 	// Differs reports, for each machine that responds, whether a user would find other data than an
 	// input's at its path.
 	Differs(ctx context.Context, nodes []string, user string, in fsm.Input) map[string]bool
+	// Having reports, for each machine that responds, whether a user finds a path there.
+	Having(ctx context.Context, nodes []string, user, path string) map[string]bool
 	// Online returns the machines that are believed to be reachable.
 	Online() map[string]bool
 	// Caches returns the status of those of the machines that respond promptly.
@@ -180,7 +182,7 @@ func (s *Handlers) Sync(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	}
-	return s.change(w, r, &fsm.WantTree{Tree: c.version.Tree, Nodes: c.nodes, Requested: true, Admin: isAdmin(r)})
+	return s.change(w, r, &fsm.WantTree{Tree: c.version.Tree, Nodes: c.nodes, Requested: true, Admin: isAdmin(r), Local: v.Version() >= fsm.Version19})
 }
 
 // Pin makes machines keep a dataset's current version.

@@ -73,7 +73,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	involved := func(node string) bool {
 		return node == d.Node || slices.ContainsFunc(d.Versions, func(version fsm.DatasetVersion) bool {
 			h := v.Tree(version.Tree).Holder(node)
-			return h != nil && h.State == fsm.HolderWanted
+			return h != nil && (h.State == fsm.HolderWanted || h.Syncing)
 		})
 	}
 	return handler.Answer(w, http.StatusOK, s.newListing(r, v, involved).dataset(d))
@@ -110,8 +110,12 @@ func (l listing) dataset(d *fsm.Dataset) api.Dataset {
 // problem returns what is wrong with a dataset's current version, or the zero message.
 func (l listing) problem(d *fsm.Dataset) message.Message {
 	t := l.view.Tree(d.Current().Tree)
-	if h := t.Holder(d.Node); h != nil && h.State == fsm.HolderFailed && h.Original {
-		return h.Reason
+	if h := t.Holder(d.Node); h != nil {
+		hasLostOriginal := h.State == fsm.HolderFailed && h.Original
+		hasOutdatedCopy := h.State == fsm.HolderComplete && !h.Original && !h.Reason.IsZero()
+		if hasLostOriginal || hasOutdatedCopy {
+			return h.Reason
+		}
 	}
 	if why := l.view.Unavailable(d.Input("")); !why.IsZero() {
 		return why
@@ -134,20 +138,20 @@ func (l listing) holders(t *fsm.Tree) []api.TreeHolder {
 	list := []api.TreeHolder{}
 	for _, h := range t.Holders {
 		out := api.TreeHolder{Node: nodeName(l.view, h.Node), State: api.HolderComplete, Original: h.Original, Path: h.Path, Pinned: h.Pinned, Online: l.online[h.Node]}
-		switch h.State {
-		case fsm.HolderFailed:
+		switch {
+		case h.State == fsm.HolderFailed:
 			out.State = api.HolderFailed
 			out.Reason = out.Codes.Say("reason", h.Reason)
-		case fsm.HolderWanted:
+		case h.State == fsm.HolderWanted:
 			out.State = api.HolderCopying
-			for _, in := range l.caches[h.Node].Incoming {
-				if in.Tree != t.ID {
-					continue
-				}
-				out.Received, out.Rate = in.Done, in.Rate
-				if in.Left != nil {
-					out.Remaining = *in.Left
-				}
+		case h.Syncing:
+			out.Syncing = true
+		case h.Original:
+			out.Reason = out.Codes.Say("reason", h.Reason)
+		}
+		for _, in := range l.caches[h.Node].Incoming {
+			if in.Tree == t.ID && (out.State == api.HolderCopying || out.Syncing) {
+				out.Received, out.Rate, out.Remaining = in.Done, in.Rate, *cmp.Or(in.Left, new(float64))
 			}
 		}
 		list = append(list, out)

@@ -25,6 +25,9 @@ type Handlers struct {
 	Machines interface {
 		Why(ctx context.Context, id uint64) (api.Explanation, error)
 	}
+	Trees interface { // nil if the node has no cache
+		Having(ctx context.Context, nodes []string, user, path string) map[string]bool
+	}
 	Results interface {
 		Presenter(ctx context.Context, v fsm.View) *present.Presenter
 		ResultOf(ctx context.Context, presenter *present.Presenter, e *fsm.Experiment) *api.Result
@@ -107,6 +110,14 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 				field := fmt.Sprintf("waited.%d", i)
 				x.Codes.Set(field, got.Codes[field])
 			}
+			x.Hints = got.Hints
+			for i := range got.Hints {
+				field := fmt.Sprintf("hints.%d", i)
+				x.Codes.Set(field, got.Codes[field])
+			}
+		}
+		if hint := s.findMissing(r, presenter, e); !hint.IsZero() {
+			x.Hints = x.Codes.SayAll("hints", []message.Message{hint})
 		}
 		s.explainStall(r.Context(), presenter.View, e, &x)
 	}

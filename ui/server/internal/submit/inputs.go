@@ -124,11 +124,19 @@ func addMentioned(v fsm.View, user string, s, old *fsm.Spec) {
 			known[m.Path] = true
 		}
 	}
+	// A request for one dataset ends the guessing among its neighbors.
+	decided := map[string]bool{}
 	for _, d := range usable {
+		requested := slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return in.Dataset == d.DatasetName })
+		decided[path.Dir(d.Path)] = decided[path.Dir(d.Path)] || requested
+	}
+	for _, d := range usable {
+		requested := slices.ContainsFunc(s.Inputs, func(in fsm.Input) bool { return in.Dataset == d.DatasetName })
+		parentCounts := d.Owner == user && (requested || !decided[path.Dir(d.Path)])
 		read, written := false, false
 		for _, m := range mentions {
 			switch inside := subpath.Within(m.Path, d.Path); {
-			case !inside && (m.Path != path.Dir(d.Path) || d.Owner != user):
+			case !inside && (m.Path != path.Dir(d.Path) || !parentCounts):
 			case m.Output():
 				written = written || inside
 			case !known[m.Path]:

@@ -124,7 +124,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	}
 	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
 	presenter := present.New(s.View(r))
-	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, c.Spec.Device)...), present.WarnKits(presenter.View, &c.Spec)...)
+	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, &c.Spec)...), present.WarnKits(presenter.View, &c.Spec)...)
 	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
 	// The submission is committed even if this replica lacks it, for example because of a slow
 	// disk.

@@ -170,6 +170,7 @@ const (
 	unfinished = "unfinished"
 	noValue    = "no_value"
 	superseded = "superseded"
+	invalid    = "invalid"
 )
 
 func includable() []string { return []string{failed, stopped, cancelled, unfinished} }
@@ -185,7 +186,7 @@ func exceptions() []exception {
 		{failed, message.New("table.failed")}, {diverged, message.New("table.diverged")},
 		{stopped, message.New("table.stopped")}, {cancelled, message.New("table.cancelled")},
 		{unfinished, message.New("table.unfinished")}, {noValue, message.New("table.no_value")},
-		{superseded, message.New("table.superseded")},
+		{superseded, message.New("table.superseded")}, {invalid, message.New("table.invalid")},
 	}
 }
 
@@ -195,6 +196,8 @@ func (b *builder) classify(p *present.Presenter) {
 		switch {
 		case !e.Status.Ended():
 			outcome = unfinished
+		case !e.Invalid.IsZero():
+			outcome = invalid
 		case result.Diverged:
 			outcome = diverged
 		case e.StoppedEarly():

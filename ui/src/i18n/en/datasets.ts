@@ -38,6 +38,7 @@ export const datasets = {
   "sync": "Sync",
   "sync.all": "Copy to all machines",
   "sync.to": "Copy to {machine}",
+  "sync.local": "Copy from the file server, if it is on one",
   "sync.retry": "Try again",
   "pin": "Pin",
   "unpin": "Unpin",

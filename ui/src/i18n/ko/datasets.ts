@@ -40,6 +40,7 @@ export const datasets = {
   "sync": "동기화",
   "sync.all": "모든 머신에 복사",
   "sync.to": "{machine}에 복사",
+  "sync.local": "파일 서버에 있으면 로컬 디스크로 복사",
   "sync.retry": "다시 시도",
   "pin": "고정",
   "unpin": "고정 해제",

@@ -44,6 +44,7 @@ function Version({ dataset: d, version: v, mayWrite }: { dataset: Dataset; versi
     const nodes = [h.node];
     const items = [
       mayWrite && h.state === "failed" && item(dt("sync.retry"), () => copies(d, "sync", { nodes, version: v.version })),
+      mayWrite && h.state === "complete" && h.original && !h.syncing && item(dt("sync.local"), () => copies(d, "sync", { nodes, version: v.version })),
       d.may_change && newest && (h.pinned || !h.original) && item(dt(h.pinned ? "unpin" : "pin"), () => copies(d, h.pinned ? "unpin" : "pin", { nodes })),
       d.may_change && !h.original && item(dt("drop"), () => remove(d, h.node), true),
     ];

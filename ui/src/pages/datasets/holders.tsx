@@ -9,7 +9,7 @@ import { Bar } from "../../parts/spark";
 
 function Status({ holder: h }: { holder: TreeHolder }): JSX.Element {
   if (h.state === "failed") return <span class="badge bad"><Icon name="failed" size={14} />{dt("failed")}</span>;
-  if (h.state === "copying") return <span class="badge busy"><Icon name="pending" size={14} />{dt("copying")}</span>;
+  if (h.state === "copying" || h.syncing) return <span class="badge busy"><Icon name="pending" size={14} />{dt("copying")}</span>;
   return <span class="badge good"><Icon name={h.original ? "dataset" : "completed"} size={14} />{dt(h.original ? "original" : "copy")}</span>;
 }
 
@@ -32,7 +32,7 @@ export function Holders({ list, size, menu }: { list: readonly TreeHolder[] | nu
             {!h.online && <span class="tag">{dt("offline")}</span>}
             <span class="space" />{menu?.(h)}
           </div>
-          {h.state === "copying" && <Progress holder={h} size={size} />}
+          {(h.state === "copying" || h.syncing) && <Progress holder={h} size={size} />}
           {h.original && <p><code class="muted">{h.path}</code></p>}
           {h.reason && <p class="bad small"><Said of={h} field="reason" how /></p>}
         </li>

@@ -29,7 +29,7 @@ export function Forecast({ run }: { run: Detail }) {
   const running = run.status === "running";
   const expected = pending ? run.expected_start : run.expected_end;
   const answer = useRead<Explanation>(`/api/queue/${run.id}/why`, pending ? 5000 : running ? 15_000 : 0, [run.status, run.attempt, run.started_at, run.reason, !expected]).answer;
-  if (!answer || (!pending && !running && !answer.waited?.length)) return null;
+  if (!answer || (!pending && !running && !answer.waited?.length && !answer.hints?.length)) return null;
   // The run's own estimate replaces that of the explanation, which may be a few seconds older or
   // newer, so that the page shows only one.
   const known = expected?.overrun ? null : expected;

@@ -162,10 +162,10 @@ func status(h api.TreeHolder, bytes int64) string {
 	if h.Original {
 		words = append(words, "original")
 	}
-	switch h.State {
-	case api.HolderCopying:
+	switch {
+	case isCopying(h):
 		words = append(words, fmt.Sprintf("copying %d%%", min(100*h.Received/max(bytes, 1), 99)))
-	case api.HolderFailed:
+	case h.State == api.HolderFailed:
 		words = append(words, "failed")
 	}
 	if h.Pinned {
@@ -177,11 +177,14 @@ func status(h api.TreeHolder, bytes int64) string {
 	return list(words)
 }
 
+// isCopying reports whether a machine is fetching a version, or making a local copy of its original.
+func isCopying(h api.TreeHolder) bool { return h.State == api.HolderCopying || h.Syncing }
+
 func details(h api.TreeHolder, bytes int64) string {
 	switch {
 	case h.Reason != "":
 		return h.Reason
-	case h.State != api.HolderCopying:
+	case !isCopying(h):
 		return h.Path
 	}
 	parts := []string{bytesize.Fixed(h.Received) + " of " + bytesize.Fixed(bytes)}

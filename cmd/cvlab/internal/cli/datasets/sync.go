@@ -62,9 +62,9 @@ func syncCommand(env *cli.Env) *cobra.Command {
 	cmd := copiesCommand(env, &cobra.Command{
 		Use:   "sync NAME [MACHINE…]",
 		Short: "Copy a dataset to the named machines, or to all",
-		Long: `Copy a dataset now instead of when a run needs it, and retry copies that failed. The command waits
-until the copies are complete, and fails if one fails or its machine is offline. Copying continues
-if you interrupt it.`,
+		Long: `Copy a dataset now instead of when a run needs it, and retry copies that failed. A machine that
+reads the dataset from a file server gets a copy on its own disk. The command waits until the copies
+are complete, and fails if one fails or its machine is offline. Copying continues if you interrupt it.`,
 		Example: `  cvlab dataset sync pets             # all machines that accept runs
   cvlab dataset sync pets gpu2 gpu3 --no-wait`,
 	}, func(ctx context.Context, c *client.Client, ref string, q api.DatasetCopies) error {
@@ -155,9 +155,11 @@ func copiesOf(v api.DatasetVersion, machines []string) copies {
 			continue
 		}
 		switch h := v.Holders[i]; {
-		case h.State == api.HolderComplete:
+		case h.Syncing && h.Online:
+			c.copying = append(c.copying, h)
+		case h.State == api.HolderComplete && h.Reason == "":
 			c.complete = append(c.complete, name)
-		case h.State == api.HolderFailed:
+		case h.State != api.HolderCopying:
 			c.failed = append(c.failed, name+": "+h.Reason)
 		case !h.Online:
 			c.offline = append(c.offline, name)

@@ -20,6 +20,9 @@ const briefLines = 3
 func briefWhy(x api.Explanation, width int, now time.Time) []string {
 	width = cmp.Or(width, math.MaxInt)
 	lines := term.Wrap(oneLine(x.Headline(now)), width)
+	if x.Status != fsm.Pending && len(x.Hints) > 0 { // it names the cause, and may end with a command
+		return append(clip(lines, briefLines-1, width), oneLine(x.Hints[0]))
+	}
 	if fact := oneLine(mainFact(x, now)); fact != "" {
 		lines = append(clip(lines, briefLines-1, width), term.Wrap(fact, width)...)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
+	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
@@ -121,6 +122,7 @@ func (d *dataSearch) complete(r *api.AddRequest) {
 	for _, x := range used {
 		d.warnOutdated(x)
 	}
+	d.noteUndecided()
 	if len(d.found.LocalData) == 0 {
 		return
 	}
@@ -128,6 +130,20 @@ func (d *dataSearch) complete(r *api.AddRequest) {
 		fmt.Fprintf(d.ios.Stderr, "warning: this computer is not a machine of the cluster, so the run waits unless a machine also has %s.\n"+
 			"Copy the data to a machine, register it with cvlab dataset add NAME DIR --machine MACHINE, and pass --dataset NAME=PATH.\n"+
 			"If the program downloads its data, or does not need it, pass --local-data none.\n", term.Plain(ship.List(d.found.LocalData)))
+	}
+}
+
+// noteUndecided names the datasets that the run gets although it may need only one of them.
+func (d *dataSearch) noteUndecided() {
+	var names []string
+	var total int64
+	for _, x := range d.found.Undecided {
+		names = append(names, fmt.Sprintf("%s (%s)", term.Plain(x.Ref), term.Size(uint64(x.Versions[0].Bytes))))
+		total += x.Versions[0].Bytes
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(d.ios.Stderr, "warning: the run could read any of the datasets %s, so a machine needs all of them (%s).\n"+
+			"To select one, pass for example --dataset %s\n", strings.Join(names, ", "), term.Size(uint64(total)), term.Plain(cmdline.ShellWord(d.found.Undecided[0].Ref)))
 	}
 }
 

@@ -87,6 +87,7 @@ func (u upload) take(ctx context.Context, ios *term.IO) (*ship.Snapshot, string,
 		}
 	}
 	u.data.search(s, u.command)
+	warnOfDocker(ios, u.command)
 	return s, dir, nil
 }
 
