@@ -105,6 +105,9 @@ func (c Class) in(version int) Class {
 // node is newer than the cluster.
 func (c *Finish) in(version int) *Finish {
 	fitted := *c
+	if version < Version19 {
+		fitted.Missing = ""
+	}
 	if version < Version18 {
 		fitted.Mismatch = ""
 	}

@@ -80,8 +80,9 @@ func TestUnreleasedVersionsAreRefused(t *testing.T) {
 
 func TestFinishFitsOlderVersions(t *testing.T) {
 	load := &fsm.GPULoad{}
-	report := &fsm.Finish{Class: fsm.ClassUserError, Mismatch: fsm.MismatchLibrary, Fault: true, Load: load, Follows: true, Lacks: true}
+	report := &fsm.Finish{Class: fsm.ClassUserError, Mismatch: fsm.MismatchLibrary, Fault: true, Load: load, Follows: true, Lacks: true, Missing: "/data"}
 	for version, want := range map[int]*fsm.Finish{
+		fsm.Version18: {Class: fsm.ClassUserError, Mismatch: fsm.MismatchLibrary, Fault: true, Load: load, Follows: true, Lacks: true},
 		fsm.Version17: {Class: fsm.ClassUserError, Fault: true, Load: load, Follows: true, Lacks: true},
 		fsm.Version11: {Class: fsm.ClassPreempted, Load: load, Follows: true, Lacks: true},
 		fsm.Version5:  {Class: fsm.ClassPreempted, Follows: true, Lacks: true},
