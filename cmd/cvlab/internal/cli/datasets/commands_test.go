@@ -94,6 +94,16 @@ func TestSyncReportsIncompleteCopies(t *testing.T) {
 	expect(t, got, "Copying version 1 to gpu3. Follow it with: cvlab dataset show pets")
 }
 
+func TestSyncWaitsForALocalCopyOfAnOriginal(t *testing.T) {
+	syncing, full := original, original
+	syncing.Syncing, full.Reason = true, "the disk is full"
+	got := run(t, "sync pets", pets([]api.TreeHolder{syncing}), pets([]api.TreeHolder{full}))
+	expect(t, got, "error: ", "gpu1: the disk is full")
+
+	syncing.Online = false
+	expect(t, run(t, "sync pets --no-wait", pets([]api.TreeHolder{syncing})), "Copying version 1 to gpu1")
+}
+
 func TestListShowsWhichMachineHasWhat(t *testing.T) {
 	copying, pinned := holder("gpu2", api.HolderCopying), holder("gpu3", api.HolderComplete)
 	copying.Received, pinned.Pinned, pinned.Online = 425, true, false

@@ -155,16 +155,14 @@ func copiesOf(v api.DatasetVersion, machines []string) copies {
 			continue
 		}
 		switch h := v.Holders[i]; {
-		case h.Syncing && h.Online:
+		case isCopying(h) && h.Online:
 			c.copying = append(c.copying, h)
+		case isCopying(h):
+			c.offline = append(c.offline, name)
 		case h.State == api.HolderComplete && h.Reason == "":
 			c.complete = append(c.complete, name)
-		case h.State != api.HolderCopying:
-			c.failed = append(c.failed, name+": "+h.Reason)
-		case !h.Online:
-			c.offline = append(c.offline, name)
 		default:
-			c.copying = append(c.copying, h)
+			c.failed = append(c.failed, name+": "+h.Reason)
 		}
 	}
 	return c
