@@ -26,7 +26,7 @@ func unfollowedDocker(script string) string {
 	if !strings.Contains(script, "docker") {
 		return ""
 	}
-	script = strings.Join(strings.Fields(script), " ")
+	script = strings.Join(strings.Fields(strings.ReplaceAll(script, "\\\n", " ")), " ")
 	find := func(pattern string) string { return regexp.MustCompile(pattern).FindString(script) }
 	found := find(`\bsudo(?: -\S+)* (?:nvidia-)?docker (?:container )?(?:run|exec|start)\b|/\S*bin/docker (?:container )?run\b|\bdocker[ -]compose `)
 	if found == "" && find(`\bdocker (?:container )?(?:run|create)\b`) == "" { // otherwise it may enter its own
