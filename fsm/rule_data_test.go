@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
 )
 
 func (l *lab) wantBlockedByData(id uint64, code string) {
@@ -113,4 +114,49 @@ func TestTheCopyOfAKitCountsAsAUseOfItsEnvironment(t *testing.T) {
 		t.Errorf("%d unfinished runs use it, want 1", n)
 	}
 	l.compare(restored(t, snapshot(t, l.state)))
+}
+
+func TestARetryAddsTheDatasetOfAMissingPath(t *testing.T) {
+	l := foundedAs(t, fsm.Version18)
+	l.ok(&fsm.AddDataset{Name: "pets", Node: "a", Path: "/data", Tree: datasetTree("v1")})
+	id := l.fail(withInputs())
+	l.refuses(retryWithPets(id, "/data"), "data.not_used")
+	l.ok(&fsm.Raise{Version: fsm.Version19})
+	for reported, want := range map[string]string{"/data/1.png": "/data/1.png", "data/1.png": ""} {
+		token := l.runOn(l.submit(1)[0])
+		l.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassUserError, Missing: reported})
+		wantEqual(t, "missing path", l.state.View().Attempt(token).Missing, want)
+	}
+	unrequested := func() bool { return l.state.View().Unrequested(l.experiment(id), "/data/1.png") != nil }
+	wantEqual(t, "unrequested before", unrequested(), true)
+	l.refuses(retryWithPets(id, ""), "data.not_used")
+	l.ok(retryWithPets(id, "/data"))
+	v := l.state.View()
+	wantEqual(t, "inputs", v.Spec(l.experiment(id)).Inputs, []fsm.Input{v.Dataset(pets).Input("/data")})
+	wantEqual(t, "users of the tree", v.TreeUsers("v1"), 1)
+	wantEqual(t, "unrequested after", unrequested(), false)
+	l.compare(restored(t, snapshot(t, l.state)))
+}
+
+func TestSyncingLastsUntilTheCopyOrAFinalReport(t *testing.T) {
+	l, full := treeLab(t), message.Plain("the disk is full")
+	local := &fsm.WantTree{Tree: "v1", Nodes: []string{"b"}, Local: true}
+	for i, step := range []struct {
+		command fsm.Command
+		syncing bool
+		reason  message.Message
+	}{
+		{command: &fsm.WantTree{Tree: "v1", Nodes: []string{"b"}}},
+		{command: local, syncing: true},
+		{command: &fsm.CompleteTree{Tree: "v1", Node: "b", Original: "/data"}, syncing: true},
+		{command: &fsm.CompleteTree{Tree: "v1", Node: "b", Original: "/data", Final: true, Reason: full}, reason: full},
+		{command: local, syncing: true, reason: full},
+		{command: &fsm.CompleteTree{Tree: "v1", Node: "b"}},
+		{command: local}, // it has a copy already
+	} {
+		l.as("b", step.command, "")
+		if h := l.state.View().Tree("v1").Holder("b"); h.Syncing != step.syncing || h.Reason != step.reason {
+			t.Errorf("after step %d the holder is %+v", i, h)
+		}
+	}
 }

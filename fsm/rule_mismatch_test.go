@@ -1,6 +1,8 @@
 package fsm_test
 
 import (
+	"math"
+	"strings"
 	"testing"
 
 	"github.com/deveronica/cvlab/fsm"
@@ -35,5 +37,42 @@ func TestMismatchesAreBoundedAndGiveUpNeedsTheCurrentOne(t *testing.T) {
 	}
 	if mismatch(); l.experiment(1).Status != fsm.Failed {
 		t.Errorf("after six mismatches the experiment is %s", l.experiment(1).Status)
+	}
+}
+
+// invalidLab has experiment 1, whose running attempt has a result and was then reported as invalid.
+func invalidLab(t *testing.T) (*lab, fsm.Token) {
+	l := foundedAs(t, fsm.Newest)
+	token := l.runOn(l.submitWith(undeclared))
+	results := fsm.Results{Metrics: []fsm.Metric{{Name: "acc", Last: 1, Min: 1, Max: 1}}}
+	l.ok(&fsm.Measure{Node: "a", Runs: []fsm.Measured{{Token: token, Results: results}}})
+	wantEqual(t, "valid result", l.experiment(1).ResultFor("acc", "max").Value, 1)
+	l.ok(&fsm.Observe{Token: token, Node: "a", Mismatch: fsm.MismatchKernels, Invalid: message.Plain("no kernel")})
+	return l, token
+}
+
+func TestAnInvalidAttemptMarksThoseThatContinueIt(t *testing.T) {
+	l, token := invalidLab(t)
+	wantEqual(t, "no result", math.IsNaN(l.experiment(1).ResultFor("acc", "max").Value), true)
+	wantEqual(t, "discarded", l.state.View().Attempt(token).Discarded(), false)
+	l.finish(token, fsm.ClassPreempted)
+	l.finish(l.runOn(1), fsm.ClassCompleted)
+	if e := l.experiment(1); e.Status != fsm.Completed || e.Invalid.IsZero() || !strings.Contains(e.Message.String(), "no kernel") {
+		t.Errorf("the experiment is not marked: %+v", e)
+	}
+	l.compare(restored(t, snapshot(t, l.state)))
+}
+
+func TestADiscardedAttemptPassesNothingOn(t *testing.T) {
+	l, token := invalidLab(t)
+	l.ok(&fsm.Observe{Token: token, Node: "a", Rejected: message.Plain("requeued")})
+	a := l.state.View().Attempt(token)
+	wantEqual(t, "discarded", a.Discarded(), true)
+	wantEqual(t, "reason to stop", a.Preempting.String(), "requeued")
+	l.finish(token, fsm.ClassCompleted)
+	next := l.run(1, "a", "a-1")
+	v, e := l.state.View(), l.experiment(1)
+	if a = v.Attempt(next); len(v.Ancestors(a)) > 0 || v.FallsBack(a) != nil || !e.Invalid.IsZero() || e.Earlier != nil || e.Failures > 0 {
+		t.Errorf("the next attempt is affected: %+v of %+v", a, e)
 	}
 }

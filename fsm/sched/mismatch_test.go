@@ -217,6 +217,12 @@ func TestAMissingLibraryExcludesTheMachine(t *testing.T) {
 	wantFailedAttempts(t, w.runAll(run), 2)
 	w.wantStatuses(map[fsm.Status]int{fsm.Completed: 5})
 
+	w.do(&fsm.Drain{Node: "gpu3", On: true})
+	id := w.submit(w.using(spec, "env"), 1)[0]
+	if got := sched.Why(w.input(), id).Nodes[0].Sentence.In(message.English); !strings.Contains(got, "or compiler") {
+		t.Errorf("the reason for gpu1 is %q", got)
+	}
+
 	// An image brings its own libraries.
 	w = mixedLab(t, fsm.Platform{}, "8.6", "8.6", "8.6")
 	spec.Image, spec.Command = "pytorch/pytorch", []string{"python", "train.py"}
@@ -330,7 +336,8 @@ func TestWhichGPUsAnEnvironmentIsBuiltFor(t *testing.T) {
 		{CUDA: "12.4"}: "6.1 7.0 7.5 8.0 8.9 9.0",
 		{CUDA: "13.0"}: "7.5 8.0 8.9 9.0 10.0 10.3 12.0 12.1",
 		{CUDA: "12.8", Targets: "sm_75 sm_86 sm_120"}:   "7.5 8.9 12.0 12.1",
-		{CUDA: "12.4", Targets: "sm_70 compute_90"}:     "7.0 7.5 9.0 10.0 10.3 12.0 12.1",
+		{CUDA: "12.4", Targets: "sm_70 compute_90"}:     "7.0 7.5 9.0",
+		{CUDA: "10.2", Targets: "sm_37 compute_37"}:     "3.7",
 		{CUDA: "13.0", Targets: "compute_100f sm_120a"}: "10.0 10.3 12.0",
 		{}: strings.Join(all, " "),
 	} {
@@ -363,5 +370,55 @@ func TestBlamingOneOfSeveralModelsIsLabelledAGuess(t *testing.T) {
 		if !strings.Contains(reason, "no kernels for Model 12.0") || strings.Contains(reason, "a guess") != guessed {
 			t.Errorf("with GPUs %s: %s", machine, reason)
 		}
+	}
+}
+
+// invalidate reports an experiment's attempt as invalid, and rejects it if other hardware may run it,
+// as a worker does. It reports whether the attempt was rejected.
+func (w *world) invalidate(id uint64) bool {
+	w.t.Helper()
+	a, why := w.current(id), message.Plain(noKernel)
+	w.do(&fsm.Observe{Token: a.Token, Node: a.Node, Mismatch: fsm.MismatchKernels, Invalid: why})
+	if !sched.HasOtherHardware(w.state.View(), w.current(id)) {
+		return false
+	}
+	w.do(&fsm.Observe{Token: a.Token, Node: a.Node, Rejected: why})
+	w.end(id, fsm.ClassPreempted)
+	return true
+}
+
+func TestAnInvalidAttemptMovesToOtherHardware(t *testing.T) {
+	for machines, want := range map[string]string{
+		"12.0":           "gpu1-0",
+		"12.0,12.0":      "gpu1-0",
+		"12.0 12.0 8.6":  "gpu1-0 gpu1-2",
+		"12.0,12.0,8.6":  "gpu1-0 gpu3-0",
+		"12.0,8.6,8.6,7": "gpu1-0 gpu2-0 gpu4-0",
+	} {
+		w := mixedLab(t, fsm.Platform{}, strings.Split(machines, ",")...)
+		id := w.submit(w.using(gpus(1), "env"), 1)[0]
+		var got []string
+		for moved := true; moved && len(got) < 5; moved = w.invalidate(id) {
+			w.settle()
+			got = append(got, w.current(id).GPUs...)
+		}
+		if strings.Join(got, " ") != want || !w.current(id).Open() {
+			t.Errorf("with GPUs %s it ran on %v, want %s", machines, got, want)
+		}
+	}
+}
+
+func TestAnExpiredMismatchLeavesOtherHardware(t *testing.T) {
+	w := mixedLab(t, fsm.Platform{}, "12.0", "8.6")
+	id := w.submit(w.using(gpus(1), "env"), 1)[0]
+	w.settle()
+	w.invalidate(id)
+	w.settle()
+	w.now = w.now.Add(25 * time.Hour)
+	if !w.invalidate(id) {
+		t.Fatal("gpu1 is still avoided after a day")
+	}
+	if w.settle(); w.current(id).Node != "gpu1" || w.invalidate(id) {
+		t.Errorf("it should stay on gpu1, which has rejected it before: %+v", w.current(id))
 	}
 }

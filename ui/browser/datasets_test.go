@@ -62,6 +62,8 @@ func (treesOf) Refresh(context.Context, string) {}
 
 func (treesOf) Differs(context.Context, []string, string, fsm.Input) map[string]bool { return nil }
 
+func (treesOf) Having(context.Context, []string, string, string) map[string]bool { return nil }
+
 func (f treesOf) Caches(_ context.Context, nodes []string) map[string]server.CacheStatus {
 	caches := map[string]server.CacheStatus{}
 	f.l.change(func() {

@@ -4,6 +4,7 @@ package finddata
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -47,56 +48,74 @@ func registered(dir string) api.Dataset {
 func TestFind(t *testing.T) {
 	needs.Program(t, "git", "git")
 	const pets, model = "p/data/pets/cat/1.png ", ".cache/huggingface/hub/models--lab--tiny"
+	const two, both = "disk/coco/a disk/voc/a ", "disk/coco disk/voc"
+	module := map[string]string{"paths.py": "roots = ['@/disk/coco', '@/disk/voc']"}
+	configs := map[string]string{"configs/a1.yaml": "root: @/disk/coco", "configs/b2.yaml": "root: @/disk/voc"}
 	for name, c := range map[string]struct {
 		files, ignored, script, args, registered, datasets string
 		want                                               string // datasets, then local data
-		notShipped, linked                                 string
+		notShipped, linked, undecided                      string
+		sources                                            map[string]string // files that the command does not name
 	}{
-		"unregistered":       {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, want: "@/p/data/pets"},
-		"registered":         {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, registered: "p/data/pets", want: "pets=data/pets"},
-		"joined":             {files: pets + "p/data/junk/a", script: `join("data", "pets"); Path("./data") / "pets"`, registered: "p/data/pets", want: "pets=data/pets"},
-		"parent":             {files: pets + "p/data/more/a p/data/pets.tar", script: `root = "./data"`, registered: "p/data/pets", want: "pets=data/pets @/p/data/more"},
-		"a file beside":      {files: pets + "p/data/split.csv", script: `"data/pets", "data/split.csv"`, registered: "p/data/pets", want: "pets=data/pets @/p/data"},
-		"subdirectory":       {files: pets, script: `f"{root}/data/pets"`, registered: "p/data", want: "data=data"},
-		"only on a machine":  {script: `"data/pets"`, registered: "p/data/pets", want: "pets=data/pets"},
-		"requested":          {files: pets, script: `"data"`, datasets: "other=data/pets"},
-		"not used":           {files: pets, script: "import torch.utils.data\n# 'data/pets'\ndata = batch[\"data\"]\nx = data/255; y = {'data': '/mnt/data'}", registered: "p/data/pets"},
-		"downloaded":         {files: "p/data/.gitkeep p/data/empty/", script: `CIFAR10("data", download=True)`},
-		"written":            {files: pets, args: "--out data/pets"},
-		"written and read":   {files: pets, args: "data/pets --out data/pets/cache", registered: "p/data/pets", want: "@/p/data/pets"},
-		"all of it written":  {files: pets, args: "data --out data/cache", registered: "p/data", want: "@/p/data", linked: "data"},
-		"partly ignored":     {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data"`, want: "@/p/data/pets"},
-		"partly, registered": {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data/pets"`, registered: "p/data", want: "data=data"},
-		"tracked script":     {files: "p/data/c/prepare.py p/data/c/a.bin", ignored: "*.bin", script: `"data/c/a.bin"`, registered: "p/data/c", want: "c=data/c"},
-		"only ignored files": {files: pets, ignored: "*.png", script: `"data/pets"`, want: "@/p/data/pets", linked: "data", notShipped: "data"},
-		"ignored classes":    {files: pets + "p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/pets", linked: "data/pets"},
-		"ignored files":      {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
-		"not ignored":        {files: "p/images/1.png", ignored: "nothing", registered: "p/images", want: "images=images", notShipped: "images/1.png"},
-		"another name":       {files: "p/images/1.png", ignored: "images", script: `"images"`, registered: "p/images", want: "images=images"},
-		"named":              {files: "p/images/1.png p/results/a", ignored: "images\nresults", args: "images --resume results/a", want: "@/p/images"},
-		"beside":             {files: "datasets/coco/a datasets/voc/a", script: `"../datasets/coco"`, registered: "datasets/coco datasets/voc", want: "coco=../datasets/coco"},
-		"ignored link":       {files: "disk/coco/a p/data>@/disk/coco", ignored: "data", script: `"data"`, want: "@/p/data"},
-		"link into":          {files: "disk/coco/train/a p/data>@/disk/coco/train", ignored: "nothing", script: `"data"`, registered: "disk/coco", want: "coco:train=data"},
-		"shipped link":       {files: "disk/coco/a p/data/coco>@/disk/coco", ignored: "nothing", script: `"data/coco"`, want: "@/disk/coco"},
-		"link in data":       {files: "disk/coco/a p/data/c>@/disk/coco", script: `"data"`, registered: "disk/coco", want: "coco=data/c"},
-		"registered by link": {files: "disk/coco/a mnt>disk", args: "@/disk/coco/a", registered: "mnt/coco", want: "coco=@/disk/coco"},
-		"absolute":           {files: "disk/coco/a disk/out/a", args: "@/disk/coco --save-dir @/disk/out @/disk/missing @ /usr/lib", want: "@/disk/coco"},
-		"absolute link":      {files: "disk/coco/train/a mnt>disk", args: "--data=@/mnt/coco/train", registered: "disk/coco", want: "coco=@/mnt/coco"},
-		"absolute parent":    {files: "disk/coco/a disk/voc/a", args: "@/disk", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
-		"one version":        {files: "disk/coco/a", args: "@/disk/coco", datasets: "coco@3", registered: "disk/coco", want: "coco@3=@/disk/coco"},
-		"in the script":      {files: "disk/coco/a disk/voc/a disk/fonts/a", script: "a = '@/disk/coco'\ndata_dir = '@/disk/voc'\nb = '@/disk/fonts'", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
-		"environment":        {files: "p/env/pyvenv.cfg p/env/bin/python", ignored: "env", args: "env/bin/python @/p/env"},
-		"model":              {files: model + "/snapshots/a/b", script: `from_pretrained("lab/tiny")`, registered: model, want: "lab--tiny=.cvlab-weights/lab--tiny"},
-		"another model":      {files: model + "/snapshots/a/b", script: `from_pretrained("lab/large")`, registered: model},
-		"torch cache":        {files: ".cache/torch/hub/checkpoints/a", script: `resnet18(weights=ResNet18_Weights.DEFAULT)`, registered: ".cache/torch", want: "torch=.cvlab-weights/torch"},
+		"unregistered":        {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, want: "@/p/data/pets"},
+		"registered":          {files: pets + "p/data/junk/a", script: `glob("data/pets/*/*.png")`, registered: "p/data/pets", want: "pets=data/pets"},
+		"joined":              {files: pets + "p/data/junk/a", script: `join("data", "pets"); Path("./data") / "pets"`, registered: "p/data/pets", want: "pets=data/pets"},
+		"parent":              {files: pets + "p/data/more/a p/data/pets.tar", script: `root = "./data"`, registered: "p/data/pets", want: "pets=data/pets @/p/data/more"},
+		"a file beside":       {files: pets + "p/data/split.csv", script: `"data/pets", "data/split.csv"`, registered: "p/data/pets", want: "pets=data/pets @/p/data"},
+		"subdirectory":        {files: pets, script: `f"{root}/data/pets"`, registered: "p/data", want: "data=data"},
+		"only on a machine":   {script: `"data/pets"`, registered: "p/data/pets", want: "pets=data/pets"},
+		"requested":           {files: pets, script: `"data"`, datasets: "other=data/pets"},
+		"not used":            {files: pets, script: "import torch.utils.data\n# 'data/pets'\ndata = batch[\"data\"]\nx = data/255; y = {'data': '/mnt/data'}", registered: "p/data/pets"},
+		"downloaded":          {files: "p/data/.gitkeep p/data/empty/", script: `CIFAR10("data", download=True)`},
+		"written":             {files: pets, args: "--out data/pets"},
+		"written and read":    {files: pets, args: "data/pets --out data/pets/cache", registered: "p/data/pets", want: "@/p/data/pets"},
+		"all of it written":   {files: pets, args: "data --out data/cache", registered: "p/data", want: "@/p/data", linked: "data"},
+		"partly ignored":      {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data"`, want: "@/p/data/pets"},
+		"partly, registered":  {files: pets + "p/data/README.md", ignored: "data/*\n!data/README.md", script: `"data/pets"`, registered: "p/data", want: "data=data"},
+		"tracked script":      {files: "p/data/c/prepare.py p/data/c/a.bin", ignored: "*.bin", script: `"data/c/a.bin"`, registered: "p/data/c", want: "c=data/c"},
+		"only ignored files":  {files: pets, ignored: "*.png", script: `"data/pets"`, want: "@/p/data/pets", linked: "data", notShipped: "data"},
+		"ignored classes":     {files: pets + "p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data/pets", linked: "data/pets"},
+		"ignored files":       {files: "p/data/a.png p/data/labels.csv", ignored: "*.png", script: `"data"`, want: "@/p/data"},
+		"not ignored":         {files: "p/images/1.png", ignored: "nothing", registered: "p/images", want: "images=images", notShipped: "images/1.png"},
+		"another name":        {files: "p/images/1.png", ignored: "images", script: `"images"`, registered: "p/images", want: "images=images"},
+		"named":               {files: "p/images/1.png p/results/a", ignored: "images\nresults", args: "images --resume results/a", want: "@/p/images"},
+		"beside":              {files: "datasets/coco/a datasets/voc/a", script: `"../datasets/coco"`, registered: "datasets/coco datasets/voc", want: "coco=../datasets/coco"},
+		"ignored link":        {files: "disk/coco/a p/data>@/disk/coco", ignored: "data", script: `"data"`, want: "@/p/data"},
+		"link into":           {files: "disk/coco/train/a p/data>@/disk/coco/train", ignored: "nothing", script: `"data"`, registered: "disk/coco", want: "coco:train=data"},
+		"shipped link":        {files: "disk/coco/a p/data/coco>@/disk/coco", ignored: "nothing", script: `"data/coco"`, want: "@/disk/coco"},
+		"link in data":        {files: "disk/coco/a p/data/c>@/disk/coco", script: `"data"`, registered: "disk/coco", want: "coco=data/c"},
+		"registered by link":  {files: "disk/coco/a mnt>disk", args: "@/disk/coco/a", registered: "mnt/coco", want: "coco=@/disk/coco"},
+		"absolute":            {files: "disk/coco/a disk/out/a", args: "@/disk/coco --save-dir @/disk/out @/disk/missing @ /usr/lib", want: "@/disk/coco"},
+		"absolute link":       {files: "disk/coco/train/a mnt>disk", args: "--data=@/mnt/coco/train", registered: "disk/coco", want: "coco=@/mnt/coco"},
+		"absolute parent":     {files: "disk/coco/a disk/voc/a", args: "@/disk", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
+		"one version":         {files: "disk/coco/a", args: "@/disk/coco", datasets: "coco@3", registered: "disk/coco", want: "coco@3=@/disk/coco"},
+		"in the script":       {files: "disk/coco/a disk/voc/a disk/fonts/a", script: "a = '@/disk/coco'\ndata_dir = '@/disk/voc'\nb = '@/disk/fonts'", registered: "disk/coco", want: "coco=@/disk/coco @/disk/voc"},
+		"in a module":         {files: two, script: "import paths", sources: module, registered: "disk/voc", want: "voc=@/disk/voc"},
+		"in another program":  {files: two, sources: module, registered: both},
+		"module, named":       {files: two, script: "import paths", args: "--set voc", sources: module, registered: both, want: "voc=@/disk/voc"},
+		"module, requested":   {files: two, script: "import paths", datasets: "voc", sources: module, registered: both, want: "voc=@/disk/voc"},
+		"module, joined":      {files: two, script: "import paths", sources: map[string]string{"paths.py": "join('@/disk', 'voc')"}, registered: both, want: "voc=@/disk/voc"},
+		"configs":             {files: two, sources: configs, registered: both, want: "coco=@/disk/coco voc=@/disk/voc", undecided: "coco voc"},
+		"configs, named":      {files: two, args: "b2", sources: configs, registered: both, want: "voc=@/disk/voc"},
+		"root":                {files: two, args: "--data-root @/disk", registered: both, want: "coco=@/disk/coco voc=@/disk/voc", undecided: "coco voc"},
+		"root, requested":     {files: two + "disk/other/a", args: "--data-root @/disk", datasets: "voc", registered: both, want: "voc=@/disk/voc"},
+		"template, requested": {files: two, script: "f'@/disk/{name}'", datasets: "voc", registered: both, want: "voc=@/disk/voc"},
+		"link, requested":     {files: two + "p/data>@/disk", ignored: "data", script: `CIFAR10(root="./data")`, datasets: "voc", registered: both},
+		"environment":         {files: "p/env/pyvenv.cfg p/env/bin/python", ignored: "env", args: "env/bin/python @/p/env"},
+		"model":               {files: model + "/snapshots/a/b", script: `from_pretrained("lab/tiny")`, registered: model, want: "lab--tiny=.cvlab-weights/lab--tiny"},
+		"another model":       {files: model + "/snapshots/a/b", script: `from_pretrained("lab/large")`, registered: model},
+		"torch cache":         {files: ".cache/torch/hub/checkpoints/a", script: `resnet18(weights=ResNet18_Weights.DEFAULT)`, registered: ".cache/torch", want: "torch=.cvlab-weights/torch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			home := ship.Resolve(t.TempDir())
 			create(t, home, "p/ "+c.files)
 			script := strings.ReplaceAll(c.script, "@", home)
-			for file, text := range map[string]string{"train.py": script, ".gitignore": cmp.Or(c.ignored, "data/")} {
-				if err := os.WriteFile(filepath.Join(home, "p", file), []byte(text), 0o644); err != nil {
+			texts := map[string]string{"train.py": c.script, ".gitignore": cmp.Or(c.ignored, "data/")}
+			maps.Copy(texts, c.sources)
+			for file, text := range texts {
+				create(t, home, "p/"+file)
+				if err := os.WriteFile(filepath.Join(home, "p", file), []byte(strings.ReplaceAll(text, "@", home)), 0o644); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -126,6 +145,13 @@ func TestFind(t *testing.T) {
 			}
 			if got := strings.ReplaceAll(strings.Join(append(got, found.LocalData...), " "), home, "@"); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
+			}
+			var undecided []string
+			for _, d := range found.Undecided {
+				undecided = append(undecided, d.Name)
+			}
+			if strings.Join(undecided, " ") != c.undecided {
+				t.Errorf("%v are undecided, want %q", undecided, c.undecided)
 			}
 			if c.linked != "" && !slices.ContainsFunc(code.Files, func(f api.CodeFile) bool { return f.Link == filepath.Join(tree.Dir, c.linked) }) {
 				t.Errorf("%s is not linked: %v", c.linked, code.Files)

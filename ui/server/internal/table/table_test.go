@@ -186,6 +186,8 @@ func TestNothingIsAveragedOrOmittedSilently(t *testing.T) {
 	s.check(t, api.TableOptions{Include: []string{"failed"}}, "| 4 (incl. 1 failed, ", "| 0.700 ± 0.216 |", "Averaged although failed: #4.")
 	s.add(logged{"val_f1": {0.5}}, "seed", 0)
 	s.check(t, api.TableOptions{}, "same settings and seed, such as #1, #9;", "test_f1 was not logged in #9.")
+	add(1, 1).Invalid = message.Plain("no kernel")
+	s.check(t, api.TableOptions{Include: []string{"failed"}}, "| 5 (incl. 1 failed, ", "Not averaged (not valid on its GPU): #10.")
 }
 
 func TestMixedSetupsAreVisibleInEveryFormat(t *testing.T) {

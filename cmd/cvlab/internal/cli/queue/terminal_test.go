@@ -128,3 +128,12 @@ func TestBriefWhy(t *testing.T) {
 		}
 	}
 }
+
+func TestBriefWhyKeepsARetryCommandWhole(t *testing.T) {
+	long := strings.Repeat("and so on ", 40)
+	hint := long + "cvlab retry 7 --dataset ana/voc=/data/voc"
+	lines := briefWhy(api.Explanation{ID: 7, Status: fsm.Failed, Sentence: long, Hints: []string{hint}}, 80, time.Now())
+	if len(lines) != briefLines || lines[briefLines-1] != hint {
+		t.Errorf("got %q", lines)
+	}
+}
