@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/deveronica/cvlab/executor/testlib/nas"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 
@@ -61,6 +62,30 @@ func TestMountsAppearAtAnyPath(t *testing.T) {
 		if _, err := os.Lstat(path); err == nil {
 			t.Errorf("%s was created outside the namespace", path)
 		}
+	}
+}
+
+func TestMountsWorkWhereAFileServerDeniesRoot(t *testing.T) {
+	needs.Root(t)
+	a := someone()
+	export := homeOf(t, a)
+	if err := a.Try(func() error {
+		return errors.Join(os.MkdirAll(export+"/ana/env", 0o700), os.MkdirAll(export+"/ana/pets/cat", 0o700))
+	}); err != nil {
+		t.Fatal(err)
+	}
+	server := nas.Mount(t, export)
+	server.Squash.Store(true)
+	home, b := server.Dir+"/ana", newBench(t)
+	if _, err := os.Stat(home + "/pets"); !errors.Is(err, os.ErrPermission) {
+		t.Fatalf("root gets %v", err)
+	}
+	j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd "$0"; ls env; ls new/env; touch env/x || echo read-only`, home)
+	j.Account, j.Dir = a, "/"
+	j.Mounts = []Mount{{Source: home + "/pets", Target: home + "/env", ReadOnly: true}, {Source: home + "/pets", Target: home + "/new/env"}}
+	b.start(j)
+	if e := b.wait(j.Token); b.log(j.Token) != "cat\ncat\nread-only\n" {
+		t.Errorf("it printed %q, and ended with %+v", b.log(j.Token), e)
 	}
 }
 

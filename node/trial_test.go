@@ -1,8 +1,11 @@
 package node
 
 import (
+	"context"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
@@ -27,6 +30,16 @@ func TestAMachineThatCannotStopExperimentsTakesNone(t *testing.T) {
 	}
 	if h := heard.SchedHealth(&fsm.Node{}); h.Unable.String() != unable.String() {
 		t.Errorf("the planner hears %q", h.Unable)
+	}
+}
+
+func TestAFailedSelfTestIsRepeated(t *testing.T) {
+	n := &Node{o: Options{Logger: fixture.Quiet()}}
+	n.tryProcesses(t.Context(), []string{"false"})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if n.repeatTrial(ctx, []string{os.Args[0], "supervise"}, time.Nanosecond); !n.cannotRun().IsZero() {
+		t.Error(n.cannotRun())
 	}
 }
 

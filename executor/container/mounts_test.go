@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // makeTree creates "dir/", "file" and "link -> target" entries, and returns their root. Absolute
@@ -111,5 +113,26 @@ func TestMounts(t *testing.T) {
 				t.Errorf("got notes %v, want %s", notes, c.notes)
 			}
 		})
+	}
+}
+
+func TestMountsOfFileServers(t *testing.T) {
+	root := makeTree(t, "/data/", "/nas/", "/net/", "/sets -> /nas")
+	m := &mounter{root: root, silent: []string{root + "/nas"}, table: []proc.Mount{
+		{Point: "/", Type: "ext4", Shared: true}, {Point: root + "/nas", Type: "nfs4"}, {Point: root + "/net/lab", Type: "autofs"},
+	}}
+	for _, dir := range m.entries("/", maxScanned) {
+		m.add(dir, false)
+	}
+	// Docker refuses rslave below a private mount.
+	for _, want := range []string{"/data:/data /net:/net:rslave", "/data:/data /net:/net"} {
+		var got []string
+		for _, mount := range m.result() {
+			got = append(got, mount.volume())
+		}
+		if !slices.Equal(got, strings.Fields(want)) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		m.table[0].Shared = false
 	}
 }

@@ -17,6 +17,8 @@ func TestJudgeHostSettings(t *testing.T) {
 	expectFindings(t, hostSettings{removesIPC: true, root: true, rdma: true, memlock: 8 << 20}.judge(),
 		"warning: cvlab) install. Or set RemoveIPC=no", "warning: only 8 MiB of memory")
 	expectFindings(t, hostSettings{removesIPC: true, shared: "adm", rdma: true}.judge(), "warning: enable-linger adm", "warning: limits.conf")
+	expectFindings(t, hostSettings{noNamespaces: true}.judge(), "warning: AppArmor")
+	expectFindings(t, hostSettings{noNamespaces: true, root: true}.judge())
 }
 
 func TestCUDAIsSkipped(t *testing.T) {

@@ -46,7 +46,7 @@ func newMemberAt(t *testing.T, s *story, version int) *member {
 	t.Helper()
 	c := &member{t: t, leader: fsm.New(), own: fsm.New(), tried: map[string]int{}, story: s}
 	c.must(&fsm.Found{Version: version, Cluster: "c", Name: "lab", Node: fsm.Node{
-		ID: here, Name: "here", Mesh: "10.0.0.1:8001", CPUSlots: 2, GPUs: []fsm.GPU{{UUID: "GPU-0"}, {UUID: "GPU-1", Index: 1}},
+		ID: here, Name: "here", Mesh: "10.0.0.1:8001", CPUSlots: 2, GPUs: []fsm.GPU{{UUID: "GPU-0", Name: "A"}, {UUID: "GPU-1", Name: "A", Index: 1}},
 	}})
 	c.must(&fsm.Grant{Access: fsm.Access{ID: "j", Kind: fsm.AccessJoin, Secret: []byte("0123456789abcdef0123456789abcdef"), Uses: 1}})
 	c.must(&fsm.Admit{Access: "j", Node: fsm.Node{ID: elsewhere, Name: "elsewhere", Mesh: "10.0.0.2:8001", CPUSlots: 2}})

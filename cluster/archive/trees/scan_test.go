@@ -111,6 +111,26 @@ func TestAdopt(t *testing.T) {
 	transfer(t, b, openCache(t, Config{}), id)
 }
 
+func TestAdoptSourceReadsOnlyNewerFiles(t *testing.T) {
+	a, dir := openCache(t, Config{}), images(5).create(t)
+	id, file := scan(t, a, dir, pets).ID, dir+"/class0/0.jpg"
+	// Only the content and the ctime reveal this change.
+	mtime := time.Unix(statOf(t, file, "").Mtim.Unix())
+	must(t, os.WriteFile(file, []byte("IMAGE 000000"), 0o644), os.Chtimes(file, mtime, mtime))
+	adopts := func(scanned time.Time) bool {
+		b := openCache(t, Config{})
+		addManifest(t, a, b, id)
+		same, err := b.AdoptSource(t.Context(), id, dir, scanned, nil)
+		must(t, err)
+		return same
+	}
+	later := time.Now().Add(time.Hour)
+	equal(t, "adopts a file that is older than the scan unread", adopts(later), true)
+	equal(t, "adopts a file that changed after the scan", adopts(time.Unix(statOf(t, file, "").Ctim.Unix())), false)
+	must(t, os.Chtimes(file, later, later))
+	equal(t, "adopts a file with another mtime", adopts(later), false)
+}
+
 func TestLinksOfADataset(t *testing.T) {
 	top := newDir(t)
 	files{

@@ -20,3 +20,15 @@ func TestSharedIn(t *testing.T) {
 		}
 	}
 }
+
+func TestServerOf(t *testing.T) {
+	table := []proc.Mount{
+		{Point: "/", Type: "ext4"}, {Point: "/nas", Type: "nfs4"}, {Point: "/nas/old", Type: "cifs"},
+		{Point: "/net", Type: "autofs", Options: "rw,indirect"},
+	}
+	for name, want := range map[string]string{"/nas/a": "/nas", "/nas/old/a": "/nas/old", "/net/ana/a": "/net/ana", "/nasty": ""} {
+		if got := ServerOf(table, name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

@@ -87,7 +87,7 @@ func TestMounts(t *testing.T) {
 	got, err := dirWith(t, "mountinfo", `1 0 8:1 / / rw master:2 shared:1 - ext4 /dev/sda rw
 2 1 0:5 /a\134b /my\040-\040nas rw - nfs4  rw,hard
 `).Mounts()
-	want := []Mount{{"/", "/", "ext4", "rw", true}, {"/my - nas", `/a\b`, "nfs4", "rw,hard", false}}
+	want := []Mount{{"/", "/", "ext4", "rw", true, true}, {"/my - nas", `/a\b`, "nfs4", "rw,hard", false, false}}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}

@@ -29,6 +29,7 @@ func TestInputStatusReachesThePlanner(t *testing.T) {
 		"everything": {
 			Transfers: []sched.Transfer{{Tree: "a", Done: 1, Total: 5 << 40, Rate: 3}, {Tree: "b"}},
 			Room:      7 << 30, RoomKnown: true, Rate: 9, Directories: map[string]bool{"here": true, "missing": false},
+			Outages: map[uint64]string{1: "/nas", 2: "/home", 3: "/nas"},
 		},
 	} {
 		got, err := new(Cache).Get(&fsm.Node{ID: "n"}, encodeInputs(t, want))

@@ -17,6 +17,7 @@ func TestDecide(t *testing.T) {
 		lost     = &fsm.Holder{State: fsm.HolderFailed, Original: true}
 		asCopy   = &fsm.Holder{State: fsm.HolderComplete}
 		original = &fsm.Holder{State: fsm.HolderComplete, Original: true}
+		syncing  = &fsm.Holder{State: fsm.HolderComplete, Original: true, Syncing: true}
 		copied   = trees.Info{Copy: true}
 		partial  = trees.Info{Partial: true}
 		inPlace  = trees.Info{Original: "/data"}
@@ -42,6 +43,8 @@ func TestDecide(t *testing.T) {
 		"failed although complete":         {facts{tree: held, here: failed, disk: copied}, announce},
 		"original":                         {facts{tree: held, here: original, disk: inPlace}, idle},
 		"original to check":                {facts{tree: held, here: original, disk: inPlace, due: true}, verify},
+		"original to sync":                 {facts{tree: held, here: syncing, disk: inPlace, due: true}, localize},
+		"source of a synced copy":          {facts{tree: held, here: asCopy, disk: trees.Info{Original: "/", Copy: true}, source: true, due: true}, verify},
 		"original that changed":            {facts{tree: held, here: original, known: true}, lose},
 		"original that may be back":        {facts{tree: held, here: lost, due: true}, adopt},
 		"original with a copy":             {facts{tree: held, here: original, disk: trees.Info{Original: "/", Copy: true}}, announce},

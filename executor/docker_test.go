@@ -1,0 +1,77 @@
+package executor
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/deveronica/cvlab/executor/docker"
+	"github.com/deveronica/cvlab/executor/supervisor"
+	"github.com/deveronica/cvlab/executor/testlib/needs"
+)
+
+// installDocker creates the wrapper and a fake client. A file in "containers" stands for a running
+// container, and has its arguments. It is a script, so that no fork of the test holds these open.
+const installDocker = `mkdir wrapper containers data run && mkfifo never && echo cat >data/pet
+echo cvlab.attempt=other >containers/theirs
+echo "#!/bin/sh
+exec '$0' supervise --docker '$PWD/wrapper' \"\$@\"" >wrapper/docker
+cat >docker <<'END'
+#!/bin/sh
+cd "${0%/*}/containers" || exit
+case $1 in
+run) printf '%s\n' "$@" >ours; echo ready; read -r _ <../never ;;
+ps) grep -lx -- "${4#label=}" * || true ;;
+kill) shift; rm "$@" ;;
+esac
+END
+chmod +x docker wrapper/docker`
+
+func TestAScriptsContainerBelongsToItsJob(t *testing.T) {
+	needs.Root(t)
+	for _, reason := range []string{supervisor.ReasonStopped, supervisor.ReasonLeaseExpired} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			b, dir := newBench(t), t.TempDir()
+			install := exec.Command("sh", "-ec", installDocker, os.Args[0])
+			install.Dir = dir
+			if out, err := install.CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			j := b.job("1-1", "sh", "-c", `docker run -v "$PWD:/work" box`)
+			j.Dir, j.Mounts = dir+"/run", []Mount{{Source: dir + "/data", Target: dir + "/run/pets"}}
+			j.Env = []string{b.id, docker.DirVariable + "=" + dir + "/wrapper", "PATH=" + dir + "/wrapper:" + dir + ":/usr/bin:/bin"}
+			if reason == supervisor.ReasonLeaseExpired {
+				j.Lease = time.Second
+			}
+			b.start(j)
+			until(t, "the container", func() bool {
+				_ = b.Renew(t.Context(), j.Token, Boottime()) // a failure shows in the exit
+				return b.log(j.Token) != ""
+			})
+			// Like Docker's daemon, the test is outside the job's mount namespace.
+			args, _ := os.ReadFile(dir + "/containers/ours")
+			_, volume, _ := strings.Cut(string(args), "\n-v\n")
+			source, _, _ := strings.Cut(volume, ":")
+			if text, err := os.ReadFile(source + "/pets/pet"); string(text) != "cat\n" {
+				t.Errorf("the daemon reads %q, %v; arguments %q, output %q", text, err, args, b.log(j.Token))
+			}
+			if reason == supervisor.ReasonStopped {
+				if err := b.Stop(t.Context(), j.Token, "test"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			e := b.wait(j.Token)
+			left, _ := filepath.Glob(dir + "/containers/*")
+			if e.Reason != reason || len(left) != 1 || filepath.Base(left[0]) != "theirs" {
+				t.Errorf("it ended with %+v, and left %v", e, left)
+			}
+			if _, err := os.Stat(source); err == nil {
+				t.Errorf("%s is still exported", source)
+			}
+		})
+	}
+}
