@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -94,10 +95,14 @@ func (w *wrapper) rewrite(program string, args []string) (_ []string, detaches b
 			break
 		}
 		options, image := parseOptions(rest[1:], runSwitches)
+		detaches = command == "run" && enabled(options, "-d", "--detach")
+		wantsTerminal := command == "run" && !detaches && enabled(options, "-t", "--tty")
+		if wantsTerminal && !w.hasTerminal { // Docker refuses -it without one
+			options = slices.DeleteFunc(options, func(o option) bool { return o.is("-i", "--interactive") })
+		}
 		if options, err = w.adopt(options); err != nil {
 			return nil, false, err
 		}
-		detaches = command == "run" && enabled(options, "-d", "--detach")
 		return slices.Concat(words(global), rest[:1], words(options), image), detaches, nil
 	case "exec", "start", "restart":
 		options, names := parseOptions(rest[1:], startSwitches)
@@ -115,7 +120,7 @@ func (w *wrapper) rewrite(program string, args []string) (_ []string, detaches b
 	return args, detaches, nil
 }
 
-// isLocal reports whether the daemon is on this machine, as far as the command line shows.
+// isLocal reports whether the daemon is on this machine.
 func (w *wrapper) isLocal(global []option) bool {
 	host := w.getenv("DOCKER_HOST")
 	for _, o := range global {
@@ -123,7 +128,11 @@ func (w *wrapper) isLocal(global []option) bool {
 			host = o.value
 		}
 	}
-	return host == "" || strings.HasPrefix(host, "unix:") || strings.Contains(host, "localhost") || strings.Contains(host, "127.0.0.1")
+	if host == "" { // a client without contexts fails, and uses the local socket
+		host, _ = w.client.call(context.Background(), nil, "context", "inspect", "--format", "{{.Endpoints.docker.Host}}")
+	}
+	address, err := url.Parse(host)
+	return err != nil || slices.Contains([]string{"", "localhost", "127.0.0.1", "::1"}, address.Hostname())
 }
 
 // isRootless reports whether the daemon runs under the user's account.
@@ -139,9 +148,6 @@ func (w *wrapper) isRootless() bool {
 func (w *wrapper) adopt(options []option) ([]option, error) {
 	if _, err := w.ask(Request{Client: &w.client}, nil); err != nil {
 		return nil, err
-	}
-	if !w.hasTerminal && enabled(options, "-t", "--tty") { // with both, Docker refuses to start
-		options = slices.DeleteFunc(options, func(o option) bool { return o.is("-i", "--interactive") })
 	}
 	for _, o := range options {
 		if o.is("--name") {

@@ -118,10 +118,15 @@ func (c *ownContainers) add(client docker.Client) error {
 
 // note warns in the job's output of a Docker client that has bypassed the wrapper.
 func (c *ownContainers) note(p proc.Stat, out io.Writer) {
-	if c.listener == nil || !isDockerClient(p) || hasEnv(p.PID, docker.WrappedVariable+"=1") {
+	if c.listener == nil || !isDockerClient(p) {
 		return
 	}
-	args := p.Dir().Args()
+	// The wrapper has that name too. The arguments are read first, since they change before it ends.
+	args, env := p.Dir().Args(), p.Dir().Environ()
+	isReal := len(args) > 0 && filepath.Base(args[0]) == p.Name
+	if !isReal || len(env) == 0 || slices.Contains(env, docker.WrappedVariable+"=1") {
+		return
+	}
 	starts := func(word string) bool { return slices.Contains([]string{"run", "exec", "start", "up"}, word) }
 	if i := slices.IndexFunc(args, starts); i > 0 {
 		c.warning.Do(func() {
