@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [user, properties, fuzz, faults, fsync, archive, frameworks, containers, cgroups, lab, travel, release]
+        step: [user, properties, fuzz, faults, fsync, archive, frameworks, containers, cgroups, nas, lab, travel, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
