@@ -2788,6 +2788,7 @@ export interface TreeHolder {
   received: number;
   remaining: number;
   state: string;
+  syncing?: boolean;
 }
 
 export interface Unchanged {

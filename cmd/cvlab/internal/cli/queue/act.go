@@ -90,7 +90,7 @@ func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
 	flags.IntVar(&o.Nodes, "machines", 0, help("nodes"))
 	number("gpus", &o.GPUs)
 	number("cpus", &o.CPUs)
-	flags.Func("dataset", "continue with the current version of dataset `NAME`, or with NAME@VERSION; also for pending and held runs (repeatable)", func(text string) error {
+	flags.Func("dataset", "continue with the current version of dataset `NAME`, or with NAME@VERSION; NAME=DIR adds one at DIR; also for pending and held runs (repeatable)", func(text string) error {
 		o.Datasets = cmp.Or(o.Datasets, &[]string{})
 		*o.Datasets = append(*o.Datasets, text)
 		return nil
