@@ -2,6 +2,7 @@ package inputs
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,15 +16,20 @@ import (
 // adopt looks for a directory on this machine that is identical to a tree, at the paths that it has
 // elsewhere, and reports whether the tree now has an original.
 func (o *Originals) adopt(ctx context.Context, id trees.ID, t *fsm.Tree) bool {
-	defer o.looked(id, time.Now())
+	start := time.Now()
+	defer func() { o.looked(id, start) }()
 	for _, dir := range o.places(id, t) {
 		// An environment is checked at each start, which on a file server costs more than one copy.
-		prefersCopy := t.Kind == fsm.TreeEnvironment && localdata.Shared(dir)
-		if prefersCopy || o.probe(ctx, t.Owner, dir) != nil {
+		if t.Kind == fsm.TreeEnvironment && localdata.Shared(dir) {
 			continue
 		}
-		began := time.Now()
-		same, err := o.compare(ctx, id, t, dir)
+		same, err, began := false, o.probe(ctx, t.Owner, dir), time.Now()
+		if err == nil {
+			same, err = o.compare(ctx, id, t, dir)
+		}
+		if errors.Is(err, errStalled) {
+			start = time.Now() // the wait must not delay the next look
+		}
 		if same {
 			o.opts.Logger.InfoContext(ctx, "using an identical directory instead of a copy", "tree", id, "path", dir)
 			o.countAsCheck(id, dir, time.Since(began))

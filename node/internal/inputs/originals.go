@@ -149,7 +149,7 @@ func (o *Originals) startCheck(id trees.ID, reuse bool) *check {
 func (o *Originals) runCheck(ctx context.Context, id trees.ID, c *check) {
 	defer close(c.done)
 	began := time.Now()
-	defer o.looked(id, began)
+	defer func() { o.looked(id, began) }()
 	info, _ := o.cache.Info(id)
 	if dir := directoryOf(info); dir == "" {
 		c.err = trees.ErrChanged
@@ -168,7 +168,9 @@ func (o *Originals) runCheck(ctx context.Context, id trees.ID, c *check) {
 	}
 	close(c.decided)
 	switch {
-	case c.err == nil || ctx.Err() != nil || o.isOutage(ctx, info, c.err):
+	case c.err == nil || ctx.Err() != nil:
+	case o.isOutage(ctx, info, c.err):
+		began = time.Now() // the wait must not delay the next look
 	case !info.Copy:
 		o.giveUp(ctx, id, c.err)
 	case info.Original != "":

@@ -62,7 +62,7 @@ func (p *Preparer) runHooks(ctx context.Context, o hook.Request, hooks []hook.Ho
 		fmt.Fprintf(&text, "cvlab: %s\n", note)
 	}
 	if text.Len() > 0 {
-		res.Job.Argv = append([]string{"sh", "-c", `printf %s "$1" >&2; shift; exec "$@"`, "sh", o.Visible(text.String())}, res.Job.Argv...)
+		res.Job.Argv = append([]string{"/bin/sh", "-c", `printf %s "$1" >&2; shift; exec "$@"`, "sh", o.Visible(text.String())}, res.Job.Argv...)
 	}
 	return nil
 }
