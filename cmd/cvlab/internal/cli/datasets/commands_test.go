@@ -100,6 +100,8 @@ func TestSyncWaitsForALocalCopyOfAnOriginal(t *testing.T) {
 	got := run(t, "sync pets", pets([]api.TreeHolder{syncing}), pets([]api.TreeHolder{full}))
 	expect(t, got, "error: ", "gpu1: the disk is full")
 
+	expect(t, run(t, "pin pets gpu1", pets([]api.TreeHolder{full})), "is pinned on gpu1")
+
 	syncing.Online = false
 	expect(t, run(t, "sync pets --no-wait", pets([]api.TreeHolder{syncing})), "Copying version 1 to gpu1")
 }

@@ -73,7 +73,7 @@ are complete, and fails if one fails or its machine is offline. Copying continue
 		if err != nil {
 			return err
 		}
-		return finishCopies(ctx, env.IO, c, d, q, noWait, "is on")
+		return finishCopies(ctx, env.IO, c, d, q, noWait, synced)
 	})
 	cmd.Flags().IntVar(&number, "version", 0, "copy this version (default: the newest)")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return as soon as copying has started")
@@ -101,7 +101,7 @@ after updates, and a full cache never evicts it.`,
 				}
 			}
 		}
-		return finishCopies(ctx, env.IO, c, d, q, noWait, "is pinned on")
+		return finishCopies(ctx, env.IO, c, d, q, noWait, pinned)
 	})
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for missing copies")
 	return cmd
@@ -123,6 +123,14 @@ func unpinCommand(env *cli.Env) *cobra.Command {
 		return env.Done(d, "Unpinned dataset %s on %s", d.Ref, where)
 	})
 }
+
+// goal is what a command waits for. Its text links the dataset to the machines that have reached it.
+type goal string
+
+const (
+	synced goal = "is on"        // needs the data on the machine's own disks
+	pinned goal = "is pinned on" // also accepts an original on a file server
+)
 
 // copies is the status of one dataset version on the machines that a command selected.
 type copies struct {
@@ -146,7 +154,7 @@ func selectMachines(v api.DatasetVersion, nodes []string) []string {
 	return named
 }
 
-func copiesOf(v api.DatasetVersion, machines []string) copies {
+func copiesOf(v api.DatasetVersion, machines []string, want goal) copies {
 	c := copies{version: v}
 	for _, name := range machines {
 		i := slices.IndexFunc(v.Holders, func(h api.TreeHolder) bool { return h.Node == name })
@@ -155,6 +163,8 @@ func copiesOf(v api.DatasetVersion, machines []string) copies {
 			continue
 		}
 		switch h := v.Holders[i]; {
+		case h.State == api.HolderComplete && want == pinned:
+			c.complete = append(c.complete, name)
 		case isCopying(h) && h.Online:
 			c.copying = append(c.copying, h)
 		case isCopying(h):
@@ -188,11 +198,10 @@ func (c copies) tasks() []term.Task {
 }
 
 // finishCopies waits for the copies that q requested, unless noWait is set, and reports the result.
-// verb links the dataset to the machines that have it.
-func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dataset, q api.DatasetCopies, noWait bool, verb string) error {
+func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dataset, q api.DatasetCopies, noWait bool, want goal) error {
 	v, _ := version(d, q.Version)
 	machines, ref := selectMachines(v, q.Nodes), d.Ref
-	now := copiesOf(v, machines)
+	now := copiesOf(v, machines, want)
 	bars := term.NewProgress(ios.Stderr)
 	defer bars.Clear()
 	for idle := 0; !noWait && (len(now.copying) > 0 || len(now.offline) > 0 && idle < offlinePolls); {
@@ -208,7 +217,7 @@ func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dat
 			return err
 		}
 		current, _ := version(d, v.Version) // an update does not change what is being copied
-		now = copiesOf(current, machines)
+		now = copiesOf(current, machines, want)
 		if len(now.copying) > 0 {
 			idle = 0
 		} else {
@@ -219,7 +228,7 @@ func finishCopies(ctx context.Context, ios *term.IO, c *client.Client, d api.Dat
 
 	var lines []string
 	if len(now.complete) > 0 {
-		lines = append(lines, fmt.Sprintf("Version %d of dataset %s %s %s", v.Version, ref, verb, list(now.complete)))
+		lines = append(lines, fmt.Sprintf("Version %d of dataset %s %s %s", v.Version, ref, want, list(now.complete)))
 	}
 	if pending := slices.Clone(now.offline); noWait && len(now.copying)+len(pending) > 0 {
 		for _, h := range now.copying {

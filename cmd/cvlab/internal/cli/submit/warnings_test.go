@@ -23,6 +23,9 @@ func TestWarnOfDocker(t *testing.T) {
 		"sudo \\\n  docker run img":                    "sudo docker run",
 		"/usr/bin/docker run img":                      "/usr/bin/docker run",
 		"docker exec dev python train.py":              "docker exec",
+		"podman images":                                "",
+		"podman run img":                               "podman run",
+		"c = docker.from_env()":                        "docker.from_env",
 		"docker compose up":                            "docker compose",
 	} {
 		if err := os.WriteFile("train.sh", []byte(script), 0o644); err != nil {
