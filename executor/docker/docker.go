@@ -21,13 +21,33 @@ const (
 	Argument = "--docker"
 	// DirVariable holds the wrapper's directory in the environment of a job that has one.
 	DirVariable = "CVLAB_DOCKER_DIR"
-	// WrappedVariable is set in the environment of a client that the wrapper has started.
+	// WrappedVariable is set in the environment of a client that the wrapper has started. It holds the
+	// script's arguments, one on each line.
 	WrappedVariable = "CVLAB_DOCKER_WRAPPED"
+	// helperEntry is in the environment of the clients that cvlab starts for its own purposes.
+	helperEntry = "CVLAB_DOCKER_HELPER=1"
 
 	// markLabel identifies a container's attempt, and runLabel its experiment.
 	markLabel = "cvlab.attempt"
 	runLabel  = "cvlab.run"
 )
+
+// ScriptArgs returns the command for which the wrapper has started a client with an environment. It
+// returns nil if the wrapper has not.
+func ScriptArgs(env []string) []string {
+	for _, entry := range env {
+		if lines, found := strings.CutPrefix(entry, WrappedVariable+"="); found {
+			return strings.Split(lines, "\n")
+		}
+	}
+	return nil
+}
+
+// IsHelper reports whether a process is the wrapper, or a client that the script has not asked for.
+func IsHelper(args, env []string) bool {
+	isWrapper := len(args) > 2 && args[1] == "supervise" && args[2] == Argument
+	return isWrapper || slices.Contains(env, helperEntry)
+}
 
 // Socket returns the address at which the supervisor of a mark serves its wrapper.
 func Socket(mark string) string { return "@cvlab-docker-" + mark }
@@ -89,7 +109,8 @@ func (c Client) Stop(ctx context.Context, as *account.Account, mark string) erro
 func (c Client) call(ctx context.Context, as *account.Account, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, c.Command[0], slices.Concat(c.Command[1:], args)...)
 	var output, problem strings.Builder
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", c.Env, &output, &problem, time.Second
+	cmd.Dir, cmd.Env = "/", append(slices.Clip(c.Env), helperEntry)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &problem, time.Second
 	if err := as.Run(cmd); err != nil {
 		return "", fmt.Errorf("docker %s: %w: %s", args[0], err, strings.TrimSpace(problem.String()))
 	}

@@ -25,6 +25,9 @@ import (
 // codeFailed is Docker's exit code for its own errors.
 const codeFailed = 125
 
+// maxTyped keeps WrappedVariable below the kernel's limit for one variable.
+const maxTyped = 64 << 10
+
 // wrapper is one call of the job's docker command.
 type wrapper struct {
 	getenv func(name string) string
@@ -48,9 +51,11 @@ func Main(args []string, markVariable string, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "docker: command not found")
 		return 127
 	}
+	typed := strings.Join(append([]string{"docker"}, args[1:]...), "\n")
 	args, detaches, err := w.rewrite(program, args[1:])
 	if err == nil {
-		argv, env := append([]string{program}, args...), append(os.Environ(), WrappedVariable+"=1")
+		argv := append([]string{program}, args...)
+		env := append(os.Environ(), WrappedVariable+"="+typed[:min(len(typed), maxTyped)])
 		if detaches {
 			return w.runDetached(argv, env)
 		}
@@ -193,7 +198,7 @@ func (w *wrapper) runDetached(argv, env []string) int {
 	}
 	for name := range strings.FieldsSeq(names.String()) {
 		waiter := exec.Command("/bin/sh", slices.Concat([]string{"-c", await, "sh"}, w.client.Command, []string{"wait", name})...)
-		waiter.Env = env
+		waiter.Env = append(os.Environ(), helperEntry)
 		err = cmp.Or(err, waiter.Start())
 	}
 	if err != nil {

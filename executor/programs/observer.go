@@ -24,6 +24,8 @@ type Job struct {
 	Roots func() []int
 	// Ignores reports whether a process is no part of the command. Its children may be.
 	Ignores func(proc.Stat) bool
+	// Typed, if not nil, returns the arguments of a process before a wrapper changed them, or nil.
+	Typed func(proc.Stat) []string
 	// Sees, if not nil, is called for each process after an exec.
 	Sees func(proc.Stat)
 	// Dir is the run directory, and Output is the job's output.

@@ -63,6 +63,11 @@ func (o *Observer) identify(p *process, stat proc.Stat) {
 		return
 	}
 	o.job.RecordsMain = o.job.RecordsMain || !isMain
+	if o.job.Typed != nil {
+		if typed := o.job.Typed(stat); typed != nil { // what a wrapper adds may differ between attempts
+			args = typed
+		}
+	}
 	pids := strings.Fields(strconv.Itoa(p.PID) + " " + p.Dir().Status().Field("NSpid"))
 	p.record = &Record{
 		ID:     fmt.Sprintf("%s-%d", pids[len(pids)-1], p.Start), // as seen in its container

@@ -124,7 +124,8 @@ func (c *ownContainers) note(p proc.Stat, out io.Writer) {
 	// The wrapper has that name too. The arguments are read first, since they change before it ends.
 	args, env := p.Dir().Args(), p.Dir().Environ()
 	isReal := len(args) > 0 && filepath.Base(args[0]) == p.Name
-	if !isReal || len(env) == 0 || slices.Contains(env, docker.WrappedVariable+"=1") {
+	isKnown := docker.ScriptArgs(env) != nil || docker.IsHelper(args, env)
+	if !isReal || len(env) == 0 || isKnown {
 		return
 	}
 	starts := func(word string) bool { return slices.Contains([]string{"run", "exec", "start", "up"}, word) }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/container"
+	"github.com/deveronica/cvlab/executor/docker"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/programs"
@@ -71,8 +72,10 @@ func (s *standing) runObserver(ctx context.Context, b birth, out *os.File, path 
 		RecordsMain: !slices.Contains(s.rec.Env, "CVLAB_ATTEMPT=1"),
 		Ignores: func(p proc.Stat) bool {
 			isRuntime := s.rec.Container != nil && (p.PID == b.main.PID || container.IsRuntimeProcess(p.Name))
-			return isRuntime || hasEnv(p.PID, sessionMark(s.rec.Nonce))
+			env := p.Dir().Environ()
+			return isRuntime || slices.Contains(env, sessionMark(s.rec.Nonce)) || docker.IsHelper(p.Dir().Args(), env)
 		},
+		Typed: func(p proc.Stat) []string { return docker.ScriptArgs(p.Dir().Environ()) },
 		Locate: func(file string) string {
 			if file == output {
 				return programs.OutputName
