@@ -42,6 +42,7 @@ type leftover struct {
 	gpu       bool
 	serves    bool // it listens for connections
 	pause     bool // see isPause
+	contained bool // it is in a container that the script has started
 	opaque    bool // it waits for a container whose work cannot be seen
 }
 
@@ -139,7 +140,13 @@ func (b *background) helped(p leftover) bool {
 // is not a helper is only temporarily idle.
 func (b *background) unfinished(left []leftover, now time.Time) bool {
 	working, _ := b.working(left, now)
-	return working || slices.ContainsFunc(left, func(p leftover) bool { return !p.serves && !p.pause && !b.helped(p) })
+	return working || slices.ContainsFunc(left, func(p leftover) bool {
+		isHelper := b.helped(p)
+		if p.contained { // the main process may have spent its CPU time on starting the container
+			isHelper = b.accompanied(p)
+		}
+		return !p.serves && !p.pause && !isHelper
+	})
 }
 
 // idled returns the message that names the processes stopped for being idle.
@@ -171,11 +178,12 @@ func (j *job) leftBehind() []leftover {
 		}
 	}
 	var all []leftover
-	for _, s := range append(j.own(), inside...) {
+	own := j.own()
+	for i, s := range slices.Concat(own, inside) {
 		all = append(all, leftover{
 			Proc: s.ID, name: called(s), state: s.State, total: s.TotalTicks, written: written(s.PID),
 			startedAt: time.Duration(s.Start) * time.Second / second, gpu: onGPU(s.PID), serves: holdsSocket(s.PID, listening),
-			pause: isPause(s), opaque: isDockerClient(s) && len(inside) == 0,
+			pause: isPause(s), contained: i >= len(own), opaque: isDockerClient(s) && len(inside) == 0,
 		})
 	}
 	return all

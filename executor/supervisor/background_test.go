@@ -76,6 +76,20 @@ func TestOneWorkerKeepsAllAlive(t *testing.T) {
 	}
 }
 
+func TestAStopInterruptsADetachedContainerThatIsIdleJustThen(t *testing.T) {
+	now, main := time.Unix(0, 0), mainRun{lived: time.Minute, ended: time.Hour, used: time.Second}
+	for p, want := range map[leftover]bool{
+		{contained: true, startedAt: time.Hour}:               true,
+		{contained: true, startedAt: time.Hour, serves: true}: false,
+		{contained: true, startedAt: time.Hour - time.Minute}: false,
+	} {
+		left := []leftover{p}
+		if got := newBackground(main, left, now).unfinished(left, now.Add(nextLook)); got != want {
+			t.Errorf("%+v: unfinished = %t", p, got)
+		}
+	}
+}
+
 func TestWhatWasStoppedIsNamed(t *testing.T) {
 	agent := leftover{Proc: Proc{PID: 42}, name: "ssh-agent"}
 	if got := idled([]leftover{agent}).String(); !strings.Contains(got, "ssh-agent (42)") {
