@@ -10,6 +10,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/docker"
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
 func TestOnlyAClientThatBypassesTheWrapperIsNoted(t *testing.T) {
@@ -36,5 +37,17 @@ func TestOnlyAClientThatBypassesTheWrapperIsNoted(t *testing.T) {
 		if err != nil || strings.Count(said.String(), "--image") != want {
 			t.Errorf("with %s: got %q, %v; want %d warnings", variable, &said, err, want)
 		}
+	}
+}
+
+func TestPowerLossAfterAClientIsRecorded(t *testing.T) {
+	disk := powerloss.New(t)
+	c := &ownContainers{standing: &standing{path: disk.Dir}}
+	if err := c.add(docker.Client{Command: []string{"docker"}}); err != nil {
+		t.Fatal(err)
+	}
+	var clients []docker.Client
+	if err := readJSON(disk.Image(), dockerFile, &clients); err != nil || len(clients) != 1 {
+		t.Errorf("got %v, %v; want the client", clients, err)
 	}
 }

@@ -7,9 +7,14 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
+	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 
-func TestMain(m *testing.M) { os.Exit(leaks.Verify(m.Run())) }
+func TestMain(m *testing.M) {
+	if !powerloss.Serve() {
+		os.Exit(leaks.Verify(m.Run()))
+	}
+}
 
 const waitLimit = 10 * time.Second
 

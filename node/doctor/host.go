@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
+	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
@@ -53,7 +54,7 @@ func readHostSettings(ctx context.Context, shared string) hostSettings {
 	}
 	devices, _ := os.ReadDir("/sys/class/infiniband") // missing without RDMA
 	s.rdma = len(devices) > 0
-	restricted, _ := os.ReadFile("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") // missing elsewhere
+	restricted, _ := os.ReadFile(proc.Root.Path("sys/kernel/apparmor_restrict_unprivileged_userns")) // missing elsewhere
 	s.noNamespaces = strings.TrimSpace(string(restricted)) == "1"
 	return s
 }
