@@ -96,13 +96,20 @@ func TestAScriptsContainerBelongsToItsJob(t *testing.T) {
 			b.start(j)
 			until(t, "the container", func() bool {
 				_ = b.Renew(t.Context(), j.Token, Boottime()) // a failure shows in the exit
-				return b.log(j.Token) != ""
+				return strings.HasSuffix(b.log(j.Token), "ready\n")
 			})
 			// Like Docker's daemon, the test is outside the job's mount namespace.
 			args, _ := os.ReadFile(dir + "/containers/ours")
-			_, volume, _ := strings.Cut(string(args), "\n-v\n")
-			source, _, _ := strings.Cut(volume, ":")
-			if text, err := os.ReadFile(source + "/pets/pet"); string(text) != "cat\n" {
+			var pets string
+			for arg := range strings.Lines(string(args)) {
+				switch source, target, _ := strings.Cut(strings.TrimSpace(arg), ":"); target {
+				case "/work":
+					pets = source + "/pets"
+				case "/work/pets": // before Linux 5.2
+					pets = source
+				}
+			}
+			if text, err := os.ReadFile(pets + "/pet"); string(text) != "cat\n" {
 				t.Errorf("the daemon reads %q, %v; arguments %q, output %q", text, err, args, b.log(j.Token))
 			}
 			if reason == supervisor.ReasonStopped {
@@ -115,8 +122,8 @@ func TestAScriptsContainerBelongsToItsJob(t *testing.T) {
 			if e.Reason != reason || len(left) != 1 || filepath.Base(left[0]) != "theirs" {
 				t.Errorf("it ended with %+v, and left %v", e, left)
 			}
-			if _, err := os.Stat(source); err == nil {
-				t.Errorf("%s is still exported", source)
+			if _, err := os.Stat(pets); err == nil && pets != dir+"/data" {
+				t.Errorf("%s is still exported", pets)
 			}
 		})
 	}
