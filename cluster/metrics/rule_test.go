@@ -23,6 +23,7 @@ func ruleCases() []struct{ name, rule, text, want string } {
 		{"numbers", "x={x}", "x=1,234.5\nx=81.5%\nx=-1.E-3\nx=NaN\nx=-inf\nx=−2\nx=7,8\n", "x:1234.5|x:81.5|x:-0.001|x:NaN|x:-Inf|x:-2|x:7"},
 		{"wrapped numbers", "x {x} end", "x tensor(0.5, device='cuda:0') end\nx np.float32(2.5) end\nx '3' end\nx [ 4.] end\n", "x:0.5|x:2.5|x:3|x:4"},
 		{"a part of a number", "is {x}.", "is 0.25\nis 0.5.\nis 3.\n", "x:0.5|x:3"},
+		{"a message after a number", "acc={a}", "acc=0.52026-01-15 08:00:00 slow\nacc=7.5E0115 08:00:01 failed\n", "a:0.5|a:7.5"},
 		{"a dictionary", `{"loss": {loss}, 'iou': {0: {road}}}`, "{'loss': 2, 'iou': {0: 0.5}}\n", "loss:2 road:0.5"},
 		{"an f-string", "Epoch {Epoch:3d}: {val acc:.2f}%", "Epoch   7: 55.25%\n", "epoch:7 val acc:55.25"},
 		{"a name with thresholds", "all {mAP@0.5:0.95}", "all 0.25\n", "mAP@0.5:0.95:0.25"},

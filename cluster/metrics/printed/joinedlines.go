@@ -2,15 +2,54 @@ package printed
 
 import (
 	"bytes"
+	"regexp"
+	"sync"
 	"unicode"
+	"unicode/utf8"
 )
+
+// This file separates lines that have run together. Unbuffered Python writes a line's text and its
+// newline separately, so the output of another stream or process can come between them.
+
+// messageStart matches the beginning of what programs usually write to stderr: a traceback, a
+// warning with its source line, or a log record with a level or a time.
+var messageStart = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:Traceback \(|/[^\s:]+\.py:\d+: \w*Warning|(?:DEBUG|INFO|WARNING|ERROR|CRITICAL|Warning)\b|` +
+		`[IWEF]\d{4} \d\d:\d\d:|20\d\d-\d\d-\d\d[ T]\d\d:)`)
+})
+
+// maxMessageStart bounds the search for a path, so that a line of fractions takes linear time.
+const maxMessageStart = 256
+
+// cutMessage cuts a line before a message that directly follows a number, as in
+// "acc=0.9Traceback (most recent call last):". The number would otherwise be skipped or misread.
+func cutMessage(line []byte) (before, message []byte, found bool) {
+	for i := 1; i < len(line); i++ {
+		if line[i-1] < '0' || line[i-1] > '9' {
+			continue
+		}
+		rest := line[i:min(len(line), i+maxMessageStart)]
+		mayBeWord := 'A' <= rest[0] && rest[0] <= 'Z'
+		mayBeDate := len(rest) > 4 && rest[4] == '-'
+		mayBeMessage := mayBeWord || mayBeDate || rest[0] == '/'
+		if mayBeMessage && messageStart().Match(rest) && !endsInName(line[:i]) {
+			return line[:i], line[i:], true
+		}
+	}
+	return line, nil, false
+}
+
+// endsInName reports whether the digits at the end of a text belong to a name, such as python3.11.
+func endsInName(text []byte) bool {
+	last, _ := utf8.DecodeLastRune(bytes.TrimRight(text, "0123456789."))
+	return unicode.IsLetter(last) || last == '_'
+}
 
 // minHead is the length of the shortest beginning of a line with a position, such as "step".
 const minHead = 4
 
-// splitJoined separates the lines of ranks that have printed the same report at once. Unbuffered
-// Python, which torchrun starts, writes a line's text and its newline separately. It returns nil for
-// any other line.
+// splitJoined separates the lines of ranks that have printed the same report at once. It returns
+// nil for any other line.
 func splitJoined(line []byte) (parts [][]byte) {
 	head := line[:max(0, bytes.IndexAny(line, "0123456789"))]
 	if len(head) < minHead || !bytes.Contains(line[len(head):], head) {

@@ -29,7 +29,7 @@ type printedReader struct {
 	drawn []byte // previous version, if a progress bar redraws it
 	norm  formats.Normalizer
 
-	source  bool            // the next line is source code in a traceback
+	frame   int             // lines within which the source code of a traceback's frame may follow
 	section string          // split named by a heading, such as "Validation:"
 	running map[string]bool // names printed with a position of their own
 	begun   bool            // an evaluation is under way, although no line had a position
@@ -96,12 +96,16 @@ func (r *printedReader) finish(sink formats.Sink) {
 	if len(bytes.TrimSpace(line)) == 0 {
 		line = r.drawn
 	}
+	line, message, hasMessage := cutMessage(line)
 	if parts := splitJoined(line); parts != nil {
 		for _, part := range parts {
 			r.line(part, sink)
 		}
 	} else {
 		r.line(line, sink)
+	}
+	if hasMessage {
+		r.line(message, sink)
 	}
 	r.drawn = r.drawn[:0]
 }
@@ -123,10 +127,8 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 	if bytes.ContainsAny(text, "\x1b\b") {
 		text = escapes().ReplaceAll(text, nil)
 	}
-	trimmed, source := bytes.TrimSpace(text), r.source
-	r.source = bytes.HasPrefix(trimmed, []byte(`File "`))
 	isNote := bytes.HasPrefix(text, []byte("cvlab: ")) // it may name a file such as val_acc=0.9.ckpt
-	if len(trimmed) == 0 || source || r.source || isNote {
+	if len(bytes.TrimSpace(text)) == 0 || r.inFrame(text) || isNote {
 		return
 	}
 	r.indented = r.indented && (text[0] == ' ' || text[0] == '\t')
@@ -187,6 +189,23 @@ func (r *printedReader) line(text []byte, sink formats.Sink) {
 		l.values = r.results(&l)
 	}
 	r.record(&l, at, own, sink)
+}
+
+// inFrame reports whether a line is the location or the source code of a frame in a traceback. A
+// line of stdout may come between the two if it has passed through a pipe, and is not indented.
+func (r *printedReader) inFrame(text []byte) bool {
+	code := bytes.TrimLeft(text, " \t")
+	isIndented := len(code) < len(text)
+	switch {
+	case bytes.HasPrefix(code, []byte(`File "`)):
+		r.frame = 2
+		return true
+	case r.frame > 0 && isIndented:
+		r.frame = 0
+		return true
+	}
+	r.frame = max(0, r.frame-1)
+	return false
 }
 
 // followSection applies the latest heading's split to a line without one. A line that has a split

@@ -3,6 +3,7 @@ package printed
 import (
 	"bytes"
 	"maps"
+	"slices"
 
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 )
@@ -61,6 +62,9 @@ func (s *RuleScanner) endVersion() {
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
+	}
+	if before, message, found := cutMessage(text); found {
+		text = slices.Concat(before, []byte(" "), message)
 	}
 	s.drawn = append(s.drawn[:0], text...)
 	for i := range s.cursors {
