@@ -108,6 +108,7 @@ func TestRuledSeries(t *testing.T) {
 		{"a guessed series is replaced", []string{"Q> {loss}"}, "epoch 3 loss=0.5 lr=0.25\nQ> 5\n", "loss: 3=5\nlr: 3=0.25\n"},
 		{"a declared position", []string{"Round #{epoch}", "Q> {q}"}, "Round #4\nQ> 5\nRound #8\nQ> 6\n", "q: 4=5 8=6\n"},
 		{"steps that restart", []string{"<{epoch}:{step}> {q}"}, "<1:10> 1\n<1:20> 2\n<2:10> 3\n", "q: 10=1 20=2 30=3\n"},
+		{"a new bar over a value", []string{"acc={val_acc}"}, "epoch 1 acc=5\r  0%|  | 0/3 [00:00<?, ?it/s]\nepoch 2 acc=6\n", "val_acc: 1=5 2=6\n"},
 		{"two rules for a line", []string{"Q> {q}", "#{step} Q> {q}"}, "#7 Q> 5\n", "q: 7=5\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -45,6 +45,45 @@ func endsInName(text []byte) bool {
 	return unicode.IsLetter(last) || last == '_'
 }
 
+// newBar matches the end of a tqdm bar that has not advanced yet: [00:00<?, ?it/s].
+var newBar = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\[00:00(?:<\?)?, \?[^\]]*\]`) })
+
+// afterNewBar returns what follows such a bar in a line, and reports whether the line has one.
+func afterNewBar(line []byte) (rest []byte, found bool) {
+	if !bytes.Contains(line, []byte(", ?")) { // much faster than the pattern
+		return line, false
+	}
+	at := newBar().FindIndex(line)
+	if at == nil {
+		return line, false
+	}
+	return line[at[1]:], true
+}
+
+// withoutNextBar removes a new bar before the validation results of an epoch. It belongs to the
+// next epoch, and would move them to the beginning of theirs.
+func withoutNextBar(line []byte, words lexicon) []byte {
+	rest, found := afterNewBar(line)
+	if !found || !epochHeading().Match(rest) {
+		return line
+	}
+	l := scanLine(rest, words)
+	if !l.has(func(v printedValue) bool { return v.result && l.isHeldOut(v) }) {
+		return line
+	}
+	return rest
+}
+
+// overwritesLine reports whether a version of a line is a new bar that has come between the
+// previous version and its newline. A bar that replaces another is merely redrawn.
+func overwritesLine(version, previous []byte) bool {
+	if _, isNewBar := afterNewBar(version); !isNewBar || len(previous) == 0 {
+		return false
+	}
+	hasRate := bytes.Contains(previous, []byte("it/s")) || bytes.Contains(previous, []byte("s/it"))
+	return !hasRate && !bar().Match(previous)
+}
+
 // minHead is the length of the shortest beginning of a line with a position, such as "step".
 const minHead = 4
 

@@ -26,7 +26,7 @@ const summaryPrefix = "summary/"
 type printedReader struct {
 	lineBuffer
 	position
-	drawn []byte // previous version, if a progress bar redraws it
+	drawn []byte // latest complete version of the line that is not blank
 	norm  formats.Normalizer
 
 	frame   int             // lines within which the source code of a traceback's frame may follow
@@ -82,20 +82,29 @@ func NewReader(o Options) formats.Reader {
 
 // Feed consumes the next bytes of the output.
 func (r *printedReader) Feed(data []byte, sink formats.Sink) {
-	redraw := func() {
-		if len(bytes.TrimSpace(r.rest)) > 0 {
-			r.drawn, r.rest = r.rest, r.drawn[:0]
-		}
+	r.split(data, maxRest, func() { r.endVersion(sink) }, func() { r.finish(sink) })
+}
+
+// endVersion keeps the current version of a line, unless it is blank.
+func (r *printedReader) endVersion(sink formats.Sink) {
+	if len(bytes.TrimSpace(r.rest)) == 0 {
+		return
 	}
-	r.split(data, maxRest, redraw, func() { r.finish(sink) })
+	if overwritesLine(r.rest, r.drawn) {
+		r.joinedLines(r.drawn, sink)
+	}
+	r.drawn = append(r.drawn[:0], withoutNextBar(r.rest, r.words)...)
 }
 
 // finish parses the final version of a line.
 func (r *printedReader) finish(sink formats.Sink) {
-	line := r.rest
-	if len(bytes.TrimSpace(line)) == 0 {
-		line = r.drawn
-	}
+	r.endVersion(sink)
+	r.joinedLines(r.drawn, sink)
+	r.drawn = r.drawn[:0]
+}
+
+// joinedLines parses a line, or each of those that have run together in it.
+func (r *printedReader) joinedLines(line []byte, sink formats.Sink) {
 	line, message, hasMessage := cutMessage(line)
 	if parts := splitJoined(line); parts != nil {
 		for _, part := range parts {
@@ -107,7 +116,6 @@ func (r *printedReader) finish(sink formats.Sink) {
 	if hasMessage {
 		r.line(message, sink)
 	}
-	r.drawn = r.drawn[:0]
 }
 
 // Flush parses any data after the last newline. The output must be complete.
@@ -286,7 +294,7 @@ func (r *printedReader) results(l *printedLine) []printedValue {
 		return slices.DeleteFunc(l.values, func(v printedValue) bool { return !v.result })
 	}
 	if l.has(func(v printedValue) bool {
-		return evaluates(v) || v.decimal && (v.result || formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name))))
+		return evaluates(v) || v.decimal && (v.result || l.isHeldOut(v))
 	}) {
 		return l.values
 	}

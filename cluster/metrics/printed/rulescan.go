@@ -25,6 +25,7 @@ type RuleScanner struct {
 	cursors []ruleCursor
 	drawn   []byte // latest complete version that is not blank
 	lines   int
+	words   lexicon
 }
 
 // ruleCursor is the progress of one rule.
@@ -40,7 +41,7 @@ type ruleCursor struct {
 
 // NewRuleScanner returns a scanner that calls onLine for each line, with the matches that end in it.
 func NewRuleScanner(rules []*Rule, onLine func(text []byte, matches []RuleMatch)) *RuleScanner {
-	s := &RuleScanner{onLine: onLine}
+	s := &RuleScanner{onLine: onLine, words: lexicon{}}
 	for _, r := range rules {
 		s.cursors = append(s.cursors, ruleCursor{Rule: r})
 	}
@@ -63,6 +64,10 @@ func (s *RuleScanner) endVersion() {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
 	}
+	if overwritesLine(text, s.drawn) {
+		s.report()
+	}
+	text = withoutNextBar(text, s.words)
 	if before, message, found := cutMessage(text); found {
 		text = slices.Concat(before, []byte(" "), message)
 	}
@@ -89,6 +94,12 @@ func (c *ruleCursor) last() bool { return c.next == len(c.lines)-1 }
 // EndLine ends the current line. Call it at the end of a complete output, which may lack a newline.
 func (s *RuleScanner) EndLine() {
 	s.endVersion()
+	s.report()
+	s.lines++
+}
+
+// report passes the latest version of the line and its matches to onLine.
+func (s *RuleScanner) report() {
 	var matches []RuleMatch
 	for i := range s.cursors {
 		c := &s.cursors[i]
@@ -105,5 +116,4 @@ func (s *RuleScanner) EndLine() {
 	}
 	s.onLine(s.drawn, matches)
 	s.drawn = s.drawn[:0]
-	s.lines++
 }

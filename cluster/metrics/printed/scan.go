@@ -44,9 +44,12 @@ func (l *printedLine) has(f func(printedValue) bool) bool { return slices.Contai
 func (l *printedLine) hasResult() bool { return l.has(func(v printedValue) bool { return v.result }) }
 
 func (l *printedLine) hasTrainingLoss() bool {
-	return l.has(func(v printedValue) bool {
-		return v.loss && !formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name)))
-	})
+	return l.has(func(v printedValue) bool { return v.loss && !l.isHeldOut(v) })
+}
+
+// isHeldOut reports whether one of the line's values is of a validation or a test.
+func (l *printedLine) isHeldOut(v printedValue) bool {
+	return formats.HeldOut(formats.SplitIn(formats.Qualified(l.tag, "/", v.name)))
 }
 
 func (v printedValue) isLoss() bool { return v.loss }
