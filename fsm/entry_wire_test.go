@@ -187,7 +187,8 @@ func grownCommands() map[string]fsm.Command {
 			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot",
 			Restored: &fsm.Restored{Token: fsm.Token{RecoveryEpoch: 1, Index: 17}, At: epoch},
 		},
-		"submit-clean": &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Resume: fsm.ResumeClean}},
+		"submit-copy-within": &fsm.Submit{Spec: fsm.Spec{Project: "p", CopyWithin: new(fsm.Duration(0))}},
+		"submit-clean":       &fsm.Submit{Spec: fsm.Spec{Project: "p", Device: fsm.Device{Kind: fsm.DeviceCPU}, Resume: fsm.ResumeClean}},
 		"start-resumed": &fsm.Start{
 			Token: fsm.Token{RecoveryEpoch: 1, Index: 42}, Node: "NODEIDNODEIDNODEIDNODEIDNO", BootID: "boot",
 			Resumed: &fsm.Resumed{Token: fsm.Token{RecoveryEpoch: 1, Index: 17}, Seq: 3},

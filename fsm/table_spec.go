@@ -69,6 +69,8 @@ type Spec struct {
 	Resumable *bool `json:"resumable,omitempty" since:"17"`
 	// OnStall is StallRestart, or "" to only report a stall.
 	OnStall string `json:"on_stall,omitempty" since:"17"`
+	// CopyWithin is the submitted value of CopyBound, or nil for the default.
+	CopyWithin *Duration `json:"copy_within,omitempty" since:"19"`
 	// Code names a shipped snapshot of the working tree; empty without one.
 	Code string `json:"code,omitempty"`
 	// CodeBytes is the space that a copy of the shipped code occupies, and CodeShared the part that
@@ -158,6 +160,18 @@ func CodeTime() time.Time { return time.Unix(1_000_000_000, 0) }
 
 // NeedsKit says whether the experiment runs by cvlab-kit, so that its node must have it.
 func (s *Spec) NeedsKit() bool { return len(s.Command) == 0 && s.Shell == "" }
+
+// DefaultCopyBound is the CopyBound of an experiment that specifies none.
+const DefaultCopyBound = 10 * time.Minute
+
+// CopyBound returns the time within which a large save, or a newer one, is copied to another
+// machine. Zero means that every save is copied at once.
+func (s *Spec) CopyBound() time.Duration {
+	if s.CopyWithin == nil {
+		return DefaultCopyBound
+	}
+	return time.Duration(*s.CopyWithin)
+}
 
 // Count is the number of experiments the spec stands for: the product of its axes' lengths, or the trials of its search.
 func (s *Spec) Count() int {

@@ -80,7 +80,8 @@ import (
 //	   an interruption would do; attempts that started over are abandoned for one that got further;
 //	   removed and replaced secrets are retired; an import may finish a run, and withhold its files;
 //	   a metric keeps the names that earlier releases gave it;
-//	   results list the trainings of a run, and an attempt the files that they print to
+//	   results list the trainings of a run, and an attempt the files that they print to;
+//	   an experiment bounds the time until its saves are copied
 const (
 	Oldest    = 1
 	Version2  = 2

@@ -70,6 +70,7 @@ type Request struct {
 	OnContactLoss string            `json:"on_contact_loss,omitempty"`
 	OnStall       string            `json:"on_stall,omitempty"`
 	Lease         string            `json:"lease,omitempty"`
+	CopyWithin    *Duration         `json:"copy_within,omitempty"`
 	Notify        []string          `json:"notify,omitempty"`
 	NotifyOn      []string          `json:"notify_on,omitempty"`
 
@@ -153,6 +154,7 @@ var options = sync.OnceValue(func() []Option {
 		stored("on_contact_loss", func(s *fsm.Spec) *string { return &s.OnContactLoss }, oneOf("freeze", "kill", "keep"), message.New("config.hint_on_contact_loss")),
 		stored("on_stall", func(s *fsm.Spec) *string { return &s.OnStall }, readOnStall, message.New("config.hint_on_stall")),
 		stored("lease", func(s *fsm.Spec) *string { return &s.Lease }, readLease, message.New("config.hint_lease")),
+		option("copy_within", readCopyWithin, askedCopyWithin, message.New("config.hint_copy_within")),
 		stored("notify", func(s *fsm.Spec) *[]string { return &s.Notify }, readNotify, message.New("config.hint_notify")),
 		stored("notify_on", func(s *fsm.Spec) *[]fsm.Event { return &s.NotifyOn }, readNotifyOn, message.New("config.hint_notify_on")),
 		option("sweep", readSweep, nil, message.New("config.hint_sweep")),
@@ -300,6 +302,10 @@ func saidIn(field any) *yamldoc.Value {
 	case *Duration:
 		if *x != 0 {
 			return text(strconv.FormatFloat(time.Duration(*x).Seconds(), 'f', -1, 64))
+		}
+	case **Duration:
+		if *x != nil {
+			return text(copyBoundText(time.Duration(**x)))
 		}
 	case *[]string:
 		if len(*x) == 0 {

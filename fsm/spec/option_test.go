@@ -44,7 +44,7 @@ func TestEachOptionIsDeclaredOnce(t *testing.T) {
 func TestOptionsGoAllTheWay(t *testing.T) {
 	text := `{"command": ["train"], "priority": "high", "gpus": 2, "gpu_memory": "20GiB", "cpus": 8, "memory": "32GB", "on_stall": "restart", "nodes": 3, "where": {"zone": "b"}, "time_limit": "90m", "retries": 4, "resume": "clean", "on_resume": "--from {checkpoint}", "tty": true, "preemptible": true, "resumable": false,
 		"max_parallel": 5, "after": [6], "after_any": [7], "after_failure": [8], "env": {"SECRET": "x"}, "files": {"init.pt": "9/a.pt"}, "environment": "vision",
-		"datasets": ["ana/pets@2:train=data/pets"], "local_data": ["/mnt/coco"], "script": "train", "sbatch": true, "stdin": "yes", "active_environments": ["/opt/conda"], "image": "torch", "launcher": "torchrun", "on_contact_loss": "kill", "lease": "10m0s", "notify": ["https://example.org"], "notify_on": ["failed"]}`
+		"datasets": ["ana/pets@2:train=data/pets"], "local_data": ["/mnt/coco"], "script": "train", "sbatch": true, "stdin": "yes", "active_environments": ["/opt/conda"], "image": "torch", "launcher": "torchrun", "on_contact_loss": "kill", "lease": "10m0s", "copy_within": "0", "notify": ["https://example.org"], "notify_on": ["failed"]}`
 	var r Request
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		t.Fatal(err)

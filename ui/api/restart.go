@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // Restarted is the state of a Restart without a verdict.
 const Restarted = "restarted"
 
@@ -23,6 +25,16 @@ type IfInterrupted struct {
 	// Command is the line in Sentence that may make it continue. It is omitted if none is needed.
 	Command string `json:"command,omitempty"`
 	Codes   Codes  `json:"codes,omitzero"`
+}
+
+// Protection says which save of a running experiment would survive the loss of its machine.
+type Protection struct {
+	// SavedAt is when the newest save that another machine has was written. It is null for none.
+	SavedAt *time.Time `json:"saved_at"`
+	// NewestAt is when the newest save was written.
+	NewestAt time.Time `json:"newest_at"`
+	// CopyWithin is the experiment's copy_within in seconds; 0 means that every save is copied.
+	CopyWithin float64 `json:"copy_within_s"`
 }
 
 // RetryOptions are the options of a submission that a retry can change. Empty ones stay as they

@@ -171,6 +171,9 @@ type Detail struct {
 	Resumable Resumable `json:"resumable"`
 	// IfInterrupted is set while it runs, from its first save on.
 	IfInterrupted *IfInterrupted `json:"if_interrupted,omitempty"`
+	// Protection is set while it runs, from its first save on. It is omitted in a cluster of one
+	// machine, and if its machine does not respond.
+	Protection *Protection `json:"protection,omitempty"`
 	// FilesLost says which files were lost with removed machines.
 	FilesLost string `json:"files_lost,omitempty"`
 	// DataHistory says what earlier attempts read, if that differs from the inputs in Spec.

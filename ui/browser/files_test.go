@@ -68,6 +68,13 @@ func (runsOf) Sum(context.Context, runs.Ref, string, runs.Part) ([]byte, error) 
 // Copies implements api.Runs.
 func (runsOf) Copies(context.Context, runs.Ref) (int, error) { return 0, nil }
 
+func (f runsOf) Protected(context.Context, runs.Ref) (runs.Protection, error) {
+	if p := f.l.protection.Load(); p != nil {
+		return *p, nil
+	}
+	return runs.Protection{}, nil
+}
+
 type held struct{ *bytes.Reader }
 
 // Close implements io.Closer.

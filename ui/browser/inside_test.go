@@ -62,6 +62,8 @@ func TestExecuteReservesResources(t *testing.T) {
 	x.write("32")
 	x.until(`document.querySelector(".submit .main").title.includes("unit")`)
 	x.write("G")
+	x.click("input[name=copy_within]")
+	x.write("0")
 	x.click("input[name=on_stall]")
 	x.read("restart", ".plan")
 	x.pictures("execute-resources")
@@ -70,6 +72,9 @@ func TestExecuteReservesResources(t *testing.T) {
 	v := l.state.View()
 	if s := v.Spec(v.Experiment(1)); s.CPUs != 8 || s.Memory != 32*gib || s.OnStall != "restart" {
 		t.Errorf("submitted %d cores, %d bytes and on_stall %q", s.CPUs, s.Memory, s.OnStall)
+	}
+	if bound := v.Spec(v.Experiment(1)).CopyBound(); bound != 0 {
+		t.Errorf("saves are copied within %v", bound)
 	}
 }
 

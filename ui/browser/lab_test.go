@@ -17,6 +17,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -55,6 +56,8 @@ type lab struct {
 	runs     map[fsm.Token]*metrics.Run // read as a node does; they win over series
 	line     line
 	kit      atomic.Pointer[kitinfo.Inventory] // nil while nobody knows it
+
+	protection atomic.Pointer[runs.Protection] // of every run; nil while nothing is saved
 
 	scan      api.Scan                    // the latest
 	transfers map[string][]sched.Transfer // by receiving node

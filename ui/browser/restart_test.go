@@ -2,7 +2,9 @@ package browser
 
 import (
 	"testing"
+	"time"
 
+	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
@@ -57,4 +59,14 @@ func TestARunThatStartedOver(t *testing.T) {
 	x.submitUntouched("pages/run/retry.tsx", "#retry-resources", "audit", "experiments.status", "experiments.class",
 		"experiments.end_index", "experiments.ended_at", "experiments.exit_code", "experiments.failures", "experiments.message",
 		"experiments.started_at", "experiments.queued_at")
+}
+
+// Ana sees which save of her run is protected.
+func TestProtectedSave(t *testing.T) {
+	l := newLab(t, machine("gpu-1", "RTX 4090", 1, 24*gib), machine("gpu-2", "RTX 4090", 1, 24*gib))
+	l.submit("ana", "project: cifar\ncvlab: {command: python train.py, copy_within: 30m}", spec.Request{})
+	l.plan()
+	l.protection.Store(&runs.Protection{Saved: time.Now().Add(-4 * time.Minute), Newest: time.Now()})
+	x := l.openAs("ana", fsm.Member, "/runs/1")
+	x.read("the save from 4m ago; a newer one is copied within 30m", "#run-protected")
 }

@@ -85,6 +85,14 @@ func (f Files) Copies(ctx context.Context, run runs.Ref) (int, error) {
 	return f.gate.store.Copies(ctx, run)
 }
 
+// Protected is Store.Protected for a reader of the run.
+func (f Files) Protected(ctx context.Context, run runs.Ref) (runs.Protection, error) {
+	if _, err := f.grant(run.Experiment); err != nil {
+		return runs.Protection{}, err
+	}
+	return f.gate.store.Protected(ctx, run)
+}
+
 // Open implements Source. If name leads through a link, the result has the path of the target.
 func (f Files) Open(ctx context.Context, run runs.Ref, name string) (*runs.Reader, error) {
 	g, err := f.grant(run.Experiment)

@@ -46,6 +46,9 @@ type Store interface {
 	// Copies returns the number of reachable machines, including the run's own, that have the
 	// content of its least-copied file.
 	Copies(ctx context.Context, run runs.Ref) (int, error)
+	// Protected returns the times of the run's newest save and of the newest that another machine
+	// has.
+	Protected(ctx context.Context, run runs.Ref) (runs.Protection, error)
 }
 
 // Gate provides a Store's files, filtered and masked for each reader. It is safe for concurrent

@@ -97,6 +97,10 @@ func (f runsOf) Sum(ctx context.Context, run runs.Ref, path string, part runs.Pa
 
 func (runsOf) Copies(context.Context, runs.Ref) (int, error) { return 0, nil }
 
+func (runsOf) Protected(context.Context, runs.Ref) (runs.Protection, error) {
+	return runs.Protection{}, nil
+}
+
 // Follow reads from the map and waits by polling, as a node does.
 func (f runsOf) Follow(ctx context.Context, run runs.Ref, _ string, q runs.Part) (runs.Chunk, error) {
 	for {

@@ -40,6 +40,7 @@ export interface AddRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
@@ -319,6 +320,7 @@ export interface CloneRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
@@ -640,6 +642,7 @@ export interface Detail {
   priority: "low" | "normal" | "high" | "urgent";
   progress: Progress | null;
   project: string;
+  protection?: Protection | null;
   reason: string;
   received?: Record<string, unknown>;
   requeued: string;
@@ -1231,6 +1234,7 @@ export interface LikeRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;
@@ -1782,6 +1786,12 @@ export interface Proposal {
   config: string;
 }
 
+export interface Protection {
+  copy_within_s: number;
+  newest_at: string;
+  saved_at: string | null;
+}
+
 export interface Queue {
   counts: Record<string, number>;
   experiments: Array<Experiment> | null;
@@ -2018,6 +2028,7 @@ export interface RerunRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
   device?: string;

@@ -9,7 +9,7 @@ var submissionFlags = []help.FlagGroup{
 	{Title: "Data", Flags: "dataset local-data file"},
 	{Title: "Config and sweep", Flags: "set search hydra-sweep max-parallel fill"},
 	{Title: "Scheduling", Flags: "priority hold after after-any after-failure preemptible resumable"},
-	{Title: "Failure and notification", Flags: "retries resume on-resume on-stall on-contact-loss lease notify notify-on"},
+	{Title: "Failure and notification", Flags: "retries resume on-resume copy-within on-stall on-contact-loss lease notify notify-on"},
 }
 
 var nodeFlags = []help.FlagGroup{

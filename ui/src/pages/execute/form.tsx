@@ -190,6 +190,7 @@ export function Form({ options: editable, blocked, pinned, spec, project, submit
                 onChange={(c) => options.set({ resumable: c === "auto" ? "" : `${c === "yes"}` })} />
             </Field>
             <Field label={st("onresume")} hint={st("onresume.what")}>{text("on_resume", "--resume {checkpoint}")}</Field>
+            <Field label={st("copywithin")} hint={st("copywithin.what")}>{text("copy_within", "10m", ["0", "2m", "30m", "2h"])}</Field>
             {check("tty", st("tty"), st("tty.what"), isTrue("tty"), "true", "false")}
             {check("preemptible", t("preemptible"), t("preemptible.what"), isTrue("preemptible"), "true", "false")}
             {check("resume", t("resume.clean"), t("resume.clean.what"), value("resume") === "clean", "clean", "in-place")}

@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
 import { choices, clearRecord, setResumable, type Choice, type Verdict } from "../../actions/resumable";
-import type { Attempt, Detail, Pause, Scheduling, Takeover } from "../../api.gen";
+import type { Attempt, Detail, Pause, Protection, Scheduling, Takeover } from "../../api.gen";
 import { OptionForm } from "../../actions/option";
 import { st } from "../../i18n/slicing";
 import { health } from "../../live/health";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Copy } from "../../parts/copy";
-import { when } from "../../lib/format";
+import { age, duration, when } from "../../lib/format";
 import { aboutRange, startText } from "../../parts/estimate";
 import { Icon } from "../../parts/icon";
 import { Said } from "../../parts/said";
@@ -27,6 +27,13 @@ function ClearRecord({ run, off, refresh }: Controls) {
 
 function PauseReason({ of: p }: { of: Pause }) {
   return p.for ? <a href={`/runs/${p.for}`}><Said of={p} field="reason" /></a> : <Said of={p} field="reason" />;
+}
+
+/** Says which save would survive the loss of the run's machine. */
+function protectionText({ saved_at, newest_at, copy_within_s }: Protection): string {
+  if (!saved_at) return st("protected.none");
+  if (Date.parse(newest_at) <= Date.parse(saved_at)) return st("protected.newest", { age: age(saved_at) });
+  return st(copy_within_s ? "protected.earlier" : "protected.copying", { age: age(saved_at), bound: duration(copy_within_s) });
 }
 
 /** The lines in a run's header about its pause, its restart, and what an interruption would do. */
@@ -49,6 +56,9 @@ export function PauseNotices(controls: Controls) {
           <Icon name={outlook.command ? "warning" : "pending"} size={14} />
           <span><span class={outlook.command ? "warn" : "muted"}><Said of={outlook} field="sentence" /></span>{outlook.command && <Copy text={outlook.command} />}</span>
         </p>
+      )}
+      {run.status === "running" && run.protection && (
+        <p class="why" id="run-protected"><Icon name="pending" size={14} /><span class="muted">{protectionText(run.protection)}</span></p>
       )}
       {startedOver && (
         <p class="why" id="run-started-over">

@@ -67,6 +67,9 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("outage", d.Outage.Text(time.Now()))
 	line("restart", restart)
 	line("resuming", cmp.Or(d.IfInterrupted, &api.IfInterrupted{}).Sentence)
+	if term.IsTerminal(out) {
+		line("protected", protectionText(d.Protection, time.Now()))
+	}
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
 	display.PrintSource(ios, d.Experiment)
@@ -174,6 +177,25 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		}
 	}
 	return nil
+}
+
+// protectionText says which save would survive the loss of the run's machine.
+func protectionText(p *api.Protection, now time.Time) string {
+	if p == nil {
+		return ""
+	}
+	if p.SavedAt == nil {
+		return "no save is on another machine yet"
+	}
+	age := term.Duration(max(0, now.Sub(*p.SavedAt)))
+	switch {
+	case !p.NewestAt.After(*p.SavedAt):
+		return "the newest save, from " + age + " ago"
+	case p.CopyWithin == 0:
+		return "the save from " + age + " ago; a newer one is being copied"
+	}
+	bound := api.DurationText(time.Duration(p.CopyWithin * float64(time.Second)))
+	return "the save from " + age + " ago; a newer one is copied within " + bound
 }
 
 // printAttempts prints the attempts and the ranks of each. A terminal shows every error only once,

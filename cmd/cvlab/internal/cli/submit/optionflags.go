@@ -38,6 +38,11 @@ func optionFlags(env *cli.Env, flags *pflag.FlagSet, r *spec.Request) {
 			}}, o.Flag, help)
 		case *spec.Duration:
 			flags.Var(field, o.Flag, help)
+		case **spec.Duration:
+			flags.Var(textFlag{"duration", func(text string) error {
+				*field = new(spec.Duration)
+				return (*field).Set(text)
+			}}, o.Flag, help)
 		case *[]string:
 			if absolute := pathsIn(o.Key); absolute != nil {
 				flags.Var(textFlag{"stringArray", func(text string) error {
