@@ -51,7 +51,7 @@ func asGrouped(e fsm.Entry, version int) (s fsm.Grouped, mayShare bool) {
 		return s, false
 	}
 	size, digest := c.Measure()
-	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Digest: digest, Submit: *c}, size <= groupedBytes
+	return fsm.Grouped{By: e.By, Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Request: e.Request, Digest: digest, Submit: *c}, size <= groupedBytes
 }
 
 // submit returns the result of one submission. Canceling one caller's context does not cancel the
@@ -97,9 +97,8 @@ func (g *groupCommit) send(ctx context.Context, group *waitingGroup) {
 	}
 	g.mu.Unlock()
 	if len(group.entries) == 1 {
-		s := group.entries[0]
 		group.results = make([]fsm.Result, 1)
-		group.results[0], group.err = g.commit(ctx, fsm.Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit})
+		group.results[0], group.err = g.commit(ctx, group.entries[0].Entry())
 		return
 	}
 	c := &fsm.Group{Submissions: make([]fsm.Grouped, len(group.entries)), Compress: true}

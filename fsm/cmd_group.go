@@ -22,10 +22,16 @@ type Grouped struct {
 	Key        string `json:"key,omitempty"`
 	Experiment uint64 `json:"experiment,omitempty"`
 	Assistant  string `json:"assistant,omitempty"`
+	Request    []byte `json:"request,omitempty" since:"19"`
 	// Digest is the digest from Submit.Measure. Without it, each replica encodes the submission to
 	// compute it.
 	Digest []byte `json:"digest,omitempty" since:"10"`
 	Submit
+}
+
+// Entry returns the submission as an entry of its own.
+func (s *Grouped) Entry() Entry {
+	return Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Request: s.Request, Command: &s.Submit}
 }
 
 // Kind implements Command.
@@ -41,7 +47,7 @@ func (c *Group) apply(t *tx) Result {
 	all.Group = make([]Result, len(c.Submissions))
 	for i := range c.Submissions {
 		s := &c.Submissions[i]
-		e := Entry{By: s.By, Key: s.Key, Experiment: s.Experiment, Assistant: s.Assistant, Command: &s.Submit}
+		e := s.Entry()
 		t.by, t.repeat = s.By, false
 		all.Group[i] = t.runWith(e, s.Digest)
 		if !t.repeat && !all.Group[i].Refused() {

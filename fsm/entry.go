@@ -31,7 +31,10 @@ type Entry struct {
 	At time.Time
 	// Key makes a repeat harmless: a second entry of the same user with the same key changes nothing and answers what
 	// the first one answered. Empty means no such promise.
-	Key     string
+	Key string
+	// Request is a digest of the client's request, if Command was derived from one. It identifies a
+	// repeat for which a node has derived another command. It needs Version19.
+	Request []byte
 	Command Command
 }
 
@@ -57,6 +60,8 @@ type envelope struct {
 	Experiment uint64 `json:"experiment,omitempty"`
 	// Assistant came with Version6.
 	Assistant string `json:"assistant,omitempty"`
+	// Request came with Version19.
+	Request []byte `json:"request,omitempty"`
 	// Snappy is the body of a compressed Group. It came with Version10.
 	Snappy []byte          `json:"snappy,omitempty"`
 	Body   json.RawMessage `json:"body"`
@@ -64,7 +69,7 @@ type envelope struct {
 
 // Encode writes an entry for the log: one JSON object, readable as it stands unless it is a compressed Group.
 func Encode(e Entry) ([]byte, error) {
-	head, err := json.Marshal(envelope{Kind: e.Command.Kind(), By: e.By, At: e.At.UTC(), Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant})
+	head, err := json.Marshal(envelope{Kind: e.Command.Kind(), By: e.By, At: e.At.UTC(), Key: e.Key, Experiment: e.Experiment, Assistant: e.Assistant, Request: e.Request})
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", e.Command.Kind(), err)
 	}
@@ -116,7 +121,7 @@ func Decode(data []byte) (Entry, error) {
 	if err := env.readBody(c); err != nil {
 		return Entry{}, fmt.Errorf("%w (body of %q: %w)", ErrUnknownCommand, env.Kind, err)
 	}
-	return Entry{By: env.By, At: env.At, Key: env.Key, Experiment: env.Experiment, Assistant: env.Assistant, Command: c}, nil
+	return Entry{By: env.By, At: env.At, Key: env.Key, Experiment: env.Experiment, Assistant: env.Assistant, Request: env.Request, Command: c}, nil
 }
 
 func (env *envelope) readBody(c Command) error {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -147,9 +148,13 @@ func (t *tx) runWith(e Entry, digest []byte) Result {
 	if len(digest) != digestSize {
 		digest = commandDigest(e.Command)
 	}
+	if version < Version19 {
+		e.Request = nil // older replicas do not see it
+	}
 	if old := t.keys.get(id); old != nil {
 		t.repeat = true
-		if string(old.Digest) != string(digest) {
+		// Equal commands suffice, because clients may spell one request in several ways.
+		if !old.answers(e.Request) && !bytes.Equal(old.Digest, digest) {
 			return t.stamp(refuse(Conflict, message.New("state.key_used")))
 		}
 		return old.Result
@@ -158,7 +163,7 @@ func (t *tx) runWith(e Entry, digest []byte) Result {
 	if !r.Refused() {
 		kept := r
 		kept.Message = t.stored(r.Message)
-		t.remember(&key{ID: id, Digest: digest, At: toNano(t.now), Result: kept})
+		t.remember(&key{ID: id, Digest: digest, Request: e.Request, At: toNano(t.now), Result: kept})
 	}
 	return r
 }
@@ -170,6 +175,13 @@ type key struct {
 	Digest []byte   `json:"digest"` // of kind and body: the same key for another request is refused
 	At     nanotime `json:"at"`
 	Result Result   `json:"result"`
+	// Request is as in Entry.
+	Request []byte `json:"request,omitempty"`
+}
+
+// answers reports whether the key was recorded for the request with this digest.
+func (k *key) answers(request []byte) bool {
+	return len(request) > 0 && bytes.Equal(k.Request, request)
 }
 
 // keyID makes keys of different users different.

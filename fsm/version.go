@@ -81,7 +81,8 @@ import (
 //	   removed and replaced secrets are retired; an import may finish a run, and withhold its files;
 //	   a metric keeps the names that earlier releases gave it;
 //	   results list the trainings of a run, and an attempt the files that they print to;
-//	   an experiment bounds the time until its saves are copied
+//	   an experiment bounds the time until its saves are copied;
+//	   an idempotency key identifies the client's request, whatever a node derives from it
 const (
 	Oldest    = 1
 	Version2  = 2

@@ -219,6 +219,15 @@ func (v View) Answered(user, idempotency string) bool {
 	return idempotency != "" && v.keys.get(keyID(user, idempotency)) != nil
 }
 
+// Answer returns the result of the applied entry with this user, key and Entry.Request, if any.
+func (v View) Answer(user, idempotency string, request []byte) (Result, bool) {
+	old := v.keys.get(keyID(user, idempotency))
+	if old == nil || !old.answers(request) {
+		return Result{}, false
+	}
+	return old.Result, true
+}
+
 // AllAccess walks the tokens in the order of their IDs.
 func (v View) AllAccess() iter.Seq[*Access] { return values(v.access.all()) }
 

@@ -50,6 +50,9 @@ func isPage(r *http.Request, _ *mux.RouteMatch) bool {
 
 // serve is the only path from the router to a handler, so no route can skip its role check.
 func (s *Server) serve(row route) http.Handler {
+	if row.repeated != nil {
+		row.handle = s.Repeatable(row.handle, row.repeated)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := s.signin.Allowed(row.role, r); err != nil {
 			s.Refuse(w, r, err)

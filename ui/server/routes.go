@@ -19,6 +19,8 @@ type route struct {
 	// role is the role that the caller's token must allow. signin.Anyone marks an open route.
 	role   fsm.Role
 	handle func(http.ResponseWriter, *http.Request) error
+	// repeated is set for routes that queue experiments; see handler.Base.Repeatable.
+	repeated func(http.ResponseWriter, *http.Request, fsm.Result) error
 	// personal marks routes that only users may call, not the programs of their experiments.
 	personal bool
 	// always marks routes that a node can serve before it has its cluster's state.
@@ -40,15 +42,15 @@ func (s *Server) routes() []route {
 	list := []string{"status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
 	owner := []string{"owner"}
 	return []route{
-		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, repeated: s.submit.Repeated, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/preview", role: fsm.Viewer, handle: s.submit.Preview, summary: "Preview a submission without storing it", in: api.AddRequest{}, out: api.Preview{}},
-		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: handler.WithBody(s.experiments.Bulk), summary: "Apply one action to several experiments", in: api.BulkRequest{}, out: api.Changed{}},
+		{method: "POST", path: "/api/queue/bulk", role: fsm.Member, handle: handler.WithBody(s.experiments.Bulk), repeated: s.experiments.Repeated, summary: "Apply one action to several experiments", in: api.BulkRequest{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/delete", role: fsm.Member, personal: true, handle: handler.WithBody(s.experiments.DeleteFiles), summary: "Delete the files of finished runs on all machines; dry_run only reports the runs and their size", in: api.DeleteRequest{}, out: api.Deleted{}},
 		{method: "GET", path: "/api/queue", role: fsm.Viewer, handle: s.experiments.List, waits: s.experiments.ListChanges, summary: "List experiments", out: api.Queue{}, query: list},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}", role: fsm.Viewer, handle: s.experiments.Get, waits: s.experiments.ExperimentChanges, summary: "Get an experiment and its attempts", out: api.Detail{}},
 		{method: "PATCH", path: "/api/queue/{id:[0-9]+}", role: fsm.Member, handle: s.experiments.Act("patch"), summary: "Update an experiment's priority, time limit, resumable option, name, tags or notes", in: api.Patch{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/cancel", role: fsm.Member, handle: s.experiments.Act("cancel"), summary: "Cancel an experiment", in: api.ActionBody{}, out: api.Changed{}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), summary: "Requeue a failed or cancelled experiment", in: api.ActionBody{}, out: api.Changed{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/retry", role: fsm.Member, handle: s.experiments.Act("retry"), repeated: s.experiments.Repeated, summary: "Requeue a failed or cancelled experiment", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/hold", role: fsm.Member, handle: s.experiments.Act("hold"), summary: "Hold a pending experiment so that it does not start", in: api.ActionBody{}, out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/release", role: fsm.Member, handle: s.experiments.Act("release"), summary: "Release a held experiment back to the queue", out: api.Changed{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/move", role: fsm.Member, handle: s.experiments.Act("move"), summary: "Move a pending experiment within its priority; undo it with another move", in: api.MoveRequest{}, out: api.Moved{}},
@@ -73,15 +75,15 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/files/{path:(?s:.+)}", role: fsm.Viewer, handle: s.files.Get, stream: true, summary: "Download a file, with range support; sha256=N returns the checksum of N bytes instead", query: []string{"attempt", "rank", "sha256", "from"}},
 		{method: "GET", path: "/api/locate", role: fsm.Viewer, handle: s.submit.Locate, summary: "Find a run's best or last checkpoint, or a file by the path that its program used", out: api.Located{}, query: []string{"source", "optional"}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/diff/{other:[0-9]+}", role: fsm.Viewer, handle: s.results.Diff, summary: "Compare the config, code, machine and results of two experiments", out: api.Diff{}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/rerun", role: fsm.Member, handle: s.submit.Rerun, summary: "Submit a new experiment with the same config and code", in: api.RerunRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/rerun", role: fsm.Member, handle: s.submit.Rerun, repeated: s.submit.Repeated, summary: "Submit a new experiment with the same config and code", in: api.RerunRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/{id:[0-9]+}/rerun/preview", role: fsm.Member, handle: s.submit.PreviewRerun, summary: "Preview a rerun without submitting it", in: api.RerunRequest{}, out: api.Preview{}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/like", role: fsm.Member, handle: handler.WithOptionalBody(s.submit.Like), summary: "Submit an interactive experiment with the same code, environment and datasets, and for the owner a copy of the files", in: api.LikeRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/like", role: fsm.Member, handle: handler.WithOptionalBody(s.submit.Like), repeated: s.submit.Repeated, summary: "Submit an interactive experiment with the same code, environment and datasets, and for the owner a copy of the files", in: api.LikeRequest{}, out: api.Added{}},
 		{method: "POST", path: "/api/queue/check", role: fsm.Viewer, handle: s.submit.Check, summary: "Preview a submission for an editor; an invalid submission returns 200 with the error in problem", in: api.AddRequest{}, out: api.Checked{}},
 		{method: "GET", path: "/api/queue/keys", role: fsm.Viewer, handle: s.submit.ConfigKeys, summary: "List config options and cvlab-kit components, for completion", out: api.ConfigKeys{}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/draft", role: fsm.Viewer, handle: s.submit.Draft, summary: "Get an experiment's config, command and options as one editable draft for cloning", out: api.Draft{}, query: []string{"set", "whole"}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/clone", role: fsm.Member, handle: handler.WithBody(s.submit.Clone), summary: "Submit an edited draft, reusing the values of the original's environment variables", in: api.CloneRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/clone", role: fsm.Member, handle: handler.WithBody(s.submit.Clone), repeated: s.submit.Repeated, summary: "Submit an edited draft, reusing the values of the original's environment variables", in: api.CloneRequest{}, out: api.Added{}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/search", role: fsm.Viewer, handle: s.experiments.Search, summary: "Get the search that a trial belongs to, with its plan, checks and best trial; null if the experiment is not a trial", out: api.SearchAnswer{}},
-		{method: "POST", path: "/api/queue/{id:[0-9]+}/extend", role: fsm.Member, handle: handler.WithBody(s.submit.Extend), summary: "Add trials to the search that a trial belongs to; only for its owner or an administrator", in: api.ExtendRequest{}, out: api.Added{}},
+		{method: "POST", path: "/api/queue/{id:[0-9]+}/extend", role: fsm.Member, handle: handler.WithBody(s.submit.Extend), repeated: s.submit.Repeated, summary: "Add trials to the search that a trial belongs to; only for its owner or an administrator", in: api.ExtendRequest{}, out: api.Added{}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/media", role: fsm.Viewer, handle: s.files.Media, summary: "List images, videos, audio, HTML pages and tables, grouped into series by the step in their names", out: api.Media{}, query: []string{"attempt", "rank"}},
 		{method: "GET", path: "/api/media", role: fsm.Viewer, handle: s.files.CompareMedia, summary: "List the media series of up to 16 experiments", out: api.MediaComparison{}, query: []string{"id"}},
 		{method: "GET", path: "/api/queue/{id:[0-9]+}/media/files", role: fsm.Viewer, handle: s.files.MediaFiles, summary: "List the files of a media series, optionally for one step or one sample", out: api.MediaFiles{}, query: []string{"series", "step", "sample", "offset", "limit", "attempt", "rank"}},

@@ -10,13 +10,11 @@ import (
 	"fmt"
 	"io"
 	mathrand "math/rand/v2"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +54,11 @@ type call struct {
 
 func (q *call) writes() bool { return q.method != http.MethodGet }
 
+func (q *call) submits() bool {
+	_, is := q.out.(*api.Added)
+	return is
+}
+
 // Get asks for what a path of the API has.
 func Get[T any](ctx context.Context, c *Client, path string, query url.Values) (T, error) {
 	return answer[T](ctx, c, call{method: http.MethodGet, path: path, query: query})
@@ -88,10 +91,14 @@ func (c *Client) do(ctx context.Context, q call) error {
 	} else {
 		err = c.decode.answer(resp.Body, q.out)
 	}
-	if err != nil {
-		return fmt.Errorf("read response from %s: %w", q.path, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	err = fmt.Errorf("read response from %s: %w", q.path, err)
+	if q.submits() { // it is queued, and a repeat returns its experiments
+		return c.giveUp(ctx, q, err, true)
+	}
+	return err
 }
 
 // maxAnswer bounds what a client holds of one answer: 10,000 experiments are about 10 MB.
@@ -123,12 +130,15 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 			return got.resp, nil
 		}
 		err := got.err
+		unsure = unsure || got.unsure
 		var refusal *api.Error
 		if errors.As(err, &refusal) {
 			answered = true
-			unsure = unsure || refusal.OutcomeUnknown()
 			if refusal.Status != http.StatusServiceUnavailable {
 				c.tellStale(refusal.Stale)
+				if unsure && q.submits() { // another server may still queue it
+					err = c.giveUp(ctx, q, err, unsure)
+				}
 				return nil, err
 			}
 			if refusal.Scan != nil {
@@ -139,8 +149,6 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 				}
 				began = time.Now() // a snapshot may take minutes
 			}
-		} else {
-			unsure = unsure || got.sent && q.writes()
 		}
 		patience := c.retryFor
 		if !answered && !unsure {
@@ -156,91 +164,6 @@ func (c *Client) open(ctx context.Context, q call) (*http.Response, error) {
 	}
 }
 
-// silence is how long a server may say nothing before another one is asked beside it.
-const silence = time.Second
-
-// reply is what one server of a try came to.
-type reply struct {
-	server int32
-	turn   int // in this try, from 0
-	resp   *http.Response
-	sent   bool // the request may have reached it
-	err    error
-}
-
-// ask makes one try. When the server says nothing for a second, its host may be gone without a word: then one more is
-// asked beside it, and the first answer counts. The key makes it harmless that two have done it.
-func (c *Client) ask(ctx context.Context, try int, q call, body []byte) reply {
-	most := len(c.Servers)
-	if q.once {
-		most = 1
-	}
-	if most == 1 { // nobody else can be asked, so no goroutine is needed
-		server, e := c.server(try)
-		resp, sent, err := c.once(ctx, e, q, body)
-		return reply{server, 0, resp, sent, err}
-	}
-	replies := make(chan reply, most)
-	var asking sync.WaitGroup
-	var ends []context.CancelFunc
-	next := time.NewTimer(0)
-	defer next.Stop()
-	for {
-		select {
-		case <-next.C:
-			turn := len(ends)
-			server, e := c.server(try + turn)
-			ctx, end := context.WithCancel(ctx)
-			ends = append(ends, end)
-			asking.Go(func() {
-				resp, sent, err := c.once(ctx, e, q, body)
-				replies <- reply{server, turn, resp, sent, err}
-			})
-			if len(ends) < most {
-				next.Reset(silence)
-			}
-		case r := <-replies:
-			// The first server may be slow only because it waits for the same dead machine.
-			if e, ok := errors.AsType[net.Error](r.err); ok && e.Timeout() && r.turn > 0 && !r.sent {
-				continue
-			}
-			return settle(r, replies, ends, &asking)
-		}
-	}
-}
-
-// settle ends the other requests of a try and waits for that; the answer's own context ends with its body.
-func settle(r reply, others chan reply, ends []context.CancelFunc, asking *sync.WaitGroup) reply {
-	for i, end := range ends {
-		if i != r.turn || r.err != nil {
-			end()
-		}
-	}
-	asking.Wait()
-	close(others)
-	for o := range others {
-		r.sent = r.sent || o.sent
-		if o.err == nil {
-			o.resp.Body.Close()
-		}
-	}
-	if r.err == nil {
-		r.resp.Body = &endingBody{r.resp.Body, ends[r.turn]}
-	}
-	return r
-}
-
-// endingBody ends the request's context when the answer was read.
-type endingBody struct {
-	io.ReadCloser
-	end context.CancelFunc
-}
-
-func (b *endingBody) Close() error {
-	defer b.end()
-	return b.ReadCloser.Close()
-}
-
 // giveUp names what is known after the last try.
 func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) error {
 	var refusal *api.Error
@@ -251,7 +174,7 @@ func (c *Client) giveUp(ctx context.Context, q call, err error, unsure bool) err
 			cause = refusal.Codes.Of("detail", refusal.Detail).Recode("api.last_refusal", "reason") // an earlier try may have changed something
 		}
 		hint := message.New("api.check_and_repeat")
-		if _, submits := q.out.(*api.Added); submits { // only their commands have --key
+		if q.submits() { // only their commands have --key
 			hint = message.New("api.repeat_with_flag", "key", q.key)
 		}
 		e := api.NewOutcomeUnknown(q.key, message.New("api.outcome_unconfirmed", "error", cause))
@@ -282,24 +205,23 @@ func retryPause(round int, last bool) time.Duration {
 	return d/2 + mathrand.N(d)
 }
 
-// once asks one server once; sent says whether the request may have reached it.
-func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte) (*http.Response, bool, error) {
-	var sent atomic.Bool
+// once asks one server once. It sets sent when the request may have reached it.
+func (c *Client) once(ctx context.Context, e endpoint, q call, body []byte, sent *atomic.Bool) (*http.Response, error) {
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
 	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), q.method, e.url(q.path, q.query, q.name), bytes.NewReader(body))
 	if err != nil {
-		return nil, false, fmt.Errorf("create request: %w", err)
+		return nil, fmt.Errorf("create request: %w", err)
 	}
 	c.header(req, q, len(body) > 0)
 	resp, err := e.Http.Do(req)
 	if err != nil {
-		return nil, sent.Load(), err
+		return nil, err
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		return nil, true, c.decode.problem(resp)
+		return nil, c.decode.problem(resp)
 	}
-	return resp, true, nil
+	return resp, nil
 }
 
 func (c *Client) header(req *http.Request, q call, hasBody bool) {

@@ -99,6 +99,13 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 	return handler.Answer(w, http.StatusOK, api.Moved{Changed: changed, Overtaken: api.NonNil(res.Overtaken), Count: res.Behind})
 }
 
+// Repeated responds to an action that an earlier request has applied.
+func (s *Handlers) Repeated(w http.ResponseWriter, _ *http.Request, res fsm.Result) error {
+	changed := api.Changed{Experiments: api.NonNil(res.Experiments), Unchanged: []api.Unchanged{}}
+	changed.Message = changed.Codes.Say("message", res.Message)
+	return handler.Answer(w, http.StatusOK, changed)
+}
+
 // unchanged returns the named experiments that are not in changed.
 func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
 	was := make(map[uint64]bool, len(changed))

@@ -184,7 +184,7 @@ func (s *Base) Propose(w http.ResponseWriter, r *http.Request, e fsm.Entry) (fsm
 			return fsm.Result{}, err
 		}
 	}
-	e.Experiment, e.Assistant = CallerOf(r).Experiment, assistantOf(r)
+	e.Experiment, e.Assistant, e.Request = CallerOf(r).Experiment, assistantOf(r), digestOf(r)
 	res, err := s.Cluster.Propose(r.Context(), e)
 	if err != nil {
 		if errors.Is(err, cluster.ErrUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

@@ -122,7 +122,6 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if err != nil {
 		return err
 	}
-	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
 	presenter := present.New(s.View(r))
 	out.Warnings = append(append(out.Warnings, present.WarnNever(presenter.View, &c.Spec)...), present.WarnKits(presenter.View, &c.Spec)...)
 	out.Warnings = append(append(out.Warnings, present.WarnParents(presenter.View, &c.Spec)...), lowered...)
@@ -132,6 +131,21 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	if lagging {
 		presenter = present.New(presenter.View.Submitted(c, user, s.Cluster.Now(), res))
 	}
+	return created(w, presenter, res, out, lists, lagging)
+}
+
+// Repeated responds to a submission that an earlier request has queued.
+func (s *Handlers) Repeated(w http.ResponseWriter, r *http.Request, res fsm.Result) error {
+	v := s.View(r)
+	stored := v.Spec(v.Experiment(res.Experiments[0]))
+	out := api.Added{Secrets: []api.ReceivedSecret{}}
+	return created(w, present.New(v), res, out, len(stored.Axes) > 0 || stored.Search != nil, false)
+}
+
+// created responds with out plus the experiments of res. lagging is set if the presenter knows no
+// others.
+func created(w http.ResponseWriter, presenter *present.Presenter, res fsm.Result, out api.Added, lists, lagging bool) error {
+	out.Experiments = make([]api.Experiment, 0, len(res.Experiments))
 	for _, id := range res.Experiments {
 		x := presenter.Experiment(presenter.View.Experiment(id))
 		if x.Status == fsm.Pending {
