@@ -373,6 +373,13 @@ func TestAnOrdinaryUsersNode(t *testing.T) {
 	if got := eve.says("id -u; stat -c %a " + m.DataDir() + "/token"); got != "30009\n600\n" {
 		t.Errorf("eve's experiment says %q", got)
 	}
+	// Such a node has to change modes for the removal, and searches the paths that a run prints.
+	id := eve.submit(fillScratch + `echo "saved $CVLAB_SCRATCH/a/b/features"`)
+	m.WaitStatus(id, fsm.Completed)
+	if left := fmt.Sprint(slices.Collect(m.View().Attempts(id))[0].Left); strings.Contains(left, "/scratch") {
+		t.Errorf("the scratch directory is named in %s", left)
+	}
+	awaitNoScratch(t, m)
 	s, err := eve.Cluster(t.Context())
 	if err != nil || !strings.Contains(s.Accounts.Sentence, "all experiments on this machine run as") {
 		t.Errorf("the cluster says %q, %v", s.Accounts.Sentence, err)

@@ -86,6 +86,19 @@ func TestRunThatFillsTheDiskIsStopped(t *testing.T) {
 	}
 }
 
+func TestScratchCountsForTheDiskGuard(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	l, _ := newSmallDiskLab(t, 4000)
+	needs.Program(t, "fallocate", "util-linux")
+	innocent := l.startSaver()
+	// Files that are allocated without writes count only in directories that the guard walks.
+	careless := l.submit("bob", diskTools+`i=0; while need_kib 3072; do fallocate -l 1M "$CVLAB_SCRATCH/part$i"; i=$((i+1)); done`, api.AddRequest{})
+	wantEnd(t, l.firstEnded(careless), fsm.ClassDiskFull, "this run wrote")
+	l.complete(innocent)
+	awaitNoScratch(t, l.Node)
+}
+
 // A neighbor takes the disk faster than any guard can react.
 func TestVictimOfAFullDiskIsRequeued(t *testing.T) {
 	t.Parallel()

@@ -203,6 +203,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return w.follow(ctx, g) })
 	g.Go(func() error { return w.preparer.PruneSnapshots(ctx) })
+	g.Go(func() error { return w.preparer.SweepScratch(ctx) })
 	if w.o.Renewals != nil {
 		g.Go(func() error { return w.leases.renew(ctx) })
 		frozen := &frozenWatcher{tasks: w.tasks, fences: w.o.Fences, boottime: w.o.Boottime}

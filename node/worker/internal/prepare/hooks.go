@@ -25,6 +25,7 @@ import (
 func (p *Preparer) hooks(resumer *resume.Hook) []hook.Hook {
 	return []hook.Hook{
 		p.accounts,
+		p.scratch,
 		p.code,
 		&likeHook{Preparer: p},
 		&code.EarlierHook{Node: p.Node, Source: p.cfg.Earlier, Code: p.cfg.Code},
@@ -129,6 +130,7 @@ func (p *Preparer) DropState(ctx context.Context, experiment uint64, attempt int
 	run := p.Dirs.RunDir(experiment, attempt)
 	dir := workdir.State(run)
 	layer.Unmount(dir)
+	p.scratch.Discard(ctx, experiment, attempt)
 	// An attempt that was never launched has had no Cleanup, and its layers may have inherited files.
 	_ = (&outputs.Hook{Node: p.Node}).Cleanup(ctx, hook.Ended{RunDir: run, Record: p.recordOf(experiment, attempt)})
 	if p.leftWrites(experiment, attempt) != "" {

@@ -34,6 +34,7 @@ import (
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layer"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/resume"
+	"github.com/deveronica/cvlab/node/worker/internal/prepare/scratch"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/script"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/shell"
 	"github.com/deveronica/cvlab/node/worker/internal/replica"
@@ -117,6 +118,7 @@ type Preparer struct {
 	checkpoints resume.Checkpoints
 
 	accounts     *accounts.Hook
+	scratch      *scratch.Hook
 	code         *code.Hook
 	script       *script.Hook
 	environments *environment.Hook
@@ -140,6 +142,7 @@ func New(cfg Config, r *replica.Replica, checkpoints resume.Checkpoints, bootID 
 	return &Preparer{
 		Node: n, cfg: cfg, checkpoints: checkpoints, layers: layers,
 		accounts:     users,
+		scratch:      scratch.New(n),
 		code:         code.New(n, cfg.Code, cfg.CodeDir, cfg.Kit.Dir),
 		script:       &script.Hook{Node: n},
 		environments: environment.New(n, layers, cfg.Environments),
@@ -241,3 +244,6 @@ func (p *Preparer) PruneCode(ctx context.Context, held func() []string) { p.code
 func (p *Preparer) PruneSnapshots(ctx context.Context) error {
 	return p.environments.PruneSnapshots(ctx)
 }
+
+// SweepScratch removes the scratch directories of ended attempts, until ctx is done.
+func (p *Preparer) SweepScratch(ctx context.Context) error { return p.scratch.Sweep(ctx) }
