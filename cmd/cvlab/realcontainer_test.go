@@ -343,7 +343,7 @@ func checkBelowRoot(t *testing.T, newLab func(*testing.T) *containerLab) {
 	c.must("cluster", "accounts", "--allow-setuid")
 	c.asAna("mkdir ~/pets; echo cat >~/pets/1.png")
 	c.ana.must("dataset", "add", "pets", filepath.Join(c.ana.home, "pets"))
-	id := c.run(c.ana, `set -e; cd "$CVLAB_RUN_DIR"; cat data/pets/1.png; cat /root/notes 2>/dev/null || echo hidden
+	id := c.run(c.ana, `set -e; cd "$CVLAB_RUN_DIR"; echo "$(cat data/pets/1.png; cat /root/notes 2>/dev/null || echo hidden)"
 touch "$CVLAB_SCRATCH/cache"; echo 1 >"$CVLAB_RUN_DIR/last.ckpt"; cvlab ckpt done last.ckpt`, "--dataset", "pets")
 	c.expectEnd(id, fsm.Completed)
 	if out := c.output(id); !strings.Contains(out, "cat\nhidden\n") {
