@@ -168,3 +168,44 @@ func TestALayerReadsAnOriginalAsItsOwner(t *testing.T) {
 		t.Errorf("the original has %q, %v", text, err)
 	}
 }
+
+// A mapping makes the job the owner of a user's files, but opens none that were closed to it.
+func TestAMappedOriginalShowsNoPrivateFile(t *testing.T) {
+	needs.Root(t)
+	user := someone()
+	for _, owner := range []uint32{user.UID + 1, 0} {
+		reader := someone()
+		reader.UID++
+		source, run, state, merged := homeOf(t, reader), homeOf(t, user), t.TempDir(), t.TempDir()
+		err := errors.Join(os.Chmod(source, 0o755), os.Mkdir(state+"/upper", 0o755), os.Chown(state+"/upper", int(user.UID), int(user.GID)))
+		for name, file := range map[string]struct {
+			mode os.FileMode
+			gid  uint32
+		}{"open": {0o644, reader.GID}, "regrouped": {0o644, 7}, "private": {0o600, reader.GID}, "grouped": {0o640, 7}} {
+			path := filepath.Join(source, name)
+			err = errors.Join(err, os.WriteFile(path, []byte(name+"\n"), 0), os.Chmod(path, file.mode), os.Chown(path, int(owner), int(file.gid)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := newBench(t)
+		j := b.job("1-1", "sh", "-c", `exec 2>/dev/null; cd data
+for f in open regrouped private grouped; do chmod 666 $f; echo more >>$f; test -O $f && cat $f || echo denied; done`)
+		j.Account, j.Dir = user, run
+		j.Mounts = []Mount{
+			{Source: source, Target: merged, Layer: &Layer{Dir: state, Stubs: true, Mapped: true, Owner: &owner, Reader: reader}},
+			{Source: merged, Target: run + "/data"},
+		}
+		if err := b.CheckMounts(t.Context(), user, j.Mounts); err != nil {
+			t.Skip("no ID-mapped layers:", err)
+		}
+		b.start(j)
+		b.wait(j.Token)
+		if got := b.log(j.Token); got != "open\nmore\nregrouped\nmore\ndenied\ndenied\n" {
+			t.Errorf("with the owner %d, the job printed %q", owner, got)
+		}
+		if text, err := os.ReadFile(source + "/open"); string(text) != "open\n" {
+			t.Errorf("the original has %q, %v", text, err)
+		}
+	}
+}

@@ -26,6 +26,7 @@ type builder struct {
 	cache   *Cache
 	tree    *tree
 	options ViewOptions
+	owner   uint32 // whose files appear as the run's without a patch
 	survey  *survey
 	copier  copier
 	root    bool // the node can create stubs, and give files away
@@ -170,7 +171,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		b.open = append(b.open, level{entry: *e, part: part})
 	}
 	stub := e.isFile() && d.flags&(replaced|external) == 0
-	if d.flags&^watched == 0 && d.uid == b.options.UID || stub && !b.root {
+	if !d.differs(b.owner) || stub && !b.root {
 		return nil
 	}
 	if err := b.createLevels(part); err != nil {
@@ -189,7 +190,7 @@ func (b *builder) add(ctx context.Context, e *entry, d difference) (err error) {
 		return nil
 	case e.typ == typeDir:
 		// Like a stub, it overrides the permissions of whatever is in its place.
-		b.parts[part].Stubs = b.parts[part].Stubs || b.root && d.uid != b.options.UID
+		b.parts[part].Stubs = b.parts[part].Stubs || b.root && d.uid != b.owner
 		return nil
 	case e.typ == typeLink:
 		err = os.Symlink(e.target, path)

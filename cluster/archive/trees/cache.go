@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -87,8 +86,7 @@ type Cache struct {
 type tree struct {
 	description
 	dir       string
-	viewing   chan struct{} // full while a View is prepared
-	viewSteps atomic.Int64  // the progress of that
+	surveying turn
 	receiving chan struct{} // full while an Incoming is open
 
 	original   origin // changing it also requires Cache.changing
@@ -195,7 +193,7 @@ func (c *Cache) expireStatCaches() {
 func (c *Cache) newTree(d description) *tree {
 	return &tree{
 		description: d, dir: filepath.Join(c.dir, d.ID.String()), lastUsed: time.Now(),
-		viewing: make(chan struct{}, 1), receiving: make(chan struct{}, 1), patches: map[string]*patch{},
+		surveying: newTurn(), receiving: make(chan struct{}, 1), patches: map[string]*patch{},
 	}
 }
 

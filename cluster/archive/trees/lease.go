@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -55,6 +56,11 @@ func (l *Lease) hold() (*tree, error) {
 	}
 	l.tree.holds++
 	return l.tree, nil
+}
+
+// MkdirTemp creates a private directory for the caller, who removes it. After a crash, Open does.
+func (l *Lease) MkdirTemp() (string, error) {
+	return os.MkdirTemp(filepath.Join(l.cache.dir, tempDir), "")
 }
 
 // Grant lets an account reach Dir by its path until Release. The account must be able to traverse

@@ -32,6 +32,7 @@ type patch struct {
 	lastUsed   time.Time
 	inherited  bool // from an earlier process, so any lease without a view may have it mounted
 	superseded bool
+	building   turn // not guarded
 }
 
 func (c *Cache) viewsOf(t *tree) string { return filepath.Join(t.dir, viewsDir, "boot-"+c.boot) }
@@ -46,23 +47,29 @@ func (c *Cache) loadPatches(t *tree) {
 	entries, _ := os.ReadDir(c.viewsOf(t))
 	for _, e := range entries {
 		if e.IsDir() {
-			t.patches[e.Name()] = &patch{lastUsed: time.Now(), inherited: true}
+			t.patches[e.Name()] = &patch{lastUsed: time.Now(), inherited: true, building: newTurn()}
 		}
 	}
 }
 
 // patched returns the parts of a view, and builds their patches unless they exist.
-func (l *Lease) patched(ctx context.Context, b *builder) (*View, error) {
+func (l *Lease) patched(ctx context.Context, b *builder, progress func()) (*View, error) {
 	s, o := b.survey, b.options
 	// The conversion of a node to a service moves its files, and changes their owner.
-	name := fmt.Sprintf("%.32s-%.16s", s.digest, store.Sum(fmt.Appendln(nil, s.uid, o.UID, o.GID, os.Geteuid(), l.cache.dir)))
-	if err := l.usePatch(name); err != nil {
+	name := fmt.Sprintf("%.32s-%.16s", s.digest, store.Sum(fmt.Appendln(nil, s.uid, b.owner, o.UID, o.GID, os.Geteuid(), l.cache.dir)))
+	p, err := l.usePatch(name)
+	if err != nil {
 		return nil, err
 	}
 	l.cache.expirePatches(b.tree, 0)
-	if !s.differs && s.uid == o.UID {
+	if !s.differs && s.uid == b.owner {
 		return &View{Parts: []Part{newPart(&b.tree.root, s.dir)}}, nil
 	}
+	// Each patch has its own turn, so that building one member's delays no other's start.
+	if b.copier.progress, err = p.building.take(ctx, progress); err != nil {
+		return nil, err
+	}
+	defer p.building.end()
 	dir := filepath.Join(l.cache.viewsOf(b.tree), name)
 	if !fsutil.Lexists(dir) {
 		if err := b.build(ctx, dir); err != nil {
@@ -88,15 +95,15 @@ func (l *Lease) patched(ctx context.Context, b *builder) (*View, error) {
 }
 
 // usePatch protects a patch until Release, and supersedes those of other surveys.
-func (l *Lease) usePatch(name string) error {
+func (l *Lease) usePatch(name string) (*patch, error) {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	t := l.tree
 	if t == nil {
-		return errReleased
+		return nil, errReleased
 	}
 	if t.patches[name] == nil {
-		t.patches[name] = new(patch)
+		t.patches[name] = &patch{building: newTurn()}
 	}
 	survey, _, _ := strings.Cut(name, "-")
 	for other, p := range t.patches {
@@ -107,7 +114,7 @@ func (l *Lease) usePatch(name string) error {
 	}
 	t.patches[name].leases++
 	l.patches = append(l.patches, t.patches[name])
-	return nil
+	return t.patches[name], nil
 }
 
 // releasePatches requires Cache.mu.

@@ -23,7 +23,7 @@ import (
 // order. Every scan and check writes one, so that View need not examine the files.
 
 const (
-	surveyFile = "survey"
+	surveyFile = "survey2" // the number is that of its format
 	maxParts   = 2000
 	maxAdded   = 10 // the length of View.Added
 )
@@ -38,6 +38,7 @@ const (
 	replaced                   // must be made from the manifest or the saved content
 	external                   // a file that must be copied from elsewhere
 	mounted                    // a directory that needs its own Part
+	private                    // the first entry that not every account can read
 )
 
 // difference is what a survey says about a path.
@@ -54,6 +55,11 @@ func (d *difference) watch(real string, st *unix.Stat_t) {
 	if settled(st, time.Now()) {
 		d.seen = stampOf(st)
 	}
+}
+
+// differs reports whether a path needs a patch where the files of owner appear as the run's.
+func (d *difference) differs(owner uint32) bool {
+	return d.flags&^(watched|private) != 0 || d.uid != owner
 }
 
 type note struct {
@@ -93,7 +99,9 @@ type survey struct {
 	file       *os.File
 	dir        string
 	uid        uint32 // the owner of the entries without a note
-	differs    bool   // even that owner needs a patch
+	mainOwner  uint32 // the owner of most files
+	private    bool   // not every account can read all of it
+	differs    bool   // even uid needs a patch
 	digest     ID     // of all that a patch depends on
 	room       int64  // for the external files
 	added      []string
@@ -115,11 +123,9 @@ func (s *survey) notes() *decoder {
 }
 
 // surveyCopy returns the survey of t's copy, whose differences the builder finds by itself.
-func surveyCopy(t *tree, o ViewOptions) (*survey, error) {
+func surveyCopy(t *tree) (*survey, error) {
 	s := &survey{dir: t.path(copyDir), uid: uint32(os.Geteuid()), differs: t.unusual || fsutil.Lexists(t.path(retimedFile))}
-	if o.Mapped {
-		s.uid = o.UID
-	}
+	s.mainOwner = s.uid
 	var st unix.Stat_t
 	err := unix.Stat(s.dir, &st)
 	binary.BigEndian.PutUint64(s.digest[:], uint64(st.Mtim.Nano())) // when it was sealed
@@ -173,27 +179,33 @@ func (c *Cache) openSurvey(t *tree, owner *account.Account, progress func()) (*s
 		return nil, err
 	}
 	s := &survey{file: f}
-	if err := as(owner, func() error { return s.summarize(progress) }); err != nil {
+	if err := as(owner, func() error { return s.summarize(t.Files, progress) }); err != nil {
 		s.close()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *survey) summarize(progress func()) error {
-	notes, sum := s.notes(), newStreamHash()
+func (s *survey) summarize(files int64, progress func()) error {
+	notes, sum, owned := s.notes(), newStreamHash(), map[uint32]int64{}
 	for n := new(note); notes.nextNote(n); progress() {
 		if n.flags&watched != 0 && !s.outdated {
 			var st unix.Stat_t
 			s.outdated = lstatAt(unix.AT_FDCWD, n.real, &st) != nil || stampOf(&st) != n.seen
 		}
+		s.private = s.private || n.flags&private != 0
 		switch {
 		case n.path == "":
-			s.dir, s.uid = n.real, n.uid
-		case n.flags == watched && n.uid == s.uid:
+			s.dir, s.uid, s.mainOwner = n.real, n.uid, n.uid
+		case !n.differs(s.uid):
 			continue
 		default:
 			s.differs = true
+		}
+		if n.uid != s.uid && n.flags&(hidden|replaced) == 0 { // the top may be root's mount point
+			if owned[n.uid]++; owned[n.uid] > files/2 {
+				s.mainOwner = n.uid
+			}
 		}
 		sum.add(appendString(appendString(binary.AppendUvarint([]byte{byte(n.flags)}, uint64(n.uid)), n.path), n.real))
 		if n.flags&external != 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/deveronica/cvlab/executor/account"
@@ -12,8 +13,7 @@ import (
 // ViewOptions describes the run that a View is for.
 type ViewOptions struct {
 	UID, GID uint32 // the run's account
-	// Mapped means that the caller mounts the Dir of a copy ID-mapped, so that the node's files appear
-	// as the account's. A Patch is never mapped.
+	// Mapped means that the caller can use ID-mapped mounts.
 	Mapped bool
 }
 
@@ -24,6 +24,11 @@ type View struct {
 	// Reader is the account with which an original is read. It is nil for a copy, and for the node's
 	// own account.
 	Reader *account.Account
+	// Mapped means that each Dir must be mounted ID-mapped, so that its owner's files appear as the
+	// account's. A Patch is never mapped. Owner is that owner in an original, which is mapped only if
+	// every account can read all of the version.
+	Mapped bool
+	Owner  *uint32
 	// Added lists the first additions that the view hides, and AddedCount counts them all. Locks,
 	// caches and omitted files are not additions.
 	Added      []string
@@ -54,54 +59,71 @@ func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View
 	if progress == nil {
 		progress = func() {}
 	}
-	if err := t.awaitViewing(ctx, progress); err != nil {
-		return nil, err
-	}
-	defer func() { <-t.viewing }()
-	b := &builder{cache: c, tree: t, options: o, root: os.Geteuid() == 0}
-	b.copier.progress = func() {
-		t.viewSteps.Add(1)
-		progress()
-	}
-	if l.Original {
-		b.copier.owner, err = c.accountOf(ctx, t.Owner)
-		if err == nil {
-			b.survey, err = c.currentSurvey(ctx, t, b.copier.owner, b.copier.progress)
-		}
-	} else {
-		err = c.setProtection(ctx, t, writable, b.copier.progress)
-		if err == nil {
-			b.survey, err = surveyCopy(t, o)
-		}
-	}
-	if err != nil {
+	b := &builder{cache: c, tree: t, options: o, owner: o.UID, root: os.Geteuid() == 0}
+	if err := l.survey(ctx, b, progress); err != nil {
 		return nil, err
 	}
 	defer b.survey.close()
-	v, err := l.patched(ctx, b)
+	if o.Mapped && !b.survey.private {
+		b.owner = b.survey.mainOwner
+	}
+	v, err := l.patched(ctx, b, progress)
 	if err != nil {
 		return nil, err
 	}
 	v.Reader, v.Added, v.AddedCount = b.copier.owner, b.survey.added, b.survey.addedCount
+	if v.Mapped = b.owner != o.UID; v.Mapped && l.Original {
+		v.Owner = &b.owner
+	}
 	return v, nil
 }
 
-// awaitViewing fills t.viewing. While it waits, it reports the progress of the View before it.
-func (t *tree) awaitViewing(ctx context.Context, progress func()) error {
+// survey gives b the current survey, and the account that reads an original.
+func (l *Lease) survey(ctx context.Context, b *builder, progress func()) (err error) {
+	c, t := l.cache, b.tree
+	if progress, err = t.surveying.take(ctx, progress); err != nil {
+		return err
+	}
+	defer t.surveying.end()
+	if l.Original {
+		if b.copier.owner, err = c.accountOf(ctx, t.Owner); err == nil {
+			b.survey, err = c.currentSurvey(ctx, t, b.copier.owner, progress)
+		}
+	} else if err = c.setProtection(ctx, t, writable, progress); err == nil {
+		b.survey, err = surveyCopy(t)
+	}
+	return err
+}
+
+// turn is a mutex that passes the progress of its holder on to those who wait.
+type turn struct {
+	taken chan struct{}
+	steps *atomic.Int64
+}
+
+func newTurn() turn { return turn{make(chan struct{}, 1), new(atomic.Int64)} }
+
+// take waits for the turn. It returns the function with which the holder reports its progress.
+func (t turn) take(ctx context.Context, progress func()) (func(), error) {
 	for {
-		steps := t.viewSteps.Load()
+		steps := t.steps.Load()
 		select {
-		case t.viewing <- struct{}{}:
-			return nil
+		case t.taken <- struct{}{}:
+			return func() {
+				t.steps.Add(1)
+				progress()
+			}, nil
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		case <-time.After(progressEvery):
-			if t.viewSteps.Load() != steps {
+			if t.steps.Load() != steps {
 				progress()
 			}
 		}
 	}
 }
+
+func (t turn) end() { <-t.taken }
 
 func newPart(top *entry, dir string) Part {
 	return Part{Path: top.path, Dir: dir, Mode: fs.FileMode(top.mode), ModTime: time.Unix(0, top.mtime)}

@@ -189,6 +189,58 @@ func TestCommonViewsNeedNoPatchAndNoWalk(t *testing.T) {
 	fails(t, err, ErrChanged, "")
 }
 
+func TestInodesOfAViewOfAnotherAccountsOriginal(t *testing.T) {
+	needs.Root(t)
+	const ana, count = 61001, 300
+	member := ViewOptions{UID: 61002, GID: 61002, Mapped: true}
+	for name, c := range map[string]struct {
+		change func(dir string) error
+		inodes int // in the patch
+		mapped bool
+	}{
+		"unchanged":           {func(string) error { return nil }, 0, true},
+		"an addition":         {func(dir string) error { return os.WriteFile(dir+"/README", nil, 0o600) }, 2, true},
+		"root's top":          {func(dir string) error { return os.Chown(dir, 0, 0) }, 0, true},
+		"the member's file":   {func(dir string) error { return os.Chown(dir+"/class0/0.jpg", 61002, 0) }, 3, true},
+		"a private file":      {func(dir string) error { return os.Chmod(dir+"/class0/0.jpg", 0o640) }, count + 4, false},
+		"a private directory": {func(dir string) error { return os.Chmod(dir+"/class1", 0o754) }, count + 4, false},
+		"a private top":       {func(dir string) error { return os.Chmod(dir, 0o750) }, count + 4, false},
+	} {
+		dir := images(count).create(t)
+		must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, ana, ana) }))
+		settle(t)
+		cache := openCache(t, Config{})
+		id := scan(t, cache, dir, pets).ID
+		must(t, c.change(dir))
+		equal(t, name+": unchanged", unchanged(t, cache, id), true)
+		v, _ := view(t, cache, id, member)
+		inodes := 0
+		if patch := v.Parts[0].Patch; patch != "" {
+			must(t, filepath.WalkDir(patch, func(_ string, _ fs.DirEntry, err error) error { inodes++; return err }))
+		}
+		equal(t, name+": inodes", inodes, c.inodes)
+		equal(t, name+": mapped", []bool{v.Mapped, v.Owner != nil && *v.Owner == ana}, []bool{c.mapped, c.mapped})
+	}
+}
+
+func TestBuildingAPatchDelaysNoOtherView(t *testing.T) {
+	needs.Root(t)
+	c := openCache(t, Config{})
+	dir := images(9).create(t)
+	settle(t)
+	id := scan(t, c, dir, pets).ID
+	_, lease := view(t, c, id, self)
+	viewed := false
+	_, err := lease.View(t.Context(), stranger, func() {
+		if building, _ := os.ReadDir(filepath.Join(c.dir, tempDir)); len(building) > 0 && !viewed {
+			view(t, c, id, ViewOptions{UID: 61003})
+			viewed = true
+		}
+	})
+	must(t, err)
+	equal(t, "viewed meanwhile", viewed, true)
+}
+
 func TestLinksBeyondTheLimits(t *testing.T) {
 	content := files{"raw/d/file": "text", "raw/d/.env": "A=1", "set/z": "-> ../raw", "empty/": ""}
 	for i := range maxParts {

@@ -54,6 +54,7 @@ type walker struct {
 	added        int
 	probing      bool // see addition
 	trusted      bool // trust has filled in a file
+	private      bool // an entry has got that flag
 }
 
 // place is a directory that the walker is in.
@@ -70,6 +71,7 @@ func (w *walker) run() error {
 	w.buf = make([]byte, direntBuffer)
 	root := found{difference: difference{flags: mounted, uid: w.root.stat.Uid}}
 	root.watch(w.root.path, &w.root.stat)
+	w.notePrivate(&root, &w.root.stat)
 	if err := w.emit(root); err != nil {
 		return err
 	}
@@ -99,8 +101,17 @@ func (w *walker) add(f *found, st *unix.Stat_t) error {
 	if f.typ != typeLink && (st.Mode&0o7777 != want.mode || f.mtime != want.mtime) {
 		f.flags |= altered
 	}
+	w.notePrivate(f, st)
 	w.entries++
 	return w.emit(*f)
+}
+
+// notePrivate flags only the first private entry, so that the survey stays short.
+func (w *walker) notePrivate(f *found, st *unix.Stat_t) {
+	if !w.private && (st.Mode&unix.S_IROTH == 0 || isDir(st) && st.Mode&unix.S_IXOTH == 0) {
+		f.flags |= private
+		w.private = true
+	}
 }
 
 // hide emits a name that is not part of the tree.

@@ -7,17 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/places"
-	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 
 // Layer makes a mount an overlay: the job can change what it sees of Source, and the changes go to a
@@ -31,6 +28,9 @@ type Layer struct {
 	Stubs bool   `json:"stubs,omitempty"`
 	// Mapped makes the files of Source's owner appear as the job's own. It needs Linux 5.19.
 	Mapped bool `json:"mapped,omitempty"`
+	// Owner, if set with Mapped, is the user whose files are mapped in a directory that users control.
+	// The job can then read only what every account can.
+	Owner *uint32 `json:"owner,omitempty"`
 	// Reader is the account with which a user's directory is read. If nil, the node's is used.
 	Reader *account.Account `json:"reader,omitempty"`
 	// Relink lists subdirectories that are mounted on their own. Relative links out of them are
@@ -42,8 +42,10 @@ type Layer struct {
 // ApplyLayers mounts the layers in list in the caller's mount namespace, for a job of user.
 func ApplyLayers(list []Mount, user *account.Account) error {
 	list = slices.DeleteFunc(slices.Clone(list), func(m Mount) bool { return m.Layer == nil })
+	ids := mappings{}
+	defer ids.close()
 	for _, m := range list {
-		o := &overlay{Layer: m.Layer}
+		o := &overlay{Layer: m.Layer, ids: ids}
 		if err := errors.Join(o.mount(m, user), o.close()); err != nil {
 			return fmt.Errorf("overlayfs: %w", err)
 		}
@@ -62,9 +64,10 @@ func ApplyLayers(list []Mount, user *account.Account) error {
 // escaping or can be replaced meanwhile.
 type overlay struct {
 	*Layer
-	files  []*os.File
-	helper string // a mount that is needed only until the overlay exists
-	err    error  // of the first failed call of open or temporary
+	ids     mappings
+	files   []*os.File
+	helpers []string // mounts that are needed only until the overlay exists
+	err     error    // of the first failed call of open or temporary
 }
 
 func (o *overlay) open(dir string) string {
@@ -85,14 +88,14 @@ func (o *overlay) temporary() string {
 	return dir
 }
 
-func (o *overlay) close() error {
+func (o *overlay) close() (err error) {
 	for _, f := range o.files {
 		f.Close()
 	}
-	if o.helper == "" {
-		return nil
+	for _, helper := range o.helpers {
+		err = errors.Join(err, unix.Unmount(helper, unix.MNT_DETACH))
 	}
-	return unix.Unmount(o.helper, unix.MNT_DETACH)
+	return err
 }
 
 func (o *overlay) mount(m Mount, user *account.Account) error {
@@ -140,25 +143,27 @@ func (o *overlay) lower(source string, user *account.Account) (string, error) {
 	if opened, err := os.Readlink(dir); err != nil || opened != source {
 		return "", errors.Join(fmt.Errorf("%s contains a symlink", source), err)
 	}
+	if o.Mapped {
+		at := o.temporary()
+		if err := o.ids.bind(dir, at, o.Owner, user); err != nil {
+			return "", cmp.Or(o.err, err)
+		}
+		o.helpers, dir = append(o.helpers, at), o.open(at)
+	}
 	// An overlay reads its layers with the permissions of whoever mounted it. A file server may deny
-	// root, and a stub would disclose any file that is put in its place. A second overlay below,
-	// mounted as the reader, solves both.
-	asReader := reader != nil && (o.Stubs || !isLocal(dir))
-	if !o.Mapped && !asReader {
+	// root, a stub would disclose any file that is put in its place, and a mapping any private file
+	// that its owner adds. A second overlay below, mounted as another account, solves all that.
+	if o.Owner != nil {
+		reader = &account.Account{UID: lastID, GID: lastID}
+	} else if reader == nil || !o.Stubs && isLocal(dir) {
 		return dir, nil
 	}
 	at := o.temporary()
-	var err error
-	if o.Mapped {
-		err = bindMapped(dir, at, user)
-	} else {
-		target, empty := o.open(at), o.open(o.temporary())
-		err = reader.Try(func() error { return mountOverlay(target, "lowerdir="+dir+":"+empty) })
-	}
-	if err != nil {
+	target, empty := o.open(at), o.open(o.temporary())
+	if err := reader.Try(func() error { return mountOverlay(target, "lowerdir="+dir+":"+empty) }); err != nil {
 		return "", cmp.Or(o.err, err)
 	}
-	o.helper = at
+	o.helpers = append(o.helpers, at)
 	return o.open(at), nil
 }
 
@@ -168,45 +173,6 @@ func isLocal(dir string) bool {
 	var s unix.Statfs_t
 	local := []int64{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, zfs}
 	return unix.Statfs(dir, &s) == nil && slices.Contains(local, s.Type)
-}
-
-// bindMapped mounts dir at target such that the files of its owner appear as the user's.
-func bindMapped(dir, target string, user *account.Account) error {
-	var st unix.Stat_t
-	if err := unix.Stat(dir, &st); err != nil {
-		return err
-	}
-	// The kernel takes the mapping from a user namespace, which only a new process can create.
-	holder := exec.Command("/bin/sh", "-c", "read line")
-	holder.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  unix.CLONE_NEWUSER,
-		UidMappings: []syscall.SysProcIDMap{{ContainerID: int(st.Uid), HostID: int(user.UID), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{ContainerID: int(st.Gid), HostID: int(user.GID), Size: 1}},
-	}
-	input, err := holder.StdinPipe()
-	if err == nil {
-		err = holder.Start()
-	}
-	if err != nil {
-		return fmt.Errorf("create a user namespace: %w", err)
-	}
-	mapping, err := os.Open(proc.Of(holder.Process.Pid).Path("ns/user"))
-	input.Close()
-	_ = holder.Wait() // read fails at the end of its input
-	if err != nil {
-		return err
-	}
-	defer mapping.Close()
-	tree, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = unix.Close(tree) }() // only a path
-	attributes := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP | unix.MOUNT_ATTR_RDONLY, Userns_fd: uint64(mapping.Fd())}
-	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attributes); err != nil {
-		return fmt.Errorf("map the owner: %w", err)
-	}
-	return unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
 // relink makes the relative links that lead out of the subdirectory sub of a mounted layer absolute.

@@ -54,7 +54,7 @@ func unsupported(why error) error {
 
 // OverTree returns a layer over a tree. name identifies it in the hook's state directory.
 func (m *Maker) OverTree(ctx context.Context, o hook.Request, name string, lease *trees.Lease) (*Layer, error) {
-	return m.over(ctx, o, name, !lease.Original, func(options trees.ViewOptions) (view *trees.View, err error) {
+	return m.over(ctx, o, name, func(options trees.ViewOptions) (view *trees.View, err error) {
 		err = o.WhileWanted(ctx, m.Replica, func(ctx context.Context) error {
 			view, err = m.Trees.View(ctx, lease, options, func() { archive.Progress(ctx, 0) })
 			return err
@@ -63,25 +63,43 @@ func (m *Maker) OverTree(ctx context.Context, o hook.Request, name string, lease
 	})
 }
 
+// Prepare builds the view that OverTree will need for a job of user, which may be nil. Only a trial
+// shows whether that is a mapped one.
+func (m *Maker) Prepare(ctx context.Context, user *account.Account, lease *trees.Lease) error {
+	dir, err := lease.MkdirTemp()
+	if err != nil {
+		return err
+	}
+	o := hook.Request{Job: executor.Job{Account: user}, StateDir: filepath.Join(dir, "state")}
+	_, err = m.over(ctx, o, "tree", func(options trees.ViewOptions) (*trees.View, error) {
+		return m.Trees.View(ctx, lease, options, nil)
+	})
+	return errors.Join(err, rmtree.Remove(dir))
+}
+
 // OverDir returns a layer over a directory that is read as reader, or belongs to the node if reader
 // is nil.
 func (m *Maker) OverDir(ctx context.Context, o hook.Request, name, dir string, reader *account.Account) (*Layer, error) {
-	return m.over(ctx, o, name, reader == nil, func(trees.ViewOptions) (*trees.View, error) { return plain(dir, reader), nil })
+	return m.over(ctx, o, name, func(options trees.ViewOptions) (*trees.View, error) {
+		view := plain(dir, reader)
+		view.Mapped = options.Mapped && reader == nil
+		return view, nil
+	})
 }
 
 func plain(dir string, reader *account.Account) *trees.View {
 	return &trees.View{Parts: []trees.Part{{Dir: dir, Mode: 0o755}}, Reader: reader}
 }
 
-// over tries the layer for a view. The node's own files are mapped to the job's account if the
-// kernel can do that, because the view otherwise needs a stub for each of them.
-func (m *Maker) over(ctx context.Context, o hook.Request, name string, ofNode bool, viewFor func(trees.ViewOptions) (*trees.View, error)) (*Layer, error) {
+// over tries the layer for a view. Another account's files are mapped to the job's if the kernel
+// can do that, because the view otherwise needs a stub for each of them.
+func (m *Maker) over(ctx context.Context, o hook.Request, name string, viewFor func(trees.ViewOptions) (*trees.View, error)) (*Layer, error) {
 	if err := m.probe(ctx, o); err != nil {
 		return nil, err
 	}
 	options := trees.ViewOptions{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid())}
 	if user := o.Job.Account; user != nil {
-		options = trees.ViewOptions{UID: user.UID, GID: user.GID, Mapped: ofNode}
+		options = trees.ViewOptions{UID: user.UID, GID: user.GID, Mapped: true}
 	}
 	for ; ; options.Mapped = false {
 		view, err := viewFor(options)
@@ -91,8 +109,8 @@ func (m *Maker) over(ctx context.Context, o hook.Request, name string, ofNode bo
 		if err != nil {
 			return nil, err
 		}
-		l, err := m.try(ctx, o, name, view, options.Mapped)
-		if !options.Mapped || !errors.Is(err, ErrUnsupported) {
+		l, err := m.try(ctx, o, name, view)
+		if !view.Mapped || !errors.Is(err, ErrUnsupported) {
 			return l, err
 		}
 	}
@@ -109,16 +127,33 @@ func (m *Maker) probe(ctx context.Context, o hook.Request) error {
 	if m.works.Load() {
 		return nil
 	}
-	_, err := m.try(ctx, o, "probe", plain(layout.RealPath(m.Dirs.EmptyDir()), nil), false)
+	_, err := m.try(ctx, o, "probe", plain(layout.RealPath(m.Dirs.EmptyDir()), nil))
 	m.works.Store(err == nil)
 	return err
 }
 
-// maxTried limits the parts in a trial. A dataset of links to class directories has thousands.
-const maxTried = 16
+// partsToTry limits the parts in a trial, because a dataset of links to class directories has
+// thousands. The trial of a mapping reaches every file system, since only some allow one.
+func partsToTry(view *trees.View) int {
+	const usual = 16
+	count := min(len(view.Parts), usual)
+	if !view.Mapped || len(view.Parts) <= usual {
+		return count
+	}
+	seen := map[uint64]bool{}
+	_ = view.Reader.Do(func() { // after an error, the trial fails too
+		for i, part := range view.Parts {
+			var st unix.Stat_t
+			if unix.Stat(part.Dir, &st) != nil || !seen[st.Dev] {
+				seen[st.Dev], count = true, max(count, i+1)
+			}
+		}
+	})
+	return count
+}
 
 // try creates the directories of a layer, and tries its mounts.
-func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *trees.View, mapped bool) (*Layer, error) {
+func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *trees.View) (*Layer, error) {
 	state := layout.RealPath(o.StateDir)
 	l := &Layer{View: view, Dir: filepath.Join(filepath.Dir(state), mountsDir, filepath.Base(state)+"-"+name)}
 	l.State = filepath.Join(filepath.Base(state), name)
@@ -135,13 +170,13 @@ func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *tree
 		}
 		l.Mounts = append(l.Mounts, executor.Mount{
 			Source: source, Target: filepath.Join(l.Dir, part.Path),
-			Layer: &executor.Layer{Dir: dir, Patch: part.Patch, Stubs: part.Stubs, Mapped: mapped, Reader: view.Reader},
+			Layer: &executor.Layer{Dir: dir, Patch: part.Patch, Stubs: part.Stubs, Mapped: view.Mapped, Owner: view.Owner, Reader: view.Reader},
 		})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create a writable layer: %w", err)
 	}
-	if err := m.TryMounts(ctx, o.Job.Account, l.Mounts[:min(len(l.Mounts), maxTried)]); err != nil {
+	if err := m.TryMounts(ctx, o.Job.Account, l.Mounts[:partsToTry(view)]); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), unsupported(err))
 	}
 	return l, nil
