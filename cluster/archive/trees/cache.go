@@ -109,6 +109,7 @@ type record struct {
 	Bytes      int64 `json:"bytes"`
 	CoreDigest ID    `json:"essence"`
 	Unusual    bool  `json:"unusual,omitempty"`
+	Linkless   bool  `json:"linkless,omitempty"`
 	Added      int   `json:"added,omitempty"`
 	// Paths are bytes, because they need not be UTF-8.
 	Original []byte   `json:"original,omitempty"`
@@ -117,7 +118,7 @@ type record struct {
 }
 
 func writeRecord(dir string, d description, o origin) error {
-	r := record{Files: d.Files, Bytes: d.Bytes, CoreDigest: d.coreDigest, Unusual: d.unusual, Added: o.added, Original: []byte(o.dir), Real: []byte(o.real)}
+	r := record{Files: d.Files, Bytes: d.Bytes, CoreDigest: d.coreDigest, Unusual: d.unusual, Linkless: d.linkless, Added: o.added, Original: []byte(o.dir), Real: []byte(o.real)}
 	for _, path := range o.withheld {
 		r.Withheld = append(r.Withheld, []byte(path))
 	}
@@ -208,7 +209,7 @@ func (t *tree) load() error {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return err
 	}
-	t.Files, t.Bytes, t.coreDigest, t.unusual = r.Files, r.Bytes, r.CoreDigest, r.Unusual
+	t.Files, t.Bytes, t.coreDigest, t.unusual, t.linkless = r.Files, r.Bytes, r.CoreDigest, r.Unusual, r.Linkless
 	t.original = origin{dir: string(r.Original), real: string(r.Real), added: r.Added}
 	for _, path := range r.Withheld {
 		t.original.withheld = append(t.original.withheld, string(path))

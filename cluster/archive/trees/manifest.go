@@ -120,6 +120,8 @@ type description struct {
 	format
 	// unusual is set if an entry has another mode in a copy than in the manifest.
 	unusual bool
+	// linkless is set if the tree is known to have no link.
+	linkless bool
 }
 
 // streamHash is a digest of many small writes.
@@ -143,7 +145,7 @@ func (h streamHash) digest() store.Digest {
 
 func newEncoder(w io.Writer, h Header, f format) *encoder {
 	enc := &encoder{out: bufio.NewWriterSize(w, 256<<10), id: newStreamHash()}
-	enc.about.Header, enc.about.format = h, f
+	enc.about.Header, enc.about.format, enc.about.linkless = h, f, true
 	head := h.encode()
 	enc.id.add(head)
 	if f.modern {
@@ -184,6 +186,7 @@ func (enc *encoder) add(e *entry) error {
 	b = appendString(b, e.path[shared:])
 	if e.typ == typeLink {
 		b = appendString(b, e.target)
+		enc.about.linkless = false
 	} else {
 		b = binary.AppendVarint(b, e.mtime)
 		if enc.about.modern {

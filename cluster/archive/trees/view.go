@@ -35,6 +35,8 @@ type View struct {
 	AddedCount int
 	// Linked counts the files outside the original that appear as absolute links, for lack of room.
 	Linked int
+	// Linkless is set if the version is known to have no link.
+	Linkless bool
 }
 
 // Part is one overlay mount, whose lower layers are Patch and Dir.
@@ -72,6 +74,7 @@ func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View
 		return nil, err
 	}
 	v.Reader, v.Added, v.AddedCount = b.copier.owner, b.survey.added, b.survey.addedCount
+	v.Linkless = t.linkless
 	if v.Mapped = b.owner != o.UID; v.Mapped && l.Original {
 		v.Owner = &b.owner
 	}

@@ -241,6 +241,18 @@ func TestBuildingAPatchDelaysNoOtherView(t *testing.T) {
 	equal(t, "viewed meanwhile", viewed, true)
 }
 
+func TestAViewKnowsThatATreeHasNoLink(t *testing.T) {
+	for want, content := range map[bool]files{true: {"d/a": "a"}, false: {"a": "a", "d/up": "-> ../a"}} {
+		a, b := openCache(t, Config{}), openCache(t, Config{})
+		id := scan(t, a, content.create(t), pets).ID
+		transfer(t, a, b, id)
+		for _, c := range []*Cache{a, b, openCache(t, b.cfg)} {
+			v, _ := view(t, c, id, self)
+			equal(t, "linkless", v.Linkless, want)
+		}
+	}
+}
+
 func TestLinksBeyondTheLimits(t *testing.T) {
 	content := files{"raw/d/file": "text", "raw/d/.env": "A=1", "set/z": "-> ../raw", "empty/": ""}
 	for i := range maxParts {

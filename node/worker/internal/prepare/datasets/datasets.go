@@ -188,7 +188,7 @@ func (v *provision) placeAbsolute(ctx context.Context, d *dataset) error {
 		why = v.try(ctx, d, mounts)
 	}
 	if why == nil {
-		if d.layer != nil && d.source != d.root {
+		if d.layer != nil && d.source != d.root && !d.layer.Linkless { // the search reads every directory
 			top := d.layer.Mounts[0].Layer
 			top.Relink, top.Anchor = append(top.Relink, d.source[len(d.root)+1:]), d.anchor
 		}
