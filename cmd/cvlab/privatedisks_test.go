@@ -59,7 +59,7 @@ func newPrivateDisks(t *testing.T, samePath bool, env []string, args ...string) 
 
 // newPrivateDisksWith starts three machines. Runs have their users' own IDs only if m1, which
 // founds the cluster, has "--accounts person" in o.argsOf.
-func newPrivateDisksWith(t *testing.T, o diskOptions) privateDisks {
+func newPrivateDisksWith(t testing.TB, o diskOptions) privateDisks {
 	t.Helper()
 	needs.Root(t)
 	unshare := needs.Program(t, "unshare", "util-linux")

@@ -102,6 +102,9 @@ func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Messa
 // onlyCopies returns what a need waits for if enough machines have free slots and merely lack its
 // inputs, or have yet to report on them. It returns the zero message otherwise.
 func (ct *copyTracker) onlyCopies(n *need, matches []match, fit int, idle []*machine) message.Message {
+	if i := slices.IndexFunc(matches, func(v match) bool { return v.lacking == unprepared }); i >= 0 {
+		return message.New("layer.preparing", "node", matches[i].Name, "input", ct.preparing(n, matches[i].machine).name)
+	}
 	if fit+len(idle) >= n.nodes {
 		return message.New("plan.awaits_copy", "inputs", namesOfInputs(ct.missingOn(n, idle[0])))
 	}
@@ -130,7 +133,7 @@ func (ex *explainer) missingCopies(id uint64, n *need, matches []match, idle []*
 	case fit >= n.nodes:
 	case fit+len(idle) >= n.nodes:
 		return message.New("plan.copy_completes", "inputs", namesOfInputs(ex.s.copies.missingOn(n, idle[0])), "nodes", idle[0].Name)
-	case slices.ContainsFunc(matches, func(v match) bool { return v.lacking == unchecked || v.lacking == unable }):
+	case slices.ContainsFunc(matches, func(v match) bool { return v.lacking == unchecked || v.lacking == unprepared || v.lacking == unable }):
 		return message.New("plan.node_with_inputs_needed", "request", n.request(ex.s))
 	}
 	return message.Message{}

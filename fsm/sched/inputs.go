@@ -25,6 +25,7 @@ type input struct {
 	*locatedTree
 	name message.Message
 	spec *fsm.Input
+	view string // the ViewKey, if the tree needs preparing
 }
 
 // isOptional reports whether a run can start without an input. Without its snapshot, a run uses the
@@ -63,7 +64,11 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 			if isOptional(given) != optional || slices.ContainsFunc(n.inputs.trees, func(in input) bool { return in.locatedTree == st }) {
 				continue
 			}
-			if in := (input{st, given.Name(), given}); !optional || s.attainable(n, in) {
+			in := input{locatedTree: st, name: given.Name(), spec: given}
+			if NeedsPreparing(s.view, st.Tree) {
+				in.view = ViewKey(user, given.Tree)
+			}
+			if !optional || s.attainable(n, in) {
 				n.inputs.trees = append(n.inputs.trees, in)
 			} else {
 				n.inputs.waived = append(n.inputs.waived, in)
@@ -94,7 +99,7 @@ func (s *survey) attainable(n *need, in input) bool {
 		suits := returns(m) && !m.NoExec && !m.Draining && len(m.GPUs) >= n.gpus && (n.node == "" || m.ID == n.nodeID)
 		if !suits {
 			v := s.judge(n, m)
-			suits = v.fits() || v.lacking == uncopied || v.lacking == unchecked || v.lacking == unanswered
+			suits = v.eligible() || v.lacking == unchecked || v.lacking == unanswered
 		}
 		if suits {
 			able++
@@ -113,6 +118,7 @@ const (
 	noShortage shortage = iota
 	uncopied            // it lacks trees, and all of them can be copied to it now
 	unchecked           // it has not reported on a local data directory yet
+	unprepared          // it has the trees, and is preparing the user's view of one
 	unanswered          // a file server that the need depends on does not respond there
 	unable              // it cannot get the inputs now, or cannot use them
 )
@@ -149,12 +155,26 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	}
 	missing := ct.missingOn(n, m)
 	if len(missing) == 0 {
+		if in := ct.preparing(n, m); in != nil {
+			return unprepared, message.New("layer.node_prepares", "input", in.name)
+		}
 		return noShortage, message.Message{}
 	}
 	if why := ct.obstacles(missing, m); !why.IsZero() {
 		return unable, why
 	}
 	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
+}
+
+// preparing returns a tree of a need whose view a machine has not reported yet, or nil. A look-ahead
+// assumes that all are ready, since most take milliseconds.
+func (ct *copyTracker) preparing(n *need, m *machine) *input {
+	for i, in := range n.inputs.trees {
+		if in.view != "" && ct.clock.at == 0 && !m.inputs.Directories[in.view] {
+			return &n.inputs.trees[i]
+		}
+	}
+	return nil
 }
 
 // whyWaived returns the reason why a machine does not get a need's waived inputs, or the zero

@@ -3,6 +3,7 @@ package sched_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -308,6 +309,30 @@ func TestUnchangedNoticesInputs(t *testing.T) {
 		if got := sched.Unchanged(before, plan, w.input()); got != c.same {
 			t.Errorf("%s: Unchanged is %t", name, got)
 		}
+	}
+}
+
+func TestALargeDatasetIsPreparedBeforeTheAssignment(t *testing.T) {
+	w := holderAndIdle(t, 1)
+	tree := scenarioTree{Name: "birds", GiB: 1}.info(fsm.TreeDataset)
+	tree.Files = 20_000
+	w.do(&fsm.AddDataset{Name: "birds", Node: "gpu1", Path: "/data/birds", Tree: tree})
+	id := w.submit(w.using(gpus(1), "birds"), 1)[0]
+	report := func(user string) {
+		h := w.health["gpu1"]
+		h.Inputs.Directories = map[string]bool{sched.ViewKey(user, "birds"): true}
+		w.health["gpu1"] = h
+	}
+	report("ben")
+	if p := w.plan(); len(p.Assignments)+len(p.Wanted) > 0 {
+		t.Errorf("got %+v, want neither an assignment nor a copy", p)
+	}
+	if got := sched.Why(w.input(), id).Sentence.String(); !strings.Contains(got, "waiting for gpu1 to prepare dataset ana/birds") {
+		t.Errorf("the reason is %q", got)
+	}
+	report("ana")
+	if got := w.plan().Assignments; len(got) != 1 || got[0].Node != "gpu1" {
+		t.Errorf("got %+v, want an assignment to gpu1", got)
 	}
 }
 

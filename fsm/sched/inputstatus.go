@@ -3,6 +3,8 @@ package sched
 import (
 	"crypto/sha256"
 	"encoding/base64"
+
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // InputStatus is what a machine reports about the inputs of experiments.
@@ -17,7 +19,8 @@ type InputStatus struct {
 	// Rate is the speed of its last sizable transfer in bytes per second, or 0 if there was none.
 	Rate int64
 	// Directories reports, by Directory.Key, whether the machine has a local data directory. A
-	// directory that it has not checked yet is absent.
+	// directory that it has not checked yet is absent. It also has the ViewKey of each view that is
+	// prepared.
 	Directories map[string]bool
 	// Outages names, by submission, a mount that its runs need and that does not respond.
 	Outages map[uint64]string
@@ -43,3 +46,15 @@ func (d Directory) Key() string {
 	sum := sha256.Sum256([]byte(d.User + "\x00" + d.Path))
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
+
+// mostUnprepared is the number of files up to which a view takes less than a second to build.
+const mostUnprepared = 2000
+
+// NeedsPreparing reports whether a machine prepares a user's view of a tree before it is assigned
+// her runs, because that could keep a GPU idle for long.
+func NeedsPreparing(v fsm.View, t *fsm.Tree) bool {
+	return t != nil && t.Kind == fsm.TreeDataset && t.Files > mostUnprepared && v.Version() >= fsm.Version19
+}
+
+// ViewKey returns the name of a user's view of a tree in InputStatus.Directories.
+func ViewKey(user, tree string) string { return Directory{user, tree}.Key() }

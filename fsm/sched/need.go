@@ -227,7 +227,7 @@ type match struct {
 func (v match) fits() bool { return v.unfit.IsZero() }
 
 // eligible reports whether the machine can take it now or later, possibly after a copy.
-func (v match) eligible() bool { return v.fits() || v.lacking == uncopied }
+func (v match) eligible() bool { return v.fits() || v.lacking == uncopied || v.lacking == unprepared }
 
 // enough says whether the machine can take it now.
 func (v match) enough(n *need) bool { return v.fits() && v.enoughSlots(n) }

@@ -201,7 +201,7 @@ func (ex *explainer) noSlot(n *need) said {
 	// A free machine beside a waiting run needs an explanation.
 	excluded := func(v match) bool {
 		unsuitable := !v.fits() && n.excluded.any() && n.freeButUnsuitable(v.machine)
-		return unsuitable || (v.lacking == unable || v.lacking == unanswered) && v.enoughSlots(n)
+		return unsuitable || (v.lacking == unable || v.lacking == unanswered || v.lacking == unprepared) && v.enoughSlots(n)
 	}
 	if i := slices.IndexFunc(matches, excluded); i >= 0 {
 		s.reason = message.New("plan.free_but_excluded", "reason", s.reason, "node", matches[i].Name, "state", matches[i].unfit)

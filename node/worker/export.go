@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/deveronica/cvlab/cluster/archive/trees"
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -69,4 +70,9 @@ func (w *Worker) TestGPU(ctx context.Context, run prepare.RunFunc, uuid string, 
 // Locate returns where a run would find the environment of a spec, or else its program.
 func (w *Worker) Locate(ctx context.Context, person *account.Person, s *fsm.Spec) (string, error) {
 	return w.preparer.Locate(ctx, person, s)
+}
+
+// PrepareView builds what a run of user, which may be nil, needs in order to see a tree.
+func (w *Worker) PrepareView(ctx context.Context, user *account.Account, lease *trees.Lease) error {
+	return w.preparer.PrepareView(ctx, user, lease)
 }

@@ -56,6 +56,7 @@ type Service struct {
 	Scans     *Scans
 	Originals *Originals
 	Outages   *Outages
+	Views     *Views
 	Space     *Space
 	Reporter  *Reporter
 	API       *API
@@ -94,7 +95,8 @@ func Open(o Options) (*Service, error) {
 	m.sync = treesync.New(treesync.Options{Cache: m.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Busy: o.Busy, Failed: l.suspect, Logger: o.Logger})
 
 	s := &Service{Scans: &Scans{machine: m, originals: originals}, Originals: originals, Outages: outages, Space: l.space, machine: m, loop: l}
-	s.Reporter = &Reporter{fetcher: fetches, outages: outages, space: l.space, directories: l.directories, incoming: l.incoming}
+	s.Views = &Views{machine: m, ended: newSignal(), all: map[viewer]*preparation{}}
+	s.Reporter = &Reporter{fetcher: fetches, outages: outages, views: s.Views, space: l.space, directories: l.directories, incoming: l.incoming}
 	s.API = &API{machine: m, scans: s.Scans, originals: originals, space: l.space, reporter: s.Reporter, confirmed: map[string]time.Time{}}
 	return s, nil
 }
@@ -107,5 +109,6 @@ func (s *Service) Run(ctx context.Context, l net.Listener) error {
 	g.Go(func() error { return s.loop.follow(ctx) })
 	g.Go(func() error { return s.Space.tend(ctx) })
 	g.Go(func() error { return s.Outages.Run(ctx) })
+	g.Go(func() error { return s.Views.follow(ctx) })
 	return g.Wait()
 }

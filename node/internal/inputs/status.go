@@ -28,6 +28,7 @@ const (
 type Reporter struct {
 	fetcher     *fetcher
 	outages     *Outages
+	views       *Views
 	space       *Space
 	directories *directories
 	incoming    func() []trees.ID
@@ -36,7 +37,7 @@ type Reporter struct {
 
 // InputStatus implements health.InputSource.
 func (r *Reporter) InputStatus() sched.InputStatus {
-	t := sched.InputStatus{Directories: r.directories.results(), Outages: r.outages.results()}
+	t := sched.InputStatus{Directories: r.views.addTo(r.directories.results()), Outages: r.outages.results()}
 	if m := r.space.last.Load(); m != nil {
 		t.Room, t.RoomKnown = max(0, r.space.available(*m, m.evictable, r.space.yieldable())+m.pending), true
 	}

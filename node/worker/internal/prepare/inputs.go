@@ -114,3 +114,8 @@ func (p *Preparer) Release(ctx context.Context, token fsm.Token) {
 		lease.Release()
 	}
 }
+
+// PrepareView builds what a run of user, which may be nil, needs in order to see a tree.
+func (p *Preparer) PrepareView(ctx context.Context, user *account.Account, lease *trees.Lease) error {
+	return p.layers.Prepare(ctx, user, lease)
+}
