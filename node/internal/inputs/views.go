@@ -16,7 +16,7 @@ import (
 // original has changed.
 const renewTime = time.Second
 
-// Views prepares the views of large datasets for pending runs. The planner assigns a run only where
+// Views prepares the views of large datasets that runs need. The planner assigns a run only where
 // its views are ready, so no GPU waits for a check or a patch.
 type Views struct {
 	*machine
@@ -81,7 +81,7 @@ func (w *Views) follow(ctx context.Context) error {
 	return nil
 }
 
-// needed returns the views for which the planner waits on this machine.
+// needed returns the views for which the planner may wait on this machine.
 func (w *Views) needed(v fsm.View) map[viewer]demand {
 	isOriginal := map[string]bool{} // by tree
 	for t, h := range v.TreesOn(w.self) {
@@ -93,17 +93,18 @@ func (w *Views) needed(v fsm.View) map[viewer]demand {
 		return nil
 	}
 	needed, seen := map[viewer]demand{}, map[uint64]bool{}
-	for e := range v.ByStatus(fsm.Pending) {
-		if e.Data == nil {
-			if seen[e.Batch] {
+	// A run that returns to the queue must not lose its turn to the wait for a report.
+	for _, status := range []fsm.Status{fsm.Pending, fsm.Running} {
+		for e := range v.ByStatus(status) {
+			if e.Data == nil && seen[e.Batch] {
 				continue
 			}
-			seen[e.Batch] = true
-		}
-		for _, in := range v.Spec(e).Inputs {
-			if original, held := isOriginal[in.Tree]; held {
-				who := viewer{v.Batch(e.Batch).User, in.Tree}
-				needed[who] = demand{max(needed[who].batch, e.Batch), original}
+			seen[e.Batch] = seen[e.Batch] || e.Data == nil
+			for _, in := range v.Spec(e).Inputs {
+				if original, held := isOriginal[in.Tree]; held {
+					who := viewer{v.Batch(e.Batch).User, in.Tree}
+					needed[who] = demand{max(needed[who].batch, e.Batch), original}
+				}
 			}
 		}
 	}
