@@ -40,7 +40,8 @@ func (l originalLab) sh(script string) string {
 	return l.mustOn(l.machines[0], script)
 }
 
-// run has the member run a script on the original, and returns the number of new inodes in the cache.
+// run has the member run a script on the original, and returns the number of new inodes in the
+// cache.
 func (l originalLab) run(script string, want fsm.Status) (d api.Detail, inodes int) {
 	l.t.Helper()
 	before := l.inodes()

@@ -166,8 +166,8 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
 }
 
-// preparing returns a tree of a need whose view a machine has not reported yet, or nil. A look-ahead
-// assumes that all are ready, since most take milliseconds.
+// preparing returns a tree of a need whose view a machine has not reported yet, or nil. A
+// look-ahead assumes that all are ready, since most take milliseconds.
 func (ct *copyTracker) preparing(n *need, m *machine) *input {
 	for i, in := range n.inputs.trees {
 		if in.view != "" && ct.clock.at == 0 && !m.inputs.Directories[in.view] {

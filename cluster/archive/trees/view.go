@@ -25,8 +25,8 @@ type View struct {
 	// own account.
 	Reader *account.Account
 	// Mapped means that each Dir must be mounted ID-mapped, so that its owner's files appear as the
-	// account's. A Patch is never mapped. Owner is that owner in an original, which is mapped only if
-	// every account can read all of the version.
+	// account's. A Patch is never mapped. Owner is that owner in an original, which is mapped only
+	// if every account can read all of the version.
 	Mapped bool
 	Owner  *uint32
 	// Added lists the first additions that the view hides, and AddedCount counts them all. Locks,

@@ -16,8 +16,8 @@ import (
 // lastID is the highest user and group ID. No account has it.
 const lastID = 1<<32 - 2
 
-// mappings holds the user namespaces from which ID-mapped mounts for one job take their mappings, by
-// the user and group that appear as the job's.
+// mappings holds the user namespaces from which ID-mapped mounts for one job take their mappings,
+// by the user and group that appear as the job's.
 type mappings map[[2]uint32]*os.File
 
 func (m mappings) close() {
@@ -26,8 +26,8 @@ func (m mappings) close() {
 	}
 }
 
-// bind mounts dir read-only at target such that the files of owner appear as the user's. A nil owner
-// is that of dir.
+// bind mounts dir read-only at target such that the files of owner appear as the user's. A nil
+// owner is that of dir.
 func (m mappings) bind(dir, target string, owner *uint32, user *account.Account) error {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {

@@ -28,8 +28,8 @@ type Layer struct {
 	Stubs bool   `json:"stubs,omitempty"`
 	// Mapped makes the files of Source's owner appear as the job's own. It needs Linux 5.19.
 	Mapped bool `json:"mapped,omitempty"`
-	// Owner, if set with Mapped, is the user whose files are mapped in a directory that users control.
-	// The job can then read only what every account can.
+	// Owner, if set with Mapped, is the user whose files are mapped in a directory that users
+	// control. The job can then read only what every account can.
 	Owner *uint32 `json:"owner,omitempty"`
 	// Reader is the account with which a user's directory is read. If nil, the node's is used.
 	Reader *account.Account `json:"reader,omitempty"`

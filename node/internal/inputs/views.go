@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/sched"
 )
 
-// renewTime is how long a view stays ready while it is prepared again. That takes longer only if the
-// original has changed.
+// renewTime is how long a view stays ready while it is prepared again. That takes longer only if
+// the original has changed.
 const renewTime = time.Second
 
 // Views prepares the views of large datasets that runs need. The planner assigns a run only where
@@ -111,8 +111,8 @@ func (w *Views) needed(v fsm.View) map[viewer]demand {
 	return needed
 }
 
-// refresh prepares the needed views that are new or due, and forgets the others. It returns when the
-// next one is due.
+// refresh prepares the needed views that are new or due, and forgets the others. It returns when
+// the next one is due.
 func (w *Views) refresh(needed map[viewer]demand) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
