@@ -103,7 +103,7 @@ func (ex *explainer) withCopies(id uint64, n *need, s said, reason message.Messa
 // inputs, or have yet to report on them. It returns the zero message otherwise.
 func (ct *copyTracker) onlyCopies(n *need, matches []match, fit int, idle []*machine) message.Message {
 	if i := slices.IndexFunc(matches, func(v match) bool { return v.lacking == unprepared }); i >= 0 {
-		return message.New("layer.preparing", "node", matches[i].Name, "input", ct.preparing(n, matches[i].machine).name)
+		return message.New("layer.preparing", "node", matches[i].Name, "input", n.preparing(matches[i].machine).name)
 	}
 	if fit+len(idle) >= n.nodes {
 		return message.New("plan.awaits_copy", "inputs", namesOfInputs(ct.missingOn(n, idle[0])))

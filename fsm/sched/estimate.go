@@ -109,6 +109,7 @@ type runTime struct {
 const offlineAfter = 10 * time.Second
 
 func newEstimator(in Input) *estimator {
+	in.prepared = true
 	s := newSurvey(in)
 	es := &estimator{in: in, now: s.now, present: s, forecasts: in.View.Forecaster(), runTimes: map[uint64]runTime{}}
 	for _, r := range s.runs {

@@ -29,6 +29,7 @@ type FitOn struct {
 
 // Preview says how many of count experiments of a spec would start at once if a user submitted them now.
 func Preview(in Input, user string, spec *fsm.Spec, count int) Fit {
+	in.prepared = true
 	stored, ids := in.View.NextBatch(user, spec, count), make([]uint64, count)
 	for i := range ids {
 		ids[i] = stored.ID + uint64(i)

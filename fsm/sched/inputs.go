@@ -65,7 +65,7 @@ func (s *survey) require(n *need, user string, spec *fsm.Spec) {
 				continue
 			}
 			in := input{locatedTree: st, name: given.Name(), spec: given}
-			if NeedsPreparing(s.view, st.Tree) {
+			if !s.prepared && NeedsPreparing(s.view, st.Tree) {
 				in.view = ViewKey(user, given.Tree)
 			}
 			if !optional || s.attainable(n, in) {
@@ -155,7 +155,7 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	}
 	missing := ct.missingOn(n, m)
 	if len(missing) == 0 {
-		if in := ct.preparing(n, m); in != nil {
+		if in := n.preparing(m); in != nil {
 			return unprepared, message.New("layer.node_prepares", "input", in.name)
 		}
 		return noShortage, message.Message{}
@@ -166,11 +166,10 @@ func (ct *copyTracker) shortageOf(n *need, m *machine) (shortage, message.Messag
 	return uncopied, message.New("plan.node_no_copy", "inputs", namesOfInputs(missing))
 }
 
-// preparing returns a tree of a need whose view a machine has not reported yet, or nil. A
-// look-ahead assumes that all are ready, since most take milliseconds.
-func (ct *copyTracker) preparing(n *need, m *machine) *input {
+// preparing returns a tree of a need whose view a machine has not reported yet, or nil.
+func (n *need) preparing(m *machine) *input {
 	for i, in := range n.inputs.trees {
-		if in.view != "" && ct.clock.at == 0 && !m.inputs.Directories[in.view] {
+		if in.view != "" && !m.inputs.Directories[in.view] {
 			return &n.inputs.trees[i]
 		}
 	}

@@ -317,7 +317,11 @@ func TestALargeDatasetIsPreparedBeforeTheAssignment(t *testing.T) {
 	tree := scenarioTree{Name: "birds", GiB: 1}.info(fsm.TreeDataset)
 	tree.Files = 20_000
 	w.do(&fsm.AddDataset{Name: "birds", Node: "gpu1", Path: "/data/birds", Tree: tree})
-	id := w.submit(w.using(gpus(1), "birds"), 1)[0]
+	spec := w.using(gpus(1), "birds")
+	if fit := sched.Preview(w.input(), "ana", &spec, 1); fit.Now != 1 {
+		t.Errorf("the preview is %+v, want a start", fit)
+	}
+	id := w.submit(spec, 1)[0]
 	report := func(user string) {
 		h := w.health["gpu1"]
 		h.Inputs.Directories = map[string]bool{sched.ViewKey(user, "birds"): true}

@@ -118,6 +118,9 @@ type Input struct {
 	// Health has the machines that were ever heard, by node ID.
 	Health map[string]Health
 	Limits Limits
+
+	// prepared makes a forecast assume that all views are ready, as most are within a second.
+	prepared bool
 }
 
 // Assignment gives one experiment its slot, or all its slots.

@@ -145,6 +145,8 @@ type survey struct {
 	pauses   pauseModel
 	copies   copyTracker
 	failures failureHistory
+
+	prepared bool // as in Input
 }
 
 // newSurvey loads all machines.
@@ -154,7 +156,7 @@ func surveyOf(in Input, skipFull bool) *survey {
 	v := in.View
 	s := &survey{
 		view: v, clock: clock{now: in.Now}, limits: in.Limits.orDefault(), byID: make(map[string]*machine, len(in.Health)), hasGPU: v.HasGPUs(), packing: v.Scheduling().Packing,
-		promise: v.Promise(), overdueAt: v.OverdueAt(), gangs: map[*fsm.Attempt]*run{},
+		promise: v.Promise(), overdueAt: v.OverdueAt(), gangs: map[*fsm.Attempt]*run{}, prepared: in.prepared,
 	}
 	if t := v.Time(); t.After(s.now) {
 		s.now = t
