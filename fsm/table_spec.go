@@ -165,12 +165,16 @@ func (s *Spec) NeedsKit() bool { return len(s.Command) == 0 && s.Shell == "" }
 const DefaultCopyBound = 10 * time.Minute
 
 // CopyBound returns the time within which a large save, or a newer one, is copied to another
-// machine. Zero means that every save is copied at once.
+// machine. Zero means that every save is copied at once. That is the default on several machines,
+// whose copies would otherwise have the shards of different saves.
 func (s *Spec) CopyBound() time.Duration {
-	if s.CopyWithin == nil {
-		return DefaultCopyBound
+	switch {
+	case s.CopyWithin != nil:
+		return time.Duration(*s.CopyWithin)
+	case s.Device.Nodes > 1:
+		return 0
 	}
-	return time.Duration(*s.CopyWithin)
+	return DefaultCopyBound
 }
 
 // Count is the number of experiments the spec stands for: the product of its axes' lengths, or the trials of its search.

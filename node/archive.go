@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster"
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/mesh"
+	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/supervisor"
@@ -29,14 +30,30 @@ func (n *Node) openArchive(context.Context) error {
 		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runs.Needed(n.member.State().View(), run.Token) },
 		Retired:    func(run runs.Ref) bool { return runs.Retired(n.member.State().View(), run.Token) },
 		Important:  func(id uint64) bool { return best.Important(n.member.State().View(), id) },
-		Classifier: saves.Classifier{}, Observe: n.saves.Observe,
-		Copies: n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Budget: n.budget, Lend: n.member.LendReserve, Code: n.neededCode,
+		Classifier: saves.Classifier{}, Observe: n.saves.Observe, HoldsMetrics: formats.Holds,
+		CopyWithin: func(run runs.Ref) time.Duration { return copyWithin(n.member.State().View(), run) },
+		Copies:     n.o.MirrorCopies, Rate: n.o.MirrorRate, Size: n.o.ArchiveSize, Budget: n.budget, Lend: n.member.LendReserve, Code: n.neededCode,
 	})
 	if err != nil {
 		return err
 	}
 	n.closers.add("archive", n.archive.Close)
 	return nil
+}
+
+// copyWithin implements archive.Options.CopyWithin. No save waits if the attempt may soon have to
+// continue elsewhere.
+func copyWithin(v fsm.View, run runs.Ref) time.Duration {
+	a, e := v.Attempt(run.Token), v.Experiment(run.Experiment)
+	if a == nil || e == nil || a.Pause != nil || !a.Preempting.IsZero() {
+		return 0
+	}
+	for _, part := range a.Parts() {
+		if node := v.Node(part.Node); node != nil && node.Draining {
+			return 0
+		}
+	}
+	return v.Spec(e).CopyBound()
 }
 
 // jobState implements archive.Options.Job.

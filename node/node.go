@@ -329,7 +329,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Running: n.runner.Running,
 		Self:    n.member.ID(), Member: n.member, Peers: n.peers, RunsDir: filepath.Join(n.o.DataDir, "runs"), CacheDir: filepath.Join(n.o.DataDir, "metrics"),
 		Files: n.gate.Shared(), Logger: logger.With("component", "metrics"), Away: roster{n.member}.away, Commit: n.member.Commit, Reading: n.memory.SeenBy,
-		Telemetry: telemetry, Masks: n.gate.Masks,
+		Telemetry: telemetry, Masks: n.gate.Masks, Local: n.archive,
 	}
 	n.gpuLoads = &health.GPULoads{Self: n.member.ID(), State: n.member.State(), Reading: n.monitor.Reading, Peak: n.memory.Peak, Commit: n.member.Commit, Logger: logger.With("component", "GPU load")}
 	n.code = &codestore.Store{Dir: filepath.Join(n.o.DataDir, "uploads"), Trees: n.archive, View: n.member.State().View, Budget: n.budget, Logger: logger.With("component", "code")}

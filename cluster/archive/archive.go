@@ -73,6 +73,14 @@ type Options struct {
 	// Job describes an attempt's processes on this machine. If it is nil, they run until the
 	// attempt is over, and succeed.
 	Job func(token string) Job
+	// CopyWithin returns the time within which a large save of a running job, or a newer one, must
+	// have a copy. If it is nil, every save is copied at once.
+	CopyWithin func(runs.Ref) time.Duration
+	// SmallSave is the size in bytes of the largest save that is always copied at once; default: 4
+	// MiB.
+	SmallSave int64
+	// HoldsMetrics selects the results of MetricsFiles. It may be nil.
+	HoldsMetrics func(name string) bool
 	// Observe receives what each look at a running job's directory has found. It may be nil.
 	Observe func(runs.Ref, runs.Activity)
 	// Resumable reports whether an unfinished experiment may resume from a run, and Retired whether
@@ -87,7 +95,6 @@ type Options struct {
 // Archive is the archive of one machine. All methods are safe for concurrent use.
 type Archive struct {
 	asides []string
-	bulk   peer.Activity
 
 	store    *store.Store
 	topo     *peer.Topology
@@ -135,19 +142,20 @@ func open(o Options) (*Archive, error) {
 	a := &Archive{store: s}
 	s.Lend = o.Lend
 	budget := cmp.Or(o.Budget, diskbudget.New(o.Dir, func(int64) int64 { return 0 })).For(o.Dir)
-	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier}
+	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier, HoldsMetrics: o.HoldsMetrics}
 	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Logger: o.Logger})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())
 	}
 	patience, queue := cmp.Or(o.Patience, 30*time.Minute), replicate.NewQueue()
-	a.topo = peer.NewTopology(o.Self, o.Cluster, o.Copies, patience, &a.bulk)
+	a.topo = peer.NewTopology(o.Self, o.Cluster, o.Copies, patience)
 	out := &transfer.Transport{Pool: a.topo.Pool, Limit: &wire.Limiter{Rate: o.Rate}, Store: s}
 	a.trees = &code.Trees{Dir: filepath.Join(o.Dir, "trees"), Needed: o.Code, Store: s, Topo: a.topo, Transport: out, Logger: o.Logger}
 	a.space = &catalog.Space{Catalog: a.catalog, Budget: budget, Limit: o.Size, Trees: a.trees.Keep}
 	surveyor := &survey.Surveyor{Topo: a.topo, Catalog: a.catalog, Space: a.space}
 	archiver := capture.New(capture.Config{
-		Catalog: a.catalog, Space: a.space, Job: o.job, Observe: o.Observe, Logger: o.Logger,
+		Catalog: a.catalog, Space: a.space, Job: o.job, CopyWithin: o.copyWithin, SmallSave: o.SmallSave,
+		Observe: o.Observe, Logger: o.Logger,
 		Taken: func(run runs.Ref) {
 			if a.topo.Members() > 1 {
 				queue.Add(catalog.Only(run), 0)
@@ -161,7 +169,7 @@ func open(o Options) (*Archive, error) {
 		Queue:      queue, Trees: a.trees, Patience: patience,
 	}
 	a.server = &server.Server{
-		Surveyor: surveyor, Who: o.Who, Bulk: &a.bulk, Store: s, Trees: a.trees,
+		Surveyor: surveyor, Who: o.Who, Store: s, Trees: a.trees,
 		Local: a.reader.Local, Restorer: a.restorer, Changed: queue.Add, Logger: o.Logger,
 	}
 	return a, nil
@@ -183,6 +191,13 @@ func (o Options) job(run runs.Ref) Job {
 		return Job{State: JobSucceeded}
 	}
 	return Job{State: JobRunning}
+}
+
+func (o Options) copyWithin(run runs.Ref) time.Duration {
+	if o.CopyWithin == nil {
+		return 0
+	}
+	return o.CopyWithin(run)
 }
 
 // Close makes everything durable and frees what New has opened.
@@ -244,6 +259,17 @@ func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) erro
 // newest copy.
 func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
 	return a.reader.List(ctx, run, after, limit)
+}
+
+// MetricsFiles returns the files in the directory of a run of this machine that may hold metrics.
+// If there is no such directory, the error wraps fs.ErrNotExist.
+func (a *Archive) MetricsFiles(ctx context.Context, run runs.Ref) ([]runs.File, error) {
+	return a.catalog.Files.Select(ctx, run, func(f *rundir.File) bool { return f.Metrics })
+}
+
+// SavedFiles is like MetricsFiles, for all files that are not media, inputs or cvlab's own.
+func (a *Archive) SavedFiles(ctx context.Context, run runs.Ref) ([]runs.File, error) {
+	return a.catalog.Files.Select(ctx, run, func(f *rundir.File) bool { return !f.IsMedia && !f.Input && !runs.Bookkeeping(f.Path) })
 }
 
 // SumContent gives the form of version 2. A copy of the same content for another machine needs no further sum.
@@ -331,7 +357,3 @@ func (a *Archive) DeleteTree(d Digest) error { return a.trees.Delete(d) }
 
 // Prune frees the content that no run and no code tree refers to.
 func (a *Archive) Prune(ctx context.Context) error { return a.space.Prune(ctx) }
-
-// Busy reports whether the archive is sending or receiving a checkpoint or another large file, so
-// that less urgent transfers can back off.
-func (a *Archive) Busy() bool { return a.bulk.Busy() }

@@ -292,7 +292,7 @@ func (m *machine) hasFinal(run runs.Ref) bool {
 
 func (l *lab) keepers(run runs.Ref) []*machine {
 	var list []*machine
-	for _, id := range l.machines[run.Node].topo.PreferredPeers(run.Experiment) {
+	for _, id := range l.machines[run.Node].topo.PreferredPeers(run.Experiment, l.machines[run.Node].topo.Copies()) {
 		list = append(list, l.machines[id])
 	}
 	return list

@@ -27,8 +27,8 @@ type Dir string
 
 // Limits of a directory search.
 const (
-	maxEntries = 20_000 // entries examined
-	maxDirs    = 8      // directory depth
+	maxEntries = 200_000 // entries examined
+	maxDirs    = 8       // directory depth
 )
 
 // Find implements Files. It does not follow symlinks.

@@ -30,11 +30,13 @@ type Traits struct {
 // Activity is what one look at the directory of a running job has found, apart from logs.
 type Activity struct {
 	At time.Time
-	// Files lists all files if no save is in progress, and is nil otherwise.
-	Files []File
-	// Changed lists the files that differ from the last snapshot.
+	// Files lists all files if no save is in progress, and is nil otherwise. It is only valid while
+	// the Activity is being observed.
+	Files func() []File
+	// Changed lists the files that differ from the last quiet state.
 	Changed []File
-	// Unprotected is set if the machine had no room for its own copy of the last snapshot.
+	// Unprotected is set if the machine has no copy of that state, for want of room or because none
+	// is due yet.
 	Unprotected bool
 	// Ended is set, and nothing else, after the last look.
 	Ended bool

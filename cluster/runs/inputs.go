@@ -156,6 +156,16 @@ func (in *Inputs) Deleted(exists func(path string) bool, readlink func(path stri
 	return slices.Compact(paths)
 }
 
+// Concerns reports whether a change at a path can change the result of Deleted.
+func (in *Inputs) Concerns(path string) bool {
+	if in == nil {
+		return false
+	}
+	prefix := path + "/"
+	below := func(name string) bool { return name == path || strings.HasPrefix(name, prefix) }
+	return in.Files[path].Supplied() || slices.Contains(in.Dirs, path) || slices.ContainsFunc(in.Gone, below)
+}
+
 // Bookkeeping reports whether a path in a run is one of cvlab's own files. They are never part of a
 // save, and no attempt inherits them.
 func Bookkeeping(name string) bool {

@@ -8,6 +8,6 @@ type Protection struct {
 	// zero if there is none.
 	Saved time.Time
 	// Newest is the modification time of the newest save on the run's own machine. It is zero if
-	// the run has saved nothing.
+	// the run has saved nothing, and equals Saved if that machine does not respond.
 	Newest time.Time
 }

@@ -65,7 +65,7 @@ func (j *watched) observe(a runs.Activity) {
 	j.upToDate = j.upToDate && len(a.Changed) == 0
 	if a.Files != nil && (!j.upToDate || j.checkpoints.Pending()) {
 		j.upToDate = true
-		if f, ok := j.checkpoints.Observe(a.Files, a.At); ok {
+		if f, ok := j.checkpoints.Observe(a.Files(), a.At); ok {
 			j.complete = f
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/internal/workload"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 )
 
@@ -60,7 +61,7 @@ func (p mirrorPart) measure(ctx context.Context) error {
 // runOne starts an experiment on a cluster of two, waits until it runs, and says where it does and where not.
 func runOne(ctx context.Context, l *lab.Cluster, argv []string) (d api.Detail, host, other *lab.Node) {
 	c := l.Client(l.Nodes[0])
-	added, err := c.Add(ctx, api.AddRequest{Command: argv})
+	added, err := c.Add(ctx, api.AddRequest{Command: argv, CopyWithin: new(spec.Duration)})
 	l.Mustf(err, "start a run")
 	l.Until(ctx, workload.StartTimeout, "the run to start", func() bool {
 		d, err = c.Get(ctx, added.Experiments[0].ID)

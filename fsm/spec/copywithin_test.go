@@ -27,6 +27,15 @@ func TestCopyWithin(t *testing.T) {
 	}
 }
 
+func TestSeveralMachinesCopyEverySaveByDefault(t *testing.T) {
+	for option, want := range map[string]time.Duration{"": 0, "5m": 5 * time.Minute} {
+		made := mustMake(t, Request{Config: "cvlab:\n  command: train\n  nodes: 2\n  copy_within: " + option + "\n"})
+		if got := made.Spec.CopyBound(); got != want {
+			t.Errorf("copy_within %q gives %v, want %v", option, got, want)
+		}
+	}
+}
+
 func TestCopyWithinRefused(t *testing.T) {
 	for text, cause := range map[string]string{"-5m": "not between 0 and 7 days", "8d": "not between 0 and 7 days", "soon": "not a duration", "[1m]": "not a duration"} {
 		_, err := Make(Request{Config: "cvlab:\n  command: train\n  copy_within: " + text + "\n"}, nil)

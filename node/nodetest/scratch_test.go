@@ -76,7 +76,8 @@ func TestScratchIsRemovedAfterAnOutage(t *testing.T) {
 				alive, err := supervisor.Alive(records)
 				return err == nil && !alive
 			})
-			// A power cut takes the exit record, and interrupts the removal of an earlier directory.
+			// A power cut takes the exit record, and interrupts the removal of an earlier
+			// directory.
 			err := os.MkdirAll(l.DataDir()+"/runs/.scratch-earlier/a", 0o700)
 			if name == "reboot" {
 				err = errors.Join(err, os.Remove(filepath.Join(records, supervisor.ExitFile)))

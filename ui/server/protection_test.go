@@ -43,9 +43,9 @@ func TestProtectionInTheDetail(t *testing.T) {
 		want   *api.Protection
 	}{
 		{"nothing saved", map[string]runs.Protection{nodeA: {}, nodeB: {}}, nil},
-		{"one rank saves", map[string]runs.Protection{nodeA: copied, nodeB: {}}, &api.Protection{SavedAt: &late, NewestAt: late, CopyWithin: 600}},
-		{"one rank is behind", map[string]runs.Protection{nodeA: copied, nodeB: behind}, &api.Protection{SavedAt: &early, NewestAt: late, CopyWithin: 600}},
-		{"one rank has no copy", map[string]runs.Protection{nodeA: copied, nodeB: {Newest: late}}, &api.Protection{NewestAt: late, CopyWithin: 600}},
+		{"one rank saves", map[string]runs.Protection{nodeA: copied, nodeB: {}}, &api.Protection{SavedAt: &late, NewestAt: late}},
+		{"one rank is behind", map[string]runs.Protection{nodeA: copied, nodeB: behind}, &api.Protection{SavedAt: &early, NewestAt: late}},
+		{"one rank has no copy", map[string]runs.Protection{nodeA: copied, nodeB: {Newest: late}}, &api.Protection{NewestAt: late}},
 		{"a machine is down", map[string]runs.Protection{nodeA: copied}, nil},
 	} {
 		if diff := cmp.Diff(c.want, l.protectionWith(t, c.byNode)); diff != "" {

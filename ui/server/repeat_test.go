@@ -49,7 +49,8 @@ func TestRepeatWithAnotherDerivedCommand(t *testing.T) {
 	}
 }
 
-// The second node lacks the code, and learns only from the leader that the first has queued the run.
+// The second node lacks the code, and learns only from the leader that the first has queued the
+// run.
 func TestRepeatThatANodeWouldReject(t *testing.T) {
 	l := newLab(t)
 	const digest = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

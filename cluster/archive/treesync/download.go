@@ -218,7 +218,7 @@ func (d *download) receive(ctx context.Context, l *link, p *peer, s *source) err
 		}
 		if kind == frameData || kind == frameS2 {
 			before := len(*content)
-			if *content, err = l.readContent(ctx, kind, n, *content); err != nil {
+			if *content, err = l.readContent(kind, n, *content); err != nil {
 				return err
 			}
 			d.t.content.Add(int64(len(*content) - before))

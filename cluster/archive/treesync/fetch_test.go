@@ -339,22 +339,6 @@ func TestSwarmTakesOneCopyFromTheOrigin(t *testing.T) {
 	}
 }
 
-func TestTransfersYieldButContinueWhileBusy(t *testing.T) {
-	l := &lab{TB: t}
-	dir := l.dataset(1, 2*frameSize, 0)
-	var asked [2]atomic.Int64
-	busy := func(i int) func(*machine, *Options) {
-		return func(_ *machine, o *Options) { o.Busy = func() bool { return asked[i].Add(1) > 0 } }
-	}
-	origin, m := l.machine(busy(0)), l.machine(busy(1))
-	tree := origin.scan(dir)
-	check(t, m.Fetch(t.Context(), from(tree, origin)))
-	m.mustHold(tree, dir)
-	if asked[0].Load() < 2 || asked[1].Load() < 2 {
-		t.Errorf("the sender checked %d times and the receiver %d; want once per frame", asked[0].Load(), asked[1].Load())
-	}
-}
-
 // BenchmarkFetch copies incompressible files over a real mesh, until they are durable.
 func BenchmarkFetch(b *testing.B) {
 	for _, c := range []struct{ small, largePieces int }{{20_000, 0}, {0, 64}} {

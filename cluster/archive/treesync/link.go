@@ -96,9 +96,6 @@ func (l *link) writeContent(ctx context.Context, content []byte) error {
 		if err := l.s.limit.Wait(ctx, len(part)); err != nil {
 			return err
 		}
-		if err := l.s.yield(ctx, len(part)); err != nil {
-			return err
-		}
 		if err := l.write(kind, part); err != nil {
 			return err
 		}
@@ -148,10 +145,7 @@ func (l *link) unexpected(kind wire.Kind) error {
 }
 
 // readContent appends the content of a data frame to buf, which does not grow beyond its capacity.
-func (l *link) readContent(ctx context.Context, kind wire.Kind, n int, buf []byte) ([]byte, error) {
-	if err := l.s.yield(ctx, n); err != nil {
-		return nil, err
-	}
+func (l *link) readContent(kind wire.Kind, n int, buf []byte) ([]byte, error) {
 	free := buf[len(buf):]
 	if kind == frameData {
 		if n > cap(free) {
@@ -187,14 +181,13 @@ func (w streamWriter) Write(p []byte) (int, error) {
 
 // streamReader reads the content of data frames up to an end frame.
 type streamReader struct {
-	ctx       context.Context
 	l         *link
 	buf, rest []byte
 	err       error
 }
 
-func (l *link) stream(ctx context.Context) *streamReader {
-	return &streamReader{ctx: ctx, l: l, buf: make([]byte, 0, frameSize)}
+func (l *link) stream() *streamReader {
+	return &streamReader{l: l, buf: make([]byte, 0, frameSize)}
 }
 
 func (r *streamReader) Read(p []byte) (int, error) {
@@ -215,7 +208,7 @@ func (r *streamReader) fill() ([]byte, error) {
 		return nil, err
 	}
 	if kind == frameData || kind == frameS2 {
-		return r.l.readContent(r.ctx, kind, n, r.buf)
+		return r.l.readContent(kind, n, r.buf)
 	}
 	if _, err := r.l.payload(kind, n); err != nil {
 		return nil, err

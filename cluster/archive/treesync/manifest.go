@@ -30,7 +30,7 @@ func (s *Syncer) sendManifest(ctx context.Context, l *link, id trees.ID) error {
 	if err := l.write(frameHeader, header); err != nil {
 		return err
 	}
-	theirs, err := readSignatures(l.stream(ctx))
+	theirs, err := readSignatures(l.stream())
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (f *fetch) manifestFrom(ctx context.Context, node string, delta bool) (summ
 		if err := l.write(frameEnd, nil); err != nil {
 			return err
 		}
-		ops := l.stream(ctx)
+		ops := l.stream()
 		content := b.patch(ops)
 		summary, err = f.s.o.Cache.AddManifest(f.Tree, content)
 		switch {

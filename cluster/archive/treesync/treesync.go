@@ -23,13 +23,8 @@ import (
 // Protocol is the name of the mesh protocol for tree transfers.
 const Protocol = "trees"
 
-const (
-	// busyRate is the rate of all transfers together while Options.Busy holds, in bytes per second.
-	// It is not zero, so that a machine that writes checkpoints all the time still gets its data.
-	busyRate = 4 << 20
-	// uploadSlots is the number of pieces that the server holds in memory at most.
-	uploadSlots = 12
-)
+// uploadSlots is the number of pieces that the server holds in memory at most.
+const uploadSlots = 12
 
 // Options configures a Syncer.
 type Options struct {
@@ -40,8 +35,6 @@ type Options struct {
 	Who func(net.Conn) string
 	// Rate limits the bytes sent per second; 0 is no limit.
 	Rate int64
-	// Busy, if set, reports whether more urgent traffic is flowing. Transfers slow down meanwhile.
-	Busy func() bool
 	// Failed, if set, is called when this machine's original or copy of a tree turns out to be
 	// changed, unreadable or damaged. It may be called concurrently and repeatedly.
 	Failed func(trees.ID, *SourceError)
@@ -80,7 +73,6 @@ type Progress struct {
 type Syncer struct {
 	o       Options
 	limit   wire.Limiter
-	trickle wire.Limiter
 	uploads chan struct{} // a semaphore of uploadSlots
 	buffers sync.Pool     // of *[]byte, for pieces
 	total   traffic
@@ -101,7 +93,7 @@ func New(o Options) *Syncer {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Syncer{
-		o: o, limit: wire.Limiter{Rate: o.Rate}, trickle: wire.Limiter{Rate: busyRate},
+		o: o, limit: wire.Limiter{Rate: o.Rate},
 		uploads: make(chan struct{}, uploadSlots), transfers: map[trees.ID]*transfer{},
 		buffers: sync.Pool{New: func() any { return new(make([]byte, 0, trees.PieceSize)) }},
 	}
@@ -147,14 +139,6 @@ func (s *Syncer) acquire(id trees.ID) (t *transfer, release func()) {
 	}
 	t.users.Add(1)
 	return t, func() { t.users.Add(-1) }
-}
-
-// yield delays n bytes while more urgent traffic is flowing.
-func (s *Syncer) yield(ctx context.Context, n int) error {
-	if s.o.Busy != nil && s.o.Busy() {
-		return s.trickle.Wait(ctx, n)
-	}
-	return nil
 }
 
 // buffer returns an empty buffer for a piece. Return it to s.buffers.

@@ -43,8 +43,6 @@ type Options struct {
 	Rate int64
 	// Budget is the disk budget of the data directory.
 	Budget *diskbudget.Budget
-	// Busy reports whether checkpoints are being transferred.
-	Busy   func() bool
 	Logger *slog.Logger
 }
 
@@ -92,7 +90,7 @@ func Open(o Options) (*Service, error) {
 	dial := func(ctx context.Context, node string) (net.Conn, error) {
 		return o.Member.DialPeer(ctx, node, treesync.Protocol)
 	}
-	m.sync = treesync.New(treesync.Options{Cache: m.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Busy: o.Busy, Failed: l.suspect, Logger: o.Logger})
+	m.sync = treesync.New(treesync.Options{Cache: m.cache, Dial: dial, Who: o.Who, Rate: o.Rate, Failed: l.suspect, Logger: o.Logger})
 
 	s := &Service{Scans: &Scans{machine: m, originals: originals}, Originals: originals, Outages: outages, Space: l.space, machine: m, loop: l}
 	s.Views = &Views{machine: m, ended: newSignal(), all: map[viewer]*preparation{}}

@@ -53,6 +53,8 @@ type Charts struct {
 	// Overdue reports whether an attempt has been silent for too long to predict its end. It may be
 	// nil.
 	Overdue func(fsm.Token) bool
+	// Local selects from the files of this machine's attempts. If it is nil, Files lists them all.
+	Local localFiles
 	// Running returns the tokens of the attempts that have a supervisor on this machine.
 	Running func() []string
 
@@ -62,6 +64,12 @@ type Charts struct {
 
 	// unread is the latest attempt for which Final has run out of time.
 	unread atomic.Pointer[fsm.Token]
+}
+
+// localFiles is the part of the archive that Charts uses directly.
+type localFiles interface {
+	MetricsFiles(context.Context, runs.Ref) ([]runs.File, error)
+	SavedFiles(context.Context, runs.Ref) ([]runs.File, error)
 }
 
 // member is the part of the cluster member that Charts uses.

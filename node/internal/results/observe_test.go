@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/ui/runaccess"
 )
@@ -26,7 +25,7 @@ func (c *openCounter) Open(context.Context, runs.Ref, string) (*runs.Reader, err
 
 func TestMissingFactsAreNotRequestedFromTheCluster(t *testing.T) {
 	dir, archive := t.TempDir(), new(openCounter)
-	files := runFiles{runs: archive, dir: metrics.Dir(dir)}
+	files := runFiles{runs: archive, dir: dir}
 	var x observation
 	x.read(t.Context(), files)
 	if archive.opens != 0 {

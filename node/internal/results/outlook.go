@@ -9,13 +9,9 @@ import (
 	"github.com/deveronica/cvlab/node/internal/resume"
 )
 
-const (
-	// outlookEvery is the longest interval between checks of an outlook, which may list the files of
-	// the run. Young attempts are checked more often, because their users are still watching.
-	outlookEvery = 30 * time.Second
-	// outlookFiles limits how many files of a run are searched for a checkpoint.
-	outlookFiles = 50_000
-)
+// outlookEvery is the longest interval between checks of an outlook, which may list the files of
+// the run. Young attempts are checked more often, because their users are still watching.
+const outlookEvery = 30 * time.Second
 
 // commitOutlook records what an interruption of a running attempt would do, if that has changed.
 // The caller holds x.mu.
@@ -23,7 +19,7 @@ func (c *Charts) commitOutlook(ctx context.Context, v fsm.View, a *fsm.Attempt, 
 	if final || v.Version() < fsm.Version19 || !outlookDue(time.Since(a.StartedAt)) {
 		return
 	}
-	outlook := resume.Foresee(&x.facts, a.Outlook, func() []runs.File { return c.someFiles(ctx, a) })
+	outlook := resume.Foresee(&x.facts, a.Outlook, func() []runs.File { return c.savedFiles(ctx, a) })
 	if outlook != nil && (a.Outlook == nil || *outlook != *a.Outlook) {
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Outlook: outlook})
 	}
@@ -35,16 +31,13 @@ func outlookDue(age time.Duration) bool {
 	return age%every < chartsEvery
 }
 
-// someFiles returns the first files of an attempt, or none if they cannot be listed now.
-func (c *Charts) someFiles(ctx context.Context, a *fsm.Attempt) (files []runs.File) {
+// savedFiles returns the files that an attempt has saved, or none if they cannot be listed now.
+func (c *Charts) savedFiles(ctx context.Context, a *fsm.Attempt) []runs.File {
+	if c.Local == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, pastTimeout)
 	defer cancel()
-	for after, more := "", true; more; more = after != "" && len(files) < outlookFiles {
-		page, err := c.Files.List(ctx, runs.Of(a), after, 10_000)
-		if err != nil {
-			return nil
-		}
-		files, after = append(files, page.Files...), page.Next
-	}
+	files, _ := c.Local.SavedFiles(ctx, runs.Of(a)) // the next check tries again
 	return files
 }

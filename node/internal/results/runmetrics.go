@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
@@ -25,8 +24,9 @@ import (
 type runFiles struct {
 	runs runaccess.Source
 	run  runs.Ref
-	// dir is the run's directory if the run is local. It is scanned every second, and only in part.
-	dir metrics.Dir
+	// dir is the run's directory if the run is local, and local then lists its metrics files.
+	dir   string
+	local localFiles
 	// inherited lists the files that the attempt started with.
 	inherited *inheritedList
 	assigned  time.Time
@@ -56,8 +56,8 @@ func (f runFiles) Find(ctx context.Context) ([]runs.File, error) {
 }
 
 func (f runFiles) list(ctx context.Context) ([]runs.File, error) {
-	if f.dir != "" {
-		if found, err := f.dir.Find(ctx); !errors.Is(err, fs.ErrNotExist) {
+	if f.local != nil {
+		if found, err := f.local.MetricsFiles(ctx, f.run); !errors.Is(err, fs.ErrNotExist) {
 			return found, err
 		} // removed locally; other machines have copies
 	}
@@ -100,8 +100,8 @@ func (f runFiles) lacks(name string) bool {
 	if !isOptional && (runs.Bookkeeping(name) || !f.isRecent()) {
 		return false
 	}
-	_, err := os.Lstat(filepath.Join(string(f.dir), name))
-	return errors.Is(err, fs.ErrNotExist) && fsutil.IsDir(string(f.dir))
+	_, err := os.Lstat(filepath.Join(f.dir, name))
+	return errors.Is(err, fs.ErrNotExist) && fsutil.IsDir(f.dir)
 }
 
 func nameOf(a *fsm.Attempt) string {
@@ -127,7 +127,7 @@ func (c *Charts) filesOf(a *fsm.Attempt) runFiles {
 		}
 	}
 	if a.Node == c.Self {
-		f.dir = metrics.Dir(filepath.Join(c.RunsDir, nameOf(a)))
+		f.dir, f.local = filepath.Join(c.RunsDir, nameOf(a)), c.Local
 	}
 	return f
 }

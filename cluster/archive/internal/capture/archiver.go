@@ -39,6 +39,10 @@ type Config struct {
 	Catalog *catalog.Catalog
 	Space   *catalog.Space
 	Job     func(runs.Ref) Job
+	// CopyWithin returns the time within which a save of a running job, or a newer one, must have a
+	// copy. SmallSave, if not zero, replaces the constant.
+	CopyWithin func(runs.Ref) time.Duration
+	SmallSave  int64
 	// Observe receives what each look at a running job has found. It may be nil.
 	Observe func(runs.Ref, runs.Activity)
 	// Taken is called after each snapshot of a running job.
@@ -51,10 +55,10 @@ type Archiver struct {
 	Config
 	restored
 	readers chan struct{} // limits how many running jobs are read at once
+	watched sync.Map      // of watched, by run
 
-	mu      sync.Mutex
-	busy    map[runs.Ref]chan struct{} // closed when the run's watcher or Finalize is done
-	growing map[runs.Ref][]string
+	mu   sync.Mutex
+	busy map[runs.Ref]chan struct{} // closed when the run's watcher or Finalize is done
 	// saveChecks has what the watchers saw when their jobs ended, until the final snapshots are
 	// taken.
 	saveChecks map[runs.Ref]saveCheck
@@ -64,7 +68,7 @@ type Archiver struct {
 func New(cfg Config) *Archiver {
 	return &Archiver{
 		Config: cfg, readers: make(chan struct{}, 4),
-		busy: map[runs.Ref]chan struct{}{}, growing: map[runs.Ref][]string{}, saveChecks: map[runs.Ref]saveCheck{},
+		busy: map[runs.Ref]chan struct{}{}, saveChecks: map[runs.Ref]saveCheck{},
 	}
 }
 
@@ -118,30 +122,48 @@ func (a *Archiver) Watch(ctx context.Context, run runs.Ref, work *sync.WaitGroup
 	})
 }
 
+// watched is what a watcher shows of its job. It is not modified once it is shared.
+type watched struct {
+	growing []string
+	quiet   *snapshot.Snapshot
+}
+
+func (a *Archiver) shown(run runs.Ref) watched {
+	found, _ := a.watched.Load(run)
+	j, _ := found.(watched)
+	return j
+}
+
+// show updates what is shown of a run. Only its watcher calls it.
+func (a *Archiver) show(run runs.Ref, update func(*watched)) {
+	j := a.shown(run)
+	update(&j)
+	a.watched.Store(run, j)
+}
+
 // maxGrowing is how many files of a run get tails. The others are copied with its snapshots.
 const maxGrowing = 64
 
 // Growing returns the logs that a running job has written to most recently.
 func (a *Archiver) Growing(run runs.Ref) []string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return append([]string{runs.Output, runs.OutputTimes}, a.growing[run]...)
+	return append([]string{runs.Output, runs.OutputTimes}, a.shown(run).growing...)
 }
 
-func (a *Archiver) setGrowing(run runs.Ref, files []file) {
-	var logs []file
-	for _, f := range files {
-		if f.Appended {
-			logs = append(logs, f)
+func (a *Archiver) setGrowing(run runs.Ref, l *look) {
+	a.show(run, func(j *watched) {
+		var logs []string
+		for _, f := range l.changed {
+			if f.Appended && len(logs) < maxGrowing {
+				logs = append(logs, f.Path)
+			}
 		}
-	}
-	slices.SortFunc(logs, func(a, b file) int { return b.Modified().Compare(a.Modified()) })
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.growing, run)
-	for _, f := range logs[:min(len(logs), maxGrowing)] {
-		a.growing[run] = append(a.growing[run], f.Path)
-	}
+		for _, name := range j.growing {
+			if _, exists := l.tree.File(name); exists && len(logs) < maxGrowing && !slices.Contains(logs, name) {
+				logs = append(logs, name)
+			}
+		}
+		j.growing = logs
+	})
 }
 
 // nextRev returns a revision that follows all of a run's snapshots, even if the clock was set back.

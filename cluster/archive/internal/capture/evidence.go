@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
-	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
@@ -32,7 +31,11 @@ func (o *observer) judge(ctx context.Context, job Job) (v saveCheck, err error) 
 	if job.State == Succeeded {
 		return v, nil
 	}
-	l, err := o.look(ctx, job)
+	tree, err := o.files.Walk(ctx, o.quiet.Run)
+	if err != nil {
+		return v, err
+	}
+	l, err := o.look(tree, cmp.Or(job.Ended, time.Now()), job)
 	if err != nil {
 		return v, err
 	}
@@ -165,15 +168,16 @@ func (l *look) declared() bool {
 
 // madeRoom returns a checkpoint that the job has just deleted without leaving another, or "".
 func (o *observer) madeRoom(l *look) string {
-	if l.at.Sub(l.reshaped) >= plan.BurstGap || slices.ContainsFunc(l.all, func(f file) bool { return f.Checkpoint }) {
+	i := slices.IndexFunc(l.removed, func(e store.Entry) bool { return o.traits(e.Path).Checkpoint })
+	if i < 0 || l.at.Sub(l.reshaped) >= plan.BurstGap {
 		return ""
 	}
-	for _, e := range l.removed {
-		if o.traits(e.Path).Checkpoint {
-			return e.Path
+	for f := range o.all(l) {
+		if f.Checkpoint {
+			return ""
 		}
 	}
-	return ""
+	return l.removed[i].Path
 }
 
 // madeDir returns a numbered directory that the job has just created and not yet filled, or "".
@@ -185,8 +189,7 @@ func (o *observer) madeDir(l *look) string {
 		if _, old := o.quiet.Shape.Dirs[dir]; old || series(path.Base(dir)) == path.Base(dir) {
 			continue
 		}
-		next, _ := slices.BinarySearchFunc(l.tree.Files, dir+"/", func(f rundir.File, name string) int { return strings.Compare(f.Path, name) })
-		if next == len(l.tree.Files) || !strings.HasPrefix(l.tree.Files[next].Path, dir+"/") {
+		if len(l.tree.Below(dir)) == 0 {
 			return dir
 		}
 	}

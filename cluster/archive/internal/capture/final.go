@@ -113,7 +113,9 @@ func (a *Archiver) saveCheckOf(ctx context.Context, quiet *snapshot.Snapshot, jo
 	if watched || a.Catalog.ReadNote(quiet.Run, saveCheckNote, &v) {
 		return v, nil
 	}
-	return newObserver(a.Catalog.Files, quiet).judge(ctx, job)
+	o := newObserver(a.Catalog.Files, quiet)
+	a.Catalog.ReadNote(quiet.Run, completeNote, &o.complete)
+	return o.judge(ctx, job)
 }
 
 // readFinal returns the entries of a final directory, and reads only the files that the old final
@@ -128,7 +130,7 @@ func (r *reader) readFinal(ctx context.Context, t *rundir.Tree, old, quiet *snap
 		// Writes through a memory map change no stamp, and after a power failure the stamp of a
 		// file may have reached the disk without its data.
 		was, _ := quiet.Entry(f.Path)
-		same := was.Stamp == f.Stamp.Hash() && was.Content.Size == f.Stamp.Size() && !seen.traits(f.Path).Stream
+		same := was.Stamp == f.Hash && was.Content.Size == f.Stamp.Size() && !seen.traits(f.Path).Stream
 		if same && (job.State != Lost || quiet.At.Sub(f.Stamp.Changed()) > writeBack) {
 			entries = append(entries, was)
 			continue

@@ -34,6 +34,7 @@ type fakeJob struct {
 
 	mu    sync.Mutex
 	job   Job
+	bound time.Duration
 	taken []*snapshot.Snapshot // the quiet ones
 }
 
@@ -52,7 +53,7 @@ func withJob(t *testing.T, do func(*fakeJob)) {
 			Status: func(runs.Ref) plan.Status { return plan.Status{Needed: true} },
 		})
 		j.must(err)
-		j.archiver = New(Config{Catalog: c, Space: &catalog.Space{Catalog: c, Budget: diskbudget.New(c.Dir, func(int64) int64 { return 0 })}, Job: j.state, Taken: j.record, Logger: logger})
+		j.archiver = New(Config{Catalog: c, Space: &catalog.Space{Catalog: c, Budget: diskbudget.New(c.Dir, func(int64) int64 { return 0 })}, Job: j.state, CopyWithin: j.copyWithin, SmallSave: plan.LargeFile, Taken: j.record, Logger: logger})
 		var watching sync.WaitGroup
 		defer watching.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -74,6 +75,18 @@ func (j *fakeJob) state(runs.Ref) Job {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.job
+}
+
+func (j *fakeJob) copyWithin(runs.Ref) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.bound
+}
+
+func (j *fakeJob) setBound(bound time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.bound = bound
 }
 
 func (j *fakeJob) record(runs.Ref) {

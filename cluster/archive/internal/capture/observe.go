@@ -2,7 +2,7 @@ package capture
 
 import (
 	"cmp"
-	"context"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -32,8 +32,9 @@ const (
 type file struct {
 	rundir.File
 	runs.Traits
-	touched bool // it differs from the quiet snapshot, but not in size or modification time
-	probe        // zero unless the file differs from the quiet snapshot
+	touched   bool // it differs from the quiet snapshot, but not in size or modification time
+	inherited bool // it has the size and time that the previous attempt left
+	probe          // zero unless the file differs from the quiet snapshot
 }
 
 // probe is what opening a changed file has revealed.
@@ -54,10 +55,13 @@ func (f file) heavy() bool { return !f.Media && (f.Checkpoint || f.size() >= pla
 
 // observer compares the directory of a run with its last quiet snapshot.
 type observer struct {
-	files   *rundir.Files
-	quiet   *snapshot.Snapshot // with Rev 0 before the first one
-	streams map[string]bool    // see Snapshot.Streams
+	files *rundir.Files
+	// quiet has Rev 0 before the first one. It may not be stored yet, and have unread entries.
+	quiet   *snapshot.Snapshot
+	streams map[string]bool // see Snapshot.Streams
 	last    *look
+	// complete has the stamps of the files of a later quiet state; see completeNote.
+	complete map[uint64]bool
 }
 
 func newObserver(files *rundir.Files, quiet *snapshot.Snapshot) *observer {
@@ -72,10 +76,11 @@ func newObserver(files *rundir.Files, quiet *snapshot.Snapshot) *observer {
 type look struct {
 	at      time.Time
 	tree    *rundir.Tree
+	against *snapshot.Snapshot
 	shape   snapshot.Shape
-	all     []file // that a quiet snapshot covers, sorted by path
-	changed []file // those that differ from it, the newest first
-	saves   []file // those of them that are neither streams nor media
+	changed []file         // the files that differ from the quiet snapshot, the newest first
+	byPath  map[string]int // indexes changed
+	saves   []file         // those that are neither streams nor media
 	// removed lists the files of the quiet snapshot that are gone.
 	removed []store.Entry
 	// reshaped is when a look last found a file gone, or other directories or links.
@@ -91,48 +96,44 @@ func transient(name string) bool {
 	return inRecords || strings.Contains(name, "__pycache__/")
 }
 
-// look lists the directory and examines the files that have changed.
-func (o *observer) look(ctx context.Context, job Job) (*look, error) {
-	l := &look{at: cmp.Or(job.Ended, time.Now()), reshaped: o.last.reshaped}
-	var err error
-	if l.tree, err = o.files.Walk(ctx, o.quiet.Run); err != nil {
-		return nil, err
+// covers reports whether quiet snapshots include a file.
+func covers(f *rundir.File) bool { return !f.Input && !transient(f.Path) }
+
+// look examines the files of a listing that have changed. at is when the listing was begun.
+func (o *observer) look(tree *rundir.Tree, at time.Time, job Job) (*look, error) {
+	l := &look{at: at, tree: tree, against: o.quiet, reshaped: o.last.reshaped, byPath: map[string]int{}}
+	l.shape = tree.Shape.Without(func(name string) bool { return transient(name + "/") })
+	o.compare(l)
+	if len(l.removed) > len(o.last.removed) || !l.shape.Equal(o.last.shape) {
+		l.reshaped = l.at
+	}
+	if len(l.changed) == 0 {
+		return l, nil
 	}
 	dir, err := rundir.Open(o.files.RunsDir, o.quiet.Run)
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
-	l.shape = l.tree.Shape.Without(func(name string) bool { return transient(name + "/") })
-	var changed []int
-	for _, found := range l.tree.Files {
-		if found.Input || transient(found.Path) {
-			continue
-		}
-		if e, _ := o.quiet.Entry(found.Path); e.Stamp != found.Stamp.Hash() {
-			changed = append(changed, len(l.all))
-		}
-		l.all = append(l.all, file{File: found, Traits: o.traits(found.Path)})
-	}
-	slices.SortStableFunc(changed, func(i, j int) int {
-		a, b := l.all[i], l.all[j]
+	slices.SortStableFunc(l.changed, func(a, b file) int {
 		return cmp.Or(b.Stamp.Changed().Compare(a.Stamp.Changed()), b.Modified().Compare(a.Modified()))
 	})
 	if job.State == Running {
-		job.Started = prepared(l.tree)
+		job.Started = prepared(tree)
 	}
 	probed := map[bool]int{}
-	for _, i := range changed {
-		f := &l.all[i]
+	for i := range l.changed {
+		f := &l.changed[i]
+		l.byPath[f.Path] = i
 		was, _ := o.quiet.Entry(f.Path)
 		f.touched = was.Content.Size == f.size() && was.Modified.Equal(f.Modified())
-		inherited := f.Stamp.Changed().Before(job.Started) && l.tree.Inputs.Inherited(f.Path, f.size(), f.Modified())
+		f.inherited = tree.Inputs.Inherited(f.Path, f.size(), f.Modified())
+		isComplete := f.inherited && f.Stamp.Changed().Before(job.Started) || o.complete[f.Hash]
 		probed[f.Media]++
-		if probed[f.Media] <= maxProbed && !inherited {
+		if probed[f.Media] <= maxProbed && !isComplete {
 			o.examine(dir, f, l.at, job.State == Running)
 		}
-		l.changed = append(l.changed, *f)
-		if !f.Stream && !f.Media && !inherited {
+		if !f.Stream && !f.Media && !isComplete {
 			l.saves = append(l.saves, *f)
 		}
 	}
@@ -140,23 +141,63 @@ func (o *observer) look(ctx context.Context, job Job) (*look, error) {
 	slices.SortStableFunc(l.saves, func(a, b file) int { return b.written.Compare(a.written) })
 	touched := slices.DeleteFunc(slices.Clone(l.saves), func(f file) bool { return !f.touched })
 	l.saves = append(slices.DeleteFunc(l.saves, func(f file) bool { return f.touched }), touched...)
-	for _, e := range o.quiet.Entries {
-		if _, found := l.file(e.Path); !found {
-			l.removed = append(l.removed, e)
-		}
-	}
-	if len(l.removed) > len(o.last.removed) || !l.shape.Equal(o.last.shape) {
-		l.reshaped = l.at
-	}
 	return l, nil
 }
 
-func (l *look) file(name string) (file, bool) {
-	i, found := slices.BinarySearchFunc(l.all, name, func(f file, name string) int { return strings.Compare(f.Path, name) })
-	if !found {
-		return file{}, false
+// compare fills l.changed and l.removed, in one pass over both sorted lists.
+func (o *observer) compare(l *look) {
+	if last := o.last; last.against == o.quiet && last.tree.SameFiles(l.tree) {
+		for _, f := range last.changed {
+			l.changed = append(l.changed, file{File: f.File, Traits: o.traits(f.Path)})
+		}
+		l.removed = last.removed
+		return
 	}
-	return l.all[i], true
+	rest := o.quiet.Entries
+	for i := range l.tree.Files {
+		f := &l.tree.Files[i]
+		if !covers(f) {
+			continue
+		}
+		for ; len(rest) > 0 && rest[0].Path < f.Path; rest = rest[1:] {
+			l.removed = append(l.removed, rest[0])
+		}
+		listed := len(rest) > 0 && rest[0].Path == f.Path
+		if !listed || rest[0].Stamp != f.Hash {
+			l.changed = append(l.changed, file{File: *f, Traits: o.traits(f.Path)})
+		}
+		if listed {
+			rest = rest[1:]
+		}
+	}
+	l.removed = append(l.removed, rest...)
+}
+
+// file returns a changed file, or the zero value.
+func (l *look) file(name string) file {
+	if i, found := l.byPath[name]; found {
+		return l.changed[i]
+	}
+	return file{}
+}
+
+// all yields the files that a quiet snapshot covers, sorted by path.
+func (o *observer) all(l *look) iter.Seq[file] {
+	return func(yield func(file) bool) {
+		for i := range l.tree.Files {
+			found := &l.tree.Files[i]
+			if !covers(found) {
+				continue
+			}
+			f := l.file(found.Path)
+			if f.Path == "" {
+				f = file{File: *found, Traits: o.traits(found.Path)}
+			}
+			if !yield(f) {
+				return
+			}
+		}
+	}
 }
 
 // traits adds what was observed of a file to what its name suggests.
@@ -199,7 +240,7 @@ func (o *observer) keptOpen(f file, now time.Time) bool {
 }
 
 func (o *observer) probe(dir *rundir.Dir, f file, now time.Time, running bool) probe {
-	last, _ := o.last.file(f.Path)
+	last := o.last.file(f.Path)
 	p, same := last.probe, last.stamp.Holds(f.Stamp)
 	p.stamp = f.Stamp
 	if same && (!last.open() || !running) {
@@ -242,13 +283,13 @@ func (o *observer) continues(opened *os.File, f file) bool {
 	if earlier.Size == 0 || f.size() <= earlier.Size {
 		return false
 	}
-	data := make([]byte, 1)
-	if !earlier.List {
+	data, long := make([]byte, 1), earlier.List || isUnread(was)
+	if !long {
 		data = make([]byte, earlier.Size)
 	}
 	if _, err := opened.ReadAt(data, earlier.Size-int64(len(data))); err != nil || data[len(data)-1] != '\n' {
 		return false
 	}
 	_, truncated := o.files.Classifier.Check(f.Path, opened, earlier.Size) // a document that has grown
-	return !truncated && (earlier.List || store.Sum(data) == earlier.Digest)
+	return !truncated && (long || store.Sum(data) == earlier.Digest)
 }

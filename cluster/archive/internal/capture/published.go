@@ -20,7 +20,7 @@ func (w *watcher) takePublished(ctx context.Context, t *rundir.Tree) {
 	if publish.SeqOf(newest.Path) <= w.published {
 		return
 	}
-	w.published = publish.SeqOf(newest.Path)
+	w.published, w.budget.published = publish.SeqOf(newest.Path), true
 	if err := w.putPublished(ctx, newest); err != nil {
 		w.Logger.Info("a published checkpoint is not copied", "experiment", w.run.Experiment, "checkpoint", w.published, "error", err)
 		return
@@ -30,7 +30,7 @@ func (w *watcher) takePublished(ctx context.Context, t *rundir.Tree) {
 
 // newestManifest returns the manifest of the last published checkpoint, or the zero value.
 func newestManifest(t *rundir.Tree) (newest rundir.File) {
-	for _, f := range t.Files {
+	for _, f := range t.Below(runs.Records) {
 		if seq := publish.SeqOf(f.Path); seq > 0 && seq > publish.SeqOf(newest.Path) {
 			newest = f
 		}
@@ -88,5 +88,6 @@ func (w *watcher) readVerified(ctx context.Context, f rundir.File, sha256 string
 	if sum, err := publish.SumSHA256(ctx, store.WithContext(ctx, opened)); err != nil || sum.SHA256 != sha256 {
 		return store.Entry{}, cmp.Or[error](err, runs.ErrChanged)
 	}
+	defer delete(w.reader.known, f.Hash) // a quiet snapshot must still store it
 	return w.reader.read(ctx, opened, file{File: f}, nil)
 }

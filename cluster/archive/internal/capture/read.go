@@ -62,13 +62,12 @@ func (r *reader) reset() {
 	r.pins, r.stored, r.failures, r.unstored = r.store.Pin(), 0, 0, false
 }
 
-// readChanged stores the files that differ from the quiet snapshot. It omits streams and media that
-// change meanwhile, and in a busy directory also small files.
-func (r *reader) readChanged(ctx context.Context, l *look, o *observer, busy bool) (map[string]store.Entry, error) {
-	quiet := o.quiet
+// readChanged stores files that differ from the last version that was read, which earlier returns.
+// It omits streams and media that change meanwhile, and in a busy directory also small files.
+func (r *reader) readChanged(ctx context.Context, todo []file, earlier func(string) (store.Entry, bool), at time.Time, busy bool) (map[string]store.Entry, error) {
 	// Files that the job overwrites come first, the smallest first, because they change soonest.
 	order := func(f file) int {
-		switch _, overwritten := quiet.Entry(f.Path); {
+		switch _, overwritten := earlier(f.Path); {
 		case f.Stream || f.Media:
 			return 2
 		case overwritten:
@@ -76,7 +75,6 @@ func (r *reader) readChanged(ctx context.Context, l *look, o *observer, busy boo
 		}
 		return 1
 	}
-	todo := slices.DeleteFunc(slices.Clone(l.changed), func(f file) bool { return !f.Stream && (f.open() || o.cutOff(l, f)) })
 	slices.SortFunc(todo, func(a, b file) int { return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.size(), b.size())) })
 	held := map[string]*runs.Reader{}
 	for _, f := range todo[:min(len(todo), maxHeld)] {
@@ -87,28 +85,21 @@ func (r *reader) readChanged(ctx context.Context, l *look, o *observer, busy boo
 	}
 	entries, changedGroups := map[string]store.Entry{}, map[string]bool{}
 	for _, f := range todo {
-		was, existed := quiet.Entry(f.Path)
+		was, existed := earlier(f.Path)
 		e, err := store.Entry{}, error(runs.ErrChanged)
 		// A large database is not read again for every change.
-		if !f.Stream || f.Appended || f.continued || !existed || l.at.Sub(was.Modified) >= 10*progress.ReadingTime(f.size()) {
+		if !f.Stream || f.grows() || !existed || at.Sub(was.Modified) >= 10*progress.ReadingTime(f.size()) {
 			e, err = r.read(ctx, held[f.Path], f, &was.Content)
 		}
 		switch {
 		case err == nil:
-			if !f.Stream && l.at.Sub(f.written) < clockTick {
-				e.Stamp = 0
-			}
-			entries[f.Path] = e
+			entries[f.Path] = f.settled(e, at)
 		case !vanished(err):
 			return nil, err
 		case order(f) == 2 || busy && !f.heavy() || errors.Is(err, fs.ErrPermission):
 			changedGroups[f.Group] = f.Group != ""
 		default:
 			r.failures++
-			if r.failures == maxFailures {
-				r.space.Wasted(r.stored)
-				r.reset()
-			}
 			return nil, runs.ErrChanged
 		}
 	}
@@ -120,6 +111,37 @@ func (r *reader) readChanged(ctx context.Context, l *look, o *observer, busy boo
 	return entries, nil
 }
 
+// entry describes a file without reading it.
+func (f file) entry() store.Entry {
+	return store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified(), Stamp: f.Hash, Content: store.Content{Size: f.size()}}
+}
+
+// isUnread reports whether an entry has only the size of its content.
+func isUnread(e store.Entry) bool { return e.Content.Size > 0 && e.Content.Digest.IsZero() }
+
+// settled clears the stamp of a file's entry, if a write after a look might not change it.
+func (f file) settled(e store.Entry, look time.Time) store.Entry {
+	if !f.Stream && look.Sub(f.written) < clockTick {
+		e.Stamp = 0
+	}
+	return e
+}
+
+// grows reports whether only the end of a file needs to be read.
+func (f file) grows() bool { return f.Stream && (f.Appended || f.continued) }
+
+// makeDurable syncs a file. Without a stored digest, nothing could show that a power failure has
+// damaged it.
+func (r *reader) makeDurable(name string) error {
+	opened, err := r.files.Open(r.run, name)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	file := opened.Content.(rundir.Section).File
+	return file.Sync()
+}
+
 // vanished reports whether the listed version of a file can no longer be read.
 func vanished(err error) bool {
 	return errors.Is(err, runs.ErrChanged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, runs.ErrNotRegular) || errors.Is(err, fs.ErrPermission)
@@ -128,7 +150,7 @@ func vanished(err error) bool {
 // read returns the entry of the listed version of a file. opened is nil unless the file is open
 // already. If earlier is not nil, the content is also stored, provided that there is room.
 func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier *store.Content) (e store.Entry, err error) {
-	e = store.Entry{Path: f.Path, Mode: f.Mode, Modified: f.Modified(), Stamp: f.Stamp.Hash()}
+	e = f.entry()
 	e.Content = r.known[e.Stamp]
 	if e.Content.Size > 0 {
 		return e, nil
@@ -140,15 +162,16 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 		defer opened.Close()
 	}
 	size, start := min(opened.Size, f.size()), store.Content{}
-	grows := earlier != nil && f.Stream && (f.Appended || f.continued)
+	grows := earlier != nil && f.grows()
 	if grows {
 		start = *earlier
 		if f.Text {
 			size = wholeLines(opened, size)
 		}
 	}
+	section := opened.Content.(rundir.Section)
 	unchanged := func() error {
-		info, err := opened.Content.(rundir.Section).File.Stat()
+		info, err := section.File.Stat()
 		if err != nil {
 			return fmt.Errorf("read %s: %w", f.Path, err)
 		}
@@ -157,7 +180,7 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 		}
 		return context.Cause(ctx)
 	}
-	from, tier := io.NewSectionReader(guarded{opened, unchanged}, 0, size), plan.Important
+	from, tier := io.NewSectionReader(guarded{section, unchanged}, 0, size), plan.Important
 	if size < plan.LargeFile || f.Stream {
 		tier = plan.Essential
 	}
@@ -176,7 +199,7 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 
 // guarded stops reading a file as soon as check fails.
 type guarded struct {
-	io.ReaderAt
+	rundir.Section
 	check func() error
 }
 
@@ -185,7 +208,8 @@ func (g guarded) ReadAt(p []byte, at int64) (int, error) {
 	if err := g.check(); err != nil {
 		return 0, err
 	}
-	return g.ReaderAt.ReadAt(p, at)
+	g.Prefetch(at, int64(len(p)))
+	return g.Section.ReadAt(p, at)
 }
 
 // wholeLines returns the size of a log without a partial last line, unless that is its only one.

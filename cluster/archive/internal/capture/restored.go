@@ -42,7 +42,7 @@ func (r *restored) recognize(to *reader, t *rundir.Tree, start time.Time, stored
 		}
 		content, ok := r.content[f.Stamp.HashAnyName()]
 		if ok && t.Inputs.Inherited(f.Path, content.Size, f.Modified()) && (!stored || to.store.Has(content, to.pins)) {
-			to.known[f.Stamp.Hash()] = content
+			to.known[f.Hash] = content
 		}
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
+	"github.com/deveronica/cvlab/cluster/archive/internal/rundir"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -36,8 +38,14 @@ const (
 type watcher struct {
 	*Archiver
 	*observer
-	run    runs.Ref
-	reader *reader
+	run     runs.Ref
+	reader  *reader
+	monitor *rundir.Monitor
+	walks   bool // the next look walks the whole directory
+
+	budget budget
+	stored *snapshot.Snapshot // the last quiet snapshot that is in the catalog
+	unread []file             // the large files that observer.quiet only lists
 
 	heavy, light pauseHistory // a status file must not shorten the pause that ends a checkpoint
 	pending      time.Time    // since when a save differs from the quiet snapshot
@@ -55,20 +63,21 @@ func (a *Archiver) watch(ctx context.Context, run runs.Ref) error {
 	if err != nil {
 		return err
 	}
-	w := &watcher{Archiver: a, run: run, reader: a.newReader(run), logsAt: time.Now().Add(settle)}
-	w.observer = newObserver(a.Catalog.Files, snapshot.Best(h.Snapshots, run, snapshot.Quiet))
-	for ctx.Err() == nil && w.running() {
+	w := &watcher{Archiver: a, run: run, reader: a.newReader(run), monitor: a.Catalog.Files.Monitor(run), logsAt: time.Now().Add(settle)}
+	defer w.reader.close()
+	w.stored, w.budget.small = snapshot.Best(h.Snapshots, run, snapshot.Quiet), cmp.Or(a.SmallSave, SmallSave)
+	w.observer = newObserver(a.Catalog.Files, w.stored)
+	a.show(run, func(j *watched) { j.quiet = w.stored })
+	for running := true; running; {
 		pause, err := w.step(ctx)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, fs.ErrNotExist) {
 			a.Logger.Warn("could not take a snapshot", "experiment", run.Experiment, "error", err)
 			w.notBefore, w.unprotected = time.Now().Add(time.Minute), true
 		}
-		for ; pause > 0 && ctx.Err() == nil && w.running(); pause -= LookEvery {
-			_ = backoff.Sleep(ctx, min(LookEvery, pause))
-		}
+		running = w.sleep(ctx, pause)
 	}
-	w.reader.close()
-	a.setGrowing(run, nil)
+	w.monitor.Close()
+	a.watched.Delete(run)
 	if a.Observe != nil {
 		a.Observe(run, runs.Activity{Ended: true})
 	}
@@ -78,44 +87,87 @@ func (a *Archiver) watch(ctx context.Context, run runs.Ref) error {
 	v, err := w.judge(context.WithoutCancel(ctx), a.Job(run))
 	if err == nil && (w.quiet.Rev > 0 || v.Evidence.Cause != "") {
 		a.mu.Lock()
-		defer a.mu.Unlock()
 		a.saveChecks[run] = v
+		a.mu.Unlock()
 	}
 	if v.Evidence.Cause != "" && a.Job(run).State != Lost { // a node that stops may no longer know its jobs
 		_ = a.Catalog.WriteNote(run, saveCheckNote, v) // on a full disk, it lasts until a restart
+	}
+	if v.Evidence.Cause != "" {
+		err = errors.Join(err, w.salvage(ctx))
 	}
 	return err
 }
 
 func (w *watcher) running() bool { return w.Job(w.run).State == Running }
 
-// step looks at the directory once, takes a snapshot if one is due, and returns the pause before
+// sleep pauses, and reports whether the job is still to be watched.
+func (w *watcher) sleep(ctx context.Context, pause time.Duration) bool {
+	for ; pause >= LookEvery; pause -= LookEvery {
+		if Tick(ctx) != nil || !w.running() {
+			return false
+		}
+		if pause == LookEvery {
+			return true
+		}
+	}
+	return backoff.Sleep(ctx, pause) == nil && w.running()
+}
+
+// Tick sleeps until the next multiple of LookEvery. Loops that use it wake the process only once.
+func Tick(ctx context.Context) error {
+	return backoff.Sleep(ctx, LookEvery-time.Duration(time.Now().UnixNano())%LookEvery)
+}
+
+// step looks at the directory once, records its state if that is due, and returns the pause before
 // the next look.
 func (w *watcher) step(ctx context.Context) (time.Duration, error) {
-	streams := maps.Clone(w.streams)
-	l, err := w.look(ctx, Job{State: Running})
-	if err != nil || !w.running() { // its death has closed its files
+	walks, streams, begun := w.walks, maps.Clone(w.streams), time.Now()
+	if w.walks = false; walks {
+		w.monitor.Invalidate()
+	}
+	tree, err := w.files.Current(ctx, w.run)
+	if err != nil {
+		return LookEvery, err
+	}
+	l, err := w.look(tree, begun, Job{State: Running})
+	if err != nil || len(l.changed) > 0 && !w.running() { // its death has closed its files
 		w.streams = streams
 		return LookEvery, err
 	}
-	rest := max(lookClosely, 10*time.Since(l.at))
+	cost := time.Since(begun)
+	rest := max(lookClosely, 10*cost)
 	w.last = l
-	w.setGrowing(w.run, l.all)
+	w.setGrowing(w.run, l)
 	w.takePublished(ctx, l.tree)
 
 	urgent := len(l.saves)+len(l.removed) > 0 || !l.shape.Equal(w.quiet.Shape)
 	w.pending = cmp.Or(w.pending, l.at)
 	if !urgent {
-		w.pending = time.Time{}
+		w.pending, rest = time.Time{}, max(rest, min(50*cost, time.Second))
 	}
 	quiet := w.isQuiet(l)
 	w.report(l, quiet)
 	if !quiet {
 		return rest, nil
 	}
+	idle := max(min(LookEvery, w.heavy.quiet(), w.light.quiet()), rest)
 	differs := len(l.changed) > 0 || w.quiet.Rev == 0 || !slices.Equal(l.tree.Deleted, w.quiet.Deleted)
-	if due := urgent || differs && !l.at.Before(w.logsAt); !due || l.at.Before(w.notBefore) {
-		return max(min(LookEvery, w.heavy.quiet(), w.light.quiet()), rest), nil
+	changed := urgent || differs && !l.at.Before(w.logsAt)
+	if !changed && w.quiet == w.stored || l.at.Before(w.notBefore) {
+		return idle, nil
+	}
+	c := w.change(l)
+	due := w.stored.Rev == 0 || w.budget.due(c, w.CopyWithin(w.run))
+	switch {
+	case !due && (!changed || !urgent && !slices.ContainsFunc(l.changed, func(f file) bool { return f.Media })):
+		w.budget.postpone(c) // streams alone make no new state
+		return idle, nil
+	case len(w.readers) == cap(w.readers) || !w.running():
+		return max(LookEvery, rest), nil
+	case due && !walks:
+		w.walks = true // what is stored must not depend on notifications
+		return 0, nil
 	}
 	select {
 	case w.readers <- struct{}{}:
@@ -123,7 +175,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	default:
 		return max(LookEvery, rest), nil
 	}
-	err = w.takeQuiet(ctx, l)
+	err = w.takeQuiet(ctx, l, c, due)
 	took := time.Since(l.at)
 	w.notBefore, w.logsAt = time.Now().Add(min(took, checkpointWait)), time.Now().Add(max(logsEvery, min(20*took, time.Minute)))
 	if errors.Is(err, runs.ErrChanged) {
@@ -171,61 +223,18 @@ func (w *watcher) report(l *look, quiet bool) {
 	if w.Observe == nil {
 		return
 	}
-	describe := func(files []file) []runs.File {
-		list := []runs.File{}
-		for _, f := range files {
+	describe := func(files iter.Seq[file]) (list []runs.File) {
+		for f := range files {
 			if !f.Stream && !f.Media && (!quiet || !f.truncated && !f.open()) {
 				list = append(list, runs.File{Path: f.Path, Size: f.size(), Modified: f.Modified()})
 			}
 		}
 		return list
 	}
-	activity := runs.Activity{At: l.at, Changed: describe(l.saves), Unprotected: w.unprotected}
+	postponed := len(w.unread) > 0 && len(l.saves) == 0
+	activity := runs.Activity{At: l.at, Changed: describe(slices.Values(l.saves)), Unprotected: w.unprotected || postponed}
 	if quiet {
-		activity.Files = describe(l.all)
+		activity.Files = func() []runs.File { return describe(w.all(l)) }
 	}
 	w.Observe(w.run, activity)
-}
-
-// takeQuiet stores the changed files and a snapshot. It returns runs.ErrChanged if the job has
-// overwritten a file of a save before it was read.
-func (w *watcher) takeQuiet(ctx context.Context, l *look) error {
-	busy := len(l.saves) > 0 && l.at.Sub(w.pending) > checkpointWait
-	if w.quiet.Rev == 0 {
-		w.recognize(w.reader, l.tree, prepared(l.tree), true)
-	}
-	fresh, err := w.reader.readChanged(ctx, l, w.observer, busy)
-	if err == nil && !w.running() && slices.ContainsFunc(l.changed, file.open) {
-		err = runs.ErrChanged // keep the evidence
-	}
-	if err != nil {
-		return err
-	}
-	next := &snapshot.Snapshot{
-		Run: w.run, Rev: nextRev(w.quiet), At: l.at, Shape: l.shape, Streams: slices.Sorted(maps.Keys(w.streams)),
-		Deleted: l.tree.Deleted, Omitted: l.tree.Omitted, Skipped: l.tree.Skipped,
-	}
-	for _, f := range l.all {
-		e, ok := fresh[f.Path]
-		if !ok {
-			e, ok = w.quiet.Entry(f.Path)
-		}
-		if ok {
-			next.Entries = append(next.Entries, e)
-		}
-	}
-	if w.quiet.Rev > 0 && len(fresh)+len(l.removed) == 0 && l.shape.Equal(w.quiet.Shape) && slices.Equal(next.Deleted, w.quiet.Deleted) {
-		w.pending = time.Time{}
-		return nil // the only changed files cannot be read yet
-	}
-	if err := w.Catalog.Put(next); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(l.saves, file.heavy) {
-		w.unprotected = w.reader.unstored
-	}
-	w.quiet, w.pending, l.removed = next, time.Time{}, nil
-	w.reader.reset()
-	w.Taken(w.run)
-	return nil
 }

@@ -144,7 +144,7 @@ func (h *Holdings) Check(ctx context.Context, contents []store.Content) (holds [
 	c := h.catalog
 	trees, status := map[runs.Ref]*rundir.Tree{}, map[runs.Ref]plan.Status{}
 	for _, run := range h.Own {
-		t, err := c.Files.Walk(ctx, run)
+		t, err := c.Files.Current(ctx, run)
 		if err != nil {
 			t = &rundir.Tree{}
 		} else if !t.Partly {
@@ -281,6 +281,7 @@ func (h *Holdings) Chunks(content store.Content, spans []store.Span, buf *[]byte
 	if f := h.OpenPlain(content); f != nil {
 		defer f.Close()
 		if chunks, err := h.catalog.Store.ChunksOf(f, spans, buf); err == nil && f.Unchanged() {
+			f.Prefetch(cmp.Or(spans...).Offset, int64(len(*buf)))
 			return chunks, nil
 		}
 	}

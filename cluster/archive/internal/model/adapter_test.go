@@ -18,6 +18,7 @@ const (
 	largeFile  = 64 << 10
 	emptyStore = 512 << 10 // the size of an archive without content
 	patience   = 2 * time.Minute
+	bound      = 40 * time.Second // of the experiments that do not copy every save
 
 	seenAfter      = 600 * time.Millisecond  // the watcher has seen an open file
 	quietAfter     = 3600 * time.Millisecond // an unchanged directory has a snapshot
@@ -39,6 +40,10 @@ func (l *lab) options(m *machine) archive.Options {
 		Job:       func(token string) archive.Job { return query(l, token, jobOf) },
 		Resumable: l.predicate(l.needed),
 		Retired:   l.predicate(l.retired), Classifier: saves.Classifier{},
+		SmallSave: largeFile - 1,
+		CopyWithin: func(run runs.Ref) time.Duration {
+			return query(l, run.Token.String(), func(a *attempt) time.Duration { return a.experiment.bound })
+		},
 		Important: func(id uint64) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()

@@ -133,7 +133,11 @@ func (l *lab) destroy() {
 	}
 	var copied []*attempt
 	if jobs := filter(l.attemptsOn(m), (*attempt).active); len(jobs) > 0 && l.healthy() && l.oneIn(2) {
-		l.advance(copiedAfter)
+		wait := copiedAfter
+		for _, a := range jobs {
+			wait = max(wait, a.experiment.bound-time.Since(a.last().since))
+		}
+		l.advance(wait)
 		copied = filter(jobs, func(a *attempt) bool { return !a.degraded && l.isQuiet(a) })
 	}
 	l.excuse(m, true)

@@ -26,7 +26,7 @@ func (l *lab) work() {
 		l.write(a)
 	}
 	if l.oneIn(2) {
-		l.advance(quietAfter)
+		l.advance(pick(l, quietAfter, quietAfter, quietAfter, max(quietAfter, e.bound)))
 	}
 	switch l.rand.IntN(8) {
 	case 0, 1: // keeps running
@@ -42,7 +42,7 @@ func (l *lab) work() {
 }
 
 func (l *lab) submit() *experiment {
-	e := &experiment{id: uint64(len(l.experiments) + 1), stateID: l.recordSubmission(), important: l.oneIn(3)}
+	e := &experiment{id: uint64(len(l.experiments) + 1), stateID: l.recordSubmission(), important: l.oneIn(3), bound: pick(l, 0, bound, bound)}
 	l.update(func() { l.experiments = append(l.experiments, e) })
 	return e
 }
@@ -55,7 +55,7 @@ func (l *lab) launch(e *experiment, m *machine) *attempt {
 		experiment: e, outcome: running, disk: m.disk, quiet: -1, degraded: !m.roomy(),
 		open: map[string]*os.File{}, excused: map[string]bool{}, rotten: map[string]int64{},
 	}
-	l.logf("%v starts on %s (token %v, important: %t)", a, m.id, token, e.important)
+	l.logf("%v starts on %s (token %v, important: %t, bound: %v)", a, m.id, token, e.important, e.bound)
 	l.must(os.MkdirAll(filepath.Dir(a.dir()), 0o755))
 	inherited := tree{}
 	if len(e.attempts) > 0 {
@@ -108,9 +108,12 @@ func (l *lab) interrupt(a *attempt) {
 }
 
 func (l *lab) end(a *attempt, how outcome) {
+	if m := l.home(a); m != nil && how != lost {
+		a.salvage(m.started)
+	}
 	l.logf("%v ends: %s (last quiet state: %d, torn: %t)", a, how, a.quiet, a.last().torn)
 	a.ambiguous = how != succeeded && how != failed && !l.isQuiet(a)
-	if how == lost && a.quiet == len(a.states)-1 && !a.degraded {
+	if how == lost && a.last().seen && !a.degraded {
 		a.ambiguous = false
 	}
 	l.appendLine(a, runs.Output) // only a listing of the final directory has this line

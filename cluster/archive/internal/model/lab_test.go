@@ -114,7 +114,8 @@ func (l *lab) advance(d time.Duration) {
 	synctest.Wait()
 	for _, a := range filter(l.attempts, (*attempt).active) {
 		if l.isQuiet(a) && !a.last().torn {
-			a.quiet = len(a.states) - 1
+			a.last().seen = true
+			a.applyBound()
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (l *lab) run() {
 	first := 0
 	if l.oneIn(2) {
 		pick(l, l.lastTwoCopies, l.inheritedLastCopy, l.saveWithoutRoom, l.unevenEviction, l.unknownSuccessor, l.thirdCopyYields,
-			l.sharedDisks, l.replacement, l.lostAndImported, l.urgentRepairs, l.silentDamage)()
+			l.sharedDisks, l.replacement, l.lostAndImported, l.urgentRepairs, l.silentDamage, l.frequentSaves, l.frequentSaves)()
 		l.check()
 		first = *steps / 2
 	} else {

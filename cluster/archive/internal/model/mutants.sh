@@ -41,6 +41,8 @@ mutant "change time" 27 rundir/stamp.go 's.mtime.Nano(), s.ctime.Nano()} {' 's.m
 mutant "open file" 36 capture/evidence.go 'return runs.CauseOpen' 'return ""'
 mutant "truncated file" 15 capture/evidence.go 'return runs.CauseTruncated' 'return ""'
 mutant "burst" 5 capture/evidence.go 'v.Evidence.Cause == "" && killed' 'false && killed'
+mutant "bound" 281 capture/budget.go '>= bound-margin' '>= 2*bound+margin'
+mutant "salvage" 68 capture/watch.go 'w.salvage(ctx)' 'nil'
 mutant "ownership" 6 catalog/origin.go 'return marked' 'return marked && false'
 mutant "names" 4 read/copy.go 'l.Absent = append(l.Absent, all[name])' '_ = name'
 mutant "budget" 62 catalog/space.go 'b.Room(diskbudget.Copy) +' 'b.Room(diskbudget.Upload) +'

@@ -54,7 +54,7 @@ func (l *lab) resize(size int64, machines ...*machine) {
 func (l *lab) stall(m *machine, a *attempt) io.Closer {
 	conn, err := view{l, a.run.Node}.Dial(l.t.Context(), m.id)
 	l.must(err)
-	link := peer.NewLink(m.id, conn, nil)
+	link := peer.NewLink(m.id, conn)
 	_, err = link.Ask(peer.Request{Ask: peer.AskBegin, Run: a.run})
 	l.must(err)
 	return link

@@ -71,6 +71,7 @@ type state struct {
 	tree
 	since time.Time
 	torn  bool // in the middle of a save
+	seen  bool // the archive must have seen it as quiet
 }
 
 type outcome string
@@ -89,6 +90,7 @@ type experiment struct {
 	stateID   uint64
 	important bool
 	finished  bool
+	bound     time.Duration // within which a large save, or a newer one, must have a copy
 	attempts  []*attempt
 }
 

@@ -38,7 +38,6 @@ type Cluster interface {
 // Pool keeps connections for questions.
 type Pool struct {
 	dial func(ctx context.Context, node string) (net.Conn, error)
-	bulk *Activity
 
 	mu     sync.Mutex
 	idle   map[string][]*Link
@@ -70,7 +69,7 @@ func (p *Pool) connect(ctx context.Context, node string) (*Link, error) {
 		return nil, fmt.Errorf("connect to the archive of node %s: %w", node, err)
 	}
 	delete(p.down, node)
-	return NewLink(node, conn, p.bulk), nil
+	return NewLink(node, conn), nil
 }
 
 // IsDown says whether a machine did not answer just now.

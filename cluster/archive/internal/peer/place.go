@@ -195,11 +195,11 @@ func (tp *Topology) WithOther(ctx context.Context, d store.Digest, none error, d
 }
 
 // NewTopology returns the topology of a machine. cluster may be nil.
-func NewTopology(self string, cluster Cluster, copies int, patience time.Duration, bulk *Activity) *Topology {
+func NewTopology(self string, cluster Cluster, copies int, patience time.Duration) *Topology {
 	tp := &Topology{Self: self, copies: copies, Cluster: cluster}
 	if cluster != nil {
 		tp.presence = &presence{self: self, peers: cluster.Peers, patience: patience}
-		tp.Pool = &Pool{dial: cluster.Dial, bulk: bulk, idle: map[string][]*Link{}, down: map[string]time.Time{}}
+		tp.Pool = &Pool{dial: cluster.Dial, idle: map[string][]*Link{}, down: map[string]time.Time{}}
 	}
 	return tp
 }
@@ -232,15 +232,18 @@ func (tp *Topology) Copies() int {
 	if present, _ := tp.Machines(); tp.copies == 0 && len(present) >= 4 {
 		return 3
 	}
-	return 1 + max(tp.copies, 1)
+	return tp.LiveCopies()
 }
 
-// PreferredPeers returns the other responding machines that are preferred for the copies of an
-// experiment.
-func (tp *Topology) PreferredPeers(experiment uint64) []string {
+// LiveCopies is Copies for a running job, which soon replaces most of its files.
+func (tp *Topology) LiveCopies() int { return 1 + max(tp.copies, 1) }
+
+// PreferredPeers returns the other responding machines that are preferred for a number of copies
+// of an experiment, of which this machine has one.
+func (tp *Topology) PreferredPeers(experiment uint64, copies int) []string {
 	_, awake := tp.Machines()
 	others := slices.DeleteFunc(Prefer(experiment, awake), func(node string) bool { return node == tp.Self })
-	return others[:min(len(others), tp.Copies()-1)]
+	return others[:min(len(others), copies-1)]
 }
 
 // Answers reports whether another machine is known to respond, or may do so.

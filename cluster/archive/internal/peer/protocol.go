@@ -3,6 +3,7 @@ package peer
 import (
 	"encoding/binary"
 	"io/fs"
+	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/plan"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
@@ -38,6 +39,10 @@ const (
 	AskInventory = "inventory" // contents follow; its snapshots of an experiment, and where it has each
 	AskSnapshot  = "snapshot"  // one of those snapshots
 	AskVouch     = "vouch"     // contents follow; it verifies them, and drops none of them until end
+
+	// Binaries before state version 19 reject the following requests.
+	AskAmend = "amend" // like commit, with what Snapshot.Since returns for a snapshot that it has
+	AskSaved = "saved" // the time of the newest save of a run that it has completely
 )
 
 // Protocol is the name on the mesh under which archives speak to each other.
@@ -66,6 +71,7 @@ type Request struct {
 	Experiment  uint64        `json:"experiment,omitempty"`
 	Experiments []uint64      `json:"experiments,omitempty"`
 	Snapshots   []snapshot.ID `json:"snapshots,omitempty"`
+	Removed     []string      `json:"removed,omitempty"`
 	// Content and Spans say where the requested chunks are in a file of the experiment.
 	Content store.Content `json:"content,omitzero"`
 	Spans   []store.Span  `json:"spans,omitempty"`
@@ -113,7 +119,17 @@ type Response struct {
 	Holds   []plan.Hold   `json:"holds,omitempty"`
 	Leaving bool          `json:"leaving,omitempty"`
 
-	Versions []uint64 `json:"versions,omitempty"`
+	// Listed is Holds for the contents of the snapshots that an inventory has named.
+	Listed []Repeat `json:"listed,omitempty"`
+
+	Versions []uint64  `json:"versions,omitempty"`
+	Saved    time.Time `json:"saved,omitzero"`
+}
+
+// Repeat stands for equal holds in a row.
+type Repeat struct {
+	Hold  plan.Hold `json:"hold"`
+	Count int       `json:"count"`
 }
 
 // Rev tells an older binary how new the copy of a run is.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
+	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/runs"
 )
 
@@ -88,38 +89,25 @@ func failureOf(node string, payload []byte) error {
 type Link struct {
 	Node string // ID of the other end
 	conn *wire.Conn
-	bulk *Activity
 	// Patience is how long an answer may take, if not stall.
 	Patience  time.Duration
 	idleSince time.Time
 }
 
-// NewLink returns a Link to a node.
-func NewLink(node string, conn net.Conn, bulk *Activity) *Link {
-	return &Link{Node: node, conn: wire.NewConn(node, conn, maxFrame), bulk: bulk}
+// NewLink returns a Link to a node. Its traffic yields to that of the jobs.
+func NewLink(node string, conn net.Conn) *Link {
+	mesh.Background(conn)
+	return &Link{Node: node, conn: wire.NewConn(node, conn, maxFrame)}
 }
 
 // Close closes the connection.
 func (l *Link) Close() error { return l.conn.Close() }
 
 // Write sends a frame whose payload is in pieces.
-func (l *Link) Write(kind frame, pieces ...[]byte) error {
-	n := 0
-	for _, p := range pieces {
-		n += len(p)
-	}
-	l.bulk.moved(n)
-	return l.conn.Write(kind, pieces...)
-}
+func (l *Link) Write(kind frame, pieces ...[]byte) error { return l.conn.Write(kind, pieces...) }
 
 // Next reads the head of a frame.
-func (l *Link) Next(patience time.Duration) (frame, int, error) {
-	kind, n, err := l.conn.Next(patience)
-	if err == nil {
-		l.bulk.moved(n)
-	}
-	return kind, n, err
-}
+func (l *Link) Next(patience time.Duration) (frame, int, error) { return l.conn.Next(patience) }
 
 // Payload reads the rest of a frame; buf is used if it has room.
 func (l *Link) Payload(n int, buf []byte) ([]byte, error) { return l.conn.Payload(n, buf) }

@@ -19,8 +19,10 @@ const redundant = 2
 // Input is all that a decision about one experiment depends on.
 type Input struct {
 	View
-	Self       string
-	Copies     int // how many machines should have each content, the run's own included
+	Self   string
+	Copies int // how many machines should have each content, the run's own included
+	// LiveCopies, if not zero, replaces Copies for what only a running job has.
+	LiveCopies int
 	Runs       map[runs.Ref]Status
 	Classifier runs.Classifier
 	Evict      Eviction
@@ -61,6 +63,8 @@ type Send struct {
 	To       *Machine
 	Snapshot *snapshot.Snapshot
 	Contents []store.Content
+	// Base is an earlier snapshot that the machine has, or nil. Decide does not set it.
+	Base *snapshot.Snapshot
 }
 
 // Drop removes content from some places of Self, provided that every verifier verifies and locks
@@ -83,7 +87,7 @@ func Decide(in Input) Plan {
 		}
 	}
 	if p.self.Leaving { // the first copy of everything comes before second ones
-		p.Copies = 1
+		p.Copies, p.LiveCopies = 1, 0
 		if in.SecondCopies {
 			p.Copies = redundant
 		}
@@ -156,13 +160,21 @@ func (p *planner) place(it *item) (targets []*Machine) {
 			}
 		}
 		targets = append(targets, m)
-		if len(targets) == p.Copies {
+		if len(targets) == p.copies(it.live && it.left == nil) {
 			return targets
 		}
 	}
 	tier := it.tierAfter(len(targets))
 	p.Short[tier] = min(it.Size, cmp.Or(p.Short[tier], it.Size))
 	return targets
+}
+
+// copies returns how many machines should have the content of a running job, or other content.
+func (p *planner) copies(live bool) int {
+	if live && p.LiveCopies > 0 {
+		return p.LiveCopies
+	}
+	return p.Copies
 }
 
 // tierOfCopy is tierAfter, except that the last copies on a leaving machine may displace second
@@ -229,11 +241,12 @@ func (p *planner) maySend(s *snapshot.Snapshot) bool {
 // orderSends fills Sends. The preferred machines and all that have a part of the experiment get
 // every snapshot, also without content, so that a loss can be reported by name.
 func (p *planner) orderSends(current []*snapshot.Snapshot) {
-	keepers := max(p.Copies, redundant) - 1 // besides the run's own machine
-	if p.self.Leaving {
-		keepers = p.Copies
-	}
 	for _, s := range current {
+		live := snapshot.Best(p.Snapshots, s.Run, snapshot.Final).Rev == 0
+		keepers := max(p.copies(live), redundant) - 1 // besides the run's own machine
+		if p.self.Leaving {
+			keepers = p.Copies
+		}
 		p.Current = append(p.Current, s.ID())
 		others := 0
 		for _, m := range p.Machines {
@@ -251,7 +264,7 @@ func (p *planner) orderSends(current []*snapshot.Snapshot) {
 		for _, s := range current {
 			for _, m := range p.Machines {
 				if contents, due := p.sends[route{m, s, large}]; due {
-					p.Sends = append(p.Sends, Send{m, s, contents})
+					p.Sends = append(p.Sends, Send{To: m, Snapshot: s, Contents: contents})
 				}
 			}
 		}

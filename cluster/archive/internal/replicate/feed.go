@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type feeder struct {
 	*Reconciler
 	patience time.Duration
 	started  map[runs.Ref]time.Time
+	updated  time.Time
 
 	mu     sync.Mutex
 	wanted map[string][]runs.Ref // by keeper
@@ -33,11 +35,16 @@ type feeder struct {
 // update assigns the running jobs to their keepers. It skips a job during its first 2 s, so that a
 // short run is sent only once.
 func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.WaitGroup) {
+	isSame := len(running) == len(f.started) && !slices.ContainsFunc(running, func(run runs.Ref) bool { return f.started[run].IsZero() })
+	if isSame && time.Since(f.updated) < f.patience/1800 {
+		return
+	}
+	f.updated = time.Now()
 	started, wanted := map[runs.Ref]time.Time{}, map[string][]runs.Ref{}
 	for _, run := range running {
 		started[run] = cmp.Or(f.started[run], time.Now())
 		if time.Since(started[run]) >= f.patience/900 {
-			for _, node := range f.Topo.PreferredPeers(run.Experiment) {
+			for _, node := range f.Topo.PreferredPeers(run.Experiment, f.Topo.LiveCopies()) {
 				wanted[node] = append(wanted[node], run)
 			}
 		}
@@ -63,13 +70,23 @@ func (f *feeder) update(ctx context.Context, running []runs.Ref, work *sync.Wait
 type tails struct {
 	marks    map[string]snapshot.Mark
 	versions map[string]string // of the files when they were sent
+	// unchanged counts the turns since each file was last sent.
+	unchanged map[string]int
+}
+
+// rests reports whether a file is skipped in this turn. One that has not changed for a second is
+// opened only once a second.
+func (t *tails) rests(name string) bool {
+	const second = int(time.Second / capture.LookEvery)
+	t.unchanged[name]++
+	return t.unchanged[name] > second && t.unchanged[name]%second != 0
 }
 
 // feed sends to one keeper. It returns from time to time, so that a keeper that has lost its tails
 // is asked again.
 func (f *feeder) feed(ctx context.Context, l *peer.Link) error {
 	has := map[runs.Ref]*tails{}
-	for begun := time.Now(); ctx.Err() == nil && time.Since(begun) < f.patience/60; _ = backoff.Sleep(ctx, capture.LookEvery) {
+	for begun := time.Now(); ctx.Err() == nil && time.Since(begun) < f.patience/60; _ = capture.Tick(ctx) {
 		f.mu.Lock()
 		list := f.wanted[l.Node]
 		f.mu.Unlock()
@@ -82,10 +99,13 @@ func (f *feeder) feed(ctx context.Context, l *peer.Link) error {
 				if err != nil {
 					return err
 				}
-				has[run] = &tails{map[string]snapshot.Mark{}, map[string]string{}}
+				has[run] = &tails{map[string]snapshot.Mark{}, map[string]string{}, map[string]int{}}
 				maps.Copy(has[run].marks, there.Tails)
 			}
 			for _, name := range f.Archiver.Growing(run) {
+				if name != runs.Output && has[run].rests(name) {
+					continue
+				}
 				if err := f.feedFile(ctx, l, run, name, has[run]); err != nil {
 					return err
 				}
@@ -133,6 +153,7 @@ func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name 
 		from += int64(len(piece))
 	}
 	has.marks[name], has.versions[name] = next, r.Version
+	delete(has.unchanged, name)
 	_, err = l.Ask(peer.Request{Ask: peer.AskTailed})
 	return err
 }

@@ -128,7 +128,7 @@ func (rc *Reconciler) hold(h *catalog.Holdings) (release func()) {
 func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan.Plan, err error) {
 	record := rc.Catalog.Surveying(t.scope.Experiment)
 	_, awake := rc.Topo.Machines()
-	usual := slices.Concat(t.holders, rc.Topo.PreferredPeers(t.scope.Experiment), []string{rc.Topo.Self})
+	usual := slices.Concat(t.holders, rc.Topo.PreferredPeers(t.scope.Experiment, rc.Topo.Copies()), []string{rc.Topo.Self})
 	for _, sum := range rc.Catalog.Runs(t.scope.Experiment) {
 		usual = append(usual, sum.Run.Node)
 		if sum.Run.Attempt > 1 && t.scope.Run == (runs.Ref{}) {
@@ -136,7 +136,10 @@ func (rc *Reconciler) decide(ctx context.Context, t task) (in plan.Input, p plan
 		}
 	}
 	usual = slices.DeleteFunc(slices.Clone(awake), func(node string) bool { return !slices.Contains(usual, node) })
-	in = plan.Input{Self: rc.Topo.Self, Copies: rc.Topo.Copies(), Classifier: rc.Catalog.Classifier, Evict: t.evict, SecondCopies: t.second}
+	in = plan.Input{
+		Self: rc.Topo.Self, Copies: rc.Topo.Copies(), LiveCopies: rc.Topo.LiveCopies(),
+		Classifier: rc.Catalog.Classifier, Evict: t.evict, SecondCopies: t.second,
+	}
 	for _, nodes := range [][]string{usual, awake} {
 		if in.View, err = rc.Take(ctx, t.scope, nodes); err != nil {
 			return in, p, err
@@ -239,6 +242,7 @@ func (rc *Reconciler) send(ctx context.Context, scope catalog.Scope, sends []pla
 			continue
 		}
 		var unread map[store.Content]bool
+		job.Base = rc.Base(job.To.ID, job.Snapshot.Run)
 		err := rc.Transport.Send(ctx, job.To.ID, func(s *transfer.Sender) (err error) {
 			unread, err = s.Snapshot(ctx, h, job)
 			return err
@@ -248,7 +252,9 @@ func (rc *Reconciler) send(ctx context.Context, scope catalog.Scope, sends []pla
 				h.Recheck(ctx, c)
 			}
 		}
-		skip[job.To] = err != nil
+		if skip[job.To] = err != nil; err == nil {
+			rc.Sent(job.To.ID, job.Snapshot)
+		}
 		if err == nil && len(unread) > 0 {
 			err = runs.ErrChanged
 		}

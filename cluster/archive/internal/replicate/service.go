@@ -12,7 +12,6 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/catalog"
 	"github.com/deveronica/cvlab/cluster/archive/internal/code"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
 
 // Service runs the loops that keep this machine's copies in order.
@@ -49,7 +48,7 @@ func (s *Service) follow(ctx context.Context) error {
 		}
 	}()
 	// The pause also comes after a change: the start of a run is more urgent than its copies.
-	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, capture.LookEvery) {
+	for ; ctx.Err() == nil; _ = capture.Tick(ctx) {
 		changed, running := cluster.Changed(), cluster.Running()
 		for _, run := range running {
 			s.Archiver.Watch(ctx, run, &work)

@@ -79,9 +79,11 @@ func (es *environments) roots() (roots []string) {
 	return roots
 }
 
+func marksEnvironment(entry string) bool { return entry == "pyvenv.cfg" || entry == "conda-meta" }
+
 // notice is called for all entries of a directory before any is visited.
 func (es *environments) notice(dir, entry string) {
-	if es == nil || es.dir.ours || entry != "pyvenv.cfg" && entry != "conda-meta" || len(es.found) == maxOmitted {
+	if es == nil || es.dir.ours || !marksEnvironment(entry) || len(es.found) == maxOmitted {
 		return
 	}
 	has := func(name string) bool { _, err := es.dir.Stat(path.Join(dir, name)); return err == nil }
@@ -135,8 +137,8 @@ func (es *environments) ownsDir(e *environment) bool {
 
 // walk lists a run without its environments. The exception is one whose own directory holds progress.
 // A later attempt needs that directory, and would take it for a complete environment.
-func (es *environments) walk(ctx context.Context) (*Tree, error) {
-	t, err := walk(ctx, es.dir, maxFiles, es)
+func (es *environments) walk(ctx context.Context, n *notices) (*Tree, error) {
+	t, err := walk(ctx, es.dir, maxFiles, es, n, nil)
 	if err != nil || len(es.found) == 0 {
 		return t, err
 	}
@@ -148,7 +150,7 @@ func (es *environments) walk(ctx context.Context) (*Tree, error) {
 	}
 	if len(es.whole) > known && known < maxOmitted {
 		es.found, es.size = nil, 0
-		return es.walk(ctx)
+		return es.walk(ctx, n)
 	}
 	used := map[string]bool{}
 	use := func(dir string) {
@@ -183,8 +185,7 @@ func (es *environments) isProgress(e *environment, f File) bool {
 	return !e.inLayout(f.Path) && !e.base && rest[0] != '.' || es.files.Classifier.Traits(rest).Checkpoint
 }
 
-// packageRecords caches the installers' records, because running jobs are listed several times a
-// second.
+// packageRecords caches the installers' records, because running jobs are listed again and again.
 type packageRecords struct {
 	mu     sync.Mutex
 	parsed map[recordKey][]uint64

@@ -9,7 +9,7 @@ import (
 // maxManifests is how many parsed input manifests are cached, several for each GPU of a machine.
 const maxManifests = 32
 
-// manifests caches input manifests, because running jobs are listed several times a second.
+// manifests caches input manifests, because running jobs are listed again and again.
 type manifests struct {
 	mu     sync.Mutex
 	parsed map[Stamp]*runs.Inputs

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
@@ -45,45 +46,113 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 		return nil, err
 	}
 	defer d.Close()
-	inputs := rf.inputs.of(d)
-	page := &runs.Page{Source: rf.Self, Files: []runs.File{}, Symlinks: map[string]string{}, Modes: map[string]fs.FileMode{}}
-	w := Walker{Dir: d, built: rf.environments(d), Batch: max(limit, 256), Looks: maxLooks, Visit: func(name string, info fs.FileInfo, why error) error {
-		switch {
-		case len(page.Files)+len(page.Links) == limit, len(page.Symlinks) == MaxPage:
-			return ErrEnough
-		case why != nil:
-			if target := d.Readlink(name); target != "" && store.ValidPath(name) {
-				page.Symlinks[name] = target
-			}
-			if link, ok := d.linked(run, name); ok {
-				page.Links = append(page.Links, link)
-			} else {
-				page.Omitted++
-			}
-		default:
-			file := describe(name, StampOf(info))
-			file.Input = inputs.Supplied(name, info)
-			page.Files = append(page.Files, file)
-			page.Modes[name] = info.Mode().Perm()
-		}
-		return nil
-	}}
-	var from []string
-	if last != "" {
-		from = strings.Split(last, "/")
-	}
-	switch err = w.Walk(ctx, ".", from, MaxDepth); {
-	case errors.Is(err, ErrEnough):
-		page.Next = EncodeCursor(w.last)
+	p := &pager{dir: d, run: run, limit: limit}
+	p.Page = runs.Page{Source: rf.Self, Files: []runs.File{}, Symlinks: map[string]string{}, Modes: map[string]fs.FileMode{}}
+	t, err := rf.monitored(ctx, run)
+	switch {
 	case err != nil:
+	case t != nil && len(t.Omitted) == len(t.Shape.Links) && len(t.Shape.Environments) == 0: // it lists everything
+		err = p.copy(t, last)
+	default:
+		err = p.walk(ctx, rf, last)
+	}
+	if errors.Is(err, ErrEnough) {
+		p.Next, err = EncodeCursor(p.last), nil
+	}
+	if err != nil {
 		return nil, err
 	}
-	page.Environments = w.built.roots()
+	page := &p.Page
 	if out, err := rf.Open(run, runs.Output); after == "" && err == nil {
 		page.Files = slices.Insert(page.Files, 0, out.File)
 		out.Close()
 	}
 	return page, nil
+}
+
+// pager fills one page.
+type pager struct {
+	runs.Page
+	dir   *Dir
+	run   runs.Ref
+	limit int
+	last  string // the last path that was examined
+}
+
+// add adds a file, or else a link or another special file if f is nil.
+func (p *pager) add(name string, f *File) error {
+	switch {
+	case len(p.Files)+len(p.Links) == p.limit, len(p.Symlinks) == MaxPage:
+		return ErrEnough
+	case f != nil:
+		p.Files, p.Modes[name] = append(p.Files, f.describe()), f.Mode
+		return nil
+	}
+	if target := p.dir.Readlink(name); target != "" && store.ValidPath(name) {
+		p.Symlinks[name] = target
+	}
+	if link, ok := p.dir.linked(p.run, name); ok {
+		p.Links = append(p.Links, link)
+	} else {
+		p.Omitted++
+	}
+	return nil
+}
+
+// walk adds what follows a path on disk.
+func (p *pager) walk(ctx context.Context, rf *Files, after string) error {
+	inputs := rf.inputs.of(p.dir)
+	w := Walker{Dir: p.dir, built: rf.environments(p.dir), Batch: max(p.limit, 256), Looks: maxLooks}
+	w.Visit = func(name string, info fs.FileInfo, why error) error {
+		if why != nil {
+			return p.add(name, nil)
+		}
+		return p.add(name, &File{Path: name, Mode: info.Mode().Perm(), Stamp: StampOf(info), Input: inputs.Supplied(name, info)})
+	}
+	var from []string
+	if after != "" {
+		from = strings.Split(after, "/")
+	}
+	err := w.Walk(ctx, ".", from, MaxDepth)
+	p.last, p.Environments = w.last, w.built.roots()
+	return err
+}
+
+// copy adds what follows a path in a listing, in the order of walk.
+func (p *pager) copy(t *Tree, after string) error {
+	names := slices.Collect(maps.Keys(t.Shape.Links))
+	for i := range t.Files {
+		names = append(names, t.Files[i].Path)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasPrefix(name, runs.Records+"/") || compareParts(name, after) <= 0
+	})
+	slices.SortFunc(names, compareParts)
+	for _, name := range names {
+		var f *File
+		if i, found := t.search(name); found {
+			f = &t.Files[i]
+		}
+		if err := p.add(name, f); err != nil {
+			return err
+		}
+		p.last = name
+	}
+	return nil
+}
+
+// compareParts orders paths by their parts, as if a slash were the smallest character.
+func compareParts(a, b string) int {
+	for i := range min(len(a), len(b)) {
+		switch {
+		case a[i] == b[i]:
+		case a[i] == '/' || b[i] != '/' && a[i] < b[i]:
+			return -1
+		default:
+			return 1
+		}
+	}
+	return len(a) - len(b)
 }
 
 // EncodeCursor returns the last path of a page in base64, because a file name may not be valid

@@ -71,6 +71,13 @@ type Dir struct {
 	// ours says that only cvlab writes there: then it has given the second names itself, to files that it had looked at.
 	ours   bool
 	layers func() layers // nil if ours
+	// parent is the directory in which statInOrder has looked last, or nil.
+	parent *openDir
+}
+
+type openDir struct {
+	name string
+	fd   int
 }
 
 // Open opens the run directory of an attempt; close it. It is found from the directory of all runs, so that a link in its place is not
@@ -146,6 +153,7 @@ func descend(from int, name string) (int, error) {
 
 // Close ends the reading.
 func (d *Dir) Close() error {
+	d.closeParent()
 	fd := d.fd
 	d.fd = -1 // the number may soon be another file's
 	return unix.Close(fd)
@@ -190,6 +198,34 @@ func (d *Dir) Stat(name string) (fs.FileInfo, error) {
 		return nil, fmt.Errorf("stat %s: %w", name, err)
 	}
 	return info, nil
+}
+
+// statInOrder is Stat for a walk. It keeps the parent directory open for the next name.
+func (d *Dir) statInOrder(name string) (fs.FileInfo, error) {
+	above, base := path.Split(name)
+	if above == "" || runs.InDataset(name) {
+		return d.Stat(name)
+	}
+	if d.parent == nil || d.parent.name != above {
+		d.closeParent()
+		fd, err := descend(d.fd, runs.UnescapePath(path.Clean(above)))
+		if err != nil {
+			return nil, fmt.Errorf("stat %s: %w", name, err)
+		}
+		d.parent = &openDir{above, fd}
+	}
+	info, err := d.look(d.parent.fd, runs.UnescapePath(base))
+	if err != nil {
+		return nil, fmt.Errorf("stat %s: %w", name, err)
+	}
+	return info, nil
+}
+
+func (d *Dir) closeParent() {
+	if d.parent != nil {
+		_ = unix.Close(d.parent.fd) // it was only read
+		d.parent = nil
+	}
 }
 
 func (d *Dir) look(dir int, base string) (*fileInfo, error) {

@@ -136,7 +136,7 @@ func TestLargeCollectionsGiveWayAtTheLimit(t *testing.T) {
 	d, err := OpenBelow(dir, "run")
 	must(t, err)
 	defer d.Close()
-	found, err := walk(t.Context(), d, 100, nil)
+	found, err := walk(t.Context(), d, 100, nil, nil, nil)
 	must(t, err)
 	if len(found.Files) != 100 || len(found.Skipped) != maxOmitted || len(found.Omitted) != 1 || !strings.Contains(found.Omitted[0], "more than 100 files") {
 		t.Errorf("%d files, %d skipped, omitted %q", len(found.Files), len(found.Skipped), found.Omitted)

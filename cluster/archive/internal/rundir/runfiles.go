@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
 	"github.com/deveronica/cvlab/cluster/runs"
@@ -31,7 +36,11 @@ type Files struct {
 	Records    func(token string) string
 	Self       string
 	Classifier runs.Classifier
+	// HoldsMetrics reports whether a file may have metrics. It may be nil.
+	HoldsMetrics func(name string) bool
 
+	monitors sync.Map // of *Monitor, by run
+	quota    quota
 	inputs   manifests
 	packages packageRecords
 }
@@ -74,44 +83,56 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 	}
 	var sum fsm.Occupancy
 	seen := map[[2]uint64]bool{}
-	for _, place := range []struct {
-		dir, below string
-		records    bool
-	}{{rf.RunsDir, dirOf(run), false}, {rf.Records(run.Token.String()), "", true}} {
-		d, err := OpenBelow(place.dir, place.below)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
+	add := func(name string, id Stamp) {
+		file := [2]uint64{id.dev, id.ino}
+		if strings.HasPrefix(name, runs.InputsFile) || skip(name) || seen[file] {
+			return
 		}
-		if err != nil {
-			return 0, err
+		if id.names > 1 {
+			seen[file] = true
 		}
-		w := Walker{Dir: d, built: rf.environments(d), Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
-			first, _, _ := strings.Cut(name, "/")
-			if why != nil || strings.HasPrefix(name, runs.InputsFile) || skip(name) || place.records && (!isRecord(first) || isUnlisted(name)) {
-				return nil
-			}
-			id := StampOf(info)
-			if file := [2]uint64{id.dev, id.ino}; id.names > 1 {
-				if seen[file] {
-					return nil
-				}
-				seen[file] = true
-			}
-			if place.records {
-				id.size = rf.VisibleSize(run, path.Join(runs.Records, name), id)
-			}
-			sum.Add(uint64(id.size))
-			return nil
-		}}
-		err = w.Walk(ctx, ".", nil, MaxDepth)
-		if errors.Is(err, ErrEnough) { // a directory exceeds the entry limit
-			err = nil
-		}
-		if err = errors.Join(err, d.Close()); err != nil {
+		sum.Add(uint64(rf.VisibleSize(run, name, id)))
+	}
+	records, recordsErr := rf.walkRecords(ctx, run)
+	err := rf.eachFile(ctx, run, add)
+	for _, err := range []error{err, recordsErr} {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return 0, fmt.Errorf("measure the files of experiment %d: %w", run.Experiment, err)
 		}
 	}
+	for _, f := range records {
+		if !isUnlisted(strings.TrimPrefix(f.Path, runs.Records+"/")) {
+			add(f.Path, f.Stamp)
+		}
+	}
 	return sum.Bytes(), nil
+}
+
+// eachFile visits the files in a run's directory, even if they are too many to be copied.
+func (rf *Files) eachFile(ctx context.Context, run runs.Ref, visit func(name string, id Stamp)) error {
+	if t, err := rf.monitored(ctx, run); err == nil && t != nil && len(t.Files) < maxFiles {
+		for i := range t.Files {
+			if f := &t.Files[i]; !strings.HasPrefix(f.Path, runs.Records+"/") {
+				visit(f.Path, f.Stamp)
+			}
+		}
+		return nil
+	}
+	d, err := Open(rf.RunsDir, run)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	w := Walker{Dir: d, built: rf.environments(d), Batch: MaxPage, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
+		if why == nil {
+			visit(name, StampOf(info))
+		}
+		return nil
+	}}
+	if err := w.Walk(ctx, ".", nil, MaxDepth); !errors.Is(err, ErrEnough) { // a directory exceeds the entry limit
+		return err
+	}
+	return nil
 }
 
 // isRecord reports whether the named file in an attempt's record directory is archived with the
@@ -131,50 +152,89 @@ func describe(path string, id Stamp) runs.File {
 
 // Walk walks the records and the run directory of a local attempt.
 func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
-	all := &Tree{}
-	missing, gone := 0, false
-	for _, place := range []struct {
-		dir, below string
-		records    bool
-	}{{rf.Records(run.Token.String()), "", true}, {rf.RunsDir, dirOf(run), false}} {
-		d, err := OpenBelow(place.dir, place.below)
-		if errors.Is(err, fs.ErrNotExist) {
-			missing++
-			gone = !place.records
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		t, err := rf.environments(d).walk(ctx)
-		if err == nil && !place.records {
-			all.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
-			all.Deleted = all.Inputs.Deleted(t.mayHave, t.Shape.Readlink)
-			t.Shape.Layers = d.describeLayers()
-		}
-		if err = errors.Join(err, d.Close()); err != nil {
-			return nil, err
-		}
-		for _, f := range t.Files {
-			if place.records {
-				if !isRecord(f.Path) {
-					continue
-				}
-				f.Path = path.Join(runs.Records, f.Path)
-			}
-			f.Input, f.info = !place.records && all.Inputs.Supplied(f.Path, f.info), nil
-			all.Files = append(all.Files, f)
-		}
-		if !place.records {
-			all.Omitted, all.Skipped, all.Shape = t.Omitted, t.Skipped, t.Shape
+	records, recordsErr := rf.walkRecords(ctx, run)
+	if recordsErr != nil && !errors.Is(recordsErr, fs.ErrNotExist) {
+		return nil, recordsErr
+	}
+	t, err := rf.walkRun(ctx, run, nil)
+	if errors.Is(err, fs.ErrNotExist) && recordsErr == nil {
+		t, err = &Tree{Partly: true}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.Files = t.replaceFiles([]string{runs.Records}, records)
+	return t, nil
+}
+
+// walkRecords returns the sorted records that are archived with a run.
+func (rf *Files) walkRecords(ctx context.Context, run runs.Ref) ([]File, error) {
+	d, err := OpenBelow(rf.Records(run.Token.String()), "")
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	names, err := (&Walker{Dir: d, Batch: maxFiles}).next(ctx, ".", "")
+	if names = slices.DeleteFunc(names, func(name string) bool { return !isRecord(name) }); err != nil || len(names) == 0 {
+		return nil, err
+	}
+	t, err := walk(ctx, d, maxFiles, nil, nil, names)
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range t.Files {
+		t.Files[i].Path, t.Files[i].info = path.Join(runs.Records, f.Path), nil
+	}
+	return t.Files, nil
+}
+
+// walkRun walks a run's directory. n may be nil.
+func (rf *Files) walkRun(ctx context.Context, run runs.Ref, n *notices) (*Tree, error) {
+	d, err := Open(rf.RunsDir, run)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	t, err := rf.environments(d).walk(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	t.Inputs = rf.inputs.of(d) // after the walk; see runs.Inputs.Deleted
+	t.Deleted = t.Inputs.Deleted(t.mayHave, t.Shape.Readlink)
+	t.Shape.Layers = d.describeLayers()
+	rf.classify(t.Files, t.Inputs)
+	return t, nil
+}
+
+// classify completes the files that a walk has found in a run's directory.
+func (rf *Files) classify(files []File, inputs *runs.Inputs) {
+	for i := range files {
+		f := &files[i]
+		f.Input, f.info = inputs.Supplied(f.Path, f.info), nil
+		f.Metrics = rf.HoldsMetrics != nil && rf.HoldsMetrics(f.Path)
+		f.IsMedia = !f.Input && rf.Classifier.Traits(f.Path).Media
+	}
+}
+
+// Select returns some of the current files of a run. Without its directory, the error wraps
+// fs.ErrNotExist.
+func (rf *Files) Select(ctx context.Context, run runs.Ref, keep func(*File) bool) (found []runs.File, err error) {
+	t, err := rf.Current(ctx, run)
+	if err != nil || t.Partly {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	}
+	for i := range t.Files {
+		if f := &t.Files[i]; keep(f) {
+			found = append(found, f.describe())
 		}
 	}
-	if missing == 2 {
-		return nil, fs.ErrNotExist
-	}
-	all.Partly = gone
-	Sort(all.Files)
-	return all, nil
+	return found, nil
+}
+
+func (f *File) describe() runs.File {
+	file := describe(f.Path, f.Stamp)
+	file.Input = f.Input
+	return file
 }
 
 // Section is an open file, limited to the size that it had when it was opened.
@@ -185,6 +245,18 @@ type Section struct {
 
 // Close implements io.Closer.
 func (s Section) Close() error { return s.File.Close() }
+
+// readAhead is how far in bytes the disk works ahead of a reader that goes through a whole file.
+const readAhead = 16 << 20
+
+// Prefetch follows a read of a part of the file, and starts to read a later part of the same size.
+// The kernel's own window is smaller, and starts anew whenever the file is opened.
+func (s Section) Prefetch(offset, size int64) {
+	const step = 512 << 10 // the kernel truncates larger requests
+	for at, end := offset+readAhead, min(offset+readAhead+size, s.Size()); at < end; at += step {
+		_ = unix.Fadvise(int(s.File.Fd()), at, step, unix.FADV_WILLNEED) // only a hint
+	}
+}
 
 // Locate opens the directory that has a file of a local run, and returns the file's path in it.
 func (rf *Files) Locate(run runs.Ref, name string) (d *Dir, file string, err error) {

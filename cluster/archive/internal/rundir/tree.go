@@ -24,13 +24,17 @@ type File struct {
 	Path  string
 	Mode  fs.FileMode
 	Stamp Stamp
-	Input bool // see runs.File
-	info  fs.FileInfo
+	Hash  uint64 // of Stamp
+	Input bool   // see runs.File
+	// Metrics is the result of Files.HoldsMetrics, and IsMedia is runs.Traits.Media.
+	Metrics, IsMedia bool
+	info             fs.FileInfo
 }
 
 // FileOf returns the File that info describes.
 func FileOf(name string, info fs.FileInfo) File {
-	return File{Path: name, Mode: info.Mode().Perm(), Stamp: StampOf(info), info: info}
+	stamp := StampOf(info)
+	return File{Path: name, Mode: info.Mode().Perm(), Stamp: stamp, Hash: stamp.Hash(), info: info}
 }
 
 const (
@@ -39,7 +43,7 @@ const (
 	maxOmitted = 100
 )
 
-// Tree is what was found below a run directory.
+// Tree is what was found below a run directory. One from Files.Current must not be modified.
 type Tree struct {
 	Files   []File // sorted
 	Shape   snapshot.Shape
@@ -54,11 +58,33 @@ type Tree struct {
 
 // File looks up a file by path.
 func (t *Tree) File(name string) (File, bool) {
-	i, ok := slices.BinarySearchFunc(t.Files, name, func(f File, name string) int { return strings.Compare(f.Path, name) })
+	i, ok := t.search(name)
 	if !ok {
 		return File{}, false
 	}
 	return t.Files[i], true
+}
+
+func (t *Tree) search(name string) (int, bool) {
+	return slices.BinarySearchFunc(t.Files, name, func(f File, name string) int { return strings.Compare(f.Path, name) })
+}
+
+// SameFiles reports, in constant time, whether a Monitor has found no file changed between two of
+// its listings.
+func (t *Tree) SameFiles(other *Tree) bool {
+	return len(t.Files) == len(other.Files) && (len(t.Files) == 0 || &t.Files[0] == &other.Files[0])
+}
+
+// Below returns the files in a directory and in its subdirectories.
+func (t *Tree) Below(dir string) []File {
+	from, to := t.span(dir)
+	return t.Files[from:to]
+}
+
+func (t *Tree) span(dir string) (from, to int) {
+	from, _ = t.search(dir + "/")
+	to, _ = t.search(dir + string('/'+1))
+	return from, to
 }
 
 // Skip adds a path to Skipped, unless that is long already.
@@ -84,11 +110,11 @@ func Sort(files []File) {
 }
 
 // walk lists the files of a run, and no more than most of them. What cannot be listed is explained
-// in Omitted, and never ends the walk.
-func walk(ctx context.Context, d *Dir, most int, built *environments) (*Tree, error) {
+// in Omitted, and never ends the walk. If only is not nil, the walk covers just those paths.
+func walk(ctx context.Context, d *Dir, most int, built *environments, n *notices, only []string) (*Tree, error) {
 	t := &Tree{Shape: snapshot.Shape{Links: map[string]string{}, Dirs: map[string]snapshot.DirInfo{}}}
 	dropped := map[string]int{} // by collection
-	w := Walker{Dir: d, built: built, Batch: most, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
+	w := Walker{Dir: d, built: built, notices: n, Batch: most, Looks: math.MaxInt, Visit: func(name string, info fs.FileInfo, why error) error {
 		if why == nil {
 			if t.Files = append(t.Files, FileOf(name, info)); len(t.Files) == most+most/2 {
 				t.trim(most, dropped)
@@ -114,7 +140,14 @@ func walk(ctx context.Context, d *Dir, most int, built *environments) (*Tree, er
 		}
 		return true
 	}
-	if err := w.Walk(ctx, ".", nil, MaxDepth); err != nil && !errors.Is(err, ErrEnough) {
+	var err error
+	if only == nil {
+		err = w.Walk(ctx, ".", nil, MaxDepth)
+	}
+	for i := 0; err == nil && i < len(only); i++ {
+		err = w.look(ctx, only[i], nil, false, MaxDepth-strings.Count(only[i], "/"))
+	}
+	if err != nil && !errors.Is(err, ErrEnough) {
 		return nil, err
 	}
 	if t.trim(most, dropped); len(dropped) > 0 {

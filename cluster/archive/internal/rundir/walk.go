@@ -35,6 +35,8 @@ type Walker struct {
 	enter func(name string, info fs.FileInfo) bool
 	// built, if not nil, makes the walk pass over the files of environments.
 	built *environments
+	// notices, if not nil, watches each directory before it is read.
+	notices *notices
 	// Looks is how many more entries may be looked at.
 	Looks int
 
@@ -82,7 +84,7 @@ func (w *Walker) look(ctx context.Context, name string, below []string, seen boo
 		return ErrEnough
 	}
 	w.Looks--
-	info, err := w.Dir.Stat(name)
+	info, err := w.Dir.statInOrder(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // deleted meanwhile
@@ -126,6 +128,7 @@ func (w *Walker) next(ctx context.Context, dir, from string) ([]string, error) {
 		return nil, err
 	}
 	defer d.Close()
+	w.notices.watch(dir, d)
 	for {
 		some, err := d.Readdirnames(1024)
 		if w.names += len(some); w.names > maxNames {

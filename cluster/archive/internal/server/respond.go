@@ -26,11 +26,11 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 	srv := s.srv
 	switch q.Ask {
 	case peer.AskList, peer.AskRead, peer.AskSum, peer.AskResolve, peer.AskBegin, peer.AskTails,
-		peer.AskRecord, peer.AskPoint, peer.AskState, peer.AskSnapshot:
+		peer.AskRecord, peer.AskPoint, peer.AskState, peer.AskSnapshot, peer.AskSaved:
 		if err := snapshot.CheckRun(q.Run); err != nil {
 			return r, nil, err
 		}
-	case peer.AskCommit, peer.AskSettle, peer.AskKeepPoint:
+	case peer.AskCommit, peer.AskAmend, peer.AskSettle, peer.AskKeepPoint:
 		if s.taken == (runs.Ref{}) {
 			return r, nil, fmt.Errorf("%w: no run is selected", fs.ErrInvalid)
 		}
@@ -54,13 +54,15 @@ func (s *session) respond(ctx context.Context, q peer.Request, rest []byte) (r p
 	case peer.AskVersions:
 		r = srv.Versions(q.Experiments)
 	case peer.AskInventory:
-		r, err = srv.Inventory(ctx, catalog.Scope{Experiment: q.Experiment, Run: q.Run}, peer.DecodeContents(rest))
+		r, err = srv.Respond(ctx, q, peer.DecodeContents(rest))
+	case peer.AskSaved:
+		r.Saved, err = srv.Restorer.Archiver.Saved(q.Run)
 	case peer.AskVouch:
 		r.Has, err = s.vouch(ctx, q, peer.DecodeContents(rest))
 	case peer.AskBegin:
 		r, err = s.begin(q.Run)
-	case peer.AskCommit, peer.AskKeepPoint:
-		err = s.commit(rest)
+	case peer.AskCommit, peer.AskAmend, peer.AskKeepPoint:
+		err = s.commit(q, rest)
 	case peer.AskEnd:
 		s.release()
 		s.pins = srv.Store.Pin()
@@ -134,7 +136,7 @@ func (s *session) begin(run runs.Ref) (peer.Response, error) {
 }
 
 // commit stores a snapshot of the reserved run.
-func (s *session) commit(data []byte) error {
+func (s *session) commit(q peer.Request, data []byte) error {
 	snap, err := snapshot.Decode(data)
 	switch {
 	case err != nil:
@@ -143,6 +145,17 @@ func (s *session) commit(data []byte) error {
 		return fmt.Errorf("%w: the snapshot belongs to another run", fs.ErrInvalid)
 	case s.srv.Topo.Deleted(snap.Run):
 		return peer.ErrDeleted
+	}
+	if q.Ask == peer.AskAmend {
+		h, err := s.srv.Catalog.Load(catalog.Only(snap.Run))
+		if err != nil {
+			return err
+		}
+		base := snapshot.Find(h.Snapshots, cmp.Or(q.Snapshots...))
+		if base == nil {
+			return fs.ErrNotExist
+		}
+		snap = base.Apply(snap, q.Removed)
 	}
 	if err := s.srv.Catalog.Put(snap); err != nil {
 		return err

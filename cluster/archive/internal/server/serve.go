@@ -32,7 +32,6 @@ import (
 type Server struct {
 	*survey.Surveyor
 	Who      func(net.Conn) string
-	Bulk     *peer.Activity
 	Store    *store.Store
 	Trees    *code.Trees
 	Local    *read.Local
@@ -47,7 +46,7 @@ type Server struct {
 // Run answers the archives of other machines until ctx ends.
 func (srv *Server) Run(ctx context.Context, l net.Listener) error {
 	return wire.Serve(ctx, l, func(ctx context.Context, conn net.Conn) {
-		s := &session{srv: srv, link: peer.NewLink(srv.Who(conn), conn, srv.Bulk), pins: srv.Store.Pin()}
+		s := &session{srv: srv, link: peer.NewLink(srv.Who(conn), conn), pins: srv.Store.Pin()}
 		stop := s.link.CloseWith(ctx)
 		err := s.run(ctx)
 		stop()

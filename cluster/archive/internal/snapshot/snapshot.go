@@ -156,6 +156,14 @@ func Best(all []*Snapshot, run runs.Ref, labels ...Label) *Snapshot {
 	return append(Select(all, run, labels...), &Snapshot{Run: run})[0]
 }
 
+// Find returns the snapshot with an ID, or nil.
+func Find(all []*Snapshot, id ID) *Snapshot {
+	if i := slices.IndexFunc(all, func(s *Snapshot) bool { return s.ID() == id }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
 // Entry looks up a file by path.
 func (s *Snapshot) Entry(name string) (store.Entry, bool) {
 	i, ok := slices.BinarySearchFunc(s.Entries, name, func(e store.Entry, name string) int { return strings.Compare(e.Path, name) })

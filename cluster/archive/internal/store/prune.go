@@ -108,6 +108,12 @@ func (s *Store) Prune(ctx context.Context, used func(keep func(Content) error) e
 			return gone
 		})
 	}
+	// What was moved has outlived its neighbors. New content beside it would make it move again.
+	s.mu.Lock()
+	if s.next > end {
+		failed = cmp.Or(failed, s.sealLocked())
+	}
+	s.mu.Unlock()
 	after, err := s.Size()
 	return before - after, cmp.Or(failed, err, ctx.Err())
 }

@@ -32,6 +32,8 @@ type Surveyor struct {
 	Space   *catalog.Space
 	// Leaving is plan.Machine.Leaving for this machine.
 	Leaving atomic.Bool
+
+	sent sync.Map // the last quiet *snapshot.Snapshot of each route
 }
 
 // Inventory reports what this machine has in a scope, and where it has each of some contents.
@@ -153,7 +155,7 @@ func (r *round) ask(l *peer.Link, m *plan.Machine, contents []store.Content, fet
 		return nil
 	}
 	l.Patience = timeout
-	reply, err := l.Ask(peer.Request{Ask: peer.AskInventory, Experiment: r.scope.Experiment, Run: r.scope.Run}, peer.EncodeContents(contents))
+	reply, err := r.inventory(l, contents)
 	if errors.Is(err, fs.ErrInvalid) {
 		return r.askOld(l, m)
 	}

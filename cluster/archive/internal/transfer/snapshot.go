@@ -38,13 +38,24 @@ func (s *Sender) Snapshot(ctx context.Context, from Source, job plan.Send) (unre
 		}
 		return unread, s.commitOld(job.Snapshot.With(), job.To)
 	}
+	if job.Base != nil {
+		added, removed := job.Snapshot.Since(job.Base)
+		err := s.put(peer.Request{Ask: peer.AskAmend, Snapshots: []snapshot.ID{job.Base.ID()}, Removed: removed}, added)
+		if !errors.Is(err, fs.ErrInvalid) && !errors.Is(err, fs.ErrNotExist) {
+			return unread, err
+		}
+	}
 	return unread, s.commit(peer.AskCommit, job.Snapshot)
 }
 
 func (s *Sender) commit(ask string, snap *snapshot.Snapshot) error {
+	return s.put(peer.Request{Ask: ask}, snap)
+}
+
+func (s *Sender) put(q peer.Request, snap *snapshot.Snapshot) error {
 	data, err := snap.Encode()
 	if err == nil {
-		_, err = s.Link.Ask(peer.Request{Ask: ask}, data)
+		_, err = s.Link.Ask(q, data)
 	}
 	return err
 }

@@ -63,9 +63,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	if lost := s.lostFiles(r, presenter.View, e.ID); !lost.IsZero() {
 		d.FilesLost = d.Codes.Say("files_lost", lost)
 	}
-	if d.Reason == "" { // a running experiment has a reason only while its machine is out of contact
-		d.Protection = s.protection(r, presenter.View, e)
-	}
+	d.Protection = s.protection(r, presenter.View, e)
 	if n := len(d.Attempts); d.Status == fsm.Running && d.Reason != "" && n > 0 {
 		last := &d.Attempts[n-1] // only the newest can be open
 		last.FrozenSince = d.FrozenSince

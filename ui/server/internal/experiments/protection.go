@@ -12,7 +12,8 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 )
 
-// protectionWait is short, because a run's details must not wait for a machine that has just failed.
+// protectionWait is short, because a run's details must not wait for a machine that has just
+// failed.
 const protectionWait = 300 * time.Millisecond
 
 // protection says which save of a running experiment another machine has. It returns nil if there

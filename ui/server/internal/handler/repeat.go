@@ -27,8 +27,8 @@ func digestOf(r *http.Request) []byte {
 }
 
 // Repeatable returns a handler like h that does not fail a request which was applied under the same
-// key, although h may derive another command from it now, or reject it. In the latter case, repeated
-// responds with the original result, which the replica has applied.
+// key, although h may derive another command from it now, or reject it. In the latter case,
+// repeated responds with the original result, which the replica has applied.
 func (s *Base) Repeatable(h func(http.ResponseWriter, *http.Request) error, repeated func(http.ResponseWriter, *http.Request, fsm.Result) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if s.View(r).Version() < fsm.Version19 {

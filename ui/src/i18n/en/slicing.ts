@@ -23,7 +23,7 @@ export const slicing = {
   "copywithin": "Copy saves within",
   "copywithin.what": "A large save, or a newer one, is copied to another machine within this time. 0 copies every save.",
   "protected.none": "No save is on another machine yet",
-  "protected.newest": "Protected: the newest save, from {age} ago",
+  "protected.newest": "Protected: the save from {age} ago",
   "protected.earlier": "Protected: the save from {age} ago; a newer one is copied within {bound}",
   "protected.copying": "Protected: the save from {age} ago; a newer one is being copied",
   "defaults": "My defaults",

@@ -25,7 +25,7 @@ export const slicing = {
   "copywithin": "저장본 복사 기한",
   "copywithin.what": "큰 저장본이나 그보다 새 저장본을 이 시간 안에 다른 머신으로 복사합니다. 0이면 저장할 때마다 복사합니다.",
   "protected.none": "아직 다른 머신에 복사된 저장본이 없습니다",
-  "protected.newest": "보호됨: {age} 전의 최신 저장본",
+  "protected.newest": "보호됨: {age} 전의 저장본",
   "protected.earlier": "보호됨: {age} 전의 저장본. 더 새 저장본은 {bound} 안에 복사됩니다",
   "protected.copying": "보호됨: {age} 전의 저장본. 더 새 저장본을 복사하고 있습니다",
   "defaults": "내 기본값",

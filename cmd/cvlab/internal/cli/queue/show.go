@@ -67,9 +67,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	line("outage", d.Outage.Text(time.Now()))
 	line("restart", restart)
 	line("resuming", cmp.Or(d.IfInterrupted, &api.IfInterrupted{}).Sentence)
-	if term.IsTerminal(out) {
-		line("protected", protectionText(d.Protection, time.Now()))
-	}
+	line("protected", protectionText(d.Protection, time.Now()))
 	printExpected(line, d.Experiment, time.Now())
 	line("result", display.Result(d.Result))
 	display.PrintSource(ios, d.Experiment)
@@ -190,7 +188,7 @@ func protectionText(p *api.Protection, now time.Time) string {
 	age := term.Duration(max(0, now.Sub(*p.SavedAt)))
 	switch {
 	case !p.NewestAt.After(*p.SavedAt):
-		return "the newest save, from " + age + " ago"
+		return "the save from " + age + " ago"
 	case p.CopyWithin == 0:
 		return "the save from " + age + " ago; a newer one is being copied"
 	}
