@@ -38,7 +38,7 @@ func BenchmarkStorageCost(b *testing.B) {
 
 // benchmarkSave measures the first copy, to show how it scales with -cost.mib and -cost.files.
 func benchmarkSave(b *testing.B) {
-	l := newCostLab(b)
+	l := newCostLab(b, 3)
 	before := l.cpu()
 	l.saveAndFail()
 	b.ReportMetric((time.Since(l.await("saved")) - *costQuiet).Seconds(), "copy-s")
@@ -51,10 +51,11 @@ func benchmarkSave(b *testing.B) {
 func benchmarkRetry(b *testing.B) {
 	source := b.TempDir()
 	runTool(b, "sh", "-c", `cd "$0"; `+saveFiles(*costFiles), source)
-	cp, rsync := copyTime(b, source), rsyncCPU(b, source)
+	cp := copyTime(b, source)
+	rsync, _ := rsyncCost(b, source)
 	runTool(b, "rm", "-r", source)
 
-	l := newCostLab(b)
+	l := newCostLab(b, 3)
 	before, began := l.cpu(), time.Now()
 	l.saveAndFail()
 	b.ReportMetric((time.Since(began) - *costQuiet).Seconds(), "save+copy-s")
@@ -71,7 +72,7 @@ func benchmarkRetry(b *testing.B) {
 
 // benchmarkResume retries a run on the other machine that pick selects by its disk use.
 func benchmarkResume(b *testing.B, pick func([]*machine, func(x, y *machine) int) *machine) {
-	l := newCostLab(b)
+	l := newCostLab(b, 3)
 	empty := map[*machine]int{}
 	for _, m := range l.machines {
 		empty[m] = diskMiB(b, m.Dir)
@@ -97,7 +98,7 @@ func benchmarkResume(b *testing.B, pick func([]*machine, func(x, y *machine) int
 // benchmarkMoves measures the disk use of a run that adds files in each of five attempts.
 func benchmarkMoves(b *testing.B) {
 	const attempts = 5
-	l, each := newCostLab(b), max(1, *costFiles/attempts)
+	l, each := newCostLab(b, 3), max(1, *costFiles/attempts)
 	empty := diskMiB(b, l.dir)
 	l.run(fmt.Sprintf(`%s; touch %s/saved-$CVLAB_ATTEMPT; [ $CVLAB_ATTEMPT -lt %d ] && exec sleep 86400; [ $(ls out | wc -l) = %d ]`,
 		saveFiles(each), l.witness, attempts, attempts*each))
@@ -129,12 +130,12 @@ type costLab struct {
 	b *testing.B
 }
 
-func newCostLab(b *testing.B) costLab {
+func newCostLab(b *testing.B, machines int) costLab {
 	var env []string
 	if *costProgram != "" {
 		env = []string{programVariable + *costProgram}
 	}
-	l := costLab{newLabWith(b, env, 3, "--sim-gpus", "1"), b}
+	l := costLab{newLabWith(b, env, machines, "--sim-gpus", "1"), b}
 	l.only(l.machines[0])
 	b.ReportMetric(0, "ns/op")
 	return l
@@ -200,9 +201,11 @@ func (l costLab) settle() {
 }
 
 // cpu returns the CPU time of all nodes, without that of jobs and their supervisors.
-func (l costLab) cpu() (sum time.Duration) {
+func (l costLab) cpu() time.Duration { return l.cpuOf(l.machines...) }
+
+func (l costLab) cpuOf(machines ...*machine) (sum time.Duration) {
 	const utime, stime, tick = 11, 12, 10 * time.Millisecond
-	for _, m := range l.machines {
+	for _, m := range machines {
 		stat := fmt.Sprintf("/proc/%d/stat", m.Daemon().Process.Pid)
 		sum += time.Duration(procField(l.b, stat, ") ", utime)+procField(l.b, stat, ") ", stime)) * tick
 	}

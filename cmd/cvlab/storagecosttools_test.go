@@ -36,8 +36,9 @@ func copyTime(b *testing.B, source string) time.Duration {
 	return time.Since(began)
 }
 
-// rsyncCPU returns the CPU time of both ends for copying a directory through a private sshd.
-func rsyncCPU(b *testing.B, source string) time.Duration {
+// rsyncCost copies a directory through a private sshd, and returns the CPU time of both ends and
+// the elapsed time.
+func rsyncCost(b *testing.B, source string, options ...string) (cpu, took time.Duration) {
 	needs.Root(b)
 	dir := b.TempDir()
 	defer os.RemoveAll(dir)
@@ -69,11 +70,13 @@ func rsyncCPU(b *testing.B, source string) time.Duration {
 	})
 	ssh := fmt.Sprintf("ssh -F none -p %d -i %s -o IdentitiesOnly=yes -o IdentityAgent=none -o BatchMode=yes -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=%s/hosts",
 		listener.Addr().(*net.TCPAddr).Port, key, dir)
-	client := runTool(b, needs.Program(b, "rsync", "rsync"), "-a", "-e", ssh, source, "127.0.0.1:"+dir)
+	began := time.Now()
+	client := runTool(b, needs.Program(b, "rsync", "rsync"), append(options, "-a", "-e", ssh, source, "127.0.0.1:"+dir)...)
+	took = time.Since(began)
 	if err := server.Wait(); sshd.ProcessState == nil { // it exits with 255 after a disconnect
 		b.Fatal(err)
 	}
-	return client + sshd.ProcessState.UserTime() + sshd.ProcessState.SystemTime()
+	return client + sshd.ProcessState.UserTime() + sshd.ProcessState.SystemTime(), took
 }
 
 // diskMiB returns the disk use of a directory. A file with several names counts once.
