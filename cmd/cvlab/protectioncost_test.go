@@ -158,7 +158,7 @@ torch.set_num_threads(os.cpu_count())
 torch.manual_seed(0)
 model = torch.nn.Sequential(*[layer for _ in range(6) for layer in (torch.nn.Conv2d(256, 256, 3, padding=1), torch.nn.ReLU())])
 optimizer = torch.optim.Adam(model.parameters(), 1e-4)
-for epoch in range(8):
+for epoch in range(32):
     for step in range(15):
         x = torch.randn(16, 256, 8, 8)
         loss = (model(x) - x.abs()).square().mean()
@@ -173,7 +173,7 @@ open(%q, "w").close()
 // benchmarkTraining alternates between a terminal and the queue. The time in the queue begins with
 // the submission. All four nodes run during both, on the same cores.
 func benchmarkTraining(b *testing.B) {
-	const rounds = 5
+	const rounds = 3
 	l := newCostLab(b, 4)
 	var ratios, shares []float64
 	for round := range rounds {
