@@ -28,7 +28,7 @@ func newOriginalLab(t testing.TB, files int, umask string) originalLab {
 	}
 	l := originalLab{privateDisks: newPrivateDisksWith(t, o)}
 	l.asMember = "export CVLAB_TOKEN=" + regexp.MustCompile(`cvu_\S+`).FindString(l.sh("cvlab token create --user bo")) + "; "
-	l.sh(l.asMember + "cvlab run --no-code -f -- true") // it gives her an ID
+	l.sh(l.asMember + "cvlab run --no-code -f -- true") // this assigns her an ID
 	l.sh(fmt.Sprintf(`owner=$(cvlab run --no-code -f -- id -u | grep -xE '[0-9]+'); umask %s; mkdir big; cd big
 for d in $(seq %d); do mkdir $d; for f in $(seq 500); do echo $d $f >$d/$f; done; done
 chown -R "$owner" .; cvlab dataset add big . --lab`, umask, files/500))

@@ -81,7 +81,7 @@ func (l *Lease) View(ctx context.Context, o ViewOptions, progress func()) (*View
 	return v, nil
 }
 
-// survey gives b the current survey, and the account that reads an original.
+// survey sets b's survey, and the account that reads an original.
 func (l *Lease) survey(ctx context.Context, b *builder, progress func()) (err error) {
 	c, t := l.cache, b.tree
 	if progress, err = t.surveying.take(ctx, progress); err != nil {

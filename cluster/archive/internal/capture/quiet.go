@@ -145,7 +145,7 @@ func (w *watcher) secure(l *look, c change, state *snapshot.Snapshot) {
 			stamps[e.Stamp] = true
 		}
 	}
-	_ = w.Catalog.WriteNote(w.run, completeNote, stamps) // without it, the files are judged anew
+	_ = w.Catalog.WriteNote(w.run, completeNote, stamps) // without it, the files are examined again
 }
 
 // countWaste accounts for the content that a look has superseded before any snapshot had it.

@@ -250,7 +250,7 @@ func (s Section) Close() error { return s.File.Close() }
 const readAhead = 16 << 20
 
 // Prefetch follows a read of a part of the file, and starts to read a later part of the same size.
-// The kernel's own window is smaller, and starts anew whenever the file is opened.
+// The kernel's own window is smaller, and is reset whenever the file is opened.
 func (s Section) Prefetch(offset, size int64) {
 	const step = 512 << 10 // the kernel truncates larger requests
 	for at, end := offset+readAhead, min(offset+readAhead+size, s.Size()); at < end; at += step {
