@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,14 +36,19 @@ const manual = "../../ui/docs"
 //	```sh node=gpu2        a command that creates or joins a cluster: start a node with that name
 //	                       and options, as a process instead of a service
 //	```sh run on=gpu2      run it on that machine instead of the first
+//	```sh run as=admin     run it as the administrator
+//	```sh needs=docker     do not run it, because it needs what the test's lab does not have
 //	```yaml settings       a settings file
 //	```yaml other          YAML that cvlab does not read
 //
 // Each page gets its own lab: an empty directory ~/vision, in which its blocks run in order, and a
 // node "gpu1" with two simulated GPUs, unless the page starts that node itself. Its first
 // experiment therefore has ID 1. Configs run on the built-in example. http://127.0.0.1:8000 refers
-// to that node. Pages that use Python are skipped if it is not installed. The tutorial runs as an
-// ordinary member, on two machines with python3 but no python.
+// to that node. Pages that use Python are skipped if it is not installed. The tutorial runs on two
+// machines with python3 but no python.
+//
+// All pages but the administrators' run as the member ana, and each of their shell blocks either
+// runs or says what it needs.
 //
 // In all other blocks and in the text, commands and their flags must exist, and cvlab must accept
 // the configs.
@@ -54,8 +60,10 @@ func TestManual(t *testing.T) {
 		t.Fatalf("no pages: %v", err)
 	}
 	for _, file := range append(files, "../../README.md") {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".md"), func(t *testing.T) {
+		topic := strings.TrimSuffix(filepath.Base(file), ".md")
+		t.Run(topic, func(t *testing.T) {
 			t.Parallel()
+			forMembers := topic != "README" && !slices.Contains(adminTopics(t), topic)
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -65,12 +73,39 @@ func TestManual(t *testing.T) {
 			all := blocks(page)
 			for _, b := range all {
 				b.check(t)
+				accountedFor := b.has("run") || b.has("node") || b.has("file") || b.has("needs")
+				if forMembers && b.language() == "sh" && !accountedFor {
+					t.Errorf("line %d: mark the example with run, or with what it needs", b.line)
+				}
 			}
 			if slices.ContainsFunc(all, func(b block) bool { return b.has("run") }) {
-				runPage(t, all, filepath.Base(file) == "tutorial.md")
+				runPage(t, all, forMembers, topic == "tutorial")
 			}
 		})
 	}
+}
+
+// adminTopics returns the pages that the table of contents lists for administrators.
+func adminTopics(t *testing.T) []string {
+	t.Helper()
+	data, err := os.ReadFile(manual + "/contents.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var groups []struct {
+		Title  string   `json:"en"`
+		Topics []string `json:"topics"`
+	}
+	if err := json.Unmarshal(data, &groups); err != nil {
+		t.Fatal(err)
+	}
+	for _, group := range groups {
+		if group.Title == "For administrators" {
+			return group.Topics
+		}
+	}
+	t.Fatal("the table of contents has no pages for administrators")
+	return nil
 }
 
 // A Korean page shows the same examples as the English one, apart from their comments, and the
@@ -222,8 +257,8 @@ func (l *lab) python3Only() string {
 	return bin
 }
 
-// runPage runs the blocks of a page. A newcomer is an ordinary member without a Python environment.
-func runPage(t *testing.T, page []block, newcomer bool) {
+// runPage runs the blocks of a page. A newcomer has no Python environment.
+func runPage(t *testing.T, page []block, asMember, newcomer bool) {
 	l := &lab{t: t, dir: t.TempDir()}
 	t.Cleanup(l.end)
 	home := filepath.Join(l.dir, "home")
@@ -255,7 +290,7 @@ func runPage(t *testing.T, page []block, newcomer bool) {
 	if newcomer {
 		l.startNode("gpu2", "cvlab join")
 	}
-	var printed, token string
+	var printed, memberToken string
 	for _, b := range page {
 		if name, is := b.mark("node"); is {
 			l.startNode(name, b.withoutComments())
@@ -267,8 +302,12 @@ func runPage(t *testing.T, page []block, newcomer bool) {
 		if code, is := b.mark("run"); is {
 			want, _ := strconv.Atoi(code)
 			on, _ := b.mark("on")
-			if newcomer && token == "" {
-				token = l.machines[0].token("ana", "member")
+			if asMember && memberToken == "" {
+				memberToken = l.machines[0].token("ana", "member")
+			}
+			token := memberToken
+			if role, _ := b.mark("as"); role == "admin" {
+				token = ""
 			}
 			var got int
 			if printed, got = l.runBlock(dir, on, token, b.text); got != want {
