@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -68,12 +69,14 @@ func (c *SetKeep) apply(t *tx) Result {
 	return ok()
 }
 
-// resetKeepSince resets a project's KeepSince if its retention period, metric or goal has changed.
+// resetKeepSince resets a project's KeepSince if its retention period or one of its goals has changed.
 func (t *tx) resetKeepSince(p *Project, old *Project) {
 	if old == nil {
 		old = &Project{}
 	}
-	if t.meta.version() < Version6 || old.Keep == p.Keep && old.Metric == p.Metric && old.Goal == p.Goal {
+	sameGoal := func(a, b Scoring) bool { return a.Metric == b.Metric && a.Goal == b.Goal }
+	sameGoals := sameGoal(old.Scoring(), p.Scoring()) && maps.EqualFunc(old.Own, p.Own, sameGoal)
+	if t.meta.version() < Version6 || (old.Keep == p.Keep && sameGoals) {
 		return
 	}
 	p.KeepSince, t.meta.KeepIndex = t.now, t.index
@@ -106,16 +109,16 @@ const (
 // Expiries computes when the retention period of run files expires. It is tied to one view and is
 // not safe for concurrent use.
 type Expiries struct {
-	view     View
-	projects map[string]*projectExpiry
+	view   View
+	scopes map[Scope]*projectExpiry
 }
 
 // Expiries returns an Expiries for this view.
 func (v View) Expiries() *Expiries {
-	return &Expiries{view: v.whole(), projects: map[string]*projectExpiry{}}
+	return &Expiries{view: v.whole(), scopes: map[Scope]*projectExpiry{}}
 }
 
-// projectExpiry holds the retention data of one project.
+// projectExpiry holds the retention data of a project, or of a user's scope in it.
 type projectExpiry struct {
 	keep  time.Duration // 0 means forever
 	since time.Time
@@ -130,7 +133,8 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 	if !e.HasFiles() || e.Hidden {
 		return time.Time{}, ""
 	}
-	p := x.project(e.Project)
+	p := x.scope(Scope{Project: e.Project})
+	own := x.scope(x.view.ScopeOf(e))
 	switch {
 	case p.keep == 0:
 		return time.Time{}, ""
@@ -138,11 +142,11 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 		return time.Time{}, KeptByTag
 	case e.Origin != "": // it may have ended years before it was imported
 		return time.Time{}, KeptImported
-	case e.ID == p.best:
+	case e.ID == p.best || e.ID == own.best:
 		return time.Time{}, KeptAsBest
 	}
 	at := e.EndedAt.Add(p.keep)
-	for _, notice := range []time.Time{p.since, p.surpassed[e.ID], e.UntaggedAt} {
+	for _, notice := range []time.Time{p.since, p.surpassed[e.ID], own.surpassed[e.ID], e.UntaggedAt} {
 		if least := notice.Add(KeepNotice); !notice.IsZero() && least.After(at) {
 			at = least
 		}
@@ -165,14 +169,14 @@ func (x *Expiries) Expired(now time.Time, most int) (list []uint64) {
 	return list
 }
 
-func (x *Expiries) project(name string) *projectExpiry {
-	p := x.projects[name]
+func (x *Expiries) scope(scope Scope) *projectExpiry {
+	p := x.scopes[scope]
 	if p != nil {
 		return p
 	}
 	p = &projectExpiry{surpassed: map[uint64]time.Time{}}
-	x.projects[name] = p
-	settings, usual := x.view.Project(name), x.view.meta.Keeping
+	x.scopes[scope] = p
+	settings, usual := x.view.Project(scope.Project), x.view.meta.Keeping
 	if settings == nil {
 		settings = &Project{}
 	}
@@ -183,27 +187,31 @@ func (x *Expiries) project(name string) *projectExpiry {
 			p.since = usual.KeepSince
 		}
 	}
-	if p.keep > 0 && settings.Metric != "" {
-		p.findBest(x.view, settings)
+	if p.keep > 0 {
+		p.findBest(x.view, scope)
 	}
 	return p
 }
 
-// BestRun returns the best run with files of a project that has a goal, or 0.
-func (v View) BestRun(project string) uint64 {
+// BestRun returns the best run with files of a scope that has a goal, or 0.
+func (v View) BestRun(scope Scope) uint64 {
 	p := projectExpiry{surpassed: map[uint64]time.Time{}}
-	if settings := v.Project(project); settings != nil && settings.Metric != "" {
-		p.findBest(v.whole(), settings)
+	if !v.HidesProject(scope.Project) {
+		p.findBest(v.whole(), scope)
 	}
 	return p.best
 }
 
 // findBest visits the runs in the order in which they ended, since each was the best only until a
 // better one ended.
-func (p *projectExpiry) findBest(v View, settings *Project) {
+func (p *projectExpiry) findBest(v View, scope Scope) {
+	settings := v.Scoring(scope)
+	if settings.Metric == "" {
+		return
+	}
 	var ended []*Experiment
 	for e := range v.Experiments() {
-		if e.Project == settings.Name && e.Origin == "" && e.HasFiles() {
+		if scope.Has(e) && e.Origin == "" && e.HasFiles() {
 			ended = append(ended, e)
 		}
 	}
@@ -227,7 +235,7 @@ func (p *projectExpiry) findBest(v View, settings *Project) {
 // formerValue returns the value by which releases before Version17 protect a run: the best
 // of all metrics that end in the project's, even if the loss diverged. It applies until the raise,
 // which starts a notice period for runs that lose their protection.
-func formerValue(r *Results, p *Project) float64 {
+func formerValue(r *Results, p Scoring) float64 {
 	best := math.NaN()
 	for _, m := range r.Named(p.Metric) {
 		if v := m.Figure(string(p.Goal)); p.Goal.Better(v, best) {

@@ -18,10 +18,11 @@ const day = 24 * time.Hour
 type calendar struct {
 	*lab
 	deleted map[uint64]int // day of deletion, by experiment
+	project string
 }
 
 func newCalendar(t fataler) *calendar {
-	return &calendar{lab: foundedAs(t, fsm.Version6), deleted: map[uint64]int{}}
+	return &calendar{lab: foundedAs(t, fsm.Version6), deleted: map[uint64]int{}, project: "p"}
 }
 
 func (c *calendar) today() int { return int(c.now.Sub(epoch) / day) }
@@ -29,7 +30,9 @@ func (c *calendar) today() int { return int(c.now.Sub(epoch) / day) }
 // ends runs an experiment to completion on the current day.
 func (c *calendar) ends(loss float64) uint64 {
 	c.t.Helper()
-	id := c.submit(1)[0]
+	spec := sweep(1)
+	spec.Project = c.project
+	id := c.ok(&fsm.Submit{Spec: spec}).Experiments[0]
 	token := c.run(id, "a", "a-0")
 	c.ok(&fsm.Finish{Token: token, Node: "a", Class: fsm.ClassCompleted, Results: &fsm.Results{Metrics: []fsm.Metric{{Name: "loss", Last: fsm.Real(loss), Min: fsm.Real(loss), Max: 1}}}})
 	c.ok(&fsm.ReportSizes{Node: "a", Runs: []fsm.RunSize{{Token: token, Bytes: 100}}})

@@ -17,6 +17,8 @@ type Project struct {
 	// Rules say where its runs print metrics. MetricOfRule is set if Metric follows from them.
 	Rules        []string `json:"rules,omitempty" since:"18"`
 	MetricOfRule bool     `json:"metric_of_rule,omitempty" since:"18"`
+	// Own holds the scorings that users have set for their own runs in the SharedProject.
+	Own map[string]Scoring `json:"own,omitempty" since:"19"`
 	// Defaults holds each user's own defaults.
 	Defaults map[string]Defaults `json:"defaults,omitempty"`
 	Keeping
@@ -84,6 +86,8 @@ type SetProject struct {
 	AddRules     []string `json:"add_rules,omitempty" since:"18"`
 	RemoveRules  []string `json:"remove_rules,omitempty" since:"18"`
 	MetricOfRule bool     `json:"metric_of_rule,omitempty" since:"18"`
+	// For restricts the change of the goal and the rules to one user's runs in the SharedProject.
+	For string `json:"for,omitempty" since:"19"`
 	// AddTags, RemoveTags and Seen are as in Annotate.
 	AddTags    []string `json:"add_tags,omitempty" since:"6"`
 	RemoveTags []string `json:"remove_tags,omitempty" since:"6"`
@@ -108,14 +112,14 @@ func (c *SetProject) apply(t *tx) Result {
 		p.Keep = *c.Keep
 	}
 	p.setDefaults(t.by, c.OnResume, c.Environment)
-	if why := p.changeRules(c.AddRules, c.RemoveRules); !why.IsZero() {
+	scoring := p.Scoring()
+	if c.For != "" {
+		scoring = p.Own[c.For]
+	} else {
+		p.clearOwn(t.by, c)
+	}
+	if why := scoring.changeRules(c.AddRules, c.RemoveRules); !why.IsZero() {
 		return refuse(Invalid, why)
-	}
-	if c.Metric != nil {
-		p.Metric, p.MetricOfRule = *c.Metric, c.MetricOfRule
-	}
-	if c.Goal != nil {
-		p.Goal = *c.Goal
 	}
 	if c.Tags != nil {
 		p.Tags = *c.Tags
@@ -128,14 +132,13 @@ func (c *SetProject) apply(t *tx) Result {
 	if c.Notes != nil {
 		p.Notes = *c.Notes
 	}
-	switch {
-	case c.Name == "":
+	if c.Name == "" {
 		return refuse(Invalid, message.New("state.project_without_name"))
-	case p.Metric == "":
-		p.Goal = ""
-	case p.Goal != Min && p.Goal != Max:
-		return refuse(Invalid, message.New("state.project_without_goal", "metric", p.Metric))
 	}
+	if why := scoring.changeGoal(c); !why.IsZero() {
+		return refuse(Invalid, why)
+	}
+	p.setScoring(c.For, scoring)
 	t.resetKeepSince(&p, old)
 	t.put(&p)
 	return ok()

@@ -47,8 +47,8 @@ func (c *SetReaders) apply(t *tx) Result {
 	if c.Project == "" {
 		return refuse(Invalid, message.New("state.project_without_name"))
 	}
-	if c.Project == usualProject {
-		return refuse(Invalid, message.New("state.default_project_public", "project", usualProject))
+	if c.Project == SharedProject {
+		return refuse(Invalid, message.New("state.default_project_public", "project", SharedProject))
 	}
 	p := Project{Name: c.Project}
 	if old := t.view().Project(c.Project); old != nil {

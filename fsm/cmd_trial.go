@@ -135,7 +135,7 @@ func (v View) Objective(b *Batch) (string, Goal) {
 // metrics with the opposite goal are excluded.
 func (v View) PickObjective(b *Batch, r *Results) Ranking {
 	goal, project := b.Spec.Search.Goal, b.Spec.ProjectName()
-	if p := v.Project(project); p != nil && r.Find(p.Metric) != nil && (goal == "" || goal == p.Goal) {
+	if p := v.Scoring(v.Scope(project, b.User)); p.Metric != "" && r.Find(p.Metric) != nil && (goal == "" || goal == p.Goal) {
 		return Ranking{Metric: p.Metric, Goal: p.Goal}
 	}
 	if guess := v.GuessRanking(project, r, goal); guess.Guessed && r.Find(guess.Metric).Measured() {

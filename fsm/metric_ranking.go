@@ -159,6 +159,7 @@ func (v View) SearchRanking(b *Batch) Ranking {
 
 // NamesObjective reports whether a user chose the metric of a search, in it or in its project.
 func (v View) NamesObjective(b *Batch, metric string) bool {
-	s, p := b.Spec.Search, v.Project(b.Spec.ProjectName())
-	return s.Metric != "" && !s.Guessed || p != nil && p.Metric == metric
+	s := b.Spec.Search
+	namedBySearch := s.Metric != "" && !s.Guessed
+	return namedBySearch || v.Scoring(v.Scope(b.Spec.ProjectName(), b.User)).Metric == metric
 }

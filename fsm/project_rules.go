@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -16,26 +15,18 @@ const (
 
 // changeRules removes and adds rules, and returns the reason if the result exceeds a limit. The
 // state does not interpret rules, so that their syntax can grow without a state version.
-func (p *Project) changeRules(add, remove []string) message.Message {
+func (s *Scoring) changeRules(add, remove []string) message.Message {
 	if len(add)+len(remove) == 0 {
 		return message.Message{}
 	}
-	p.Rules = Retag(p.Rules, add, remove)
-	if len(p.Rules) == 0 {
-		p.Rules = nil
+	s.Rules = Retag(s.Rules, add, remove)
+	if len(s.Rules) == 0 {
+		s.Rules = nil
 	}
-	if len(p.Rules) > MaxRules || slices.ContainsFunc(add, func(rule string) bool { return rule == "" || len(rule) > MaxRuleLength }) {
+	if len(s.Rules) > MaxRules || slices.ContainsFunc(add, func(rule string) bool { return rule == "" || len(rule) > MaxRuleLength }) {
 		return message.New("rules.too_many", "limit", MaxRules, "length", MaxRuleLength)
 	}
 	return message.Message{}
-}
-
-// Rules returns the reading rules of a project.
-func (v View) Rules(project string) []string {
-	if p := v.Project(project); p != nil {
-		return p.Rules
-	}
-	return nil
 }
 
 // RulesTag returns a short digest of a list of rules, or "" if it is empty.
@@ -46,26 +37,28 @@ func RulesTag(rules []string) string {
 	return editTag(rules)
 }
 
-// RulesTags returns the RulesTag of each project that has rules.
-func (v View) RulesTags() map[string]string {
-	tags := map[string]string{}
-	for _, p := range v.projects.all() {
-		if len(p.Rules) > 0 && !v.HidesProject(p.Name) {
-			tags[p.Name] = RulesTag(p.Rules)
-		}
-	}
-	return tags
+// Reading is what results record of the scoring with which they were computed.
+type Reading struct {
+	Rules string // a RulesTag
+	Goal  string // the name of the metric
 }
 
-// GoalMetrics returns the metric of each project that has chosen one.
-func (v View) GoalMetrics() map[string]string {
-	metrics := map[string]string{}
-	for _, p := range v.projects.all() {
-		if p.Metric != "" && !v.HidesProject(p.Name) {
-			metrics[p.Name] = p.Metric
+// Readings returns the Reading of each scope that has rules or a goal.
+func (v View) Readings() map[Scope]Reading {
+	readings := map[Scope]Reading{}
+	add := func(scope Scope) {
+		s := v.Scoring(scope)
+		if s.Metric != "" || len(s.Rules) > 0 {
+			readings[scope] = Reading{Rules: RulesTag(s.Rules), Goal: s.Metric}
 		}
 	}
-	return metrics
+	for _, p := range v.projects.all() {
+		add(Scope{Project: p.Name})
+		for user := range p.Own {
+			add(Scope{Project: p.Name, User: user})
+		}
+	}
+	return readings
 }
 
 // FromCopies is appended to Results.Rules if the machine of an attempt was away when the run was
@@ -106,5 +99,5 @@ func (v View) AwaitsRules(e *Experiment, tag string) bool {
 // HasOldGoal reports whether the results of several trainings were combined for another metric
 // than their project has now.
 func (v View) HasOldGoal(e *Experiment) bool {
-	return e.Results.HasSeveral() && e.Results.Goal != cmp.Or(v.Project(e.Project), &Project{}).Metric
+	return e.Results.HasSeveral() && e.Results.Goal != v.ScoringOf(e).Metric
 }

@@ -6,11 +6,8 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 )
 
-// usualProject is the project of experiments that specify none.
-const usualProject = "default"
-
 // ProjectName returns the project of a spec's experiments.
-func (s *Spec) ProjectName() string { return cmp.Or(s.Project, usualProject) }
+func (s *Spec) ProjectName() string { return cmp.Or(s.Project, SharedProject) }
 
 // GPUsInUse counts the GPUs that open attempts hold, per user and per project. It scans all open
 // attempts, so callers that process many experiments should call it once.

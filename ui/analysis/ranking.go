@@ -49,12 +49,17 @@ func Current(experiments []*fsm.Experiment, r *api.Ranking) *api.Ranking {
 	return &current
 }
 
-// RankingOf returns the ranking that users chose for the project p, which may be nil, or else a
-// guess from the experiments' metrics. It returns nil if no metric name implies a goal.
-func RankingOf(p *fsm.Project, experiments []*fsm.Experiment) *api.Ranking {
-	if p != nil && p.Metric != "" {
-		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
+// RankingOf returns the ranking that users chose, or else the result of GuessRanking.
+func RankingOf(chosen fsm.Scoring, experiments []*fsm.Experiment) *api.Ranking {
+	if chosen.Metric != "" {
+		return &api.Ranking{Metric: chosen.Metric, Goal: string(chosen.Goal)}
 	}
+	return GuessRanking(experiments)
+}
+
+// GuessRanking guesses a ranking from the experiments' metrics. It returns nil if no metric name
+// implies a goal.
+func GuessRanking(experiments []*fsm.Experiment) *api.Ranking {
 	experiments = Trainings(experiments)
 	runs := make([]*fsm.Results, len(experiments))
 	for i, e := range experiments {
@@ -70,7 +75,7 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	if applies && !ofProject.Guessed {
 		return ofProject
 	}
-	guess, names := RankingOf(nil, experiments), slices.Collect(maps.Keys(Reported(experiments)))
+	guess, names := GuessRanking(experiments), slices.Collect(maps.Keys(Reported(experiments)))
 	validates := func(r *api.Ranking) bool {
 		return r != nil && fsm.SplitOf(fsm.MatchMetric(r.Metric, names), names) == fsm.SplitValidation
 	}
@@ -80,27 +85,48 @@ func RankingFor(experiments []*fsm.Experiment, ofProject *api.Ranking) *api.Rank
 	return cmp.Or(guess, ofProject)
 }
 
-// ProjectRankings returns a function that returns a project's ranking. The function scans the
-// experiments once, on its first call.
-func ProjectRankings(v fsm.View) func(project string) *api.Ranking {
-	var byProject map[string][]*fsm.Experiment
-	known := map[string]*api.Ranking{}
-	return func(project string) *api.Ranking {
-		if byProject == nil {
-			byProject = map[string][]*fsm.Experiment{}
-			for e := range v.Experiments() {
-				if !e.Hidden {
-					byProject[e.Project] = append(byProject[e.Project], e)
-				}
-			}
-		}
-		ranking, has := known[project]
-		if !has {
-			ranking = RankingOf(v.Project(project), byProject[project])
-			known[project] = ranking
-		}
+// Rankings finds the rankings of projects in one view. It scans the experiments once, when it is
+// first used, and is not safe for concurrent use.
+type Rankings struct {
+	view      fsm.View
+	byProject map[string][]*fsm.Experiment
+	known     map[fsm.Scope]*api.Ranking
+}
+
+// ProjectRankings returns the Rankings of a view.
+func ProjectRankings(v fsm.View) *Rankings {
+	return &Rankings{view: v, known: map[fsm.Scope]*api.Ranking{}}
+}
+
+// In returns the ranking of a scope.
+func (r *Rankings) In(scope fsm.Scope) *api.Ranking {
+	if ranking, has := r.known[scope]; has {
 		return ranking
 	}
+	if r.byProject == nil {
+		r.byProject = map[string][]*fsm.Experiment{}
+		for e := range r.view.Experiments() {
+			if !e.Hidden {
+				r.byProject[e.Project] = append(r.byProject[e.Project], e)
+			}
+		}
+	}
+	members := slices.DeleteFunc(slices.Clone(r.byProject[scope.Project]), func(e *fsm.Experiment) bool { return !scope.Has(e) })
+	r.known[scope] = RankingOf(r.view.Scoring(scope), members)
+	return r.known[scope]
+}
+
+// Of returns the ranking that an experiment's project has for its owner.
+func (r *Rankings) Of(e *fsm.Experiment) *api.Ranking { return r.In(r.view.ScopeOf(e)) }
+
+// OfAll returns the ranking that the project of the last experiment has for their owner or, if they
+// have several, for the user of the view. experiments must not be empty.
+func (r *Rankings) OfAll(experiments []*fsm.Experiment) *api.Ranking {
+	last := experiments[len(experiments)-1]
+	if slices.ContainsFunc(experiments, func(e *fsm.Experiment) bool { return e.User != last.User }) {
+		return r.In(r.view.ViewerScope(last.Project))
+	}
+	return r.Of(last)
 }
 
 // Members returns the experiments of a submission.

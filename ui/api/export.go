@@ -59,6 +59,8 @@ type ExportedProject struct {
 	Rules   []string `json:"rules,omitempty"`
 	Private bool     `json:"private,omitempty"`
 	Readers []string `json:"readers,omitempty"`
+	// Own is the goal and the rules that the run's owner had set for her own runs.
+	Own *fsm.Scoring `json:"own,omitempty"`
 }
 
 // ExportedPart locates the log and the files of one attempt on one machine.

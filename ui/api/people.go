@@ -249,6 +249,11 @@ type Project struct {
 	// reflect them, or Metric, yet.
 	Rules     []string `json:"rules,omitempty"`
 	Rereading int      `json:"rereading,omitempty"`
+	// Personal is set if the caller's changes of the goal and the rules apply only to her own runs.
+	// Metric, Goal and Rules are then those that apply to her runs.
+	Personal bool `json:"personal,omitempty"`
+	// OwnGoals lists the users whose runs are ranked by a goal of their own.
+	OwnGoals []string `json:"own_goals,omitempty"`
 	// Preview is set in the response to a patch that adds rules.
 	Preview *RulesPreview `json:"preview,omitempty"`
 	// Warnings says if no run has the metric that was chosen.

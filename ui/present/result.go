@@ -84,7 +84,7 @@ func (s *Presenter) Ranking(e *fsm.Experiment) *api.Ranking {
 	if r := s.objective(e.Batch); r != nil && e.Results.Find(r.Metric) != nil {
 		return r
 	}
-	if p := s.View.Project(e.Project); p != nil && e.Results.Find(p.Metric) != nil {
+	if p := s.View.ScoringOf(e); p.Metric != "" && e.Results.Find(p.Metric) != nil {
 		return &api.Ranking{Metric: p.Metric, Goal: string(p.Goal)}
 	}
 	return s.namingOf(e).guess

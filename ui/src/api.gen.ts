@@ -1748,7 +1748,9 @@ export interface Project {
   name: string;
   notes: string;
   on_resume?: string;
+  own_goals?: Array<string> | null;
   owner: string;
+  personal?: boolean;
   preview?: RulesPreview | null;
   private: boolean;
   ranking: Ranking | null;

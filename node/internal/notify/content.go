@@ -361,7 +361,7 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 	var lines []string
 	ended := true
 	members := analysis.Members(w.view, b)
-	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view)(e.Project))
+	ranking := analysis.SweepRanking(w.view, b, members, analysis.ProjectRankings(w.view).Of(e))
 	for _, one := range members {
 		if analysis.ResultOf(one, ranking).Diverged {
 			s.Diverged++

@@ -31,19 +31,19 @@ const (
 func (c *Charts) FollowRules(ctx context.Context) error {
 	tick := time.NewTicker(rereadEvery)
 	defer tick.Stop()
-	var tags, goals map[string]string
+	var readings map[fsm.Scope]fsm.Reading
 	for due := true; ; {
 		changed, v := c.Member.State().Changed(), c.Member.State().View()
-		newTags, newGoals := v.RulesTags(), v.GoalMetrics()
+		current := v.Readings()
 		if token := c.unread.Load(); token != nil {
 			if a := v.Attempt(*token); a == nil || !a.Open() {
 				c.unread.CompareAndSwap(token, nil)
 				due = true
 			}
 		}
-		if due || !maps.Equal(newTags, tags) || !maps.Equal(newGoals, goals) {
-			tags, goals = newTags, newGoals
-			if err := c.rereadOutdated(ctx, v, tags); err != nil {
+		if due || !maps.Equal(current, readings) {
+			readings = current
+			if err := c.rereadOutdated(ctx, v, readings); err != nil {
 				c.Logger.DebugContext(ctx, "could not apply reading rules", "error", err)
 			}
 		}
@@ -63,12 +63,12 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 
 // rereadOutdated recomputes the outdated results of this machine's runs, newest first. The leader
 // also reads the copies of ended runs whose machine is away.
-func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string]string) error {
+func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, readings map[fsm.Scope]fsm.Reading) error {
 	leader, _ := c.Member.Leader()
 	batch, sent := &fsm.Measure{}, time.Now()
-	goals := v.GoalMetrics()
 	for e := range v.Newest() {
-		tag := tags[e.Project]
+		reading := readings[v.ScopeOf(e)]
+		tag := reading.Rules
 		hasOldGoal := v.HasOldGoal(e)
 		if e.ReadWith() == tag && !hasOldGoal {
 			continue
@@ -99,14 +99,14 @@ func (c *Charts) rereadOutdated(ctx context.Context, v fsm.View, tags map[string
 			continue
 		}
 		if r.IsProvisional() {
-			tag = tags[e.Project] + fsm.FromCopies
+			tag = reading.Rules + fsm.FromCopies
 		}
 		if tag == e.ReadWith() && !hasOldGoal { // an earlier attempt is still unreachable
 			continue
 		}
 		r.Rules = tag
 		if r.HasSeveral() { // also if its files are gone, or it would be read forever
-			r.Goal = goals[e.Project]
+			r.Goal = reading.Goal
 		}
 		batch.Runs = append(batch.Runs, fsm.Measured{Token: a.Token, Results: r})
 	}
@@ -158,10 +158,10 @@ func ruledGoals(rules, names []string) (goals []curves.Goal) {
 	return goals
 }
 
-// rulesOf returns the reading rules of an attempt's project.
+// rulesOf returns the reading rules that apply to an attempt.
 func rulesOf(v fsm.View, a *fsm.Attempt) []string {
 	if e := v.Experiment(a.Experiment); e != nil {
-		return v.Rules(e.Project)
+		return v.ScoringOf(e).Rules
 	}
 	return nil
 }

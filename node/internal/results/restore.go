@@ -108,12 +108,8 @@ func (m *importing) prepareProjects(ctx context.Context, found []*pastRun, q api
 		}
 		refused[r] = failed[r.project]
 	}
-	for name, x := range newest {
-		if p := x.Project; !exists[name] && !q.DryRun && (p.Metric+p.Notes != "" || len(p.Rules) > 0) {
-			if _, err := m.commit(ctx, &fsm.SetProject{Name: name, Metric: &p.Metric, Goal: &p.Goal, Notes: &p.Notes, AddRules: p.Rules}); err != nil {
-				m.Logger.WarnContext(ctx, "could not restore the goal, rules and notes of a project", "project", name, "error", err)
-			}
-		}
+	if !q.DryRun {
+		m.restoreSettings(ctx, slices.DeleteFunc(slices.Clone(found), func(r *pastRun) bool { return r.export == nil || exists[r.project] }))
 	}
 	return refused
 }

@@ -115,7 +115,7 @@ func (c *Charts) summarize(ctx context.Context, v fsm.View, a *fsm.Attempt, t *t
 	}
 	var goals []curves.Goal
 	if e := v.Experiment(a.Experiment); e != nil {
-		goals = goalsOf(v, v.Spec(e))
+		goals = goalsOf(v, e)
 	}
 	r, goals := summary(all.Series, at, v.Version(), append(goals, ruledGoals(rulesOf(v, a), curves.Keys(all.Series))...))
 	rows, err := curves.ReadRows(ctx, openRun{training: t}, curves.Everything(a), all.Series, goals)

@@ -19,13 +19,13 @@ import (
 	"github.com/deveronica/cvlab/ui/curves"
 )
 
-// goalsOf returns the goals by which runs of a spec are ranked, as far as they are set.
-func goalsOf(v fsm.View, s *fsm.Spec) []curves.Goal {
+// goalsOf returns the goals by which an experiment is ranked, as far as they are set.
+func goalsOf(v fsm.View, e *fsm.Experiment) []curves.Goal {
 	var goals []curves.Goal
-	if s.Search != nil && s.Search.Metric != "" {
-		goals = append(goals, curves.Goal{Metric: s.Search.Metric, Goal: s.Search.Goal})
+	if s := v.Spec(e).Search; s != nil && s.Metric != "" {
+		goals = append(goals, curves.Goal{Metric: s.Metric, Goal: s.Goal})
 	}
-	if p := v.Project(s.ProjectName()); p != nil && p.Metric != "" {
+	if p := v.ScoringOf(e); p.Metric != "" {
 		goals = append(goals, curves.Goal{Metric: p.Metric, Goal: p.Goal})
 	}
 	return goals
@@ -237,7 +237,7 @@ func summarizeDir(ctx context.Context, v fsm.View, project string, epochs int, d
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	_, err = run.Update(ctx, time.Now(), true)
 	all, listErr := seriesOf(run)
-	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Spec{Project: project}))
+	r, goals := summary(all, reached(run.Series(), epochs), v.Version(), goalsOf(v, &fsm.Experiment{Project: project}))
 	rows, rowsErr := curves.ReadRows(ctx, openRun{training: &trainings.Training{Run: run}}, curves.Everything(&fsm.Attempt{Number: 1}), all, goals)
 	addRows(r, rows, v.Version())
 	return r, errors.Join(err, listErr, rowsErr)

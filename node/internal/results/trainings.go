@@ -135,10 +135,8 @@ func (c *Charts) addTrainings(ctx context.Context, v fsm.View, a *fsm.Attempt, s
 			own.Interrupted = len(h.Attempts) > 1
 		}
 	}
-	if p := v.Project(e.Project); p != nil {
-		all.Goal = p.Metric
-	}
-	whole, summary, goals := all.Metrics, set.SummaryKeys(), goalsOf(v, v.Spec(e))
+	all.Goal = v.ScoringOf(e).Metric
+	whole, summary, goals := all.Metrics, set.SummaryKeys(), goalsOf(v, e)
 	if len(goals) > 0 && slices.Contains(summary, fsm.MatchMetric(goals[0].Metric, all.Names())) {
 		keepMetrics(&all, summary) // the program has summed up its trainings itself
 	} else {

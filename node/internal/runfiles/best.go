@@ -11,10 +11,10 @@ import (
 // BestRuns caches the best run of each project, because finding them visits all experiments. The
 // zero value is ready for concurrent use.
 type BestRuns struct {
-	mu        sync.Mutex
-	index     uint64
-	found     time.Time
-	byProject map[string]uint64
+	mu      sync.Mutex
+	index   uint64
+	found   time.Time
+	byScope map[fsm.Scope]uint64
 }
 
 // Important reports whether an experiment has the keep tag or is the best of its project.
@@ -25,11 +25,16 @@ func (b *BestRuns) Important(v fsm.View, id uint64) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.byProject == nil || b.index != v.Index() && time.Since(b.found) > 5*time.Second {
-		b.index, b.found, b.byProject = v.Index(), time.Now(), map[string]uint64{}
+	if b.byScope == nil || b.index != v.Index() && time.Since(b.found) > 5*time.Second {
+		b.index, b.found, b.byScope = v.Index(), time.Now(), map[fsm.Scope]uint64{}
 	}
-	if _, known := b.byProject[e.Project]; !known {
-		b.byProject[e.Project] = v.BestRun(e.Project)
+	for _, scope := range []fsm.Scope{{Project: e.Project}, v.ScopeOf(e)} {
+		if _, known := b.byScope[scope]; !known {
+			b.byScope[scope] = v.BestRun(scope)
+		}
+		if b.byScope[scope] == id {
+			return true
+		}
 	}
-	return b.byProject[e.Project] == id
+	return false
 }

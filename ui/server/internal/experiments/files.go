@@ -89,19 +89,25 @@ func neededByRetries(v fsm.View, ids []uint64) (warnings []message.Message) {
 // keptAmong returns those of some runs that are tagged keep, and those that are the best of their
 // project: by its goal, or by the guess that its table shows.
 func keptAmong(v fsm.View, ids []uint64) (keep, best []uint64) {
-	candidates := map[string][]*fsm.Experiment{}
+	candidates := map[fsm.Scope][]*fsm.Experiment{}
 	for _, id := range ids {
-		candidates[v.Experiment(id).Project] = nil
+		e := v.Experiment(id)
+		candidates[fsm.Scope{Project: e.Project}] = nil
+		candidates[v.ScopeOf(e)] = nil
 	}
 	for e := range v.Experiments() {
-		if list, selected := candidates[e.Project]; selected && e.HasFiles() && !e.Hidden {
-			candidates[e.Project] = append(list, e)
+		for _, scope := range slices.Compact([]fsm.Scope{{Project: e.Project}, v.ScopeOf(e)}) {
+			if list, selected := candidates[scope]; selected && e.HasFiles() && !e.Hidden {
+				candidates[scope] = append(list, e)
+			}
 		}
 	}
-	isBest, rankingOf := map[uint64]bool{}, analysis.ProjectRankings(v)
-	for project, list := range candidates {
-		if e, _ := analysis.Best(list, rankingOf(project)); e != nil {
-			isBest[e.ID], isBest[v.BestRun(project)] = true, true // retention disregards imported runs
+	isBest := map[uint64]bool{}
+	rankings := analysis.ProjectRankings(v)
+	for scope, list := range candidates {
+		if e, _ := analysis.Best(list, rankings.In(scope)); e != nil {
+			isBest[e.ID] = true
+			isBest[v.BestRun(scope)] = true // retention disregards imported runs
 		}
 	}
 	for _, id := range ids {

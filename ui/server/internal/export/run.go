@@ -102,6 +102,9 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 	}
 	if p := x.v.Project(x.e.Project); p != nil {
 		record.Project = api.ExportedProject{Metric: p.Metric, Goal: p.Goal, Notes: p.Notes, Rules: p.Rules, Private: p.Private, Readers: p.Readers}
+		if own, has := p.Own[x.e.User]; has {
+			record.Project.Own = &own
+		}
 	}
 	last := 0
 	for a := range x.v.Attempts(x.e.ID) {

@@ -42,7 +42,7 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 	}
 	found := s.overviews(r, name)
 	if len(found) == 0 {
-		if s.View(r).Defaults(name, handler.CallerOf(r).User) == (fsm.Defaults{}) && len(s.View(r).Rules(name)) == 0 {
+		if s.View(r).Defaults(name, handler.CallerOf(r).User) == (fsm.Defaults{}) && len(s.scoringOf(r, name).Rules) == 0 {
 			return handler.NoProject(name)
 		}
 		found = append(found, s.brief(r, name))
@@ -53,12 +53,13 @@ func (s *Handlers) Get(w http.ResponseWriter, r *http.Request) error {
 
 // brief returns a project with nothing but its rules and the caller's defaults.
 func (s *Handlers) brief(r *http.Request, name string) api.Project {
-	own := s.View(r).Defaults(name, handler.CallerOf(r).User)
-	return api.Project{
-		Name: name, OnResume: own.OnResume, Environment: own.Environment, KeepDefault: present.KeepWords(s.View(r).DefaultKeep()),
+	p := api.Project{
+		Name: name, KeepDefault: present.KeepWords(s.View(r).DefaultKeep()),
 		Counts: map[fsm.Status]int{}, Users: []string{}, Tags: []string{}, Readers: []string{}, Metrics: []string{},
-		Records: []api.BestSoFar{}, Activity: make([]int, activeDays), Rules: s.View(r).Rules(name),
+		Records: []api.BestSoFar{}, Activity: make([]int, activeDays),
 	}
+	s.addCallersSettings(r, &p)
+	return p
 }
 
 // checkDefaults validates the name of a project and the default environment, which may be nil.
@@ -76,7 +77,7 @@ func checkDefaults(v fsm.View, name string, environment *string) error {
 // Patch changes a project's settings. Any user who may submit to the project may do so.
 func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPatch) error {
 	name := mux.Vars(r)["name"]
-	found := projects(s.View(r), name, s.Cluster.Now())
+	found := projects(s.View(r), name, handler.CallerOf(r).User, s.Cluster.Now())
 	changesRules := p.AddRules != nil || p.RemoveRules != nil
 	if p.OnResume != nil || p.Environment != nil || changesRules {
 		if err := checkDefaults(s.View(r), name, p.Environment); err != nil {
@@ -93,14 +94,17 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 		return api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.project_fields"))
 	}
 	c := &fsm.SetProject{Name: name, Metric: p.Metric, Goal: (*fsm.Goal)(p.Goal), Notes: p.Notes, Environment: p.Environment}
-	rules, err := patchRules(c, p, s.saidOf(r, name))
+	c.For = s.scorer(r, name)
+	scoring := s.scoringOf(r, name)
+	rules, err := patchRules(c, p, scoring, s.saidOf(r, name))
 	if err != nil {
 		return err
 	}
-	inferGoal(c, s.saidOf(r, name))
+	inferGoal(c, scoring)
 	if err := inferMetric(c, found[0].Ranking); err != nil {
 		return err
 	}
+	completeOwnGoal(c, scoring)
 	said := api.Patch{Tags: p.Tags, Notes: p.Notes, AddTags: p.AddTags, RemoveTags: p.RemoveTags, OnResume: p.OnResume}
 	if said != (api.Patch{}) {
 		edit, err := handler.ParsePatch(&said, nil) // applies the same limits
@@ -139,7 +143,7 @@ func (s *Handlers) Patch(w http.ResponseWriter, r *http.Request, p api.ProjectPa
 
 // inferGoal takes the direction from the metric's name if a change does not specify one. If the name
 // implies none, the change keeps the current direction or is rejected for lack of one.
-func inferGoal(c *fsm.SetProject, current *fsm.Project) {
+func inferGoal(c *fsm.SetProject, current fsm.Scoring) {
 	if c.Metric == nil && c.Goal == nil || c.Goal != nil && *c.Goal != "" {
 		return
 	}
@@ -171,33 +175,36 @@ type summary struct {
 	experiments []*fsm.Experiment
 	presenter   *present.Presenter
 	expiries    *fsm.Expiries
-	rulesTag    string
+	scoring     fsm.Scoring
+	readings    map[fsm.Scope]fsm.Reading
 }
 
 // overviews returns the result of projects with the expected ends of their sweeps.
 func (s *Handlers) overviews(r *http.Request, only string) []api.Project {
 	v := s.View(r)
-	all := projects(v, only, s.Cluster.Now())
+	all := projects(v, only, handler.CallerOf(r).User, s.Cluster.Now())
 	for i, p := range all {
 		s.Live.FillSweep(r.Context(), v, p.Sweep)
-		own := v.Defaults(p.Name, handler.CallerOf(r).User)
-		all[i].OnResume, all[i].Environment = own.OnResume, own.Environment
+		s.addCallersSettings(r, &all[i])
 	}
 	return all
 }
 
 // projects summarizes the experiments by project, starting with the project that has the newest
-// experiment. If only is set, it returns just that project.
-func projects(view fsm.View, only string, now time.Time) []api.Project {
+// experiment. If only is set, it returns just that project. The goals are those that apply to the
+// runs of user.
+func projects(view fsm.View, only, user string, now time.Time) []api.Project {
 	by, presenter, expiries := map[string]*summary{}, present.New(view), view.Expiries()
+	readings := view.Readings()
 	for e := range view.Experiments() {
 		if e.Hidden || only != "" && e.Project != only {
 			continue
 		}
 		p := by[e.Project]
 		if p == nil {
-			p = newSummary(presenter, e)
+			p = newSummary(presenter, e, user)
 			p.expiries = expiries
+			p.readings = readings
 			by[e.Project] = p
 		}
 		p.add(e, now)
@@ -217,15 +224,16 @@ func projects(view fsm.View, only string, now time.Time) []api.Project {
 	return out
 }
 
-func newSummary(presenter *present.Presenter, first *fsm.Experiment) *summary {
+func newSummary(presenter *present.Presenter, first *fsm.Experiment, user string) *summary {
 	p := &summary{presenter: presenter, users: map[string]bool{}}
 	p.Name, p.Counts, p.FirstAt, p.Tags, p.Activity = first.Project, map[fsm.Status]int{}, first.CreatedAt, []string{}, make([]int, activeDays)
 	p.Readers = []string{}
 	p.KeepDefault = present.KeepWords(presenter.View.DefaultKeep())
+	p.scoring = presenter.View.Scoring(presenter.View.Scope(first.Project, user))
+	p.Metric, p.Goal = p.scoring.Metric, string(p.scoring.Goal)
 	if said := presenter.View.Project(first.Project); said != nil {
-		p.Metric, p.Goal, p.Tags, p.Notes, p.Keep = said.Metric, string(said.Goal), api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
+		p.Tags, p.Notes, p.Keep = api.NonNil(said.Tags), said.Notes, present.KeepWords(said.Keep)
 		p.Private, p.Readers, p.Owner = said.Private, api.NonNil(said.Readers), said.Owner
-		p.Rules, p.rulesTag = said.Rules, fsm.RulesTag(said.Rules)
 	}
 	return p
 }
@@ -238,7 +246,7 @@ func (p *summary) add(e *fsm.Experiment, now time.Time) {
 	if ago := int(now.Sub(e.CreatedAt) / (24 * time.Hour)); ago >= 0 && ago < activeDays {
 		p.Activity[activeDays-1-ago]++
 	}
-	if p.presenter.View.AwaitsRules(e, p.rulesTag) && !p.presenter.View.HidesProject(p.Name) {
+	if v := p.presenter.View; v.AwaitsRules(e, p.readings[v.ScopeOf(e)].Rules) && !v.HidesProject(p.Name) {
 		p.Rereading++
 	}
 	p.users[e.User] = true
@@ -262,7 +270,7 @@ const maxRecords = 50
 func (p *summary) rank() {
 	reported := analysis.Reported(p.experiments)
 	p.Metrics, p.Records = api.NonNil(slices.Sorted(maps.Keys(reported))), []api.BestSoFar{}
-	p.Ranking = analysis.RankingOf(p.presenter.View.Project(p.Name), p.experiments)
+	p.Ranking = analysis.RankingOf(p.scoring, p.experiments)
 	var latest *fsm.Experiment
 	var open *fsm.Batch
 	best := math.NaN()
@@ -296,7 +304,8 @@ func (p *summary) rank() {
 		}
 	}
 	if open != nil {
-		p.Sweep = new(results.SweepOf(p.presenter, open, p.Ranking))
+		ofOwner := analysis.RankingOf(p.presenter.View.Scoring(p.presenter.View.Scope(p.Name, open.User)), p.experiments)
+		p.Sweep = new(results.SweepOf(p.presenter, open, ofOwner))
 	}
 }
 

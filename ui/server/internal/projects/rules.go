@@ -39,7 +39,7 @@ func (s *Handlers) PreviewRules(w http.ResponseWriter, r *http.Request, q api.Ru
 		return handler.Answer(w, http.StatusOK, api.RulesPreview{Rules: []api.RulePreview{}, Warnings: []api.Problem{}, Problem: &problem})
 	}
 	preview := s.preview(r, v, q, rules)
-	if metric, changes := ruledGoal(s.saidOf(r, q.Project), q.Rules, nil); changes {
+	if metric, changes := ruledGoal(s.scoringOf(r, q.Project), q.Rules, nil); changes {
 		preview.Metric, preview.Goal = metric, string(fsm.GuessGoal(metric))
 	}
 	return handler.Answer(w, http.StatusOK, preview)
@@ -63,16 +63,19 @@ func parseRules(texts []string) (rules []*printed.Rule, err error) {
 
 // ruledGoal returns the metric that a project's goal gets from a change of its rules, and reports
 // whether that differs from the current one. A goal that a user chose never changes.
-func ruledGoal(p *fsm.Project, add, remove []string) (metric string, changes bool) {
+func ruledGoal(p fsm.Scoring, add, remove []string) (metric string, changes bool) {
 	metric = printed.RuledGoal(fsm.Retag(p.Rules, add, remove))
 	return metric, metric != p.Metric && (p.MetricOfRule || p.Metric == "" && len(add) > 0)
 }
 
 // patchRules adds the rules of a patch to c, with the goal that follows from them. It returns the
 // added rules.
-func patchRules(c *fsm.SetProject, p api.ProjectPatch, current *fsm.Project) ([]*printed.Rule, error) {
+func patchRules(c *fsm.SetProject, p api.ProjectPatch, current fsm.Scoring, project *fsm.Project) ([]*printed.Rule, error) {
 	c.AddRules, c.RemoveRules = *cmp.Or(p.AddRules, new([]string)), *cmp.Or(p.RemoveRules, new([]string))
 	c.RemoveRules = slices.DeleteFunc(c.RemoveRules, func(rule string) bool { return !slices.Contains(current.Rules, rule) })
+	if err := keepCommonRules(c, project); err != nil {
+		return nil, err
+	}
 	rules, err := parseRules(c.AddRules)
 	if err != nil {
 		return nil, api.NewError(http.StatusUnprocessableEntity, message.Of(err), ruleExample())
@@ -102,7 +105,7 @@ func (s *Handlers) preview(r *http.Request, v fsm.View, q api.RulesRequest, rule
 	for _, text := range q.Rules {
 		out.Rules = append(out.Rules, api.RulePreview{Rule: text, Samples: []api.RuleSample{}})
 	}
-	for _, a := range previewAttempts(v, q) {
+	for _, a := range previewAttempts(v, q, fsm.Scope{Project: q.Project, User: s.scorer(r, q.Project)}) {
 		found := func(_ []byte, matches []printed.RuleMatch) {
 			for _, m := range matches {
 				addSample(&out.Rules[m.Rule], a.Experiment, m)
@@ -138,9 +141,9 @@ func (s *Handlers) preview(r *http.Request, v fsm.View, q api.RulesRequest, rule
 }
 
 // previewAttempts returns the attempts whose output a preview searches.
-func previewAttempts(v fsm.View, q api.RulesRequest) (list []*fsm.Attempt) {
+func previewAttempts(v fsm.View, q api.RulesRequest, scope fsm.Scope) (list []*fsm.Attempt) {
 	add := func(e *fsm.Experiment) {
-		if e == nil || e.Hidden || e.Project != q.Project {
+		if e == nil || e.Hidden || !scope.Has(e) {
 			return
 		}
 		if a := v.ResultAttempt(e); a != nil && !slices.ContainsFunc(list, func(b *fsm.Attempt) bool { return b.Token == a.Token }) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/docs"
 	"github.com/deveronica/cvlab/ui/present"
@@ -68,7 +69,7 @@ type page struct {
 	problems []api.Problem
 	private  map[string]bool
 	colors   map[uint64]int
-	rankings map[string]*api.Ranking // by project
+	rankings *analysis.Rankings
 	// headings is the stack of enclosing heading levels, as written in the source.
 	headings []string
 }
@@ -93,7 +94,7 @@ func (r Reader) Content(ctx context.Context, text, author string) (api.ReportCon
 const maxProblems = 100
 
 func (r Reader) read(ctx context.Context, text, author string) (*page, error) {
-	p := &page{Reader: r, presenter: r.Tables.Presenter(ctx, r.View), author: author, private: map[string]bool{}, colors: map[uint64]int{}, rankings: map[string]*api.Ranking{}}
+	p := &page{Reader: r, presenter: r.Tables.Presenter(ctx, r.View), author: author, private: map[string]bool{}, colors: map[uint64]int{}, rankings: analysis.ProjectRankings(r.View)}
 	doc, err := docs.ReadUserText(text, func(language string) bool { _, is := kindOf(language); return is })
 	if tooComplex, is := errors.AsType[*docs.TooComplexError](err); is {
 		p.problems = []api.Problem{problemAt(tooComplex.Line, "", message.New("report.too_complex"))}

@@ -138,20 +138,9 @@ func (p *page) usualRanking(all []*fsm.Experiment) *api.Ranking {
 		}
 	}
 	if slices.ContainsFunc(all, func(e *fsm.Experiment) bool { return e.Project != first.Project }) {
-		return analysis.RankingOf(nil, all)
+		return analysis.GuessRanking(all)
 	}
-	ofProject, known := p.rankings[first.Project]
-	if !known {
-		var members []*fsm.Experiment
-		for e := range p.View.Experiments() {
-			if e.Project == first.Project && !e.Hidden {
-				members = append(members, e)
-			}
-		}
-		ofProject = analysis.RankingOf(p.View.Project(first.Project), members)
-		p.rankings[first.Project] = ofProject
-	}
-	return analysis.RankingFor(all, ofProject)
+	return analysis.RankingFor(all, p.rankings.OfAll(all))
 }
 
 // bestFirst sorts by the ranking. Among experiments without a value, started ones come first, then

@@ -175,13 +175,13 @@ func rankingOfAll(v fsm.View, found []*fsm.Experiment, q present.Query) *api.Ran
 		if v.HidesProject(q.Project) {
 			return nil
 		}
-		return rankings(q.Project)
+		return rankings.In(v.ViewerScope(q.Project))
 	}
 	newest := found[len(found)-1]
 	if found[0].Batch == newest.Batch && (q.Sweep != 0 || q.Project == "") {
-		return analysis.SweepRanking(v, batchOf(v, newest), found, rankings(newest.Project))
+		return analysis.SweepRanking(v, batchOf(v, newest), found, rankings.Of(newest))
 	}
-	return analysis.RankingFor(found, rankings(newest.Project))
+	return analysis.RankingFor(found, rankings.OfAll(found))
 }
 
 // bestFirst returns the indexes of the runs in the order of api.ResultTable.

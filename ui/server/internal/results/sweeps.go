@@ -24,7 +24,7 @@ func (s *Handlers) ListSweeps(w http.ResponseWriter, r *http.Request) error {
 			continue
 		}
 		if b := presenter.View.Batch(e.Batch); IsSweep(b) {
-			sweep := SweepOf(presenter, b, rankings(e.Project))
+			sweep := SweepOf(presenter, b, rankings.Of(e))
 			if q.Get("active") == "" || handler.Flag(r, "active") == (sweep.EndedAt == nil) {
 				s.Live.FillSweep(r.Context(), presenter.View, &sweep)
 				out.Sweeps = append(out.Sweeps, sweep)
@@ -42,7 +42,7 @@ func (s *Handlers) Sweep(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	sweep := SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View)(e.Project))
+	sweep := SweepOf(presenter, batchOf(presenter.View, e), analysis.ProjectRankings(presenter.View).Of(e))
 	s.Live.FillSweep(r.Context(), presenter.View, &sweep)
 	return handler.Answer(w, http.StatusOK, sweep)
 }

@@ -15,7 +15,7 @@ import (
 // ranking returns the ranking of an experiment's sweep, as the sweep's page shows it, or nil.
 func (c *chooser) ranking(e *fsm.Experiment) *api.Ranking {
 	b := c.View.Batch(e.Batch)
-	return analysis.SweepRanking(c.View, b, analysis.Members(c.View, b), c.rankings(e.Project))
+	return analysis.SweepRanking(c.View, b, analysis.Members(c.View, b), c.rankings.Of(e))
 }
 
 // sound reports whether an experiment completed or was stopped early, and did not diverge.

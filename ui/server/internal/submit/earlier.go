@@ -72,7 +72,7 @@ type chooser struct {
 	log *slog.Logger
 	// forJob has the access of the new run.
 	forJob   runaccess.Files
-	rankings func(project string) *api.Ranking
+	rankings *analysis.Rankings
 	origin   func(*fsm.Experiment) pathref.Origin
 }
 

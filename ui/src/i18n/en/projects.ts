@@ -54,6 +54,7 @@ export const projects = {
   "projects.butseeds": "All except seed",
   "projects.goal.is": "Goal: {goal}",
   "projects.goal.guessed": "Goal: {goal} (inferred)",
+  "projects.goal.personal": "Your choice applies only to your own runs",
   "projects.goal.guess": "Infer from metric names",
   "projects.compare.best": "Compare top {n}",
   "projects.count": "{n} {n|run|runs}",

@@ -67,6 +67,7 @@ export const results = {
   "rules.direction": "Choose a direction",
   "rules.max": "Higher is better",
   "rules.min": "Lower is better",
+  "rules.personal": "Everybody shares this project, so your rules apply only to your own runs.",
   "rules.add": "Add rule",
   "rules.added": "Rule added. Results are being updated.",
   "rules.remove": "Remove",

@@ -56,6 +56,7 @@ export const projects = {
   "projects.butseeds": "시드 제외 전체",
   "projects.goal.is": "목표: {goal}",
   "projects.goal.guessed": "목표: {goal} (추정)",
+  "projects.goal.personal": "선택한 목표는 내 실험에만 적용됩니다",
   "projects.goal.guess": "지표 이름으로 추정",
   "projects.compare.best": "상위 {n}개 비교",
   "projects.count": "실험 {n}개",

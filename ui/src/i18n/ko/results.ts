@@ -69,6 +69,7 @@ export const results = {
   "rules.direction": "방향 선택",
   "rules.max": "높을수록 좋음",
   "rules.min": "낮을수록 좋음",
+  "rules.personal": "모두가 함께 쓰는 프로젝트이므로, 규칙은 내 실험에만 적용됩니다.",
   "rules.add": "규칙 추가",
   "rules.added": "규칙을 추가했습니다. 결과를 갱신하는 중입니다.",
   "rules.remove": "삭제",

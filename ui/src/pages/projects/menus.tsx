@@ -19,13 +19,15 @@ export function columnMenu(traits: readonly Trait[], chosen: readonly string[]):
 }
 
 /**
- * The menu that sets the project's ranking metric for all users. The server takes the direction from
- * the metric's name until the user chooses one.
+ * The menu that sets the project's ranking metric. The server takes the direction from the metric's
+ * name until the user chooses one.
  */
 export function goalMenu(s: Project, done: () => void): Item[] {
   const set = async (metric: string, goal: string) => (await change("PATCH", `/api/projects/${encodeURIComponent(s.name)}`, { metric, goal })) && done();
   const r = s.ranking;
   return [
+    s.personal && { text: t("projects.goal.personal"), off: t("projects.goal.personal"), run: () => {} },
+    "-",
     { text: t("projects.goal.guess"), on: !s.metric, run: () => set("", "") },
     ...(r ? ["-" as const, ...(["max", "min"] as const).map((goal) => ({ text: t(`projects.goal.${goal}`, { name: r.metric }), on: r.goal === goal, run: () => set(r.metric, goal) }))] : []),
     "-",

@@ -154,6 +154,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		return err
 	}
 	if patch.AddRules != nil || patch.RemoveRules != nil || patch.Metric != nil {
+		noteWhoseRuns(env.IO, x, patch)
 		x = awaitRereading(cmd.Context(), c, x)
 		if x.Rereading > 0 {
 			fmt.Fprintf(env.Stderr, "The results of %s are still being updated.\n", term.Count(x.Rereading, "run"))
