@@ -40,6 +40,8 @@ ended>2026-12-19, started>=2026-12-19T14:30, created>-7d compare times: dates, a
 
 // QueueQuery selects experiments for a list; the zero value lists all, newest first.
 type QueueQuery struct {
+	// IDs restricts the list to these experiments. Older nodes reject it.
+	IDs     []uint64
 	Status  []fsm.Status
 	Project string
 	User    string
@@ -123,12 +125,22 @@ type BulkRequest struct {
 	RetryOptions
 }
 
-// BulkSelect selects experiments. At least one field must be set.
+// Myself stands for the caller wherever experiments are selected by their user.
+const Myself = "me"
+
+// BulkSelect selects the experiments that match all its fields. At least one must be set.
 type BulkSelect struct {
+	IDs     []uint64     `json:"ids,omitempty"`
 	Project string       `json:"project,omitempty"`
 	Status  []fsm.Status `json:"status,omitempty"`
-	User    string       `json:"user,omitempty"`
-	Sweep   uint64       `json:"sweep,omitempty"`
+	// User is a user's name, or "me" for the caller.
+	User string `json:"user,omitempty"`
+	// Mine selects the caller's own experiments.
+	Mine  bool   `json:"mine,omitempty"`
+	Sweep uint64 `json:"sweep,omitempty"`
+	// Text is a search as in a list, and Zone the time zone of its dates.
+	Text string `json:"text,omitempty"`
+	Zone string `json:"zone,omitempty"`
 	// OlderThan selects experiments that ended more than this long ago: seconds, or a string such
 	// as 90d.
 	OlderThan spec.Duration `json:"older_than,omitempty"`

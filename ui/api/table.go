@@ -1,5 +1,7 @@
 package api
 
+import "github.com/deveronica/cvlab/fsm"
+
 // The values of MeanTable.At and TableColumn.At.
 const (
 	// AtBest selects a run's values at the step where its goal is best.
@@ -24,6 +26,8 @@ type TableQuery struct {
 	// Sweeps lists sweeps by the ID of any of their experiments.
 	Sweeps []uint64
 	IDs    []uint64
+	User   string
+	Status []fsm.Status
 	// Text is a search, and Zone the time zone of its dates.
 	Text, Zone string
 	TableOptions

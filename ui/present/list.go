@@ -27,18 +27,22 @@ const (
 // Query is a QueueQuery with its search parsed.
 type Query struct {
 	api.QueueQuery
+	ids          map[uint64]bool // nil for all
 	terms        []term
 	clock        clock
 	since, until *time.Time
 }
 
-// ParseQuery parses the query parameters of a list. "me" in a search means the caller, and -7d
+// ParseQuery parses the query parameters of a list. The user "me" means the caller, and -7d
 // means seven days before now.
 func ParseQuery(v url.Values, caller string, now time.Time) (Query, error) {
 	q := Query{clock: clock{now: now}, QueueQuery: api.QueueQuery{
 		Project: v.Get("project"), User: v.Get("user"), Node: v.Get("node"), Name: v.Get("name"), Text: v.Get("text"),
 		Sort: cmp.Or(v.Get("sort"), "-id"), Cursor: v.Get("cursor"), Limit: DefaultLimit,
 	}}
+	if q.User == api.Myself {
+		q.User = caller
+	}
 	var err error
 	if q.clock.zone, err = zoneOf(v.Get("zone")); err != nil {
 		return q, err
@@ -69,6 +73,24 @@ func ParseQuery(v url.Values, caller string, now time.Time) (Query, error) {
 		}
 	}
 	return q, nil
+}
+
+// Restrict limits q to the given experiments, unless there are none.
+func (q *Query) Restrict(ids []uint64) {
+	if len(ids) > 0 {
+		q.ids = make(map[uint64]bool, len(ids))
+	}
+	for _, id := range ids {
+		q.ids[id] = true
+	}
+}
+
+// HasSearch reports whether the text of q has a term. Spaces and empty quotes are none.
+func (q *Query) HasSearch() bool { return len(q.terms) > 0 }
+
+// HasStatus reports whether q selects experiments with the status s.
+func (q *Query) HasStatus(s fsm.Status) bool {
+	return len(q.Status) == 0 || slices.Contains(q.Status, s)
 }
 
 func parseStatuses(words []string) ([]fsm.Status, error) {
@@ -134,7 +156,7 @@ func (s *Presenter) find(q Query) (rows []row, counts map[fsm.Status]int, paused
 		if e.IsPaused() {
 			paused++
 		}
-		if len(q.Status) == 0 || slices.Contains(q.Status, e.Status) {
+		if q.HasStatus(e.Status) {
 			rows = append(rows, row{e: e, key: key(e)})
 		}
 	}
@@ -145,6 +167,9 @@ func (s *Presenter) find(q Query) (rows []row, counts map[fsm.Status]int, paused
 // machine that the query filters by.
 func (s *Presenter) Matches(e *fsm.Experiment, q Query, node string) bool {
 	if q.Project != "" && e.Project != q.Project || q.User != "" && e.User != q.User || q.Sweep != 0 && e.Batch != q.Sweep || !q.during(e) {
+		return false
+	}
+	if q.ids != nil && !q.ids[e.ID] {
 		return false
 	}
 	if q.Name != "" && s.Name(e) != q.Name {

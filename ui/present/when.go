@@ -126,12 +126,16 @@ func timeOf(e *fsm.Experiment, field string) (time.Time, bool) {
 }
 
 // moment parses the start or end of a time range. It returns nil for an empty string. A date means
-// the start of that day.
+// the start of that day. An offset may lack its minus sign, which a search requires because
+// ended>7d could be read either way.
 func (c clock) moment(name, text string) (*time.Time, error) {
 	if text == "" {
 		return nil, nil
 	}
 	p, is := c.period(text)
+	if !is {
+		p, is = c.period("-" + text)
+	}
 	if !is {
 		return nil, notTime(name, text)
 	}

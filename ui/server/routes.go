@@ -39,7 +39,7 @@ type route struct {
 // routes returns the route table. On a zero Server, the result is still sufficient for the API
 // description.
 func (s *Server) routes() []route {
-	list := []string{"status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
+	list := []string{"id", "status", "project", "user", "node", "sweep", "name", "text", "since", "until", "zone", "sort", "limit", "cursor"}
 	owner := []string{"owner"}
 	return []route{
 		{method: "POST", path: "/api/queue/add", role: fsm.Member, handle: s.submit.Add, repeated: s.submit.Repeated, summary: "Submit experiments", in: api.AddRequest{}, out: api.Added{}},
@@ -100,7 +100,7 @@ func (s *Server) routes() []route {
 		{method: "GET", path: "/api/results", role: fsm.Viewer, handle: s.results.Table, summary: "List experiments with their hyperparameters and results, best first; optionally with an analysis and initial curves", out: api.ResultTable{},
 			query: []string{"project", "sweep", "id", "user", "text", "zone", "limit", "metric", "goal", "resolve", "analysis", "points", "smoothing"}},
 		{method: "GET", path: "/api/table", role: fsm.Viewer, handle: s.results.Means, summary: "Get the mean and standard deviation of metrics over seeds, optionally as Markdown, CSV or LaTeX", out: api.MeanTable{},
-			query: []string{"project", "sweep", "id", "text", "zone", "by", "metric", "at", "rank", "goal", "include", "sort", "digits", "percent", "format", "language"}},
+			query: []string{"project", "sweep", "id", "user", "status", "text", "zone", "by", "metric", "at", "rank", "goal", "include", "sort", "digits", "percent", "format", "language"}},
 		{method: "GET", path: "/api/reports", role: fsm.Viewer, handle: s.reports.List, summary: "List reports, most recently edited first", out: api.ReportsAnswer{}, query: []string{"project", "user", "deleted"}},
 		{method: "POST", path: "/api/reports", role: fsm.Member, handle: s.reports.Add, summary: "Create a report", in: api.ReportRequest{}, out: api.Report{}},
 		{method: "POST", path: "/api/reports/preview", role: fsm.Viewer, handle: handler.WithBody(s.reports.Preview), summary: "Preview a report's text and list its errors without storing it", in: api.ReportPreviewRequest{}, out: api.ReportContent{}},

@@ -62,16 +62,17 @@ func (c *Client) Preview(ctx context.Context, r api.AddRequest) (api.Preview, er
 
 // Queue lists one page of experiments.
 func (c *Client) Queue(ctx context.Context, q api.QueueQuery) (api.Queue, error) {
-	return Get[api.Queue](ctx, c, "/api/queue", queueValues(q))
+	return Get[api.Queue](ctx, c, "/api/queue", QueueValues(q))
 }
 
-func queueValues(q api.QueueQuery) url.Values {
+// QueueValues returns the query parameters of GET /api/queue for q.
+func QueueValues(q api.QueueQuery) url.Values {
 	v := numbers(map[string]int64{"sweep": int64(q.Sweep), "limit": int64(q.Limit)})
 	for _, s := range q.Status {
 		v.Add("status", string(s))
 	}
 	for key, value := range map[string]string{"project": q.Project, "user": q.User, "node": q.Node, "text": q.Text, "sort": q.Sort, "cursor": q.Cursor,
-		"since": q.Since, "until": q.Until, "zone": q.Zone, "name": q.Name} {
+		"since": q.Since, "until": q.Until, "zone": q.Zone, "name": q.Name, "id": joinIDs(q.IDs)} {
 		if value != "" {
 			v.Set(key, value)
 		}

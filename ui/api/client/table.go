@@ -14,11 +14,15 @@ func (c *Client) MeanTable(ctx context.Context, q api.TableQuery) (api.MeanTable
 	v := url.Values{"by": q.By, "metric": q.Metrics, "include": q.Include}
 	for name, value := range map[string]string{
 		"project": q.Project, "sweep": joinIDs(q.Sweeps), "id": joinIDs(q.IDs), "text": q.Text, "zone": q.Zone,
+		"user": q.User,
 		"rank": q.Rank, "goal": q.Goal, "at": q.At, "sort": q.Sort, "format": q.Format, "language": q.Language,
 	} {
 		if value != "" {
 			v.Set(name, value)
 		}
+	}
+	for _, s := range q.Status {
+		v.Add("status", string(s))
 	}
 	if q.Digits != nil {
 		v.Set("digits", strconv.Itoa(*q.Digits))

@@ -224,15 +224,21 @@ func (m matches) sweepOfThatName(ctx context.Context) (uint64, error) {
 	return 0, exitcode.Usagef("Several sweeps are named %q. Use an ID instead: %s", m.name, strings.Join(ids, ", "))
 }
 
+// ErrNoSuchName is wrapped by the error for a name that no experiment has.
+var ErrNoSuchName = errors.New("No run is named") //nolint:staticcheck // it starts a usage error
+
 // notFound returns an error that lists the experiments whose names contain the unknown one.
 func (m matches) notFound(ctx context.Context) error {
+	if m.name == "all" {
+		return exitcode.Usagef("%w %q. %s", ErrNoSuchName, m.name, selectAllHint)
+	}
 	if m.query.Text != "" {
 		page, err := m.c.Queue(ctx, api.QueueQuery{Text: m.query.Text, Limit: candidatesShown})
 		if err == nil && len(page.Experiments) > 0 {
-			return exitcode.Usagef("No run is named %q. Similar names:%s", m.name, candidates(page.Experiments, count(page)))
+			return exitcode.Usagef("%w %q. Similar names:%s", ErrNoSuchName, m.name, candidates(page.Experiments, count(page)))
 		}
 	}
-	return exitcode.Usagef("No run is named %q. List runs with: cvlab queue --all", m.name)
+	return exitcode.Usagef("%w %q. List runs with: cvlab queue --all", ErrNoSuchName, m.name)
 }
 
 // candidates formats the first experiments of list, each on a new line.

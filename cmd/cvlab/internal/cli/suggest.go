@@ -99,6 +99,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 	if instead := kitFlags[word]; instead != "" && (!cmd.HasParent() || cmd.Flags().Lookup("client-only") != nil) {
 		return exitcode.Usagef("--%s is a flag of cvlab-kit's app.py. %s\nLearn more: cvlab help from-cvlab-kit", word, instead)
 	}
+	if (word == "all" || word == "a") && cmd.Flag("mine") != nil {
+		return exitcode.Usagef("%w. %s", err, selectAllHint)
+	}
 	if (word == "machine" || word == "node") && cmd.Flag("device") != nil {
 		return exitcode.Usagef("%w. Choose a machine with --device MACHINE, or their number with --machines", err)
 	}

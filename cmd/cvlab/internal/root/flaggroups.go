@@ -31,7 +31,7 @@ var flagGroups = map[string][]help.FlagGroup{
 		{Title: "Environment and data", Flags: "python image env dataset local-data"},
 	},
 	"retry": {
-		{Title: "Selection", Flags: "project status sweep"},
+		{Title: "Selection", Flags: "mine user project sweep status text yes"},
 		{Title: "Code and data", Flags: "current dataset resume on-resume"},
 		{Title: "Resource", Flags: "gpus gpu-memory cpus memory machines device where time-limit"},
 	},
@@ -40,7 +40,7 @@ var flagGroups = map[string][]help.FlagGroup{
 		{Title: "Output", Flags: "watch unfold sort limit cursor"},
 	},
 	"table": {
-		{Title: "Selection", Flags: "project sweep runs search include"},
+		{Title: "Selection", Flags: "project sweep runs mine user status text include"},
 		{Title: "Value", Flags: "by metric at rank goal sort"},
 		{Title: "Output", Flags: "digits percent format language output"},
 	},
@@ -51,7 +51,7 @@ var everydayFlags = map[string]string{
 	"run":        "name project follow dry-run gpus gpu-memory time-limit set python env dataset resumable",
 	"rerun":      "current set name project follow dry-run gpus gpu-memory time-limit python env resumable",
 	"shell":      "like name project gpus gpu-memory device time-limit idle-limit python env dataset",
-	"retry":      "project status sweep current gpus gpu-memory memory device time-limit",
+	"retry":      "mine project status sweep current gpus gpu-memory memory device time-limit",
 	"ssh-config": "host print remove gpus gpu-memory time-limit idle-limit project python dataset",
 	"queue":      "all mine status project user sweep text since watch unfold sort limit",
 	"table":      "project sweep runs by metric sort digits percent format output",

@@ -66,19 +66,35 @@ func (ios *IO) Hint(format string, args ...any) {
 	}
 }
 
+// CanAsk reports whether a person reads the output and can answer. A command that never used to
+// ask checks this first, so that scripts and pipes keep working.
+func (ios *IO) CanAsk() bool {
+	return IsTerminal(ios.Stdin) && IsTerminal(ios.Stdout) && IsTerminal(ios.Stderr)
+}
+
 // Confirm prompts for confirmation on a terminal. Without a terminal it returns false.
 func (ios *IO) Confirm(ctx context.Context, question string) (bool, error) {
+	answer, err := ios.Ask(ctx, question+" [y/N]")
+	return strings.HasPrefix(answer, "y"), err
+}
+
+// Ask prompts on a terminal, and returns the answer in lowercase. Without a terminal or an answer
+// it returns "".
+func (ios *IO) Ask(ctx context.Context, prompt string) (string, error) {
 	if !IsTerminal(ios.Stdin) {
-		return false, nil
+		return "", nil
 	}
-	fmt.Fprintf(ios.Stderr, "%s [y/N] ", question)
+	fmt.Fprintf(ios.Stderr, "%s ", prompt)
 	if f, is := ios.Stdin.(*os.File); is {
 		if err := WaitForLine(ctx, f); err != nil {
-			return false, fmt.Errorf("read the response: %w", err)
+			return "", fmt.Errorf("read the response: %w", err)
 		}
 	}
 	answer, err := bufio.NewReader(ios.Stdin).ReadString('\n')
-	return err == nil && strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y"), nil
+	if err != nil {
+		answer = ""
+	}
+	return strings.ToLower(strings.TrimSpace(answer)), nil
 }
 
 // ReadSecret prompts on the terminal without echoing the input. If there is no terminal, it returns

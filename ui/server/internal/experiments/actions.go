@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
@@ -161,50 +160,6 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 		return s.Cluster.State().View().Move(ids, fsm.Where(b.Move.To), b.Move.Before), nil
 	}
 	return nil, api.NewError(http.StatusBadRequest, message.New("api.action_unknown", "action", message.Clip(b.Action, 50)), message.New("api.actions"))
-}
-
-// selected returns the IDs that a bulk request applies to. The caller must be allowed to change
-// every explicitly listed experiment; a selection matches only experiments that the caller may
-// change.
-func (s *Handlers) selected(r *http.Request, b api.BulkRequest) ([]uint64, error) {
-	view, who := s.View(r), handler.CallerOf(r)
-	if len(b.IDs) > 0 == (b.Select != nil) {
-		return nil, api.NewError(http.StatusBadRequest, message.New("api.ids_or_select"))
-	}
-	if len(b.IDs) > maxBulk {
-		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.too_many_ids", "limit", maxBulk), message.New("api.use_select"))
-	}
-	if b.Select == nil {
-		for _, id := range b.IDs {
-			if e := view.Experiment(id); e != nil {
-				if err := handler.MayChange(who, e); err != nil {
-					return nil, err
-				}
-			}
-		}
-		return b.IDs, nil
-	}
-	q := present.Query{QueueQuery: api.QueueQuery{Project: b.Select.Project, User: b.Select.User, Sweep: b.Select.Sweep}}
-	if q.Project == "" && q.User == "" && q.Sweep == 0 && len(b.Select.Status) == 0 && b.Select.OlderThan == 0 {
-		return nil, api.NewError(http.StatusBadRequest, message.New("api.select_empty"))
-	}
-	var ids []uint64
-	presenter, before := present.New(view), s.Cluster.Now().Add(-time.Duration(b.Select.OlderThan))
-	for e := range view.Experiments() {
-		if b.Select.OlderThan > 0 && (!e.Status.Ended() || e.EndedAt.After(before)) {
-			continue
-		}
-		if presenter.Matches(e, q, "") && (len(b.Select.Status) == 0 || slices.Contains(b.Select.Status, e.Status)) && handler.MayChange(who, e) == nil {
-			ids = append(ids, e.ID)
-		}
-	}
-	if len(ids) > maxBulk {
-		return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.too_many_selected", "experiments", len(ids), "limit", maxBulk), message.New("api.narrow_selection"))
-	}
-	if len(ids) == 0 {
-		return nil, api.NewError(http.StatusNotFound, message.New("api.none_selected"))
-	}
-	return ids, nil
 }
 
 // editForOlder emulates an edit for a cluster with an older state version: this node checks the

@@ -39,6 +39,13 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if words := r.URL.Query()["id"]; len(words) > 0 {
+		ids, err := handler.ParseIDs(words, present.MaxLimit)
+		if err != nil {
+			return err
+		}
+		q.Restrict(ids)
+	}
 	presenter := s.Results.Presenter(r.Context(), s.View(r))
 	out, err := presenter.Queue(q)
 	if err != nil {

@@ -66,11 +66,13 @@ func (s *Handlers) Means(w http.ResponseWriter, r *http.Request) error {
 // there are none or if a named one is unreadable, since a mean would hide that.
 func (s *Handlers) selectRuns(presenter *present.Presenter, r *http.Request) ([]*fsm.Experiment, present.Query, error) {
 	view, v := presenter.View, r.URL.Query()
-	q, err := present.ParseQuery(url.Values{"project": v["project"], "text": v["text"], "zone": v["zone"]}, handler.CallerOf(r).User, s.Cluster.Now())
+	q, err := present.ParseQuery(url.Values{
+		"project": v["project"], "user": v["user"], "status": v["status"], "text": v["text"], "zone": v["zone"],
+	}, handler.CallerOf(r).User, s.Cluster.Now())
 	if err != nil {
 		return nil, q, err
 	}
-	if q.Project+strings.TrimSpace(q.Text)+v.Get("sweep")+v.Get("id") == "" {
+	if q.Project+q.User+strings.TrimSpace(q.Text)+v.Get("sweep")+v.Get("id")+v.Get("status") == "" {
 		return nil, q, api.NewError(http.StatusBadRequest, message.New("table.select", "projects", table.Offer(projectNames(view))))
 	}
 	runs, missing, err := findResults(presenter, q, v["id"])
@@ -91,6 +93,7 @@ func (s *Handlers) selectRuns(presenter *present.Presenter, r *http.Request) ([]
 		}
 		runs = slices.DeleteFunc(runs, func(e *fsm.Experiment) bool { return !batches[e.Batch] })
 	}
+	runs = slices.DeleteFunc(runs, func(e *fsm.Experiment) bool { return !q.HasStatus(e.Status) })
 	if len(runs) > 0 {
 		return runs, q, nil
 	}

@@ -3,6 +3,7 @@ package queue
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,54 +24,76 @@ import (
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
-// selection names the experiments that a command changes: by number, ID… and ranges such as 3-9, or by --project and --status.
-type selection struct {
-	project string
-	status  []string
-	sweep   uint64
+// change is an action on the selected runs, with the texts that report it.
+type change struct {
+	request api.BulkRequest
+	// statuses are those that the action applies to, or none for all.
+	statuses []fsm.Status
+	// done precedes the changed IDs. next is a hint in which they replace %s.
+	done, next string
 }
 
-func (s *selection) flags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&s.project, "project", "", "select all runs of this project")
-	c.Flags().StringSliceVar(&s.status, "status", nil, "select all runs with this status")
-	return c
-}
+const (
+	queueHint   = "View the queue: cvlab queue"
+	detailsHint = "Details: cvlab show %s"
+)
+
+// selectorsHelp ends the help of the commands that change several runs.
+const selectorsHelp = `Instead of IDs, use selectors such as --mine and --sweep, or a filter such as 'lr>0.1'. A run must
+match all of them. Learn more: cvlab help selecting`
+
+func retriableStatuses() []fsm.Status { return []fsm.Status{fsm.Failed, fsm.Cancelled} }
+
+// notCompleted returns the statuses of the runs that can still have another attempt.
+func notCompleted() []fsm.Status { return append(cli.Unfinished(), retriableStatuses()...) }
 
 // actionCommands do one thing to many experiments.
 func actionCommands(env *cli.Env) []*cobra.Command {
 	var list []*cobra.Command
-	for _, a := range []struct{ verb, short, done, next string }{
-		{"cancel", "Cancel pending or active runs", "cancelled:", "Requeue: cvlab retry %s"},
-		{"retry", "Requeue failed or cancelled runs", "back in the queue:", "View the queue: cvlab queue"},
-		{"hold", "Prevent pending runs from starting", "held:", "Undo: cvlab release %s"},
-		{"release", "Return held runs to the queue", "released:", "View the queue: cvlab queue"},
+	for _, a := range []struct {
+		verb, short string
+		change
+	}{
+		{"cancel", "Cancel pending or active runs", change{statuses: cli.Unfinished(), done: "cancelled:", next: "Requeue: cvlab retry %s"}},
+		{"hold", "Prevent pending runs from starting", change{statuses: []fsm.Status{fsm.Pending}, done: "held:", next: "Undo: cvlab release %s"}},
+		{"release", "Return held runs to the queue", change{statuses: []fsm.Status{fsm.Held}, done: "released:", next: queueHint}},
 	} {
-		var s selection
-		var current bool
-		request := api.BulkRequest{Action: a.verb}
-		c := s.flags(&cobra.Command{
-			Use:   a.verb + " ID… | " + a.verb + " --project P --status S",
-			Short: a.short,
-			RunE: func(cmd *cobra.Command, args []string) error {
-				if a.verb == "release" && s.sweep > 0 && len(s.status) == 0 {
-					s.status = []string{string(fsm.Held)}
-				}
-				if current {
-					return retryCurrent(env, cmd, request, args, s)
-				}
-				return bulk(env, cmd, request, args, s, a.done, a.next)
-			},
-		})
-		c.Flags().Var(env.SweepFlag(&s.sweep), "sweep", "select all runs of a sweep, given by name or by the ID of its first run")
-		if a.verb == "retry" {
-			c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
-			c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
-			c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new runs, like rerun --current")
-			retryFlags(c.Flags(), &request.RetryOptions)
-		}
+		c, s := actionCommand(env, a.verb, a.short)
+		a.request.Action = a.verb
+		c.RunE = func(cmd *cobra.Command, args []string) error { return a.apply(env, cmd, s, args) }
 		list = append(list, c)
 	}
-	return append(list, priorityCommand(env), tagCommand(env))
+	return append(list, retryCommand(env), priorityCommand(env), tagCommand(env))
+}
+
+func actionCommand(env *cli.Env, verb, short string) (*cobra.Command, *cli.Selection) {
+	c := &cobra.Command{
+		Use:   verb + " ID… | " + verb + " --mine | " + verb + " FILTER",
+		Short: short,
+		Long:  short + ".\n\n" + selectorsHelp,
+	}
+	return c, env.NewChange(c)
+}
+
+func retryCommand(env *cli.Env) *cobra.Command {
+	c, s := actionCommand(env, "retry", "Requeue failed or cancelled runs")
+	var current bool
+	request := api.BulkRequest{Action: "retry"}
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if current {
+			return retryCurrent(env, cmd, request, args, s)
+		}
+		retry := change{request: request, statuses: retriableStatuses(), done: "back in the queue:", next: queueHint}
+		if request.Datasets != nil {
+			retry.statuses = append(retry.statuses, fsm.Pending, fsm.Held)
+		}
+		return retry.apply(env, cmd, s, args)
+	}
+	c.Flags().Var(limitFlag{&request.TimeLimit}, "time-limit", "new maximum run time, such as 12h, or none (default: unchanged)")
+	c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
+	c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new runs, like rerun --current")
+	retryFlags(c.Flags(), &request.RetryOptions)
+	return c
 }
 
 // retryFlags defines the flags for the options of a submission that a retry can change.
@@ -103,101 +126,74 @@ func retryFlags(flags *pflag.FlagSet, o *api.RetryOptions) {
 	})
 }
 
-func tagCommand(env *cli.Env) *cobra.Command {
-	var s selection
-	var add, remove []string
-	c := s.flags(&cobra.Command{
-		Use:   "tag ID… --add TAG --remove TAG",
-		Short: "Add or remove tags",
-		Long: `Add or remove individual tags. Concurrent changes to other tags are preserved.
-
-  cvlab tag 17 20-25 --add baseline,paper --remove todo
-  cvlab queue --text tag:baseline`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(add)+len(remove) == 0 {
-				return cli.UsageError(cmd, "Missing --add or --remove")
-			}
-			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{}}
-			if len(add) > 0 {
-				r.Patch.AddTags = &add
-			}
-			if len(remove) > 0 {
-				r.Patch.RemoveTags = &remove
-			}
-			return bulk(env, cmd, r, args, s, "tagged:", "Details: cvlab show %s")
-		},
-	})
-	c.Flags().StringSliceVar(&add, "add", nil, "comma-separated tags to add")
-	c.Flags().StringSliceVar(&remove, "remove", nil, "comma-separated tags to remove")
-	return c
-}
-
-// addTo sets the experiments of r: numbers, or those that s selects.
-func (s selection) addTo(env *cli.Env, cmd *cobra.Command, r *api.BulkRequest, numbers []string) error {
-	var err error
-	if r.IDs, err = env.ExperimentIDs(cmd.Context(), numbers); err != nil {
-		return err
-	}
-	selected, err := cli.ParseStatuses(s.status)
+// apply changes the runs that s and args select.
+func (a change) apply(env *cli.Env, cmd *cobra.Command, s *cli.Selection, args []string) error {
+	runs, err := s.Confirmed(cmd.Context(), args, a.statuses...)
 	if err != nil {
 		return err
 	}
-	some := s.project != "" || len(selected) > 0 || s.sweep > 0
-	switch {
-	case some && len(r.IDs) > 0:
-		return exitcode.Usagef("Specify either run IDs or filters such as --project and --status, not both")
-	case some:
-		r.Select = &api.BulkSelect{Project: s.project, Status: selected, Sweep: s.sweep}
-	case len(r.IDs) == 0:
-		return cli.UsageError(cmd, "Missing run IDs, such as 3 5-9")
-	}
-	return nil
-}
-
-func bulk(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection, done, next string) error {
-	if err := s.addTo(env, cmd, &r, numbers); err != nil {
-		return err
-	}
+	a.request.IDs, a.request.Select = runs.Target()
 	missing := false
-	err := cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
-		changed, err := c.Bulk(ctx, r)
+	err = cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Changed, error) {
+		changed, err := c.Bulk(ctx, a.request)
 		missing = slices.ContainsFunc(changed.Unchanged, func(x api.Unchanged) bool { return x.Status == nil })
-		if err == nil && r.Action == "retry" {
+		if err == nil && a.request.Action == "retry" {
 			submit.NoteRetried(ctx, env, c, changed.Experiments)
 		}
 		return changed, err
-	}, func(ios *term.IO, changed api.Changed) error {
-		display.PrintWarnings(ios, changed.Warnings)
-		if changed.Message != "" {
-			fmt.Fprintf(ios.Stderr, "%s\n", term.Plain(changed.Message))
-		}
-		fmt.Fprintf(ios.Stdout, "%s %s\n", done, display.Ranges(changed.Experiments))
-		if len(changed.Experiments) > 0 {
-			ios.Hint("%s", strings.Replace(next, "%s", strings.ReplaceAll(display.Ranges(changed.Experiments), ", ", " "), 1))
-		}
-		return nil
-	})(cmd, nil)
-	if err == nil && missing {
-		err = &exitcode.Error{Code: exitcode.Partial}
+	}, a.print)(cmd, nil)
+	refusal, refused := errors.AsType[*api.Error](err)
+	switch {
+	case refused && refusal.Codes["detail"].Code() == "api.none_selected" && len(a.statuses) > 0:
+		return fmt.Errorf("%w\n%s applies to runs that are %s. List yours with: cvlab queue --mine --all", err, cmd.Name(), anyOf(a.statuses))
+	case err == nil && missing:
+		return &exitcode.Error{Code: exitcode.Partial}
 	}
 	return err
 }
 
+func (a change) print(ios *term.IO, changed api.Changed) error {
+	display.PrintWarnings(ios, changed.Warnings)
+	if changed.Message != "" {
+		fmt.Fprintf(ios.Stderr, "%s\n", term.Plain(changed.Message))
+	}
+	fmt.Fprintf(ios.Stdout, "%s %s\n", a.done, display.Ranges(changed.Experiments))
+	if len(changed.Experiments) > 0 {
+		ios.Hint("%s", strings.Replace(a.next, "%s", strings.ReplaceAll(display.Ranges(changed.Experiments), ", ", " "), 1))
+	}
+	return nil
+}
+
+// anyOf joins statuses, as in "running, pending or held".
+func anyOf(statuses []fsm.Status) string {
+	text := string(statuses[0])
+	for i, status := range statuses[1:] {
+		separator := ", "
+		if i == len(statuses)-2 {
+			separator = " or "
+		}
+		text += separator + string(status)
+	}
+	return text
+}
+
+func patch(p api.Patch) api.BulkRequest { return api.BulkRequest{Action: "patch", Patch: &p} }
+
 func priorityCommand(env *cli.Env) *cobra.Command {
-	var s selection
-	return s.flags(&cobra.Command{
-		Use:   "priority ID… LEVEL | priority --project P --status S LEVEL",
+	c := &cobra.Command{
+		Use:   "priority ID… LEVEL | priority --mine LEVEL",
 		Short: "Set the priority of runs: low, normal, high or urgent",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
-				return cli.UsageError(cmd, "Missing run IDs or level (low, normal, high or urgent)")
-			}
-			level := args[len(args)-1]
-			if _, err := fsm.ParsePriority(level); err != nil {
-				return exitcode.Usagef("%w", err)
-			}
-			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Priority: &level}}
-			return bulk(env, cmd, r, args[:len(args)-1], s, "now "+level+":", "View the queue: cvlab queue")
-		},
-	})
+	}
+	c.Long = c.Short + ".\n\n" + selectorsHelp
+	s := env.NewChange(c)
+	c.Args = s.RunsThen("run IDs or level (low, normal, high or urgent)")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		level := args[len(args)-1]
+		if _, err := fsm.ParsePriority(level); err != nil {
+			return exitcode.Usagef("%w", err)
+		}
+		set := change{request: patch(api.Patch{Priority: &level}), done: "now " + level + ":", next: queueHint}
+		return set.apply(env, cmd, s, args[:len(args)-1])
+	}
+	return c
 }

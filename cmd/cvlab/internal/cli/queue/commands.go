@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // Commands returns the commands that show and change the queue.
@@ -16,5 +17,5 @@ func Commands(env *cli.Env) []*cobra.Command {
 
 // Default prints the queue as "cvlab queue" does without flags.
 func Default(env *cli.Env, cmd *cobra.Command) error {
-	return listQueue(env, cmd, queueFlags{limit: DefaultLimit})
+	return listQueue(env, cmd, api.QueueQuery{}, queueFlags{limit: DefaultLimit})
 }

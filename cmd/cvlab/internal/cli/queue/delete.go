@@ -12,7 +12,6 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -20,12 +19,10 @@ import (
 // deleteCommand frees disk space. It shows what would be deleted before it prompts for
 // confirmation.
 func deleteCommand(env *cli.Env) *cobra.Command {
-	var s selection
-	var older spec.Duration
-	var user string
-	var yes, dry, spare bool
-	c := s.flags(&cobra.Command{
-		Use:   "delete ID… | delete --project P --user U --status S --older-than 90d",
+	var s *cli.Selection
+	var dry, spare bool
+	c := &cobra.Command{
+		Use:   "delete ID… | delete --mine --older-than 90d | delete FILTER",
 		Short: "Delete the files of finished runs from all machines",
 		Long: `Delete the output, metrics, checkpoints and all other files of finished runs, including their
 copies. Offline machines delete theirs when they are back. The record of each run (ID, config,
@@ -35,45 +32,35 @@ Environment snapshots, and shipped code larger than 2 MiB, are deleted with the 
 them. Rerunning such a run then needs --code or --python.
 
 The command names the selected runs that are tagged keep or are the best of their project, and asks
-about them separately. With --yes they are deleted too, unless you add --spare-kept.`,
+about them separately. With --yes they are deleted too, unless you add --spare-kept.
+
+` + selectorsHelp,
 		Example: `  cvlab delete 17 20-25                           # specific runs
   cvlab delete --project digits --status failed   # all failed runs of a project
   cvlab delete --older-than 90d --dry-run         # only show what would be deleted
   cvlab delete --user kim --spare-kept            # all but the best and kept runs of a user`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			q := api.DeleteRequest{SpareKept: spare}
-			var err error
-			if q.IDs, err = env.ExperimentIDs(cmd.Context(), args); err != nil {
-				return err
-			}
-			selected, err := cli.ParseStatuses(s.status)
+			runs, err := s.Require(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
-			some := s.project != "" || user != "" || len(selected) > 0 || older > 0
-			switch {
-			case some && len(q.IDs) > 0:
-				return exitcode.Usagef("Specify either run IDs or --project, --user, --status and --older-than, not both")
-			case some:
-				q.Select = &api.BulkSelect{Project: s.project, User: user, Status: selected, OlderThan: older}
-			case len(q.IDs) == 0:
-				return cli.UsageError(cmd, "Missing run IDs, such as 3 5-9")
-			}
+			q := api.DeleteRequest{SpareKept: spare}
+			q.IDs, q.Select = runs.Target()
 			return env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
-				return deleteFiles(ctx, env.IO, c, q, yes, dry)
+				return deleteFiles(ctx, env.IO, c, q, s, dry)
 			})(cmd, nil)
 		},
-	})
-	c.Flags().Var(&older, "older-than", "select runs that finished more than this long ago, such as 90d")
-	c.Flags().StringVar(&user, "user", "", "select all runs of this user")
+	}
+	s = env.NewSelection(c)
+	c.Flags().Var(&s.OlderThan, "older-than", "select runs that finished more than this long ago, such as 90d")
 	c.Flags().BoolVar(&spare, "spare-kept", false, "spare the runs that are tagged keep or are the best of their project")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVarP(&s.Yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dry, "dry-run", false, "show what would be deleted without deleting it")
 	return c
 }
 
-func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.DeleteRequest, yes, dry bool) error {
-	if dry || !yes {
+func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.DeleteRequest, s *cli.Selection, dry bool) error {
+	if dry || !s.Yes {
 		q.DryRun = true
 		would, err := c.Delete(ctx, q)
 		switch {
@@ -99,8 +86,11 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 			if also, err := ios.Confirm(ctx, "Delete the files of those runs too?"); err != nil {
 				return err
 			} else if !also {
-				return deleteFiles(ctx, ios, c, api.DeleteRequest{IDs: would.Experiments, SpareKept: true}, false, false)
+				return deleteFiles(ctx, ios, c, api.DeleteRequest{IDs: would.Experiments, SpareKept: true}, s, false)
 			}
+		}
+		if err := s.ShowOwners(ctx, c, would.Experiments); err != nil {
+			return err
 		}
 		agreed, err := ios.Confirm(ctx, "Delete "+said+"? This cannot be undone.")
 		if err != nil {
@@ -121,7 +111,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 	if done.Message != "" {
 		fmt.Fprintln(ios.Stderr, term.Plain(done.Message))
 	}
-	if yes {
+	if s.Yes {
 		fmt.Fprint(ios.Stderr, describeKept(done, q.SpareKept))
 	}
 	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s%s\n", term.Size(done.Bytes), display.Ranges(done.Experiments), including(done))

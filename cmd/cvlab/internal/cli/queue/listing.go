@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
@@ -30,6 +31,8 @@ type listing struct {
 	sort string
 	rows []display.Row
 	more bool // than the rows show
+	// searched is set for a list by a filter or by IDs.
+	searched bool
 }
 
 func (l lister) fetch(ctx context.Context) (listing, error) {
@@ -50,7 +53,8 @@ func (l lister) fetch(ctx context.Context) (listing, error) {
 		rows = display.Fold(page.Experiments, display.Sweeps(ctx, l.client, page.Experiments))
 	}
 	shown := rows[:min(len(rows), l.query.Limit)]
-	return listing{page: page, sort: q.Sort, rows: shown, more: page.Next != "" || len(shown) < len(rows)}, nil
+	more := page.Next != "" || len(shown) < len(rows)
+	return listing{page: page, sort: q.Sort, rows: shown, more: more, searched: q.Text != "" || len(q.IDs) > 0}, nil
 }
 
 // print prints the list in the format of the output: JSON, a terminal, or a pipe.
@@ -88,7 +92,7 @@ func (x listing) printRows(ios *term.IO) error {
 // printHint names the likely next command.
 func (x listing) printHint(ios *term.IO) {
 	if len(x.rows) == 0 {
-		ios.Hint("Submit a run: cvlab run config.yaml")
+		ios.Hint("%s", x.emptyHint())
 		return
 	}
 	hint := fmt.Sprintf("Details: cvlab show %d", x.page.Experiments[0].ID)
@@ -108,4 +112,16 @@ func (x listing) printHint(ios *term.IO) {
 		hint += "\nTo list the runs of a sweep, add --unfold"
 	}
 	ios.Hint("%s", hint)
+}
+
+// emptyHint names the next command after an empty list.
+func (x listing) emptyHint() string {
+	const submit = "Submit a run: cvlab run config.yaml"
+	switch {
+	case x.searched:
+		return "No run matches. Learn about filters: cvlab help selecting"
+	case slices.ContainsFunc(cli.Finished(), func(s fsm.Status) bool { return x.page.Counts[s] > 0 }):
+		return submit + "\nTo list finished runs too, add --all"
+	}
+	return submit
 }

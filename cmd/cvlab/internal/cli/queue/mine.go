@@ -110,23 +110,6 @@ func mine(ctx context.Context, ios *term.IO, c *client.Client, since string) err
 	return nil
 }
 
-// everyPage fetches all pages of a list.
-func everyPage(ctx context.Context, c *client.Client, q api.QueueQuery) (api.Queue, error) {
-	q.Limit = 1000
-	all := api.Queue{Experiments: []api.Experiment{}}
-	for {
-		page, err := c.Queue(ctx, q)
-		if err != nil {
-			return all, err
-		}
-		all.Experiments, all.Since = append(all.Experiments, page.Experiments...), page.Since
-		q.Cursor = page.Next
-		if q.Cursor == "" {
-			return all, nil
-		}
-	}
-}
-
 func readOverview(ctx context.Context, c *client.Client, user, since string) (overview, error) {
 	var (
 		ended, running, waiting api.Queue
@@ -138,9 +121,9 @@ func readOverview(ctx context.Context, c *client.Client, user, since string) (ov
 	g, reading := errgroup.WithContext(ctx)
 	list := func(to *api.Queue, q api.QueueQuery, states ...fsm.Status) {
 		q.User, q.Status = user, states
-		g.Go(func() (err error) { *to, err = everyPage(reading, c, q); return err })
+		g.Go(func() (err error) { *to, err = cli.EveryPage(reading, c, q); return err })
 	}
-	list(&ended, api.QueueQuery{Sort: "-ended", Since: since, Zone: zoneHere()}, fsm.Completed, fsm.Failed, fsm.Cancelled)
+	list(&ended, api.QueueQuery{Sort: "-ended", Since: since, Zone: cli.LocalZone()}, fsm.Completed, fsm.Failed, fsm.Cancelled)
 	list(&running, api.QueueQuery{Sort: "id"}, fsm.Running)
 	list(&waiting, api.QueueQuery{Sort: "queue"}, fsm.Pending, fsm.Held)
 	g.Go(func() (err error) { sweeps, err = c.Sweeps(reading, "", user, false); return err })

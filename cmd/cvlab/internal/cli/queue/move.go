@@ -3,7 +3,6 @@ package queue
 import (
 	"context"
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
@@ -28,12 +28,12 @@ func printMoved(ios *term.IO, moved api.Moved) error {
 
 // moveCommand returns the command that reorders pending experiments.
 func moveCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var s *cli.Selection
+	c := &cobra.Command{
 		Use:   "move ID… up|down|top|bottom|before=ID",
 		Short: "Reorder pending runs within their priority",
-		Args:  cli.RangeArgs(2, math.MaxInt, "run IDs or position, such as 3 5-9 top"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			numbers, err := env.ExperimentIDs(cmd.Context(), args[:len(args)-1])
+			runs, err := s.Confirmed(cmd.Context(), args[:len(args)-1], fsm.Pending)
 			if err != nil {
 				return err
 			}
@@ -45,8 +45,12 @@ func moveCommand(env *cli.Env) *cobra.Command {
 				}
 			}
 			return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.Moved, error) {
-				return c.Move(ctx, api.BulkRequest{Action: "move", IDs: numbers, Move: &m})
+				ids, selector := runs.Target()
+				return c.Move(ctx, api.BulkRequest{Action: "move", IDs: ids, Select: selector, Move: &m})
 			}, printMoved)(cmd, nil)
 		},
 	}
+	s = env.NewChange(c)
+	c.Args = s.RunsThen("run IDs or position, such as 3 5-9 top")
+	return c
 }

@@ -3,7 +3,6 @@ package queue
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,20 +18,14 @@ import (
 )
 
 type queueFlags struct {
-	all     bool
-	status  []string
-	project string
-	user    string
-	limit   int
-	sweep   uint64
-	text    string
-	sort    string
-	since   string
-	until   string
-	cursor  string
-	mine    bool
-	watch   bool
-	unfold  bool
+	all    bool
+	limit  int
+	sort   string
+	since  string
+	until  string
+	cursor string
+	watch  bool
+	unfold bool
 }
 
 // DefaultLimit is how many experiments are shown when nobody says otherwise: about a screen.
@@ -41,59 +34,71 @@ const DefaultLimit = 50
 func queueCommand(env *cli.Env) *cobra.Command {
 	f := queueFlags{}
 	c := &cobra.Command{
-		Use:     "queue",
+		Use:     "queue [ID… | FILTER]",
 		Aliases: []string{"ls", "status"},
 		Short:   "List active and queued runs",
-		Long: `List active and queued runs. With --all, --status, --sweep, --text, --since or --until,
+		Long: `List active and queued runs. With IDs, a filter, --all, --status, --sweep, --since or --until,
 finished runs are included too. Dates are in this machine's time zone.
 
+  cvlab queue 'lr=0.1'                              # find runs by a value, or by a word
   cvlab queue --sweep 17 --sort best.val_acc -n 3   # the three best runs of a sweep
   cvlab queue --status failed --since yesterday     # failures since yesterday at 00:00
-  cvlab queue --text "user:ana lr<0.01 ended>-7d"   # filter by user, values and dates`,
-		Args: cli.ExactArgs(0, "\nTo view one run: cvlab show ID"),
-		RunE: func(cmd *cobra.Command, _ []string) error { return listQueue(env, cmd, f) },
+  cvlab queue 'user:ana lr<0.01 ended>-7d'          # filter by user, values and dates`,
+		Args: cobra.ArbitraryArgs,
+	}
+	s := env.NewSelection(c)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		runs, err := s.Resolve(cmd.Context(), takeFilters(s, args))
+		if err != nil {
+			return err
+		}
+		return listQueue(env, cmd, runs.Query(), f)
 	}
 	c.Flags().BoolVarP(&f.all, "all", "a", false, "include finished runs")
-	c.Flags().StringSliceVar(&f.status, "status", nil, "filter by status: pending, running, completed, failed, cancelled, held; or paused alone")
-	c.Flags().StringVar(&f.project, "project", "", "filter by project")
-	c.Flags().StringVar(&f.user, "user", "", "filter by user")
-	c.Flags().BoolVar(&f.mine, "mine", false, "list only your own runs")
 	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep the list up to date; in a pipe, print it again after each change")
 	c.Flags().BoolVar(&f.unfold, "unfold", false, "on a terminal, list each run of a sweep instead of one row per sweep")
 	c.Flags().IntVarP(&f.limit, "limit", "n", DefaultLimit, "maximum number of runs to list, up to 1000")
-	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "filter by sweep, given by name or by the ID of its first run")
-	c.Flags().StringVar(&f.text, "text", "", "filter by a search query, such as \"lr<0.01 val_acc>0.9 tag:best ended>-7d\"")
-	c.Flags().StringVar(&f.since, "since", "", "list runs that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, -7d")
+	c.Flags().StringVar(&f.since, "since", "", "list runs that are unfinished or finished since this time: 2026-12-19, 2026-12-19T14:30, today, 7d")
 	c.Flags().StringVar(&f.until, "until", "", "list runs that had finished by this time")
 	c.Flags().StringVar(&f.sort, "sort", "", "sort key, such as best.val_loss (best run first), -metrics.val_acc (highest last value first), min.loss, -ended, name or params.lr")
 	c.Flags().StringVar(&f.cursor, "cursor", "", "continue from the \"next\" field of a previous page's JSON")
 	return c
 }
 
+// takeFilters adds the arguments that a list searches for to s, and returns the others. Unlike a
+// change, a list needs no exact name, so it also searches for a single plain word.
+func takeFilters(s *cli.Selection, args []string) (rest []string) {
+	for _, arg := range args {
+		if cli.IsFilter(arg) {
+			s.AddFilter(arg)
+		} else {
+			rest = append(rest, arg)
+		}
+	}
+	if len(rest) == 1 && cli.IsName(rest[0]) && !strings.Contains(rest[0], ",") {
+		s.AddFilter(rest[0])
+		return nil
+	}
+	return rest
+}
+
 // listQueue prints the counts, then what runs and waits, in the order in which it will start.
-func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
-	if slices.Equal(f.status, []string{"paused"}) { // the API reports paused experiments as pending
-		f.status, f.text = []string{string(fsm.Pending)}, strings.TrimSpace(f.text+" status:paused")
-	}
-	selected, err := cli.ParseStatuses(f.status)
-	if err != nil {
-		return err
-	}
+func listQueue(env *cli.Env, cmd *cobra.Command, q api.QueueQuery, f queueFlags) (err error) {
 	if f.limit < 1 || f.limit > maxLimit {
 		return exitcode.Usagef("Invalid --limit: expected 1 to %d", maxLimit)
 	}
-	if f.mine && f.user != "" {
-		return exitcode.Usagef("--mine and --user cannot be combined; use one of them")
-	}
-	q := api.QueueQuery{Status: selected, Project: f.project, User: f.user, Sweep: f.sweep, Text: f.text, Since: f.since, Until: f.until, Limit: f.limit, Cursor: f.cursor, Sort: "-id"}
-	if f.text != "" || f.since != "" || f.until != "" {
-		q.Zone = zoneHere()
-	} else if !f.all && len(q.Status) == 0 && f.sweep == 0 {
-		q.Status, q.Sort = []fsm.Status{fsm.Running, fsm.Pending, fsm.Held}, "queue"
+	q.Since, q.Until = f.since, f.until
+	q.Limit, q.Cursor = f.limit, f.cursor
+	q.Sort = "-id"
+	specific := q.Sweep != 0 || q.Text != "" || len(q.IDs) > 0
+	if f.since != "" || f.until != "" {
+		q.Zone = cli.LocalZone()
+	} else if !f.all && len(q.Status) == 0 && !specific {
+		q.Status, q.Sort = cli.Unfinished(), "queue"
 	}
 	q.Sort = cmp.Or(f.sort, q.Sort)
 	// A search or a sort order is about single experiments.
-	single := f.unfold || f.sweep != 0 || f.text != "" || f.sort != "" || f.cursor != ""
+	single := f.unfold || specific || f.sort != "" || f.cursor != ""
 	l, w := lister{query: q, fold: !single && !env.JSON && term.IsTerminal(env.Stdout)}, &watcher{}
 	ctx := cmd.Context()
 	if f.watch {
@@ -103,13 +108,6 @@ func listQueue(env *cli.Env, cmd *cobra.Command, f queueFlags) error {
 	}
 	if err != nil {
 		return err
-	}
-	if f.mine {
-		me, err := l.client.Me(ctx)
-		if err != nil {
-			return err
-		}
-		l.query.User = me.User
 	}
 	if f.watch {
 		w.list = l.fetch
@@ -225,19 +223,4 @@ func printQueue(ios *term.IO, page api.Queue, sort string) error {
 		fmt.Fprintf(ios.Stdout, "Showing the first %d. Use --limit to show more\n", len(page.Experiments))
 	}
 	return nil
-}
-
-// zoneHere returns the local time zone for a server: a name such as Asia/Seoul, which accounts for
-// daylight saving time, or else the current UTC offset.
-func zoneHere() string {
-	name := os.Getenv("TZ")
-	if name == "" {
-		link, _ := os.Readlink("/etc/localtime") // a regular or missing file yields no name
-		_, name, _ = strings.Cut(link, "/zoneinfo/")
-	}
-	name = strings.TrimPrefix(name, ":")
-	if _, err := time.LoadLocation(name); name != "" && err == nil {
-		return name
-	}
-	return time.Now().Format("-07:00")
 }

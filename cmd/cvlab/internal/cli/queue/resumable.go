@@ -15,15 +15,15 @@ import (
 )
 
 func resumableCommand(env *cli.Env) *cobra.Command {
-	var s selection
-	var user, onResume string
-	c := s.flags(&cobra.Command{
+	var s *cli.Selection
+	var onResume string
+	c := &cobra.Command{
 		Use:   "resumable [ID | ID… yes|no|auto]",
 		Short: "Show or change how runs resume, and which may be paused",
 		Long: `Show or change whether runs are resumable. Time-slicing may pause a resumable run right
 after a checkpoint to let a shorter one start. With auto, a run is resumable once cvlab has seen
 the same script with the same options resume. Without arguments, list what was seen of each
-program. Learn more: cvlab help resuming, cvlab help time-slicing
+program; --mine and --user narrow that list. Learn more: cvlab help resuming, cvlab help time-slicing
 
   cvlab resumable                 # programs that resumed or started over
   cvlab resumable 17              # whether run 17 is resumable, and why
@@ -33,20 +33,17 @@ program. Learn more: cvlab help resuming, cvlab help time-slicing
   cvlab resumable clear 17        # after fixing a program that started over`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			selected := s.project != "" || len(s.status) > 0
+			selected := s.Given()
+			byRun := slices.ContainsFunc([]string{"project", "sweep", "status", "text"}, cmd.Flags().Changed)
 			switch {
 			case cmd.Flags().Changed("on-resume"):
-				r := api.BulkRequest{Action: "patch", Patch: &api.Patch{OnResume: &onResume}}
+				r := patch(api.Patch{OnResume: &onResume})
 				if n := len(args) - 1; n >= 0 && slices.Contains([]api.Choice{api.Yes, api.No, api.Auto}, api.Choice(args[n])) {
 					r.Patch.Resumable, args = new(api.Choice(args[n])), args[:n]
 				}
-				return bulk(env, cmd, r, args, s, "on-resume set:", "Details: cvlab show %s")
-			case len(args) == 0 && !selected:
-				return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ResumeRecords, error) {
-					return c.ResumeRecords(ctx, user)
-				}, printResumeRecords)(cmd, nil)
-			case user != "":
-				return cli.UsageError(cmd, "--user applies only to the list of observations")
+				return change{request: r, done: "on-resume set:", next: detailsHint}.apply(env, cmd, s, args)
+			case len(args) == 0 && !byRun:
+				return listResumeRecords(env, cmd, s)
 			case len(args) == 0:
 				return cli.UsageError(cmd, "Missing yes, no or auto")
 			}
@@ -67,17 +64,28 @@ program. Learn more: cvlab help resuming, cvlab help time-slicing
 			case err != nil:
 				return cli.UsageError(cmd, fmt.Sprintf("Invalid value %q: expected yes, no or auto", last))
 			}
-			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{Resumable: &choice}}
-			return bulk(env, cmd, r, args[:len(args)-1], s, "resumable now "+string(choice)+":", "View the queue: cvlab queue")
+			set := change{request: patch(api.Patch{Resumable: &choice}), statuses: notCompleted(), done: "resumable now " + string(choice) + ":", next: queueHint}
+			return set.apply(env, cmd, s, args[:len(args)-1])
 		},
-	})
-	c.Flags().StringVar(&user, "user", "", "list only this user's programs; use me for yourself")
+	}
+	s = env.NewChange(c)
 	c.Flags().StringVar(&onResume, "on-resume", "", "set the arguments that later attempts get, or none, or auto")
 	c.AddCommand(cli.ExperimentCommand(env, "clear", "Forget whether a run's program resumed or started over",
 		func(ctx context.Context, c *client.Client, id uint64) (api.MessageAnswer, error) {
 			return c.ClearResumeRecord(ctx, id)
 		}, func(ios *term.IO, _ uint64, done api.MessageAnswer) error { return cli.PrintMessage(ios, done) }))
 	return c
+}
+
+// listResumeRecords prints the observations of the user that s selects, or of all users.
+func listResumeRecords(env *cli.Env, cmd *cobra.Command, s *cli.Selection) error {
+	runs, err := s.Resolve(cmd.Context(), nil)
+	if err != nil {
+		return err
+	}
+	return cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ResumeRecords, error) {
+		return c.ResumeRecords(ctx, runs.User)
+	}, printResumeRecords)(cmd, nil)
 }
 
 func showResumable(env *cli.Env, cmd *cobra.Command, id uint64) error {

@@ -10,14 +10,14 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/submit"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/exitcode"
-	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // retryCurrent is retry with the user's current code and environment.
-func retryCurrent(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers []string, s selection) error {
-	if err := s.addTo(env, cmd, &r, numbers); err != nil {
+func retryCurrent(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, args []string, s *cli.Selection) error {
+	runs, err := s.Require(cmd.Context(), args)
+	if err != nil {
 		return err
 	}
 	q := api.AddRequest{
@@ -40,49 +40,46 @@ func retryCurrent(env *cli.Env, cmd *cobra.Command, r api.BulkRequest, numbers [
 	if err != nil {
 		return err
 	}
-	ids, err := retriable(cmd.Context(), c, r)
+	ids, err := retriable(cmd.Context(), c, runs)
 	if err != nil {
 		return err
 	}
 	return submit.RetryCurrent(cmd.Context(), env, c, ids, q)
 }
 
-// retriable returns the experiments of r, which must be failed or cancelled. A filter selects only
-// the caller's own.
-func retriable(ctx context.Context, c *client.Client, r api.BulkRequest) (ids []uint64, _ error) {
-	ended := []fsm.Status{fsm.Failed, fsm.Cancelled}
-	for _, id := range r.IDs {
-		d, err := c.Get(ctx, id)
+// retriable returns the selected runs, which must be failed or cancelled. A selector without --user
+// selects only the caller's own.
+func retriable(ctx context.Context, c *client.Client, runs cli.Runs) (ids []uint64, _ error) {
+	if !runs.HasSelector() {
+		for _, id := range runs.IDs {
+			d, err := c.Get(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			if !slices.Contains(retriableStatuses(), d.Status) {
+				return nil, exitcode.Usagef("Run %d is %s, not failed or cancelled. To run it again: cvlab rerun %[1]d --current", id, d.Status)
+			}
+		}
+		return runs.IDs, nil
+	}
+	if runs.User == "" {
+		me, err := c.Me(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(ended, d.Status) {
-			return nil, exitcode.Usagef("Run %d is %s, not failed or cancelled. To run it again: cvlab rerun %[1]d --current", id, d.Status)
-		}
+		runs.User = me.User
 	}
-	if r.Select == nil {
-		return r.IDs, nil
-	}
-	me, err := c.Me(ctx)
+	list, err := runs.Among(retriableStatuses()...).List(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	query := api.QueueQuery{User: me.User, Project: r.Select.Project, Sweep: r.Select.Sweep, Status: ended}
-	for more := true; more; more = query.Cursor != "" {
-		page, err := c.Queue(ctx, query)
-		if err != nil {
-			return nil, err
+	for _, e := range list {
+		if slices.Contains(retriableStatuses(), e.Status) {
+			ids = append(ids, e.ID)
 		}
-		for _, e := range page.Experiments {
-			if len(r.Select.Status) == 0 || slices.Contains(r.Select.Status, e.Status) {
-				ids = append(ids, e.ID)
-			}
-		}
-		query.Cursor = page.Next
 	}
 	if len(ids) == 0 {
 		return nil, errors.New("none of your failed or cancelled runs match")
 	}
-	slices.Sort(ids)
 	return ids, nil
 }

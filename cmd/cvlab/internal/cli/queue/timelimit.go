@@ -38,9 +38,8 @@ func (f limitFlag) Set(text string) (err error) {
 }
 
 func timeLimitCommand(env *cli.Env) *cobra.Command {
-	var s selection
-	return s.flags(&cobra.Command{
-		Use:   "time-limit ID… LIMIT | time-limit --project P --status S LIMIT",
+	c := &cobra.Command{
+		Use:   "time-limit ID… LIMIT | time-limit --mine LIMIT",
 		Short: "Change the time limit of pending or active runs",
 		Long: `Change the time limit of pending or active runs. The limit counts from the start of the
 attempt and continues across pauses. A run that is already past it is stopped. Only an administrator
@@ -48,21 +47,22 @@ can extend a run that was backfilled, or extend a run into someone else's reserv
 
   cvlab time-limit 17 20-25 36h
   cvlab time-limit 17 none            # remove the limit
-  cvlab retry 17 --time-limit 36h     # continue a run that has timed out`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 || len(args) == 1 && s.project == "" && len(s.status) == 0 {
-				return cli.UsageError(cmd, "Missing run IDs or limit (such as 12h, or none)")
-			}
-			limit, err := parseLimit(args[len(args)-1])
-			if err != nil {
-				return err
-			}
-			done := "time limit removed:"
-			if *limit > 0 {
-				done = "time limit now " + api.DurationText(time.Duration(*limit)) + ":"
-			}
-			r := api.BulkRequest{Action: "patch", Patch: &api.Patch{TimeLimit: limit}}
-			return bulk(env, cmd, r, args[:len(args)-1], s, done, "View the queue: cvlab queue")
-		},
-	})
+  cvlab retry 17 --time-limit 36h     # continue a run that has timed out
+
+` + selectorsHelp,
+	}
+	s := env.NewChange(c)
+	c.Args = s.RunsThen("run IDs or limit (such as 12h, or none)")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		limit, err := parseLimit(args[len(args)-1])
+		if err != nil {
+			return err
+		}
+		set := change{request: patch(api.Patch{TimeLimit: limit}), statuses: notCompleted(), done: "time limit removed:", next: queueHint}
+		if *limit > 0 {
+			set.done = "time limit now " + api.DurationText(time.Duration(*limit)) + ":"
+		}
+		return set.apply(env, cmd, s, args[:len(args)-1])
+	}
+	return c
 }

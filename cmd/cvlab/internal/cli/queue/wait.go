@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,8 +23,6 @@ import (
 )
 
 type waitFlags struct {
-	sweep   uint64
-	project string
 	any     bool
 	timeout spec.Duration
 }
@@ -33,11 +30,11 @@ type waitFlags struct {
 func waitCommand(env *cli.Env) *cobra.Command {
 	var f waitFlags
 	c := &cobra.Command{
-		Use:   "wait ID… | wait --sweep N | wait --project P",
+		Use:   "wait ID… | wait --sweep N | wait --mine",
 		Short: "Wait for runs to finish",
 		Long: `Wait until all specified runs have finished, including their pauses and automatic retries,
-and print each one as it finishes. The wait survives the failure of any machine. --project waits for
-the runs that are currently running or queued in that project.
+and print each one as it finishes. The wait survives the failure of any machine. IDs and --sweep
+include finished runs. Other selectors wait for the runs that are running or queued now.
 
 Exits with 0 if all runs completed (with --any, at least one), 8 if one failed or was
 cancelled, and 124 on timeout.
@@ -45,25 +42,18 @@ cancelled, and 124 on timeout.
   cvlab wait 17 20-25 && echo "all completed"
   cvlab wait --sweep 17 --timeout 12h
   cvlab wait --project vit --any`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			numbers, err := env.ExperimentIDs(cmd.Context(), args)
-			if err != nil {
-				return err
-			}
-			given := 0
-			for _, is := range []bool{len(numbers) > 0, f.sweep > 0, f.project != ""} {
-				if is {
-					given++
-				}
-			}
-			if given != 1 {
-				return cli.UsageError(cmd, "Specify exactly one of run IDs, --sweep and --project")
-			}
-			return runWait(cmd.Context(), env, f, numbers)
-		},
 	}
-	c.Flags().Var(env.SweepFlag(&f.sweep), "sweep", "wait for a sweep, given by name or by the ID of its first run")
-	c.Flags().StringVar(&f.project, "project", "", "wait for the active and queued runs of this project")
+	s := env.NewSelection(c)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		runs, err := s.Require(cmd.Context(), args)
+		if err != nil {
+			return err
+		}
+		if runs.Sweep == 0 && len(runs.IDs) == 0 {
+			runs = runs.Among(cli.Unfinished()...)
+		}
+		return runWait(cmd.Context(), env, f, runs)
+	}
 	c.Flags().BoolVar(&f.any, "any", false, "return as soon as one run finishes")
 	c.Flags().Var(&f.timeout, "timeout", "maximum time to wait, such as 90m or 12h")
 	return c
@@ -77,6 +67,7 @@ const silentFor = 10 * time.Minute
 type waitState struct {
 	ios   *term.IO
 	flags waitFlags
+	runs  cli.Runs
 	known map[uint64]api.Experiment // nil before the first response
 	order []uint64
 	told  map[uint64]bool // experiments already reported
@@ -84,7 +75,7 @@ type waitState struct {
 
 var errEnough = errors.New("wait condition met")
 
-func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) error {
+func runWait(ctx context.Context, env *cli.Env, f waitFlags, runs cli.Runs) error {
 	c, err := env.ConnectAll(ctx)
 	if err != nil {
 		return err
@@ -94,10 +85,13 @@ func runWait(ctx context.Context, env *cli.Env, f waitFlags, numbers []uint64) e
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(f.timeout), errTimeOver)
 		defer cancel()
 	}
-	a := &waitState{ios: env.IO, flags: f, order: numbers, told: map[uint64]bool{}}
+	a := &waitState{ios: env.IO, flags: f, runs: runs, told: map[uint64]bool{}}
+	if !runs.HasSelector() {
+		a.order = runs.IDs
+	}
 	query := url.Values{"topic": {api.TopicExperiment}}
-	if f.project != "" {
-		query.Set("project", f.project)
+	if runs.Project != "" {
+		query.Set("project", runs.Project)
 	}
 	var last uint64
 	heard := time.Now()
@@ -155,7 +149,7 @@ func (a *waitState) hear(ctx context.Context, c *client.Client, e api.Event) err
 // read fetches all experiments being waited for.
 func (a *waitState) read(ctx context.Context, c *client.Client, seen uint64) error {
 	known := map[uint64]api.Experiment{}
-	if a.flags.sweep == 0 && a.flags.project == "" || a.known != nil {
+	if !a.runs.HasSelector() || a.known != nil {
 		for _, id := range a.order {
 			d, err := client.GetSince[api.Detail](ctx, c, api.QueuePath(id, ""), nil, seen)
 			if err != nil {
@@ -166,13 +160,9 @@ func (a *waitState) read(ctx context.Context, c *client.Client, seen uint64) err
 		a.known = known
 		return nil
 	}
-	query := url.Values{"sort": {"id"}, "limit": {"1000"}}
-	if a.flags.sweep > 0 {
-		query.Set("sweep", strconv.FormatUint(a.flags.sweep, 10))
-	} else {
-		query.Set("project", a.flags.project)
-		query["status"] = []string{string(fsm.Running), string(fsm.Pending), string(fsm.Held)}
-	}
+	q := a.runs.Query()
+	q.Sort, q.Limit = "id", maxLimit
+	query := client.QueueValues(q)
 	for {
 		page, err := client.GetSince[api.Queue](ctx, c, "/api/queue", query, seen)
 		if err != nil {
@@ -187,8 +177,14 @@ func (a *waitState) read(ctx context.Context, c *client.Client, seen uint64) err
 		}
 		query.Set("cursor", page.Next)
 	}
-	if a.flags.sweep > 0 && len(known) == 0 {
-		return fmt.Errorf("sweep %d not found\nList runs with: cvlab queue --all", a.flags.sweep)
+	switch {
+	case len(known) > 0:
+	case q.Sweep > 0:
+		return fmt.Errorf("sweep %d not found, or none of its runs match\nList runs with: cvlab queue --all", q.Sweep)
+	case len(q.IDs) > 0:
+		return errors.New("none of these runs match\nList runs with: cvlab queue --all")
+	case term.IsTerminal(a.ios.Stderr):
+		fmt.Fprintln(a.ios.Stderr, "Nothing to wait for: no unfinished run matches")
 	}
 	a.known = known
 	return nil

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,27 +28,28 @@ func tableCommand(env *cli.Env) *cobra.Command {
 	var digits int
 	var output string
 	c := &cobra.Command{
-		Use:   "table [PROJECT | SWEEP | ID...] [SEARCH]",
+		Use:   "table [PROJECT | SWEEP | ID...] [FILTER]",
 		Short: "Print mean ± standard deviation over seeds, also as Markdown, CSV or LaTeX",
 		Long: `Print the mean and sample standard deviation of metrics over seeds, with one row for each
 combination of the other settings. By default, values are taken at the step where each
 run's goal is best, and only completed runs are averaged.
 
-One number selects a sweep. Several numbers or a range select those runs.`,
+One number selects a sweep. Several numbers or a range select those runs. --search is another name
+for --text.`,
 		Example: `  cvlab table paper                                # a project
   cvlab table 12 --by method --metric test_acc     # a sweep
   cvlab table paper 'lr<0.01' --at last
   cvlab table paper --percent --format latex -o results.tex`,
 		Args: cobra.ArbitraryArgs,
 	}
+	var s *cli.Selection
 	c.RunE = env.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
-		if err := selectTable(ctx, env, &q, args, sweeps, runs); err != nil {
+		if err := selectTable(ctx, env, s, &q, args, sweeps, runs); err != nil {
 			return err
 		}
 		if c.Flags().Changed("digits") {
 			q.Digits = &digits
 		}
-		q.Zone = time.Now().Format("-07:00")
 		if output == "-" {
 			output = ""
 		}
@@ -69,10 +69,9 @@ One number selects a sweep. Several numbers or a range select those runs.`,
 		return writeTable(env.IO, t, q, output)
 	})
 	f := c.Flags()
-	f.StringVar(&q.Project, "project", "", "select a project")
 	f.StringArrayVar(&sweeps, "sweep", nil, "select sweeps by ID or name, such as 12 or 12,30")
 	f.StringArrayVar(&runs, "runs", nil, "select runs by ID or name, such as 3,5-9")
-	f.StringVar(&q.Text, "search", "", "select runs with a search, such as 'tag:final lr<0.01'")
+	s = env.NewSelection(c)
 	f.StringArrayVar(&q.By, "by", nil, "settings to group by, comma-separated, or none (default: all that differ, except seeds and labels)")
 	f.StringArrayVarP(&q.Metrics, "metric", "m", nil, "metrics to show, comma-separated; last.NAME, min.NAME and max.NAME override --at (default: the main metrics)")
 	f.StringVar(&q.At, "at", "", "which values to show: best (at the goal's best step), last, or each (each metric's own best) (default best)")
@@ -86,14 +85,23 @@ One number selects a sweep. Several numbers or a range select those runs.`,
 	f.StringVar(&q.Language, "language", "", "language of the caption and notes: en or ko (default en)")
 	f.StringVarP(&output, "output", "o", "", "write to this file")
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		synonyms := map[string]string{"metrics": "metric", "columns": "metric", "group": "by", "group-by": "by", "precision": "digits"}
+		synonyms := map[string]string{"metrics": "metric", "columns": "metric", "group": "by", "group-by": "by", "precision": "digits", "search": "text"}
 		return pflag.NormalizedName(cmp.Or(synonyms[name], name))
 	})
 	return c
 }
 
-// selectTable adds the experiments that the arguments and the flags --sweep and --runs select to q.
-func selectTable(ctx context.Context, env *cli.Env, q *api.TableQuery, args, sweeps, runs []string) (err error) {
+// selectTable adds the experiments that the arguments and the flags select to q. Unlike other
+// commands, table reads a word as a project and a single number as a sweep.
+func selectTable(ctx context.Context, env *cli.Env, s *cli.Selection, q *api.TableQuery, args, sweeps, runs []string) error {
+	selected, err := s.Resolve(ctx, runs)
+	if err != nil {
+		return err
+	}
+	q.Project = selected.Project
+	q.User = selected.User
+	q.Status = selected.Status
+	q.Text, q.Zone = selected.Text, cli.LocalZone()
 	var numbers []string
 	for _, arg := range args {
 		switch {
@@ -104,7 +112,7 @@ func selectTable(ctx context.Context, env *cli.Env, q *api.TableQuery, args, swe
 		case q.Project == "":
 			q.Project = arg
 		default:
-			return exitcode.Usagef("Unexpected argument %q after the project %q. Separate the values of --by and --metric with commas, and filter with --search", arg, q.Project)
+			return exitcode.Usagef("Unexpected argument %q after the project %q. Separate the values of --by and --metric with commas, and filter with --text", arg, q.Project)
 		}
 	}
 	if len(numbers) == 1 && !strings.ContainsAny(numbers[0], ",-") {
@@ -113,7 +121,8 @@ func selectTable(ctx context.Context, env *cli.Env, q *api.TableQuery, args, swe
 	if q.Sweeps, err = env.SweepIDs(ctx, sweeps); err != nil {
 		return err
 	}
-	q.IDs, err = env.ExperimentIDs(ctx, slices.Concat(runs, numbers))
+	ids, err := cli.ParseIDs(numbers)
+	q.IDs = slices.Concat(selected.IDs, ids)
 	return err
 }
 
