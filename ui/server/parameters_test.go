@@ -37,7 +37,7 @@ func TestRefusedParametersSayWhatWasMeant(t *testing.T) {
 		"/api/queue?stauts=running":                "did you mean status?",
 		"/api/queue?q=vit":                         "did you mean text?",
 		"/api/queue?start_date=2026-12-19":         "did you mean since?",
-		"/api/queue?zebra=1":                       "expected one of: consistent, cursor, index, limit, name, node, project, since, sort, status",
+		"/api/queue?zebra=1":                       "expected one of: consistent, cursor, id, index, limit, name, node, project, since, sort, status",
 		"/api/queue?status=runing":                 "valid statuses: [pending running",
 		"/api/queue?project=cats&project=dogs":     "more than once",
 		"/api/queue?text=val%":                     "% as %25",

@@ -59,7 +59,7 @@ func (s *Handlers) Bulk(w http.ResponseWriter, r *http.Request, b api.BulkReques
 }
 
 func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequest, ids []uint64) error {
-	c, err := s.command(b, ids)
+	c, err := s.command(b, ids, handler.CallerOf(r).User)
 	if err == nil {
 		err = withinRights(s.View(r), r, c)
 	}
@@ -125,14 +125,30 @@ func unchanged(v fsm.View, named, changed []uint64) []api.Unchanged {
 	return left
 }
 
-// command builds the command for an action.
-func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error) {
+// signed returns the reason to record for a cancel or a hold. by names the user who asks. The state
+// records that by itself only without a reason, so it is added to a person's own words if they
+// concern somebody else's experiment.
+func (s *Handlers) signed(reason, by message.Message, user string, ids []uint64) message.Message {
+	view := s.Cluster.State().View()
+	ofOther := func(id uint64) bool {
+		e := view.Experiment(id)
+		return e != nil && e.User != user
+	}
+	if reason.IsZero() || reason.Code() != "" || !slices.ContainsFunc(ids, ofOther) {
+		return reason
+	}
+	return present.Because(by, reason)
+}
+
+// command builds the command for an action of a user.
+func (s *Handlers) command(b api.BulkRequest, ids []uint64, user string) (fsm.Command, error) {
 	if err := handler.CheckText("reason", b.Reason.Encode(), maxReason); err != nil {
 		return nil, err
 	}
 	switch b.Action {
 	case "cancel":
-		return &fsm.Cancel{Experiments: ids, Reason: b.Reason}, nil
+		by := message.New("state.cancelled_by", "user", user)
+		return &fsm.Cancel{Experiments: ids, Reason: s.signed(b.Reason, by, user, ids)}, nil
 	case "retry":
 		if b.Resume != "" && b.Resume != fsm.ResumeInPlace && b.Resume != fsm.ResumeClean {
 			return nil, api.NewError(http.StatusBadRequest, message.New("resume.mode_invalid", "value", fmt.Sprintf("%.40s", b.Resume)), message.New("resume.hint_option"))
@@ -144,7 +160,8 @@ func (s *Handlers) command(b api.BulkRequest, ids []uint64) (fsm.Command, error)
 		c := &fsm.Retry{Experiments: ids, TimeLimit: limit, Hold: b.Hold, Reason: b.Reason, Resume: b.Resume}
 		return c, addRetryOptions(s.Cluster.State().View(), c, b.RetryOptions)
 	case "hold":
-		return &fsm.Hold{Experiments: ids, Reason: b.Reason}, nil
+		by := message.New("state.held_by", "user", user)
+		return &fsm.Hold{Experiments: ids, Reason: s.signed(b.Reason, by, user, ids)}, nil
 	case "release":
 		return &fsm.Release{Experiments: ids}, nil
 	case "patch":

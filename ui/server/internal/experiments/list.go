@@ -109,7 +109,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 		}
 		x.Sentence, x.Start = x.Codes.Say("sentence", why), fmt.Sprintf("cvlab release %d", e.ID)
 	default:
-		x.Sentence = x.Codes.Say("sentence", s.Live.Condition(r.Context(), presenter, e))
+		x.Sentence = x.Codes.Say("sentence", presenter.WithCancellation(e, s.Live.Condition(r.Context(), presenter, e)))
 		// Optional: the status is useful without it.
 		if got, err := s.Machines.Why(r.Context(), e.ID); err == nil {
 			x.Left, x.Waited, x.Overrun = got.Left, got.Waited, got.Overrun
