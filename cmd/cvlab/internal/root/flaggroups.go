@@ -35,6 +35,10 @@ var flagGroups = map[string][]help.FlagGroup{
 		{Title: "Code and data", Flags: "current dataset resume on-resume"},
 		{Title: "Resource", Flags: "gpus gpu-memory cpus memory machines device where time-limit"},
 	},
+	"files": {
+		{Title: "Selection", Flags: "mine user project sweep status text attempt rank all"},
+		{Title: "Media", Flags: "dir step sample table"},
+	},
 	"queue": {
 		{Title: "Filter", Flags: "all mine status project user sweep text since until"},
 		{Title: "Output", Flags: "watch unfold sort limit cursor"},
@@ -53,6 +57,7 @@ var everydayFlags = map[string]string{
 	"shell":      "like name project gpus gpu-memory device time-limit idle-limit python env dataset",
 	"retry":      "mine project status sweep current gpus gpu-memory memory device time-limit",
 	"ssh-config": "host print remove gpus gpu-memory time-limit idle-limit project python dataset",
+	"files":      "mine project sweep text attempt all dir step sample table",
 	"queue":      "all mine status project user sweep text since watch unfold sort limit",
 	"table":      "project sweep runs by metric sort digits percent format output",
 	"install":    "join token-file user account print name cluster-name data http exclude-gpu kit-dir",

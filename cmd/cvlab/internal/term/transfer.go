@@ -61,6 +61,9 @@ func (t *Transfer) change(apply func()) {
 	t.bar.Update(t.task)
 }
 
+// Hide erases the bar until the next change, so that something else can be printed.
+func (t *Transfer) Hide() { t.bar.Clear() }
+
 // Clear erases the bar for good. An HTTP client may still read a request's body afterward.
 func (t *Transfer) Clear() {
 	t.mu.Lock()

@@ -22,15 +22,20 @@ func filesCommand(env *cli.Env) *cobra.Command {
 	var q client.FilesQuery
 	var all bool
 	c := &cobra.Command{
-		Use:   "files ID",
+		Use:   "files ID…",
 		Short: "List a run's files, checkpoints and media",
 		Example: `  cvlab files 17
+  cvlab files --sweep 12
   cvlab files 17 --dir samples --step 12
   cvlab files 17 --table predictions.csv`,
-		Args: cli.ExactArgs(1, "run ID"),
 	}
 	media := addMediaFlags(c)
-	c.RunE = env.ConnectedWithID(func(ctx context.Context, c *client.Client, id uint64) error {
+	s := env.NewSelection(c)
+	list := func(ctx context.Context, env *cli.Env, id uint64) error {
+		c, err := env.Connect()
+		if err != nil {
+			return err
+		}
 		q.ID = id
 		switch {
 		case media.given():
@@ -38,16 +43,41 @@ func filesCommand(env *cli.Env) *cobra.Command {
 		case env.JSON || !term.IsTerminal(env.Stdout):
 			return listFiles(ctx, env.IO, c, q, true)
 		}
-		err := listFiles(ctx, env.IO, c, q, all)
+		err = listFiles(ctx, env.IO, c, q, all)
 		if errors.Is(err, api.ErrUnreachable) {
 			return err
 		}
 		// Published checkpoints are known even while the files are offline.
 		return cmp.Or(err, listCheckpointsAndMedia(ctx, env.IO, c, q))
-	})
+	}
+	c.RunE = func(cmd *cobra.Command, args []string) error { return listSelected(cmd.Context(), env, s, args, list) }
 	runFlags(c, &q.Attempt, &q.Rank)
 	c.Flags().BoolVar(&all, "all", false, allFilesUsage+" (default unless the output is a terminal)")
 	return c
+}
+
+// listSelected calls list for one run, or for several under a heading each. The form of the
+// arguments decides, so that a script gets one format however many runs match.
+func listSelected(ctx context.Context, env *cli.Env, s *cli.Selection, args []string, list func(context.Context, *cli.Env, uint64) error) error {
+	if len(args) == 1 && !s.Given() {
+		id, err := env.ExperimentID(ctx, args[0])
+		if err == nil {
+			return list(ctx, env, id)
+		}
+	}
+	ids, err := runsWithFiles(ctx, env, s, args)
+	if err != nil {
+		return err
+	}
+	return forEachRun(ctx, env, ids, func(env *cli.Env, id uint64) error {
+		if !env.JSON {
+			if id != ids[0] {
+				fmt.Fprintln(env.Stdout)
+			}
+			fmt.Fprintln(env.Stdout, term.Paint(env.Stdout, term.Bold, fmt.Sprintf("Run %d:", id)))
+		}
+		return list(ctx, env, id)
+	})
 }
 
 // listCheckpointsAndMedia supplements a list of files, so it omits what the server cannot report.

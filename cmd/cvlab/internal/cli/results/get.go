@@ -27,24 +27,29 @@ import (
 )
 
 func getCommand(env *cli.Env) *cobra.Command {
-	var d download
+	d := download{replacer: &replacer{ios: env.IO}}
 	c := &cobra.Command{
-		Use:   "get ID [PATH] [-o DIR] | get [sweep:]ID:best [-o DIR]",
+		Use:   "get ID… [PATH] [-o DIR] | get [sweep:]ID:best [-o DIR]",
 		Short: "Download a run's files",
 		Long: `Download one file, one directory or all files that a run wrote. PATH is as its program wrote
 it, as "cvlab files" lists it, or a pattern. Every source of "cvlab run --file" works too.
 
 Each file appears only after it is complete and its checksum is verified. Rerun the command to resume
-an interrupted download; files that are up to date are skipped.`,
+an interrupted download; files that are up to date are skipped. On a terminal, get asks before it
+replaces a file with different content.
+
+With a list, a range, a filter or a selector, each run gets a directory cvlab-ID of its own.`,
 		Example: `  cvlab get 17                        # all that it wrote, into ./cvlab-17
   cvlab get 17 checkpoints -o /data   # one directory, as /data/checkpoints
+  cvlab get 19-21 preds               # several runs, as ./cvlab-19/preds etc.
   cvlab get 17 checkpoints/last.pt    # one file, as ./last.pt
   cvlab get 17:best                   # its best checkpoint; 17:last is the last one
   cvlab get 17.2:best                 # that of the second training in the run
   cvlab get sweep:16:best             # that of the best run of a sweep`,
-		Args: cli.RangeArgs(1, 2, "run ID"),
-		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), env, args) },
 	}
+	s := env.NewSelection(c)
+	c.RunE = func(cmd *cobra.Command, args []string) error { return d.runSelected(cmd, env, s, args) }
+	c.Flags().BoolVarP(&d.replacer.yes, "yes", "y", false, "replace local files that differ without asking")
 	runFlags(c, &d.query.Attempt, &d.query.Rank)
 	c.Flags().StringVarP(&d.dir, "output", "o", "", "destination directory (default: the current one, or ./cvlab-ID for all files)")
 	c.Flags().BoolVar(&d.all, "all", false, allFilesUsage)
@@ -76,7 +81,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 		return fmt.Errorf("open the directory: %w", err)
 	}
 	defer root.Close()
-	g := &getter{client: c, query: q, into: root, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
+	g := &getter{client: c, query: q, into: root, replacer: d.replacer, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
 	defer g.bar.Clear()
 	var absent api.RunFiles
 	source, linked := wanted, "" // if wanted leads through a link to a directory, a second pass lists that
@@ -126,7 +131,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 		}
 	}
 	// An image inside a TensorBoard event file is not in the listing.
-	if g.got+g.had == 0 && strings.Contains(path.Base(path.Dir(wanted)), ".tfevents.") {
+	if g.got+g.had+g.kept == 0 && strings.Contains(path.Base(path.Dir(wanted)), ".tfevents.") {
 		if err := g.file(ctx, api.RunFile{Path: wanted, Size: -1}, path.Base(wanted)); err != nil {
 			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
 		}
@@ -141,6 +146,9 @@ func (d download) report(ios *term.IO, g *getter, absent api.RunFiles, wanted st
 	if len(absent.Missing) > 0 {
 		have := g.got + g.had
 		return fmt.Errorf("downloaded %d of %s to %s\n%s", have, term.Count(have+len(absent.Missing), "file"), dir, describeMissing(absent))
+	}
+	if g.kept > 0 {
+		return g.keptError(dir)
 	}
 	if g.got+g.had == 0 {
 		if wanted == "" {
@@ -181,6 +189,8 @@ type getter struct {
 	query    client.FilesQuery
 	into     *os.Root
 	bar      *term.Transfer
+	replacer *replacer
+	kept     int // local files that the user chose not to replace
 	got, had int
 	bytes    int64 // fetched
 	passed   int
@@ -206,6 +216,10 @@ func (g *getter) file(ctx context.Context, f api.RunFile, name string) error {
 	name = localName(name)
 	if same, err := g.sameAs(ctx, f, name); same || err != nil {
 		g.had++
+		g.bar.Skip(f.Size)
+		return err
+	}
+	if allowed, err := g.mayWrite(ctx, name); !allowed {
 		g.bar.Skip(f.Size)
 		return err
 	}

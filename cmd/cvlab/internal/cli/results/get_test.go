@@ -98,7 +98,7 @@ func (s *shakyServer) fetch(t *testing.T, wanted, dir string) error {
 	ios := &term.IO{Stdout: io.Discard, Stderr: io.Discard}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	return download{query: client.FilesQuery{ID: 1}, dir: dir}.get(ctx, ios, c, wanted)
+	return download{query: client.FilesQuery{ID: 1}, dir: dir, replacer: &replacer{ios: ios}}.get(ctx, ios, c, wanted)
 }
 
 func noise(n int) []byte {

@@ -25,6 +25,8 @@ type download struct {
 	query client.FilesQuery
 	dir   string
 	all   bool
+
+	replacer *replacer
 }
 
 var errNoSuchFile = errors.New("no such file or directory")

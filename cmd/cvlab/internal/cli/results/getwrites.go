@@ -19,7 +19,7 @@ import (
 // getWrites puts what a run has written into a dataset directly into a directory, as its program
 // would have done. Unlike get, it follows the directory's own links, and creates those of the run.
 func (d download) getWrites(ctx context.Context, ios *term.IO, c *client.Client, from string) error {
-	g := &getter{client: c, query: d.query, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
+	g := &getter{client: c, query: d.query, replacer: d.replacer, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
 	defer g.bar.Clear()
 	// put calls do with g.into set to the destination's directory for a file.
 	put := func(file string, do func(base string) error) (err error) {
@@ -67,7 +67,7 @@ func (d download) getWrites(ctx context.Context, ios *term.IO, c *client.Client,
 	}
 	// Links come last, and the inner ones first, so that nothing is written through one.
 	for _, link := range slices.Backward(slices.Sorted(maps.Keys(links))) {
-		if err := put(link, func(base string) error { return g.symlink(localName(base), localName(links[link])) }); err != nil {
+		if err := put(link, func(base string) error { return g.symlink(ctx, localName(base), localName(links[link])) }); err != nil {
 			return err
 		}
 	}
@@ -75,8 +75,13 @@ func (d download) getWrites(ctx context.Context, ios *term.IO, c *client.Client,
 }
 
 // symlink creates a symbolic link, or replaces one.
-func (g *getter) symlink(name, target string) error {
-	if _, err := g.into.Readlink(name); err == nil {
+func (g *getter) symlink(ctx context.Context, name, target string) error {
+	if old, err := g.into.Readlink(name); err == nil {
+		if old != target {
+			if allowed, err := g.mayWrite(ctx, name); !allowed {
+				return err
+			}
+		}
 		_ = g.into.Remove(name) // Symlink reports a failure
 	}
 	g.got++
