@@ -56,6 +56,14 @@ func TestWrongUsage(t *testing.T) {
 	t.Setenv("CVLAB_SERVER_URL", "http://127.0.0.1:1")
 	for args, want := range map[string]string{
 		"nonsense":                          "Unknown command",
+		"list --all":                        "cvlab queue --all",
+		"continue 3":                        "cvlab rerun ID --continue --set epochs=N",
+		"runs extend 3 --epochs 9":          "cvlab rerun ID --continue --set epochs=N",
+		"tensorboard 3":                     "tensorboard --logdir",
+		"note 3 good":                       "cvlab tag ID TAG",
+		"get":                               "Missing run ID",
+		"get 1 a b":                         `Unexpected argument "b"`,
+		"get 1-2 a b":                       `Unexpected argument "b"`,
 		"queu":                              "Did you mean queue?",
 		"completion":                        "bash, zsh",
 		"completion tcsh":                   "bash, zsh",

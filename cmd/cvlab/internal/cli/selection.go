@@ -113,6 +113,7 @@ func (s *Selection) Resolve(ctx context.Context, args []string) (Runs, error) {
 		switch {
 		case errors.Is(err, ErrNoSuchName) && IsFilter(arg): // a run may be named lr=0.1
 			filters = append(filters, arg)
+			r.HasFilterArgument = true
 		case err != nil:
 			return r, err
 		}
@@ -158,6 +159,9 @@ func (env *Env) userName(ctx context.Context) (string, error) {
 // Runs is a selection whose names have been resolved.
 type Runs struct {
 	api.BulkSelect
+	// HasFilterArgument is set if an argument was taken as a filter.
+	HasFilterArgument bool
+
 	hasRange bool
 }
 

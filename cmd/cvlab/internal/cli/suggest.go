@@ -18,10 +18,32 @@ const maxSuggestions = 3
 
 // UnknownCommand returns the error for a word that is not a subcommand of cmd.
 func UnknownCommand(cmd *cobra.Command, word string) error {
+	aboutRuns := !cmd.HasParent() || cmd.Name() == "runs"
+	if advice := taskAdvice(strings.ToLower(word)); advice != "" && aboutRuns {
+		return exitcode.Usagef("Unknown command %q. %s", word, advice)
+	}
 	if meant := suggestions(cmd, strings.ToLower(word)); len(meant) > 0 {
 		return exitcode.Usagef("Unknown command %q. Did you mean %s?", word, strings.Join(meant, " or "))
 	}
 	return exitcode.Usagef("Unknown command %q. See %s --help", word, cmd.CommandPath())
+}
+
+// taskAdvice returns the way to do the task that a guessed command stands for, if naming a
+// command is not enough.
+func taskAdvice(word string) string {
+	switch word {
+	case "list", "history", "find", "filter":
+		return "Did you mean queue?\nList finished runs too: cvlab queue --all\nFind a run by a word or a value: cvlab queue 'lr=0.1'"
+	case "continue", "extend":
+		return "To train a run for more epochs: cvlab rerun ID --continue --set epochs=N"
+	case "tensorboard", "tb":
+		return "Download the runs, and start TensorBoard on your own computer:\n" +
+			"  cvlab get 17-19 DIR -o tb   # DIR is where the program writes its events\n" +
+			"  tensorboard --logdir tb\nLearn more: cvlab help recipes"
+	case "note", "notes", "annotate", "comment":
+		return "Label a run with: cvlab tag ID TAG\nWrite longer notes on its page in the web UI: cvlab open ID"
+	}
+	return ""
 }
 
 // suggestions returns the commands below cmd that word may stand for. It tries, in order, the

@@ -142,7 +142,7 @@ var otherTools = map[string][]string{
 	"run":     {"submit", "sbatch", "srun", "add", "launch"},
 	"shell":   {"ssh", "salloc", "attach"},
 	"forward": {"tunnel", "port-forward"},
-	"queue":   {"list", "ps", "squeue", "sacct", "jobs", "history"},
+	"queue":   {"ps", "squeue", "sacct", "jobs"},
 	"show":    {"describe", "inspect", "info"},
 	"rerun":   {"clone"},
 	"logs":    {"tail", "output"},

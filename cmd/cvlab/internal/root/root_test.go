@@ -122,8 +122,8 @@ func TestSynonymsAreTheSameCommand(t *testing.T) {
 
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"list":              `Unknown command "list". Did you mean queue?`,
-		"list --all":        `Unknown command "list". Did you mean queue?`,
+		"ps":                `Unknown command "ps". Did you mean queue?`,
+		"ps --all":          `Unknown command "ps". Did you mean queue?`,
 		"lsit":              `Unknown command "lsit". See cvlab --help`,
 		"resport":           `Unknown command "resport". Did you mean report?`,
 		"lgos":              `Unknown command "lgos". Did you mean logs?`,

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -40,7 +41,7 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
   cvlab delete --older-than 90d --dry-run         # only show what would be deleted
   cvlab delete --user kim --spare-kept            # all but the best and kept runs of a user`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			runs, err := s.Require(cmd.Context(), args)
+			runs, err := runsToDelete(cmd, s, args)
 			if err != nil {
 				return err
 			}
@@ -57,6 +58,20 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
 	c.Flags().BoolVarP(&s.Yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dry, "dry-run", false, "show what would be deleted without deleting it")
 	return c
+}
+
+// runsToDelete resolves the selection. A word after an ID may be meant as a path, such as the
+// directory lr=0.1, so it is not taken as a filter that would delete all files of the run.
+func runsToDelete(cmd *cobra.Command, s *cli.Selection, args []string) (cli.Runs, error) {
+	const hint = "delete takes no paths. To free only the checkpoints of a run: cvlab delete ID --checkpoints"
+	runs, err := s.Require(cmd.Context(), args)
+	switch {
+	case errors.Is(err, cli.ErrNoSuchName) && len(args) > 1:
+		return runs, fmt.Errorf("%w\n%s", err, hint)
+	case err == nil && len(runs.IDs) > 0 && runs.HasFilterArgument:
+		return runs, exitcode.Usagef("To combine IDs with a filter, use --text\n%s", hint)
+	}
+	return runs, err
 }
 
 func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.DeleteRequest, s *cli.Selection, dry bool) error {

@@ -26,7 +26,8 @@ func logsCommand(env *cli.Env) *cobra.Command {
 		Use:   "logs ID",
 		Short: "Show a run's output",
 		Long: `Show a run's output so far. With --follow, stream it until the run finishes and
-exit with the run's exit code. Streaming continues across attempts and machine failures.
+exit with the run's exit code. Streaming continues across attempts and machine failures. On a
+terminal, the ID defaults to your newest run.
 
 The output of a run that was paused includes the attempts before its pauses.
 
@@ -57,7 +58,7 @@ shows that file. Otherwise such files are named, and --file shows one.`,
 	c.Flags().IntVarP(&o.Tail, "tail", "n", 0, "show only this many lines from the end")
 	c.Flags().BoolVarP(&timestamps, "timestamps", "t", false, "show the time at which each line was written")
 	c.Flags().BoolVar(&raw, "raw", false, "do not escape control characters on a terminal")
-	return c
+	return env.DefaultToLatest(c)
 }
 
 func logs(ctx context.Context, env *cli.Env, id uint64, o client.LogOptions, raw, timestamps bool) error {

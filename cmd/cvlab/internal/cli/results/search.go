@@ -30,6 +30,9 @@ func searchCommand(env *cli.Env) *cobra.Command {
 	show := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := env.SweepID(cmd.Context(), args[0])
+		if err != nil && cli.ExitCode(err) == exitcode.Usage {
+			return fmt.Errorf("%w\nThis command shows a hyperparameter search. To find runs: cvlab queue %s", err, term.Plain(term.ShellLine(args)))
+		}
 		if err != nil {
 			return err
 		}
