@@ -140,7 +140,7 @@ func settingsPage(l message.Language) string {
 func commandsPage() string {
 	var b strings.Builder
 	b.WriteString("# Commands\n\nEvery command also accepts `--json` and `--server`. `cvlab COMMAND -h` prints the everyday flags, and `--help` all of them, with examples. `cvlab --version` prints the version.\n\n" +
-		"A run's `ID` may also be its name; see [names and IDs](runs.md#names-and-ids).\n")
+		"A run's `ID` may also be its name; see [Selecting runs](selecting.md#ids-and-names).\n")
 	tree := root.New(&cli.Env{IO: &term.IO{}})
 	for _, c := range allCommands(tree) {
 		if !c.HasParent() || help.Canonical(c) != c.CommandPath() || c.Parent().Name() == "completion" {
