@@ -103,7 +103,7 @@ func (x *tab) back() {
 func TestMorningLook(t *testing.T) {
 	for _, c := range []struct{ language, counts, best, left, next, free, read, none string }{
 		{"en", "4 completed · 2 failed", "best val_acc", "1h 20m left", "about", "Free 1 RTX A6000", "Mark as read", "None of your runs have finished"},
-		{"ko", "완료 4 · 실패 2", "최고 val_acc", "1시간 20분 남음", "쯤", "비어 있음 1 RTX A6000", "읽음으로 표시", "끝난 실험이 없습니다"},
+		{"ko", "완료 4 · 실패 2", "최적 val_acc", "1시간 20분 남음", "쯤", "비어 있음 1 RTX A6000", "읽음으로 표시", "끝난 실험이 없습니다"},
 	} {
 		for _, hands := range []string{"mouse", "keyboard"} {
 			t.Run(c.language+" by "+hands, func(t *testing.T) {

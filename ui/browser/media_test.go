@@ -98,7 +98,7 @@ func TestComparingTheSamplesOfTwoRuns(t *testing.T) {
 		x.loaded(".side-by-side .tile img", fmt.Sprintf("logs/lr0.001/vis/epoch%d/img_%02d.png", a, image), fmt.Sprintf("logs/lr0.0003/vis/epoch%d/img_%02d.png", b, image))
 	}
 	x := l.open("/queue")
-	for _, c := range []struct{ language, next, epoch string }{{"en", "Next sample", "epoch 3"}, {"ko", "다음 샘플", "에폭 3"}} {
+	for _, c := range []struct{ language, next, epoch string }{{"en", "Next sample", "epoch 3"}, {"ko", "다음 샘플", "에포크 3"}} {
 		for _, mouse := range []bool{true, false} {
 			x.goTo(fmt.Sprintf("/compare?id=%d,%d", ids[0], ids[1]))
 			x.dress(look{c.language, "light", 1280})

@@ -15,7 +15,7 @@ export const home = {
   "home.next.none": "대기 중인 내 실험이 없습니다.",
   "home.more": "더 보기 ({n})",
   "home.curve": "#{id}의 {metric} 곡선",
-  "home.epoch": "에폭 {n}",
+  "home.epoch": "에포크 {n}",
   "home.took": "{time} 소요",
   "home.goeson": "진행 중",
   "home.lab": "연구실 현황",

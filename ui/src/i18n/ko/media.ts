@@ -1,10 +1,10 @@
 import type { media as en } from "../en/media";
 
 export const media = {
-  "media.at.epoch": "에폭 {n}",
+  "media.at.epoch": "에포크 {n}",
   "media.at.step": "스텝 {n}",
   "media.at.number": "{n}번",
-  "media.by.epoch": "에폭별",
+  "media.by.epoch": "에포크별",
   "media.by.step": "스텝별",
   "media.by.number": "번호별",
   "media.kind.image": "이미지",
@@ -33,7 +33,7 @@ export const media = {
   "media.actual": "원본 크기",
   "media.overtime": "학습에 따른 {name}의 변화",
   "media.none": "이미지, 동영상, 표가 없습니다",
-  "media.how": "학습이 저장한 파일이 여기에 나타납니다. 이름에 에폭이나 스텝이 있으면 슬라이더로 넘겨 볼 수 있습니다:",
+  "media.how": "학습이 저장한 파일이 여기에 나타납니다. 이름에 에포크나 스텝이 있으면 슬라이더로 넘겨 볼 수 있습니다:",
   "media.away": "지금은 파일을 읽을 수 없습니다. 잠시 후 다시 시도하세요",
   "media.listing": "파일 목록을 읽는 중…",
   "media.more.series": "시리즈 더 보기({n}개)",

@@ -53,7 +53,7 @@ export const queue = {
   "queue.priority.high": "높음",
   "queue.priority.urgent": "긴급",
   "queue.priority.reserved": "관리자이거나 설정 → 사용자에서 허용된 사용자만 쓸 수 있습니다",
-  "queue.priority.set": "우선순위를 {word}으로 바꿨습니다 ({n}개)",
+  "queue.priority.set": "실험 {n}개의 우선순위를 바꿨습니다: {word}",
   "queue.up": "위로 이동 ({ids} 앞)",
   "queue.down": "아래로 이동 ({ids} 뒤)",
   "queue.top": "맨 앞으로 이동 ({ids} 앞)",

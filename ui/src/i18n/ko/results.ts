@@ -62,7 +62,7 @@ export const results = {
   "rules.title": "읽기 규칙",
   "rules.pick": "읽을 숫자",
   "rules.rule": "규칙",
-  "rules.syntax": "줄의 일부를 쓰되 지표는 {name}, 위치는 {epoch}나 {step}으로 바꿉니다. {}는 숫자를, ...은 글을 건너뛰고, \\n은 이후 줄에서 이어집니다.",
+  "rules.syntax": "줄의 일부를 쓰되 지표는 {name}, 위치는 {epoch} 또는 {step} 형태로 바꿉니다. {}는 숫자를, ...은 글을 건너뛰고, \\n은 이후 줄에서 이어집니다.",
   "rules.examples": "예제",
   "rules.matches": "실험 {runs}개에서 {n}줄이 일치합니다.",
   "rules.goal": "{metric} 지표가 프로젝트의 목표가 됩니다",

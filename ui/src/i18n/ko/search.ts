@@ -5,7 +5,7 @@ export const search = {
   "trials.done": "후보 {n}개 중 {done}개 끝남",
   "trials.stopped": "조기 종료 {n}개",
   "trials.seed": "시드 {seed}",
-  "trials.best": "현재 최고: #{id}, {metric} {value}",
+  "trials.best": "현재 최적: #{id}, {metric} {value}",
   "trials.extend": "후보 추가",
   "trials.extend.about": "새 후보는 같은 Config와 코드를 쓰고, 이전 결과를 활용하며, 같은 조합을 반복하지 않습니다.",
   "trials.extend.count": "추가할 후보 수",

@@ -124,7 +124,7 @@ export const shell = {
   "result.diverged": "발산",
   "result.fallback": "학습 지표",
   "result.last.of": "최근 {metric}",
-  "sweep.row.best": "최고 {metric}",
+  "sweep.row.best": "최적 {metric}",
   "nav.home": "홈",
   "you": "{user} 계정으로 로그인됨",
   "find": "검색",
