@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,9 +10,11 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/testlib/needs"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
-// A script on another machine that uses plain HTTP is told which lines to add, and they work.
+// A member's script on another machine that uses plain HTTP is told which lines to add. They work
+// there as they are, without an administrator.
 func TestInstructionsForPlainHTTPWork(t *testing.T) {
 	needs.Machine(t)
 	if !isolated(t) {
@@ -23,6 +26,10 @@ func TestInstructionsForPlainHTTPWork(t *testing.T) {
 	node, laptop := hosts[0], hosts[1]
 	node.start(nil, "up")
 	h.eventually(30*time.Second, "the node leads", func() bool { return node.cluster().Leader != nil })
+	made, err := node.try("token", "create", "--user", "ana", "--json")
+	h.must(err)
+	var ana api.NewToken
+	h.must(json.Unmarshal([]byte(made), &ana))
 	bin := t.TempDir()
 	if err := os.Symlink(testProgram.path, filepath.Join(bin, "cvlab")); err != nil {
 		t.Fatal(err)
@@ -31,22 +38,23 @@ func TestInstructionsForPlainHTTPWork(t *testing.T) {
 import json, subprocess, sys
 import requests
 
-def shell(line, *prefix):
-    return subprocess.run([*prefix, "sh", "-c", line], check=True, stdout=subprocess.PIPE, text=True).stdout
+def shell(line):
+    return subprocess.run(["sh", "-c", line], check=True, stdout=subprocess.PIPE, text=True).stdout
 
+shell(sys.argv[2])
 server = "http://" + sys.argv[1] + ":8000"
 data = {"config": "\nproject: urgent\nmodel: resnet18(num_classes=10)\n    ", "priority": "high", "device": "any"}
 told = requests.post(server + "/api/queue/add", json=data).json()
 for line in told["setup"]:
-    shell(line, *sys.argv[2:])
+    shell(line)
 exec("\n".join(told["python"]))
-print("added", response.json()["experiments"][0]["id"])
+print("added {id} as {user}".format(**response.json()["experiments"][0]))
 for call in ("curl -s %s/api/devices/heartbeat", "curl -s -X POST %s/api/projects/reindex"):
     print(shell(json.loads(shell(call % server))["curl"] + " -fsS"))
-`, node.Host.Addr())
-	cmd := exec.CommandContext(t.Context(), argv[0], append(argv[1:], node.Host.Wrap()...)...)
-	cmd.Dir, cmd.Env = t.TempDir(), []string{"CVLAB_DATA_DIR=" + node.Dir, "PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "added 1\n") {
+`, node.Host.Addr(), "CVLAB_TOKEN="+ana.Token+" "+ana.Login)
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + bin}
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "added 1 as ana\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

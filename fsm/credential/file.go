@@ -17,7 +17,7 @@ func IsFile(name string) bool {
 	base := path.Base(name)
 	switch base {
 	case ".netrc", "_netrc", ".pgpass", ".my.cnf", ".git-credentials", ".htpasswd", ".vault-token", ".s3cfg", ".boto", "rclone.conf",
-		"kubeconfig", "kaggle.json", "application_default_credentials.json",
+		"cvlab.token", "kubeconfig", "kaggle.json", "application_default_credentials.json",
 		"id_rsa", "id_dsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk":
 		return true
 	case ".env.example", ".env.sample", ".env.template", ".env.dist":

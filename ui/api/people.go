@@ -183,11 +183,21 @@ type TokenRequest struct {
 	TTL  Duration       `json:"ttl,omitempty"` // 0: an hour for join, for ever for user
 }
 
+// OwnTokenRequest restricts a token that users create for themselves.
+type OwnTokenRequest struct {
+	// Role defaults to the caller's, and cannot exceed it.
+	Role fsm.Role `json:"role,omitempty"`
+	// TTL defaults to 90 days, and is capped at that.
+	TTL Duration `json:"ttl,omitempty"`
+}
+
 // NewToken is a token that was just made; its text is shown this once.
 type NewToken struct {
 	Token   string     `json:"token"`
 	ID      string     `json:"id"`
 	Expires *time.Time `json:"expires"`
+	// Role is set in the response to an OwnTokenRequest. Older nodes omit it, and ignore the request.
+	Role fsm.Role `json:"role,omitempty"`
 	// Login is the command that signs a person in on their own computer. It asks for the token.
 	Login string `json:"login,omitempty"`
 	// Install is the command that installs cvlab on a new machine and joins it with this join token.

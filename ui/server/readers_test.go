@@ -195,6 +195,8 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 		return []string{`{"project": "skunkworks", "add": ["bob"]}`}
 	case api.SecretRequest:
 		return []string{`{"project": "skunkworks", "name": "A_KEY", "value": "0123456789"}`}
+	case api.OwnTokenRequest:
+		return []string{`{"role": "viewer"}`}
 	case api.ExecRequest:
 		return []string{`{"command": ["env"]}`}
 	case api.SubscriptionRequest:

@@ -206,7 +206,7 @@ func (s *Server) routes() []route {
 		{method: "DELETE", path: "/api/sessions/{session}", role: fsm.Viewer, personal: true, handle: s.users.RevokeSession, summary: "Revoke a browser session; only administrators can revoke those of other users", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/me", role: fsm.Viewer, handle: s.users.Me, summary: "Get the authenticated user", out: api.Me{}},
 		{method: "GET", path: "/api/me/tokens", role: fsm.Viewer, personal: true, handle: s.users.OwnTokens, summary: "List your tokens, without their secrets", out: api.TokensAnswer{}},
-		{method: "POST", path: "/api/me/tokens", role: fsm.Viewer, personal: true, handle: s.users.CreateOwnToken, summary: "Create a personal token for the command line and scripts, valid for at most 90 days", out: api.NewToken{}},
+		{method: "POST", path: "/api/me/tokens", role: fsm.Viewer, personal: true, handle: s.users.CreateOwnToken, summary: "Create a personal token for the command line and scripts, valid for at most 90 days", in: api.OwnTokenRequest{}, out: api.NewToken{}},
 		{method: "POST", path: "/api/me/links", role: fsm.Viewer, personal: true, handle: s.users.CreateOwnLink, summary: "Create a one-time code for /login?code=; it and its browser session have your token's role and end with that token", out: api.NewToken{}},
 		{method: "DELETE", path: "/api/me/tokens/{token}", role: fsm.Viewer, personal: true, handle: s.users.RevokeOwnToken, summary: "Revoke one of your tokens", out: api.MessageAnswer{}},
 		{method: "GET", path: "/api/events", role: fsm.Viewer, handle: s.events.Stream, stream: true, summary: "Stream changes as server-sent events; resume with Last-Event-ID", query: []string{"topic", "project", "user"}},

@@ -63,7 +63,7 @@ func explainHTTPS(w http.ResponseWriter, r *http.Request, host string) {
 	out.SetIndent("", "  ")
 	_ = out.Encode(instructions{ // the client may be gone
 		Error: problem,
-		Setup: []string{"cvlab certificate > cvlab.pem", "cvlab token create --user $(id -un) --role member > cvlab.token"},
+		Setup: []string{"cvlab certificate > cvlab.pem", "cvlab token create > cvlab.token"},
 		Python: []string{
 			"url = '" + url + "'",
 			"headers = {'Authorization': 'Bearer ' + open('cvlab.token').read().strip()}",

@@ -1,6 +1,7 @@
 package signin
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -31,15 +32,30 @@ func (s *Users) OwnTokens(w http.ResponseWriter, r *http.Request) error {
 // CreateOwnToken creates a token for the caller's CLI and scripts. It grants the caller's
 // permissions and no more.
 func (s *Users) CreateOwnToken(w http.ResponseWriter, r *http.Request) error {
+	var q api.OwnTokenRequest
+	if err := handler.ReadBody(r, &q, true); err != nil {
+		return err
+	}
 	who := handler.CallerOf(r)
-	text, a := NewUserToken(who.User, who.Role, s.Cluster.Ends(ownTokenLife))
+	role := cmp.Or(q.Role, who.Role)
+	switch {
+	case !role.Valid():
+		return api.NewError(http.StatusUnprocessableEntity, message.New("api.role_unknown", "role", message.Clip(string(role), 50)))
+	case !who.Role.Allows(role):
+		return api.NewError(http.StatusForbidden, message.New("api.role_too_low", "role", message.Word(who.Role), "needed", message.Word(role)), message.New("api.ask_for_role"))
+	}
+	life := ownTokenLife
+	if q.TTL > 0 {
+		life = min(life, time.Duration(q.TTL))
+	}
+	text, a := NewUserToken(who.User, role, s.Cluster.Ends(life))
 	if err := derive(s.Cluster.State().View(), s.Local, &a, who.Access); err != nil {
 		return err
 	}
 	if _, err := s.Propose(w, r, fsm.Entry{By: who.User, At: time.Now(), Command: &fsm.Grant{Access: a}}); err != nil {
 		return err
 	}
-	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Login: loginCommand(r.Context(), s.Cluster)})
+	return handler.Answer(w, http.StatusCreated, api.NewToken{Token: text, ID: a.ID, Expires: api.TimeOrNull(a.ExpiresAt), Role: a.Role, Login: loginCommand(r.Context(), s.Cluster)})
 }
 
 // CreateOwnLink creates a one-time code that signs a browser in as the caller. The code and its
@@ -65,7 +81,7 @@ func (s *Users) CreateOwnLink(w http.ResponseWriter, r *http.Request) error {
 func (s *Users) RevokeOwnToken(w http.ResponseWriter, r *http.Request) error {
 	a := s.Cluster.State().View().AccessByID(handler.PathValue(r, "token"))
 	if a == nil || a.Kind != fsm.AccessUser || a.User != handler.CallerOf(r).User {
-		return api.NewError(http.StatusNotFound, message.New("api.token_not_yours"), message.Plain("GET /api/me/tokens"))
+		return api.NewError(http.StatusNotFound, message.New("api.token_not_yours"), message.Plain("cvlab token list, or GET /api/me/tokens"))
 	}
 	return s.RevokeToken(w, r)
 }

@@ -3,7 +3,9 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -30,10 +32,13 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	var role string
 	var ttl time.Duration
 	c := &cobra.Command{
-		Use:   "create --join | create --user NAME [--role ROLE]",
+		Use:   "create [--user NAME] [--role ROLE] | create --join",
 		Short: "Create a token for a new machine or a script",
-		Long:  `Create a token for a new machine or a script. To add a user, run "cvlab user invite NAME".`,
-		Args:  cli.NoArgs,
+		Long: `Create a token for your scripts. Administrators can also create one for another user or a new
+machine. To add a user, run "cvlab user invite NAME".`,
+		Example: `  cvlab token create > cvlab.token             # acts as you, for at most 90 days
+  cvlab token create --role viewer --ttl 24h   # can only read`,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.Kind, r.Role, r.TTL = fsm.AccessUser, fsm.Role(role), api.Duration(ttl)
 			switch {
@@ -41,8 +46,8 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 				return exitcode.Usagef("--join and --user cannot be combined")
 			case join:
 				r.Kind, r.Role = fsm.AccessJoin, ""
-			case r.User == "":
-				return cli.UsageError(cmd, "Missing --join or --user. To add a user, run cvlab user invite NAME")
+			case r.Uses != 0 && r.User == "":
+				return cli.UsageError(cmd, "--uses requires --join")
 			case !r.Role.Valid():
 				return exitcode.Usagef("Invalid --role %q: expected viewer, member or admin", role)
 			}
@@ -51,8 +56,8 @@ func tokenCreateCommand(env *cli.Env) *cobra.Command {
 	}
 	c.Flags().BoolVar(&join, "join", false, "create a join token for a new machine")
 	c.Flags().IntVar(&r.Uses, "uses", 0, "number of machines that can join with the token (default 1)")
-	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for --user)")
-	c.Flags().StringVar(&r.User, "user", "", "create a token for scripts that act as this user")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 1h for --join, unlimited for an administrator's --user, otherwise 90 days)")
+	c.Flags().StringVar(&r.User, "user", "", "create a token for scripts that act as this user (default: you)")
 	c.Flags().StringVar(&role, "role", "member", "role of the user: viewer, member or admin")
 	return c
 }
@@ -64,6 +69,15 @@ func createToken(env *cli.Env, cmd *cobra.Command, r api.TokenRequest) error {
 	c, err := env.Connect()
 	if err != nil {
 		return err
+	}
+	if r.Kind == fsm.AccessUser {
+		me, err := c.Me(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if r.User == "" || !me.Role.Allows(fsm.Admin) {
+			return createOwnToken(env, cmd, c, me, r)
+		}
 	}
 	t, err := c.CreateToken(cmd.Context(), r)
 	if err != nil {
@@ -84,6 +98,37 @@ func createToken(env *cli.Env, cmd *cobra.Command, r api.TokenRequest) error {
 		fmt.Fprintf(env.Stderr, "The user signs in with this command, which prompts for the token: %s\n", login)
 	}
 	return nil
+}
+
+// createOwnToken creates a token for the user me, which needs no administrator.
+func createOwnToken(env *cli.Env, cmd *cobra.Command, c *client.Client, me api.Me, r api.TokenRequest) error {
+	if r.User != "" && r.User != me.User {
+		err := fmt.Errorf("only an administrator can create a token for another user, and you are %s\nCreate one for yourself: cvlab token create", me.User)
+		return &exitcode.Error{Code: exitcode.NotAllowed, Err: err}
+	}
+	own := api.OwnTokenRequest{TTL: r.TTL}
+	viewerByDefault := me.Role == fsm.Viewer && !cmd.Flags().Changed("role")
+	if r.Role != me.Role && !viewerByDefault {
+		own.Role = r.Role
+	}
+	t, err := c.CreateOwnToken(cmd.Context(), own)
+	if err != nil {
+		return err
+	}
+	if env.JSON {
+		return env.PrintJSON(t)
+	}
+	fmt.Fprintln(env.Stdout, t.Token)
+	if t.Expires != nil {
+		fmt.Fprintf(env.Stderr, "The token acts as %s until %s. To revoke it: cvlab token revoke %s\n", term.Plain(me.User), t.Expires.Local().Format(time.DateTime), t.ID)
+	}
+	return nil
+}
+
+// isForbidden reports whether the server has refused a request because of the user's role.
+func isForbidden(err error) bool {
+	refusal, ok := errors.AsType[*api.Error](err)
+	return ok && refusal.Status == http.StatusForbidden
 }
 
 // nextJoin prints the command that adds a machine.
@@ -112,10 +157,13 @@ func nextJoin(ctx context.Context, ios *term.IO, c *client.Client, r api.TokenRe
 func tokenListCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List tokens, without their values",
+		Short: "List your tokens, or all tokens if you are an administrator",
 		Args:  cli.NoArgs,
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
 			list, err := c.Tokens(ctx)
+			if isForbidden(err) {
+				list, err = c.OwnTokens(ctx)
+			}
 			if err != nil {
 				return err
 			}
@@ -156,6 +204,9 @@ func tokenRevokeCommand(env *cli.Env) *cobra.Command {
 		Args:  cli.ExactArgs(1, "token ID\nList tokens with: cvlab token list"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			said, err := c.RevokeToken(ctx, args[0])
+			if isForbidden(err) {
+				said, err = c.RevokeOwnToken(ctx, args[0])
+			}
 			if err != nil {
 				return err
 			}
