@@ -58,6 +58,7 @@ func Again(old *fsm.Spec, ordinal int, r Request) (*Result, error) {
 			made.Warnings = append(made.Warnings, w)
 		}
 	}
+	made.Warnings = warnCommasInSettings(made.Warnings, r.settings())
 	made.Spec = m.spec
 	return made, m.err()
 }

@@ -109,6 +109,7 @@ func (m *maker) makeComplete() (*Result, error) {
 		}
 	}
 	made.Spec.Unused = unusedKeys(&made.Spec, sets, nil)
+	made.Warnings = warnCommasInSettings(made.Warnings, sets)
 	return made, nil
 }
 

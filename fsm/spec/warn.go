@@ -111,8 +111,9 @@ func (w warner) brokenCalls(v *yamldoc.Value, parts []*yamldoc.Value) bool {
 var (
 	template = lazyregexp.New(`\{\{\s*([^{}]*?)\s*\}\}`)
 	calls    = lazyregexp.New(`^[^'"(]*[A-Za-z_][A-Za-z0-9_]*\s*\(`)
-	bareBool = lazyregexp.New(`[=,(\[:]\s*(true|false)\s*[,)\]}]`)
-	inQuotes = lazyregexp.New(`'[^']*'|"[^"]*"`)
+	// bareFalse does not match true, whose string is as truthy as True.
+	bareFalse = lazyregexp.New(`[=,(\[:]\s*false\s*[,)\]}]`)
+	inQuotes  = lazyregexp.New(`'[^']*'|"[^"]*"`)
 )
 
 func (w warner) scalar(v *yamldoc.Value) {
@@ -123,11 +124,8 @@ func (w warner) scalar(v *yamldoc.Value) {
 		w.warn(v, message.New("config.number_is_text", "value", message.Clip(v.Text, 40)), message.New("config.hint_write", "value", better))
 		return
 	}
-	if calls().MatchString(v.Text) {
-		if m := bareBool().FindStringSubmatch(inQuotes().ReplaceAllString(v.Text, "''")); m != nil {
-			good := strings.ToUpper(m[1][:1]) + m[1][1:]
-			w.warn(v, message.New("config.boolean_is_text", "value", m[1]), message.New("config.hint_write", "value", good))
-		}
+	if calls().MatchString(v.Text) && bareFalse().MatchString(inQuotes().ReplaceAllString(v.Text, "''")) {
+		w.warn(v, message.New("config.boolean_is_text", "value", "false"), message.New("config.hint_write", "value", "False"))
 	}
 	for _, m := range template().FindAllStringSubmatch(v.Text, -1) {
 		if name := m[1]; strings.HasPrefix(name, "s") || strings.HasSuffix(name, "s") {
@@ -135,61 +133,4 @@ func (w warner) scalar(v *yamldoc.Value) {
 			break
 		}
 	}
-}
-
-var (
-	// commaNumber matches a number with commas, used as thousands separators or, in much of Europe,
-	// as the decimal mark.
-	commaNumber = lazyregexp.New(`^[-+]?[0-9]+(?:,[0-9]+)+$`)
-	// bareList matches several numbers without enclosing brackets. The caller also requires a
-	// fraction or an exponent.
-	bareList = lazyregexp.New(`^[-+0-9.eE]+(?:\s*,\s*[-+0-9.eE]+)+$`)
-	// listKey matches keys whose values are lists of GPUs, sizes or the like, for which programs
-	// expect "0,1".
-	listKey = lazyregexp.New(`(?i)gpu|device|cuda|id|size|shape|layer|class|index|split|step|mile`)
-)
-
-// warnCommas warns about numbers that are parsed as strings because of a comma, and about curly
-// quotes in a call, which Python does not accept.
-func warnCommas(root *yamldoc.Value, r *report) {
-	flatten(root, "", func(key string, v *yamldoc.Value) {
-		all := append([]*yamldoc.Value{v}, v.Items...)
-		for _, v := range all {
-			if !v.IsScalar() || v.Text == "" || len(v.Text) > 200 {
-				continue
-			}
-			say := func(what, hint message.Message) { r.warn(at(v.Place(), Problem{Key: key, Message: what, Hint: hint})) }
-			switch {
-			case v.Plain && strings.Contains(v.Text, ",") && bareList().MatchString(v.Text) && strings.ContainsAny(v.Text, ".eE"):
-				say(message.New("config.list_is_text", "value", message.Clip(v.Text, 40)), message.New("config.hint_write", "value", "["+message.Clip(v.Text, 40)+"]"))
-			case v.Plain && commaNumber().MatchString(v.Text) && !listKey().MatchString(key):
-				say(message.New("config.comma_is_text", "value", message.Clip(v.Text, 40)), commaHint(v.Text))
-			case strings.ContainsFunc(v.Text, yamldoc.IsCurly) && yamldoc.Call().MatchString(v.Text):
-				say(message.New("config.quotes_in_call", "value", usertext.Quote(v.Text)), message.New("config.hint_write", "value", "'"+message.Clip(withStraight(v.Text), 60)+"'"))
-			}
-		}
-	})
-}
-
-// commaHint suggests what a number with commas may have meant: 0,001 is a fraction, and 1,000 is
-// ambiguous.
-func commaHint(s string) message.Message {
-	fraction := message.New("config.hint_write", "value", message.Clip(strings.Replace(s, ",", ".", 1), 40))
-	switch whole := strings.ReplaceAll(s, ",", ""); {
-	case strings.Count(s, ",") > 1:
-		return message.New("config.hint_write", "value", message.Clip(whole, 40))
-	case strings.HasPrefix(strings.TrimLeft(s, "+-"), "0") || len(s)-strings.IndexByte(s, ',') != 4:
-		return fraction
-	default:
-		return message.New("config.hint_number_comma", "fraction", message.Clip(strings.Replace(s, ",", ".", 1), 40), "whole", message.Clip(whole, 40))
-	}
-}
-
-func withStraight(s string) string {
-	return strings.Map(func(r rune) rune {
-		if yamldoc.IsCurly(r) {
-			return '"'
-		}
-		return r
-	}, s)
 }
