@@ -103,7 +103,13 @@ type runTime struct {
 	trouble bool
 	// offline is set if one of its machines is silent, so that not even its time limit is certain.
 	offline bool
+	// untimed is set if its end is unknown only until its epochs have been timed.
+	untimed bool
 }
+
+// shortEpoch is the time per epoch below which a forecast from a program's earlier runs is not shown.
+// Those runs were probably tests. If they were not, the pace is measured in a moment.
+const shortEpoch = 30 * time.Second
 
 // offlineAfter is how long a machine may be silent before the ends of its runs are unknown.
 const offlineAfter = 10 * time.Second
@@ -137,12 +143,12 @@ func (es *estimator) runTime(r *run, f fsm.Forecast) runTime {
 	if r.attempt != nil {
 		es.inspect(r, &t)
 	}
-	if t.trouble || !f.Reliable() {
+	if t.trouble || !t.Reliable() {
 		t.Basis, t.Low = fsm.BasisNone, min(f.Low, f.Expected/10)
 		if r.batch.Spec.TimeLimit > 0 {
 			t.Basis, t.Expected, t.High = fsm.BasisLimit, max(0, limit), max(0, limit)
 		}
-		if !t.trouble {
+		if !t.trouble && (t.Basis == fsm.BasisLimit || !t.untimed) {
 			t.basis = basisOf(t.Basis)
 		}
 	}
@@ -166,6 +172,11 @@ func (es *estimator) inspect(r *run, t *runTime) {
 			return
 		case measured.Epochs > 0 && t.Basis == fsm.BasisProgress:
 			t.basis = message.New("plan.basis_epochs", "epochs", measured.Epochs)
+		case t.Basis == fsm.BasisProgram && int64(t.Expected/shortEpoch) < int64(measured.EpochsLeft):
+			t.basis = message.New("activity.pace_unknown")
+			t.Basis = fsm.BasisNone
+			t.Overrun = false
+			t.untimed = true
 		}
 	}
 	if t.Overrun {

@@ -200,6 +200,15 @@ func TestSmokeTestsDoNotPredictALongRunForLong(t *testing.T) {
 	}
 }
 
+func TestSmokeTestsDoNotPredictManyEpochs(t *testing.T) {
+	w := oneMachine(t, 1)
+	w.runThrough(program("train"), repeated(40*time.Second, 3)...)
+	id := w.launch(program("train"))
+	w.expectIn(sched.Predict(w.input()).Ends[id], 40*time.Second)
+	w.changeHealth("gpu1", func(h *sched.Health) { h.Runs = map[uint64]sched.RunHealth{id: {EpochsLeft: 399}} })
+	w.expectUnknown(sched.Predict(w.input()).Ends[id], "activity.pace_unknown")
+}
+
 func TestTheMachinesMeasurementIsPreferred(t *testing.T) {
 	w := oneMachine(t, 1)
 	id := w.submit(program("train"), 2)[0]

@@ -75,6 +75,8 @@ type RunHealth struct {
 	// Speed is zero until it has been measured. Epochs is the number of epochs that it is based on.
 	Speed  fsm.Speed
 	Epochs int
+	// EpochsLeft is the number of epochs after the current one, or 0 if that is unknown.
+	EpochsLeft int
 	// Silent is set if the run has made no progress for too long to predict its end.
 	Silent bool
 }

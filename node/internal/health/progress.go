@@ -32,7 +32,7 @@ func (b Report) runHealth() (runs map[uint64]sched.RunHealth, stalled []fsm.Toke
 	for _, r := range b.Runs {
 		p := r.progress()
 		speed := fsm.Speed{Fraction: p.Fraction, Since: p.Speed.Since, Whole: p.Speed.Whole}
-		runs[r.Experiment] = sched.RunHealth{Speed: speed, Epochs: r.Timed, Silent: r.Silent}
+		runs[r.Experiment] = sched.RunHealth{Speed: speed, Epochs: r.Timed, EpochsLeft: max(0, r.Epochs-r.Epoch), Silent: r.Silent}
 	}
 	for _, s := range b.Stalls {
 		if s.Since != 0 {
