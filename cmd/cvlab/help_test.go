@@ -27,6 +27,7 @@ func TestHelpPrintsTheManual(t *testing.T) {
 		{"run", 0, "--gpus"},
 		{"cluster raise", 0, "  cvlab cluster raise"},
 		{"token create", 0, "--join"},
+		{"firewall", 0, "ufw allow"},
 		{"nonsense", exitUsage, "List them with: cvlab help"},
 	} {
 		if code, text := ask(strings.Fields(at.args)...); code != at.code || !strings.Contains(text, at.want) {

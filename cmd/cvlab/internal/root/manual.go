@@ -45,7 +45,7 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 				}
 			}
 			if !isCommand {
-				return exitcode.Usagef("Unknown command or help topic %q. List them with: cvlab help", strings.Join(args, " "))
+				return printSectionAbout(ios, args)
 			}
 			if err := about.Help(); err != nil || about != root {
 				return err
@@ -53,6 +53,32 @@ func helpCommand(ios *term.IO, root *cobra.Command) *cobra.Command {
 			return printContents(ios)
 		},
 	}
+}
+
+// maxSeeAlso is the number of further sections that printSectionAbout names.
+const maxSeeAlso = 5
+
+// printSectionAbout prints the first section of the manual whose heading has all of the words, and
+// names the others.
+func printSectionAbout(ios *term.IO, words []string) error {
+	places, err := docs.Search(cli.Language(), words)
+	if err != nil {
+		return err
+	}
+	if len(places) == 0 {
+		return exitcode.Usagef("Unknown command or help topic %q. List them with: cvlab help", strings.Join(words, " "))
+	}
+	page, err := docs.Read(cli.Language(), places[0])
+	if err != nil {
+		return err
+	}
+	if err := printPage(ios, page); err != nil {
+		return err
+	}
+	for _, place := range places[1:min(len(places), 1+maxSeeAlso)] {
+		fmt.Fprintln(ios.Stdout, "See also: cvlab help", place)
+	}
+	return nil
 }
 
 // printContents lists the topics of the manual.
