@@ -51,12 +51,6 @@ type devicesReport struct {
 }
 
 func printDevices(ios *term.IO, found devicesReport) error {
-	if s := found.cluster; s.ID != "" {
-		printClusterFields(ios, s)
-		display.PrintField(ios, "version", commonVersion(s))
-		display.PrintField(ios, "server", fmt.Sprintf("%s (ID %s)", s.Answered.Name, s.Answered.ID))
-		fmt.Fprintln(ios.Stdout)
-	}
 	tables := []*term.Table{deviceTable(ios, found.Devices)}
 	if term.IsTerminal(ios.Stdout) {
 		tables = []*term.Table{machineTable(ios, found.Devices, found.cluster)}
@@ -73,6 +67,12 @@ func printDevices(ios *term.IO, found devicesReport) error {
 		}
 	}
 	display.PrintAvailability(ios, found.Availability, time.Now())
+	if s := found.cluster; s.ID != "" {
+		fmt.Fprintln(ios.Stdout)
+		printClusterFields(ios, s)
+		display.PrintField(ios, "version", commonVersion(s))
+		display.PrintField(ios, "server", fmt.Sprintf("%s (ID %s)", s.Answered.Name, s.Answered.ID))
+	}
 	printAlerts(ios, found.Devices)
 	// The alerts include the certificates' warnings and some of the advice.
 	found.cluster.Advice = slices.DeleteFunc(found.cluster.Advice, func(text string) bool {
