@@ -226,8 +226,11 @@ func TestTheCatalogueIsWhatTheProgramSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Only the stored messages of releases have these.
-	for _, code := range []string{"exit.traceback", "layer.discarded", "layer.kept"} {
+	// Only releases say these, or have stored them.
+	for _, code := range []string{
+		"exit.traceback", "layer.discarded", "layer.kept",
+		"api.preempt_backfill", "api.preempt_option", "resume.may_be_paused", "resume.hint_may_be_paused",
+	} {
 		said[code] = true
 	}
 	for code := range en {

@@ -24,6 +24,8 @@ type Subscription struct {
 	// delivered.
 	Problem   string     `json:"problem"`
 	ProblemAt *time.Time `json:"problem_at"`
+	// Warnings says why nothing can be delivered to the address at present.
+	Warnings []Problem `json:"warnings,omitempty"`
 }
 
 // SubscriptionRequest creates a subscription. URL is an address in shoutrrr's format, a web

@@ -54,7 +54,7 @@ const HeaderFollowed = "X-Cvlab-Followed"
 
 // HeaderAsk is sent by clients that can prompt the user. With AskMistakes, a submission that cannot
 // start is rejected with StatusAsk instead of being queued. With AskAll, so is a submission of many
-// experiments. The same request without the header queues it.
+// experiments, or one with Preview.Doubts. The same request without the header queues it.
 const HeaderAsk = "X-Cvlab-Ask"
 
 // AssistantPath is the endpoint for coding assistants.

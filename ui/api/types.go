@@ -131,7 +131,9 @@ type Progress struct {
 	// LoaderWait is used only inside the server. Clients get it in Experiment, because it also
 	// applies to runs whose progress is unknown.
 	LoaderWait *LoaderWait `json:"-"`
-	Codes      Codes       `json:"codes,omitzero"`
+	// EpochTime is the measured duration of an epoch, or 0. Clients get it in Explanation.
+	EpochTime time.Duration `json:"-"`
+	Codes     Codes         `json:"codes,omitzero"`
 }
 
 // Value is what a list shows of one series of a run: its last value and its extremes. Each may be null: a run may have
@@ -432,6 +434,8 @@ type Preview struct {
 	Secrets []ReceivedSecret `json:"secrets"`
 	// Mistake says why none of it can ever start; it is there only then.
 	Mistake *Problem `json:"mistake,omitempty"`
+	// Doubts are the warnings that a user should confirm before submitting.
+	Doubts []Problem `json:"doubts,omitempty"`
 	// Fits says what would start at once; null when nobody could tell just now.
 	Fits *Fits `json:"fits"`
 	// Proposal is the config with what its agent asks for and it does not have; null when nothing is missing, or nobody can tell.

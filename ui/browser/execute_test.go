@@ -61,6 +61,18 @@ func TestExecute(t *testing.T) {
 			t.Error("a config with a mistake was queued")
 		}
 	})
+	t.Run("identical runs need a confirmation", func(t *testing.T) {
+		x.clearConfig()
+		x.paste("seed: [1, 2]\ncvlab: {command: train}\n")
+		x.read("would be identical", ".plan")
+		before := l.count()
+		x.press("Ctrl+Enter")
+		x.read("{--seed}", "dialog[open]")
+		x.press("Escape")
+		if l.count() != before {
+			t.Error("identical runs were queued without a confirmation")
+		}
+	})
 	t.Run("the plan has as many as are made; Enter while Hangul is composed adds none, Ctrl+Enter does", func(t *testing.T) {
 		x.click("button", "Templates")
 		x.click(".menu button", "learning rate sweep")

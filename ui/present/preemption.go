@@ -10,16 +10,13 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// WarnPreemption warns the submitter if the run may be preempted. backfilled is the same as in
-// api.Fits.
-func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfilled bool) []api.Problem {
+// WarnPreemption warns the submitter if the run may be preempted, unless they have asked for that.
+func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec) []api.Problem {
 	b := v.NextBatch(user, s, 1)
 	e := &fsm.Experiment{ID: b.ID, Priority: s.Priority}
 	switch {
-	case v.Protected(e, s):
+	case v.Protected(e, s), s.Preemptible:
 		return nil
-	case s.Preemptible:
-		return mayBePreempted(message.New("api.preempt_option"))
 	case v.Stoppable(e, s):
 		return mayBePreempted(message.New("api.preempt_low"))
 	}
@@ -27,11 +24,6 @@ func WarnPreemption(v fsm.View, now time.Time, user string, s *fsm.Spec, backfil
 		if in := r.From.Sub(now); in > 0 && !r.IsFor(user) && mayLast(v, e, b, in) && mayRunOn(v, s, r.Nodes) {
 			return mayBePreempted(message.New("api.preempt_reservation", "reservation", r.Name(), "nodes", nodeNames(v, r.Nodes), "duration", api.DurationText(max(time.Minute, in.Round(time.Minute)))))
 		}
-	}
-	// Planning every submission would be too expensive. While GPUs are reserved, any experiment
-	// with a forecast may be backfilled, now or later.
-	if backfilled || v.Promise() != nil && s.Device.Kind != fsm.DeviceCPU && s.Priority < fsm.Urgent && v.Forecaster().Waiting(e, b).Basis != fsm.BasisNone {
-		return mayBePreempted(message.New("api.preempt_backfill"))
 	}
 	return nil
 }

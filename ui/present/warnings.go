@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/ui/api"
@@ -23,6 +24,19 @@ func WarnParents(v fsm.View, s *fsm.Spec) []api.Problem {
 		hint = message.New("api.completed_parent")
 	}
 	return []api.Problem{api.NewProblem("after", message.New("api.parent_ended", "experiment", lost, "status", message.Word(e.Status)), hint)}
+}
+
+// WarnMail warns if a notification address needs the cluster's mail server, and there is none.
+func WarnMail(v fsm.View, addresses ...string) []api.Problem {
+	if d := v.Delivery(); d.MailServer != "" && d.MailFrom != "" {
+		return nil
+	}
+	for _, address := range addresses {
+		if c, err := channel.Parse(address); err == nil && c.Kind == channel.Mail && c.URL == "" {
+			return []api.Problem{api.NewProblem("notify", message.New("advice.mail_undelivered"), message.New("advice.use_chat"))}
+		}
+	}
+	return nil
 }
 
 // UsualKit returns the cvlab-kit code version that most nodes have, breaking ties in lexical order.

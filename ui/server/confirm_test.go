@@ -73,3 +73,27 @@ func TestSubmittedAfterAFailure(t *testing.T) {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
+
+func TestDoubtsAreConfirmedOnlyByUsers(t *testing.T) {
+	l := newLab(t)
+	for body, hint := range map[string]string{
+		`{"command":["train","{--seed}"],"set":["seed=1,2,3"]}`:   "--set 'seed=[1,2,3]'",
+		`{"command":["train"],"set":["seed=[1,2,3]"]}`:            "{--seed}",
+		`{"command":["train","{--seed}"],"set":["seed=[1,2,3]"]}`: "",
+	} {
+		doubts := decoded[api.Preview](t, l.ask("POST", "/api/queue/preview", tokenAna, body)).Doubts
+		asked := l.ask("POST", "/api/queue/add", tokenAna, body, api.HeaderAsk+": "+api.AskAll)
+		switch {
+		case hint == "" && (len(doubts) > 0 || asked.Code != http.StatusCreated):
+			t.Errorf("%s: doubts %v and status %d, want none", body, doubts, asked.Code)
+		case hint == "":
+		case len(doubts) != 1 || !strings.Contains(doubts[0].Hint, hint):
+			t.Errorf("%s: doubts %v, want the hint %s", body, doubts, hint)
+		case asked.Code != api.StatusAsk || !strings.Contains(asked.Body.String(), hint):
+			t.Errorf("%s: %d %s, want a question with %s", body, asked.Code, asked.Body, hint)
+		}
+		if w := l.ask("POST", "/api/queue/add", tokenAna, body, api.HeaderAsk+": "+api.AskMistakes); w.Code != http.StatusCreated {
+			t.Errorf("%s: a script got %d %s", body, w.Code, w.Body)
+		}
+	}
+}

@@ -49,7 +49,7 @@ func TestReservationNamesWhatIsInItsWay(t *testing.T) {
 func TestSubmissionTellsOfPreemption(t *testing.T) {
 	l := newLab(t)
 	l.want(201, "POST", "/api/reservations", tokenAdmin, reserving(1, ""))
-	for option, want := range map[string]string{`"priority": "low"`: "low", `"preemptible": true`: "option", `"time_limit": "2h"`: "reservation", `"time_limit": "5m"`: ""} {
+	for option, want := range map[string]string{`"priority": "low"`: "low", `"preemptible": true`: "", `"time_limit": "2h"`: "reservation", `"time_limit": "5m"`: ""} {
 		for path, status := range map[string]int{"/api/queue/add": 201, "/api/queue/preview": 200} {
 			got := l.want(status, "POST", path, tokenAna, command+", "+option+"}").Body.String()
 			if strings.Contains(got, "api.preempt_"+want) != (want != "") {

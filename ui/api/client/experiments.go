@@ -22,7 +22,7 @@ func (c *Client) Add(ctx context.Context, r api.AddRequest) (api.Added, error) {
 // Rerun resubmits an experiment with its config and code. It is idempotent by the request's Key, or
 // by a generated key if that is empty.
 func (c *Client) Rerun(ctx context.Context, id uint64, r api.RerunRequest) (api.Added, error) {
-	return c.submit(ctx, call{path: api.QueuePath(id, "/rerun"), body: r, key: r.Key, follow: r.Followed})
+	return c.submit(ctx, call{path: api.QueuePath(id, "/rerun"), body: r, key: r.Key, ask: r.Ask, follow: r.Followed})
 }
 
 // PreviewRerun returns what Rerun would create.

@@ -18,6 +18,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/channel"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
 	"github.com/deveronica/cvlab/ui/server/internal/secrets"
 )
@@ -42,7 +43,7 @@ func (s *Handlers) List(w http.ResponseWriter, r *http.Request) error {
 	out := api.Notifications{Subscriptions: []api.Subscription{}}
 	for x := range view.Subscriptions() {
 		if mine := ownSubscription(caller, x); mine || x.Project != "" && !view.HidesProject(x.Project) {
-			out.Subscriptions = append(out.Subscriptions, subscription(x, mine))
+			out.Subscriptions = append(out.Subscriptions, subscription(view, x, mine))
 		}
 	}
 	slices.SortStableFunc(out.Subscriptions, func(a, b api.Subscription) int { return a.CreatedAt.Compare(b.CreatedAt) })
@@ -55,13 +56,14 @@ func ownSubscription(c handler.Caller, x *fsm.Subscription) bool {
 	return x.User == c.User || c.Role.Allows(fsm.Admin)
 }
 
-func subscription(x *fsm.Subscription, mine bool) api.Subscription {
+func subscription(v fsm.View, x *fsm.Subscription, mine bool) api.Subscription {
 	out := api.Subscription{
 		ID: x.ID, User: x.User, Project: x.Project, URL: channel.Short(x.URL), On: append([]fsm.Event{}, x.On...), Machines: x.Machines, Language: x.Language,
 		CreatedAt: x.CreatedAt, ProblemAt: api.TimeOrNull(x.ProblemAt),
 	}
 	if mine {
 		out.URL, out.Problem = x.URL, x.Problem
+		out.Warnings = present.WarnMail(v, x.URL)
 	}
 	return out
 }
@@ -105,7 +107,7 @@ func (s *Handlers) Subscribe(w http.ResponseWriter, r *http.Request, q api.Subsc
 	if stored := s.Cluster.State().View().Subscription(x.ID); stored != nil {
 		x = *stored
 	}
-	return handler.Answer(w, http.StatusCreated, subscription(&x, true))
+	return handler.Answer(w, http.StatusCreated, subscription(s.View(r), &x, true))
 }
 
 // invalid returns the error for an invalid user-supplied address.

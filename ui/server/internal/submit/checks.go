@@ -13,21 +13,13 @@ import (
 	"github.com/deveronica/cvlab/ui/server/internal/output"
 )
 
-// AskAbove is the number of experiments in one submission above which confirmation is requested.
-const AskAbove = 50
-
-// question rejects a submission that needs the user's confirmation, if the client can prompt for
-// it.
+// question rejects a submission that cannot start, if the client can prompt for a confirmation.
 func question(v fsm.View, r *http.Request, made *spec.Result) error {
-	ask := r.Header.Get(api.HeaderAsk)
-	if ask == "" {
+	if r.Header.Get(api.HeaderAsk) == "" {
 		return nil
 	}
 	if m := mistaken(v, made); m != nil {
 		return api.NewError(api.StatusAsk, m.Codes.Of("message", m.Message), m.Codes.Of("hint", m.Hint))
-	}
-	if ask == api.AskAll && made.Count > AskAbove {
-		return api.NewError(api.StatusAsk, message.New("api.many_experiments", "count", made.Count))
 	}
 	return nil
 }

@@ -54,18 +54,14 @@ func (s *Handlers) prepareResume(r *http.Request, made *fsm.Spec) (warnings []ap
 	return append(warnings, warnPauses(v, user, made)...), nil
 }
 
-// warnPauses warns if a submission may be paused although its owner has not asked for that, and if
-// it is declared resumable but will never be paused.
+// warnPauses warns if a submission is declared resumable but will never be paused.
 func warnPauses(v fsm.View, user string, s *fsm.Spec) []api.Problem {
-	if s.Resumable != nil && !*s.Resumable || v.Version() < fsm.Version17 {
+	if s.Resumable == nil || !*s.Resumable || v.Version() < fsm.Version17 {
 		return nil
 	}
 	b := v.NextBatch(user, s, 1)
 	r, record := v.ResumableIn(&fsm.Experiment{ID: b.ID, Batch: b.ID, User: user}, b), v.ResumeRecord(user, b.ResumeKey)
 	switch {
-	case r == fsm.ResumableObserved && record != nil && v.Scheduling().TimeSlicing:
-		return []api.Problem{api.NewProblem("resumable", message.New("resume.may_be_paused", "experiment", record.Experiment), message.New("resume.hint_may_be_paused"))}
-	case s.Resumable == nil:
 	case r == fsm.ResumableStartedOver && record != nil:
 		return []api.Problem{api.NewProblem("resumable", message.New("api.not_resumable", "reason", r.Message()), message.New("api.clear_resume_record", "experiment", record.Experiment))}
 	case !r.OK():

@@ -98,6 +98,9 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	}
 	waitForArrays(view, &c.Spec)
 	out.Warnings = s.warnUnused(r, &c.Spec, out.Warnings)
+	if err := confirm(r, &c.Spec, out.Warnings); err != nil {
+		return err
+	}
 	out.ChosenFiles, out.Inputs = present.ChosenFiles(&c.Spec), present.Inputs(&c.Spec)
 	dropReasons(view, &c.Spec)
 	user := handler.CallerOf(r).User
@@ -109,7 +112,8 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	w.Header().Set(api.HeaderKey, key)
 	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
 	lowered := lowerPriority(s.View(r), r, &c.Spec)
-	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec, false)...)
+	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec)...)
+	out.Warnings = append(out.Warnings, present.WarnMail(view, c.Spec.Notify...)...)
 	later, err := s.prepareResume(r, &c.Spec)
 	if err != nil {
 		return err
@@ -222,6 +226,7 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 		Warnings: api.NonNil(append(api.ProblemsOf(made.Warnings), slices.Concat(present.WarnKits(s.View(r), &made.Spec), present.WarnParents(s.View(r), &made.Spec), warnSecrets(&made.Spec), limited)...)), Experiments: []api.PreviewItem{},
 	}
 	out.Warnings = s.warnUnused(r, &made.Spec, out.Warnings)
+	out.Doubts = doubts(out.Warnings)
 	if made.Spec.NeedsKit() {
 		if p := spec.Fill(q.Config, q.Set, kit); p != nil {
 			out.Proposal = &api.Proposal{Config: p.Config, Changes: p.Changes}
@@ -251,7 +256,8 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 		present.RedactText(s.View(r), &fits.Codes, "waiting", &fits.Waiting)
 		out.Fits = &fits
 	}
-	out.Warnings = append(out.Warnings, present.WarnPreemption(s.View(r), s.Cluster.Now(), handler.CallerOf(r).User, &made.Spec, out.Fits != nil && out.Fits.Backfilled)...)
+	out.Warnings = append(out.Warnings, present.WarnPreemption(s.View(r), s.Cluster.Now(), handler.CallerOf(r).User, &made.Spec)...)
+	out.Warnings = append(out.Warnings, present.WarnMail(s.View(r), made.Spec.Notify...)...)
 	return handler.Answer(w, http.StatusOK, out)
 }
 

@@ -204,7 +204,7 @@ export default function Execute() {
   const count = checked && plan ? plan.count : 0;
   const off = cloning || !checked ? et("checking") : empty ? et("empty") : wrong ? [et("wrong"), wrong.errors?.[0] ? said(wrong.errors[0], "message") : said(wrong, "detail")].join(": ") : "";
   const add = async () => {
-    const mistake = plan?.mistake;
+    const mistake = plan?.mistake ?? plan?.doubts?.[0];
     const text = mistake ? [said(mistake, "message"), said(mistake, "hint")].join("; ") : et("sure.text");
     const yes = count > 1 ? et("add.n", { n: number(count) }) : t("execute.add");
     if ((mistake || count > 50) && !(await ask({ title: count > 1 ? et("sure", { n: number(count) }) : et("sure.one"), text, yes, bad: !!mistake }))) return;

@@ -9,6 +9,7 @@ import { me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Act } from "../../parts/act";
 import { Dialog, ask } from "../../parts/dialog";
+import { Said } from "../../parts/said";
 import { toast, wrong } from "../../parts/toast";
 import { Loading, Records } from "./parts";
 
@@ -42,7 +43,7 @@ export function Notifications() {
             <tbody>
               {list.map((s) => (
                 <tr key={s.id}>
-                  <td><code>{s.url}</code>{s.problem && <p class="bad small">{s.problem_at && when(s.problem_at)} {s.problem}</p>}</td>
+                  <td><code>{s.url}</code><Undelivered of={s} /></td>
                   <td data-label={sp("notify.runs")}>{s.project ? sp("secrets.project", { project: s.project }) : s.user === me.value?.user ? sp("secrets.own") : s.user}</td>
                   <td class="wraps" data-label={sp("notify.of")}>{s.on?.length ? s.on.map(word).join(", ") : sp("notify.all")}</td>
                   <td class="actions">{mine(s) && <><Act class="bare" run={() => test(s)}>{sp("notify.test")}</Act><Act class="bare bad" run={() => remove(s)}>{sp("notify.remove")}</Act></>}</td>
@@ -68,6 +69,13 @@ export function Notifications() {
       {adding && <Add close={() => open(false)} read={read} />}
     </>
   );
+}
+
+/** Why nothing can be delivered to an address, or else why the last notification was not. */
+function Undelivered({ of: s }: { of: Subscription }) {
+  const warning = s.warnings?.[0];
+  if (warning) return <p class="warn small wraps"><Said of={warning} field="message" /> · <Said of={warning} field="hint" /></p>;
+  return s.problem ? <p class="bad small">{s.problem_at && when(s.problem_at)} {s.problem}</p> : null;
 }
 
 function Add({ close, read }: { close: () => void; read: () => void }) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
+	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
@@ -52,7 +53,10 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 				return env.PrintJSON(s)
 			}
 			fmt.Fprintln(env.Stdout, s.ID)
-			env.Hint("Send a test notification: cvlab notify test %s", s.ID)
+			display.PrintWarnings(env.IO, s.Warnings)
+			if len(s.Warnings) == 0 {
+				env.Hint("Send a test notification: cvlab notify test %s", s.ID)
+			}
 			return nil
 		}),
 	}
@@ -88,6 +92,9 @@ func notifyListCommand(env *cli.Env) *cobra.Command {
 						words[i] = string(e)
 					}
 					events = strings.Join(words, ", ")
+				}
+				if len(s.Warnings) > 0 && term.IsTerminal(env.Stdout) {
+					s.Problem = s.Warnings[0].Message
 				}
 				t.Row(s.ID, s.User, runs, events, s.URL, s.Problem)
 			}

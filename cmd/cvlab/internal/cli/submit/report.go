@@ -25,6 +25,8 @@ type report struct {
 	uses, warned []string
 	// repeated is set if the previous submission had the same directory and notes.
 	repeated bool
+	// followed is set if the command goes on to show the output.
+	followed bool
 	// preview returns the warnings that the submission will get. It may be nil.
 	preview func() (api.Preview, error)
 }
@@ -143,7 +145,7 @@ func (p *report) printAdded(a api.Added, key string) error {
 	case n > 1:
 		fmt.Fprintf(p.ios.Stdout, p.ios.Reword("experiments %d-%d added to the queue (%d total)\n"), a.Experiments[0].ID, a.Experiments[n-1].ID, n)
 	}
-	if !p.repeated {
+	if !p.repeated && !p.followed {
 		p.ios.Hint("%s", hint)
 	}
 	return nil

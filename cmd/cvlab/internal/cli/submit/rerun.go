@@ -52,6 +52,7 @@ its command, config, options, code, environment and datasets.`,
 	flags.Lookup("code").Usage = "ship this directory in its current state instead of the original's code"
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&current, "current", false, "use your current code and environment instead of the original's")
+	flags.BoolVar(&f.yes, "yes", false, yesUsage)
 	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the runs without submitting them")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the run's exit code")
 	return c
@@ -77,8 +78,7 @@ func rerun(ctx context.Context, env *cli.Env, f *submitFlags, id uint64, current
 		}
 		return p.printPreview(made)
 	}
-	q.Followed = f.follow
-	added, err := p.submit(&q.Key, func() (api.Added, error) { return c.Rerun(ctx, id, api.RerunRequest(q)) })
+	added, err := p.submitConfirmed(ctx, f, &q, func() (api.Added, error) { return c.Rerun(ctx, id, api.RerunRequest(q)) })
 	if err != nil {
 		return err
 	}

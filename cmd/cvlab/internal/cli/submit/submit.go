@@ -57,7 +57,7 @@ func runCommand(env *cli.Env) *cobra.Command {
 	flags.BoolVar(&f.noCode, "no-code", false, "do not upload any code")
 	flags.BoolVar(&f.noSnapshot, "no-snapshot", false, noSnapshotUsage)
 	flags.StringArrayVar(&f.with, "with", nil, "upload this file or directory with the code even if git ignores it (repeatable)")
-	flags.BoolVar(&f.yes, "yes", false, "submit without confirmation, even if the sweep is large or cannot start")
+	flags.BoolVar(&f.yes, "yes", false, yesUsage)
 	flags.BoolVar(&f.fill, "fill", false, "also add a csv logger if the config has none; required keys are always added")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the runs without submitting them")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the run's exit code; a sweep is shown one run at a time")
@@ -134,8 +134,7 @@ func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *su
 	if _, _, copied := spec.EnvironmentSource(request.Environment); !copied {
 		p.useInPlace(request, covered)
 	}
-	request.Followed = f.follow
-	added, err = p.submit(&request.Key, func() (api.Added, error) { return add(ctx, env.IO, c, request, f.yes) })
+	added, err = p.submitConfirmed(ctx, f, &request, func() (api.Added, error) { return c.Add(ctx, request) })
 	return added, request.Key, err
 }
 
@@ -225,29 +224,6 @@ func missingDashes(args []string) error {
 func isChoice(word string) bool {
 	_, err := api.ParseChoice(word)
 	return err == nil
-}
-
-// add submits. What can never start, and at a terminal what is very much, is added only after a yes.
-func add(ctx context.Context, ios *term.IO, c *client.Client, r api.AddRequest, yes bool) (api.Added, error) {
-	if !yes {
-		r.Ask = api.AskMistakes
-		if term.IsTerminal(ios.Stdin) {
-			r.Ask = api.AskAll
-		}
-	}
-	added, err := c.Add(ctx, r)
-	question, is := errors.AsType[*api.Error](err)
-	if !is || question.Status != api.StatusAsk {
-		return added, err
-	}
-	if !term.IsTerminal(ios.Stdin) {
-		return added, fmt.Errorf("%w\nNothing was submitted. To submit anyway, pass --yes", err)
-	}
-	if yes, err := ios.Confirm(ctx, term.Plain(question.Error())+"\nSubmit anyway?"); err != nil || !yes {
-		return added, cmp.Or(err, error(&exitcode.Error{Code: exitcode.Failed, Err: errors.New("nothing was submitted")}))
-	}
-	r.Ask = ""
-	return c.Add(ctx, r)
 }
 
 // followAll shows the output of what was submitted, of a sweep one after another, and ends with the first exit code that
