@@ -48,8 +48,8 @@ func storyTables(t *testing.T, l *lab, m *machine) {
 			}
 		}
 		for _, id := range []string{first, failed, held} {
-			if got := u.onTerminalOf(width, "why", id); strings.Count(got, "\n") > 3 || strings.HasPrefix(got, "cvlab:") {
-				t.Errorf("cvlab why %s at %d columns: want at most three lines:\n%s", id, width, got)
+			if got := u.onTerminalOf(width, "why", id); strings.Count(got, "\n") > 4 || strings.HasPrefix(got, "cvlab:") {
+				t.Errorf("cvlab why %s at %d columns: want at most four lines:\n%s", id, width, got)
 			}
 		}
 	}

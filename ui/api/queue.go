@@ -192,7 +192,7 @@ type Explanation struct {
 	// StartsBy is the promised latest start time, or null.
 	StartsBy *time.Time `json:"starts_by"`
 	// Hints lists changes to the submission that would let it start now. For one that has started,
-	// it names a file server that does not respond, or where to find a path that it failed on.
+	// it names a file server that does not respond, or a remedy for its failure.
 	Hints []string `json:"hints"`
 	// Transfer is set while its datasets or its environment are being copied to a machine for it.
 	Transfer *Transfer `json:"transfer,omitempty"`
@@ -216,6 +216,8 @@ type Explanation struct {
 	Slow  *Slowdown `json:"slow,omitempty"`
 	// LoaderWait is as in Experiment.
 	LoaderWait *LoaderWait `json:"loader_wait,omitempty"`
+	// Activity describes the current GPU utilization, CPU use and pace of a running experiment.
+	Activity string `json:"activity,omitempty"`
 	// HasStacks reports that the stacks route shows where the run stalled: it is stalled now, or
 	// its last attempt stalled and did not complete.
 	HasStacks bool  `json:"has_stacks,omitempty"`

@@ -339,6 +339,13 @@ func TestRun(t *testing.T) {
 }
 
 // What failed says why, and leads to the line that says it.
+func TestAFailureShowsItsRemedy(t *testing.T) {
+	l := newLab(t)
+	id, _ := running(l, "bdb.BdbQuit\n")
+	l.finish(id, fsm.ClassUserError, 1, "bdb.BdbQuit")
+	l.open(fmt.Sprintf("/runs/%d", id)).read(fmt.Sprint("cvlab shell --like ", id), "#run-remedy")
+}
+
 func TestFailedRun(t *testing.T) {
 	l := newLab(t)
 	id, token := running(l, training(12)+"\nTraceback (most recent call last):\n  File \"train.py\", line 214, in step\n    loss.backward()\ntorch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.41 GiB\n"+strings.Repeat("shutting down worker\n", 400))

@@ -46,6 +46,9 @@ func Annotate(v fsm.View, ids []uint64, all map[uint64]Measured, statuses []Stat
 			} else if own, ok := epochTime(m); ok && (1-p.Fraction)*m.Whole >= minSlowLeft {
 				p.Slow = slowdown(own, twinEpochs(v, e, all), s.WaitsForFiles)
 			}
+			if own, ok := epochTime(m); ok && p.Stall == nil {
+				p.EpochTime = time.Duration(own * float64(time.Second))
+			}
 			if p.Stall == nil {
 				p.LoaderWait = byToken[e.Token].Loader.show()
 			}

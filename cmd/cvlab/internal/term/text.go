@@ -89,6 +89,20 @@ func words(text string) (list []string) {
 	return list
 }
 
+// WrapAdvice is like Wrap for a text that may end with a command. If the text does not fit in one
+// line, the command gets its own and is not folded, so that it can be copied. A width of 0 means no
+// limit.
+func WrapAdvice(text string, width int) []string {
+	if width == 0 || Columns(text) <= width {
+		return []string{text}
+	}
+	at := strings.LastIndex(text, ": cvlab ")
+	if at < 0 {
+		return Wrap(text, width)
+	}
+	return append(Wrap(text[:at+1], width), " "+text[at+1:])
+}
+
 // Wrap is like Fold, but also breaks the words that are wider than a line. The text must be
 // unstyled.
 func Wrap(text string, width int) []string {

@@ -135,7 +135,7 @@ func exceptions(lines []string) (found []raised) {
 	inside := false
 	for i, line := range lines {
 		switch {
-		case strings.HasPrefix(line, "Traceback (most recent call last)"):
+		case strings.Contains(line, "Traceback (most recent call last)") && !strings.HasPrefix(line, " "): // it may follow a prompt
 			inside = true
 		case strings.HasPrefix(line, during) || strings.HasPrefix(line, direct):
 			if len(found) > 0 {

@@ -36,6 +36,16 @@ Traceback (most recent call last):
     main(lr="x")
 ValueError: could not convert string to float: 'x'
 `, "ValueError: could not convert string to float: 'x'"},
+		{"a traceback after a prompt", `Password: Traceback (most recent call last):
+  File "/usr/lib/python3.11/getpass.py", line 69, in unix_getpass
+termios.error: (25, 'Inappropriate ioctl for device')
+
+During handling of the above exception, another exception occurred:
+
+Traceback (most recent call last):
+  File "/usr/lib/python3.11/getpass.py", line 148, in _raw_input
+EOFError
+`, "termios.error: (25, 'Inappropriate ioctl for device')"},
 		{"the package that is missing, and what it led to", `Traceback (most recent call last):
   File "cvlabkit/core/creator.py", line 30, in create
     module = importlib.import_module(path)

@@ -2,6 +2,7 @@
 package experiments
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -124,7 +125,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 				x.Codes.Set(field, got.Codes[field])
 			}
 		}
-		if hint := s.findMissing(r, presenter, e); !hint.IsZero() {
+		if hint := cmp.Or(s.findMissing(r, presenter, e), presenter.Remedy(e)); !hint.IsZero() {
 			x.Hints = x.Codes.SayAll("hints", []message.Message{hint})
 		}
 		s.explainStall(r.Context(), presenter.View, e, &x)
@@ -138,7 +139,7 @@ func (s *Handlers) Why(w http.ResponseWriter, r *http.Request) error {
 }
 
 // explainStall adds to x whether a started experiment is stalled, slow or waiting for data, or
-// ended in a stall.
+// ended in a stall, and what it is using.
 func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experiment, x *api.Explanation) {
 	if e.Status != fsm.Running {
 		a := v.Attempt(e.Token)
@@ -147,6 +148,7 @@ func (s *Handlers) explainStall(ctx context.Context, v fsm.View, e *fsm.Experime
 	}
 	p := s.Live.Progress(ctx, e.ID)[e.ID]
 	x.Stall, x.Slow, x.LoaderWait = p.Stall, p.Slow, p.LoaderWait
+	x.Activity = x.Codes.Say("activity", s.Live.Activity(ctx, v.Attempt(e.Token), p))
 	if p.Stall != nil {
 		x.Left, x.HasStacks = nil, true // the leader may not have heard of the stall yet
 	}

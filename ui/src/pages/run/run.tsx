@@ -39,7 +39,7 @@ import { debug, mayNotSubmit, Shell } from "./shell";
 import { RetryWith, RunAFix } from "./retry";
 import { EarlierOutput, PauseNotices, type Controls } from "./slicing";
 import { System } from "./system";
-import { Reason } from "./waiting";
+import { Reason, Remedy } from "./waiting";
 import { outageText, runTime, sweepAddress, where } from "./words";
 
 const tabs = ["overview", "log", "media", "config", "files", "system", "shell"] as const;
@@ -225,6 +225,7 @@ function About({ run, best, goal, controls }: { run: Detail; best: Located | nul
       {run.status === "cancelled" && run.message && <p class="why"><Icon name="cancelled" size={14} /> <span><Said of={run} field="message" how /></span></p>}
       {run.warning && <p class="why"><Icon name="warning" size={14} /> <span class="warn"><Said of={run} field="warning" /></span></p>}
       {run.status === "failed" && <Failure run={run} />}
+      {run.status === "failed" && <Remedy run={run} />}
       {(run.status === "failed" || (run.status === "cancelled" && !run.stopped_early && !!run.spec.code)) && <RunAFix run={run} />}
       {best && <BestCheckpoint best={best} />}
     </section>

@@ -23,13 +23,20 @@ export function Reason({ run }: { run: Detail }) {
   );
 }
 
+/** The line in a failed run's header that says how to proceed, if the cause is a known one. */
+export function Remedy({ run }: { run: Detail }) {
+  const x = useRead<Explanation>(`/api/queue/${run.id}/why`, 0, [run.attempt]).answer;
+  if (x?.status !== "failed" || !x.hints?.length) return null;
+  return <p class="why" id="run-remedy"><Icon name="warning" size={14} /> <span><Said of={x} field="hints.0" /></span></p>;
+}
+
 /** The end of a run's timeline: why it has waited, and the basis of its expected start or end. */
 export function Forecast({ run }: { run: Detail }) {
   const pending = run.status === "pending";
   const running = run.status === "running";
   const expected = pending ? run.expected_start : run.expected_end;
   const answer = useRead<Explanation>(`/api/queue/${run.id}/why`, pending ? 5000 : running ? 15_000 : 0, [run.status, run.attempt, run.started_at, run.reason, !expected]).answer;
-  if (!answer || (!pending && !running && !answer.waited?.length && !answer.hints?.length)) return null;
+  if (!answer || (!pending && !running && !answer.waited?.length)) return null;
   // The run's own estimate replaces that of the explanation, which may be a few seconds older or
   // newer, so that the page shows only one.
   const known = expected?.overrun ? null : expected;
@@ -38,7 +45,8 @@ export function Forecast({ run }: { run: Detail }) {
     <div class="forecast" id="run-waiting">
       {pending && <PromisedStart of={x} />}
       {x.transfer && <TransferLine of={x.transfer} />}
-      <Points of={x} field="hints" />
+      {running && x.activity && <p><Said of={x} field="activity" /></p>}
+      {run.status !== "failed" && <Points of={x} field="hints" />}
       <Points of={x} field="waited" />
       {running && <p><b>{t("forecast.ends", { time: aboutRange(expected) })}</b></p>}
       {(pending || running) && <p class="muted"><Basis of={x} /></p>}

@@ -110,30 +110,35 @@ func TestBriefWhy(t *testing.T) {
 		"All 6 GPUs busy · 2nd in line · start time unknown\nTo start it: a free GPU\nMore: cvlab why 7 --details": {
 			Status: fsm.Pending, Summary: "all 6 GPUs busy", Sentence: long, Line: 2, Start: "a free GPU", Nodes: make([]api.NodeReason, 6),
 		},
-		"Expected to finish":           {Status: fsm.Running, Sentence: "running", Left: &api.Estimate{At: now.Add(time.Hour)}},
-		"…\nno progress":               {Status: fsm.Running, Sentence: long, Stall: &api.Stall{Sentence: "no progress " + long}},
-		"gpu4 went offline":            {Status: fsm.Running, Sentence: "running", Outage: &api.Outage{Node: "gpu4", OfflineAt: &now}},
-		"lr\nOutput: cvlab logs 7":     {Status: fsm.Failed, Sentence: "failed:\nKeyError: lr"},
-		"… (see --details)":            {Status: fsm.Failed, Sentence: "failed: \x1b[2J" + long},
-		"completed\nMore: cvlab why 7": {Status: fsm.Completed, Sentence: "completed", Waited: []string{long}},
+		"Expected to finish":       {Status: fsm.Running, Sentence: "running", Left: &api.Estimate{At: now.Add(time.Hour)}},
+		"\nno progress":            {Status: fsm.Running, Sentence: long, Stall: &api.Stall{Sentence: "no progress " + long}},
+		"gpu4 went offline":        {Status: fsm.Running, Sentence: "running", Outage: &api.Outage{Node: "gpu4", OfflineAt: &now}},
+		"lr\nOutput: cvlab logs 7": {Status: fsm.Failed, Sentence: "failed:\nKeyError: lr"},
+		"remedy":                   {Status: fsm.Failed, Sentence: "failed: \x1b[2J" + long + "remedy"},
+		"GPU utilization 9%\nWhere it spends its time: cvlab stack 7": {Status: fsm.Running, Sentence: "running", Activity: "GPU utilization 9%"},
+		"completed\nMore: cvlab why 7":                                {Status: fsm.Completed, Sentence: "completed", Waited: []string{long}},
 	} {
 		x.ID = 7
 		for _, width := range []int{80, 120} {
 			lines := briefWhy(x, width, now)
 			text := strings.Join(lines, "\n")
 			tooWide := slices.ContainsFunc(lines, func(line string) bool { return term.Columns(line) > width })
-			if strings.Count(text, "\n") > 2 || tooWide || !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
-				t.Errorf("want %q within three lines of %d columns:\n%s", want, width, text)
+			if tooWide || !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
+				t.Errorf("want %q within %d columns:\n%s", want, width, text)
 			}
 		}
 	}
 }
 
-func TestBriefWhyKeepsARetryCommandWhole(t *testing.T) {
-	long := strings.Repeat("and so on ", 40)
-	hint := long + "cvlab retry 7 --dataset ana/voc=/data/voc"
-	lines := briefWhy(api.Explanation{ID: 7, Status: fsm.Failed, Sentence: long, Hints: []string{hint}}, 80, time.Now())
-	if len(lines) != briefLines || lines[briefLines-1] != hint {
-		t.Errorf("got %q", lines)
+func TestBriefWhyKeepsACommandWhole(t *testing.T) {
+	command := "cvlab retry 7 --dataset ana/voc=/data/" + strings.Repeat("voc/", 20)
+	advice := strings.Repeat("and so on ", 40) + "try: " + command
+	for _, x := range []api.Explanation{
+		{Status: fsm.Failed, Sentence: "failed", Hints: []string{advice}},
+		{Status: fsm.Running, Sentence: advice},
+	} {
+		if lines := briefWhy(x, 80, time.Now()); !slices.Contains(lines, "  "+command) {
+			t.Errorf("got %q", lines)
+		}
 	}
 }

@@ -21,9 +21,13 @@ import (
 
 func whyCommand(env *cli.Env) *cobra.Command {
 	var details bool
-	c := cli.ExperimentCommand(env, "why", "Explain why a run is waiting, stalled or failed", askWhy,
+	c := cli.ExperimentCommand(env, "why", "Explain why a run is waiting, slow, stalled or failed", askWhy,
 		func(ios *term.IO, id uint64, why explanation) error {
-			if details || !term.IsTerminal(ios.Stdout) {
+			if details {
+				return printWhy(ios, id, why)
+			}
+			if !term.IsTerminal(ios.Stdout) {
+				why.Activity = "" // scripts may compare the output to wait for a change
 				return printWhy(ios, id, why)
 			}
 			lines := briefWhy(why.Explanation, term.Width(ios.Stdout), time.Now())
@@ -74,6 +78,9 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 	if x.Outage != nil {
 		say("%s", x.Outage.Text(now))
 	}
+	if x.Activity != "" {
+		say("%s", x.Activity)
+	}
 	if x.Stall != nil {
 		say("%s", x.Stall.Sentence)
 		say("Remaining time: unknown")
@@ -114,6 +121,9 @@ func printWhy(ios *term.IO, id uint64, why explanation) error {
 	case x.Status == fsm.Failed:
 		ios.Hint("View its output: cvlab logs %d", id)
 		ios.Hint("Debug it in a shell: cvlab shell --like %d", id)
+	}
+	if x.Status == fsm.Running && x.Stall == nil {
+		ios.Hint("See where it spends its time: cvlab stack %d", id)
 	}
 	return nil
 }

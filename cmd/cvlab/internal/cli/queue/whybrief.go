@@ -12,38 +12,29 @@ import (
 	"github.com/deveronica/cvlab/ui/api"
 )
 
-// briefLines is the height of an explanation without --details.
-const briefLines = 3
-
-// briefWhy returns the headline, the most useful other fact, and where to find more. A width of 0
-// means no limit.
-func briefWhy(x api.Explanation, width int, now time.Time) []string {
-	width = cmp.Or(width, math.MaxInt)
-	lines := term.Wrap(oneLine(x.Headline(now)), width)
-	if x.Status != fsm.Pending && len(x.Hints) > 0 { // it names the cause, and may end with a command
-		return append(clip(lines, briefLines-1, width), oneLine(x.Hints[0]))
-	}
-	if fact := oneLine(mainFact(x, now)); fact != "" {
-		lines = append(clip(lines, briefLines-1, width), term.Wrap(fact, width)...)
-	}
-	if len(lines) >= briefLines {
-		const more = " (see --details)"
-		lines = clip(lines, briefLines, width-len(more))
-		if last := &lines[briefLines-1]; term.Columns(*last+more) <= width {
-			*last += more
-		}
-		return lines
-	}
+// briefWhy returns the headline, the most useful other fact, and where to find more. It shortens
+// none of them, because a remedy is at the end of its sentence. A width of 0 means no limit.
+func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
 	more := fmt.Sprintf("More: cvlab why %d --details", x.ID)
-	if x.Status == fsm.Failed {
+	switch {
+	case x.Status == fsm.Failed:
 		more = fmt.Sprintf("Output: cvlab logs %d · %s", x.ID, more)
+	case x.Status == fsm.Running:
+		more = fmt.Sprintf("Where it spends its time: cvlab stack %d · %s", x.ID, more)
 	}
-	return append(lines, more)
+	for _, text := range []string{x.Headline(now), x.Activity, mainFact(x, now)} {
+		if text != "" {
+			lines = append(lines, term.WrapAdvice(oneLine(text), width)...)
+		}
+	}
+	return append(lines, term.Wrap(more, cmp.Or(width, math.MaxInt))...)
 }
 
 // mainFact returns what matters most after the headline: a problem, or else what happens next.
 func mainFact(x api.Explanation, now time.Time) string {
 	switch {
+	case x.Status != fsm.Pending && len(x.Hints) > 0: // it names the cause
+		return x.Hints[0]
 	case x.Stall != nil:
 		return x.Stall.Sentence
 	case x.Warning != "":
@@ -69,11 +60,3 @@ func mainFact(x api.Explanation, now time.Time) string {
 }
 
 func oneLine(text string) string { return term.Plain(strings.Join(strings.Fields(text), " ")) }
-
-// clip returns at most n lines. If it omits text, the last line has at most lastWidth columns.
-func clip(lines []string, n, lastWidth int) []string {
-	if len(lines) <= n {
-		return lines
-	}
-	return append(lines[:n-1], term.Ellipsize(strings.Join(lines[n-1:], " "), lastWidth))
-}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -101,6 +102,7 @@ func Follow(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o cl
 
 func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, o client.LogOptions, raw, timestamps bool) error {
 	var final api.FinalStatus
+	whole := ctx // the group's context ends with its Wait
 	group, ctx := errgroup.WithContext(ctx)
 	streaming, stop := context.WithCancel(ctx)
 	defer stop()
@@ -130,9 +132,19 @@ func followLogs(ctx context.Context, ios *term.IO, c *client.Client, id uint64, 
 		fmt.Fprintf(ios.Stderr, "cvlab: %s\n", term.Plain(w))
 	}
 	if final.Status == fsm.Failed {
-		ios.Hint("Run it with your fix: cvlab rerun %d --current", id)
+		advise(whole, ios, c, id)
 	}
 	return outcome(id, final)
+}
+
+// advise prints the remedy for a run's failure, or else how to run a fix.
+func advise(ctx context.Context, ios *term.IO, c *client.Client, id uint64) {
+	why, _ := c.Why(ctx, id) // the failure is reported without it
+	if why.Status != fsm.Failed || len(why.Hints) == 0 {
+		ios.Hint("Run it with your fix: cvlab rerun %d --current", id)
+		return
+	}
+	fmt.Fprintf(ios.Stderr, "\n%s\n", strings.Join(term.WrapAdvice(term.Plain(why.Hints[0]), term.Width(ios.Stderr)), "\n"))
 }
 
 // streamLog prints the output or a file until its run or attempt ends.
