@@ -197,6 +197,9 @@ type Annotate struct {
 	Resumable ResumableChoice `json:"resumable,omitempty" since:"17"`
 	// OnResume replaces their on_resume option, unless it is empty.
 	OnResume string `json:"on_resume,omitempty" since:"18"`
+	// Project moves them to another project, unless it is empty. Admin is as in SetReaders.
+	Project string `json:"project,omitempty" since:"19"`
+	Admin   bool   `json:"admin,omitempty" since:"19"`
 }
 
 // maxPlace is how far from 0 a place may be that somebody names: numbers in JSON are exact up to here, and there is room beyond.
@@ -226,7 +229,14 @@ func (c *Annotate) apply(t *tx) Result {
 			}
 		}
 	}
-	r := t.each(c.Experiments, func(e *Experiment) message.Message {
+	if c.Project != "" && !t.mayRead(c.Project, c.Admin) {
+		return refuse(Forbidden, message.New("api.project_private", "project", c.Project))
+	}
+	ids, immovable := t.checkMove(c)
+	r := t.each(ids, func(e *Experiment) message.Message {
+		if why := immovable[e.Batch]; !why.IsZero() {
+			return why
+		}
 		if c.TimeLimit != nil {
 			if why := t.setTimeLimit(e, *c.TimeLimit, c.Overrule); !why.IsZero() {
 				return why
@@ -268,6 +278,9 @@ func (c *Annotate) apply(t *tx) Result {
 		}
 		return message.Message{}
 	})
+	if c.Project != "" && r.Code == OK {
+		t.moveToProject(r.Experiments, c.Project)
+	}
 	if c.Resumable != "" || c.OnResume != "" {
 		t.reviewPauses()
 	}

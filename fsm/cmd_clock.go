@@ -93,7 +93,7 @@ func (t *tx) redate(r redating) {
 			e.Paused = new(*x.Paused)
 			r.move(&e.Paused.Since)
 		}
-		r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt)
+		r.move(&e.CreatedAt, &e.QueuedAt, &e.StartedAt, &e.EndedAt, &e.NotBefore, &e.UntaggedAt, &e.ArrivedAt)
 		if r.changed() {
 			t.putExperiment(&e)
 		}

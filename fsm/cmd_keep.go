@@ -145,13 +145,22 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 	case e.ID == p.best || e.ID == own.best:
 		return time.Time{}, KeptAsBest
 	}
-	at := e.EndedAt.Add(p.keep)
-	for _, notice := range []time.Time{p.since, p.surpassed[e.ID], own.surpassed[e.ID], e.UntaggedAt} {
+	at := e.retainedSince().Add(p.keep)
+	for _, notice := range []time.Time{p.since, p.surpassed[e.ID], own.surpassed[e.ID], e.UntaggedAt, e.ArrivedAt} {
 		if least := notice.Add(KeepNotice); !notice.IsZero() && least.After(at) {
 			at = least
 		}
 	}
 	return at, ""
+}
+
+// retainedSince returns the time from which a run's retention period counts. A moved run counts as
+// if it had ended on arrival, so that neither it nor the best run that it surpasses expires at once.
+func (e *Experiment) retainedSince() time.Time {
+	if e.ArrivedAt.After(e.EndedAt) {
+		return e.ArrivedAt
+	}
+	return e.EndedAt
 }
 
 // Expired returns up to most runs whose files have expired at now. It skips runs that a queued or
@@ -215,7 +224,7 @@ func (p *projectExpiry) findBest(v View, scope Scope) {
 			ended = append(ended, e)
 		}
 	}
-	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.EndedAt.Compare(b.EndedAt) })
+	slices.SortStableFunc(ended, func(a, b *Experiment) int { return a.retainedSince().Compare(b.retainedSince()) })
 	best := math.NaN()
 	for _, e := range ended {
 		value := e.ResultFor(settings.Metric, settings.Goal).Value
@@ -226,7 +235,7 @@ func (p *projectExpiry) findBest(v View, scope Scope) {
 			continue
 		}
 		if p.best != 0 {
-			p.surpassed[p.best] = e.EndedAt
+			p.surpassed[p.best] = e.retainedSince()
 		}
 		p.best, best = e.ID, value
 	}

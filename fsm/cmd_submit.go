@@ -3,7 +3,6 @@ package fsm
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -137,7 +136,7 @@ func newExperiment(b *Batch, ordinal int, now time.Time) *Experiment {
 	project := b.Spec.ProjectName()
 	name := b.Spec.Name
 	if name == "" {
-		name = project + "-" + strconv.FormatUint(id, 10)
+		name = generatedName(project, id)
 	}
 	return &Experiment{
 		ID: id, Batch: b.ID, Ordinal: ordinal,

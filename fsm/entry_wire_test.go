@@ -137,6 +137,7 @@ func grownCommands() map[string]fsm.Command {
 			Tree: fsm.TreeInfo{ID: "t", Kind: fsm.TreeEnvironment, Owner: "ana", Platform: fsm.Platform{CUDA: "12.8", Targets: "sm_80 compute_90"}}},
 		"transfer":           &fsm.Transfer{From: "ana", To: "bob"},
 		"scheduling-outside": &fsm.SetScheduling{AvoidOutside: new(true)},
+		"annotate-project":   &fsm.Annotate{Experiments: []uint64{7}, Project: "paper", Admin: true},
 		"withhold":           &fsm.Withhold{Experiment: 7, Parts: fsm.Withheld{Output: true, Code: true, AllFiles: true, Files: []uint32{1}}},
 		"import-finishes":    &fsm.Import{Node: "NODEIDNODEIDNODEIDNODEIDNO", Origin: "export:7-20260101-0a1b2c", StartedAt: epoch, EndedAt: epoch, Finishes: 7},
 		"share-retired":      &fsm.ShareSecret{Secret: fsm.SecretName{User: "ana", Name: "KEY", Retired: 9}, Index: 3},

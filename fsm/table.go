@@ -156,6 +156,8 @@ type meta struct {
 	// Keeping is of projects that have no keep time of their own; KeepIndex is the newest log index at which any keep time was changed.
 	Keeping
 	KeepIndex uint64 `json:"keep_index,omitempty"`
+	// ProjectMoveIndex is the result of View.LastProjectMove.
+	ProjectMoveIndex uint64 `json:"project_move_index,omitempty"`
 	schedulingState
 	// FixedLimits is the log position of the raise to Version17. The supervisors of earlier
 	// attempts may be unable to change their time limit.

@@ -282,6 +282,15 @@ func (v View) Audit(before uint64) iter.Seq[*Audited] {
 // annotated describes the changes of an Annotate for the audit log.
 func (t *tx) annotated(c *Annotate, r Result) message.Message {
 	fields := c.fields()
+	if c.Project != "" {
+		moved := message.New("project.audit_move", "experiments", numbers(r.Experiments), "project", c.Project)
+		if len(fields) == 0 && c.TimeLimit == nil {
+			return moved
+		}
+		others := *c
+		others.Project = ""
+		return message.All([]message.Message{t.annotated(&others, r), moved})
+	}
 	if c.TimeLimit != nil {
 		if len(fields) == 0 {
 			return describeLimit(*c.TimeLimit, r)

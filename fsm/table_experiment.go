@@ -83,6 +83,8 @@ type Batch struct {
 	Count int    `json:"count"`
 	User  string `json:"user"`
 	Spec  Spec   `json:"spec"`
+	// FormerProjects lists the projects that it was moved from, whose secrets its files may contain.
+	FormerProjects []string `json:"former_projects,omitempty"`
 	// Extensions locates the trials that were added to a search. Count includes them.
 	Extensions []Extension `json:"extensions,omitempty"`
 	// Program is Spec.Program, which the order of the queue would else work out again and again. No snapshot has it.
@@ -209,6 +211,8 @@ type Experiment struct {
 	FilesDeleted *FilesDeleted `json:"files_deleted,omitempty"`
 	// UntaggedAt is when the tag was taken off that had kept its files.
 	UntaggedAt time.Time `json:"untagged_at,omitzero"`
+	// ArrivedAt is when it was moved to its project, or zero if it was submitted there.
+	ArrivedAt time.Time `json:"arrived_at,omitzero"`
 
 	CreatedAt time.Time `json:"created_at"`
 	// QueuedAt is since when it is in the queue for its next start; zero while it is not.

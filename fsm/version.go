@@ -81,6 +81,7 @@ import (
 //	   removed and replaced secrets are retired; an import may finish a run, and withhold its files;
 //	   a metric keeps the names that earlier releases gave it;
 //	   results list the trainings of a run, and an attempt the files that they print to;
+//	   a finished batch can move to another project;
 //	   an experiment bounds the time until its saves are copied;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 const (

@@ -101,6 +101,8 @@ type Patch struct {
 	Resumable *Choice `json:"resumable,omitempty"`
 	// OnResume replaces the arguments that later attempts get. It may also be none or auto.
 	OnResume *string `json:"on_resume,omitempty"`
+	// Project moves finished experiments to another project. A sweep moves only as a whole.
+	Project *string `json:"project,omitempty"`
 }
 
 // BulkRequest applies one action to many experiments: those listed in IDs, or else those that match

@@ -45,8 +45,9 @@ type MaskCache struct {
 	size         int
 }
 
-// secretsVersion changes whenever a secret is set, shared or removed, because log indexes only grow.
-type secretsVersion struct{ count, indexes uint64 }
+// secretsVersion changes whenever a secret is set, shared or removed, because log indexes only grow,
+// and whenever a run moves to a project, whose secrets it gets in a retry.
+type secretsVersion struct{ count, indexes, lastMove uint64 }
 
 // NewMaskCache returns an empty cache. secrets may be nil if no secrets are stored.
 func NewMaskCache(secrets Secrets) *MaskCache { return &MaskCache{secrets: secrets} }
@@ -54,7 +55,7 @@ func NewMaskCache(secrets Secrets) *MaskCache { return &MaskCache{secrets: secre
 // Of returns the masks of an experiment; v must be unrestricted. If a stored secret cannot be
 // decrypted here, the masks lack it and the error wraps ErrSealed.
 func (c *MaskCache) Of(v fsm.View, e *fsm.Experiment) (Masks, error) {
-	var stored secretsVersion
+	stored := secretsVersion{lastMove: v.LastProjectMove()}
 	for s := range v.SealedValues() {
 		stored.count += uint64(len(s.Copies))
 		stored.indexes += s.Index + s.Retired
@@ -85,7 +86,10 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 		s := v.Spec(queue[0])
 		keys, rest := spec.SecretValues(s)
 		credentials, others = append(credentials, keys...), append(others, rest...)
-		if project := queue[0].Project; c.secrets != nil && !projects[project] {
+		for _, project := range v.Batch(queue[0].Batch).Projects() {
+			if c.secrets == nil || projects[project] {
+				continue
+			}
 			projects[project] = true
 			stored, failed := c.secrets(e.User, project)
 			credentials = slices.AppendSeq(credentials, maps.Values(stored))

@@ -32,9 +32,14 @@ func (c *Charts) FollowRules(ctx context.Context) error {
 	tick := time.NewTicker(rereadEvery)
 	defer tick.Stop()
 	var readings map[fsm.Scope]fsm.Reading
+	var lastMove uint64
 	for due := true; ; {
 		changed, v := c.Member.State().Changed(), c.Member.State().View()
 		current := v.Readings()
+		if moved := v.LastProjectMove(); moved != lastMove {
+			lastMove = moved
+			due = true
+		}
 		if token := c.unread.Load(); token != nil {
 			if a := v.Attempt(*token); a == nil || !a.Open() {
 				c.unread.CompareAndSwap(token, nil)

@@ -71,6 +71,9 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 		if edit.Seen, err = handler.SeenTag(r); err != nil {
 			return err
 		}
+		if err := s.prepareProjectMove(r, edit); err != nil {
+			return err
+		}
 		if err := s.editForOlder(edit); err != nil {
 			return err
 		}
@@ -87,6 +90,9 @@ func (s *Handlers) change(w http.ResponseWriter, r *http.Request, b api.BulkRequ
 	changed.Message = changed.Codes.Say("message", res.Message)
 	if edit, is := c.(*fsm.Annotate); is && edit.Priority != nil && *edit.Priority == fsm.Low {
 		changed.Warnings = present.WarnLowered(s.View(r), res.Experiments)
+	}
+	if edit, is := c.(*fsm.Annotate); is && edit.Project != "" {
+		changed.Warnings = append(changed.Warnings, warnExpiring(view, res.Experiments, edit.Project)...)
 	}
 	held := func(id uint64) bool { e := view.Experiment(id); return e != nil && e.Status == fsm.Held }
 	if b.Datasets != nil && slices.ContainsFunc(res.Experiments, held) {

@@ -221,7 +221,8 @@ func (s *Handlers) ListChanges(r *http.Request) (handler.ChangeCheck, error) {
 	}
 	return func(v fsm.View, after uint64) bool {
 		for e := range v.Modified(after) {
-			if (q.Project == "" || e.Project == q.Project) && (q.User == "" || e.User == q.User) && (q.Sweep == 0 || e.Batch == q.Sweep) {
+			mayHaveLeft := !e.ArrivedAt.IsZero() || e.Hidden && v.LastProjectMove() > after
+			if (q.Project == "" || e.Project == q.Project || mayHaveLeft) && (q.User == "" || e.User == q.User) && (q.Sweep == 0 || e.Batch == q.Sweep) {
 				return true
 			}
 		}

@@ -101,6 +101,15 @@ func ParseOnResume(given string) (string, error) {
 	return text, nil
 }
 
+// ParseProject validates the name of a project that runs move to.
+func ParseProject(given string) (string, error) {
+	name := *NFC(&given)
+	if strings.TrimSpace(name) == "" || name == "." || name == ".." {
+		return "", api.NewError(http.StatusUnprocessableEntity, message.New("project.name_invalid"))
+	}
+	return name, CheckText("project", name, api.MaxName)
+}
+
 func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 	if p == nil || *p == (api.Patch{}) {
 		return nil, api.NewError(http.StatusBadRequest, message.New("api.no_change"), message.New("api.experiment_fields"))
@@ -148,6 +157,11 @@ func ParsePatch(p *api.Patch, ids []uint64) (*fsm.Annotate, error) {
 			return nil, api.NewError(http.StatusUnprocessableEntity, message.New("api.name_empty"))
 		}
 		if err := CheckText("name", *p.Name, api.MaxName); err != nil {
+			return nil, err
+		}
+	}
+	if p.Project != nil {
+		if c.Project, err = ParseProject(*p.Project); err != nil {
 			return nil, err
 		}
 	}

@@ -60,6 +60,8 @@ func mayPropose(v fsm.View, c fsm.Command) error {
 		return MayUse(v, c.Spec.ProjectName())
 	case *fsm.SetProject:
 		return MayUse(v, c.Name)
+	case *fsm.Annotate:
+		return MayUse(v, c.Project)
 	case *fsm.Subscribe:
 		return MayUse(v, c.Subscription.Project)
 	case *fsm.Retry:
