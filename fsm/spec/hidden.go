@@ -40,6 +40,9 @@ const (
 	leastHidden = 8
 )
 
+// HasHidden reports whether a text contains the placeholder of a secret.
+func HasHidden(text string) bool { return strings.Contains(text, hiddenValue) }
+
 // written returns the user-written strings of a spec that other users can read, starting with the
 // config.
 func written(s *fsm.Spec) []*string {

@@ -192,6 +192,8 @@ type Unsaved struct {
 	Since time.Time `json:"since"` // when it began
 	// Clean is set if it would restart without its files, because its resume option is clean.
 	Clean bool `json:"clean,omitempty"`
+	// Label is as in Experiment.
+	Label string `json:"label,omitempty"`
 }
 
 // Astray is an experiment that computes on a GPU which it was not given, since its program chooses one by itself.

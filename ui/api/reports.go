@@ -143,7 +143,8 @@ type ReportRun struct {
 	// Color is the run's index in the line color palette. Where possible, it is the same in all
 	// charts of a report.
 	Color int `json:"color"`
-	// Label is the run's name in a chart's legend, with the parameters that distinguish it.
+	// Label is as in Experiment. In a chart's legend, every run has one, with the parameters that
+	// distinguish it there.
 	Label string `json:"label,omitempty"`
 	// Training is set if this is one of the run's several trainings.
 	Training int `json:"training,omitempty"`

@@ -52,6 +52,8 @@ type ResultRow struct {
 	Project string     `json:"project"`
 	User    string     `json:"user"`
 	Status  fsm.Status `json:"status"`
+	// Label is as in Experiment.
+	Label string `json:"label,omitempty"`
 	// Evaluates is the ID of the training, if the run only evaluates its checkpoint.
 	Evaluates uint64 `json:"evaluates,omitempty"`
 	// Outcome classifies the experiment for the analysis: completed, diverged, stopped (early),

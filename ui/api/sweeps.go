@@ -33,6 +33,8 @@ type Sweep struct {
 	User    string             `json:"user"`
 	Total   int                `json:"total"`
 	Counts  map[fsm.Status]int `json:"counts"`
+	// Label is the script, if the sweep has no name of its own.
+	Label string `json:"label,omitempty"`
 	// Keys lists the swept settings, in config order.
 	Keys []string `json:"keys"`
 	// Search reports whether the sweep samples its values from ranges. Otherwise it is a grid.

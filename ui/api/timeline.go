@@ -32,6 +32,8 @@ type Span struct {
 	Experiment uint64 `json:"experiment"`
 	Name       string `json:"name"`
 	User       string `json:"user"`
+	// Label is as in Experiment.
+	Label string `json:"label,omitempty"`
 	// Running reports whether the experiment holds the GPU now. Otherwise the span is a
 	// forecast, or part of the past.
 	Running bool      `json:"running"`

@@ -19,6 +19,9 @@ type Experiment struct {
 	User     string       `json:"user"`
 	Status   fsm.Status   `json:"status"`
 	Priority fsm.Priority `json:"priority"`
+	// Label is what people see in place of a generated Name: the script and the parameters that
+	// distinguish the run, such as "train.py lr=0.1". It is empty if the run has a name of its own.
+	Label string `json:"label,omitempty"`
 	// Hidden says that it is in a private project which the caller does not read: Name and Project are placeholders, and its content is empty.
 	Hidden bool `json:"hidden"`
 	// Reason says in one sentence why it waits, also while it is frozen in the middle of a run; empty when it does not.

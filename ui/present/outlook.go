@@ -111,7 +111,7 @@ func (s *Presenter) PastSpans(since time.Time) map[string][]api.Span {
 			if a.StartedAt.IsZero() || !a.EndedAt.After(since) {
 				continue
 			}
-			span := api.Span{Experiment: e.ID, Name: s.Name(e), User: e.User, From: a.StartedAt, To: new(a.EndedAt), Pauses: a.Class == fsm.ClassPaused}
+			span := api.Span{Experiment: e.ID, Name: s.Name(e), Label: s.Label(e), User: e.User, From: a.StartedAt, To: new(a.EndedAt), Pauses: a.Class == fsm.ClassPaused}
 			for _, uuid := range gpusOf(a) {
 				lines[uuid] = append(lines[uuid], span)
 			}

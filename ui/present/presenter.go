@@ -143,6 +143,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 		CreatedAt: e.CreatedAt, StartedAt: api.TimeOrNull(e.StartedAt), EndedAt: api.TimeOrNull(e.EndedAt), Index: e.ModifyIndex,
 		Metrics: map[string]api.Value{}, Order: e.Order(), Notes: e.Notes, Hidden: e.Hidden, StoppedEarly: e.StoppedEarly(),
 	}
+	x.Label = s.Label(e)
 	x.GPUSeconds, x.IdleGPUSeconds, x.WaitedSeconds = s.used(e)
 	x.Codes.Set("message", e.Message)
 	s.files(e, &x)

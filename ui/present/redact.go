@@ -40,6 +40,7 @@ func RedactDevice(v fsm.View, d api.Device) api.Device {
 	for i, u := range d.Unsaved {
 		if v.Hides(u.ID) {
 			d.Unsaved[i].Name = v.Experiment(u.ID).Name
+			d.Unsaved[i].Label = ""
 		}
 	}
 	for i := range d.GPUs {

@@ -41,6 +41,7 @@ type Event struct {
 
 	Experiment uint64 `json:"experiment,omitempty"`
 	Name       string `json:"name,omitempty"`
+	Label      string `json:"label,omitempty"` // as in api.Experiment
 	Project    string `json:"project,omitempty"`
 	User       string `json:"user,omitempty"`
 	Status     string `json:"status,omitempty"`
@@ -135,6 +136,15 @@ func (c *Content) summarize(w writer) {
 	c.Text = strings.Join(lines, "\n")
 }
 
+// name returns the name by which people know an event's run or sweep. A program's webhook keeps the
+// released titles.
+func (w writer) name(x *Event) string {
+	if w.language == message.Stable {
+		return x.Name
+	}
+	return cmp.Or(x.Label, x.Name)
+}
+
 func (w writer) event(h fsm.Happening) Event {
 	x := Event{Event: string(h.Event), Back: h.Back, Machine: w.nodeName(h.Node)}
 	if h.Event == fsm.EventStorage {
@@ -147,6 +157,7 @@ func (w writer) event(h fsm.Happening) Event {
 		return x
 	}
 	x.Experiment, x.Name, x.Project, x.User = e.ID, present.New(w.view).Name(e), e.Project, e.User
+	x.Label = present.New(w.view).Label(e)
 	x.URL = w.page(fmt.Sprintf("/runs/%d", e.ID))
 	lines := []string{w.say("notify.facts", "project", e.Project, "user", e.User)}
 	a := w.view.Attempt(h.Attempt)
@@ -155,13 +166,13 @@ func (w writer) event(h fsm.Happening) Event {
 		lines = append(lines, w.sweep(&x, e, h)...)
 	case h.Event == fsm.EventLost:
 		x.Title = w.say("notify.title_lost", "node", x.Machine)
-		lines = []string{w.say("notify.lost_run", "experiment", e.ID, "name", x.Name)}
+		lines = []string{w.say("notify.lost_run", "experiment", e.ID, "name", w.name(&x))}
 	case h.Event == fsm.EventIdle && a != nil:
 		gpus := 0
 		for _, p := range a.Parts() {
 			gpus += len(p.GPUs)
 		}
-		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", x.Name, "gpus", gpus)
+		x.Title = w.say("notify.title_idle", "experiment", e.ID, "name", w.name(&x), "gpus", gpus)
 		lines = append(lines, w.say("notify.idle_since", "gpus", gpus, "node", x.Machine))
 	case h.Event == fsm.EventStalled:
 		lines = append(lines, w.stall(&x, e, h)...)
@@ -176,7 +187,7 @@ func (w writer) event(h fsm.Happening) Event {
 
 // stall describes a run that makes no progress.
 func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
-	x.Title = w.say("notify.title_stalled", "experiment", e.ID, "name", x.Name)
+	x.Title = w.say("notify.title_stalled", "experiment", e.ID, "name", w.name(x))
 	x.Reason = w.say("notify.stalled_for", "node", x.Machine, "duration", time.Duration(h.Quiet))
 	lines := []string{x.Reason}
 	if pause := time.Duration(h.LongestPause); pause >= time.Second {
@@ -190,7 +201,7 @@ func (w writer) stall(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 
 // startedOver describes a run that lost its progress when it was resumed.
 func (w writer) startedOver(x *Event, e *fsm.Experiment, a *fsm.Attempt) []string {
-	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", x.Name)
+	x.Title = w.say("notify.title_started_over", "experiment", e.ID, "name", w.name(x))
 	x.Reason = w.say("notify.started_over", "attempt", a.Number, "program", w.view.Spec(e).ResumeProgram())
 	lines := []string{x.Reason}
 	lines = append(lines, w.restart(e)...)
@@ -253,16 +264,16 @@ func (w writer) end(x *Event, e *fsm.Experiment, a *fsm.Attempt, h fsm.Happening
 	x.Status, x.Reason = string(status), reason.In(w.language)
 	x.Title = w.say(map[fsm.Status]string{
 		fsm.Completed: "notify.title_completed", fsm.Cancelled: "notify.title_cancelled", fsm.Held: "notify.title_held",
-	}[status], "experiment", e.ID, "name", x.Name)
+	}[status], "experiment", e.ID, "name", w.name(x))
 	if status == fsm.Failed {
-		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", x.Name)
+		x.Title = w.say("notify.title_failed", "experiment", e.ID, "name", w.name(x))
 	}
 	if status == fsm.Completed && fsm.IsWarning(reason) {
-		x.Title, x.Warning = w.say("notify.title_warned", "experiment", e.ID, "name", x.Name), x.Reason
+		x.Title, x.Warning = w.say("notify.title_warned", "experiment", e.ID, "name", w.name(x)), x.Reason
 	}
 	x.Result = present.Result(e, present.New(w.view).Ranking(e), nil)
 	if status == fsm.Completed && x.Result != nil && x.Result.Diverged {
-		x.Title = w.say("notify.title_diverged", "experiment", e.ID, "name", x.Name)
+		x.Title = w.say("notify.title_diverged", "experiment", e.ID, "name", w.name(x))
 	}
 	var lines []string
 	if a != nil && !a.StartedAt.IsZero() {
@@ -411,11 +422,12 @@ func (w writer) sweep(x *Event, e *fsm.Experiment, h fsm.Happening) []string {
 			x.Status, code = string(fsm.Failed), "notify.title_sweep_failed"
 		}
 	}
+	x.Label = present.New(w.view).Script(e)
 	x.Name = b.Spec.Name
 	if x.Name == "" || strings.Contains(x.Name, "{") { // a template for per-experiment values
 		x.Name = e.Project
 	}
-	x.Title = w.say(code, "name", x.Name, "count", s.Count, "completed", s.Completed, "failed", s.Failed)
+	x.Title = w.say(code, "name", w.name(x), "count", s.Count, "completed", s.Completed, "failed", s.Failed)
 	if s.Best != nil {
 		code = "notify.best"
 		if s.Best.Failed {

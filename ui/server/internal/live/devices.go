@@ -66,7 +66,7 @@ func withState(d api.Device, n *fsm.Node, view fsm.View) api.Device {
 			continue
 		}
 		if clean := e.ResumeMode(view.Spec(e)) == fsm.ResumeClean; clean || len(view.Checkpoints(e.ID)) == 0 {
-			d.Unsaved = append(d.Unsaved, api.Unsaved{ID: e.ID, Name: e.Name, User: e.User, Since: a.StartedAt, Clean: clean})
+			d.Unsaved = append(d.Unsaved, api.Unsaved{ID: e.ID, Name: e.Name, Label: present.New(view).Label(e), User: e.User, Since: a.StartedAt, Clean: clean})
 		}
 	}
 	slices.Sort(d.Running)

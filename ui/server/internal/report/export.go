@@ -250,7 +250,7 @@ func (x *exporter) charts(ctx context.Context, b *api.ReportBlock) {
 			if s := seriesNamed(series[i], metric); s != nil {
 				curves = append(curves, curveOf(run, s, seriesNamed(series[i], "epoch"), b.X))
 				if s.Diverged != nil {
-					diverged = append(diverged, run.Name)
+					diverged = append(diverged, cmp.Or(run.Label, run.Name))
 				}
 			}
 		}
@@ -274,7 +274,7 @@ func (x *exporter) charts(ctx context.Context, b *api.ReportBlock) {
 	x.printf("</ul>")
 	for i, run := range b.Runs {
 		if failed[i] != nil {
-			x.note(message.New("report.curves_unavailable", "name", run.Name))
+			x.note(message.New("report.curves_unavailable", "name", cmp.Or(run.Label, run.Name)))
 		}
 	}
 }

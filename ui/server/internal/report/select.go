@@ -45,7 +45,7 @@ func (p *page) fill(ctx context.Context, b *block) {
 			interrupted = append(interrupted, e.ID)
 		}
 		b.Runs = append(b.Runs, api.ReportRun{
-			ID: e.ID, Training: e.TrainingNumber, Name: p.presenter.Name(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
+			ID: e.ID, Training: e.TrainingNumber, Name: p.presenter.Name(e), Label: p.presenter.Label(e), Status: e.Status, StoppedEarly: e.StoppedEarly(),
 			Diverged: analysis.ResultOf(e, b.Ranking).Diverged, StartedAt: api.TimeOrNull(e.StartedAt),
 		})
 	}
@@ -221,14 +221,18 @@ func (p *page) chart(ctx context.Context, b *block, shown []*fsm.Experiment) {
 	p.label(b, shown)
 }
 
-// label sets the legend of a chart: each run's name, and a few parameters in which the runs differ.
+// label sets the legend of a chart: each run's name or script, and a few parameters in which the
+// runs differ.
 func (p *page) label(b *block, shown []*fsm.Experiment) {
 	const mostKeys, mostLength = 4, 24
 	parameters := p.presenter.Parameters(shown)
 	keys := differingKeys(parameters)
 	for i, e := range shown {
 		run := &b.Runs[i]
-		run.Label = run.Name
+		if run.Label != "" && len(keys) == 0 {
+			continue
+		}
+		run.Label = cmp.Or(p.presenter.Script(e), run.Name)
 		for _, key := range keys[:min(len(keys), mostKeys)] {
 			inName := strings.Contains(e.Name, "{{"+key+"}}")
 			if value := present.FindParam(parameters[i], key); value != nil && !inName {

@@ -240,7 +240,7 @@ func drawChart(b *api.ReportBlock, title, axisName string, curves []curve) strin
 		if d := pathOf(c.raw, x, y); d != "" {
 			fmt.Fprintf(&out, `<path class="raw" %s d="%s"/>`, stroke(c.run.Color), d)
 		}
-		fmt.Fprintf(&out, `<path class="line" %s d="%s"><title>%s</title></path>`, stroke(c.run.Color), pathOf(c.points, x, y), html.EscapeString(c.run.Name))
+		fmt.Fprintf(&out, `<path class="line" %s d="%s"><title>%s</title></path>`, stroke(c.run.Color), pathOf(c.points, x, y), html.EscapeString(c.run.Label))
 	}
 	return out.String() + "</svg>"
 }

@@ -207,7 +207,7 @@ func bestFirst(runs []*fsm.Experiment, r *api.Ranking) []int {
 func resultOf(presenter *present.Presenter, e *fsm.Experiment, by *api.Ranking, read *curves.ResultRow) api.ResultRow {
 	x, reached := presenter.Experiment(e), analysis.ResultOf(e, by)
 	row := api.ResultRow{
-		ID: x.ID, Name: x.Name, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(analysis.OutcomeOf(e, reached)), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
+		ID: x.ID, Name: x.Name, Label: x.Label, Project: x.Project, User: x.User, Status: x.Status, Outcome: string(analysis.OutcomeOf(e, reached)), Sweep: x.Sweep, Attempt: x.Attempt, Node: x.Node, Tags: x.Tags,
 		Metrics: x.OwnMetrics(), Value: api.Number(reached.Value), CreatedAt: x.CreatedAt, StartedAt: x.StartedAt, EndedAt: x.EndedAt,
 		Interrupted: presenter.Interrupted(e), Training: e.TrainingNumber, Result: present.Result(e, by, read),
 	}

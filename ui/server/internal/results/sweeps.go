@@ -61,6 +61,7 @@ func SweepOf(presenter *present.Presenter, b *fsm.Batch, ofProject *api.Ranking)
 		ID: b.ID, Name: sweepName(first), Project: first.Project, User: first.User, Total: len(members), Counts: map[fsm.Status]int{}, Keys: sweptKeys(&b.Spec),
 		Ranking: analysis.SweepRanking(presenter.View, b, members, ofProject), CreatedAt: first.CreatedAt, Search: b.Spec.Search != nil,
 	}
+	x.Label = presenter.Script(first)
 	ended, end := true, first.CreatedAt
 	for _, e := range members {
 		x.Counts[e.Status]++

@@ -167,6 +167,7 @@ func (s *Handlers) Timeline(w http.ResponseWriter, r *http.Request) error {
 			for _, span := range spans[g.UUID] {
 				if e := presenter.View.Experiment(span.Experiment); e != nil {
 					span.Name = presenter.Name(e)
+					span.Label = presenter.Label(e)
 				}
 				line.Spans = append(line.Spans, present.SpanAsOf(span, out.Now))
 			}
