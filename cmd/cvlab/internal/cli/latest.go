@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -31,7 +32,7 @@ func (env *Env) DefaultToLatest(c *cobra.Command) *cobra.Command {
 		if e == nil {
 			return validate(cmd, args)
 		}
-		fmt.Fprintf(env.Stderr, "cvlab: showing your newest run, %d (%s, %s)\n", e.ID, term.Plain(e.Name), e.Status)
+		fmt.Fprintf(env.Stderr, "cvlab: showing your newest run, %d (%s, %s)\n", e.ID, term.Plain(cmp.Or(e.Label, e.Name)), e.Status)
 		return run(cmd, []string{term.ID(e.ID)})
 	}
 	return c

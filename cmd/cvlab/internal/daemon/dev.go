@@ -163,7 +163,7 @@ func (w *watcher) show(list []api.Experiment) error {
 	t := term.NewTable(w.ios.Stdout, "ID", "NAME", "STATUS", "NODE", "SINCE").Reword()
 	t.OneLine = true // a wrapped line would not be erased
 	for _, e := range list {
-		t.Row(term.ID(e.ID), display.Name(e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
+		t.Row(term.ID(e.ID), display.NameOn(t.To, e), display.Status(e), display.Where(e), display.Since(e, time.Now()))
 	}
 	lines := t.Lines()
 	w.erase()

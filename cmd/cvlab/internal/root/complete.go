@@ -32,7 +32,7 @@ func completing(env *cli.Env, commands []*cobra.Command) {
 			}
 		}
 		switch c.Name() {
-		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag", "open", "media", "stack", "sweep", "search", "resumable":
+		case "show", "why", "logs", "metrics", "files", "get", "diff", "rerun", "tag", "open", "media", "stack", "sweep", "search", "resumable", "rename", "move":
 			c.ValidArgsFunction = anyExperiment
 		case "ckpt":
 			find(c, "ls").ValidArgsFunction = anyExperiment
@@ -40,7 +40,7 @@ func completing(env *cli.Env, commands []*cobra.Command) {
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Completed, fsm.Failed, fsm.Cancelled})
 		case "retry":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Failed, fsm.Cancelled})
-		case "cancel", "hold", "priority", "time-limit", "move", "wait":
+		case "cancel", "hold", "priority", "time-limit", "wait":
 			c.ValidArgsFunction = completeExperiments(env, unfinished)
 		case "exec", "forward":
 			c.ValidArgsFunction = completeExperiments(env, []fsm.Status{fsm.Running})
@@ -65,7 +65,7 @@ func completeExperiments(env *cli.Env, s []fsm.Status) cobra.CompletionFunc {
 		var found []cobra.Completion
 		taken := slices.Clone(given)
 		for _, e := range page.Experiments {
-			word, about := term.ID(e.ID), display.Name(e)
+			word, about := term.ID(e.ID), display.Label(e)
 			if byName {
 				word, about = term.Plain(e.Name), "#"+word
 			}

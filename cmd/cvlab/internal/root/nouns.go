@@ -38,20 +38,20 @@ type verbs struct {
 
 var nouns = []noun{
 	{
-		name: "runs", aliases: []string{"experiment", "exp", "experiments"}, short: "Retry, hold, reorder, diff, tag and delete runs",
+		name: "runs", aliases: []string{"experiment", "exp", "experiments"}, short: "Retry, hold, move, rename, diff, tag and delete runs",
 		long: `Work with runs. The word "runs" is optional: "cvlab retry 17" is "cvlab runs retry 17".
 
 Wherever a command takes an ID, it also takes a name that exactly one run has. A number is always an ID: for a run named 2024, write name:2024.`,
 		groups: []verbs{
 			{"Start", "run*, rerun*, shell*"},
 			{"Follow", "list=queue*, show*, why*, logs*, wait*, exec*, forward*, stack*"},
-			{"Change", "cancel*, retry*, hold*, release*, priority*, move*, time-limit*, resumable*, tag*, delete*"},
+			{"Change", "cancel*, retry*, hold*, release*, priority*, move*, time-limit*, resumable*, rename*, tag*, delete*"},
 			{"Read results", "metrics*, files*, get*, media*, ckpt*, diff*, sweep*, search*, table*"},
 		},
 	},
 	{
-		name: "project", short: "Rank, export, import and restrict the runs of a project",
-		groups: []verbs{{"Commands", "list=projects, show=projects, set=projects, readers, export, import, projects reindex"}},
+		name: "project", short: "Choose a project; rank, export, import and restrict its runs",
+		groups: []verbs{{"Commands", "projects use, list=projects, show=projects, set=projects, readers, export, import, projects reindex"}},
 	},
 	{
 		name: "machine", aliases: []string{"node"}, short: "List, start, join, drain and remove machines",
@@ -145,8 +145,7 @@ func narrowProjects(c *cobra.Command) {
 	case "list":
 		c.Use, c.Short, c.Args = "list", "List projects", cli.NoArgs
 	case "show":
-		c.Use, c.Short = "show NAME", "Show a project, best runs first"
-		c.Args = cli.ExactArgs(1, "project name\nList projects with: cvlab project list")
+		c.Use, c.Short = "show [NAME]", "Show a project, best runs first"
 	default:
 		c.Use, c.Short = "set [NAME] [flags]", "Set a project's ranking metric, reading rules, file retention or your defaults"
 		c.Args = cobra.MatchAll(c.Args, func(cmd *cobra.Command, _ []string) error {

@@ -73,7 +73,7 @@ func gpuUsers(ios *term.IO, g api.GPU, experiments []api.Experiment, now time.Ti
 	for _, h := range g.Holders {
 		run := term.ID(h.Experiment)
 		if i := slices.IndexFunc(experiments, func(e api.Experiment) bool { return e.ID == h.Experiment }); i >= 0 && len(g.Holders) == 1 {
-			run += " " + Name(experiments[i])
+			run += " " + NameOn(ios.Stdout, experiments[i])
 		}
 		if h.Share > 0 {
 			run += " (" + term.Size(h.Share) + ")"

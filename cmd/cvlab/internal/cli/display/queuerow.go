@@ -100,11 +100,11 @@ func (r Row) Lead() api.Experiment {
 func (r Row) Name() string {
 	switch {
 	case r.Sweep != nil:
-		return r.Sweep.Name
+		return cmp.Or(r.Sweep.Label, r.Sweep.Name)
 	case r.Folded():
 		return r.Members[0].Name
 	}
-	return Name(r.Members[0])
+	return Label(r.Members[0])
 }
 
 // noteWidth limits the other notes in a column that wraps reasons for waiting.

@@ -74,7 +74,7 @@ func askUnsaved(ctx context.Context, ios *term.IO, c *client.Client, node string
 	for _, e := range d.Unsaved {
 		restart, saved := describeRestart(ctx, c, e)
 		atRisk = atRisk || !saved
-		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, e.Name, e.User, term.Duration(time.Since(e.Since)), restart)))
+		fmt.Fprintln(ios.Stderr, term.Plain(fmt.Sprintf("Run %d %s (%s, running for %s) %s", e.ID, display.Shown(ios.Stderr, e.Label, e.Name), e.User, term.Duration(time.Since(e.Since)), restart)))
 	}
 	if yes || !atRisk || !term.IsTerminal(ios.Stdin) {
 		return nil

@@ -157,7 +157,7 @@ func (b *board) detailTitle(frame *term.Buffer) string {
 		title = fmt.Sprintf("Status of run %d", s.id)
 	}
 	if i := slices.IndexFunc(b.queue.Experiments, func(e api.Experiment) bool { return e.ID == s.id }); i >= 0 {
-		title += ": " + display.Name(b.queue.Experiments[i])
+		title += ": " + display.Label(b.queue.Experiments[i])
 	} else {
 		title += " (finished)"
 	}

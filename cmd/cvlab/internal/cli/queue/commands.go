@@ -12,7 +12,7 @@ import (
 func Commands(env *cli.Env) []*cobra.Command {
 	return append(actionCommands(env),
 		queueCommand(env), mineCommand(env), showCommand(env), whyCommand(env), stackCommand(env),
-		waitCommand(env), moveCommand(env), timeLimitCommand(env), resumableCommand(env), deleteCommand(env))
+		waitCommand(env), moveCommand(env), renameCommand(env), timeLimitCommand(env), resumableCommand(env), deleteCommand(env))
 }
 
 // Default prints the queue as "cvlab queue" does without flags.

@@ -40,9 +40,9 @@ func printOverview(ios *term.IO, o overview, now time.Time) error {
 		t := term.NewTable(ios.Stdout, append([]string{"ID", "NAME"}, part.columns...)...)
 		t.Truncated("NAME")
 		for _, line := range part.lines {
-			names := []string{term.ID(line[0].ID), line[0].Name}
+			names := []string{term.ID(line[0].ID), display.Shown(ios.Stdout, line[0].Label, line[0].Name)}
 			if s := x.sweep(line[0]); s != nil {
-				names = []string{"sweep " + term.ID(s.ID), s.Name}
+				names = []string{"sweep " + term.ID(s.ID), display.Shown(ios.Stdout, s.Label, s.Name)}
 			}
 			cells := part.cells(line, now)
 			if term.IsTerminal(ios.Stdout) && slices.ContainsFunc(line, display.Unreachable) {

@@ -56,7 +56,7 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 	if term.IsTerminal(out) && display.Unreachable(d.Experiment) {
 		d.ExpectedEnd = nil
 	}
-	line(ios.Reword("experiment"), fmt.Sprintf("%d  %s", d.ID, d.Name))
+	line(ios.Reword("experiment"), fmt.Sprintf("%d  %s", d.ID, display.Shown(ios.Stdout, d.Label, d.Name)))
 	line("status", status)
 	restart := cmp.Or(d.Restart, &api.Restart{}).Sentence
 	d.Restart = nil // it has a line of its own

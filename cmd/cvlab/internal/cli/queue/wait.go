@@ -205,7 +205,7 @@ func (a *waitState) look() error {
 		}
 		ended++
 		if !a.told[id] && !a.ios.JSON {
-			line := fmt.Sprintf("%d %s %s", id, e.Status, display.Name(e))
+			line := fmt.Sprintf("%d %s %s", id, e.Status, display.NameOn(a.ios.Stdout, e))
 			if e.StoppedEarly {
 				line += " (stopped early)"
 			}

@@ -34,6 +34,10 @@ func projectsCommand(env *cli.Env) *cobra.Command {
   cvlab project set --keep 1y                  # default for projects without their own retention period`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			args, err := withDirectoryProject(env.IO, cmd, args)
+			if err != nil {
+				return err
+			}
 			switch {
 			case goal != "" && goal != "min" && goal != "max":
 				return exitcode.Usagef("Invalid --goal: expected min or max")
@@ -95,7 +99,7 @@ func projectsCommand(env *cli.Env) *cobra.Command {
 		RunE: cli.Request(env, func(ctx context.Context, c *client.Client, _ []string) (api.ReindexAnswer, error) {
 			return c.Reindex(ctx)
 		}, printReindexed),
-	})
+	}, projectUseCommand(env))
 	return c
 }
 
@@ -213,7 +217,7 @@ func showProject(env *cli.Env, cmd *cobra.Command, name string, patch api.Projec
 		if e.Result != nil && e.Result.Diverged {
 			value = "diverged"
 		}
-		t.Row(fmt.Sprint(e.ID), e.Name, string(e.Status), value, display.Params(e.Params))
+		t.Row(fmt.Sprint(e.ID), display.Shown(env.Stdout, e.Label, e.Name), string(e.Status), value, display.Params(e.Params))
 	}
 	if err := t.Flush(); err != nil {
 		return err

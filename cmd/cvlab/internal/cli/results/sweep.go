@@ -78,7 +78,7 @@ func printSweeps(ios *term.IO, found api.SweepsAnswer) error {
 	t.Optional("SUBMITTED", "PROJECT", "RUNNING", "FAILED", "USER", "REMAINING").Truncated("NAME", "PROJECT")
 	for _, s := range found.Sweeps {
 		ended := s.Counts[fsm.Completed] + s.Counts[fsm.Failed] + s.Counts[fsm.Cancelled]
-		t.Row(term.ID(s.ID), s.Name, s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
+		t.Row(term.ID(s.ID), display.Shown(ios.Stdout, s.Label, s.Name), s.Project, s.User, fmt.Sprintf("%d/%d", ended, s.Total), fmt.Sprint(s.Counts[fsm.Running]), fmt.Sprint(s.Counts[fsm.Failed]),
 			bestOfSweep(s), leftOfSweep(s), term.Ago(s.CreatedAt, time.Now()))
 	}
 	if err := t.Flush(); err != nil {
@@ -116,7 +116,7 @@ func fourDigits(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
 func printSweep(ios *term.IO, r sweepReport) error {
 	s, a := r.Sweep, r.Analysis
-	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, s.Name, term.Count(s.Total, ios.Reword("experiment")), s.User, s.Project))
+	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), term.Count(s.Total, ios.Reword("experiment")), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)
 	switch {

@@ -47,6 +47,13 @@ for --text.`,
 		if err := selectTable(ctx, env, s, &q, args, sweeps, runs); err != nil {
 			return err
 		}
+		hasScope := q.Project != "" || len(q.Sweeps)+len(q.IDs) > 0 || strings.Contains(q.Text, "project:")
+		if !hasScope {
+			var err error
+			if q.Project, err = directoryProject(env.IO); err != nil {
+				return err
+			}
+		}
 		if c.Flags().Changed("digits") {
 			q.Digits = &digits
 		}

@@ -86,6 +86,9 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 
 // place completes a request by what is here, ships the code and submits; a dry run shows what would be made. It gives the key, too.
 func place(ctx context.Context, env *cli.Env, c *client.Client, p *report, f *submitFlags, request api.AddRequest) (added api.Added, key string, err error) {
+	if err := p.useDirectoryProject(&request); err != nil {
+		return added, "", err
+	}
 	here := newCaller(ctx, env, c)
 	at := here.usePixi(ctx, &request, f)
 	code, err := codeDir(f, at)
@@ -254,7 +257,7 @@ func followAll(ctx context.Context, env *cli.Env, a api.Added) error {
 	}
 	code, failed := 0, []uint64{}
 	for _, e := range a.Experiments {
-		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.Name(e)))
+		fmt.Fprintf(env.Stderr, "==> run %d: %s <==\n", e.ID, term.Plain(display.NameOn(env.Stderr, e)))
 		err := results.Follow(ctx, env.IO, c, e.ID, client.LogOptions{}, false)
 		ended, ok := errors.AsType[*exitcode.Error](err)
 		if err != nil && !ok {
