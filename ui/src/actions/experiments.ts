@@ -7,6 +7,7 @@ import { toast } from "../parts/toast";
 import { get } from "../lib/http";
 import { go } from "../lib/router";
 import { bulk, change } from "./change";
+import { movable, moveToProject, rename } from "./organize";
 import { changeTimeLimit, retryWithTimeLimit } from "./timelimit";
 import { health } from "../live/health";
 import { me, order, ownOnly } from "../live/live";
@@ -167,6 +168,8 @@ export function actions(list: readonly Experiment[], sweep = false): Item[] {
     line(t("queue.continue"), ended.filter((e) => e.stopped_early), retry),
     one && !one.hidden && { text: t("queue.clone"), run: () => go(`/execute?from=${one.id}`) },
     !one && !sweep && { text: t("compare"), keys: "v", run: () => compare(list) },
+    one && !one.hidden && { text: `${t("organize.rename")}…`, off, run: () => rename(one) },
+    line(`${t("organize.move")}…`, movable(list).filter((e) => !e.hidden), moveToProject),
     line(t("files.delete"), list.filter(hasFiles), deleteFiles, { bad: true }),
     line(t("cancel"), open, cancel, { keys: "c", bad: true }),
   ];

@@ -7,6 +7,7 @@ import { go, place } from "../lib/router";
 import { health } from "../live/health";
 import { cluster, link, me } from "../live/live";
 import { missed } from "../live/tell";
+import { OrganizeDialog } from "../actions/organize";
 import { TimeLimitDialog } from "../actions/timelimit";
 import { Dialog, Questions } from "../parts/dialog";
 import { Icon, type IconName } from "../parts/icon";
@@ -183,7 +184,7 @@ export function Frame({ pages, finder, children }: { pages: readonly Page[]; fin
         {error ? <div class="empty"><h2>{t("page.broken")}</h2><code>{String(error)}</code><button type="button" onClick={again}>{t("again")}</button></div> : children}
       </main>
       {finding.value && <Finder load={finder} close={() => (finding.value = false)} />}
-      <Menus /><Questions /><TimeLimitDialog /><Help /><Toasts />
+      <Menus /><Questions /><TimeLimitDialog /><OrganizeDialog /><Help /><Toasts />
     </div>
   );
 }

@@ -6,6 +6,7 @@ import { execute } from "./ko/execute";
 import { run } from "./ko/run";
 import { charts } from "./ko/charts";
 import { projects } from "./ko/projects";
+import { organize } from "./ko/organize";
 import { settings } from "./ko/settings";
 import { usage } from "./ko/usage";
 import { files } from "./ko/files";
@@ -17,6 +18,6 @@ import { search } from "./ko/search";
 
 /** The English strings define the type, so a missing Korean string is a compile error. */
 export const texts = {
-  ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...settings, ...usage, ...files, ...scheduling,
+  ...shell, ...cluster, ...queue, ...execute, ...run, ...charts, ...projects, ...organize, ...settings, ...usage, ...files, ...scheduling,
   ...home, ...reports, ...sweeps, ...search,
 } satisfies Record<keyof typeof english, string>;

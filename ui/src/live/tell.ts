@@ -5,6 +5,7 @@ import { number, value } from "../lib/format";
 import { get } from "../lib/http";
 import { kept } from "../lib/keep";
 import { go } from "../lib/router";
+import { shownName } from "../lib/label";
 import { experiments, heard, me } from "./live";
 import { sweepPage } from "./sweeps";
 
@@ -77,6 +78,6 @@ export function tell(): void {
     // Only the first failure of a sweep.
     if (e.status === "cancelled" || (e.sweep !== null && (e.status !== "failed" || failing.has(e.sweep)))) return;
     if (e.sweep !== null) failing.add(e.sweep);
-    show(`#${e.id} ${e.name} · ${t(`status.${e.status}`)}`, said(e, "message") || e.project, `${e.id} ${e.ended_at}`, `/runs/${e.id}${e.status === "failed" ? "#error" : ""}`);
+    show(`#${e.id} ${shownName(e)} · ${t(`status.${e.status}`)}`, said(e, "message") || e.project, `${e.id} ${e.ended_at}`, `/runs/${e.id}${e.status === "failed" ? "#error" : ""}`);
   });
 }

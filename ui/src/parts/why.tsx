@@ -7,6 +7,7 @@ import { model } from "./gpus";
 import { experiments } from "../live/live";
 import { Said } from "./said";
 import { Skeleton } from "./skeleton";
+import { shownName } from "../lib/label";
 
 /** How often an open explanation is asked for again, in milliseconds: estimates and cards change where the reason does not. */
 const pace = 5000;
@@ -14,7 +15,7 @@ const pace = 5000;
 /** What holds a GPU, and whose it is. */
 function Holder({ id }: { id: number }) {
   const e = experiments.value.get(id);
-  return e ? <> · <a href={`/runs/${id}`}>{e.name}</a> · {e.user}</> : null;
+  return e ? <> · <a href={`/runs/${id}`}>{shownName(e)}</a> · {e.user}</> : null;
 }
 
 /** Joins adjacent GPUs of a machine that are in the same state. */

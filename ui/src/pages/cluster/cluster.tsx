@@ -56,7 +56,7 @@ function filtered(all: readonly Device[], query: URLSearchParams): Shown[] {
     gpus: (d.gpus ?? []).filter((g) => {
       const e = experiments.value.get(g.experiment ?? 0);
       // A 24 GiB GPU never has all of it free.
-      return has([d.name, model(g.name), e?.project, e?.name, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95);
+      return has([d.name, model(g.name), e?.project, e?.name, e?.label, g.kept?.user, ...usersOf(g)]) && (!least || room(d, g) >= least * 2 ** 30 * 0.95);
     }),
   })).filter(({ d, gpus }) => gpus.length || (!least && has([d.name])));
 }

@@ -3,6 +3,7 @@ import type { Device, GPU, History, Kept } from "../../api.gen";
 import { said, t, type Text } from "../../i18n/i18n";
 import { bytes, duration, number, percent } from "../../lib/format";
 import { get } from "../../lib/http";
+import { shownName } from "../../lib/label";
 import { experiments, usage } from "../../live/live";
 import { Copy } from "../../parts/copy";
 import { Dialog } from "../../parts/dialog";
@@ -55,7 +56,7 @@ function Holder({ device: d, gpu: g }: { device: Device; gpu: GPU }) {
       <>
         <span class="person clip" title={g.holders?.[0]?.user}>{g.holders?.[0]?.user}</span>
         <span class="what">
-          <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e?.name}</a>
+          <a class="clip name" href={`/runs/${g.experiment}`}><span class="muted">#{g.experiment}</span> {e && shownName(e)}</a>
           {count > 1 && <span class="tag">{t("cluster.gpus", { n: count })}</span>}
           <Beside gpu={g} />
           {kept}

@@ -3,6 +3,7 @@ import type { ClusterNode, Device, MessageAnswer } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { age, number, percent, when } from "../../lib/format";
 import { go } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { change } from "../../actions/change";
 import { cluster, heardAt, me } from "../../live/live";
 import { Act } from "../../parts/act";
@@ -17,7 +18,7 @@ import { Warning, type Shared } from "./warnings";
 
 async function drain(d: Device, on: boolean, now = false): Promise<void> {
   const lost = now ? d.unsaved ?? [] : [];
-  const names = lost.map((e) => t("cluster.unsaved.one", { id: e.id, name: e.name, user: e.user, age: age(e.since) })).join("; ");
+  const names = lost.map((e) => t("cluster.unsaved.one", { id: e.id, name: shownName(e), user: e.user, age: age(e.since) })).join("; ");
   if (lost.length && !(await ask({ title: t("cluster.drain.now"), text: t("cluster.unsaved", { list: names }), yes: t("cluster.unsaved.yes"), bad: true }))) return;
   const done = await change<MessageAnswer>("POST", `/api/devices/${encodeURIComponent(d.id)}/${on ? "drain" : "resume"}`, on ? { now } : undefined);
   if (done) toast(t(on ? "cluster.drained" : "cluster.resumed", { node: d.name }), { undo: () => drain(d, !on) });

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import type { Experiment, Queue } from "../../api.gen";
 import { et } from "../../i18n/execute";
 import { age } from "../../lib/format";
+import { shownName } from "../../lib/label";
 import { experiments } from "../../live/live";
 import { useRead } from "../../live/read";
 import { Badge, shownStatus } from "../../parts/badge";
@@ -18,7 +19,7 @@ export function Recent({ user, queued }: { user: string; queued: number | undefi
     return (
       <li key={id}>
         <a class="name" href={`/execute?from=${e.id}&whole=1`} title={et("recent.what")}>
-          <span class="clip">{e.sweep ? et("recent.sweep", { id }) : `#${id} ${e.name}`}</span>
+          <span class="clip">{e.sweep ? et("recent.sweep", { id }) : `#${id} ${shownName(e)}`}</span>
           {!e.sweep && <Badge status={shownStatus(e)} bare />}
           <span class="muted small clip">{e.project} · {age(e.created_at)}</span>
         </a>

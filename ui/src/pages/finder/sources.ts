@@ -9,6 +9,7 @@ import { number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go, place } from "../../lib/router";
 import { zone } from "../../lib/search";
+import { shownName } from "../../lib/label";
 import { devices, experiments, me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage } from "../../live/sweeps";
@@ -55,7 +56,7 @@ function general(): Found[] {
   ];
 }
 
-const experiment = (e: Experiment): Found => link("experiment", `/runs/${e.id}`, `#${e.id} ${e.name}`, { detail: `${e.user} · ${e.project}`, status: shownStatus(e) });
+const experiment = (e: Experiment): Found => link("experiment", `/runs/${e.id}`, `#${e.id} ${shownName(e)}`, { detail: `${e.user} · ${e.project}`, status: shownStatus(e) });
 
 /** The actions for one experiment: the tabs of its page, and its menu items. */
 function actionsOn(e: Experiment): Found[] {
@@ -134,7 +135,7 @@ export function useFound(typed: string, pages: readonly Page[]): { found: Found[
       return link("machine", `/?machine=${encodeURIComponent(d.name)}`, d.name, { also: models, detail: gpus.length ? `${models} · ${t("home.free.of", { free: gpus.filter((g) => free(d, g)).length, all: gpus.length })}` : "" });
     })),
     best((projects.answer?.projects ?? []).map((p) => link("project", `/projects/${encodeURIComponent(p.name)}`, p.name, { also: p.tags?.join(" ") ?? "", detail: t("find.count", { n: number(p.experiments) }) }))),
-    best((sweeps.answer?.sweeps ?? []).map((s) => link("sweep", sweepPage(s.project, s.id), `${t("queue.sweep", { id: s.id })} ${s.name}`, { also: `sweep ${s.project} ${s.user}`, detail: `${s.user} · ${countsText(s.counts)}` }))),
+    best((sweeps.answer?.sweeps ?? []).map((s) => link("sweep", sweepPage(s.project, s.id), `${t("queue.sweep", { id: s.id })} ${shownName(s)}`, { also: `sweep ${s.project} ${s.user}`, detail: `${s.user} · ${countsText(s.counts)}` }))),
     best((reports.answer?.reports ?? []).map((r) => link("report", `/reports/${r.id}`, r.title, { also: `${r.author} ${r.project}`, detail: r.author }))),
     best([...(numbered ? [] : own), ...general()]),
   ].filter((list) => list.length).sort((a, b) => a[0]![0] - b[0]![0]).flat().map(([, x]) => x);

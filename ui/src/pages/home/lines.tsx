@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import type { Comparison, Experiment, Explanation } from "../../api.gen";
 import { t } from "../../i18n/i18n";
 import { duration, latest, percent } from "../../lib/format";
+import { shownName } from "../../lib/label";
 import { devices, positionOf } from "../../live/live";
 import { useRead } from "../../live/read";
 import { sweepPage, useSweep } from "../../live/sweeps";
@@ -35,7 +36,7 @@ function Line({ sign, href, name, right, below, figure }: { sign: Shown; href: s
   );
 }
 
-const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {e.name}</>;
+const nameOf = (e: Experiment) => <><span class="muted">#{e.id}</span> {shownName(e)}</>;
 const sweepName = (e: Experiment, name = "") => <><span class="muted">{t("queue.sweep", { id: e.sweep! })}</span> {name}</>;
 
 /** The poll interval for curves and wait reasons, in milliseconds. */
@@ -67,7 +68,7 @@ export function Running({ group }: { group: Group }) {
   const figure = metric ? <Curve experiment={e} metric={metric} /> : null;
   const stall = group.map(stallOf).find(Boolean);
   if (e.sweep !== null) {
-    return <Line sign={group.some(unreachable) ? "unreachable" : stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
+    return <Line sign={group.some(unreachable) ? "unreachable" : stall ? "stalled" : "running"} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep && shownName(sweep))} right={sweep && <Left of={sweep.expected_end} />} figure={figure}
       below={sweep && <><StateBar counts={sweepCounts(sweep, group)} /><span class="clip">{sweep.best && <><SweepBest sweep={sweep} /> · </>}<a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(sweepCounts(sweep, group), ["unreachable", "running", "paused", "pending", "failed"])}</a></span></>} />;
   }
   const p = e.progress;
@@ -85,7 +86,7 @@ export function Result({ group }: { group: Group }) {
   const right = <span class="muted"><Time at={e.ended_at!} /></span>;
   if (e.sweep !== null) {
     const counts = countsOf(group);
-    return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep?.name)} right={right}
+    return <Line sign={counts.completed ? "completed" : counts.failed ? "failed" : shownStatus(e)} href={sweepPage(e.project, e.sweep)} name={sweepName(e, sweep && shownName(sweep))} right={right}
       below={<span class="stacked"><span class="clip"><a class="name" href={`/queue?sweep=${e.sweep}`}>{countsText(counts)}</a>{sweep?.best && <> · <SweepBest sweep={sweep} /></>}{sweep && !sweep.ended_at && ` · ${t("home.goeson")}`}</span>{error}</span>} />;
   }
   const metric = mainMetric(e);
@@ -100,7 +101,7 @@ export function Waiting({ group, explain }: { group: Group; explain: (id: number
   const e = group[0];
   const sweep = useSweep(e.sweep ?? 0, lastChange(group));
   const x = useRead<Explanation>(`/api/queue/${e.id}/why`, pace, [e.reason, e.status]).answer;
-  return <Line sign={shownStatus(e)} href={e.sweep === null ? `/runs/${e.id}` : `/queue?sweep=${e.sweep}`} name={e.sweep === null ? nameOf(e) : sweepName(e, sweep?.name)}
+  return <Line sign={shownStatus(e)} href={e.sweep === null ? `/runs/${e.id}` : `/queue?sweep=${e.sweep}`} name={e.sweep === null ? nameOf(e) : sweepName(e, sweep && shownName(sweep))}
     right={e.status === "pending" && <Start of={e} />}
     below={(
       <button type="button" class="clip" title={t("queue.why")} onClick={() => explain(e.id)}>

@@ -15,6 +15,7 @@ import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { go, place, setQuery } from "../../lib/router";
 import { zone } from "../../lib/search";
+import { shownName } from "../../lib/label";
 import { SampleComparison } from "../../media/compare";
 import { Comparison } from "../../parts/comparison";
 import { Empty } from "../../parts/empty";
@@ -139,9 +140,9 @@ function Compare({ scope, ids }: { scope: string; ids: readonly number[] }) {
                     <Row key={keyOf(e)} id={e.id} line={line(e)} lit={lit} off={hidden.has(e.id) || !taken.has(keyOf(e))}>
                       <td>
                         <button type="button" class="bare" aria-pressed={!hidden.has(e.id)} aria-label={t("compare.show", { id: e.id })} title={t("compare.show", { id: e.id })} onClick={() => hide(e.id)}>{e.trainings ? <span class="swatch" /> : <Sign color={color(e)} />}</button>
-                        <a href={`/runs/${e.id}`} title={e.name}>#{keyOf(e)}</a> <Outcome of={e} bare /> {e.interrupted && <InterruptedMark />}
+                        <a href={`/runs/${e.id}`} title={shownName(e)}>#{keyOf(e)}</a> <Outcome of={e} bare /> {e.interrupted && <InterruptedMark />}
                       </td>
-                      <td class="name" title={e.name}>{e.name}</td>
+                      <td class="name" title={shownName(e)}>{shownName(e)}</td>
                       {columns.map((x) => <td key={x.id} class={x.metric ? "end" : ""}><TraitCell x={x} e={e} goal={goal} best={best} /></td>)}
                       <td><MenuButton label={t("table.actions", { row: String(e.id) })} items={() => [
                         { text: t("projects.clone"), run: () => go(clonePath(e.id)) },

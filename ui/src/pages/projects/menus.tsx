@@ -1,5 +1,6 @@
 import { change, retag } from "../../actions/change";
 import { cancel, deleteFiles, hasFiles, retry } from "../../actions/experiments";
+import { movable, moveToProject } from "../../actions/organize";
 import type { Experiment, Project, Queue, ResultRow } from "../../api.gen";
 import { csv, save } from "../../charts/save";
 import { keyOf, unfolded } from "../../charts/trainings";
@@ -76,6 +77,7 @@ export function markedMenu(scope: string, marked: readonly ResultRow[]): Item[] 
     item(() => t("files.delete"), marked.filter((e) => e.outcome !== "open" && e.attempt > 0), remove, t("files.none"), true),
     item((n) => t("projects.retry", { n }), marked.filter((e) => (e.status === "failed" || e.status === "cancelled") && e.outcome !== "stopped"), retry, t("projects.noneended")),
     stopped.length > 0 && item((n) => t("projects.continue", { n }), stopped, retry, ""),
+    movable(marked).length > 0 && { text: `${t("organize.move")}…`, run: () => moveToProject(movable(marked)) },
   ];
 }
 

@@ -63,8 +63,10 @@ function Project({ name }: { name: string }) {
   const project = `project=${encodeURIComponent(name)}`;
   const scope = `${project}${sweepID ? `&sweep=${sweepID}` : ""}`;
   const filtered = `${scope}${text && `&text=${encodeURIComponent(text)}`}`;
-  const lastChange = useLastChange((e) => e.project === name, name);
+  const shownIDs = useRef(new Set<number>()); // one of these may move to another project
+  const lastChange = useLastChange((e) => e.project === name || shownIDs.current.has(e.id), name);
   const { results, of, error, again } = useResults(`${filtered}&limit=${most}&analysis=true${zone}`, lastChange);
+  shownIDs.current = useMemo(() => new Set(results?.runs?.map((e) => e.id)), [results]);
   const changed = useThrottled(lastChange, 2000);
   // A request for only this project would log an error in the browser if it does not exist.
   const projects = useRead<ProjectsAnswer>("/api/projects", 0, [changed, anew.value]);

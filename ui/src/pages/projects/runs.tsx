@@ -1,5 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Detail, ResultRow, ResultTable } from "../../api.gen";
+import { movable, moveToProject, rename } from "../../actions/organize";
 import type { Run } from "../../charts/charts";
 import { Sign } from "../../charts/readout";
 import { keyOf, trainingsOf, unfolded } from "../../charts/trainings";
@@ -8,6 +9,7 @@ import { rt } from "../../i18n/results";
 import { age, number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { flagText } from "../../parts/result";
 import { InterruptedMark } from "../../parts/interrupted";
 import { Table, type Column, type Key } from "../../parts/table";
@@ -48,10 +50,10 @@ export function Runs(p: Props) {
   const goal = goalOf(p.ranking);
   const widths = useMemo(() => {
     const some = all.filter((e, i) => i % Math.ceil(all.length / 200) === 0 || flagText(e.result) || e.interrupted);
-    return { name: widthOf("", some.map((e) => (e.interrupted ? `${e.name} ${rt("interrupted.mark")}` : e.name)), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
+    return { name: widthOf("", some.map((e) => (e.interrupted ? `${shownName(e)} ${rt("interrupted.mark")}` : shownName(e))), p.curves ? 200 : 280), of: p.shown.map((x) => widthOf(x.name, some.map((e) => (x.id === goal ? `★${cellText(x, e)} ${flagText(e.result)}` : cellText(x, e))), x.metric ? 320 : 190)) };
   }, [p.rows, p.shown, p.curves]);
   const cell = (x: Trait, e: ResultRow) => <TraitCell x={x} e={e} goal={goal} best={p.best} />;
-  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={e.name} class={e.training ? "muted" : undefined}>{e.name} {e.interrupted && <><InterruptedMark /> </>}{(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
+  const name: Column<ResultRow> = { id: "name", name: t("projects.run"), sorts: true, cell: (e) => <span title={shownName(e)} class={e.training ? "muted" : undefined}>{shownName(e)} {e.interrupted && <><InterruptedMark /> </>}{(e.tags ?? []).map((x) => <span key={x} class="tag">{x}</span>)}</span> };
   const columns: Column<ResultRow>[] = [
     { id: "id", name: "#", width: `${(p.curves ? 108 : 68) + (all.length > p.rows.length ? 20 : 0)}px`, sorts: true, cell: (e) => <>{p.curves && (colors.has(keyOf(e)) ? <Sign color={colors.get(keyOf(e))!} /> : <span class="swatch" />)} {p.curves && <Outcome of={e} bare />} <a href={`/runs/${e.id}`} tabIndex={-1}><Lit of={p} id={keyOf(e)} /></a></> },
     name,
@@ -68,13 +70,15 @@ export function Runs(p: Props) {
         open={(e) => go(`/runs/${e.id}`)} menu={(e) => [
           { text: t("open"), run: () => go(`/runs/${e.id}`) },
           { text: t("projects.clone"), run: () => go(clonePath(e.id)) },
-          { text: t("tagsandnotes"), run: () => void get<Detail>(`/api/queue/${e.id}`).then((was) => p.note({ title: `#${e.id} ${e.name}`, at: `/api/queue/${e.id}`, was })) },
+          { text: t("tagsandnotes"), run: () => void get<Detail>(`/api/queue/${e.id}`).then((was) => p.note({ title: `#${e.id} ${shownName(e)}`, at: `/api/queue/${e.id}`, was })) },
+          { text: `${t("organize.rename")}…`, run: () => rename(e) },
+          movable([e]).length > 0 && { text: `${t("organize.move")}…`, run: () => moveToProject([e]) },
           { text: t("sweeps.open"), run: () => setQuery({ sweep: String(e.sweep) }, false), off: e.sweep === null ? t("projects.alone") : "" },
           { text: t("projects.same"), run: () => p.compare(rows.filter((x) => x.sweep !== null && x.sweep === e.sweep)), off: e.sweep === null ? t("projects.alone") : "" },
         ]}
         phone={{ high: 72, cell: (e) => (
           <div class="twoline">
-            <span class="row">{colors.has(keyOf(e)) && <Sign color={colors.get(keyOf(e))!} />}<b class="clip">#{keyOf(e)} {e.name}</b><span class="space" />{e.interrupted && <InterruptedMark />}<Outcome of={e} bare /></span>
+            <span class="row">{colors.has(keyOf(e)) && <Sign color={colors.get(keyOf(e))!} />}<b class="clip">#{keyOf(e)} {shownName(e)}</b><span class="space" />{e.interrupted && <InterruptedMark />}<Outcome of={e} bare /></span>
             <span class="muted clip2">{p.shown.map((x, i) => <span key={x.id}>{i > 0 && " · "}{x.name} {cell(x, e)}</span>)}</span>
           </div>
         ) }} />

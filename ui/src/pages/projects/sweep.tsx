@@ -17,7 +17,7 @@ import { AddTrials } from "./extend";
 export function SweepBar({ sweep: s }: { sweep: Sweep }) {
   return (
     <section class="sweepbar" aria-label={t("sweeps.title", { id: s.id })}>
-      <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.name !== s.project && s.name !== `${s.project}-${s.id}` && s.name} <span class="muted">{s.user}</span></h2>
+      <h2 class="clip">{t("sweeps.title", { id: s.id })} {s.label || (s.name !== s.project && s.name)} <span class="muted">{s.user}</span></h2>
       <StateBar counts={sweepCounts(s)} />
       <Counts counts={sweepCounts(s)} />
       {s.best && s.ranking && <a href={`/runs/${s.best.id}`}>{t(s.ended_at ? "projects.bestis" : "sweeps.sofar", { metric: s.ranking.metric, value: value(s.best.value) })}<Flag of={s.best} /></a>}

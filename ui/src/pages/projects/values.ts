@@ -3,6 +3,7 @@ import { arrange, driven } from "../../charts/order";
 import { keyOf, unfolded } from "../../charts/trainings";
 import { t } from "../../i18n/i18n";
 import { column, number, value } from "../../lib/format";
+import { shownName } from "../../lib/label";
 import { stepOf } from "../../parts/result";
 import type { Values } from "../../parts/values";
 
@@ -150,11 +151,12 @@ export function labelsOf(rows: readonly ResultRow[], keys: readonly Trait[]): (e
   const namesakes = Map.groupBy(rows, (e) => e.name);
   const varies = (k: Trait, list: readonly ResultRow[]): boolean => list.some((x) => k.of(x) !== k.of(list[0]!));
   return (e) => {
-    // A generated name is only the project and the ID.
-    const generated = e.name === `${e.project}-${e.id}`;
+    const generated = !!e.label;
     const own = keys.filter((k) => varies(k, generated ? rows : namesakes.get(e.name) ?? []))
       .map((k) => [k.name.split(".").at(-1), show(k.of(e), false)] as const).filter(([, v]) => v && v.length < 24).slice(0, 4);
-    return [`#${keyOf(e)}`, ...(generated && own.length > 0 ? [] : [e.name]), ...own.map(([k, v]) => `${k}=${v}`)].join(" ");
+    // The settings that differ here replace those of the label.
+    const name = generated && own.length > 0 ? shownName(e).replace(/ \S+=.*/s, "") : shownName(e);
+    return [`#${keyOf(e)}`, name, ...own.map(([k, v]) => `${k}=${v}`)].join(" ");
   };
 }
 

@@ -3,6 +3,7 @@ import type { Experiment } from "../../api.gen";
 import { value } from "../../lib/format";
 import { medium } from "../../lib/media";
 import { valuesOf } from "../../lib/search";
+import { shownName } from "../../lib/label";
 import type { Column } from "../../parts/table";
 import { Age, State, took, Where } from "./cells";
 import { Grip } from "./lift";
@@ -33,7 +34,7 @@ export interface Context {
 
 const name = (r: Row, c: Context) => (r.members
   ? <SweepName of={c.sweep(r)} unfolded={c.unfolded.includes(r.e.sweep!)} toggle={() => c.toggle(r)} />
-  : <a class="clip" href={`/runs/${r.e.id}`} title={r.e.name}><span class="muted">#{r.e.id}</span> {r.e.name}</a>);
+  : <a class="clip" href={`/runs/${r.e.id}`} title={shownName(r.e)}><span class="muted">#{r.e.id}</span> {shownName(r.e)}</a>);
 const state = (r: Row, c: Context) => (r.members ? <SweepState of={c.sweep(r)} /> : <State experiment={r.e} fresh={c.fresh(r.e)} />);
 const where = (r: Row, c: Context) => (r.members ? <SweepWhere of={c.sweep(r)} listed={r.members} why={c.explain} /> : <Where experiment={r.e} why={() => c.explain(r.e.id)} />);
 const grip = (r: Row, c: Context) => c.inOrder && c.positions.has(r.e.id) && <Grip experiment={r.e} />;

@@ -5,6 +5,7 @@ import { t } from "../../i18n/i18n";
 import { number } from "../../lib/format";
 import { get } from "../../lib/http";
 import { go } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { health } from "../../live/health";
 import { experiments, take } from "../../live/live";
 import { sweepPage, useSweep } from "../../live/sweeps";
@@ -28,7 +29,7 @@ function useSummary({ id, all }: Known): Sweep | undefined {
 export function SweepName({ of, unfolded, toggle }: { of: Known; unfolded: boolean; toggle: () => void }) {
   const sweep = useSummary(of);
   const first = of.all[0]!;
-  const name = <><span class="muted">{t("queue.sweep", { id: of.id })}</span> {sweep?.name ?? (first.hidden ? first.name : "")}</>;
+  const name = <><span class="muted">{t("queue.sweep", { id: of.id })}</span> {sweep ? shownName(sweep) : first.hidden ? first.name : ""}</>;
   return (
     <span class="sweepname">
       <button type="button" class="bare fold" aria-expanded={unfolded} aria-label={t("queue.sweep.members", { id: of.id })} onClick={toggle}><Icon name="down" size={14} /></button>

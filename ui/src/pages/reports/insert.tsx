@@ -4,6 +4,7 @@ import { t } from "../../i18n/i18n";
 import { useRead } from "../../live/read";
 import { Dialog } from "../../parts/dialog";
 import { ValueOptions } from "../../parts/means";
+import { shownName } from "../../lib/label";
 
 export const kinds = ["chart", "table", "pictures"] as const;
 export type Kind = (typeof kinds)[number];
@@ -53,7 +54,7 @@ export function Insert({ kind, projects, choice: first, insert, close }: Props) 
         <label>{t("reports.sweep")}
           <select name="sweep" value={choice.sweep} onChange={(e) => set({ sweep: e.currentTarget.value })}>
             <option value="">{t("reports.any")}</option>
-            {sweeps.map((s) => <option key={s.id} value={s.id}>#{s.id} {s.name} ({s.total})</option>)}
+            {sweeps.map((s) => <option key={s.id} value={s.id}>#{s.id} {shownName(s)} ({s.total})</option>)}
           </select>
         </label>
         <label>{t("reports.runs")}<input name="runs" placeholder="12, 14, 20-25" value={choice.runs} onInput={(e) => set({ runs: e.currentTarget.value })} /></label>

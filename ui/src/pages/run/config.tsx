@@ -5,6 +5,7 @@ import { t } from "../../i18n/i18n";
 import { rt } from "../../i18n/results";
 import { Refused } from "../../lib/http";
 import { place, setQuery } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { useRead } from "../../live/read";
 import { Comparison } from "../../parts/comparison";
 import { Copy } from "../../parts/copy";
@@ -57,7 +58,7 @@ function Other({ run, chosen }: { run: Detail; chosen: number }) {
   const words = typed === null || numbered.test(typed) ? "" : typed.replaceAll('"', " ").trim();
   const found = useRead<Queue>(`/api/queue?limit=100&sort=-id&${words ? `text=${encodeURIComponent(`"${words}"`)}` : `project=${encodeURIComponent(run.project)}`}`, 0).answer;
   const others = (found?.experiments ?? []).filter((e) => e.id !== run.id && !e.hidden);
-  const label = (e: { id: number; name: string }) => `#${e.id} ${e.name}`;
+  const label = (e: { id: number; name: string; label?: string }) => `#${e.id} ${shownName(e)}`;
   const choose = (text: string) => {
     const number = numbered.exec(text);
     const id = number ? Number(number[1] ?? number[2]) : text.trim() ? (others.find((e) => e.name === text.trim()) ?? (words ? others[0] : undefined))?.id : 0;

@@ -9,6 +9,7 @@ import { LastLines } from "../../log/last";
 import { baseName, stepName, useMedia } from "../../media/data";
 import { FileView } from "../../media/file";
 import { newestSeries } from "../../media/newest";
+import { shownName } from "../../lib/label";
 
 /** How long the page waits for all its parts, so that they appear together. */
 const patience = 1500;
@@ -58,7 +59,7 @@ export function Glance({ run, goal, known, attempt, ready }: { run: Detail; goal
 
 /** Returns the lines of a chart: the run, or each of its several trainings. */
 function drawnOf(run: Detail): Run[] {
-  const whole = { id: run.id, name: run.name, color: 0, running: run.status === "running" };
+  const whole = { id: run.id, name: shownName(run), color: 0, running: run.status === "running" };
   if (!run.training_count || !run.trainings) return [{ ...whole, start: run.started_at }];
   return run.trainings.map((x, color) => ({ ...whole, training: x.number, name: x.label, color }));
 }

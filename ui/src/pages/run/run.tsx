@@ -9,9 +9,11 @@ import { st } from "../../i18n/slicing";
 import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { deleteFiles, hasFiles } from "../../actions/experiments";
 import { change } from "../../actions/change";
 import { reserved } from "../../actions/experiments";
+import { moveToProject, rename } from "../../actions/organize";
 import { changeTimeLimit, retryWithTimeLimit } from "../../actions/timelimit";
 import { anew, devices, experiments, me, take } from "../../live/live";
 import { useRead } from "../../live/read";
@@ -84,7 +86,7 @@ function useRun(id: number): { run: Detail | null; error: number; refresh: () =>
   }, [id, live?.index, anew.value, round]);
   const known = run?.id === id ? run : null;
   // An event's result row may be partial, so the complete one stays until the next response.
-  const newer = known && live && live.index > known.index ? { ...known, ...live, result: known.result } : known;
+  const newer = known && live && live.index > known.index ? { ...known, ...live, label: live.label, result: known.result } : known;
   // Estimates change without a new index. The live ones are those that the lists show.
   return { run: newer && live ? { ...newer, expected_start: live.expected_start, expected_end: live.expected_end } : newer, error, refresh: () => setRound((n) => n + 1) };
 }
@@ -129,7 +131,7 @@ function Loaded({ stored, refresh }: { stored: Detail; refresh: () => void }) {
   const which = `attempt=${attempt}&rank=${rank}`;
   return (
     <>
-      <Head title={`#${id} ${run.name}`} help="results"><Actions run={run} /></Head>
+      <Head title={`#${id} ${shownName(run)}`} help="results"><Actions run={run} /></Head>
       <div key="run" class="body whole run">
         <About run={run} best={best} goal={goal} controls={controls} />
         <nav class="tabs" aria-label={t("run.parts")}>
@@ -252,7 +254,7 @@ function Actions({ run }: { run: Detail }) {
   const post = (what: string) => change<Changed>("POST", `${path}/${what}`, {});
   const cancel = async () => {
     const running = run.status === "running";
-    if (running && !(await ask({ title: t("cancel"), text: t("run.cancel.ask", { name: run.name }), yes: t("run.cancel.yes"), bad: true }))) return;
+    if (running && !(await ask({ title: t("cancel"), text: t("run.cancel.ask", { name: shownName(run) }), yes: t("run.cancel.yes"), bad: true }))) return;
     if ((await post("cancel")) && !running) toast(t("run.cancelled"), { undo: () => post("retry") });
   };
   return (
@@ -262,6 +264,8 @@ function Actions({ run }: { run: Detail }) {
       <a class="button" href={`/execute?from=${run.id}`}>{t("run.clone")}</a>
       <MenuButton label={t("more")} items={() => [
         { text: t("run.link"), run: () => void copy(location.href).then((ok) => ok && toast(t("copied"))) },
+        { text: `${t("organize.rename")}…`, off, run: () => rename(run) },
+        over && { text: `${t("organize.move")}…`, off, run: () => moveToProject([run]) },
         ...(run.status === "failed" || run.status === "cancelled" ? (["clean", "in-place"] as const).map((resume) => ({ text: t(`resume.retry.${resume}`), off, run: () => change<Changed>("POST", `${path}/retry`, { resume }) })) : []),
         { text: it("like"), off: mayNotSubmit(), run: () => debug(run) },
         run.status === "pending" && { text: t("hold"), off, run: () => post("hold") },

@@ -3,6 +3,7 @@ import { t } from "../../i18n/i18n";
 import { st } from "../../i18n/slicing";
 import { duration, when } from "../../lib/format";
 import { place, setQuery } from "../../lib/router";
+import { shownName } from "../../lib/label";
 import { devices, me } from "../../live/live";
 import { useRead } from "../../live/read";
 import { upcoming } from "../../parts/estimate";
@@ -81,7 +82,7 @@ function stacked(bars: readonly Bar[]): Placed[] {
   });
 }
 
-const nameOf = (s: Span): string => [s.user, s.overrun && t("forecast.overrun"), s.name].filter(Boolean).join(" · ");
+const nameOf = (s: Span): string => [s.user, s.overrun && t("forecast.overrun"), shownName(s)].filter(Boolean).join(" · ");
 
 function describe(s: Span): string {
   const end = s.to ? upcoming(s.to) : t("timeline.open");
@@ -166,7 +167,7 @@ function Lane({ gpu: g, bars, ended, above, below, scale }: LaneProps) {
 function Machine({ gpus, reservations, ended, scale }: { gpus: readonly GPUTimeline[]; reservations: readonly Reservation[]; ended: ReadonlyMap<string, readonly Span[]>; scale: Scale }) {
   const reserved = reservations.map((r) => ({ of: r, from: scale.at(r.from), to: scale.at(r.to) }));
   // A run on an offline machine has no known end, not even its time limit.
-  const spansOf = (g: GPUTimeline) => (g.spans ?? []).map((s) => (s.running && isOffline(g) ? { ...s, to: null, name: `${s.name} · ${t("cluster.tile.away")}` } : s));
+  const spansOf = (g: GPUTimeline) => (g.spans ?? []).map((s) => (s.running && isOffline(g) ? { ...s, to: null, label: `${shownName(s)} · ${t("cluster.tile.away")}` } : s));
   const bars = gpus.map((g) => stacked([...barsOf(spansOf(g), scale.at), ...reserved].filter((b) => b.from < 100)));
   return (
     <ul aria-label={gpus[0]!.name}>
