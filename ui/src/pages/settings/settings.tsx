@@ -28,7 +28,7 @@ interface Section {
 }
 
 const personal: Section[] = [
-  { id: "you", name: () => sp("settings.you"), Part: You, help: "sharing" },
+  { id: "you", name: () => sp("settings.you"), Part: You, help: "access" },
   { id: "secrets", name: () => t("secrets"), Part: Secrets, help: "sharing#secrets" },
   { id: "notifications", name: () => t("notify"), Part: Notifications, help: "notifications" },
 ];
@@ -38,7 +38,7 @@ const lab: Section[] = [
   { id: "scheduling", name: () => t("scheduling"), Part: Scheduling, help: "scheduling" },
   { id: "tokens", name: () => t("settings.tokens"), Part: Tokens, help: "sharing#revoke-a-token", admin: true },
   { id: "signin", name: () => t("settings.signin"), Part: Provider, help: "sign-in", admin: true },
-  { id: "email", name: () => sp("notify.delivery"), Part: Email, help: "notifications", admin: true },
+  { id: "email", name: () => sp("notify.delivery"), Part: Email, help: "users#mail-server-and-links", admin: true },
   { id: "audit", name: () => t("settings.audit"), Part: AuditLog, help: "sharing#visibility" },
   { id: "about", name: () => t("settings.about"), Part: About, help: "api" },
 ];
