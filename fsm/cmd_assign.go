@@ -87,7 +87,7 @@ func (c *Assign) apply(t *tx) Result {
 		return refuse(Invalid, why)
 	}
 	a := &Attempt{
-		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: e.Attempts + 1,
+		Token: Token{RecoveryEpoch: t.meta.Epoch, Index: t.index}, Experiment: e.ID, Number: t.view().nextNumber(e),
 		Node: c.Node, GPUs: c.GPUs, State: AttemptAssigned, AssignedAt: t.now, Lease: c.Lease, RunAs: t.runAs(e.User),
 		Backfill: c.Backfill, Share: c.Share, Borrowed: c.Borrowed, Overtook: c.Overtook,
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"time"
 
 	"github.com/deveronica/cvlab/fsm/message"
@@ -31,7 +32,11 @@ func (c *DeleteFiles) apply(t *tx) Result {
 	if c.Expired > 0 && c.Expired < t.meta.KeepIndex {
 		return refuse(Conflict, message.New("state.keep_changed"))
 	}
-	users := t.view().FileUsers()
+	var together []uint64
+	if c.Expired == 0 { // or some of them may be skipped
+		together = c.Experiments
+	}
+	users := t.view().FileUsers(together...)
 	return t.each(c.Experiments, func(e *Experiment) message.Message {
 		if why := t.view().KeepsFiles(e, users); !why.IsZero() {
 			return why
@@ -77,6 +82,8 @@ func (v View) KeepsFiles(e *Experiment, users map[uint64]uint64) message.Message
 		return message.New("state.already_deleted", "experiment", e.ID)
 	case e.Attempts == 0:
 		return message.New("state.never_ran", "experiment", e.ID)
+	case users[e.ID] != 0 && v.continues(users[e.ID], e.ID):
+		return message.New("continue.files_needed", "experiment", e.ID, "by", users[e.ID])
 	case users[e.ID] != 0:
 		return message.New("state.files_needed", "experiment", e.ID, "by", users[e.ID], "status", message.Word(v.Experiment(users[e.ID]).Status))
 	}
@@ -89,8 +96,9 @@ func (e *Experiment) HasFiles() bool {
 }
 
 // FileUsers maps each run whose files may still be needed to a queued or running experiment that
-// needs them, because it starts after that run or uses its files.
-func (v View) FileUsers() map[uint64]uint64 {
+// needs them, because it starts after that run or uses its files, or else to one that continues it.
+// A continuation does not count if it is among the runs that are deleted together.
+func (v View) FileUsers(together ...uint64) map[uint64]uint64 {
 	v = v.whole() // hidden runs need files too
 	users, seen := map[uint64]uint64{}, map[uint64]bool{}
 	for _, status := range []Status{Running, Pending, Held} {
@@ -107,6 +115,12 @@ func (v View) FileUsers() map[uint64]uint64 {
 			if spec.Like != 0 {
 				users[spec.Like] = e.ID
 			}
+		}
+	}
+	for e, original := range v.continuations() {
+		isDeleted := e.HasFiles() && users[e.ID] == 0 && slices.Contains(together, e.ID)
+		if e.needsOriginal() && !isDeleted {
+			users[original] = e.ID
 		}
 	}
 	return users

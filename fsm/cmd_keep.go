@@ -104,6 +104,8 @@ const (
 	KeptByTag    Kept = "tag"
 	KeptAsBest   Kept = "best"
 	KeptImported Kept = "imported"
+	// KeptContinued applies while a continuation of the run has files, or has not ended.
+	KeptContinued Kept = "continued"
 )
 
 // Expiries computes when the retention period of run files expires. It is tied to one view and is
@@ -111,6 +113,8 @@ const (
 type Expiries struct {
 	view   View
 	scopes map[Scope]*projectExpiry
+	// continuations is by original. It is nil until it is needed.
+	continuations map[uint64][]*Experiment
 }
 
 // Expiries returns an Expiries for this view.
@@ -145,8 +149,17 @@ func (x *Expiries) Of(e *Experiment) (time.Time, Kept) {
 	case e.ID == p.best || e.ID == own.best:
 		return time.Time{}, KeptAsBest
 	}
+	notices := []time.Time{p.since, p.surpassed[e.ID], own.surpassed[e.ID], e.UntaggedAt, e.ArrivedAt}
+	for _, later := range x.continuationsOf(e) {
+		if later.needsOriginal() {
+			return time.Time{}, KeptContinued
+		}
+		if later.FilesDeleted != nil {
+			notices = append(notices, later.FilesDeleted.At)
+		}
+	}
 	at := e.retainedSince().Add(p.keep)
-	for _, notice := range []time.Time{p.since, p.surpassed[e.ID], own.surpassed[e.ID], e.UntaggedAt, e.ArrivedAt} {
+	for _, notice := range notices {
 		if least := notice.Add(KeepNotice); !notice.IsZero() && least.After(at) {
 			at = least
 		}
@@ -176,6 +189,16 @@ func (x *Expiries) Expired(now time.Time, most int) (list []uint64) {
 		}
 	}
 	return list
+}
+
+func (x *Expiries) continuationsOf(e *Experiment) []*Experiment {
+	if x.continuations == nil {
+		x.continuations = map[uint64][]*Experiment{}
+		for later, original := range x.view.continuations() {
+			x.continuations[original] = append(x.continuations[original], later)
+		}
+	}
+	return x.continuations[e.ID]
 }
 
 func (x *Expiries) scope(scope Scope) *projectExpiry {

@@ -34,7 +34,7 @@ type Start struct {
 	Addition *Addition `json:"addition,omitempty" since:"18"`
 }
 
-// Resumed names a published checkpoint of an earlier attempt of the same experiment.
+// Resumed names a published checkpoint of an earlier attempt in the same lineage.
 type Resumed struct {
 	Token Token  `json:"token"`
 	Seq   uint64 `json:"seq"`
@@ -63,13 +63,13 @@ func (c *Start) apply(t *tx) Result {
 	if c.Resumed != nil {
 		// What it goes on from is told to people. It may be older than what the state remembers.
 		from := t.view().Attempt(c.Resumed.Token)
-		if c.Resumed.Seq == 0 || from == nil || from.Experiment != a.Experiment || !from.Token.Less(a.Token) {
+		if c.Resumed.Seq == 0 || !t.view().precedes(from, a) {
 			return refuse(Invalid, message.New("state.resume_not_earlier", "attempt", c.Resumed.Token))
 		}
 		if a.Rank(c.Node) == 0 { // which decides for its gang
 			a.Resumed = c.Resumed
 			if t.meta.version() >= Version4 {
-				a.ResumedAt = t.view().written(a.Experiment, c.Resumed)
+				a.ResumedAt = t.view().written(from.Experiment, c.Resumed)
 			}
 		}
 	}

@@ -38,6 +38,9 @@ func (c *Submit) apply(t *tx) Result {
 	if over := t.view().OverLimit(t.by, &c.Spec, count); !over.IsZero() {
 		return refuse(Conflict, over)
 	}
+	if r := t.checkOriginal(&c.Spec); r.Refused() {
+		return r
+	}
 	if r := t.claimInputs(&c.Spec); r.Refused() {
 		return r
 	}
@@ -68,6 +71,7 @@ func (c *Submit) create(t *tx, count int) Result {
 			e.Status = Held
 			e.Message = message.New("state.held_at_submission")
 		}
+		t.inheritFromOriginal(e)
 		t.nextRule(e)
 		t.putExperiment(e)
 		r.Experiments = append(r.Experiments, e.ID)

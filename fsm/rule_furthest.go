@@ -116,7 +116,7 @@ func (t *tx) noteFurthest(a *Attempt) {
 		return
 	}
 	for _, old := range v.Ancestors(a) {
-		if a.Restored.Token.Less(old.Token) {
+		if old.Experiment == a.Experiment && a.Restored.Token.Less(old.Token) {
 			old = old.clone()
 			old.Abandoned = true
 			t.putAttempt(old)

@@ -23,6 +23,8 @@ type Restored struct {
 	Missing message.Message `json:"missing,omitzero"`
 	// Furthest is set if Token was preferred to later attempts, which are then abandoned.
 	Furthest bool `json:"furthest,omitempty" since:"19"`
+	// NoSave is set if none of the files can be a checkpoint.
+	NoSave bool `json:"no_save,omitempty" since:"19"`
 }
 
 // Takeover records whether an attempt continued from a save of the earlier ones. The run's curves,
@@ -64,7 +66,7 @@ func (v View) Predecessor(a *Attempt) *Attempt {
 // nothing on.
 func (v View) Ancestors(a *Attempt) []*Attempt {
 	var list []*Attempt
-	for _, old := range slices.Backward(slices.Collect(v.Attempts(a.Experiment))) {
+	for _, old := range slices.Backward(slices.Collect(v.Lineage(a.Experiment))) {
 		passesNothing := old.StartedAt.IsZero() || old.Refused || !old.Rejected.IsZero() || old.Abandoned
 		if old.Number >= a.Number || passesNothing {
 			continue
@@ -108,8 +110,7 @@ func (v View) getsCleanStart(a *Attempt) bool {
 // noteFiles records with which files an attempt starts. Rank 0 decides for a gang.
 func (t *tx) noteFiles(a *Attempt, c *Start) Result {
 	if c.Restored != nil {
-		from := t.view().Attempt(c.Restored.Token)
-		if from == nil || from.Experiment != a.Experiment || !from.Token.Less(a.Token) {
+		if !t.view().precedes(t.view().Attempt(c.Restored.Token), a) {
 			return refuse(Invalid, message.New("state.resume_not_earlier", "attempt", c.Restored.Token))
 		}
 	}

@@ -114,6 +114,8 @@ type Spec struct {
 	Rerun uint64 `json:"rerun,omitempty"`
 	// Like is the experiment with whose files an interactive run starts; 0 for none.
 	Like uint64 `json:"like,omitempty" since:"17"`
+	// Continues is the last attempt of the ended experiment that this one continues, or zero.
+	Continues Token `json:"continues,omitzero" since:"19"`
 
 	// Axes are the swept keys in document order; the last one turns fastest. Empty means one experiment.
 	Axes []Axis `json:"axes,omitempty"`

@@ -83,6 +83,7 @@ import (
 //	   results list the trainings of a run, and an attempt the files that they print to;
 //	   a finished batch can move to another project;
 //	   an experiment bounds the time until its saves are copied;
+//	   an experiment may continue the attempts of another;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 const (
 	Oldest    = 1

@@ -133,6 +133,7 @@ func merged(old, before, with *fsm.Spec) fsm.Spec {
 	was := *old
 	was.Config, was.Command, was.Shell, was.Epochs, was.Axes, was.Rerun = s.Config, s.Command, s.Shell, s.Epochs, s.Axes, 0
 	was.Search = s.Search
+	was.Continues = fsm.Token{} // a rerun starts from the beginning
 	was.After, was.AfterAny, was.AfterFailure, was.MaxParallel = nil, nil, nil, 0
 	to := reflect.ValueOf(&s).Elem()
 	for i := range to.NumField() {

@@ -32,6 +32,8 @@ type Request struct {
 	Followed bool `json:"-"`
 	// Code is the digest of a shipped code snapshot.
 	Code string `json:"code,omitempty"`
+	// Continue makes a rerun or a clone resume from the files of its original.
+	Continue bool `json:"continue,omitempty"`
 
 	// Each option has the same name in JSON, in the cvlab: block and, with dashes, as a flag. An
 	// empty value defers to the config.

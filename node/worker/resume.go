@@ -42,6 +42,7 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 		return o
 	}
 	since := func(t time.Time) prepare.Written { return w.preparer.WrittenSince(e.ID, a.Number, t) }
+	isContinuation := v.Continued(e) != nil
 	switch wrote := since(exit.StartedAt); {
 	case wrote == prepare.WroteState, w.replica.LastPublished(token, e.ID) > 0, reportsEpoch(tail):
 		return o
@@ -51,7 +52,7 @@ func (w *Worker) orRefusal(ctx context.Context, token fsm.Token, exit executor.E
 		if o.Message.IsZero() {
 			o.Message = message.New("resume.hint_skipped", "experiment", e.ID)
 		}
-	case a.Resumed == nil && since(e.CreatedAt.Add(-clockSkew)) == prepare.WroteState: // inherited
+	case a.Resumed == nil && (isContinuation || since(e.CreatedAt.Add(-clockSkew)) == prepare.WroteState): // inherited
 		o.Message = message.New("resume.hint_refused", "error", o.Message, "experiment", e.ID)
 	default:
 		o.Refused = true

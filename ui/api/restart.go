@@ -19,6 +19,15 @@ type Restart struct {
 	Codes Codes  `json:"codes,omitzero"`
 }
 
+// Continues names the run whose training an experiment was submitted to continue.
+type Continues struct {
+	Experiment uint64 `json:"experiment"`
+	// Attempt is the last attempt of that run. The numbers of the experiment's own follow it.
+	Attempt int `json:"attempt"`
+	// StartedOver is set if the experiment has trained from the beginning instead.
+	StartedOver bool `json:"started_over"`
+}
+
 // IfInterrupted describes what an interruption of a running experiment would do.
 type IfInterrupted struct {
 	Sentence string `json:"sentence"`

@@ -61,6 +61,8 @@ type Experiment struct {
 	// Attempt is the number of the newest attempt, 0 before the first.
 	Attempt  int       `json:"attempt"`
 	Progress *Progress `json:"progress"`
+	// Continues is absent unless it was submitted to continue another run.
+	Continues *Continues `json:"continues,omitempty"`
 	// Position is its place among those that wait, counted from 1 in the order of the planner; 0 when it does not wait.
 	Position int `json:"position"`
 	// Order is by what those that wait are sorted within their priority, the smallest first. It changes only with Index.

@@ -62,7 +62,7 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 // files. One of several trainings may have run in any attempt. p may be nil.
 func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, p *peak) (attempts []*fsm.Attempt, _ Listing, _ error) {
 	files := Listing{}
-	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(e.ID))) {
 		err := files.Add(ctx, c.Files, a, func(f runs.File) bool { return c.own.note(f, a.Number) && p.noteTime(f) })
 		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
 			c.lacksFiles = true
@@ -83,7 +83,7 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, p *peak) (
 // checkpoints returns the checkpoints among a run's files, or an error if there are none.
 func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Listing) ([]checkpoint, error) {
 	published := slices.Clone(c.unusual) // both may have any name
-	for _, k := range c.View.Checkpoints(e.ID) {
+	for _, k := range c.View.LineageCheckpoints(e.ID) {
 		published = append(published, k.Path)
 	}
 	if all := names.checkpoints(files, published); len(all) > 0 {

@@ -40,6 +40,9 @@ func (s *Presenter) Origin(a *fsm.Attempt) message.Message {
 		return message.New("resume.started_with_some_files", "how", howStarted(a), "attempt", r.Attempt, "missing", a.Restored.Missing)
 	}
 	origin := message.New("resume.started_with_files", "how", howStarted(a), "attempt", r.Attempt)
+	if from := s.View.Attempt(a.Restored.Token); from != nil && from.Experiment != a.Experiment {
+		origin = message.New("continue.started_with_files", "how", howStarted(a), "experiment", from.Experiment)
+	}
 	if a.Restored.Furthest {
 		return message.New("resume.started_with_furthest", "origin", origin)
 	}
@@ -63,6 +66,29 @@ func (s *Presenter) newestStarted(e *fsm.Experiment) *fsm.Attempt {
 	return a
 }
 
+// continues returns nil unless e is a continuation.
+func (s *Presenter) continues(e *fsm.Experiment) *api.Continues {
+	last := s.View.Continued(e)
+	if last == nil {
+		return nil
+	}
+	x := &api.Continues{Experiment: last.Experiment, Attempt: last.Number}
+	for a := s.newestStarted(e); a != nil && a.Experiment == e.ID; a = s.View.Predecessor(a) {
+		if restartState(a) == api.StartedOver || s.View.Predecessor(a) == nil {
+			x.StartedOver = true
+		}
+	}
+	return x
+}
+
+// mayHaveSave reports whether an attempt may have started with a checkpoint.
+func mayHaveSave(a *fsm.Attempt) bool {
+	if a.Takeover != nil {
+		return !a.Takeover.At.IsZero()
+	}
+	return a.Restored == nil || !a.Restored.NoSave
+}
+
 // restartState returns api.Restart.State.
 func restartState(a *fsm.Attempt) string {
 	if a.Takeover != nil && !a.Takeover.Loaded {
@@ -83,9 +109,11 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	}
 	earlier, x := s.View.Predecessor(a), &api.Restart{State: restartState(a)}
 	x.Doubtful = x.State != api.Resumed || len(a.Caveats) > 0
-	mayHaveSaved := a.Takeover == nil || !a.Takeover.At.IsZero()
-	if earlier != nil && a.Continues() && x.State != api.Resumed && mayHaveSaved {
-		x.Fetch = fmt.Sprintf("cvlab get %d --attempt %d", e.ID, cmp.Or(s.View.Furthest(earlier), earlier).Number)
+	mayHaveSaved := mayHaveSave(a)
+	followsOwn := earlier != nil && earlier.Experiment == e.ID // an original shows its files itself
+	if followsOwn && a.Continues() && x.State != api.Resumed && mayHaveSaved {
+		furthest := cmp.Or(s.View.Furthest(earlier), earlier)
+		x.Fetch = fmt.Sprintf("cvlab get %d --attempt %d", furthest.Experiment, furthest.Number)
 	}
 	if all := s.View.Ancestors(a); earlier == nil && len(all) > 0 {
 		if interrupted := all[0].Class.Infrastructure() && !all[0].Lacks; interrupted || a.Takeover != nil {
@@ -108,7 +136,7 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	}
 	if t := a.Takeover; t != nil && t.Inferred && !t.Loaded && mayHaveSaved {
 		furthest := cmp.Or(s.View.Furthest(earlier), earlier)
-		parts = append(parts, message.New("resume.left_out", "experiment", e.ID, "attempt", furthest.Number))
+		parts = append(parts, message.New("resume.left_out", "experiment", furthest.Experiment, "attempt", furthest.Number))
 	}
 	if x.Fetch != "" {
 		parts = append(parts, message.New("resume.fetch_earlier", "command", x.Fetch))
@@ -116,7 +144,11 @@ func (s *Presenter) Restart(e *fsm.Experiment) *api.Restart {
 	own := s.View.Spec(e)
 	lacksArguments := own.OnResume == "" && !own.NeedsKit() && s.View.Version() >= fsm.Version18
 	if x.State == api.StartedOver && mayHaveSaved && lacksArguments {
-		parts = append(parts, tryOnResume(e, cmp.Or(a.Addition, &fsm.Addition{}).Try))
+		try := tryOnResume(e, cmp.Or(a.Addition, &fsm.Addition{}).Try)
+		if earlier.Experiment != e.ID {
+			try = message.New("continue.try_again", "experiment", earlier.Experiment, "args", try.Text("args"))
+		}
+		parts = append(parts, try)
 	}
 	x.Sentence = x.Codes.Say("sentence", message.All(parts))
 	return x

@@ -154,6 +154,7 @@ func (s *Presenter) Experiment(e *fsm.Experiment) api.Experiment {
 	device := b.For(e).Spec.Device
 	x.Pauses, x.GPUCount = e.Pauses, device.Count*max(1, device.Nodes)
 	x.Restart, x.Outage = s.Restart(e), s.Outage(e)
+	x.Continues = s.continues(e)
 	x.Requeued = x.Codes.Say("requeued", s.Requeued(e))
 	if e.Status == fsm.Failed {
 		x.ErrorLine = x.Message

@@ -174,7 +174,7 @@ func (g *grant) check(name string) error {
 		return nil
 	}
 	for _, o := range g.origins(name) {
-		if (o.name == runs.Output || o.name == runs.OutputTimes) && g.view.Spec(o.experiment).Interactive {
+		if isOutput(o.name) && g.view.Spec(o.experiment).Interactive {
 			return message.Err("api.transcript_private", "experiment", o.experiment.ID, "user", o.experiment.User).Because(ErrDenied)
 		}
 		if !g.derives && g.withholds(o) {
@@ -198,6 +198,8 @@ func (g *grant) check(name string) error {
 	}
 	return nil
 }
+
+func isOutput(name string) bool { return name == runs.Output || name == runs.OutputTimes }
 
 func (g *grant) holdsCredentials(name string) error {
 	return message.Err("api.file_private", "file", message.Clip(g.names.Text(name), 100), "user", g.experiment.User).Because(ErrDenied)
@@ -240,6 +242,9 @@ func (g *grant) origins(name string) []origin {
 		s := g.view.Spec(all[i].experiment)
 		if source := g.view.Experiment(s.Like); source != nil {
 			all = append(all, origin{source, all[i].name})
+		}
+		if last := g.view.Continued(all[i].experiment); last != nil && !isOutput(all[i].name) {
+			all = append(all, origin{g.view.Experiment(last.Experiment), all[i].name})
 		}
 		for _, f := range s.Files {
 			for _, place := range placesOf(f.Name, all[i].name) {

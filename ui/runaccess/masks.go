@@ -103,6 +103,9 @@ func (c *MaskCache) values(v fsm.View, e *fsm.Experiment) (credentials, others [
 			}
 		}
 		sources := []uint64{s.Like}
+		if last := v.Continued(queue[0]); last != nil {
+			sources = append(sources, last.Experiment)
+		}
 		for _, f := range s.Files {
 			sources = append(sources, f.Experiment)
 		}

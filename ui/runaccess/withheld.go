@@ -35,7 +35,7 @@ func withheld(v fsm.View, e *fsm.Experiment, lost []*fsm.Secret) fsm.Withheld {
 
 func (g *grant) withholds(o origin) bool {
 	w := withheld(g.view, o.experiment, g.lost)
-	if o.name == runs.Output || o.name == runs.OutputTimes {
+	if isOutput(o.name) {
 		return w.Output
 	}
 	return w.HasFile(o.name)

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/node/internal/resume"
 )
 
@@ -142,8 +144,19 @@ func (c *Charts) savedLate(ctx context.Context, a *fsm.Attempt) (bool, error) {
 	return a.Class == fsm.ClassPaused && len(c.Member.State().View().Checkpoints(a.Experiment)) > 0, nil
 }
 
+// plannedEpochs returns the total to which a continuation may count although its original has not,
+// or 0 for any other run.
+func plannedEpochs(v fsm.View, a *fsm.Attempt) int {
+	e := v.Experiment(a.Experiment)
+	if v.Continued(e) == nil {
+		return 0
+	}
+	epochs, _ := spec.Totals(v.Spec(e), e.Ordinal, spec.DecodeReceived(e.Received))
+	return cmp.Or(epochs, math.MaxInt)
+}
+
 // compare returns what the progress of an attempt proves about the takeover that its history has.
-func (o *opened) compare(a *fsm.Attempt) resume.Progress {
+func (o *opened) compare(a *fsm.Attempt, planned int) resume.Progress {
 	k := &o.continuation
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -156,8 +169,8 @@ func (o *opened) compare(a *fsm.Attempt) resume.Progress {
 	found, scale := history.Confirm(h.Scale, bar, time.Since(a.StartedAt))
 	// A higher total must be noticed before the first checkpoint proves the resume.
 	continues := found == history.Continued || found == history.Undecided && h.Scale.Now.Start() > 1
-	if total, before := h.Scale.Now.Total(), h.Scale.First.Total(); continues && before > 0 && total > before {
-		return resume.Progress{Longer: true, Evidence: message.New("resume.longer", "total", total, "before", before)}
+	if total, before := h.Scale.Now.Total(), h.Scale.First.Total(); continues && before > 0 && total > max(before, planned) {
+		return resume.Progress{Longer: true, Evidence: message.New("resume.longer", "total", total, "before", max(before, planned))}
 	}
 	// A counter may start again although the values go on. The hooks warn of epochs that do.
 	isObserved := a.Takeover != nil && !a.Takeover.Inferred

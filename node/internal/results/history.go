@@ -77,7 +77,7 @@ func mayContinue(a *fsm.Attempt) bool { return a.Continues() || known(a) == hist
 
 // retryLinks makes the next link of each attempt of an experiment read what is missing at once.
 func (c *Charts) retryLinks(experiment uint64) {
-	for a := range c.Member.State().View().Attempts(experiment) {
+	for a := range c.Member.State().View().Lineage(experiment) {
 		c.mu.Lock()
 		o := c.open[a.Token]
 		c.mu.Unlock()

@@ -70,7 +70,7 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 	x.read(ctx, o.files)
 	var found resume.Finding
 	if v.Predecessor(a) != nil && a.Rejected.IsZero() && !o.trainings().Skips {
-		found = x.facts.Judge(a, o.compare(a))
+		found = x.facts.Judge(a, o.compare(a, plannedEpochs(v, a)))
 	}
 	if final || time.Now().After(x.retryAt) {
 		if continued(v, a) != nil && v.Version() >= fsm.Version19 {

@@ -3,6 +3,8 @@ package results
 import (
 	"context"
 	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/fsm"
@@ -16,15 +18,39 @@ import (
 func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt, x *observation) {
 	e := v.Experiment(a.Experiment)
 	s, resumes := v.Spec(e), a.Addition != nil && len(a.Addition.Args) > 0
-	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || resumes && e.Received != "" {
+	isKnown := e.Received != "" && !a.Previous.IsZero()
+	if v.Version() < fsm.Version18 || s.NeedsKit() || s.Interactive || resumes && isKnown {
 		return
 	}
-	if got := x.facts.Received(); !reflect.DeepEqual(got, x.parameters) {
+	got := x.facts.Received()
+	if original := v.Continued(e); original != nil && resumes {
+		got.Parameters = withoutAdded(got.Parameters, a.Addition.Args, spec.DecodeReceived(v.Experiment(original.Experiment).Received))
+	}
+	if !reflect.DeepEqual(got, x.parameters) {
 		x.parameters, x.received = got, got.Encode(s)
 	}
 	if x.received != "" && x.received != e.Received {
 		c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Received: x.received})
 	}
+}
+
+// withoutAdded gives the parameters that the added arguments set their values in the original run.
+func withoutAdded(all []spec.Parameter, added []string, original spec.Received) (kept []spec.Parameter) {
+	for _, p := range all {
+		options := strings.FieldsFunc(p.Options, func(r rune) bool { return strings.ContainsRune(" {}=", r) })
+		setsIt := func(word string) bool {
+			name, _, _ := strings.Cut(word, "=")
+			return slices.Contains(options, name)
+		}
+		i := slices.IndexFunc(original.Parameters, func(old spec.Parameter) bool { return old.Key == p.Key })
+		switch {
+		case !slices.ContainsFunc(added, setsIt):
+			kept = append(kept, p)
+		case i >= 0:
+			kept = append(kept, original.Parameters[i])
+		}
+	}
+	return kept
 }
 
 // totals are the numbers of epochs and steps that an experiment trains for, or 0.

@@ -54,7 +54,7 @@ func (c *Charts) progressOf(ctx context.Context, v fsm.View, a *fsm.Attempt, o *
 		}
 	}
 	if past != nil && !own && !known && !slices.ContainsFunc(o.run.Series(), isLogged) {
-		if old := v.Predecessor(a); old != nil && old.Class == fsm.ClassNodeLost {
+		if old := v.Predecessor(a); old != nil && (old.Class == fsm.ClassNodeLost || old.Experiment != a.Experiment) {
 			return printed.Progress{}, false
 		}
 		if last, ok := past.last.output.Now(); ok {

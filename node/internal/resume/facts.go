@@ -175,6 +175,9 @@ func (f *Facts) of(kind string, earlier bool) (list []Fact) {
 	return list
 }
 
+// HasSaves reports whether the hooks have seen any save.
+func (f *Facts) HasSaves() bool { return len(f.saves) > 0 }
+
 // saveOf returns the last time that the earlier attempts saved some content, or the zero value.
 func (f *Facts) saveOf(digest string) Fact {
 	for _, save := range slices.Backward(f.saves) {

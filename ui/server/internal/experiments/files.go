@@ -27,7 +27,7 @@ func (s *Handlers) DeleteFiles(w http.ResponseWriter, r *http.Request, q api.Del
 			return api.NewError(http.StatusNotFound, message.New("api.no_files_selected"))
 		}
 	}
-	out, users, kept := api.Deleted{Changed: api.Changed{Experiments: []uint64{}}}, view.FileUsers(), []message.Message{}
+	out, users, kept := api.Deleted{Changed: api.Changed{Experiments: []uint64{}}}, view.FileUsers(ids...), []message.Message{}
 	for _, id := range ids {
 		e := view.Experiment(id)
 		why := message.New("state.experiment_not_found", "experiment", id)

@@ -335,12 +335,7 @@ func attemptOf(view fsm.View, e *fsm.Experiment, number int) *fsm.Attempt {
 	if number == 0 || number == e.Attempts {
 		return view.Attempt(e.Token)
 	}
-	for a := range view.Attempts(e.ID) {
-		if a.Number == number {
-			return a
-		}
-	}
-	return nil
+	return view.Numbered(e.ID, number)
 }
 
 // partOf returns the part of an attempt that runs on the machine with the given rank.

@@ -14,10 +14,7 @@ const lineWindow = 16 << 10
 // LineOf returns the line of the output that a result came from, as the caller may read it. It
 // returns "" if the output is denied, deleted or unreachable, since the result is valid without it.
 func (s *Logs) LineOf(ctx context.Context, v fsm.View, e *fsm.Experiment, at fsm.RowSource) string {
-	a := v.Attempt(e.Token)
-	for a != nil && a.Number != at.Attempt {
-		a = v.Attempt(a.Previous)
-	}
+	a := v.Numbered(e.ID, at.Attempt)
 	if a == nil || a.FilesDeleted {
 		return ""
 	}

@@ -128,6 +128,13 @@ func (s *Handlers) Clone(w http.ResponseWriter, r *http.Request, body api.CloneR
 	if err != nil {
 		return err
 	}
+	if q.Continue {
+		warnings, err := s.continueRun(r, e, made)
+		if err != nil {
+			return err
+		}
+		more = append(more, warnings...)
+	}
 	made.Spec.Rerun, made.Spec.Unused = e.ID, spec.UnusedInClone(&made.Spec, s.View(r).Spec(e), e.Ordinal)
 	return s.submit(w, r, key, &fsm.Submit{Spec: made.Spec, Hold: q.Hold}, addedOf(made, scan, append(lacks, more...)), made.Lists)
 }

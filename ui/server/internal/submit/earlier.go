@@ -178,7 +178,7 @@ func alternatives(files pick.Listing, pattern string) []string {
 // if that cannot be determined now. refusal is set if the reader may not access the file, or if it
 // is lost in the newest attempt that had it.
 func mayHave(ctx context.Context, files runaccess.Files, v fsm.View, experiment uint64, name string) (found bool, refusal error) {
-	for _, a := range slices.Backward(slices.Collect(v.Attempts(experiment))) {
+	for _, a := range slices.Backward(slices.Collect(v.Lineage(experiment))) {
 		if found, _, refusal := attemptHas(ctx, files, v, a, name); found {
 			return true, refusal
 		}

@@ -23,6 +23,9 @@ func (s *Handlers) Like(w http.ResponseWriter, r *http.Request, body api.LikeReq
 	if q.Config != "" || q.Script != "" || len(q.Set)+len(q.Search) > 0 || q.HydraSweep {
 		return api.NewError(http.StatusBadRequest, message.New("like.has_config"), message.New("like.hint_edit"))
 	}
+	if q.Continue {
+		return errNeedsOriginal()
+	}
 	v := s.View(r)
 	if v.Version() < fsm.Version17 {
 		return api.NewError(http.StatusConflict, message.New("like.needs_version"))

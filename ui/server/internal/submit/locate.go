@@ -51,7 +51,7 @@ func (s *Handlers) locate(r *http.Request) (api.Located, error) {
 	out.Reason = out.Codes.Say("reason", message.All(why))
 	link := url.URL{Path: api.QueuePath(e.ID, "/files/"+f.Path)}
 	query := url.Values{}
-	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(e.ID))) {
 		if f.Attempt != 0 && a.Number != f.Attempt {
 			continue
 		}

@@ -288,6 +288,9 @@ func readAdd(r *http.Request) (api.AddRequest, string, error) {
 	if err := handler.DecodeJSON(data, &q); err != nil {
 		return q, "", err
 	}
+	if q.Continue {
+		return q, "", errNeedsOriginal()
+	}
 	key, err := keyOf(r, q.Key)
 	return q, key, err
 }
@@ -399,6 +402,14 @@ func (s *Handlers) rerun(w http.ResponseWriter, r *http.Request, dryRun bool) er
 	if err != nil {
 		return err
 	}
+	if q.Continue {
+		more, err := s.continueRun(r, e, made)
+		if err != nil {
+			return err
+		}
+		warnings = append(warnings, more...)
+	}
+	warnings = append(warnings, warnRerun(e, old, q)...)
 	if dryRun {
 		made.Warnings = nil // they are among warnings
 		return s.preview(w, r, api.AddRequest(q), nil, made, warnings, nil)
@@ -423,6 +434,11 @@ func (s *Handlers) original(r *http.Request, q *spec.Request) (*fsm.Experiment, 
 	old := v.Spec(e).WithoutKitCopy()
 	if err := mayRepeat(r, e, old); err != nil {
 		return nil, nil, err
+	}
+	if q.Continue { // first, because the other errors would not name the cause
+		if err := mayContinue(v, r, e); err != nil {
+			return nil, nil, err
+		}
 	}
 	if q.Code == "" && v.CodeDeletedAt(old.Code) > 0 {
 		return nil, nil, api.NewError(http.StatusConflict, message.New("state.code_deleted", "experiment", e.ID))

@@ -63,7 +63,7 @@ func (e *EarlierHook) Populate(ctx context.Context, o hook.Request) (none hook.R
 
 // bringOne copies a file from the newest attempt that has it.
 func (e *EarlierHook) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
-	attempts := slices.Collect(e.Replica.View().Attempts(f.Experiment))
+	attempts := slices.Collect(e.Replica.View().Lineage(f.Experiment))
 	for _, a := range slices.Backward(attempts) {
 		if f.Attempt != 0 && a.Number != f.Attempt {
 			continue

@@ -71,7 +71,10 @@ func (h *Hook) addArguments(ctx context.Context, o hook.Request, res *start) err
 			return nil
 		}
 		res.Addition, res.notes = x, slices.Insert(res.notes, 0, x.Note)
-		plan, err := json.Marshal(hookPlan{Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms()})
+		plan, err := json.Marshal(hookPlan{
+			Via: x.Via, Args: x.Args, Checkpoint: x.Checkpoint, Program: x.Program, Ranks: facts.RankPrograms(),
+			AnyArguments: !o.Spec.Continues.IsZero(),
+		})
 		if x.Program != "" && !readsArguments(&o.Spec) {
 			res.added.Set("CVLAB_RESUME_PLAN", string(plan))
 		}
@@ -90,6 +93,8 @@ type hookPlan struct {
 	Program    string   `json:"program,omitempty"`
 	// Ranks identifies the commands of the other ranks, as Program does that of rank 0.
 	Ranks []string `json:"ranks,omitempty"`
+	// AnyArguments lets the script alone identify a command, since a continuation changes settings.
+	AnyArguments bool `json:"any_arguments,omitempty"`
 }
 
 // argumentsVariable holds the arguments of on_resume, for a script that places them itself.

@@ -78,7 +78,7 @@ func (h *Hook) copyAll(ctx context.Context, o hook.Request, copies resume.Copies
 }
 
 func riskOf(o hook.Request, v fsm.View, x *fsm.Addition) (r resume.Risk) {
-	for old := range v.Attempts(o.Experiment.ID) {
+	for old := range v.Lineage(o.Experiment.ID) {
 		if old.Number >= o.Attempt.Number || old.StartedAt.IsZero() {
 			continue
 		}
@@ -124,7 +124,7 @@ func (h *Hook) copyDurably(ctx context.Context, f resume.File, to string) error 
 // backups of the attempt after it. It reports false if there are some that the program cannot be
 // given: it would then load those of a later attempt, and needs that one's other files.
 func (h *Hook) gatherOverwritten(ctx context.Context, o hook.Request, v fsm.View, furthest *fsm.Attempt) (bool, error) {
-	attempts := slices.Collect(v.Attempts(furthest.Experiment))
+	attempts := slices.Collect(v.Lineage(o.Experiment.ID))
 	next := attempts[slices.IndexFunc(attempts, func(a *fsm.Attempt) bool {
 		return a.Number > furthest.Number && !a.StartedAt.IsZero() // there is one that started over
 	})]

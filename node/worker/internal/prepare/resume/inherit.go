@@ -13,6 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
@@ -71,6 +72,16 @@ type inherited struct {
 // fromFurthest reports whether the files are those of an attempt that was preferred to later ones.
 func (x *inherited) fromFurthest() bool { return x.from != nil && x.from.Token == x.furthest }
 
+// lacksSave reports whether the earlier attempts have certainly passed on no checkpoint.
+func (x *inherited) lacksSave(in *runs.Inputs) bool {
+	for name, f := range in.Files {
+		if f.Origin != runs.FromSubmission && !runs.Bookkeeping(name) && saves.MayHoldProgress(name) {
+			return false
+		}
+	}
+	return !x.facts.HasSaves()
+}
+
 // gather decides how an attempt starts, and collects the files of its ancestors in gatheredDir.
 func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 	if o.Attempt.Number <= 1 {
@@ -117,8 +128,21 @@ func (h *Hook) gather(ctx context.Context, o hook.Request, res *start) error {
 		if err := h.collect(ctx, o, ancestors, x); err != nil || x.from != nil || follows {
 			return err
 		}
+		if original := v.Continued(&o.Experiment); original != nil && ancestors[len(ancestors)-1].Experiment != a.Experiment {
+			return lacksOriginal(o, original, x)
+		}
 		return h.dropStaging(o) // backups are of no use without the facts of their attempt
 	})
+}
+
+// lacksOriginal returns the error for a continuation that has found no files. Unlike a retry, it was
+// not submitted to train from the beginning.
+func lacksOriginal(o hook.Request, original *fsm.Attempt, x *inherited) error {
+	why := message.All(describe(x.omitted, pathsInState))
+	if why.IsZero() {
+		why = message.New("continue.no_files_left")
+	}
+	return message.Err("continue.files_unavailable", "original", original.Experiment, "why", why, "experiment", o.Experiment.ID)
 }
 
 // collect fills gatheredDir. A rank of a gang gets the files that it wrote itself, and beneath them
@@ -169,7 +193,7 @@ func (h *Hook) fetch(ctx context.Context, o hook.Request, old *fsm.Attempt, rank
 		if err == nil || !patient || errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil {
 			return got, err
 		}
-		switch left := time.Until(waitUntil(h.Replica.View(), old)); {
+		switch left := time.Until(waitUntil(h.Replica.View(), o.Experiment.ID, old)); {
 		case left <= 0:
 			return got, err
 		case left > shortPatience:
@@ -183,7 +207,7 @@ func (h *Hook) fetch(ctx context.Context, o hook.Request, old *fsm.Attempt, rank
 
 // waitUntil returns when an experiment stops waiting for the files of an attempt. It waits no longer
 // than repeating the work would take, and not for a machine that was removed.
-func waitUntil(v fsm.View, old *fsm.Attempt) time.Time {
+func waitUntil(v fsm.View, experiment uint64, old *fsm.Attempt) time.Time {
 	if n := v.Node(old.Node); n == nil || n.Removed {
 		return time.Time{}
 	}
@@ -191,7 +215,7 @@ func waitUntil(v fsm.View, old *fsm.Attempt) time.Time {
 	if old.Class == fsm.ClassNodeLost && old.Offline == 0 { // the loss was noticed later
 		worked -= time.Duration(old.Lease) + time.Minute
 	}
-	for a := range v.Attempts(old.Experiment) {
+	for a := range v.Attempts(experiment) {
 		if a.Number > old.Number {
 			return a.AssignedAt.Add(min(worked, maxPatience))
 		}
@@ -268,6 +292,7 @@ func (h *Hook) placeGathered(ctx context.Context, o hook.Request, res *start) er
 	switch {
 	case !newest.IsZero():
 		res.Restored = &fsm.Restored{Token: x.from.Token, At: newest.UTC(), Missing: missing, Furthest: x.fromFurthest()}
+		res.Restored.NoSave = h.Replica.View().Version() >= fsm.Version19 && x.lacksSave(res.inputs)
 		if x.fromFurthest() {
 			res.notes = append(res.notes, message.New("resume.furthest", "attempt", x.from.Number))
 		}
@@ -311,10 +336,11 @@ func (h *Hook) previous(ctx context.Context, o hook.Request, res *start) (string
 		usable = x.intact && x.from.Token == last.Token
 		ancestors = slices.DeleteFunc(ancestors, func(a *fsm.Attempt) bool { return a.Number > x.from.Number })
 	}
+	isOwn := last.Experiment == o.Experiment.ID // a job must not change another run
 	switch local := h.Dirs.RunDir(last.Experiment, last.Number); {
 	case x.inPlace && x.from == nil:
 		return "", nil
-	case usable && fsutil.IsDir(local) && layout.OwnedBy(local, o.Job.Account):
+	case usable && isOwn && fsutil.IsDir(local) && layout.OwnedBy(local, o.Job.Account):
 		return local, nil
 	case h.source == nil:
 		return "", nil

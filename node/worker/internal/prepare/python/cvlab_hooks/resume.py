@@ -70,10 +70,12 @@ def claim(via: str) -> bool:
     if has_plan():
         return True
     applied = [f.get("program") for f in facts.read("applied") if f["rank"] == process.rank()]
-    planned = {plan().get("program"), *plan().get("ranks", ())}
+    planned = {plan().get("program", ""), *plan().get("ranks", ())}
     # The facts of an attempt under release b8f37b99 have the second form.
     if planned & {identity(), identity(with_meeting_place=True)}:
         is_due = identity() not in applied
+    elif plan().get("any_arguments") and script_of(identity()) in map(script_of, planned):
+        is_due = not applied
     else:
         # Lightning starts the other ranks from the first, and gives them more arguments for Hydra.
         parent = os.environ.get(CLAIM_VARIABLE, "")
