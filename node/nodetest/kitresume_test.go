@@ -23,7 +23,7 @@ import (
 )
 
 // The only machine with a checkout is drained in the middle of an epoch. The training continues on
-// a machine without one, and ends like an undisturbed run.
+// a machine without one, and ends like an undisturbed run. So does one that gets another epoch.
 func TestKitContinuesElsewhere(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()
@@ -91,6 +91,18 @@ func TestKitContinuesElsewhere(t *testing.T) {
 			for _, name := range []string{last, best} {
 				if !slices.Equal(weights(id, name), weights(undisturbed, name)) {
 					t.Errorf("%s differs from that of the undisturbed run", name)
+				}
+			}
+			again := func(id uint64, r api.RerunRequest) uint64 {
+				added, err := admin.Rerun(t.Context(), id, r)
+				fixture.Must(t, err)
+				return l.WaitStatus(added.Experiments[0].ID, fsm.Completed).ID
+			}
+			short := again(undisturbed, api.RerunRequest{Set: []string{"epochs=2"}})
+			continued := again(short, api.RerunRequest{Set: []string{"epochs=3"}, Continue: true})
+			for _, name := range []string{last, best} {
+				if !slices.Equal(weights(continued, name), weights(undisturbed, name)) {
+					t.Errorf("%s of the continued run differs from that of the undisturbed one", name)
 				}
 			}
 			if slices.Equal(weights(id, best), weights(id, last)) {

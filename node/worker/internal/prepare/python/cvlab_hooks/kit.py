@@ -229,7 +229,10 @@ class Run:
             own = saved["ranks"][process.rank()]
             self.replay = own["results"][::-1]
             for name, loader in self.loaders.items():
-                loader.saved, loader.replaying = own["loaders"][name], bool(self.replay)
+                if self.replay:
+                    loader.saved, loader.replaying = own["loaders"][name], True
+                elif self.epoch < self.target:  # a finished training gets more epochs
+                    loader.follow(own["loaders"][name])
         if self.epoch < self.target:
             note(f"continuing in epoch {self.epoch + 1}, after its step {len(self.replay)}")
         if not self.replay:

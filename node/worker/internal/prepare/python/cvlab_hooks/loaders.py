@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 import random
 import sys
 from collections.abc import Iterator
@@ -60,7 +61,11 @@ class Loader:
     def __iter__(self) -> Iterator[Any]:
         saved, self.saved = self.saved, None
         if saved:
-            return self.batches(*self.repeat(saved))
+            now = random_state()
+            source, skipped = self.repeat(saved)
+            if not self.replaying:  # otherwise the end of the replay restores the generators
+                set_random_state(now)
+            return self.batches(source, skipped)
         order = [{n: part[n] for n in ORDER if n in part} for part in parts_of(self.wrapped)]
         self.current = {"order": order, "at_iter": random_state(), "taken": 0}
         return self.batches(iter(self.wrapped), None)
@@ -84,6 +89,15 @@ class Loader:
             last = next(source)
         self.current = saved
         return source, last
+
+    def follow(self, saved: dict[str, Any]) -> None:
+        """Go on after the last epoch of a finished training, whose passes may span epochs."""
+        if "at_iter" not in saved:
+            return
+        if saved["taken"] < operator.length_hint(self.wrapped):
+            self.saved = saved
+        else:  # samplers advance as a pass begins
+            self.repeat({**saved, "taken": min(1, saved["taken"])})
 
     def batches(self, source: Iterator[Any], skipped: Any) -> Iterator[Any]:
         while self.replaying:
