@@ -3,7 +3,7 @@ package root
 import "github.com/deveronica/cvlab/cmd/cvlab/internal/help"
 
 var submissionFlags = []help.FlagGroup{
-	{Title: "General", Flags: "name project follow dry-run like yes key"},
+	{Title: "General", Flags: "name project follow dry-run continue like yes key"},
 	{Title: "Resource", Flags: "gpus gpu-memory cpus memory machines launcher device where time-limit idle-limit"},
 	{Title: "Code and environment", Flags: "current code no-code with python no-snapshot image env sbatch interactive tty"},
 	{Title: "Data", Flags: "dataset local-data file"},
@@ -53,7 +53,7 @@ var flagGroups = map[string][]help.FlagGroup{
 // everydayFlags holds what -h shows of the top-level commands that have more than a dozen flags.
 var everydayFlags = map[string]string{
 	"run":        "name project follow dry-run gpus gpu-memory time-limit set python env dataset resumable",
-	"rerun":      "current set name project follow dry-run gpus gpu-memory time-limit python env resumable",
+	"rerun":      "current continue set name project follow dry-run gpus gpu-memory time-limit python env",
 	"shell":      "like name project gpus gpu-memory device time-limit idle-limit python env dataset",
 	"retry":      "mine project status sweep current gpus gpu-memory memory device time-limit",
 	"ssh-config": "host print remove gpus gpu-memory time-limit idle-limit project python dataset",

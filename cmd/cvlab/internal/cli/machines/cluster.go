@@ -353,11 +353,23 @@ func resumeCommand(env *cli.Env) *cobra.Command {
 		Args:  cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Resume(ctx, args[0]); err != nil {
-				return err
+				return orRunAdvice(ctx, env, args[0], err)
 			}
 			return env.Done(map[string]any{"node": args[0], "draining": false}, "Resumed scheduling on %s", args[0])
 		}),
 	}
+}
+
+// orRunAdvice replaces the refusal to resume a machine if the user has named a run instead.
+func orRunAdvice(ctx context.Context, env *cli.Env, word string, err error) error {
+	if _, isRefusal := errors.AsType[*api.Error](err); !isRefusal || env.JSON {
+		return err
+	}
+	e := env.Peek(ctx, word)
+	if e == nil {
+		return err
+	}
+	return fmt.Errorf("this command resumes machines, and run %d is %s\n%s", e.ID, e.Status, cli.ContinueAdvice(e))
 }
 
 func raiseCommand(env *cli.Env) *cobra.Command {

@@ -93,6 +93,7 @@ func retryCommand(env *cli.Env) *cobra.Command {
 	c.Flags().StringVar(&request.Resume, "resume", "", "how later attempts start: in-place, with the files of the earlier ones, or clean (default: unchanged)")
 	c.Flags().BoolVar(&current, "current", false, "use your current code and environment; this submits new runs, like rerun --current")
 	retryFlags(c.Flags(), &request.RetryOptions)
+	adviseContinue(env, c)
 	return c
 }
 

@@ -82,7 +82,11 @@ func printDetail(ios *term.IO, _ uint64, d shown) error {
 		line("sweep", fmt.Sprintf("%d  %s", *d.Sweep, display.Params(d.Params)))
 	}
 	printCommand(ios, line, &d.Detail)
-	if d.RerunOf != nil {
+	if x := d.Continues; x != nil && x.StartedOver {
+		line("continues", fmt.Sprintf("nothing: it was to continue run %d, but started over", x.Experiment))
+	} else if x != nil {
+		line("continues", fmt.Sprintf("run %d, after its attempt %d; compare with: cvlab diff %[1]d %[3]d", x.Experiment, x.Attempt, d.ID))
+	} else if d.RerunOf != nil {
 		line("repeats", fmt.Sprintf("%d; compare with: cvlab diff %d %d", *d.RerunOf, *d.RerunOf, d.ID))
 	}
 	if d.Like != 0 {

@@ -26,8 +26,12 @@ func rerunCommand(env *cli.Env) *cobra.Command {
 		Use:   "rerun ID [flags] [-- CMD ARG…]",
 		Short: "Submit a new run with the config and code of an earlier one",
 		Long: `Submit a new run like an earlier one. Whatever you do not specify stays as in the original:
-its command, config, options, code, environment and datasets.`,
+its command, config, options, code, environment and datasets.
+
+The new run starts from the beginning. With --continue, it gets the files of the original and
+resumes from its checkpoint, and its curves begin with those of the original.`,
 		Example: `  cvlab rerun 17 --set lr=0.1                  # the same code with another value
+  cvlab rerun 17 --continue --set epochs=200   # train for more epochs
   cvlab rerun 17 --current -f                  # after fixing the code or installing a package
   cvlab rerun 17 -- python train.py --lr 0.1   # another command`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -53,6 +57,7 @@ its command, config, options, code, environment and datasets.`,
 	flags.StringVar(&f.request.Key, "key", "", "idempotency key; repeating a command with the same key submits only once")
 	flags.BoolVar(&current, "current", false, "use your current code and environment instead of the original's")
 	flags.BoolVar(&f.yes, "yes", false, yesUsage)
+	flags.BoolVar(&f.request.Continue, "continue", false, "resume from the original's checkpoint instead of starting from the beginning")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "preview the runs without submitting them")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "stream the output and exit with the run's exit code")
 	return c
@@ -82,8 +87,15 @@ func rerun(ctx context.Context, env *cli.Env, f *submitFlags, id uint64, current
 	if err != nil {
 		return err
 	}
-	if err := p.printAdded(added, q.Key); err != nil || !f.follow {
+	if err := p.printAdded(added, q.Key); err != nil {
 		return err
+	}
+	if first := added.Experiments[0]; q.Name == "" && first.Name == o.Name && !env.JSON {
+		env.Hint("Runs %d and %d are both named %s, so commands need their IDs. To give a rerun its own name, add --name.",
+			o.ID, first.ID, term.Plain(cmdline.ShellWord(o.Name)))
+	}
+	if !f.follow {
+		return nil
 	}
 	return followAll(ctx, env, added)
 }
