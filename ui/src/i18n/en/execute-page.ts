@@ -60,6 +60,8 @@ export const executePage = {
   "last": "Last queued: #{id}",
   "last.sweep": "Last queued: sweep #{id}",
   "clone.of": "Rerun of #{id}",
+  "continue.of": "Continue #{id}",
+  "continue.text": "The new run resumes from this run’s checkpoint. Raise the number of epochs in the editor.",
   "clone.sweep": "Rerun of sweep #{id}",
   "clone.text": "Config, command and options are loaded in the editor.",
   "clone.whole": "Rerun entire sweep ({n})",

@@ -17,6 +17,7 @@ export const files = {
   "files.keep.default": "Cluster default ({keep})",
   "files.kept.best": "retained (best in project)",
   "files.kept.tag": "retained (tagged “keep”)",
+  "files.kept.continued": "retained (another run continues it)",
   "files.kept.imported": "retained (imported)",
   "files.delete.kept": "Delete the files of kept and best runs too?",
   "files.delete.keep": "Tagged keep: {ids}.",

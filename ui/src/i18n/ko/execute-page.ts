@@ -62,6 +62,8 @@ export const executePage = {
   "last": "방금 추가: #{id}",
   "last.sweep": "방금 추가: 스윕 #{id}",
   "clone.of": "#{id} 다시 실행",
+  "continue.of": "#{id} 이어서 학습",
+  "continue.text": "새 실험이 이 실험의 체크포인트에서 재개합니다. 편집기에서 에포크 수를 늘리세요.",
   "clone.sweep": "스윕 #{id} 다시 실행",
   "clone.text": "Config, 명령, 옵션을 편집기에 불러왔습니다.",
   "clone.whole": "스윕 전체 다시 실행 ({n}개)",

@@ -19,6 +19,7 @@ export const files = {
   "files.keep.default": "기본값 ({keep})",
   "files.kept.best": "프로젝트의 최적 실험이라 보관",
   "files.kept.tag": "태그가 있어 보관",
+  "files.kept.continued": "다른 실험이 이어받아 보관",
   "files.kept.imported": "가져온 실험이라 보관",
   "files.delete.kept": "보관 중인 실험이나 최적 실험의 파일도 삭제할까요?",
   "files.delete.keep": "keep 태그: {ids}.",

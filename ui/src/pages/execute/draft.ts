@@ -9,6 +9,8 @@ import type { Value } from "./yaml";
 export interface Origin extends Omit<Stored, "config" | "name"> {
   id: number;
   whole: boolean;
+  /** Whether the new run continues the experiment's training. */
+  continues?: boolean;
   /** The values overridden by the link, as KEY=VALUE. */
   sets: string[];
 }
@@ -66,10 +68,10 @@ export function submitted(): void {
 }
 
 /** Loads an experiment, or its entire sweep, as a draft. */
-export async function cloneOf(id: number, sets: string[], whole: boolean): Promise<Draft> {
+export async function cloneOf(id: number, sets: string[], whole: boolean, continues: boolean): Promise<Draft> {
   const query = new URLSearchParams([...sets.map((s) => ["set", s]), ...(whole ? [["whole", "1"]] : [])]);
   const { config, name, ...rest } = await get<Stored>(`/api/queue/${id}/draft?${query}`);
-  return { config, name, edited: false, from: { ...rest, id, whole, sets } };
+  return { config, name, edited: false, from: { ...rest, id, whole, sets, continues } };
 }
 
 const directive = /^#SBATCH\s/m;
@@ -109,12 +111,12 @@ export function request(d: Draft, device: string): AddRequest {
 /** The path and body with which a draft is submitted. */
 export function submission(d: Draft, device: string): [path: string, body: CloneRequest] {
   if (!d.from) return ["/api/queue/add", request(d, device)];
-  return [`/api/queue/${d.from.id}/clone`, { ...request(d, device), keep_env: d.from.own ? d.from.env : [] }];
+  return [`/api/queue/${d.from.id}/clone`, { ...request(d, device), keep_env: d.from.own ? d.from.env : [], ...(d.from.continues && { continue: true }) }];
 }
 
 /** A short description by which the user can recognize a draft. */
 export function summary(d: Draft): string {
   const lines = d.config.split("\n").map((line) => line.trim()).filter(Boolean);
-  const text = [d.from && et("clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
+  const text = [d.from && et(d.from.continues ? "continue.of" : "clone.of", { id: d.from.id }), ...lines.slice(0, 4)].filter(Boolean).join(" · ");
   return text.length > 90 ? `${text.slice(0, 90)}…` : text;
 }

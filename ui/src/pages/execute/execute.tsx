@@ -77,9 +77,9 @@ function wordsOf(known: ConfigKeys | null): Words {
   };
 }
 
-async function clone(id: number, sets: string[], whole: boolean): Promise<void> {
+async function clone(id: number, sets: string[], whole: boolean, continues: boolean): Promise<void> {
   try {
-    replace(await cloneOf(id, sets, whole));
+    replace(await cloneOf(id, sets, whole, continues));
   } catch (e) {
     const why = e instanceof Refused ? [said(e.problem, "detail"), said(e.problem, "hint")].filter(Boolean).join(" · ") : t("act.silent");
     toast(et("clone.failed", { id, why }), { wrong: true });
@@ -195,9 +195,9 @@ export default function Execute() {
     const template = templates.find((x) => x.id === query.get("template"));
     const here = place.value;
     // So that a reload preserves the edits.
-    const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null });
+    const done = () => place.value === here && setQuery({ template: null, from: null, set: null, whole: null, continue: null });
     if (template) replace({ config: template.config, edited: false });
-    if (cloning) void clone(Number(query.get("from")), query.getAll("set"), query.has("whole")).then(done);
+    if (cloning) void clone(Number(query.get("from")), query.getAll("set"), query.has("whole"), query.has("continue")).then(done);
     else if (template) done();
   }, [place.value.search]);
 

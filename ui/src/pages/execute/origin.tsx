@@ -20,12 +20,13 @@ export function Kept({ from }: { from: Origin }) {
   const secrets = (from.secrets ?? []).join(", ");
   const unknown = (from.unknown ?? []).join(", ");
   const other = new URLSearchParams([["from", `${from.id}`], ...from.sets.map((s) => ["set", s]), ...(from.whole ? [] : [["whole", "1"]])]);
+  const title = et(from.continues ? "continue.of" : "clone.of", { id: from.id });
   return (
-    <section class="origin" aria-label={et("clone.of", { id: from.id })}>
+    <section class="origin" aria-label={title}>
       <div class="row">
-        <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? et("clone.sweep", { id: from.sweep }) : et("clone.of", { id: from.id })}</a></h2>
-        <span class="muted space">{et("clone.text")}</span>
-        {from.sweep !== null && <a href={`/execute?${other}`}>{from.whole ? et("clone.one", { id: from.id }) : et("clone.whole", { n: number(from.count) })}</a>}
+        <h2><a href={`/runs/${from.id}`}>{from.whole && from.sweep ? et("clone.sweep", { id: from.sweep }) : title}</a></h2>
+        <span class="muted space">{et(from.continues ? "continue.text" : "clone.text")}</span>
+        {from.sweep !== null && !from.continues && <a href={`/execute?${other}`}>{from.whole ? et("clone.one", { id: from.id }) : et("clone.whole", { n: number(from.count) })}</a>}
       </div>
       <dl>
         {from.sets.length > 0 && (
@@ -39,7 +40,7 @@ export function Kept({ from }: { from: Origin }) {
             {from.code_summary ? <span><Said of={from} field="code_summary" /></span> : <span class="bad">{et("clone.code.gone")}</span>}
             <Drop label={et("clone.code.drop")} run={() => revise({ from: { ...from, code: "" } })} />
             <span class="muted">{et("clone.current")}</span>
-            <Command text={`cvlab rerun ${from.id} --current`} />
+            <Command text={`cvlab rerun ${from.id}${from.continues ? " --continue" : ""} --current`} />
           </Line>
         )}
         {env.length > 0 && (

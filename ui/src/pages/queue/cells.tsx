@@ -49,7 +49,8 @@ export function WaitReason({ experiment: e }: { experiment: Experiment }) {
 export function Where({ experiment: e, why }: { experiment: Experiment; why: () => void }) {
   if (e.hidden && e.status !== "running") return <span class="muted clip2"><Said of={e} field="message" /></span>;
   const metric = mainMetric(e);
-  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{e.attempt > 1 + e.pauses && ` · ${t("queue.attempts", { n: e.attempt })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
+  const attempts = e.attempt - (e.continues?.attempt ?? 0);
+  const shown = <span class="muted">{metric && <> · <Headline of={e} metric={metric} /></>}{!metric && e.training_count && ` · ${t("result.trainings", { n: e.training_count })}`}{attempts > 1 + e.pauses && ` · ${t("queue.attempts", { n: attempts })}`}{e.pauses > 0 && ` · ${t("queue.pauses", { n: e.pauses })}`}</span>;
   const trouble = stallOf(e) ?? e.progress?.slow;
   const warning = e.warning && <span class="warn" title={said(e, "warning")}> · <Said of={e} field="warning" /></span>;
   switch (e.status) {

@@ -61,7 +61,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
             {!!run.secrets?.length && <Pair name={t("received")}><ReceivedSecrets list={run.secrets} /></Pair>}
             {!!s.chosen_files?.length && <Pair name={t("chosen.files")}><ChosenFiles list={s.chosen_files} /></Pair>}
             {!!run.like && <Pair name={it("like.of")}><a href={`/runs/${run.like}`}>#{run.like}</a></Pair>}
-            {run.rerun_of && <Pair name={t("run.clonedfrom")}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a> · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
+            {run.rerun_of && <Pair name={t(originLabel(run))}><a href={`/runs/${run.rerun_of}`}>#{run.rerun_of}</a>{run.continues?.started_over && <span class="warn"> · {t("run.continues.over")}</span>} · <a href={`?tab=config&with=${run.rerun_of}`}>{t("run.differences")}</a></Pair>}
             {Object.entries(s.options).filter(([key]) => !shown.includes(key)).map(([key, v]) => (
               <Pair key={key} name={<code>{key}</code>}>
                 {key.startsWith("after") ? (v as number[]).map((id) => <a key={id} href={`/runs/${id}`}>#{id} </a>) : <code>{typeof v === "string" ? v : JSON.stringify(v)}</code>}
@@ -82,7 +82,7 @@ export function Overview({ run, goal, known, attempt, controls }: { run: Detail;
 /** The disk usage of a run's files, and when they expire. */
 function Disk({ run }: { run: Detail }) {
   if (run.files_deleted) return <Said of={run.files_deleted} field="sentence" />;
-  const kept = run.files_kept_for as "" | "best" | "tag" | "imported";
+  const kept = run.files_kept_for as "" | "best" | "tag" | "imported" | "continued";
   return (
     <>
       {bytes(run.disk_bytes)}
@@ -174,4 +174,10 @@ function Timeline({ run }: { run: Detail }) {
       {run.status === "pending" && <li><Icon name={run.paused ? "paused" : "pending"} size={14} /><span /><span>{run.paused ? st("paused.waits") : t(all.length ? "run.again" : "run.waits")}</span></li>}
     </ol>
   );
+}
+
+/** How a run relates to the one that it repeats. */
+function originLabel(run: Detail) {
+  if (!run.continues) return "run.clonedfrom";
+  return run.continues.started_over ? "run.continues.not" : "run.continues";
 }

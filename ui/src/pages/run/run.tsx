@@ -168,7 +168,7 @@ function open(tab: Tab): void {
 
 /** Chooses the attempt that is looked at; there is no choice with one. */
 function Attempts({ run, now: chosen }: { run: Detail; now: number }) {
-  if (run.attempt < 2) return null;
+  if ((run.attempts?.length ?? 0) < 2 && chosen === run.attempt) return null;
   return (
     <select aria-label={t("run.attempt")} value={chosen} onChange={(e) => {
       const n = Number(e.currentTarget.value);
@@ -246,6 +246,11 @@ function mayChange(run: Detail): boolean {
 
 const whyNotChange = (run: Detail): string => (mayChange(run) ? "" : t("run.notyours", { user: run.user }));
 
+/** A trial that was stopped early has a button of the same name, which retries it. */
+const mayHaveTrained = (run: Detail): boolean => hasFiles(run) && !run.stopped_early && run.spec.options.interactive !== true;
+
+const whyNotContinue = (run: Detail): string => mayNotSubmit() || (me.value?.user === run.user ? "" : t("run.more.notyours", { user: run.user }));
+
 function Actions({ run }: { run: Detail }) {
   const path = `/api/queue/${run.id}`;
   const off = whyNotChange(run);
@@ -261,6 +266,7 @@ function Actions({ run }: { run: Detail }) {
     <div class="acts">
       {!over && <Act class="bad" off={off || (run.cancelling ? t("run.cancelling") : "")} run={cancel}>{t("cancel")}</Act>}
       {(run.status === "failed" || run.status === "cancelled") && <Act class="main" off={off} run={() => post("retry")}>{t(run.stopped_early ? "run.continue" : "run.retry")}</Act>}
+      {mayHaveTrained(run) && <Act off={whyNotContinue(run)} run={() => go(`/execute?from=${run.id}&continue=1`)}>{t("run.more")}</Act>}
       <a class="button" href={`/execute?from=${run.id}`}>{t("run.clone")}</a>
       <MenuButton label={t("more")} items={() => [
         { text: t("run.link"), run: () => void copy(location.href).then((ok) => ok && toast(t("copied"))) },
