@@ -53,6 +53,21 @@ cvlab show $b > shown; cat shown >&2; grep -om1 "cannot continue run" shown; gre
 refused cvlab rerun $p --continue --project default | grep -o 'continue it in that project'`,
 		want: "continue it in that project\n",
 	}, {
+		name: "output outside the run directory",
+		script: start + `mkdir ~/out; put out.sh 'cd $4; . $OLDPWD/train.sh'
+p=$(hold -- sh out.sh --epochs 3 --output-dir ~/out); finish $p >&2
+b=$(again $p --continue --set epochs=5); cvlab wait $b >&2; curve $b
+cvlab files $b >&2; cvlab get $b cvlab-backup-2 -o copies >&2; cat $(find copies -name last.pt)`,
+		want:  "0.1 0.2 0.3 0.4 0.5\n3\n",
+		notes: []string{"saved outside its run directory"},
+	}, {
+		name: "an imported run",
+		script: start + `p=$(again $a --project old); cvlab wait $p >&2; cvlab project export old -o ~/export >&2; cvlab delete $p --yes >&2
+p=$(cvlab project import ~/export --project back | sed -n 's/.* imported as experiment //p')
+refused cvlab rerun $p --continue | grep -o 'was imported'
+b=$(again $p --continue --set epochs=5 --on-resume none); cvlab wait $b >&2; curve $b`,
+		want: "was imported\n0.1 0.2 0.3 0.4 0.5\n",
+	}, {
 		name: "refusals",
 		script: start + `p=$(hold -- sh -c 'echo 1 > log.txt; exit 1'); refused cvlab rerun $p --continue | grep -o 'only a finished run'
 finish $p >&2 || true; refused cvlab rerun $p --continue | grep -o 'saved no checkpoint'

@@ -63,6 +63,7 @@ func (s *Handlers) continueRun(r *http.Request, e *fsm.Experiment, made *spec.Re
 // cannotResume returns why the options or the program of made rule out continuing e, or zero.
 func cannotResume(v fsm.View, e *fsm.Experiment, made *spec.Result) message.Message {
 	isPrivate := v.For("").HidesProject(e.Project)
+	isImported := e.Origin != "" || e.ImportedAttempt > 0 // without the facts of the Python hooks
 	switch record := startedOver(v, e, &made.Spec); {
 	case made.Spec.Interactive:
 		return message.New("continue.interactive", "experiment", e.ID)
@@ -72,6 +73,8 @@ func cannotResume(v fsm.View, e *fsm.Experiment, made *spec.Result) message.Mess
 		return message.New("continue.clean", "experiment", e.ID)
 	case len(made.Restarting) > 0:
 		return message.New("continue.agent_restarts", "agent", made.Restarting[0], "resuming", kitinfo.ResumingAgents())
+	case isImported && made.Spec.OnResume == "" && !made.Spec.NeedsKit():
+		return message.New("continue.imported", "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	case record != nil:
 		return message.New("continue.starts_over", "seen", record.Experiment, "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	}
