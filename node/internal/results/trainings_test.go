@@ -159,12 +159,12 @@ func TestResultOfTrainingsFollowsTheGoal(t *testing.T) {
 	}
 	for _, c := range []struct{ goal, want string }{{"test_accuracy", "-/75"}, {"val_acc", "71"}} {
 		m.commit(&fsm.SetProject{Name: "p", Metric: &c.goal, Goal: new(fsm.Max)})
-		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), nil))
+		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), m.View().Readings()))
 		if got, want := outline(m.View().Experiment(e.ID)), c.want+"; fold=0 60; fold=1 90; fold=2 63"; got != want {
 			t.Errorf("with the goal %s, got %s, want %s", c.goal, got, want)
 		}
 		before := m.View().Index()
-		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), nil))
+		fixture.Must(t, m.charts.rereadOutdated(t.Context(), m.View(), m.View().Readings()))
 		if m.View().Index() != before {
 			t.Error("the run was read again for the same goal")
 		}
