@@ -40,6 +40,7 @@ export interface AddRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  continue?: boolean;
   copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
@@ -237,11 +238,15 @@ export interface BulkRequest {
 }
 
 export interface BulkSelect {
+  ids?: Array<number> | null;
+  mine?: boolean;
   older_than?: number | string;
   project?: string;
   status?: Array<"pending" | "running" | "completed" | "failed" | "cancelled" | "held"> | null;
   sweep?: number;
+  text?: string;
   user?: string;
+  zone?: string;
 }
 
 export interface CPU {
@@ -265,6 +270,7 @@ export interface Check {
 
 export interface Checked {
   count: number;
+  doubts?: Array<Problem> | null;
   experiments: Array<PreviewItem> | null;
   filled?: Array<string> | null;
   fits: Fits | null;
@@ -320,6 +326,7 @@ export interface CloneRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  continue?: boolean;
   copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
@@ -501,6 +508,12 @@ export interface ConfusionCell {
   predicted: number;
 }
 
+export interface Continues {
+  attempt: number;
+  experiment: number;
+  started_over: boolean;
+}
+
 export interface Dataset {
   boot_id?: string;
   codes?: Codes;
@@ -600,6 +613,7 @@ export interface Detail {
   codes?: Codes;
   command_line?: string;
   config: string;
+  continues?: Continues | null;
   created_at: string;
   data_history?: Array<string> | null;
   disk_bytes: number;
@@ -621,6 +635,7 @@ export interface Detail {
   idle_gpu_seconds: number | null | null;
   if_interrupted?: IfInterrupted | null;
   index: number;
+  label?: string;
   like?: number;
   loader_wait?: LoaderWait | null;
   message: string;
@@ -870,6 +885,7 @@ export interface Experiment {
   cancelling: boolean;
   class: "" | "completed" | "user error" | "host OOM" | "GPU OOM" | "GPU fault" | "time limit" | "cancelled" | "preempted" | "node lost" | "supervisor lost" | "start failed" | "disk full" | "neighbor" | "stalled" | "paused";
   codes?: Codes;
+  continues?: Continues | null;
   created_at: string;
   disk_bytes: number;
   ended_at: string | null;
@@ -888,6 +904,7 @@ export interface Experiment {
   id: number;
   idle_gpu_seconds: number | null | null;
   index: number;
+  label?: string;
   loader_wait?: LoaderWait | null;
   message: string;
   metrics: Record<string, Value>;
@@ -934,6 +951,7 @@ export interface Expiring {
 }
 
 export interface Explanation {
+  activity?: string;
   blocking: Array<number> | null;
   codes?: Codes;
   estimate: Estimate | null;
@@ -1234,6 +1252,7 @@ export interface LikeRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  continue?: boolean;
   copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
@@ -1535,6 +1554,7 @@ export interface NewToken {
   id: string;
   install?: string;
   login?: string;
+  role?: "viewer" | "member" | "admin";
   token: string;
 }
 
@@ -1598,6 +1618,11 @@ export interface OutsideUse {
   users: Array<string> | null;
 }
 
+export interface OwnTokenRequest {
+  role?: "viewer" | "member" | "admin";
+  ttl?: number | string;
+}
+
 export interface Owned {
   datasets: Array<string> | null;
   environments: Array<string> | null;
@@ -1634,6 +1659,7 @@ export interface Patch {
   on_resume?: string | null;
   order?: Array<number> | null | null;
   priority?: string | null;
+  project?: string | null;
   remove_tags?: Array<string> | null | null;
   resumable?: string | null;
   tags?: Array<string> | null | null;
@@ -1659,6 +1685,7 @@ export interface PortAnswer {
 
 export interface Preview {
   count: number;
+  doubts?: Array<Problem> | null;
   experiments: Array<PreviewItem> | null;
   filled?: Array<string> | null;
   fits: Fits | null;
@@ -2030,6 +2057,7 @@ export interface RerunRequest {
   code?: string;
   command?: Array<string> | null;
   config?: string;
+  continue?: boolean;
   copy_within?: number | string | null;
   cpus?: number | null;
   datasets?: Array<string> | null;
@@ -2165,6 +2193,7 @@ export interface ResultRow {
   evaluates?: number;
   id: number;
   interrupted?: boolean;
+  label?: string;
   metrics: Record<string, Value>;
   name: string;
   node: string;
@@ -2523,6 +2552,7 @@ export interface Span {
   basis: string;
   experiment: number;
   from: string;
+  label?: string;
   name: string;
   overrun: boolean;
   paused: boolean;
@@ -2635,6 +2665,7 @@ export interface Subscription {
   project: string;
   url: string;
   user: string;
+  warnings?: Array<Problem> | null;
 }
 
 export interface SubscriptionRequest {
@@ -2653,6 +2684,7 @@ export interface Sweep {
   failure?: SweepFailure | null;
   id: number;
   keys: Array<string> | null;
+  label?: string;
   left_s: number | null;
   name: string;
   paused: number;
@@ -2820,6 +2852,7 @@ export interface UnixAccount {
 export interface Unsaved {
   clean?: boolean;
   id: number;
+  label?: string;
   name: string;
   since: string;
   user: string;
