@@ -60,6 +60,9 @@ func (c *Assign) apply(t *tx) Result {
 	if c.Borrowed && (!t.meta.Scheduling.TimeSlicing || !t.view().Resumable(e).OK()) {
 		return refuse(Conflict, message.New("state.not_pausable", "experiment", e.ID))
 	}
+	if spec.DefersFiles() {
+		return refuse(Conflict, message.New("files.choice_incomplete", "experiment", e.ID))
+	}
 	why := message.Message{}
 	spec.parents(func(id uint64, satisfied func(Status) bool) {
 		if parent := t.experiment(id); why.IsZero() && !satisfied(parent.Outcome()) {

@@ -62,6 +62,7 @@ func (t *tx) dropFiles(e *Experiment) {
 	for a := range t.view().Attempts(e.ID) {
 		gone := a.clone()
 		gone.FilesDeleted, gone.DiskBytes = true, 0
+		gone.Deleted = nil
 		for i := range gone.Gang {
 			gone.Gang[i].DiskBytes = 0
 		}
@@ -110,7 +111,9 @@ func (v View) FileUsers(together ...uint64) map[uint64]uint64 {
 			spec := v.Spec(e)
 			spec.parents(func(id uint64, _ func(Status) bool) { users[id] = e.ID })
 			for _, f := range spec.Files {
-				users[f.Experiment] = e.ID
+				for _, id := range v.Candidates(f) {
+					users[id] = e.ID
+				}
 			}
 			if spec.Like != 0 {
 				users[spec.Like] = e.ID

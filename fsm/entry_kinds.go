@@ -106,6 +106,8 @@ var commandKinds = sync.OnceValue(func() map[string]commandKind {
 		{new(ReportOutside), Version18},
 		{new(ReportLeft), Version19},
 		{new(Withhold), Version19},
+		{new(ChooseFiles), Version19},
+		{new(DeleteCheckpoints), Version19},
 	}
 	byName := make(map[string]commandKind, len(all))
 	for _, k := range all {

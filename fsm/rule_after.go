@@ -22,7 +22,7 @@ func (s *Spec) parents(visit func(id uint64, ended func(Status) bool)) {
 
 // Waits returns the state of a spec's dependencies. open lists those that have not ended. lost is
 // one that is missing or ended with the wrong outcome, so that the spec's experiments can never
-// start, or 0 if there is none.
+// start, or 0 if there is none. The sources of deferred files count, with any outcome.
 func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 	s.parents(func(id uint64, satisfied func(Status) bool) {
 		switch e := v.Experiment(id); {
@@ -35,6 +35,12 @@ func (v View) Waits(s *Spec) (open []uint64, lost uint64) {
 			open = append(open, id)
 		}
 	})
+	explicit := open
+	for _, id := range v.DeferredSources(s) {
+		if e := v.Experiment(id); e != nil && !e.Status.Ended() && !slices.Contains(explicit, id) {
+			open = append(open, id)
+		}
+	}
 	return open, lost
 }
 

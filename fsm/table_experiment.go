@@ -209,6 +209,8 @@ type Experiment struct {
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`
 	// FilesDeleted is nil while it may have files.
 	FilesDeleted *FilesDeleted `json:"files_deleted,omitempty"`
+	// CheckpointsDeleted describes the last DeleteCheckpoints that named it, or is nil.
+	CheckpointsDeleted *FilesDeleted `json:"checkpoints_deleted,omitempty"`
 	// UntaggedAt is when the tag was taken off that had kept its files.
 	UntaggedAt time.Time `json:"untagged_at,omitzero"`
 	// ArrivedAt is when it was moved to its project, or zero if it was submitted there.
@@ -342,6 +344,8 @@ type Attempt struct {
 	DiskFinal bool   `json:"disk_final,omitempty"`
 	// FilesDeleted says that its files are to be deleted wherever they are.
 	FilesDeleted bool `json:"files_deleted,omitempty"`
+	// Deleted lists the files that are to be deleted wherever they are, while the others stay.
+	Deleted DeletedFiles `json:"deleted,omitempty"`
 	// ReportedIdle says that its owner was told that it does not use its GPU.
 	ReportedIdle bool `json:"reported_idle,omitempty"`
 	// StallReported is how long it had run when its last stall was reported, or 0 if none was.

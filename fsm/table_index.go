@@ -44,7 +44,7 @@ func newQueueEntry(e *Experiment, b *Batch) queueEntry {
 	return queueEntry{
 		experiment: e, batch: b, workload: workloadOf(e, b), batchID: b.ID, created: e.CreatedAt.Add(time.Duration(e.Served)).Unix(), timeLimit: s.TimeLimit,
 		slots: int32(max(1, s.Device.Count) * max(1, s.Device.Nodes)), moved: e.Moved, distinct: e.Attempts > 0 || e.Edited(), inSweep: b.Count > 1,
-		ordinary: s.Device.Kind != DeviceCPU && !e.Edited() && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
+		ordinary: s.Device.Kind != DeviceCPU && !e.Edited() && !s.DefersFiles() && e.Attempts+len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0,
 	}
 }
 

@@ -134,11 +134,13 @@ type EarlierFile struct {
 	// Reason explains how Experiment and Path were chosen, unless the user spelled them out.
 	Reason message.Message `json:"reason,omitzero" since:"17"`
 
+	// Deferred is set until ChooseFiles has replaced the source, as the user wrote it, by a file.
+	Deferred bool `json:"deferred,omitempty" since:"19"`
 	// BestRun requests the best run of Experiment's sweep, and the others a checkpoint of the run.
-	// The API resolves them before it proposes a submission, so they are never stored.
-	BestRun        bool `json:"-"`
-	BestCheckpoint bool `json:"-"`
-	LastCheckpoint bool `json:"-"`
+	// They are stored only with Deferred.
+	BestRun        bool `json:"best_run,omitempty" since:"19"`
+	BestCheckpoint bool `json:"best_checkpoint,omitempty" since:"19"`
+	LastCheckpoint bool `json:"last_checkpoint,omitempty" since:"19"`
 	// Training is the number of the training whose checkpoint it is, if the run has several, or 0.
 	Training int `json:"training,omitempty" since:"19"`
 }

@@ -84,6 +84,7 @@ import (
 //	   a finished batch can move to another project;
 //	   an experiment bounds the time until its saves are copied;
 //	   an experiment may continue the attempts of another;
+//	   files of unfinished runs are chosen when those end; checkpoints can be deleted on their own;
 //	   an idempotency key identifies the client's request, whatever a node derives from it
 const (
 	Oldest    = 1

@@ -29,6 +29,7 @@ func (n *Node) openArchive(context.Context) error {
 		Cluster: archiveCluster{n.member}, Who: mesh.PeerID, Logger: n.o.Logger.With("component", "archive"),
 		Job: n.jobState, Resumable: func(run runs.Ref) bool { return runs.Needed(n.member.State().View(), run.Token) },
 		Retired:    func(run runs.Ref) bool { return runs.Retired(n.member.State().View(), run.Token) },
+		Deleted:    func(run runs.Ref) fsm.DeletedFiles { return deletedFiles(n.member.State().View(), run) },
 		Important:  func(id uint64) bool { return best.Important(n.member.State().View(), id) },
 		Classifier: saves.Classifier{}, Observe: n.saves.Observe, HoldsMetrics: formats.Holds,
 		CopyWithin: func(run runs.Ref) time.Duration { return copyWithin(n.member.State().View(), run) },
@@ -38,6 +39,14 @@ func (n *Node) openArchive(context.Context) error {
 		return err
 	}
 	n.closers.add("archive", n.archive.Close)
+	return nil
+}
+
+// deletedFiles implements archive.Options.Deleted.
+func deletedFiles(v fsm.View, run runs.Ref) fsm.DeletedFiles {
+	if a := v.Attempt(run.Token); a != nil {
+		return a.Deleted
+	}
 	return nil
 }
 

@@ -123,6 +123,7 @@ func (n *Node) Run(ctx context.Context) error {
 			{"storage", n.storage.Run},
 			{"disk guard", diskGuard.Run},
 			{"keep times", (&runfiles.Expirer{Member: n.member, Files: n.archive, Logger: n.o.Logger.With("component", "files")}).Run},
+			{"files of earlier runs", func(ctx context.Context) error { return n.member.Lead(ctx, n.api.ChooseFiles) }},
 			{"systemd", watchdog.Run},
 			{"notifications", n.notifier.Run},
 			{"interactive work", n.attach.Run},

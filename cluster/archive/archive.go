@@ -88,6 +88,8 @@ type Options struct {
 	// redundancy last. Each may be nil.
 	Resumable, Retired func(runs.Ref) bool
 	Important          func(experiment uint64) bool
+	// Deleted returns the single files of a run that a user has deleted. It may be nil.
+	Deleted func(runs.Ref) fsm.DeletedFiles
 	// Patience is how long a machine may be away before others take its part; default: half an hour.
 	Patience time.Duration
 }
@@ -143,7 +145,7 @@ func open(o Options) (*Archive, error) {
 	s.Lend = o.Lend
 	budget := cmp.Or(o.Budget, diskbudget.New(o.Dir, func(int64) int64 { return 0 })).For(o.Dir)
 	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier, HoldsMetrics: o.HoldsMetrics}
-	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Logger: o.Logger})
+	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Deleted: o.Deleted, Logger: o.Logger})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())
 	}
@@ -258,7 +260,8 @@ func (a *Archive) Fetch(ctx context.Context, k fsm.Checkpoint, into string) erro
 // List gives up to limit files of a run, from where the page before has named as Next; "" begins. They are those of its own machine, or of the
 // newest copy.
 func (a *Archive) List(ctx context.Context, run runs.Ref, after string, limit int) (runs.Page, error) {
-	return a.reader.List(ctx, run, after, limit)
+	page, err := a.reader.List(ctx, run, after, limit)
+	return withoutDeleted(page, a.catalog.DeletedOf(run)), err
 }
 
 // MetricsFiles returns the files in the directory of a run of this machine that may hold metrics.
@@ -280,6 +283,9 @@ func (a *Archive) SumContent(ctx context.Context, from io.Reader) (ManifestFile,
 // Open opens a file of a run by the path that List gives: on its own machine, or the longest copy. Its bytes may come from there until ctx ends or it
 // is closed.
 func (a *Archive) Open(ctx context.Context, run runs.Ref, path string) (*runs.Reader, error) {
+	if a.catalog.DeletedOf(run).Has(path) { // its machine may not know that yet
+		return nil, fmt.Errorf("open %s of experiment %d: %w", path, run.Experiment, fs.ErrNotExist)
+	}
 	return a.reader.Open(ctx, run, path)
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/deveronica/cvlab/cluster/runs"
 )
 
 func hasExt(name string, exts ...string) bool {
@@ -62,6 +64,27 @@ func isCached(dir string) bool {
 	return slices.ContainsFunc(strings.Split(strings.ToLower(dir), "/"), func(part string) bool {
 		return part == "data" || part == "datasets" || part == "hub" || strings.Contains(part, "cache")
 	})
+}
+
+// IsData reports whether a file is named like predictions, features or a dataset, which programs
+// save in the same formats as checkpoints.
+func IsData(name string) bool {
+	words := []string{"pred", "feat", "embed", "logit", "sample", "metric", "score", "label", "stats", "vocab", "token", "pretrained"}
+	dir, base := path.Split(name)
+	isDataName := mentions(base, words...) || mentions(base, "result", "output", "data", "cache")
+	return isDataName || mentions(path.Base(dir), words...) || isCached(dir)
+}
+
+// IsNamedSave reports whether the name of a file says that it is a part of a checkpoint. Unlike
+// IsCheckpoint, it is not satisfied by an extension such as .pt, so it may decide a deletion.
+func IsNamedSave(name string) bool {
+	dir, base := path.Split(name)
+	if _, holds := splitExt(base); holds == anything || IsData(name) || runs.IsBackup(name) {
+		return false
+	}
+	isSaveDir := saveDir(name) != "" || mentions(path.Base(dir), "checkpoint", "ckpt", "weights")
+	isSaveName := mentions(base, "checkpoint", "ckpt", "model", "weights", "snapshot", "optim", "last", "latest", "final", "epoch", "step", "iter")
+	return IsCheckpoint(name) && (isSaveDir || isSaveName)
 }
 
 // Pattern replaces the numbers in a path, so that successive saves have the same result.

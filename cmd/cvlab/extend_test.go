@@ -48,8 +48,7 @@ func TestExtendASearchAndUseItsBestCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.must("run", "--code", code, "--hold", "--search", "trials=2", "--search", "seed=1", "--search", "ranges.width=[1, 2, 3, 4]", "--", "sh", "train.sh", "{width}")
-	says(output(1, "run", "--file", "m=sweep:1:best", "--", "true"), "2 unfinished runs", "cvlab wait --sweep 1")
-	says(output(1, "run", "--after", "1", "--file", "m=1/*.ckpt", "--", "true"), "has not finished", "cvlab wait 1")
+	says(output(0, "run", "--dry-run", "--file", "m=sweep:1:best", "--", "true"), "when all runs of its sweep have finished")
 	m.must("run", "--file", "m=1/loaded.txt", "--", "grep", "done", "m") // waits for run 1
 	says(output(1, "rerun", "1", "--search", "trials=3"), "cvlab search 1 --extend 1")
 	says(output(1, "search", "3", "--extend", "1"), "not part of a search")

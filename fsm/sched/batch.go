@@ -49,6 +49,8 @@ type batch struct {
 	running []uint64          // running experiments, including this plan's
 	parents []uint64          // not completed yet
 	lost    uint64            // a parent that can never complete and so blocks it; 0 for none
+	// choosing is set if its parents have ended, but their files have yet to be chosen.
+	choosing bool
 	// allowances holds the limits of the batch's user and project.
 	allowances []*allowance
 	// stuck is set once one of its experiments, with the need it was submitted with, has found no
@@ -186,11 +188,17 @@ func (d *demand) newBatch(stored *fsm.Batch) *batch {
 	}
 	b := &batch{id: id, user: stored.User, spec: spec, allowances: d.allowancesOf(stored.User, spec.ProjectName()), running: d.siblings[id], faults: d.s.failures.faultsWith(id, spec)}
 	b.parents, b.lost = d.s.view.Waits(spec)
+	b.choosing = len(b.parents) == 0 && spec.DefersFiles()
 	b.parents = slices.DeleteFunc(b.parents, func(id uint64) bool { return d.s.ended[id] && !slices.Contains(spec.AfterFailure, id) })
 	if stored.Count > 1 { // a single run is not looked up again
 		d.batches[id] = b
 	}
 	return b
+}
+
+// awaitsChoice returns the wait reason of a spec whose files are being chosen.
+func (s *survey) awaitsChoice(spec *fsm.Spec) message.Message {
+	return message.New("files.choosing", "experiments", numbered(s.view.DeferredSources(spec)))
 }
 
 // lostParent returns the reason why a batch can never start.

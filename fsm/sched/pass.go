@@ -171,7 +171,7 @@ func (p *pass) hindrance(q *fsm.Queued, b *batch) cause {
 	switch {
 	case b.lost != 0:
 		return neverStarts
-	case len(b.parents) > 0:
+	case len(b.parents) > 0 || b.choosing:
 		return afterParents
 	case !q.Ordinary && q.NotBefore.After(p.now):
 		return notYet

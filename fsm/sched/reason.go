@@ -77,6 +77,9 @@ func (ex *explainer) reason(id uint64, ofNeed map[*need]said) message.Message {
 	case givenUp:
 		return ex.s.failures.givesUp(o.queued, o.need)
 	case afterParents:
+		if o.choosing {
+			return ex.s.awaitsChoice(o.spec)
+		}
 		return waitsFor(o.spec, o.parents)
 	case notYet:
 		return ex.backoff(e)

@@ -131,6 +131,10 @@ func (ex *explainer) explain(e *fsm.Experiment, o outcome, planned []string, x *
 	}
 	switch o.cause {
 	case afterParents:
+		if o.choosing {
+			x.Start = message.New("files.choice_made")
+			return
+		}
 		x.Blocking, x.Start = distinct(o.parents), message.New("plan.dependencies_complete", "experiments", numbered(o.parents))
 		if !all(o.parents, o.spec.After) {
 			x.Start = message.New("plan.dependencies_end", "experiments", numbered(o.parents))

@@ -82,6 +82,7 @@ func routesWithRunBytes() map[string][]string {
 // routesWithoutRunBytes lists the routes that return no run data, or only data that the routes
 // above return in the same way.
 const routesWithoutRunBytes = `
+	POST /api/queue/delete-checkpoints
 	POST /api/queue/delete  PATCH /api/queue/{id}  POST /api/queue/{id}/cancel  POST /api/queue/{id}/hold
 	POST /api/queue/{id}/release  POST /api/queue/{id}/move  GET /api/queue/keys  POST /api/code  POST /api/code/files
 	GET /api/reports  POST /api/reports  PATCH /api/reports/{id}  DELETE /api/reports/{id}  POST /api/reports/{id}/restore

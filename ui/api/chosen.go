@@ -7,6 +7,8 @@ type ChosenFile struct {
 	Name       string `json:"name"`
 	Experiment uint64 `json:"experiment"`
 	Path       string `json:"path"`
+	// Source is set in place of Path while the choice waits for the run, as in "17:best".
+	Source string `json:"source,omitempty"`
 	// Reason explains the choice.
 	Reason string `json:"reason"`
 	Codes  Codes  `json:"codes,omitzero"`

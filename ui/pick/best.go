@@ -63,7 +63,7 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, p *peak) (attempts []*fsm.Attempt, _ Listing, _ error) {
 	files := Listing{}
 	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(e.ID))) {
-		err := files.Add(ctx, c.Files, a, func(f runs.File) bool { return c.own.note(f, a.Number) && p.noteTime(f) })
+		err := files.addSaved(ctx, c.Files, a, func(f runs.File) bool { return c.own.note(f, a.Number) && p.noteTime(f) })
 		if len(files) > 0 && isGone(err) { // the later attempts' files remain usable
 			c.lacksFiles = true
 			break
@@ -82,10 +82,7 @@ func (c *Picker) lastTraining(ctx context.Context, e *fsm.Experiment, p *peak) (
 
 // checkpoints returns the checkpoints among a run's files, or an error if there are none.
 func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Listing) ([]checkpoint, error) {
-	published := slices.Clone(c.unusual) // both may have any name
-	for _, k := range c.View.LineageCheckpoints(e.ID) {
-		published = append(published, k.Path)
-	}
+	published := slices.Concat(c.unusual, c.published(e)) // both may have any name
 	if all := names.checkpoints(files, published); len(all) > 0 {
 		return all, nil
 	}
@@ -97,6 +94,21 @@ func (c *Picker) checkpoints(e *fsm.Experiment, names checkpointNames, files Lis
 		return nil, Unusable(message.New("pick.none_of_training", "experiment", e.ID, "training", e.TrainingNumber), hint)
 	}
 	return nil, Unusable(message.New("pick.no_checkpoints", "experiment", e.ID), hint)
+}
+
+// published returns the paths of the checkpoints that a run has published, including deleted ones.
+func (c *Picker) published(e *fsm.Experiment) (paths []string) {
+	for _, k := range c.View.LineageCheckpoints(e.ID) {
+		paths = append(paths, k.Path)
+	}
+	for a := range c.View.Lineage(e.ID) {
+		for _, f := range a.Deleted {
+			if f.Published != "" && !slices.Contains(paths, f.Published) {
+				paths = append(paths, f.Published)
+			}
+		}
+	}
+	return paths
 }
 
 // bestByName picks from the files of some attempts by their names. p is nil for a run without a

@@ -63,6 +63,31 @@ func (l Listing) Add(ctx context.Context, files runaccess.Files, a *fsm.Attempt,
 	}
 }
 
+// addSaved is like Add, but includes deleted checkpoints. Without them, another one would silently
+// become the best or the last.
+func (l Listing) addSaved(ctx context.Context, files runaccess.Files, a *fsm.Attempt, keep func(runs.File) bool) error {
+	if err := l.Add(ctx, files, a, keep); err != nil {
+		return err
+	}
+	for _, f := range a.Deleted {
+		if keep(runs.File{Path: f.Path, Size: f.Size, Modified: f.Modified, Final: true}) {
+			l[f.Path] = f.Target
+		}
+	}
+	return nil
+}
+
+// Deleted returns the checkpoints that were deleted from a run.
+func Deleted(v fsm.View, e *fsm.Experiment) Listing {
+	l := Listing{}
+	for a := range v.Attempts(e.ID) {
+		for _, f := range a.Deleted {
+			l[f.Path] = ""
+		}
+	}
+	return l
+}
+
 // distinct returns the paths in order, without links to another one of them.
 func (l Listing) distinct(paths map[string]bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(paths)), func(p string) bool { return paths[l[p]] })

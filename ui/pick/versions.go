@@ -143,7 +143,7 @@ func (c *Picker) versionsAt(ctx context.Context, e *fsm.Experiment, a *fsm.Attem
 	var models []runs.File
 	var largest int64
 	files := Listing{}
-	err := files.Add(ctx, c.Files, a, func(f runs.File) bool {
+	err := files.addSaved(ctx, c.Files, a, func(f runs.File) bool {
 		if !c.own.has(f) {
 			return false
 		}
@@ -235,7 +235,7 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		since = min(since, at.Window.From)
 	}
 	own, written := Listing{}, map[string]runs.File{}
-	err = own.Add(ctx, c.Files, a, func(f runs.File) bool {
+	err = own.addSaved(ctx, c.Files, a, func(f runs.File) bool {
 		if !c.own.has(f) {
 			return false
 		}
@@ -256,7 +256,7 @@ func (c *Picker) namedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		return "", 0, nil, nil
 	}
 	kept := Listing{}
-	_ = kept.Add(ctx, c.Files, c.View.Attempt(e.Token), func(f runs.File) bool { // or the earlier copy is used
+	_ = kept.addSaved(ctx, c.Files, c.View.Attempt(e.Token), func(f runs.File) bool { // or the earlier copy is used
 		return f.Modified.Equal(written[f.Path].Modified) && f.Size == written[f.Path].Size
 	})
 	if _, isKept := kept[name]; !isKept && a.Token != e.Token {

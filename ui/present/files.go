@@ -1,6 +1,7 @@
 package present
 
 import (
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -36,6 +37,13 @@ func FilesDeleted(e *fsm.Experiment) message.Message {
 	default:
 		return message.New("api.files_deleted", "experiment", e.ID, "date", d.At.Format(time.DateOnly), "user", d.By)
 	}
+}
+
+// CheckpointDeleted returns the error for a checkpoint that was deleted while its run kept its other
+// files.
+func CheckpointDeleted(experiment uint64, name string) error {
+	what := message.New("files.checkpoint_deleted", "path", name, "experiment", experiment)
+	return api.NewError(http.StatusNotFound, what, message.New("files.hint_best_stays", "experiment", experiment))
 }
 
 const day = 24 * time.Hour

@@ -232,6 +232,9 @@ func (s *Presenter) Detail(e *fsm.Experiment) api.Detail {
 		happened(&d, a.EndedAt, message.New("api.moment_ended", "attempt", a.Number, "class", message.Word(a.Class)))
 	}
 	happened(&d, e.EndedAt, StatusMessage(e.Status))
+	if deleted := e.CheckpointsDeleted; deleted != nil {
+		happened(&d, deleted.At, message.New("files.checkpoints_deleted", "user", deleted.By))
+	}
 	if e.FilesDeleted != nil {
 		happened(&d, e.FilesDeleted.At, FilesDeleted(e))
 	}

@@ -18,7 +18,7 @@ func TestFilesOfEarlierRuns(t *testing.T) {
 	if w.Code != http.StatusCreated {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
-	if s := l.state.View().Batch(2).Spec; len(s.After) != 1 || s.After[0] != first || len(s.Files) != 1 || s.Files[0] != (fsm.EarlierFile{Name: "init.pt", Experiment: 1, Path: "checkpoints/latest.pt"}) {
+	if s := l.state.View().Batch(2).Spec; len(s.After) != 1 || s.After[0] != first || len(s.Files) != 1 || s.Files[0] != (fsm.EarlierFile{Name: "init.pt", Experiment: 1, Path: "checkpoints/latest.pt", Deferred: true}) {
 		t.Errorf("stored as %+v", s)
 	}
 	if d := decoded[api.Detail](t, l.ask("GET", "/api/queue/2", tokenAna, "")); d.Spec.Files["init.pt"] != "1/checkpoints/latest.pt" {

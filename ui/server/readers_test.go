@@ -163,7 +163,7 @@ func privateBodies(t testing.TB, row route) (bodies []string) {
 		return []string{`{"trials": 1}`}
 	case api.BulkRequest:
 		return []string{`{"action": "retry", "ids": [2]}`, `{"action": "cancel", "select": {"user": "ana"}}`}
-	case api.DeleteRequest:
+	case api.DeleteRequest, api.DeleteCheckpointsRequest:
 		return []string{`{"ids": [2], "dry_run": true}`}
 	case api.Patch, api.ProjectPatch:
 		return []string{`{"add_tags": ["x"]}`}

@@ -182,7 +182,7 @@ func (s *Server) wire(o Options) {
 		return s.datasets.CheckInputs(r, spec)
 	}
 	s.events = events.New(base, status, o.NodeName, o.Version)
-	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Machines: o.Machines, Trees: o.Trees}
+	s.experiments = &experiments.Handlers{Base: base, Live: status, Gate: gate, Charts: o.Charts, Machines: o.Machines, Trees: o.Trees}
 	s.importer = &submit.Importer{Imports: o.Imports, NodeName: o.NodeName}
 	s.kit = &kitapi.Handlers{Base: base, Charts: o.Charts}
 	s.logs = output.NewLogs(base, gate, status)
@@ -212,6 +212,13 @@ func (s *Server) Handler() http.Handler {
 	h = s.sameOrigin(h)
 	h = s.knownHost(h)
 	return s.limited(h)
+}
+
+// ChooseFiles chooses the files that pending runs take from runs that have ended since, until ctx is
+// done. Only the leader calls it.
+func (s *Server) ChooseFiles(ctx context.Context, _ uint64) error {
+	s.submit.ChooseFiles(ctx)
+	return nil
 }
 
 // LoginLink returns a path that signs a browser in as the administrator. It works once, within 15

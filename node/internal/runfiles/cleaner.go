@@ -90,13 +90,14 @@ func (d *Cleaner) look(ctx context.Context, v fsm.View) {
 	running, report, deleted := d.Running(), &fsm.ReportSizes{Node: d.Member.ID()}, first
 	for _, id := range due {
 		for a := range v.Attempts(id) {
+			deleted = deleted || len(a.Deleted) > 0
 			switch {
 			case ctx.Err() != nil:
 				return
 			case a.FilesDeleted:
 				deleted = true
 				d.delete(a, running)
-			case d.releaseInherited(ctx, v, a), d.unmeasured(a):
+			case d.deleteListed(ctx, a), d.releaseInherited(ctx, v, a), d.unmeasured(a):
 				d.measure(ctx, a, running, 0, report)
 			}
 		}
@@ -147,6 +148,23 @@ func (d *Cleaner) delete(a *fsm.Attempt, running []string) {
 		d.again[a.Experiment] = true
 		d.Logger.Warn("could not remove all files of a deleted run; retrying in a minute", "experiment", a.Experiment, "error", err)
 	}
+}
+
+// deleteListed removes an attempt's deleted checkpoints from this machine, originals and copies. It
+// reports whether the attempt ran here and has become smaller.
+func (d *Cleaner) deleteListed(ctx context.Context, a *fsm.Attempt) (shrunk bool) {
+	if len(a.Deleted) == 0 {
+		return false
+	}
+	for rank, part := range a.Parts() {
+		removed, err := d.Archive.DeleteListed(ctx, runs.OfRank(a, rank))
+		shrunk = shrunk || removed && part.Node == d.Member.ID()
+		if err != nil && ctx.Err() == nil {
+			d.again[a.Experiment] = true
+			d.Logger.WarnContext(ctx, "could not remove some deleted checkpoints; retrying in a minute", "experiment", a.Experiment, "error", err)
+		}
+	}
+	return shrunk
 }
 
 // unmeasured reports whether an attempt has ended on this machine and its final size is not yet

@@ -7,6 +7,7 @@ import { toast } from "../parts/toast";
 import { get } from "../lib/http";
 import { go } from "../lib/router";
 import { bulk, change } from "./change";
+import { deleteCheckpoints } from "./checkpoints";
 import { movable, moveToProject, rename } from "./organize";
 import { changeTimeLimit, retryWithTimeLimit } from "./timelimit";
 import { health } from "../live/health";
@@ -170,6 +171,7 @@ export function actions(list: readonly Experiment[], sweep = false): Item[] {
     !one && !sweep && { text: t("compare"), keys: "v", run: () => compare(list) },
     one && !one.hidden && { text: `${t("organize.rename")}…`, off, run: () => rename(one) },
     line(`${t("organize.move")}…`, movable(list).filter((e) => !e.hidden), moveToProject),
+    line(t("checkpoints.delete"), list.filter(hasFiles), deleteCheckpoints, { bad: true }),
     line(t("files.delete"), list.filter(hasFiles), deleteFiles, { bad: true }),
     line(t("cancel"), open, cancel, { keys: "c", bad: true }),
   ];

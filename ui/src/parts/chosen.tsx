@@ -7,7 +7,7 @@ export function ChosenFiles({ list }: { list: readonly ChosenFile[] }) {
     <div class="chosen-files">
       {list.map((f) => (
         <p key={f.name}>
-          <code>{f.name}</code> ← <a href={`/runs/${f.experiment}`}>#{f.experiment}</a> <code>{f.path}</code>
+          <code>{f.name}</code> ← <a href={`/runs/${f.experiment}`}>#{f.experiment}</a> <code>{f.source ?? f.path}</code>
           <br /><span class="muted"><Said of={f} field="reason" /></span>
         </p>
       ))}

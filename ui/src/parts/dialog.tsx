@@ -25,7 +25,7 @@ export function Dialog({ title, kind = "", close, children }: { title: Component
   );
 }
 
-interface Question { title: string; text: string; yes: string; bad?: boolean; answer: (yes: boolean) => void; lang: string }
+interface Question { title: string; text: string; details?: ComponentChildren; yes: string; bad?: boolean; answer: (yes: boolean) => void; lang: string }
 
 const question = signal<Question | null>(null);
 
@@ -45,6 +45,7 @@ export function Questions() {
   return (
     <Dialog title={q.title} close={() => end(false)}>
       <p lang={q.lang}>{q.text}</p>
+      {q.details}
       <div class="ends">
         <button type="button" onClick={() => end(false)}>{t("no")}</button>
         <button type="button" class={q.bad ? "bad" : "main"} onClick={() => end(true)}>{q.yes}</button>

@@ -84,6 +84,7 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	if old.Ended {
 		s = snapshot.Merge(old, s)
 	}
+	s = s.Without(a.Catalog.DeletedOf(run))
 	if old.Checked() && slices.EqualFunc(old.Entries, s.Entries, sameFile) {
 		return old, nil
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // Files in the directory of a run. Each slot holds the newest snapshot of its kind. A snapshot that
@@ -48,6 +49,7 @@ type Config struct {
 	Files      *rundir.Files
 	Classifier runs.Classifier
 	Status     func(runs.Ref) plan.Status
+	Deleted    func(runs.Ref) fsm.DeletedFiles // may be nil
 	Logger     *slog.Logger
 }
 
@@ -59,6 +61,7 @@ type Catalog struct {
 	opened time.Time
 	// garbage estimates how many bytes of the store have lost their last reference.
 	garbage atomic.Int64
+	forgot  atomic.Bool // see HasForgotten
 	// indexed returns once index and tailed are filled. With years of runs that takes seconds, for
 	// which the start of a node does not wait.
 	indexed func()
@@ -184,7 +187,7 @@ func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	}
 	pins := c.Store.Pin()
 	defer pins.Release()
-	s = s.With()
+	s = c.withoutDeleted(s).With()
 	packed, whole := false, true
 	for i, e := range s.Entries {
 		dropped := !c.Store.Has(e.Content, pins)

@@ -131,7 +131,7 @@ func (s *Service) DeleteCopies(ctx context.Context) (removed int, failed error) 
 			}
 		}
 	}
-	if removed > 0 {
+	if s.Catalog.HasForgotten() || removed > 0 {
 		failed = errors.Join(failed, s.Space.Prune(ctx))
 	}
 	return removed, failed

@@ -92,7 +92,7 @@ func (rf *Files) monitored(ctx context.Context, run runs.Ref) (*Tree, error) {
 }
 
 func (m *Monitor) list(ctx context.Context) (t *Tree, err error) {
-	records, err := m.files.walkRecords(ctx, m.run)
+	records, err := m.files.WalkRecords(ctx, m.run)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 		}
 		sum.Add(uint64(rf.VisibleSize(run, name, id)))
 	}
-	records, recordsErr := rf.walkRecords(ctx, run)
+	records, recordsErr := rf.WalkRecords(ctx, run)
 	err := rf.eachFile(ctx, run, add)
 	for _, err := range []error{err, recordsErr} {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -152,7 +152,7 @@ func describe(path string, id Stamp) runs.File {
 
 // Walk walks the records and the run directory of a local attempt.
 func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
-	records, recordsErr := rf.walkRecords(ctx, run)
+	records, recordsErr := rf.WalkRecords(ctx, run)
 	if recordsErr != nil && !errors.Is(recordsErr, fs.ErrNotExist) {
 		return nil, recordsErr
 	}
@@ -167,8 +167,8 @@ func (rf *Files) Walk(ctx context.Context, run runs.Ref) (*Tree, error) {
 	return t, nil
 }
 
-// walkRecords returns the sorted records that are archived with a run.
-func (rf *Files) walkRecords(ctx context.Context, run runs.Ref) ([]File, error) {
+// WalkRecords returns the sorted records that are archived with a run.
+func (rf *Files) WalkRecords(ctx context.Context, run runs.Ref) ([]File, error) {
 	d, err := OpenBelow(rf.Records(run.Token.String()), "")
 	if err != nil {
 		return nil, err

@@ -99,6 +99,7 @@ func (r *round) add(s *snapshot.Snapshot) {
 	if r.known[s.ID()] || r.Topo.Deleted(s.Run) {
 		return
 	}
+	s = s.Without(r.Catalog.DeletedOf(s.Run))
 	r.known[s.ID()], r.Snapshots = true, append(r.Snapshots, s)
 	for _, e := range s.Entries {
 		if e.Content.Size > 0 && !r.listed[e.Content] {

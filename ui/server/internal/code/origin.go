@@ -1,8 +1,10 @@
 package code
 
 import (
+	"context"
 	"net/http"
 
+	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/kitinfo"
@@ -16,7 +18,18 @@ func (s *Service) Origin(r *http.Request, digest string) pathref.Origin {
 	if digest == "" {
 		return pathref.Origin{}
 	}
-	code, err := s.Snapshot(r, digest)
+	return originOf(s.Snapshot(r, digest))
+}
+
+// OriginOfRun is Origin for the code of a run that the caller has found readable.
+func (s *Service) OriginOfRun(ctx context.Context, of *fsm.Spec) pathref.Origin {
+	if of.Code == "" {
+		return pathref.Origin{}
+	}
+	return originOf(s.Store.Snapshot(ctx, of.Code))
+}
+
+func originOf(code *api.CodeSnapshot, err error) pathref.Origin {
 	if err != nil {
 		return pathref.Origin{}
 	}

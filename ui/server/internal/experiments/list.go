@@ -11,6 +11,7 @@ import (
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/curves"
 	"github.com/deveronica/cvlab/ui/present"
 	"github.com/deveronica/cvlab/ui/runaccess"
 	"github.com/deveronica/cvlab/ui/server/internal/handler"
@@ -23,6 +24,7 @@ type Handlers struct {
 	*handler.Base
 	Live     *live.Status
 	Gate     *runaccess.Gate // masks secrets in checkpoint paths
+	Charts   curves.Charts
 	Machines interface {
 		Why(ctx context.Context, id uint64) (api.Explanation, error)
 	}

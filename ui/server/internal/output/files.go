@@ -288,6 +288,9 @@ func (s *Files) fileError(r *http.Request, q asked, file string, err error) erro
 	if refusal := Refusal(err); refusal != nil {
 		return refusal
 	}
+	if q.attempt.Deleted.Has(file) {
+		return present.CheckpointDeleted(q.e.ID, file)
+	}
 	_, node := q.node()
 	file = message.Clip(file, 100)
 	switch {

@@ -66,22 +66,27 @@ func (s *Handlers) maySubmit(v fsm.View, r *http.Request, submitted *fsm.Spec) e
 		if v.Experiment(f.Experiment) == nil {
 			return api.NewError(http.StatusNotFound, message.New("api.earlier_run_not_found", "experiment", f.Experiment, "name", f.Name))
 		}
-		e, err := handler.Readable(v, f.Experiment)
-		if err != nil {
+		if err := s.mayTake(v, user, f); err != nil {
 			return err
-		}
-		if f.BestCheckpoint || f.LastCheckpoint {
-			continue // it has no path yet
-		}
-		if refusal := output.Refusal(s.Gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {
-			return refusal
-		}
-		// A config with masked keys would be useless.
-		if e.User != user && f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0 {
-			return api.NewError(http.StatusForbidden, message.New("api.file_private", "file", f.Path, "user", e.User))
 		}
 	}
 	return handler.MayUse(v, submitted.ProjectName())
+}
+
+// mayTake returns an error if a user's run may not get a file of an earlier run.
+func (s *Handlers) mayTake(v fsm.View, user string, f fsm.EarlierFile) error {
+	e, err := handler.Readable(v, f.Experiment)
+	if err != nil || f.BestCheckpoint || f.LastCheckpoint { // those have no path yet
+		return err
+	}
+	if refusal := output.Refusal(s.Gate.ForJob(user).Check(e.ID, f.Path)); refusal != nil {
+		return refusal
+	}
+	// A config with masked keys would be useless.
+	if e.User != user && f.Path == "config.yaml" && len(spec.Secrets(v.Spec(e))) > 0 {
+		return api.NewError(http.StatusForbidden, message.New("api.file_private", "file", f.Path, "user", e.User))
+	}
+	return nil
 }
 
 // maySearch rejects a search if the cluster has machines with an older binary.

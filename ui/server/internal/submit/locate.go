@@ -51,20 +51,13 @@ func (s *Handlers) locate(r *http.Request) (api.Located, error) {
 	out.Reason = out.Codes.Say("reason", message.All(why))
 	link := url.URL{Path: api.QueuePath(e.ID, "/files/"+f.Path)}
 	query := url.Values{}
-	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(e.ID))) {
-		if f.Attempt != 0 && a.Number != f.Attempt {
-			continue
-		}
-		found, isFile, _ := attemptHas(r.Context(), c.Files, c.View, a, f.Path) // choose has reported a refusal
-		if !found {
-			continue
-		}
+	a, isFile := c.holder(r.Context(), f)
+	if a != nil {
 		out.Attempt = a.Number
-		if !isFile {
-			link.Path = api.QueuePath(e.ID, "/zip")
-			query.Set("directory", f.Path)
-		}
-		break
+	}
+	if !isFile {
+		link.Path = api.QueuePath(e.ID, "/zip")
+		query.Set("directory", f.Path)
 	}
 	query.Set("attempt", strconv.Itoa(out.Attempt))
 	out.URL = link.EscapedPath() + "?" + query.Encode()

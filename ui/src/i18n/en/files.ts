@@ -1,4 +1,12 @@
 export const files = {
+  "checkpoints.delete": "Delete checkpoints…",
+  "checkpoints.delete.sure": "Delete these checkpoints?",
+  "checkpoints.delete.text": "This permanently deletes {size} of checkpoints from every machine. The best checkpoint, logs, curves and all other files stay.",
+  "checkpoints.delete.yes": "Delete checkpoints",
+  "checkpoints.deleted": "Deleted checkpoints of {n} {n|run|runs} ({size})",
+  "checkpoints.list": "Checkpoints",
+  "checkpoints.goes": "Delete",
+  "checkpoints.stays": "Keep",
   "files.delete": "Delete files…",
   "files.delete.sure": "Delete run files?",
   "files.delete.text": "This permanently deletes the logs, metrics files, checkpoints and all other files of {n} {n|run|runs} ({size}) from every machine. Configs and results are retained.",

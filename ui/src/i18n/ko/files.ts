@@ -1,6 +1,14 @@
 import type { files as en } from "../en/files";
 
 export const files = {
+  "checkpoints.delete": "체크포인트 삭제…",
+  "checkpoints.delete.sure": "다음 체크포인트를 삭제할까요?",
+  "checkpoints.delete.text": "체크포인트 {size} 분량이 모든 머신에서 삭제되며 되돌릴 수 없습니다. 최적 체크포인트와 로그, 그래프, 그 밖의 파일은 남습니다.",
+  "checkpoints.delete.yes": "체크포인트 삭제",
+  "checkpoints.deleted": "실험 {n}개의 체크포인트 {size} 삭제됨",
+  "checkpoints.list": "체크포인트",
+  "checkpoints.goes": "삭제",
+  "checkpoints.stays": "유지",
   "files.delete": "파일 삭제…",
   "files.delete.sure": "이 실험들의 파일을 삭제할까요?",
   "files.delete.text": "실험 {n}개, {size}. 출력, 그래프, 체크포인트 등 모든 파일이 모든 머신에서 삭제되며 되돌릴 수 없습니다. Config와 결과는 남습니다.",

@@ -10,6 +10,7 @@ import { duration, now, percent, when } from "../../lib/format";
 import { Refused, get } from "../../lib/http";
 import { go, place, setQuery } from "../../lib/router";
 import { shownName } from "../../lib/label";
+import { deleteCheckpoints } from "../../actions/checkpoints";
 import { deleteFiles, hasFiles } from "../../actions/experiments";
 import { change } from "../../actions/change";
 import { reserved } from "../../actions/experiments";
@@ -280,6 +281,7 @@ function Actions({ run }: { run: Detail }) {
         over && run.status !== "completed" && { text: `${t("queue.limit.retry")}…`, off, run: () => retryWithTimeLimit([run]) },
         over && run.status !== "completed" && { text: st("retry.resources"), off, run: () => resize(true) },
         run.status !== "running" && run.status !== "completed" && !!run.newer_datasets && { text: st("retry.datasets"), off, run: () => change<Changed>("POST", `${path}/retry`, { datasets: run.newer_datasets }) },
+        hasFiles(run) && { text: t("checkpoints.delete"), bad: true, off, run: () => deleteCheckpoints([run]) },
         hasFiles(run) && { text: t("files.delete"), bad: true, off, run: () => deleteFiles([run]) },
         !over && "-",
         ...(over ? [] : (["low", "normal", "high", "urgent"] as const).map((p) => ({ text: t(`queue.priority.${p}`), on: run.priority === p, off: off || reserved(p), run: () => change("PATCH", path, { priority: p }) }))),

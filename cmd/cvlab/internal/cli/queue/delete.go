@@ -21,7 +21,7 @@ import (
 // confirmation.
 func deleteCommand(env *cli.Env) *cobra.Command {
 	var s *cli.Selection
-	var dry, spare bool
+	var dry, spare, checkpoints bool
 	c := &cobra.Command{
 		Use:   "delete ID… | delete --mine --older-than 90d | delete FILTER",
 		Short: "Delete the files of finished runs from all machines",
@@ -37,6 +37,7 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
 
 ` + selectorsHelp,
 		Example: `  cvlab delete 17 20-25                           # specific runs
+  cvlab delete 17 --checkpoints                   # only its checkpoints, except the best one
   cvlab delete --project digits --status failed   # all failed runs of a project
   cvlab delete --older-than 90d --dry-run         # only show what would be deleted
   cvlab delete --user kim --spare-kept            # all but the best and kept runs of a user`,
@@ -48,6 +49,9 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
 			q := api.DeleteRequest{SpareKept: spare}
 			q.IDs, q.Select = runs.Target()
 			return env.Connected(func(ctx context.Context, c *client.Client, _ []string) error {
+				if checkpoints {
+					return deleteCheckpoints(ctx, env.IO, c, q, s, dry)
+				}
 				return deleteFiles(ctx, env.IO, c, q, s, dry)
 			})(cmd, nil)
 		},
@@ -55,6 +59,7 @@ about them separately. With --yes they are deleted too, unless you add --spare-k
 	s = env.NewSelection(c)
 	c.Flags().Var(&s.OlderThan, "older-than", "select runs that finished more than this long ago, such as 90d")
 	c.Flags().BoolVar(&spare, "spare-kept", false, "spare the runs that are tagged keep or are the best of their project")
+	c.Flags().BoolVar(&checkpoints, "checkpoints", false, checkpointsUsage)
 	c.Flags().BoolVarP(&s.Yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dry, "dry-run", false, "show what would be deleted without deleting it")
 	return c
@@ -130,6 +135,7 @@ func deleteFiles(ctx context.Context, ios *term.IO, c *client.Client, q api.Dele
 		fmt.Fprint(ios.Stderr, describeKept(done, q.SpareKept))
 	}
 	fmt.Fprintf(ios.Stdout, "Deleted %s of files from: %s%s\n", term.Size(done.Bytes), display.Ranges(done.Experiments), including(done))
+	ios.Hint("Their results still count in tables. To leave them out, select the other runs: cvlab table --runs IDS")
 	return nil
 }
 

@@ -78,6 +78,7 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 	if err != nil || f.dryRun {
 		return err
 	}
+	hintFiles(env.IO, request)
 	if err := p.printAdded(added, key); err != nil || !f.follow {
 		return err
 	}

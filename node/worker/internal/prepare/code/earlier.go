@@ -69,8 +69,9 @@ func (e *EarlierHook) bringOne(ctx context.Context, user string, f fsm.EarlierFi
 			continue
 		}
 		err := e.Source.Bring(ctx, user, a, f.Path, root, f.Name)
-		// The path may be relative to the directory in which shipped code started. Hidden names are
-		// excluded, because runaccess protects copies of code/.git only by that full path.
+		// Before state version 19, the path in an unfinished run was stored as the user wrote it, and
+		// may be relative to the directory in which shipped code started. Hidden names are excluded,
+		// because runaccess protects copies of code/.git only by that full path.
 		if errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(f.Path, ".") {
 			if name, _ := e.originOf(ctx, a).FromStart("code/" + strings.TrimPrefix(f.Path, "code/")); name != f.Path {
 				err = e.Source.Bring(ctx, user, a, name, root, f.Name)

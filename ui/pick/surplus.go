@@ -1,0 +1,294 @@
+package pick
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/ui/api"
+)
+
+// Saved is a file or link of a run that may be a checkpoint. A path shares its fate in all attempts,
+// or an older version would take the place of a deleted one.
+type Saved struct {
+	Path string
+	// Versions has the file as each attempt lists it.
+	Versions map[fsm.Token]fsm.DeletedFile
+	// Bytes is the size of its distinct versions on all ranks.
+	Bytes uint64
+	// Stays says why it is kept. It is zero if the file can be deleted.
+	Stays message.Message
+
+	targets []string // of a link
+}
+
+// Surplus divides the checkpoints of an ended run into those that stay and those that can be
+// deleted. It returns an *api.Error unless the best checkpoint of every training is certain.
+func (c *Picker) Surplus(ctx context.Context, e *fsm.Experiment, r *api.Ranking) ([]*Saved, error) {
+	files, err := c.allFiles(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	s := sorter{names: newCheckpointNames(), published: c.published(e)}
+	if !slices.ContainsFunc(files, func(f *Saved) bool { return s.isCandidate(f.Path) }) {
+		return nil, nil
+	}
+	if s.best, err = c.certainBest(ctx, e, r, files); err != nil {
+		return nil, err
+	}
+	s.sort(files)
+	return slices.DeleteFunc(files, func(f *Saved) bool { return !f.Stays.IsZero() && !s.isCandidate(f.Path) }), nil
+}
+
+// allFiles returns the files and links of all attempts and ranks of a run, sorted by path.
+func (c *Picker) allFiles(ctx context.Context, e *fsm.Experiment) ([]*Saved, error) {
+	type version struct {
+		path           string
+		rank           int
+		size, modified int64
+	}
+	byPath := map[string]*Saved{}
+	counted := map[version]bool{}
+	for a := range c.View.Attempts(e.ID) {
+		for rank := 0; rank < len(a.Parts()) && !a.FilesDeleted; rank++ {
+			listed := map[string]runs.File{}
+			targets := Listing{}
+			err := targets.Add(ctx, c.Files, a.ByRank(rank), func(f runs.File) bool {
+				listed[f.Path] = f
+				return true
+			})
+			if err != nil && !isGone(err) {
+				return nil, fmt.Errorf("find the checkpoints of a run: %w", err)
+			}
+			for name, f := range listed {
+				if byPath[name] == nil {
+					byPath[name] = &Saved{Path: name, Versions: map[fsm.Token]fsm.DeletedFile{}}
+				}
+				s := byPath[name]
+				if _, isKnown := s.Versions[a.Token]; !isKnown {
+					s.Versions[a.Token] = fsm.DeletedFile{Path: name, Size: f.Size, Modified: f.Modified.UTC(), Target: targets[name]}
+				}
+				if v := (version{name, rank, f.Size, f.Modified.UnixNano()}); targets[name] != "" {
+					s.targets = append(s.targets, targets[name])
+				} else if !counted[v] {
+					counted[v] = true
+					s.Bytes += uint64(f.Size)
+				}
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byPath), func(a, b *Saved) int { return strings.Compare(a.Path, b.Path) }), nil
+}
+
+// certainBest returns the best checkpoint of each training of a run, with the reasons.
+func (c *Picker) certainBest(ctx context.Context, e *fsm.Experiment, r *api.Ranking, files []*Saved) (map[string]message.Message, error) {
+	best := map[string]message.Message{}
+	all := e.AsRuns()
+	for _, run := range all {
+		if len(all) > 1 && run.Training.Evaluates {
+			continue
+		}
+		c.Guesses = nil
+		c.Doubtful = false
+		name, attempt, why, err := c.Best(ctx, run, r)
+		if err != nil {
+			return nil, err
+		}
+		if c.Doubtful {
+			c.Guesses = append(c.Guesses, why...)
+		}
+		if len(c.Guesses) > 0 {
+			return nil, Unusable(message.New("files.best_uncertain", "path", name, "reasons", message.All(c.Guesses)))
+		}
+		if err := c.checkAvailable(ctx, e, name, attempt, files); err != nil {
+			return nil, err
+		}
+		best[name] = message.All(why)
+	}
+	if len(best) == 0 {
+		return nil, Unusable(message.New("pick.no_best", "experiment", e.ID))
+	}
+	return best, nil
+}
+
+// checkAvailable returns an error unless all files of the best checkpoint can be read. Otherwise
+// the other checkpoints may be all that is left. attempt is as in Best.
+func (c *Picker) checkAvailable(ctx context.Context, e *fsm.Experiment, best string, attempt int, files []*Saved) error {
+	unavailable := Unusable(message.New("files.best_unavailable", "path", best))
+	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+		if a.Deleted.Touches(best) {
+			return Unusable(message.New("files.checkpoint_deleted", "path", best, "experiment", e.ID))
+		}
+		found := false
+		for _, f := range files {
+			if _, has := f.Versions[a.Token]; !has || !subpath.Within(f.Path, best) || attempt != 0 && a.Number != attempt {
+				continue
+			}
+			found = true
+			if !c.isReadable(ctx, a, f) {
+				return unavailable
+			}
+		}
+		if found {
+			return nil
+		}
+	}
+	return unavailable
+}
+
+// isReadable reports whether a rank of an attempt can open a file, or the file is a link to a
+// directory.
+func (c *Picker) isReadable(ctx context.Context, a *fsm.Attempt, f *Saved) bool {
+	for rank := range a.Parts() {
+		file, err := c.Files.Open(ctx, runs.OfRank(a, rank), f.Path)
+		if err == nil {
+			return file.Close() == nil
+		}
+		if errors.Is(err, runs.ErrNotRegular) {
+			return true
+		}
+	}
+	return false
+}
+
+// sorter decides which files of a run stay.
+type sorter struct {
+	names     checkpointNames
+	published []string
+	best      map[string]message.Message // with the reasons
+}
+
+// sort sets Stays for each file.
+func (s sorter) sort(files []*Saved) {
+	for _, f := range files {
+		if why, isBest := s.best[f.Path]; isBest {
+			for _, target := range f.targets {
+				s.best[target] = why
+			}
+		}
+	}
+	for _, f := range files {
+		f.Stays = s.reasonToKeep(f.Path)
+	}
+	s.followLinks(files)
+}
+
+// isCandidate reports whether a file is worth listing, because a user may take it for a checkpoint.
+func (s sorter) isCandidate(name string) bool {
+	_, isModel := saves.Model(name)
+	return isModel || s.isCheckpoint(name)
+}
+
+// isCheckpoint reports whether a file is known to be a checkpoint or a part of one. The text files
+// in a checkpoint's directory are not, because they may hold curves.
+func (s sorter) isCheckpoint(name string) bool {
+	isPublished := func(p string) bool {
+		isRecord := saves.IsText(name) || saves.IsMedia(name) || saves.IsStream(name)
+		own, series := saves.Pattern(name), saves.Pattern(p) // the state has only the newest ones
+		return own == series || subpath.Within(own, series) && !isRecord
+	}
+	if slices.ContainsFunc(s.published, isPublished) || saves.IsNamedSave(name) {
+		return true
+	}
+	for best := range s.best {
+		if saves.Pattern(name) == saves.Pattern(best) {
+			return true
+		}
+	}
+	return false
+}
+
+// reasonToKeep returns why a file stays, or the zero message.
+func (s sorter) reasonToKeep(name string) message.Message {
+	for best, why := range s.best {
+		if subpath.Within(name, best) {
+			return message.New("files.kept_best", "reasons", why)
+		}
+	}
+	for best := range s.best {
+		if s.isSameSave(name, best) {
+			return message.New("files.kept_beside_best")
+		}
+	}
+	switch {
+	case s.isNamedBest(name):
+		return message.New("files.kept_named_best")
+	case !s.isCheckpoint(name):
+		return message.New("files.kept_unknown")
+	}
+	return message.Message{}
+}
+
+// isNamedBest looks only at the last components of a path, since a whole run may be in a directory
+// such as best_config.
+func (s sorter) isNamedBest(name string) bool {
+	parts := strings.Split(strings.ToLower(name), "/")
+	isBestDir := func(dir string) bool { return saves.IsModelDir(dir) && s.names.best.MatchString(dir) }
+	return s.names.best.MatchString(parts[len(parts)-1]) || slices.ContainsFunc(parts, isBestDir)
+}
+
+// isSameSave reports whether two names have the same step or epoch, as a model and its optimizer do,
+// or are in the directory of one save.
+func (s sorter) isSameSave(name, best string) bool {
+	if saves.WholeSave(name) == saves.WholeSave(best) || subpath.Within(best, path.Dir(name)) && saves.IsModelDir(path.Dir(name)) {
+		return true
+	}
+	own, other := s.counter(name), s.counter(best)
+	return !math.IsNaN(own) && own == other
+}
+
+// counter returns the step, epoch or other number in the name of a file, or NaN.
+func (s sorter) counter(name string) float64 {
+	stem, _ := saves.Model(saves.WholeSave(name))
+	for _, re := range []*regexp.Regexp{s.names.step, s.names.epoch, s.names.number, lastNumber} {
+		if n := numberIn(re, stem); !math.IsNaN(n) {
+			return n
+		}
+	}
+	return math.NaN()
+}
+
+// lastNumber matches the number at the end of a name such as optimizer_3.
+var lastNumber = regexp.MustCompile(`[-_](\d+)$`)
+
+// followLinks keeps the targets of the links that belong to a best checkpoint. Any other link, such
+// as latest.pth, shares the fate of its target.
+func (s sorter) followLinks(files []*Saved) {
+	for _, link := range files {
+		isProtected := !link.Stays.IsZero() && link.Stays != message.New("files.kept_unknown")
+		if len(link.targets) == 0 || !isProtected {
+			continue
+		}
+		for _, target := range link.targets {
+			for _, f := range files {
+				if f.Stays.IsZero() && subpath.Within(f.Path, target) {
+					f.Stays = link.Stays
+				}
+			}
+		}
+	}
+	goes := map[string]bool{}
+	for _, f := range files {
+		goes[f.Path] = f.Stays.IsZero() && len(f.targets) == 0
+	}
+	for _, link := range files {
+		switch {
+		case len(link.targets) == 0:
+		case !slices.ContainsFunc(link.targets, func(target string) bool { return !goes[target] }):
+			link.Stays = message.Message{}
+		case link.Stays.IsZero():
+			link.Stays = message.New("files.kept_link")
+		}
+	}
+}
