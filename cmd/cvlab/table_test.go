@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -68,8 +69,12 @@ func TestTypedParametersAndEvaluations(t *testing.T) {
 	run(train, "", "--lr 0.1")
 	run(train, "", "--lr 1e-05")
 	run("echo Test accuracy: 0.63", "--file model.pt=1:best", "")
+	if got := m.must("table", "p"); !regexp.MustCompile(`(?m)^0\.1 .* 0\.70* .* 0\.63`).MatchString(got) {
+		t.Errorf("the evaluation is not in the row of its training:\n%s", got)
+	}
+	m.must("delete", "2", "--yes")
 	for args, want := range map[string]string{
-		"table p":                   "0.63",
+		"table p":                   "deleted still count: #2",
 		"table p lr=0.1":            "0.63",
 		"queue -a --sort params.lr": "1e-05",
 		"project show p":            "lr=1e-05",

@@ -98,6 +98,8 @@ type TableRow struct {
 	Labels   []string `json:"labels"`
 	// Runs lists the experiments that are averaged, once for each of their trainings.
 	Runs []uint64 `json:"runs"`
+	// Evaluations lists the runs that have evaluated Runs and supply the remaining cells.
+	Evaluations []uint64 `json:"evaluations,omitempty"`
 	// Excluded lists the group's other experiments by outcome: failed, diverged, stopped,
 	// cancelled, unfinished, no_value, superseded or invalid.
 	Excluded map[string][]uint64 `json:"excluded"`

@@ -93,6 +93,7 @@ func Build(ctx context.Context, source Source, p *present.Presenter, runs []*fsm
 	b.supersede(p, settings)
 	groups := b.addRows(settings)
 	b.addCells(ctx, source, p, columns, groups)
+	b.joinEvaluations(p, groups)
 	if err := b.sortRows(columns); err != nil {
 		return api.MeanTable{}, err
 	}
@@ -346,6 +347,16 @@ func SortRows(t *api.MeanTable, column int) {
 	})
 }
 
+// deleted returns those of some runs whose files a user has deleted, perhaps as mistakes.
+func (b *builder) deleted(indexes []int) (runs []*fsm.Experiment) {
+	for _, i := range slices.Sorted(slices.Values(indexes)) {
+		if e := b.runs[i]; e.FilesDeleted != nil && e.FilesDeleted.By != "" {
+			runs = append(runs, e)
+		}
+	}
+	return runs
+}
+
 // describe sets the caption, and adds notes about means that are not over seeds alone.
 func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	seeds, others := settings.Varying(groups)
@@ -364,6 +375,9 @@ func (b *builder) describe(settings *analysis.Table, groups [][]int) {
 	b.notes = append(b.notes, analysis.InterruptedNotes(settings.Interrupted(slices.Concat(groups...)))...)
 	if runs := b.repeated(settings); runs != nil {
 		b.notes = append(b.notes, message.New("table.repeated_seed", "experiments", analysis.ListRuns(runs...)))
+	}
+	if runs := b.deleted(slices.Concat(groups...)); runs != nil {
+		b.notes = append(b.notes, message.New("files.in_means", "experiments", analysis.ListRuns(runs...)))
 	}
 	if b.hasNumberedRows() {
 		by := slices.DeleteFunc(slices.Clone(b.out.By), func(key string) bool { return key == fsm.TrainingKey })
