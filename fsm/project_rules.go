@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ func (v View) Readings() map[Scope]Reading {
 	}
 	for _, p := range v.projects.all() {
 		add(Scope{Project: p.Name})
-		for user := range p.Own {
+		for _, user := range slices.Sorted(maps.Keys(p.Own)) {
 			add(Scope{Project: p.Name, User: user})
 		}
 	}
