@@ -16,6 +16,7 @@ import (
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/nodetest"
 	"github.com/deveronica/cvlab/ui/api"
+	"github.com/deveronica/cvlab/ui/api/client"
 )
 
 // openNode opens a page of a real node, signed in as its administrator.
@@ -40,13 +41,18 @@ func openNode(l *lab, m *nodetest.Node, path string) *tab {
 // ship uploads a directory with one script, as cvlab run --code does.
 func ship(t *testing.T, m *nodetest.Node, name, script string) string {
 	t.Helper()
+	return shipAs(t, m.Client(), name, script)
+}
+
+func shipAs(t *testing.T, c *client.Client, name, script string) string {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(script), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256([]byte(script))
 	code := api.CodeSnapshot{Commit: "4f2c81d0", Branch: "main", Files: []api.CodeFile{{Path: name, Size: int64(len(script)), SHA256: hex.EncodeToString(sum[:])}}}
-	shipped, err := m.Client().ShipCode(t.Context(), code, func(api.CodeFile) (*os.File, error) { return os.Open(path) })
+	shipped, err := c.ShipCode(t.Context(), code, func(api.CodeFile) (*os.File, error) { return os.Open(path) })
 	if err != nil {
 		t.Fatal(err)
 	}
