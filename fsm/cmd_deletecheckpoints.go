@@ -36,6 +36,32 @@ func (d DeletedFiles) Touches(name string) bool {
 	return slices.ContainsFunc(d, func(f DeletedFile) bool { return subpath.Within(f.Path, name) })
 }
 
+// MayHold returns the attempts of an experiment's lineage in which to look for a path, newest first.
+// If the path was deleted from a run, the list omits the attempts that the run has inherited, or an
+// older version would take its place.
+func (v View) MayHold(experiment uint64, name string) []*Attempt {
+	attempts := slices.Collect(v.Lineage(experiment))
+	slices.Reverse(attempts)
+	for i, a := range attempts {
+		isFirstOfRun := i+1 < len(attempts) && attempts[i+1].Experiment != a.Experiment
+		if isFirstOfRun && slices.ContainsFunc(attempts[:i+1], func(x *Attempt) bool { return x.Deleted.Touches(name) }) {
+			return attempts[:i+1]
+		}
+	}
+	return attempts
+}
+
+// MayHoldChosen is MayHold for a chosen file, which may name its attempt.
+func (v View) MayHoldChosen(f EarlierFile) []*Attempt {
+	if f.Attempt == 0 {
+		return v.MayHold(f.Experiment, f.Path)
+	}
+	if a := v.Numbered(f.Experiment, f.Attempt); a != nil {
+		return []*Attempt{a}
+	}
+	return nil
+}
+
 // MaxDeletedFiles is the maximum number of files in one DeleteCheckpoints.
 const MaxDeletedFiles = 10_000
 

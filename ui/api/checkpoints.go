@@ -4,7 +4,8 @@ package api
 type DeleteCheckpointsRequest struct {
 	DeleteRequest
 	// Listed is the value from a dry run. If it is set, the request fails unless it deletes exactly
-	// the files that the dry run has listed.
+	// the files that the dry run has listed. Without it, a run whose best checkpoint is only a guess
+	// keeps all its files.
 	Listed string `json:"listed,omitempty"`
 }
 

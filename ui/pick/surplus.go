@@ -34,8 +34,9 @@ type Saved struct {
 }
 
 // Surplus divides the checkpoints of an ended run into those that stay and those that can be
-// deleted. It returns an *api.Error unless the best checkpoint of every training is certain.
-func (c *Picker) Surplus(ctx context.Context, e *fsm.Experiment, r *api.Ranking) ([]*Saved, error) {
+// deleted. It returns an *api.Error unless the best checkpoint of every training is certain. If the
+// user reviews the result before anything is deleted, a labelled guess is enough.
+func (c *Picker) Surplus(ctx context.Context, e *fsm.Experiment, r *api.Ranking, isReviewed bool) ([]*Saved, error) {
 	files, err := c.allFiles(ctx, e)
 	if err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func (c *Picker) Surplus(ctx context.Context, e *fsm.Experiment, r *api.Ranking)
 	if !slices.ContainsFunc(files, func(f *Saved) bool { return s.isCandidate(f.Path) }) {
 		return nil, nil
 	}
-	if s.best, err = c.certainBest(ctx, e, r, files); err != nil {
+	if s.best, err = c.bestOfEach(ctx, e, r, files, isReviewed); err != nil {
 		return nil, err
 	}
 	s.sort(files)
@@ -91,8 +92,8 @@ func (c *Picker) allFiles(ctx context.Context, e *fsm.Experiment) ([]*Saved, err
 	return slices.SortedFunc(maps.Values(byPath), func(a, b *Saved) int { return strings.Compare(a.Path, b.Path) }), nil
 }
 
-// certainBest returns the best checkpoint of each training of a run, with the reasons.
-func (c *Picker) certainBest(ctx context.Context, e *fsm.Experiment, r *api.Ranking, files []*Saved) (map[string]message.Message, error) {
+// bestOfEach returns the best checkpoint of each training of a run, with the reasons.
+func (c *Picker) bestOfEach(ctx context.Context, e *fsm.Experiment, r *api.Ranking, files []*Saved, isReviewed bool) (map[string]message.Message, error) {
 	best := map[string]message.Message{}
 	all := e.AsRuns()
 	for _, run := range all {
@@ -106,15 +107,15 @@ func (c *Picker) certainBest(ctx context.Context, e *fsm.Experiment, r *api.Rank
 			return nil, err
 		}
 		if c.Doubtful {
-			c.Guesses = append(c.Guesses, why...)
+			return nil, Unusable(message.New("files.best_uncertain", "path", name, "reasons", message.All(why)))
 		}
-		if len(c.Guesses) > 0 {
-			return nil, Unusable(message.New("files.best_uncertain", "path", name, "reasons", message.All(c.Guesses)))
+		if len(c.Guesses) > 0 && !isReviewed {
+			return nil, Unusable(message.New("files.best_guessed", "path", name, "reasons", message.All(c.Guesses)))
 		}
 		if err := c.checkAvailable(ctx, e, name, attempt, files); err != nil {
 			return nil, err
 		}
-		best[name] = message.All(why)
+		best[name] = message.All(append(why, c.Guesses...))
 	}
 	if len(best) == 0 {
 		return nil, Unusable(message.New("pick.no_best", "experiment", e.ID))
@@ -126,17 +127,20 @@ func (c *Picker) certainBest(ctx context.Context, e *fsm.Experiment, r *api.Rank
 // the other checkpoints may be all that is left. attempt is as in Best.
 func (c *Picker) checkAvailable(ctx context.Context, e *fsm.Experiment, best string, attempt int, files []*Saved) error {
 	unavailable := Unusable(message.New("files.best_unavailable", "path", best))
-	for _, a := range slices.Backward(slices.Collect(c.View.Attempts(e.ID))) {
+	for _, a := range c.View.MayHoldChosen(fsm.EarlierFile{Experiment: e.ID, Path: best, Attempt: attempt}) {
+		if a.Experiment != e.ID && c.isReadable(ctx, a, best) { // files omits inherited attempts
+			return nil
+		}
 		if a.Deleted.Touches(best) {
 			return Unusable(message.New("files.checkpoint_deleted", "path", best, "experiment", e.ID))
 		}
 		found := false
 		for _, f := range files {
-			if _, has := f.Versions[a.Token]; !has || !subpath.Within(f.Path, best) || attempt != 0 && a.Number != attempt {
+			if _, has := f.Versions[a.Token]; !has || !subpath.Within(f.Path, best) {
 				continue
 			}
 			found = true
-			if !c.isReadable(ctx, a, f) {
+			if !c.isReadable(ctx, a, f.Path) {
 				return unavailable
 			}
 		}
@@ -149,9 +153,9 @@ func (c *Picker) checkAvailable(ctx context.Context, e *fsm.Experiment, best str
 
 // isReadable reports whether a rank of an attempt can open a file, or the file is a link to a
 // directory.
-func (c *Picker) isReadable(ctx context.Context, a *fsm.Attempt, f *Saved) bool {
+func (c *Picker) isReadable(ctx context.Context, a *fsm.Attempt, name string) bool {
 	for rank := range a.Parts() {
-		file, err := c.Files.Open(ctx, runs.OfRank(a, rank), f.Path)
+		file, err := c.Files.Open(ctx, runs.OfRank(a, rank), name)
 		if err == nil {
 			return file.Close() == nil
 		}

@@ -32,7 +32,8 @@ func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q a
 	d := &checkpointDeletion{
 		Picker:   pick.Picker{View: v, Charts: s.Charts, Files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller))},
 		rankings: analysis.ProjectRankings(v), users: v.FileUsers(), isSelection: q.Select != nil,
-		command: fsm.DeleteCheckpoints{Seen: v.Index()},
+		isReviewed: q.DryRun || q.Listed != "",
+		command:    fsm.DeleteCheckpoints{Seen: v.Index()},
 	}
 	for e := range v.Experiments() {
 		if (e.Status == fsm.Failed || e.Status == fsm.Cancelled) && e.FilesDeleted == nil && len(v.Spec(e).Files) > 0 {
@@ -78,6 +79,8 @@ type checkpointDeletion struct {
 	retriable []*fsm.Experiment
 	// isSelection is set if the runs were not named, so that those with nothing to delete are normal.
 	isSelection bool
+	// isReviewed is set if nothing is deleted unless the user has seen the list.
+	isReviewed bool
 
 	command           fsm.DeleteCheckpoints
 	count             int // of the files in command
@@ -154,7 +157,7 @@ func (d *checkpointDeletion) surplus(ctx context.Context, e *fsm.Experiment) ([]
 		return nil, message.New("files.unreachable", "experiment", e.ID)
 	}
 	b := d.View.Batch(e.Batch)
-	files, err := d.Surplus(ctx, e, analysis.SweepRanking(d.View, b, analysis.Members(d.View, b), d.rankings.Of(e)))
+	files, err := d.Surplus(ctx, e, analysis.SweepRanking(d.View, b, analysis.Members(d.View, b), d.rankings.Of(e)), d.isReviewed)
 	refusal, isRefused := errors.AsType[*api.Error](err)
 	switch {
 	case isRefused:

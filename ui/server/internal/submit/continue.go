@@ -73,6 +73,8 @@ func cannotResume(v fsm.View, e *fsm.Experiment, made *spec.Result) message.Mess
 		return message.New("continue.clean", "experiment", e.ID)
 	case len(made.Restarting) > 0:
 		return message.New("continue.agent_restarts", "agent", made.Restarting[0], "resuming", kitinfo.ResumingAgents())
+	case e.CheckpointsDeleted != nil && made.Spec.OnResume == v.Spec(e).OnResume:
+		return message.New("continue.checkpoints_deleted", "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	case isImported && made.Spec.OnResume == "" && !made.Spec.NeedsKit():
 		return message.New("continue.imported", "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	case record != nil:

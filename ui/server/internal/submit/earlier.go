@@ -226,6 +226,9 @@ func (c *chooser) match(ctx context.Context, e *fsm.Experiment, pattern string, 
 		}
 		for _, name := range spellings {
 			if found := files.Match(name); len(found) == 1 {
+				if !slices.Contains(c.View.MayHold(e.ID, found[0]), a) {
+					return "", present.CheckpointDeleted(e.ID, found[0])
+				}
 				return found[0], nil
 			} else if len(found) > 1 {
 				return "", pick.Unusable(message.New("pick.ambiguous", "pattern", pattern, "count", len(found), "experiment", e.ID, "candidates", pick.Candidates(found)))
@@ -281,7 +284,7 @@ func alternatives(files pick.Listing, pattern string) []string {
 // if that cannot be determined now. refusal is set if the reader may not access the file, or if it
 // is lost in the newest attempt that had it.
 func (c *chooser) mayHave(ctx context.Context, experiment uint64, name string) (found bool, refusal error) {
-	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(experiment))) {
+	for _, a := range c.View.MayHold(experiment, name) {
 		if found, _, refusal := c.attemptHas(ctx, a, name); found {
 			return true, refusal
 		}
@@ -292,10 +295,7 @@ func (c *chooser) mayHave(ctx context.Context, experiment uint64, name string) (
 // holder returns the attempt from which a chosen file is read, or nil. isFile is false for a
 // directory.
 func (c *chooser) holder(ctx context.Context, f fsm.EarlierFile) (_ *fsm.Attempt, isFile bool) {
-	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(f.Experiment))) {
-		if f.Attempt != 0 && a.Number != f.Attempt {
-			continue
-		}
+	for _, a := range c.View.MayHoldChosen(f) {
 		if found, isFile, _ := c.attemptHas(ctx, a, f.Path); found { // choose has reported a refusal
 			return a, isFile
 		}

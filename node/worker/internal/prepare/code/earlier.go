@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/deveronica/cvlab/cluster/archive"
@@ -63,11 +62,7 @@ func (e *EarlierHook) Populate(ctx context.Context, o hook.Request) (none hook.R
 
 // bringOne copies a file from the newest attempt that has it.
 func (e *EarlierHook) bringOne(ctx context.Context, user string, f fsm.EarlierFile, root *os.Root) error {
-	attempts := slices.Collect(e.Replica.View().Lineage(f.Experiment))
-	for _, a := range slices.Backward(attempts) {
-		if f.Attempt != 0 && a.Number != f.Attempt {
-			continue
-		}
+	for _, a := range e.Replica.View().MayHoldChosen(f) {
 		err := e.Source.Bring(ctx, user, a, f.Path, root, f.Name)
 		// Before state version 19, the path in an unfinished run was stored as the user wrote it, and
 		// may be relative to the directory in which shipped code started. Hidden names are excluded,
