@@ -300,6 +300,13 @@ export interface Checkpoint {
   token: string;
 }
 
+export interface CheckpointFile {
+  bytes: number;
+  codes?: Codes;
+  path: string;
+  reason?: string;
+}
+
 export interface CheckpointRef {
   attempt: number;
   seq: number;
@@ -316,6 +323,7 @@ export interface ChosenFile {
   name: string;
   path: string;
   reason: string;
+  source?: string;
 }
 
 export interface CloneRequest {
@@ -572,6 +580,14 @@ export interface DatasetsAnswer {
   machines: Array<MachineCache> | null;
 }
 
+export interface DeleteCheckpointsRequest {
+  dry_run?: boolean;
+  ids?: Array<number> | null;
+  listed?: string;
+  select?: BulkSelect | null;
+  spare_kept?: boolean;
+}
+
 export interface DeleteRequest {
   dry_run?: boolean;
   ids?: Array<number> | null;
@@ -588,6 +604,21 @@ export interface Deleted {
   experiments: Array<number> | null;
   keep?: Array<number> | null;
   message: string;
+  unchanged: Array<Unchanged> | null;
+  warnings?: Array<Problem> | null;
+}
+
+export interface DeletedCheckpoints {
+  best?: Array<number> | null;
+  bytes: number;
+  code_bytes?: number;
+  codes?: Codes;
+  environment_bytes?: number;
+  experiments: Array<number> | null;
+  keep?: Array<number> | null;
+  listed: string;
+  message: string;
+  runs: Array<RunCheckpoints> | null;
   unchanged: Array<Unchanged> | null;
   warnings?: Array<Problem> | null;
 }
@@ -2300,6 +2331,12 @@ export interface RunAtRisk {
   user: string;
 }
 
+export interface RunCheckpoints {
+  delete: Array<CheckpointFile> | null;
+  experiment: number;
+  keep: Array<CheckpointFile> | null;
+}
+
 export interface RunComparison {
   codes?: Codes;
   interrupted?: string;
@@ -2745,6 +2782,7 @@ export interface TableRow {
   cells: Array<TableCell> | null;
   codes?: Codes;
   count: string;
+  evaluations?: Array<number> | null;
   excluded: Record<string, Array<number> | null>;
   interrupted?: Array<number> | null;
   labels: Array<string> | null;
