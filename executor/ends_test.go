@@ -31,6 +31,10 @@ func TestARunEndsWhenItsWorkEnds(t *testing.T) {
 		{"it fails in the background", `(` + work + `; exit 3) & exit 0`, 3, true},
 		{"it is killed in the background", `(` + work + `; exec sh -c 'kill -9 $$') & exit 0`, 137, true},
 		{"the end of a pipeline", `echo x | (sleep 0.5; cat > "$0") & exit 0`, 0, true},
+		{"a side process that failed earlier", `python3 -c 'sum(range(10**7)); exit(3)' & exec python3 -c '
+import os, subprocess, sys
+os.waitid(os.P_PID, int(sys.argv[2]), os.WEXITED | os.WNOWAIT)
+subprocess.run(["sh", "-c", sys.argv[3], sys.argv[1]])' "$0" $! '` + work + `'`, 0, true},
 		{"a filter that finds nothing", `python3 -c 'sum(range(10**7))'; echo x > "$0"; (sleep 0.1; exit 1) & exit 0`, 0, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -80,17 +80,46 @@ func reap(rec Record, group *cgroup.Group, out *os.File, log *slog.Logger, birth
 		main = s.ID
 	}
 	births <- birth{main: main, ns: ns}
+	begun := time.Now()
+	for {
+		d, err := waitAny(0)
+		if err != nil { // ECHILD
+			deaths <- death{all: true}
+			return
+		}
+		if d.pid == pid && time.Since(begun) >= launcherLife {
+			for _, earlier := range reapDead() {
+				deaths <- earlier
+			}
+		}
+		deaths <- d
+	}
+}
+
+// launcherLife is the run time below which a main process may have only started the work. Which of
+// the two ends first is then a matter of chance.
+const launcherLife = time.Second
+
+// reapDead waits for the children that have already exited. Those that the main process leaves
+// behind ended before it did, so they are not work that it has left in the background.
+func reapDead() (dead []death) {
+	for {
+		d, err := waitAny(unix.WNOHANG)
+		if err != nil || d.pid == 0 {
+			return dead
+		}
+		dead = append(dead, d)
+	}
+}
+
+// waitAny waits for any child.
+func waitAny(options int) (death, error) {
 	for {
 		var status syscall.WaitStatus
 		var use syscall.Rusage
-		got, err := syscall.Wait4(-1, &status, unix.WALL, &use)
-		switch {
-		case errors.Is(err, syscall.EINTR):
-		case err != nil: // ECHILD
-			deaths <- death{all: true}
-			return
-		default:
-			deaths <- death{pid: got, status: status, used: time.Duration(use.Utime.Nano() + use.Stime.Nano())}
+		pid, err := syscall.Wait4(-1, &status, unix.WALL|options, &use)
+		if !errors.Is(err, syscall.EINTR) {
+			return death{pid: pid, status: status, used: time.Duration(use.Utime.Nano() + use.Stime.Nano())}, err
 		}
 	}
 }
