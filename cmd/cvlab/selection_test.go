@@ -155,7 +155,7 @@ func (s selectionLab) replace(t *testing.T) {
 	wantFileText(t, "0.2\n", dir, "best.pt")
 	wantDialog(t, s.ana, "n", 0, get("3:best -y"), "!Replace")
 	wantFileText(t, "0.3\n", dir, "best.pt")
-	wantOutput(t, s.ana, 0, get("1:best"), "note: replacing "+filepath.Join(dir, "best.pt"))
+	wantOutput(t, s.ana, 0, get("1:best"), "note: "+filepath.Join(dir, "best.pt")+" differs")
 	wantFileText(t, "0.1\n", dir, "best.pt")
 
 	questions := 0

@@ -26,7 +26,7 @@ func (g *getter) mayWrite(ctx context.Context, name string) (bool, error) {
 	shown := term.Plain(filepath.Join(g.into.Name(), name))
 	g.bar.Hide()
 	if !r.ios.CanAsk() {
-		fmt.Fprintf(r.ios.Stderr, "note: replacing %s, which differs from the file of run %d\n", shown, g.query.ID)
+		fmt.Fprintf(r.ios.Stderr, "note: %s differs from the file of run %d, and is replaced\n", shown, g.query.ID)
 		return true, nil
 	}
 	answer, err := r.ios.Ask(ctx, fmt.Sprintf("%s differs from the file of run %d. Replace it? [y/N/all]", shown, g.query.ID))
