@@ -35,6 +35,11 @@ func (c *Picker) Best(ctx context.Context, e *fsm.Experiment, r *api.Ranking) (n
 	if err != nil {
 		return "", 0, nil, err
 	}
+	if p != nil && !p.isTimed() {
+		names := newCheckpointNames()
+		all, _ := c.checkpoints(e, names, files) // bestByName reports that there are none
+		p.numbered = names.numberedAt(all, p)
+	}
 	name, attempt, why, err = c.savedAtPeak(ctx, e, p)
 	isProven := name != "" && !lacksValues
 	if name == "" && err == nil {

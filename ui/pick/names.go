@@ -87,6 +87,8 @@ type peak struct {
 	times []metrics.Peak
 	// atNeighbor is true for each model file that was last written at an adjacent, worse evaluation.
 	atNeighbor map[string]bool
+	// numbered is the result of numberedAt, if the hooks have not observed the times.
+	numbered []checkpoint
 }
 
 // pick returns the best checkpoint and the reason for choosing it, or "" if it cannot be identified.
@@ -131,8 +133,33 @@ func mayKeepBest(all []checkpoint) bool {
 		return false
 	}
 	c := all[0]
-	numbered := !math.IsNaN(c.step) || !math.IsNaN(c.epoch) || !math.IsNaN(c.number)
+	numbered := !math.IsNaN(c.step) || !math.IsNaN(c.namedEpoch())
 	return !numbered && !regexp.MustCompile(`last|latest|final`).MatchString(c.stem)
+}
+
+// namedEpoch returns the epoch or the unlabeled counter in the name of a checkpoint, or NaN.
+func (c checkpoint) namedEpoch() float64 {
+	if math.IsNaN(c.epoch) {
+		return c.number
+	}
+	return c.epoch
+}
+
+// numberedAt is like savedAt, but returns nil unless the names span exactly as many epochs as the
+// logs.
+func (n checkpointNames) numberedAt(all []checkpoint, p *peak) []checkpoint {
+	first, last := math.Inf(1), math.Inf(-1)
+	for _, c := range all {
+		if epoch := c.namedEpoch(); !math.IsNaN(epoch) {
+			first = min(first, epoch)
+			last = max(last, epoch)
+		}
+	}
+	at, _, certain := n.savedAt(all, p)
+	if !certain || last-first != p.lastEpoch-p.firstEpoch {
+		return nil
+	}
+	return at
 }
 
 // savedAt returns the checkpoints whose names place them at the peak. certain is false if that

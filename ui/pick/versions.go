@@ -53,6 +53,12 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 		return "", 0, nil, nil
 	}
 	v := found[0]
+	// A slow save may end closer to the next evaluation than to its own, so the names decide.
+	if len(p.numbered) > 0 && v.namedEpoch() < p.numbered[0].namedEpoch() {
+		clear(p.atNeighbor)
+		return "", 0, nil, nil
+	}
+	isConfirmed := slices.Contains(pathsOf(p.numbered), v.path)
 	switch {
 	case slices.Contains(trainer, v.path):
 		why = append(why, message.New("pick.trainer"))
@@ -61,7 +67,9 @@ func (c *Picker) savedAtPeak(ctx context.Context, e *fsm.Experiment, p *peak) (n
 	case !p.explicit:
 		c.GuessGoal(p.metric, e)
 	}
-	if at, _, certain := names.savedAt([]checkpoint{v.checkpoint}, p); len(why) == 0 && !v.peak.Window.Observed && (len(at) == 0 || !certain) {
+	at, _, certain := names.savedAt([]checkpoint{v.checkpoint}, p)
+	isKnown := len(why) > 0 || v.peak.Window.Observed || isConfirmed || (len(at) > 0 && certain)
+	if !isKnown {
 		c.Guesses = append(c.Guesses, message.New("pick.time_guessed"))
 	}
 	if v.attempt != last {
@@ -213,7 +221,7 @@ func (n checkpointNames) preferred(list []version, trainer []string, p *peak, la
 	}
 	named, _, _ := n.savedAt(all, p)
 	narrow(func(v version) bool { return slices.Contains(pathsOf(named), v.path) })
-	narrow(func(v version) bool { return !math.IsNaN(v.step) || !math.IsNaN(v.epoch) || !math.IsNaN(v.number) })
+	narrow(func(v version) bool { return !math.IsNaN(v.step) || !math.IsNaN(v.namedEpoch()) })
 	narrow(func(v version) bool { return n.final.MatchString(v.stem) })
 	return slices.CompactFunc(list, func(a, b version) bool { return a.stem == b.stem }) // copies
 }
