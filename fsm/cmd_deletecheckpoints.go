@@ -122,7 +122,7 @@ func (t *tx) unpublish(a *Attempt) {
 }
 
 func (c *DeleteCheckpoints) check(v View) Result {
-	users := v.FileUsers()
+	users := v.UnfinishedUsers() // a finished continuation needs only the curves and the best one
 	count := 0
 	for _, named := range c.Attempts {
 		a := v.Attempt(named.Token)

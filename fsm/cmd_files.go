@@ -96,10 +96,22 @@ func (e *Experiment) HasFiles() bool {
 	return e.Status.Ended() && e.Attempts > 0 && e.FilesDeleted == nil
 }
 
-// FileUsers maps each run whose files may still be needed to a queued or running experiment that
-// needs them, because it starts after that run or uses its files, or else to one that continues it.
-// A continuation does not count if it is among the runs that are deleted together.
+// FileUsers is like UnfinishedUsers, but also counts the finished continuations that have files,
+// unless they are among the runs that are deleted together.
 func (v View) FileUsers(together ...uint64) map[uint64]uint64 {
+	users := v.UnfinishedUsers()
+	for e, original := range v.whole().continuations() {
+		isDeleted := e.HasFiles() && users[e.ID] == 0 && slices.Contains(together, e.ID)
+		if e.needsOriginal() && !isDeleted {
+			users[original] = e.ID
+		}
+	}
+	return users
+}
+
+// UnfinishedUsers maps each run whose files may still be needed to a queued or running experiment
+// that needs them, because it starts after that run, uses its files or continues it.
+func (v View) UnfinishedUsers() map[uint64]uint64 {
 	v = v.whole() // hidden runs need files too
 	users, seen := map[uint64]uint64{}, map[uint64]bool{}
 	for _, status := range []Status{Running, Pending, Held} {
@@ -118,12 +130,9 @@ func (v View) FileUsers(together ...uint64) map[uint64]uint64 {
 			if spec.Like != 0 {
 				users[spec.Like] = e.ID
 			}
-		}
-	}
-	for e, original := range v.continuations() {
-		isDeleted := e.HasFiles() && users[e.ID] == 0 && slices.Contains(together, e.ID)
-		if e.needsOriginal() && !isDeleted {
-			users[original] = e.ID
+			for last := v.Continued(e); last != nil; last = v.Continued(v.Experiment(last.Experiment)) {
+				users[last.Experiment] = e.ID
+			}
 		}
 	}
 	return users

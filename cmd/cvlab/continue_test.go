@@ -39,8 +39,9 @@ c=$(again $a --continue -- sh -c 'rm $CVLAB_PREVIOUS_DIR/last.pt'); cvlab wait $
 		name: "a program that starts over",
 		script: start + `put over.sh 'for n in $(seq $2); do echo "epoch $n val_acc=0.$n"; sleep 0.2; echo $n > last.pt; done'
 p=$(hold -- sh over.sh --epochs 6); finish $p >&2; b=$(again $p --continue --set epochs=8); cvlab wait $b >&2
-cvlab show $b | grep -o 'but started over'; refused cvlab rerun $p --continue --set epochs=9 | grep -o 'started over instead of resuming'`,
-		want: "but started over\nstarted over instead of resuming\n",
+cvlab show $b | grep -o 'but started over'; cvlab why $b | grep -c 'started over'
+refused cvlab rerun $p --continue --set epochs=9 | grep -o 'started over instead of resuming'`,
+		want: "but started over\n1\nstarted over instead of resuming\n",
 	}, {
 		name: "no start without the files of the original",
 		script: start + `b=$(again $a --continue --set epochs=5 --hold); refused cvlab delete $a --yes | grep -c "run $b continues it"
@@ -67,6 +68,23 @@ p=$(cvlab project import ~/export --project back | sed -n 's/.* imported as expe
 refused cvlab rerun $p --continue | grep -o 'was imported'
 b=$(again $p --continue --set epochs=5 --on-resume none); cvlab wait $b >&2; curve $b`,
 		want: "was imported\n0.1 0.2 0.3 0.4 0.5\n",
+	}, {
+		name: "an export has the whole training",
+		script: start + `put best.sh '. ./train.sh; cp last.pt best.pt'
+p=$(hold --project whole -- sh best.sh --epochs 3); finish $p >&2; b=$(again $p --continue --set epochs=5); cvlab wait $b >&2
+cvlab project export whole -o ~/whole >&2; cvlab delete $p $b --yes >&2
+b=$(cvlab project import ~/whole/whole/$b-* --project again | sed -n 's/.* imported as experiment //p')
+curve $b; refused cvlab get $b:best | grep -o '.attempts/1/code/best.pt'`,
+		want: "0.1 0.2 0.3 0.4 0.5\n.attempts/1/code/best.pt\n",
+	}, {
+		name: "deleted checkpoints",
+		script: start + `put best.sh '. ./train.sh; cp last.pt best.pt'
+p=$(hold -- sh best.sh --epochs 3); finish $p >&2; b=$(again $p --continue --set epochs=5); cvlab wait $b >&2
+cvlab delete $b --checkpoints --yes >&2
+refused cvlab get $b/last.pt | grep -o 'was deleted'; refused cvlab rerun $b --continue | grep -o 'were deleted'
+cvlab delete $p --checkpoints --yes >&2; refused cvlab get $p:last | grep -o 'was deleted'
+curve $b; cvlab get $b:best -o best >&2; cat best/best.pt`,
+		want: "was deleted\nwere deleted\nwas deleted\n0.1 0.2 0.3 0.4 0.5\n5\n",
 	}, {
 		name: "refusals",
 		script: start + `p=$(hold -- sh -c 'echo 1 > log.txt; exit 1'); refused cvlab rerun $p --continue | grep -o 'only a finished run'

@@ -1,11 +1,13 @@
 package present
 
 import (
+	"cmp"
 	"regexp"
 	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
+	"github.com/deveronica/cvlab/ui/api"
 )
 
 // These match the line of a program's output that explains its failure.
@@ -27,8 +29,12 @@ func pattern(text string) func() *regexp.Regexp {
 }
 
 // Remedy says how to proceed if a program has failed on something that it would have had in the
-// user's own terminal. It returns the zero message for other failures.
+// user's own terminal, or has completed without continuing its original. It returns the zero message
+// otherwise.
 func (s *Presenter) Remedy(e *fsm.Experiment) message.Message {
+	if x := s.continues(e); x != nil && x.StartedOver && e.Status == fsm.Completed {
+		return cmp.Or(s.Restart(e), &api.Restart{}).Codes["sentence"]
+	}
 	a := s.View.Attempt(e.Token)
 	if e.Status != fsm.Failed || e.Hidden || a == nil || a.Class != fsm.ClassUserError {
 		return message.Message{}

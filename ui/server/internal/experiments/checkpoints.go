@@ -31,7 +31,7 @@ func (s *Handlers) DeleteCheckpoints(w http.ResponseWriter, r *http.Request, q a
 	}
 	d := &checkpointDeletion{
 		Picker:   pick.Picker{View: v, Charts: s.Charts, Files: s.Gate.ForUser(caller.User, handler.IsAdmin(v, caller))},
-		rankings: analysis.ProjectRankings(v), users: v.FileUsers(), isSelection: q.Select != nil,
+		rankings: analysis.ProjectRankings(v), users: v.UnfinishedUsers(), isSelection: q.Select != nil,
 		isReviewed: q.DryRun || q.Listed != "",
 		command:    fsm.DeleteCheckpoints{Seen: v.Index()},
 	}
@@ -74,7 +74,7 @@ func abridged(all []message.Message) message.Message {
 type checkpointDeletion struct {
 	pick.Picker
 	rankings *analysis.Rankings
-	users    map[uint64]uint64 // see FileUsers
+	users    map[uint64]uint64 // see UnfinishedUsers
 	// retriable holds the unsuccessful runs that take files from others.
 	retriable []*fsm.Experiment
 	// isSelection is set if the runs were not named, so that those with nothing to delete are normal.

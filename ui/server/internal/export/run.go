@@ -66,7 +66,7 @@ func (s *Handler) writeRun(out *tar.Writer, control *http.ResponseController, r 
 		x.writeMetrics(last)
 		x.writeFile(api.ExportPackages, runs.Of(last), runs.Packages, 0o600)
 	}
-	for a := range v.Attempts(id) {
+	for a := range v.Lineage(id) {
 		for _, p := range record.Parts {
 			if p.Attempt == a.Number && !a.FilesDeleted {
 				x.writePart(p, runs.OfRank(a, p.Rank))
@@ -107,7 +107,7 @@ func (x *run) record(presenter *present.Presenter) api.ExportedRun {
 		}
 	}
 	last := 0
-	for a := range x.v.Attempts(x.e.ID) {
+	for a := range x.v.Lineage(x.e.ID) {
 		for rank, p := range a.Parts() {
 			if p.StartedAt.IsZero() {
 				continue

@@ -249,10 +249,11 @@ func (c *chooser) match(ctx context.Context, e *fsm.Experiment, pattern string, 
 // checkNotDeleted returns an error if a checkpoint, which may be a directory, was deleted and no
 // later attempt has written it again. attempt is as in fsm.EarlierFile.
 func (c *chooser) checkNotDeleted(ctx context.Context, e *fsm.Experiment, name string, attempt int) error {
-	if e.CheckpointsDeleted == nil {
+	attempts := slices.Collect(c.View.Lineage(e.ID))
+	if !slices.ContainsFunc(attempts, func(a *fsm.Attempt) bool { return len(a.Deleted) > 0 }) {
 		return nil
 	}
-	for _, a := range slices.Backward(slices.Collect(c.View.Lineage(e.ID))) {
+	for _, a := range slices.Backward(attempts) {
 		if attempt != 0 && a.Number != attempt {
 			continue
 		}
