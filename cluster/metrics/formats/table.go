@@ -158,7 +158,9 @@ func (r *tableReader) begin(line []byte) bool {
 	r.comma = sep != ','
 	if header == nil {
 		r.kind = KindThings
-		r.notes.add(r.text.n, message.New("metrics.no_header", "file", r.notes.file, "line", r.text.n))
+		if !strings.Contains(strings.ToLower(r.notes.file), "pred") { // nobody expects a chart of predictions
+			r.notes.add(r.text.n, message.New("metrics.no_header", "file", r.notes.file, "line", r.text.n))
+		}
 		return false
 	}
 	names := namesOf(splitRow(nil, Legible(header.text), sep))

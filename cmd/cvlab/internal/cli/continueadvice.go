@@ -36,6 +36,11 @@ func ContinueCommand(run string, sets ...string) string {
 	return term.Plain(term.ShellLine(words))
 }
 
+// RetrySweepAdvice names the command that repeats the failed runs of a sweep.
+func RetrySweepAdvice(sweep string) string {
+	return "To repeat a sweep's failed runs, with --current for your fix: cvlab retry --sweep " + sweep
+}
+
 // ContinueAdvice says how a run goes on from its present status.
 func ContinueAdvice(e *api.Experiment) string {
 	more := "To train for more epochs: " + ContinueCommand(term.ID(e.ID), "epochs=200")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -36,12 +37,36 @@ func taskAdvice(word string) string {
 		return "Did you mean queue?\nList finished runs too: cvlab queue --all\nFind a run by a word or a value: cvlab queue 'lr=0.1'"
 	case "continue", "extend":
 		return "To train a run for more epochs: cvlab rerun ID --continue --set epochs=N"
+	case "clean", "cleanup", "prune", "gc":
+		return "Did you mean delete?\nSee what uses the space: cvlab storage\n" +
+			"Keep only the best checkpoint of each run: cvlab delete --mine --checkpoints"
 	case "tensorboard", "tb":
 		return "Download the runs, and start TensorBoard on your own computer:\n" +
 			"  cvlab get 17-19 DIR -o tb   # DIR is where the program writes its events\n" +
 			"  tensorboard --logdir tb\nLearn more: cvlab help recipes"
 	case "note", "notes", "annotate", "comment":
 		return "Label a run with: cvlab tag ID TAG\nWrite longer notes on its page in the web UI: cvlab open ID"
+	}
+	return ""
+}
+
+// lengthFlag matches the options with which programs set how long they train.
+var lengthFlag = regexp.MustCompile(`epoch|step|iter`)
+
+// flagAdvice returns the command for the task that an unknown flag of cmd suggests, or "".
+func flagAdvice(cmd *cobra.Command, flag string) string {
+	run := "ID"
+	if args := cmd.Flags().Args(); len(args) > 0 {
+		run = args[0]
+	}
+	repeats := slices.Contains([]string{"resume", "retry", "rerun"}, cmd.Name())
+	switch {
+	case repeats && lengthFlag.MatchString(flag):
+		return "To train a run for longer: " + ContinueCommand(run, flag+"=N")
+	case cmd.Name() == "resume":
+		return "This command resumes machines. To go on from a run's checkpoint: " + ContinueCommand(run)
+	case cmd.Name() == "rerun" && slices.Contains([]string{"sweep", "status", "failed"}, flag):
+		return RetrySweepAdvice("ID")
 	}
 	return ""
 }
@@ -123,6 +148,9 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	if (word == "all" || word == "a") && cmd.Flag("mine") != nil {
 		return exitcode.Usagef("%w. %s", err, selectAllHint)
+	}
+	if advice := flagAdvice(cmd, word); advice != "" {
+		return exitcode.Usagef("%w. %s", err, advice)
 	}
 	if (word == "machine" || word == "node") && cmd.Flag("device") != nil {
 		return exitcode.Usagef("%w. Choose a machine with --device MACHINE, or their number with --machines", err)

@@ -150,7 +150,7 @@ var otherTools = map[string][]string{
 	"open":    {"ui", "web", "browse", "dashboard"},
 	"cancel":  {"stop", "kill", "scancel"},
 	"retry":   {"restart", "requeue"},
-	"delete":  {"rm", "prune", "clean"},
+	"delete":  {"rm"},
 	"devices": {"sinfo", "gpus", "machines"},
 	"usage":   {"sreport", "hours"},
 	"storage": {"df", "du", "disk"},

@@ -34,8 +34,8 @@ func (s *Snapshot) withFormer(names []string, former []api.CodeFile) []string {
 	return all
 }
 
-// Changed returns the sorted paths of the files that differ between two snapshots, or that only one
-// of them has.
+// Changed returns the paths of the files that differ between two snapshots, or that only one of them
+// has. New files come last, because lists are abridged.
 func Changed(before, after []api.CodeFile) []string {
 	unmatched := map[string]api.CodeFile{}
 	for _, f := range slices.Concat(before, after) {
@@ -45,5 +45,13 @@ func Changed(before, after []api.CodeFile) []string {
 			unmatched[f.Path] = f
 		}
 	}
-	return slices.Sorted(maps.Keys(unmatched))
+	var edited []string
+	for _, f := range before {
+		if _, changed := unmatched[f.Path]; changed {
+			edited = append(edited, f.Path)
+			delete(unmatched, f.Path)
+		}
+	}
+	slices.Sort(edited)
+	return append(edited, slices.Sorted(maps.Keys(unmatched))...)
 }

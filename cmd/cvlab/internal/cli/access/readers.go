@@ -31,7 +31,7 @@ you and administrators manage its readers.`,
   cvlab project readers thesis --private   # also works before the first run
   cvlab project readers thesis --add bob,minji
   cvlab project readers thesis --public    # make it visible to all users again`,
-		Args: cli.MaxArgs(1),
+		Args: cli.RangeArgs(0, 1, "project name\nTo let a user read a project, and hide it from the others: cvlab project readers PROJECT --add USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			named := len(patch.Add)+len(patch.Remove) > 0
 			switch {

@@ -102,7 +102,7 @@ func (r Row) Name() string {
 	case r.Sweep != nil:
 		return cmp.Or(r.Sweep.Label, r.Sweep.Name)
 	case r.Folded():
-		return r.Members[0].Name
+		return withoutParams(r.Members[0])
 	}
 	return Label(r.Members[0])
 }
@@ -153,7 +153,7 @@ func QueueTable(ios *term.IO, rows []Row, now time.Time, title string, value fun
 	for i, r := range rows {
 		cells, params, figure := r.cells(now), "", ""
 		if unfolded && !r.Folded() {
-			cells[1], params = leads[i].Name, Params(leads[i].Params)
+			cells[1], params = withoutParams(leads[i]), Params(leads[i].Params)
 		}
 		if note := &cells[len(cells)-1]; reasons > 0 && !r.waits() {
 			*note = term.Ellipsize(*note, noteWidth)

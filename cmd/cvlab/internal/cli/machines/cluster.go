@@ -350,6 +350,10 @@ func resumeCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume MACHINE",
 		Short: "Resume scheduling on a drained machine",
+		Long: `Resume scheduling on a drained machine.
+
+To resume a failed or cancelled run, use "cvlab retry ID". To train a run for more epochs, use
+"cvlab rerun ID --continue --set epochs=N".`,
 		Args:  cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Resume(ctx, args[0]); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli/display"
@@ -54,9 +55,9 @@ func confirmCheckpoints(ctx context.Context, ios *term.IO, c *client.Client, q a
 	if !term.IsTerminal(ios.Stdin) {
 		return q, exitcode.Usagef("This would delete %s. Pass --yes to confirm", describeCheckpoints(would))
 	}
-	includesKept := len(would.Keep)+len(would.Best) > 0 && !q.SpareKept
-	if includesKept && len(would.Experiments) > 1 {
-		also, err := ios.Confirm(ctx, "Delete the checkpoints of those runs too?")
+	if kept := slices.Concat(would.Keep, would.Best); len(kept) > 0 && !q.SpareKept && len(would.Experiments) > 1 {
+		ids := display.Ranges(slices.Compact(slices.Sorted(slices.Values(kept))))
+		also, err := ios.Confirm(ctx, "Also delete all but the best checkpoint of "+ids+"?")
 		if err != nil {
 			return q, err
 		}
@@ -82,8 +83,12 @@ func printCheckpoints(ios *term.IO, w io.Writer, d api.DeletedCheckpoints, spare
 		for _, f := range run.Delete {
 			fmt.Fprintf(w, "  delete %10s  %s\n", term.Size(f.Bytes), term.Plain(f.Path))
 		}
-		for _, f := range run.Keep {
-			fmt.Fprintf(w, "  keep   %10s  %s (%s)\n", term.Size(f.Bytes), term.Plain(f.Path), term.Plain(f.Reason))
+		for i, f := range run.Keep {
+			reason := f.Reason
+			if i > 0 && reason == run.Keep[i-1].Reason {
+				reason = "likewise"
+			}
+			fmt.Fprintf(w, "  keep   %10s  %s (%s)\n", term.Size(f.Bytes), term.Plain(f.Path), term.Plain(reason))
 		}
 	}
 	if d.Message != "" {

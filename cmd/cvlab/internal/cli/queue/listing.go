@@ -63,6 +63,7 @@ func (x listing) print(ios *term.IO) error {
 	case ios.JSON:
 		return ios.PrintJSON(x.page)
 	case !term.IsTerminal(ios.Stdout):
+		x.notePipe(ios)
 		return printQueue(ios, x.page, x.sort)
 	}
 	if err := x.printRows(ios); err != nil {
@@ -70,6 +71,14 @@ func (x listing) print(ios *term.IO) error {
 	}
 	x.printHint(ios)
 	return nil
+}
+
+// notePipe tells a person who pipes finished runs into grep that their labels are not there.
+func (x listing) notePipe(ios *term.IO) {
+	isLabeled := func(e api.Experiment) bool { return e.Label != "" && e.Status.Ended() }
+	if term.IsTerminal(ios.Stderr) && !x.searched && slices.ContainsFunc(x.page.Experiments, isLabeled) {
+		fmt.Fprintln(ios.Stderr, "note: a pipe gets no scripts or parameters. To find a run by those: cvlab queue 'lr=0.1'")
+	}
 }
 
 func (x listing) printRows(ios *term.IO) error {

@@ -36,7 +36,7 @@ func queueCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "queue [ID… | FILTER]",
 		Aliases: []string{"ls", "status"},
-		Short:   "List active and queued runs",
+		Short:   "List active and queued runs, or find any run by a filter",
 		Long: `List active and queued runs. With IDs, a filter, --all, --status, --sweep, --since or --until,
 finished runs are included too. Dates are in this machine's time zone.
 

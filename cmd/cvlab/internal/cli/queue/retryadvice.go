@@ -30,9 +30,13 @@ func adviseContinue(env *cli.Env, c *cobra.Command) {
 		if err == nil || len(args) != 1 || env.JSON {
 			return err
 		}
-		if e := env.Peek(cmd.Context(), run); e != nil && e.Status == fsm.Completed {
-			return fmt.Errorf("%w\n%s", err, cli.ContinueAdvice(e))
+		e := env.Peek(cmd.Context(), run)
+		if e == nil || e.Status != fsm.Completed {
+			return err
 		}
-		return err
+		if e.Sweep != nil {
+			err = fmt.Errorf("%w\n%s", err, cli.RetrySweepAdvice(fmt.Sprint(*e.Sweep)))
+		}
+		return fmt.Errorf("%w\n%s", err, cli.ContinueAdvice(e))
 	}
 }

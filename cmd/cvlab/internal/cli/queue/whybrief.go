@@ -18,7 +18,7 @@ func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
 	more := fmt.Sprintf("More: cvlab why %d --details", x.ID)
 	switch {
 	case x.Status == fsm.Failed:
-		more = fmt.Sprintf("Output: cvlab logs %d · %s", x.ID, more)
+		more = fmt.Sprintf("Output: cvlab logs %d · After a fix: cvlab rerun %[1]d --current · %s", x.ID, more)
 	case x.Status == fsm.Running:
 		more = fmt.Sprintf("Where it spends its time: cvlab stack %d · %s", x.ID, more)
 	}

@@ -96,7 +96,7 @@ func listCheckpointsAndMedia(ctx context.Context, ios *term.IO, c *client.Client
 	return nil
 }
 
-const allFilesUsage = "include the shipped code, other inputs, writes to environments and __pycache__"
+const allFilesUsage = "include writes to environments, __pycache__ and, while the run is active, its shipped code and other inputs"
 
 func isAuxiliary(f api.RunFile) bool { return f.Auxiliary }
 

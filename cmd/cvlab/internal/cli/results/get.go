@@ -63,8 +63,12 @@ func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) str
 	if q.Attempt > 0 {
 		return fmt.Sprintf("%s --attempt %d", hint, q.Attempt)
 	}
-	if d, err := c.Get(ctx, q.ID); err == nil && len(d.Attempts) > 1 {
+	d, _ := c.Get(ctx, q.ID) // the hint is useful without it
+	if len(d.Attempts) > 1 {
 		hint += fmt.Sprintf("\nAn earlier attempt may have it: cvlab files %d --attempt %d", q.ID, d.Attempts[len(d.Attempts)-2].Number)
+	}
+	if d.Spec.Code != "" && d.Status.Ended() {
+		hint += "\nIts shipped code is in the export of its project: cvlab project export " + term.Plain(term.ShellLine([]string{d.Project}))
 	}
 	return hint
 }

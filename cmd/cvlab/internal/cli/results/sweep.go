@@ -119,6 +119,9 @@ func printSweep(ios *term.IO, r sweepReport) error {
 	term.PrintText(ios.Stdout, "", fmt.Sprintf("Sweep %d, %s: %s by %s in %s", s.ID, display.Shown(ios.Stdout, s.Label, s.Name), term.Count(s.Total, ios.Reword("experiment")), s.User, s.Project))
 	display.PrintCounts(ios, s.Counts, s.Paused)
 	printFailure(ios, s)
+	if s.Counts[fsm.Failed] > 0 && term.IsTerminal(ios.Stdout) {
+		display.PrintField(ios, "retry", fmt.Sprintf("cvlab retry --sweep %d; add --current after a fix", s.ID))
+	}
 	switch {
 	case s.EndedAt != nil:
 	case s.ExpectedEnd.Known():
