@@ -282,7 +282,7 @@ func (r *exporting) addManifest(name string, in io.Reader) error {
 // fetchPart downloads the log and the files of a part.
 func (r *exporting) fetchPart(ctx context.Context, p api.ExportedPart) error {
 	q := client.FilesQuery{ID: r.record.Run.ID, Attempt: p.Attempt, Rank: p.Rank}
-	g := &getter{client: r.client, query: q, into: r.root, bar: r.bar}
+	g := &getter{client: r.client, query: q, into: r.root, bar: r.bar, replacer: &replacer{yes: true}} // an export updates its own files
 	defer func() { r.bytes += g.bytes }()
 	manifest := r.manifests[p.Dir]
 	linked := map[string]api.RunFile{}
