@@ -216,7 +216,7 @@ var withoutTranscript = map[string][]string{
 		"machine leave", "machine remove", "machine reset-identity", "ssh-config", "uninstall",
 		"user account",
 	},
-	"confirms with a sentence that has no value to parse": {"resumable clear", "user unblock"},
+	"confirms with a sentence that has no value to parse": {"project use", "rename", "resumable clear", "user unblock"},
 }
 
 func TestEveryCommandHasATranscript(t *testing.T) {

@@ -15,7 +15,7 @@ func TestReserveAndScheduling(t *testing.T) {
 		{"reserve m1 --to 25:00", "Invalid time", exitUsage},
 		{"reserve m1 --to +2h --maintenance --note driver", "reservation 1: m1 for maintenance until", 0},
 		{"reserve", "driver", 0},
-		{"run --preemptible -- true", "restarts from scratch", 0},
+		{"run --preemptible -- true", "added to the queue", 0},
 		{"share", "project ", 0},
 		{"unreserve 1", "cancelled reservation 1", 0},
 		{"reserve", "No reservations", 0},

@@ -141,6 +141,8 @@ func (c calls) experiments(m *nodetest.Node, x *client.Client) uint64 {
 	id := added.Experiments[0].ID
 	detail, err := client.GetSince[api.Detail](ctx, x, api.QueuePath(id, ""), nil, added.Index)
 	c.check("client.GetSince", detail, err, detail.ID == id)
+	listed, err := client.Get[api.Queue](ctx, x, "/api/queue", client.QueueValues(api.QueueQuery{IDs: []uint64{id}}))
+	c.check("client.QueueValues", listed, err, len(listed.Experiments) == 1 && listed.Experiments[0].ID == id)
 	var output []byte
 	final, err := x.FollowLogs(ctx, id, client.LogOptions{}, func(p client.LogPiece) error {
 		output = append(output, p.Data...)
