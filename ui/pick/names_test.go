@@ -51,9 +51,9 @@ func TestPatterns(t *testing.T) {
 func TestBestCheckpoint(t *testing.T) {
 	nan := math.NaN()
 	epochs := func(first, best, last float64) *peak {
-		return &peak{"m", 0.25, best, best, first, last, best == last, false, nil, nil}
+		return &peak{"m", 0.25, best, best, first, last, best == last, false, nil, nil, nil}
 	}
-	steps := func(step, epoch float64) *peak { return &peak{"m", 0.25, step, epoch, 0, 9, false, false, nil, nil} }
+	steps := func(step, epoch float64) *peak { return &peak{"m", 0.25, step, epoch, 0, 9, false, false, nil, nil, nil} }
 	explicit := func(p *peak) *peak { p.explicit = true; return p }
 	for _, c := range []struct {
 		name, files string
@@ -78,7 +78,7 @@ func TestBestCheckpoint(t *testing.T) {
 		{"Lightning kept the last", "epoch=9-step=100.ckpt", steps(19, 1), nil, ""},
 		{"Lightning without steps", "epoch=3.ckpt epoch=4.ckpt", steps(39, 3), nil, "epoch=3.ckpt"},
 		{"Lightning's progress bar", "epoch=3-step=40.ckpt", epochs(0, 3, 9), nil, "epoch=3-step=40.ckpt"},
-		{"iterations", "model_0004999.pth model_0009999.pth model_final.pth", &peak{"m", 1, 4999, nan, nan, nan, false, false, nil, nil}, nil, "model_0004999.pth"},
+		{"iterations", "model_0004999.pth model_0009999.pth model_final.pth", &peak{"m", 1, 4999, nan, nan, nan, false, false, nil, nil, nil}, nil, "model_0004999.pth"},
 		{"same numbering", "epoch_1.pt epoch_2.pt epoch_3.pt", epochs(1, 2, 3), nil, "epoch_2.pt"},
 		{"names from 0, logs from 1", "epoch_0.pt epoch_1.pt epoch_2.pt", epochs(1, 2, 3), nil, "epoch_1.pt"},
 		{"names from 1, logs from 0", "ckpt_1.pt ckpt_2.pt ckpt_3.pt", epochs(0, 1, 2), nil, "ckpt_2.pt"},
