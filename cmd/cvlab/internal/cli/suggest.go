@@ -23,10 +23,16 @@ func UnknownCommand(cmd *cobra.Command, word string) error {
 	if advice := taskAdvice(strings.ToLower(word)); advice != "" && aboutRuns {
 		return exitcode.Usagef("Unknown command %q. %s", word, advice)
 	}
-	if meant := suggestions(cmd, strings.ToLower(word)); len(meant) > 0 {
-		return exitcode.Usagef("Unknown command %q. Did you mean %s?", word, strings.Join(meant, " or "))
+	advice := "See " + cmd.CommandPath() + " --help"
+	meant := suggestions(cmd, strings.ToLower(word))
+	if len(meant) > 0 {
+		advice = "Did you mean " + strings.Join(meant, " or ") + "?"
 	}
-	return exitcode.Usagef("Unknown command %q. See %s --help", word, cmd.CommandPath())
+	wantsNewReport := cmd.Name() == "report" && (len(meant) == 0 || meant[0] == "save")
+	if wantsNewReport {
+		advice += "\nTo make a report of some runs:\n  cvlab table 17-20 -o report.md\n  cvlab report save report.md"
+	}
+	return exitcode.Usagef("Unknown command %q. %s", word, advice)
 }
 
 // taskAdvice returns the way to do the task that a guessed command stands for, if naming a

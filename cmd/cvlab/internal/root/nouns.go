@@ -15,7 +15,7 @@ import (
 var overview = []struct{ title, commands string }{
 	{"Get started", "dev install login doctor"},
 	{"Submit and follow runs", "run shell queue mine why logs top cancel"},
-	{"See results", "show sweep get open"},
+	{"See results", "show sweep table get open"},
 	{"More commands", "runs dataset project report gpu machine cluster storage user token limit secret notify admin"},
 	{help.Inline, "certificate completion example mcp openapi ssh-config version view"},
 }

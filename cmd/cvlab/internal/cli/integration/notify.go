@@ -35,7 +35,7 @@ func notifyAddCommand(env *cli.Env) *cobra.Command {
 	var on []string
 	c := &cobra.Command{
 		Use:   "add ADDRESS",
-		Short: "Send notifications to a chat, an email address or a webhook",
+		Short: "Send notifications to a chat on your phone, email or a webhook",
 		Args:  cli.ExactArgs(1, "address, such as ana@uni.example or https://hooks.slack.com/…"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			q.URL = args[0]

@@ -57,7 +57,7 @@ func confirmCheckpoints(ctx context.Context, ios *term.IO, c *client.Client, q a
 	}
 	if kept := slices.Concat(would.Keep, would.Best); len(kept) > 0 && !q.SpareKept && len(would.Experiments) > 1 {
 		ids := display.Ranges(slices.Compact(slices.Sorted(slices.Values(kept))))
-		also, err := ios.Confirm(ctx, "Also delete all but the best checkpoint of "+ids+"?")
+		also, err := ios.Confirm(ctx, "Also delete all but the best checkpoint of these runs ("+ids+")?")
 		if err != nil {
 			return q, err
 		}

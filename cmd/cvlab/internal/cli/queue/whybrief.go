@@ -16,10 +16,10 @@ import (
 // none of them, because a remedy is at the end of its sentence. A width of 0 means no limit.
 func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
 	more := fmt.Sprintf("More: cvlab why %d --details", x.ID)
-	switch {
-	case x.Status == fsm.Failed:
+	switch x.Status {
+	case fsm.Failed:
 		more = fmt.Sprintf("Output: cvlab logs %d · After a fix: cvlab rerun %[1]d --current · %s", x.ID, more)
-	case x.Status == fsm.Running:
+	case fsm.Running:
 		more = fmt.Sprintf("Where it spends its time: cvlab stack %d · %s", x.ID, more)
 	}
 	for _, text := range []string{x.Headline(now), x.Activity, mainFact(x, now)} {

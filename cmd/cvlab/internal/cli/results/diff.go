@@ -22,7 +22,7 @@ func diffCommand(env *cli.Env) *cobra.Command {
 		Use:     "diff A B",
 		Aliases: []string{"compare"},
 		Short:   "Compare the config, code, packages, data and results of two runs",
-		Args:    cli.ExactArgs(2, "run ID"),
+		Args:    cli.ExactArgs(2, "run ID\nTo compare the results of more runs: cvlab table 17-20"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := env.ExperimentID(cmd.Context(), args[0])
 			if err != nil {

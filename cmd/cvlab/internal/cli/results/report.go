@@ -31,10 +31,11 @@ func reportCommand(env *cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "report COMMAND", Short: "Manage Markdown reports with live charts, tables and images", Args: cli.NoArgs,
 		Long: "A report is a Markdown document with blocks that display runs. Every machine serves it\nat /reports/ID. Learn more: cvlab help reports",
-		Example: `  cvlab report save week-12.md       # create a report; the first heading is its title
+		Example: `  cvlab table 17-20 -o week-12.md    # start with a table of some runs
+  cvlab report save week-12.md       # create a report; the first heading is its title
+  cvlab report export 3              # export one HTML file to email or print
   cvlab report show 3 > week-12.md   # download its Markdown
-  cvlab report save week-12.md --id 3
-  cvlab report export 3              # export one HTML file to email or print`,
+  cvlab report save week-12.md --id 3`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	c.AddCommand(reportListCommand(env), reportSaveCommand(env), reportExportCommand(env),

@@ -29,7 +29,7 @@ func tableCommand(env *cli.Env) *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "table [PROJECT | SWEEP | ID...] [FILTER]",
-		Short: "Print mean ± standard deviation over seeds, also as Markdown, CSV or LaTeX",
+		Short: "Make a table of mean ± std over seeds: text, Markdown, CSV or LaTeX",
 		Long: `Print the mean and sample standard deviation of metrics over seeds, with one row for each
 combination of the other settings. By default, values are taken at the step where each
 run's goal is best, and only completed runs are averaged.

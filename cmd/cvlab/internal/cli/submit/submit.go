@@ -37,8 +37,9 @@ func runCommand(env *cli.Env) *cobra.Command {
 		Use:   "run FILE.yaml | run [flags] -- CMD ARG… | run --sbatch SCRIPT [ARG…]",
 		Short: "Submit a run or a sweep",
 		Example: `  cvlab run config.yaml                          # a cvlab-kit config; lists in it are swept
-  cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key from the command line
   cvlab run --gpus 2 -- python train.py          # any command
+  cvlab run --set 'seed=[1,2,3]' -- python train.py {--seed}   # a sweep: one run for each value
+  cvlab run config.yaml --set lr='[0.1, 0.01]'   # sweep a key of a config
   cvlab run --machines 2 --gpus 4 -- torchrun train.py   # one model, eight ranks, two machines
   cvlab run --file m.pt=sweep:17:best -- python eval.py m.pt   # evaluate a sweep's best checkpoint
   cvlab run --dataset pets -- python train.py    # a registered dataset, at data/pets
@@ -79,6 +80,7 @@ func runSubmit(env *cli.Env, cmd *cobra.Command, f *submitFlags, args []string) 
 		return err
 	}
 	hintFiles(env.IO, request)
+	hintSeeds(env.IO, request)
 	if err := p.printAdded(added, key); err != nil || !f.follow {
 		return err
 	}
