@@ -87,7 +87,7 @@ function useRun(id: number): { run: Detail | null; error: number; refresh: () =>
   }, [id, live?.index, anew.value, round]);
   const known = run?.id === id ? run : null;
   // An event's result row may be partial, so the complete one stays until the next response.
-  const newer = known && live && live.index > known.index ? { ...known, ...live, label: live.label, result: known.result } : known;
+  const newer = known && live && live.index > known.index ? { ...known, ...live, label: live.label ?? "", result: known.result } : known;
   // Estimates change without a new index. The live ones are those that the lists show.
   return { run: newer && live ? { ...newer, expected_start: live.expected_start, expected_end: live.expected_end } : newer, error, refresh: () => setRound((n) => n + 1) };
 }
