@@ -71,7 +71,7 @@ func TestAdviceForAMember(t *testing.T) {
 			t.Errorf("piped output has changed:\n%s", out)
 		}
 	})
-	t.Run("email needs a mail server", func(t *testing.T) {
+	t.Run("undeliverable addresses get a warning", func(t *testing.T) {
 		const warning = "nothing will be delivered"
 		if _, stderr, code := ana.cvlab("notify", "add", "ana@uni.example"); code != 0 || !strings.Contains(stderr, warning) {
 			t.Errorf("exit code %d: %s", code, stderr)
@@ -82,6 +82,9 @@ func TestAdviceForAMember(t *testing.T) {
 		m.must("notify", "delivery", "--mail-server", "smtp://mail.invalid", "--mail-from", "cvlab@uni.example")
 		if out := ana.onTerminal("notify", "list"); strings.Contains(out, warning) {
 			t.Errorf("with a mail server:\n%s", out)
+		}
+		if _, stderr, _ := ana.cvlab("run", "--dry-run", "--notify", "http://localhost/hook", "--", "true"); !strings.Contains(stderr, warning) {
+			t.Errorf("a loopback address got: %s", stderr)
 		}
 	})
 }

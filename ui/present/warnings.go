@@ -1,6 +1,8 @@
 package present
 
 import (
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -26,17 +28,31 @@ func WarnParents(v fsm.View, s *fsm.Spec) []api.Problem {
 	return []api.Problem{api.NewProblem("after", message.New("api.parent_ended", "experiment", lost, "status", message.Word(e.Status)), hint)}
 }
 
-// WarnMail warns if a notification address needs the cluster's mail server, and there is none.
-func WarnMail(v fsm.View, addresses ...string) []api.Problem {
-	if d := v.Delivery(); d.MailServer != "" && d.MailFrom != "" {
-		return nil
-	}
+// WarnNotify warns if nothing can be delivered to a notification address: it needs the cluster's
+// mail server and there is none, or it is a loopback address.
+func WarnNotify(v fsm.View, addresses ...string) []api.Problem {
+	delivery := v.Delivery()
+	hasMailServer := delivery.MailServer != "" && delivery.MailFrom != ""
 	for _, address := range addresses {
-		if c, err := channel.Parse(address); err == nil && c.Kind == channel.Mail && c.URL == "" {
+		switch c, err := channel.Parse(address); {
+		case err != nil:
+		case c.Kind == channel.Mail && c.URL == "" && !hasMailServer:
 			return []api.Problem{api.NewProblem("notify", message.New("advice.mail_undelivered"), message.New("advice.use_chat"))}
+		case isLoopback(c.URL):
+			return []api.Problem{api.NewProblem("notify", message.New("advice.loopback_undelivered"), message.New("advice.use_lab_address"))}
 		}
 	}
 	return nil
+}
+
+// isLoopback reports whether a URL names whichever machine uses it.
+func isLoopback(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	ip, err := netip.ParseAddr(u.Hostname())
+	return strings.EqualFold(u.Hostname(), "localhost") || err == nil && ip.IsLoopback()
 }
 
 // UsualKit returns the cvlab-kit code version that most nodes have, breaking ties in lexical order.

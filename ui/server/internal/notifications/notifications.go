@@ -63,7 +63,7 @@ func subscription(v fsm.View, x *fsm.Subscription, mine bool) api.Subscription {
 	}
 	if mine {
 		out.URL, out.Problem = x.URL, x.Problem
-		out.Warnings = present.WarnMail(v, x.URL)
+		out.Warnings = present.WarnNotify(v, x.URL)
 	}
 	return out
 }

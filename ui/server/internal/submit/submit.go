@@ -113,7 +113,7 @@ func (s *Handlers) submit(w http.ResponseWriter, r *http.Request, key string, c 
 	out.Secrets = secrets.ForSubmission(s.View(r), r, &c.Spec)
 	lowered := lowerPriority(s.View(r), r, &c.Spec)
 	out.Warnings = append(out.Warnings, present.WarnPreemption(view, s.NowOf(view), user, &c.Spec)...)
-	out.Warnings = append(out.Warnings, present.WarnMail(view, c.Spec.Notify...)...)
+	out.Warnings = append(out.Warnings, present.WarnNotify(view, c.Spec.Notify...)...)
 	later, err := s.prepareResume(r, &c.Spec)
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func (s *Handlers) preview(w http.ResponseWriter, r *http.Request, q api.AddRequ
 		out.Fits = &fits
 	}
 	out.Warnings = append(out.Warnings, present.WarnPreemption(s.View(r), s.Cluster.Now(), handler.CallerOf(r).User, &made.Spec)...)
-	out.Warnings = append(out.Warnings, present.WarnMail(s.View(r), made.Spec.Notify...)...)
+	out.Warnings = append(out.Warnings, present.WarnNotify(s.View(r), made.Spec.Notify...)...)
 	return handler.Answer(w, http.StatusOK, out)
 }
 
