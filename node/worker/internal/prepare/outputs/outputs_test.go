@@ -171,3 +171,16 @@ func TestInheritedWritesAreFoundWithoutTheirRecord(t *testing.T) {
 		t.Errorf("got %+v", list)
 	}
 }
+
+func TestAShellHistoryIsNotReported(t *testing.T) {
+	f := Finder{RunDir: filepath.Join(t.TempDir(), "7/1")}
+	state := workdir.State(f.RunDir)
+	write(t, state, "seen.json")
+	seen := `{"paths": ["/home/ana/.bash_history", "/home/ana/loss_history"], "final": true}`
+	if err := os.WriteFile(filepath.Join(state, "seen.json"), []byte(seen), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if left := f.Find(t.Context()); !slices.Equal(left.Paths, []string{"/home/ana/loss_history"}) {
+		t.Errorf("got %+v", left)
+	}
+}
