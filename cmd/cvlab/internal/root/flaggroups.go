@@ -52,7 +52,7 @@ var flagGroups = map[string][]help.FlagGroup{
 
 // everydayFlags holds what -h shows of the top-level commands that have more than a dozen flags.
 var everydayFlags = map[string]string{
-	"run":        "name project follow dry-run gpus gpu-memory time-limit set python env dataset resumable",
+	"run":        "name project follow dry-run gpus gpu-memory time-limit set python env dataset file",
 	"rerun":      "current continue set name project follow dry-run gpus gpu-memory time-limit python env",
 	"shell":      "like name project gpus gpu-memory device time-limit idle-limit python env dataset",
 	"retry":      "mine project status sweep current gpus gpu-memory memory device time-limit",

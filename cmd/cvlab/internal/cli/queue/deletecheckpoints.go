@@ -56,8 +56,12 @@ func confirmCheckpoints(ctx context.Context, ios *term.IO, c *client.Client, q a
 		return q, exitcode.Usagef("This would delete %s. Pass --yes to confirm", describeCheckpoints(would))
 	}
 	if kept := slices.Concat(would.Keep, would.Best); len(kept) > 0 && !q.SpareKept && len(would.Experiments) > 1 {
-		ids := display.Ranges(slices.Compact(slices.Sorted(slices.Values(kept))))
-		also, err := ios.Confirm(ctx, "Also delete all but the best checkpoint of these runs ("+ids+")?")
+		kept = slices.Compact(slices.Sorted(slices.Values(kept)))
+		noun := "runs "
+		if len(kept) == 1 {
+			noun = "run "
+		}
+		also, err := ios.Confirm(ctx, "Also delete all but the best checkpoint of "+noun+display.Ranges(kept)+"?")
 		if err != nil {
 			return q, err
 		}

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,24 @@ func TestSeveralSeeds(t *testing.T) {
 		"{--seed} --sizes 128 256": "",
 	} {
 		if got := severalSeeds(strings.Fields("python train.py " + arguments)); got != want {
+			t.Errorf("%s: got %q, want %q", arguments, got, want)
+		}
+	}
+}
+
+func TestMissingCheckpoint(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("backbone.pth", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for arguments, want := range map[string]string{
+		"--ckpt ckpt/best.pt":               "ckpt/best.pt",
+		"--init backbone.pth ckpt=out.ckpt": "out.ckpt",
+		"--ckpt /data/best.pt":              "",
+		"--ckpt ../best.pt":                 "",
+		"--split test":                      "",
+	} {
+		if got := missingCheckpoint(strings.Fields("python eval.py " + arguments)); got != want {
 			t.Errorf("%s: got %q, want %q", arguments, got, want)
 		}
 	}
