@@ -53,7 +53,9 @@ func TestBestCheckpoint(t *testing.T) {
 	epochs := func(first, best, last float64) *peak {
 		return &peak{"m", 0.25, best, best, first, last, best == last, false, nil, nil, nil}
 	}
-	steps := func(step, epoch float64) *peak { return &peak{"m", 0.25, step, epoch, 0, 9, false, false, nil, nil, nil} }
+	steps := func(step, epoch float64) *peak {
+		return &peak{"m", 0.25, step, epoch, 0, 9, false, false, nil, nil, nil}
+	}
 	explicit := func(p *peak) *peak { p.explicit = true; return p }
 	for _, c := range []struct {
 		name, files string

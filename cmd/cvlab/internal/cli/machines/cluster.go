@@ -354,7 +354,7 @@ func resumeCommand(env *cli.Env) *cobra.Command {
 
 To resume a failed or cancelled run, use "cvlab retry ID". To train a run for more epochs, use
 "cvlab rerun ID --continue --set epochs=N".`,
-		Args:  cli.ExactArgs(1, "machine name or ID"),
+		Args: cli.ExactArgs(1, "machine name or ID"),
 		RunE: env.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Resume(ctx, args[0]); err != nil {
 				return orRunAdvice(ctx, env, args[0], err)
