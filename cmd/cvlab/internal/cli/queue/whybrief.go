@@ -15,19 +15,29 @@ import (
 // briefWhy returns the headline, the most useful other fact, and where to find more. It shortens
 // none of them, because a remedy is at the end of its sentence. A width of 0 means no limit.
 func briefWhy(x api.Explanation, width int, now time.Time) (lines []string) {
-	more := fmt.Sprintf("More: cvlab why %d --details", x.ID)
-	switch x.Status {
-	case fsm.Failed:
-		more = fmt.Sprintf("Output: cvlab logs %d · After a fix: cvlab rerun %[1]d --current · %s", x.ID, more)
-	case fsm.Running:
-		more = fmt.Sprintf("Where it spends its time: cvlab stack %d · %s", x.ID, more)
-	}
 	for _, text := range []string{x.Headline(now), x.Activity, mainFact(x, now)} {
 		if text != "" {
 			lines = append(lines, term.WrapAdvice(oneLine(text), width)...)
 		}
 	}
-	return append(lines, term.Wrap(more, cmp.Or(width, math.MaxInt))...)
+	return append(lines, nextCommands(x, cmp.Or(width, math.MaxInt)))
+}
+
+// nextCommands returns one line of commands to try next. It omits the last ones rather than break
+// a command in two.
+func nextCommands(x api.Explanation, width int) string {
+	var commands []string
+	switch x.Status {
+	case fsm.Failed:
+		commands = append(commands, fmt.Sprintf("Output: cvlab logs %d", x.ID), fmt.Sprintf("After a fix: cvlab rerun %d --current", x.ID))
+	case fsm.Running:
+		commands = append(commands, fmt.Sprintf("Where it spends its time: cvlab stack %d", x.ID))
+	}
+	commands = append(commands, fmt.Sprintf("More: cvlab why %d --details", x.ID))
+	for len(commands) > 1 && term.Columns(strings.Join(commands, " · ")) > width {
+		commands = commands[:len(commands)-1]
+	}
+	return strings.Join(commands, " · ")
 }
 
 // mainFact returns what matters most after the headline: a problem, or else what happens next.
