@@ -113,7 +113,7 @@ func (t *tx) checkOriginal(s *Spec) Result {
 	return ok()
 }
 
-// inheritFromOriginal gives a new continuation what an experiment keeps between its attempts.
+// inheritFromOriginal copies the state that attempts share from the original to a continuation.
 // Checkpoints contain absolute paths, so that includes the path of the run directory.
 func (t *tx) inheritFromOriginal(e *Experiment) {
 	last := t.view().Continued(e)

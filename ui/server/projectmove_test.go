@@ -56,7 +56,7 @@ func TestMovingRunsToAnotherProject(t *testing.T) {
 	}
 }
 
-// projectSecrets gives each project one secret.
+// projectSecrets is a sealer with one secret for each project.
 type projectSecrets struct{ servertest.Sealer }
 
 func (projectSecrets) Masked(_, project string) (map[string]string, error) {

@@ -34,7 +34,7 @@ func (c *Charts) commitReceived(ctx context.Context, v fsm.View, a *fsm.Attempt,
 	}
 }
 
-// withoutAdded gives the parameters that the added arguments set their values in the original run.
+// withoutAdded resets each parameter that an added argument sets to its value in the original run.
 func withoutAdded(all []spec.Parameter, added []string, original spec.Received) (kept []spec.Parameter) {
 	for _, p := range all {
 		options := strings.FieldsFunc(p.Options, func(r rune) bool { return strings.ContainsRune(" {}=", r) })

@@ -7,8 +7,8 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 )
 
-// restoreSettings gives the projects of exported runs the goal, rules and notes that they had at
-// the newest export.
+// restoreSettings restores the goal, rules and notes of each imported project from its newest
+// export.
 func (m *importing) restoreSettings(ctx context.Context, exported []*pastRun) {
 	slices.SortStableFunc(exported, func(a, b *pastRun) int { return b.export.ExportedAt.Compare(a.export.ExportedAt) })
 	restored := map[fsm.Scope]bool{}
