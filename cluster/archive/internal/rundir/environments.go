@@ -139,8 +139,12 @@ func (es *environments) ownsDir(e *environment) bool {
 // A later attempt needs that directory, and would take it for a complete environment.
 func (es *environments) walk(ctx context.Context, n *notices) (*Tree, error) {
 	t, err := walk(ctx, es.dir, maxFiles, es, n, nil)
-	if err != nil || len(es.found) == 0 {
+	if err != nil {
 		return t, err
+	}
+	t.hasPackages = len(es.whole) > 0
+	if len(es.found) == 0 {
+		return t, nil
 	}
 	known := len(es.whole)
 	for _, e := range es.found {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/fsm"
 )
 
 // monitoredRun has two views of one run: a monitored one, and one that always walks.
@@ -30,7 +31,8 @@ type monitoredRun struct {
 
 func newMonitoredRun(t *testing.T) *monitoredRun {
 	top := t.TempDir()
-	r := &monitoredRun{t: t, run: runs.Ref{Experiment: 7, Attempt: 1}, dir: top + "/7/1"}
+	run := runs.Ref{Token: fsm.Token{RecoveryEpoch: 1, Index: 7}, Experiment: 7, Attempt: 1, Node: "a"}
+	r := &monitoredRun{t: t, run: run, dir: top + "/7/1"}
 	must(t, os.MkdirAll(r.dir, 0o755))
 	files := func(holdsMetrics func(string) bool) *Files {
 		return &Files{RunsDir: top, Records: func(string) string { return top + "/records" }, Classifier: saves.Classifier{}, HoldsMetrics: holdsMetrics}
@@ -64,6 +66,12 @@ func (r *monitoredRun) pages(files *Files) (all runs.Page) {
 			return all
 		}
 	}
+}
+
+func (r *monitoredRun) size(files *Files) uint64 {
+	size, err := files.Size(r.t.Context(), r.run, func(string) bool { return false })
+	must(r.t, err)
+	return size
 }
 
 func (r *monitoredRun) wantSameAsWalk() {
@@ -124,6 +132,24 @@ func TestMonitorAgreesWithAWalk(t *testing.T) {
 		}
 		if got, want := r.pages(r.watched), r.pages(r.walked); !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: the pages are %+v, want %+v", seed, got, want)
+		}
+	}
+}
+
+// An environment that holds a checkpoint is copied whole, but its packages are still not results.
+func TestMonitorDoesNotListOrCountAnEnvironmentThatIsCopied(t *testing.T) {
+	r := newMonitoredRun(t)
+	r.write(".venv/pyvenv.cfg", "home = /usr/bin")
+	r.write(".venv/bin/activate", "#")
+	r.write(".venv/last.pt", "1")
+	for _, name := range []string{"log.txt", ".venv/scores.json", ".venv/bin/python"} {
+		r.write(name, "1")
+		r.wantSameAsWalk()
+		if got, want := r.pages(r.watched), r.pages(r.walked); !reflect.DeepEqual(got, want) {
+			t.Errorf("after %s, the pages are %+v, want %+v", name, got, want)
+		}
+		if got, want := r.size(r.watched), r.size(r.walked); got != want {
+			t.Errorf("after %s, the size is %d, want %d", name, got, want)
 		}
 	}
 }

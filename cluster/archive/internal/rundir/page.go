@@ -51,7 +51,7 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 	t, err := rf.monitored(ctx, run)
 	switch {
 	case err != nil:
-	case t != nil && len(t.Omitted) == len(t.Shape.Links) && len(t.Shape.Environments) == 0: // it lists everything
+	case t != nil && t.servesPages():
 		err = p.copy(t, last)
 	default:
 		err = p.walk(ctx, rf, last)
@@ -68,6 +68,13 @@ func (rf *Files) Page(ctx context.Context, run runs.Ref, after string, limit int
 		out.Close()
 	}
 	return page, nil
+}
+
+// servesPages reports whether the tree yields the same pages as a walk.
+func (t *Tree) servesPages() bool {
+	omitsOnlyLinks := len(t.Omitted) == len(t.Shape.Links)
+	hasEnvironment := len(t.Shape.Environments) > 0 || t.hasPackages
+	return omitsOnlyLinks && !hasEnvironment
 }
 
 // pager fills one page.

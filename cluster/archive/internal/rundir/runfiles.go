@@ -110,7 +110,9 @@ func (rf *Files) Size(ctx context.Context, run runs.Ref, skip func(name string) 
 
 // eachFile visits the files in a run's directory, even if they are too many to be copied.
 func (rf *Files) eachFile(ctx context.Context, run runs.Ref, visit func(name string, id Stamp)) error {
-	if t, err := rf.monitored(ctx, run); err == nil && t != nil && len(t.Files) < maxFiles {
+	t, err := rf.monitored(ctx, run)
+	hasExactlyTheResults := err == nil && t != nil && len(t.Files) < maxFiles && !t.hasPackages
+	if hasExactlyTheResults {
 		for i := range t.Files {
 			if f := &t.Files[i]; !strings.HasPrefix(f.Path, runs.Records+"/") {
 				visit(f.Path, f.Stamp)

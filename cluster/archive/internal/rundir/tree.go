@@ -54,6 +54,10 @@ type Tree struct {
 	Inputs  *runs.Inputs
 	// Deleted lists the inputs that the job has deleted.
 	Deleted []string
+
+	// hasPackages is set if Files includes an environment's own files. They are copied along with
+	// the progress that the job saved there, but are neither listed nor counted as results.
+	hasPackages bool
 }
 
 // File looks up a file by path.
