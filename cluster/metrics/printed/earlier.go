@@ -73,8 +73,8 @@ func (r *printedReader) endsSection(v printedValue) bool {
 
 // repeated is like evaluation.repeated. Before the attempt's first position, one of the scores may
 // be that of the loaded model, so they are told apart only as far as in the history.
-func (r *printedReader) repeated(key string, value float64) (suffix string, keep bool) {
-	suffix, keep = r.evaluation.repeated(key, value)
+func (r *printedReader) repeated(key string, v printedValue) (suffix string, keep bool) {
+	suffix, keep = r.evaluation.repeated(key, v)
 	switch earlier := &r.forms.earlier; {
 	case r.placed, earlier.hasSeries(key + ".2"):
 		return suffix, keep

@@ -317,7 +317,7 @@ func (r *printedReader) record(l *printedLine, at float64, own bool, sink format
 			v.name, key = summaryPrefix+key, summaryPrefix+key
 		}
 		if !own && r.isUnderWay() && v.score() {
-			suffix, keep := r.repeated(key, v.value)
+			suffix, keep := r.repeated(key, v)
 			if !keep {
 				continue
 			}

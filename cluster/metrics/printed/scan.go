@@ -28,6 +28,7 @@ type printedValue struct {
 	average float64 // in parentheses after the value; otherwise the value
 	running bool    // it has such an average
 	decimal bool    // not a plain integer
+	places  int     // digits after the decimal point of average
 	result  bool
 	loss    bool
 	special bool // its name has a word that is neither a result nor "mean" or the like
@@ -222,9 +223,11 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	}
 	v.value, _ = formats.ParseValue(bytes.ReplaceAll(number, []byte(","), nil), false)
 	v.average = v.value
+	v.places = decimalPlaces(number)
 	v.from, v.to = len(s.text)-len(rest), len(s.text)-len(after)
 	if m[5] != nil {
 		v.average, _ = formats.ParseValue(m[5], false)
+		v.places = decimalPlaces(m[5])
 		v.running = true
 	}
 	adjacent := s.name(&v, w, before, string(remark))
@@ -232,6 +235,15 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 		s.add(v, adjacent)
 	}
 	return len(m[0])
+}
+
+// decimalPlaces counts the digits after the point of a number. It returns 0 if there is an exponent.
+func decimalPlaces(number []byte) int {
+	_, fraction, _ := bytes.Cut(number, []byte("."))
+	if bytes.ContainsAny(fraction, "eE") {
+		return 0
+	}
+	return len(fraction)
 }
 
 // mayAssign reports whether the text after a word may begin with a number. It spares most words the
