@@ -93,8 +93,8 @@ func (c *Picker) allFiles(ctx context.Context, e *fsm.Experiment) ([]*Saved, err
 }
 
 // bestOfEach returns the best checkpoint of each training of a run, with the reasons.
-func (c *Picker) bestOfEach(ctx context.Context, e *fsm.Experiment, r *api.Ranking, files []*Saved, isReviewed bool) (map[string]message.Message, error) {
-	best := map[string]message.Message{}
+func (c *Picker) bestOfEach(ctx context.Context, e *fsm.Experiment, r *api.Ranking, files []*Saved, isReviewed bool) (map[string]choice, error) {
+	best := map[string]choice{}
 	all := e.AsRuns()
 	for _, run := range all {
 		if len(all) > 1 && run.Training.Evaluates {
@@ -115,7 +115,7 @@ func (c *Picker) bestOfEach(ctx context.Context, e *fsm.Experiment, r *api.Ranki
 		if err := c.checkAvailable(ctx, e, name, attempt, files); err != nil {
 			return nil, err
 		}
-		best[name] = message.All(append(why, c.Guesses...))
+		best[name] = choice{training: run.TrainingNumber, why: message.All(append(why, c.Guesses...))}
 	}
 	if len(best) == 0 {
 		return nil, Unusable(message.New("pick.no_best", "experiment", e.ID))
@@ -170,15 +170,21 @@ func (c *Picker) isReadable(ctx context.Context, a *fsm.Attempt, name string) bo
 type sorter struct {
 	names     checkpointNames
 	published []string
-	best      map[string]message.Message // with the reasons
+	best      map[string]choice // by path
+}
+
+// choice says for which training a checkpoint is the best, and why.
+type choice struct {
+	training int
+	why      message.Message
 }
 
 // sort sets Stays for each file.
 func (s sorter) sort(files []*Saved) {
 	for _, f := range files {
-		if why, isBest := s.best[f.Path]; isBest {
+		if chosen, isBest := s.best[f.Path]; isBest {
 			for _, target := range f.targets {
-				s.best[target] = why
+				s.best[target] = chosen
 			}
 		}
 	}
@@ -215,13 +221,13 @@ func (s sorter) isCheckpoint(name string) bool {
 
 // reasonToKeep returns why a file stays, or the zero message.
 func (s sorter) reasonToKeep(name string) message.Message {
-	for best, why := range s.best {
+	for best, chosen := range s.best {
 		if subpath.Within(name, best) {
-			return message.New("files.kept_best", "reasons", why)
+			return message.New("files.kept_best", "reasons", chosen.why)
 		}
 	}
 	for best := range s.best {
-		if s.isSameSave(name, best) {
+		if s.isSameSave(name, best) && !s.isOfOtherTraining(name, best) {
 			return message.New("files.kept_beside_best")
 		}
 	}
@@ -250,6 +256,19 @@ func (s sorter) isSameSave(name, best string) bool {
 	}
 	own, other := s.counter(name), s.counter(best)
 	return !math.IsNaN(own) && own == other
+}
+
+// isOfOtherTraining reports whether a file is in another training's own directory, so that it has the
+// step or epoch of best only by chance.
+func (s sorter) isOfOtherTraining(name, best string) bool {
+	for other, chosen := range s.best {
+		dir := path.Dir(saves.WholeSave(other))
+		isOwnDirectory := chosen.training != s.best[best].training && !subpath.Within(best, dir)
+		if isOwnDirectory && subpath.Within(name, dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // counter returns the step, epoch or other number in the name of a file, or NaN.
