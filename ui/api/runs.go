@@ -74,6 +74,8 @@ type RunFiles struct {
 	// Environments lists the directories of Python environments that the job has built. Their files
 	// are not results, and are left out.
 	Environments []string `json:"environments,omitempty"`
+	// Ranks is the number of machines of a multi-machine attempt, each of which has its own files.
+	Ranks int `json:"ranks,omitempty"`
 	// Passed counts the pipes, devices and links that leave the run on this page. They are not followed.
 	Passed int `json:"passed"`
 	// Source is the machine that provides these files: the run's own, or one with a copy.

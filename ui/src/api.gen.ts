@@ -2371,6 +2371,7 @@ export interface RunFiles {
   outside?: Array<string> | null;
   outside_guessed?: Array<string> | null;
   passed: number;
+  ranks?: number;
   source: string;
   symlinks?: Record<string, string>;
 }

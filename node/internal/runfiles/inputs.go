@@ -34,22 +34,22 @@ func (j Inputs) Bring(ctx context.Context, user string, of *fsm.Attempt, from st
 // earlierFiles copies files that earlier runs wrote into runs on this machine.
 type earlierFiles struct{ runs runaccess.Source }
 
-// Bring copies a file, or the files below a directory that the source does not deny.
+// Bring copies a file, or the files below a directory that the source does not deny. A directory
+// gets the files of all machines of the attempt.
 func (e earlierFiles) Bring(ctx context.Context, of *fsm.Attempt, from string, root *os.Root, name string) error {
-	run, err := runs.Of(of), fs.ErrNotExist
+	err := fs.ErrNotExist
 	if from != "." { // "." means all files
-		err = e.copy(ctx, run, from, root, name)
+		err = e.copy(ctx, runs.Of(of), from, root, name)
 	}
 	if err == nil || errors.Is(err, archive.ErrWrite) || errors.Is(err, runaccess.ErrDenied) || ctx.Err() != nil {
 		return err
 	}
 	found, room := false, int64(mostOfARun) // from may be a directory
-	for after, more := "", true; more; more = after != "" {
-		page, lerr := e.runs.List(ctx, run, after, 1000)
+	for page, lerr := range runaccess.ListRanks(ctx, e.runs, of, 1000) {
 		if lerr != nil {
 			return lerr
 		}
-		after = page.Next
+		run := runs.OfRank(of, page.Rank)
 		if from != "." { // copying a missing file fails with its name
 			page.Files = append(page.Missing, page.Files...)
 		}

@@ -89,6 +89,12 @@ func (s *Files) askedFiles(r *http.Request) (asked, error) {
 
 func (q asked) run() runs.Ref { return runs.OfRank(q.attempt, q.rank) }
 
+// onRank returns the same request for another machine of the attempt.
+func (q asked) onRank(rank int) asked {
+	q.rank = rank
+	return q
+}
+
 // node returns the machine that has the requested run directory.
 func (q asked) node() (id, name string) {
 	id = q.run().Node
@@ -164,6 +170,7 @@ func (s *Files) List(w http.ResponseWriter, r *http.Request) error {
 			out.Copies = max(0, out.Copies-1)
 		}
 	}
+	out.Ranks = len(q.attempt.Gang)
 	out.Environments = page.Environments
 	out.Next, out.Passed, out.Source = page.Next, page.Omitted, cmp.Or(q.presenter.NodeName(page.Source), page.Source)
 	if len(page.Files)+len(page.Missing) == 0 && cursor == "" && page.Source != "" && page.Source != id && q.isMember() {

@@ -20,7 +20,8 @@ import (
 )
 
 // Zip streams an archive of all files of an attempt that the caller may read. If files are
-// missing, its name and a header say so, and MISSING.txt lists them.
+// missing, its name and a header say so, and MISSING.txt lists them. Unless the request names a
+// rank, the archive has the files of all machines.
 func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	q, err := s.askedFiles(r)
 	if err != nil {
@@ -29,12 +30,16 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	if q.attempt == nil {
 		return api.NewError(http.StatusNotFound, message.New("api.not_started", "experiment", q.e.ID))
 	}
+	if r.URL.Query().Has("rank") {
+		q.attempt = q.attempt.ByRank(q.rank)
+		q.rank = 0
+	}
 	all, err := s.listAll(r, q)
 	if err != nil {
-		return s.fileError(r, q, ".", err)
+		return err
 	}
 	if only := r.URL.Query().Get("directory"); only != "" {
-		all = s.below(r, q, all, only)
+		all.Page = s.below(r, q, all.Page, only)
 		if len(all.Files)+len(all.Missing) == 0 {
 			return s.fileError(r, q, only, fs.ErrNotExist)
 		}
@@ -56,19 +61,27 @@ func (s *Files) Zip(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// listAll returns all pages of a listing as one, with the links among the files.
-func (s *Files) listAll(r *http.Request, q asked) (runs.Page, error) {
-	all := runs.Page{Lost: true}
-	for after, more := "", true; more; more = after != "" {
-		page, err := s.files(r.Context()).List(r.Context(), q.run(), after, MaxFiles)
+// zipListing has all pages of a listing as one, with the links among the files.
+type zipListing struct {
+	runs.Page
+	ranks map[string]int // by path
+}
+
+func (s *Files) listAll(r *http.Request, q asked) (zipListing, error) {
+	all := zipListing{Page: runs.Page{Lost: true}, ranks: map[string]int{}}
+	for page, err := range runaccess.ListRanks(r.Context(), s.files(r.Context()), q.attempt, MaxFiles) {
 		if err != nil {
-			return all, err
+			return all, s.fileError(r, q.onRank(page.Rank), ".", err)
 		}
-		all.Files, all.Missing = append(all.Files, page.Files...), append(all.Missing, page.Missing...)
-		all.Lost, after = all.Lost && (page.Lost || len(page.Missing) == 0), page.Next
 		for _, link := range page.Links {
-			all.Files = append(all.Files, link.File) // addFile skips those of directories
+			page.Files = append(page.Files, link.File) // addFile skips those of directories
 		}
+		for _, f := range slices.Concat(page.Files, page.Missing) {
+			all.ranks[f.Path] = page.Rank
+		}
+		all.Files = append(all.Files, page.Files...)
+		all.Missing = append(all.Missing, page.Missing...)
+		all.Lost = all.Lost && (page.Lost || len(page.Missing) == 0)
 	}
 	return all, nil
 }
@@ -84,7 +97,7 @@ func (s *Files) below(r *http.Request, q asked, all runs.Page, dir string) runs.
 	return all
 }
 
-func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all runs.Page) error {
+func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all zipListing) error {
 	z := zip.NewWriter(w)
 	// Checkpoints and images do not compress. Stored entries of unknown length would work, but some
 	// unzip programs reject them.
@@ -102,12 +115,13 @@ func (s *Files) writeZip(w io.Writer, r *http.Request, q asked, dir string, all 
 				return errors.Join(err, handler.ErrSignedOut)
 			}
 		}
-		if err := s.addFile(z, r, q, dir, f.Path); err != nil {
+		if err := s.addFile(z, r, q.onRank(all.ranks[f.Path]), dir, f.Path); err != nil {
 			return fmt.Errorf("add %s: %w", f.Path, err)
 		}
 	}
 	if len(all.Missing) > 0 {
-		if err := addMissing(z, q.missingNote(all.Lost), all.Missing); err != nil {
+		note := q.onRank(all.ranks[all.Missing[0].Path]).missingNote(all.Lost)
+		if err := addMissing(z, note, all.Missing); err != nil {
 			return err
 		}
 	}

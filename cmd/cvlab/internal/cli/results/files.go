@@ -147,6 +147,7 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 	defer noteAuxiliary(ios, skipped)
 	defer noteEnvironments(ios, all.Environments)
 	defer noteOutside(ios, all)
+	defer noteRanks(ios, q.Rank, all.Ranks)
 	switch {
 	case ios.JSON:
 		return ios.PrintJSON(all)
@@ -205,6 +206,12 @@ func listFiles(ctx context.Context, ios *term.IO, c *client.Client, q client.Fil
 
 func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+func noteRanks(ios *term.IO, rank, ranks int) {
+	if ranks > 1 && !ios.JSON {
+		fmt.Fprintf(ios.Stderr, "note: the run has %d machines, and these are the files of rank %d; for another, pass --rank\n", ranks, rank)
+	}
 }
 
 func noteEnvironments(ios *term.IO, dirs []string) {

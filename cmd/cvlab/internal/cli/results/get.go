@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -48,9 +47,13 @@ With a list, a range, a filter or a selector, each run gets a directory cvlab-ID
   cvlab get sweep:16:best             # that of the best run of a sweep`,
 	}
 	s := env.NewSelection(c)
-	c.RunE = func(cmd *cobra.Command, args []string) error { return d.runSelected(cmd, env, s, args) }
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		d.oneRank = cmd.Flags().Changed("rank")
+		return d.runSelected(cmd, env, s, args)
+	}
 	c.Flags().BoolVarP(&d.replacer.yes, "yes", "y", false, "replace local files that differ without asking")
 	runFlags(c, &d.query.Attempt, &d.query.Rank)
+	c.Flags().Lookup("rank").Usage += " (default: all machines)"
 	c.Flags().StringVarP(&d.dir, "output", "o", "", "destination directory (default: the current one, or ./cvlab-ID for all files)")
 	c.Flags().BoolVar(&d.all, "all", false, allFilesUsage)
 	return c
@@ -66,6 +69,9 @@ func listingHint(ctx context.Context, c *client.Client, q client.FilesQuery) str
 	d, _ := c.Get(ctx, q.ID) // the hint is useful without it
 	if len(d.Attempts) > 1 {
 		hint += fmt.Sprintf("\nAn earlier attempt may have it: cvlab files %d --attempt %d", q.ID, d.Attempts[len(d.Attempts)-2].Number)
+	}
+	if d.Spec.Nodes > 1 && q.Rank == 0 {
+		hint += "\nAnother of its machines may have it: add --rank 1"
 	}
 	if d.Spec.Code != "" && d.Status.Ended() {
 		hint += "\nIts shipped code is in the export of its project: cvlab project export " + term.Plain(term.ShellLine([]string{d.Project}))
@@ -87,51 +93,13 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 	defer root.Close()
 	g := &getter{client: c, query: q, into: root, replacer: d.replacer, bar: term.NewTransfer(ios.Stderr, "Downloading", 0)}
 	defer g.bar.Clear()
-	var absent api.RunFiles
-	source, linked := wanted, "" // if wanted leads through a link to a directory, a second pass lists that
-	for {
-		page, err := c.Files(ctx, q)
-		if err != nil {
+	t := &treeDownload{getter: g, wanted: wanted, source: wanted, withAuxiliary: d.all, claimed: map[string]bool{}}
+	if err := t.fetchRank(ctx); err != nil {
+		return err
+	}
+	if !d.oneRank {
+		if err := t.fetchOtherRanks(ctx, ios); err != nil {
 			return err
-		}
-		if listed := len(page.Files); wanted == "" && !d.all {
-			page.Files = slices.DeleteFunc(page.Files, isAuxiliary)
-			g.skipped += listed - len(page.Files)
-		}
-		for _, f := range page.Files {
-			if _, ok := placed(f.Path, source, wanted); ok {
-				g.bar.Expect(f.Size)
-			}
-		}
-		for _, f := range page.Files {
-			name, ok := placed(f.Path, source, wanted)
-			if !ok {
-				continue
-			}
-			if q.Attempt == 0 { // a newer attempt may begin meanwhile
-				q.Attempt, g.query.Attempt = f.Attempt, f.Attempt
-			}
-			if err := g.file(ctx, f, name); err != nil {
-				return fmt.Errorf("%s: %w", term.Plain(f.Path), err)
-			}
-		}
-		page.Missing = slices.DeleteFunc(page.Missing, func(f api.RunFile) bool {
-			_, ok := placed(f.Path, source, wanted)
-			return !ok
-		})
-		addMissing(&absent, page)
-		g.passed += page.Passed
-		g.environments = union(g.environments, page.Environments)
-		for link, target := range page.DirLinks {
-			if subpath.Within(wanted, link) && source == wanted {
-				linked = target + wanted[len(link):]
-			}
-		}
-		if q.Cursor = page.Next; q.Cursor == "" {
-			if linked == "" {
-				break
-			}
-			source, linked = linked, ""
 		}
 	}
 	// An image inside a TensorBoard event file is not in the listing.
@@ -140,7 +108,7 @@ func (d download) get(ctx context.Context, ios *term.IO, c *client.Client, wante
 			return fmt.Errorf("%s: %w", term.Plain(wanted), err)
 		}
 	}
-	return d.report(ios, g, absent, wanted)
+	return d.report(ios, g, t.absent, wanted)
 }
 
 // report prints the result of a download, or returns what is missing.

@@ -25,6 +25,8 @@ type download struct {
 	query client.FilesQuery
 	dir   string
 	all   bool
+	// oneRank is set by --rank. Otherwise a directory gets the files of all machines of the run.
+	oneRank bool
 
 	replacer *replacer
 }
