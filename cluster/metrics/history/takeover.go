@@ -43,10 +43,11 @@ const (
 // has logged something that shows it.
 func Decide(pairs []Pair, start Start) Continuation {
 	pairs, _ = withoutStartup(pairs, start)
+	provesProgress := func(p Pair) bool { return goesOn(p) && !slices.ContainsFunc(pairs, p.endsBothSchedules) }
 	switch {
 	case start.Known == Continued:
 		return Continued
-	case slices.ContainsFunc(pairs, goesOn): // even if the hooks have missed the load
+	case slices.ContainsFunc(pairs, provesProgress): // even if the hooks have missed the load
 		return Continued
 	case start.Known == StartedOver:
 		return StartedOver
@@ -113,6 +114,20 @@ func goesOn(p Pair) bool {
 	}
 	next := p.After.At(p.startup())
 	return p.stepsContinue(next) || p.epochsContinue(next) || p.skippedEpochs() > 0
+}
+
+// endsBothSchedules reports whether p is a final score, after a training that has begun again. Its
+// later position then shows only that the new schedule is longer.
+func (p *Pair) endsBothSchedules(training Pair) bool {
+	if !training.Result || training.Before.Len < 2 || training.After.Len < 2 {
+		return false
+	}
+	isOnlyAtEnd := func(score, of Curve) bool {
+		at := score.At(0).Step
+		return at == score.last().Step && at >= of.last().Step
+	}
+	beginsAgain := training.RowsAfter == "" && training.After.At(0).Step <= training.Before.At(0).Step
+	return beginsAgain && isOnlyAtEnd(p.Before, training.Before) && isOnlyAtEnd(p.After, training.After)
 }
 
 func mentions(epochs Curve) int64 {
