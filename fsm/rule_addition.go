@@ -96,6 +96,13 @@ func (v View) OutputHolder(e *Experiment) *Attempt {
 // MaxOutside is the number of paths that an attempt records.
 const MaxOutside = 5
 
+// maxFramework is the size limit of Attempt.Framework, in bytes.
+const maxFramework = 32
+
+// Ultralytics is the Attempt.Framework of a training that takes its settings from its checkpoint when
+// it resumes, and that strips the optimizer's state from the checkpoint when it ends.
+const Ultralytics = "ultralytics"
+
 // MaxReceived is the size limit of Experiment.Received, in bytes.
 const MaxReceived = 8 << 10
 
@@ -120,6 +127,8 @@ type Observe struct {
 	// Takeover and Outlook replace those of the attempt.
 	Takeover *Takeover `json:"takeover,omitempty" since:"19"`
 	Outlook  *Outlook  `json:"outlook,omitempty" since:"19"`
+	// Framework is as in Attempt. It is ignored if it is too long.
+	Framework string `json:"framework,omitempty" since:"19"`
 	// Logs replaces those of the attempt. It is ignored if it is too long.
 	Logs []string `json:"logs,omitempty" since:"19"`
 }
@@ -144,6 +153,9 @@ func (c *Observe) apply(t *tx) Result {
 	}
 	a.Takeover = cmp.Or(c.Takeover, a.Takeover)
 	a.Outlook = cmp.Or(c.Outlook, a.Outlook)
+	if c.Framework != "" && len(c.Framework) <= maxFramework {
+		a.Framework = c.Framework
+	}
 	if len(c.Logs) > 0 && len(c.Logs) <= MaxLogs {
 		a.Logs = c.Logs
 	}

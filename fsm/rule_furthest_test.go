@@ -12,13 +12,14 @@ func takeoverCommands() map[string]fsm.Command {
 	token, node := fsm.Token{RecoveryEpoch: 1, Index: 42}, "NODEIDNODEIDNODEIDNODEIDNO"
 	outlook := &fsm.Outlook{Adds: "--resume", Why: message.New("resume.only_weights"), Try: "-r", Advice: message.New("resume.advice_weights"), Observed: true}
 	return map[string]fsm.Command{
-		"observe-takeover": &fsm.Observe{Token: token, Node: node, Takeover: &fsm.Takeover{Loaded: true, At: epoch, Inferred: true}},
-		"observe-outlook":  &fsm.Observe{Token: token, Node: node, Outlook: outlook},
-		"observe-logs":     &fsm.Observe{Token: token, Node: node, Logs: []string{"code/train.log"}},
-		"observe-invalid":  &fsm.Observe{Token: token, Node: node, Invalid: message.Plain("i"), Mismatch: fsm.MismatchKernels},
-		"finish-missing":   &fsm.Finish{Token: token, Node: node, Class: fsm.ClassUserError, Missing: "/data"},
-		"want-local":       &fsm.WantTree{Tree: "t", Nodes: []string{node}, Local: true},
-		"complete-final":   &fsm.CompleteTree{Tree: "t", Node: node, Final: true, Reason: message.Plain("r")},
+		"observe-takeover":  &fsm.Observe{Token: token, Node: node, Takeover: &fsm.Takeover{Loaded: true, At: epoch, Inferred: true}},
+		"observe-outlook":   &fsm.Observe{Token: token, Node: node, Outlook: outlook},
+		"observe-framework": &fsm.Observe{Token: token, Node: node, Framework: fsm.Ultralytics},
+		"observe-logs":      &fsm.Observe{Token: token, Node: node, Logs: []string{"code/train.log"}},
+		"observe-invalid":   &fsm.Observe{Token: token, Node: node, Invalid: message.Plain("i"), Mismatch: fsm.MismatchKernels},
+		"finish-missing":    &fsm.Finish{Token: token, Node: node, Class: fsm.ClassUserError, Missing: "/data"},
+		"want-local":        &fsm.WantTree{Tree: "t", Nodes: []string{node}, Local: true},
+		"complete-final":    &fsm.CompleteTree{Tree: "t", Node: node, Final: true, Reason: message.Plain("r")},
 		"measure-trainings": &fsm.Measure{Node: node, Runs: []fsm.Measured{{Token: token, Results: fsm.Results{
 			Goal: "acc", Shared: []string{"train\nlr\t0.1\t--lr"}, Warning: message.Plain("w"), Caveat: message.Plain("c"),
 			Trainings: []fsm.Training{{

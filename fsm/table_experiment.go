@@ -279,6 +279,8 @@ type Attempt struct {
 	OnResume string `json:"on_resume,omitempty"`
 	// Outlook is nil before its first save, and after its end.
 	Outlook *Outlook `json:"outlook,omitempty"`
+	// Framework names the framework of its first training, if the hooks have seen one.
+	Framework string `json:"framework,omitempty"`
 	// Logs holds the files of the run that its trainings print to in place of its output.
 	Logs []string `json:"logs,omitempty"`
 	// Clean explains why it was deliberately started without the files of earlier attempts.

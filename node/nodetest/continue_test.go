@@ -87,6 +87,38 @@ while [ $n -lt $EPOCHS ]; do n=$((n + 1)); echo "epoch $n val_acc=0.$n"; echo $n
 
 func epochs(n int) map[string]string { return map[string]string{"EPOCHS": fmt.Sprint(n)} }
 
+// Ultralytics takes its settings from the checkpoint, and cannot resume once it has finished.
+func TestContinueUltralytics(t *testing.T) {
+	needs.Slow(t)
+	t.Parallel()
+	shared, _ := twoMachines(t)
+	l := programLab{shared, needs.Python(t, "torch")}
+	failed := l.add("framework.py --use ultralytics", api.AddRequest{Retries: new(0)}).Experiments[0].ID
+	l.WaitStatus(failed, fsm.Failed)
+	rerun := func(id uint64, r api.RerunRequest) (api.Added, error) {
+		r.Continue = true
+		return l.Client().Rerun(t.Context(), id, r)
+	}
+
+	changed, err := rerun(failed, api.RerunRequest{Set: []string{"use=yolo"}, Hold: true})
+	fixture.Must(t, err)
+	if !strings.Contains(fmt.Sprint(changed.Warnings), "settings of its checkpoint") {
+		t.Errorf("with another setting, the warnings are %v", changed.Warnings)
+	}
+	same, err := rerun(failed, api.RerunRequest{})
+	fixture.Must(t, err)
+	completed := l.WaitStatus(same.Experiments[0].ID, fsm.Completed).ID
+	if epochs := l.epochs(completed); epochs != "4 5 6" || len(same.Warnings) > 0 {
+		t.Errorf("it trained epochs %q, with the warnings %v", epochs, same.Warnings)
+	}
+
+	if _, err := rerun(completed, api.RerunRequest{}); !strings.Contains(fmt.Sprint(err), "cannot resume a finished training") {
+		t.Errorf("continuing a completed training: %v", err)
+	}
+	_, err = rerun(completed, api.RerunRequest{OnResume: "none", Hold: true})
+	fixture.Must(t, err)
+}
+
 func TestContinueWhileTheOriginalsMachineIsOff(t *testing.T) {
 	needs.Slow(t)
 	t.Parallel()

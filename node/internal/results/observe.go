@@ -88,6 +88,9 @@ func (c *Charts) observe(ctx context.Context, v fsm.View, a *fsm.Attempt, o *ope
 				x.logs = logs
 			}
 		}
+		if name := x.facts.Framework(); name != "" && a.Framework == "" && v.Version() >= fsm.Version19 {
+			c.commitOnce(ctx, x, &fsm.Observe{Token: a.Token, Node: c.Self, Framework: name})
+		}
 		c.noteBackups(ctx, a, x, final)
 		c.commitReceived(ctx, v, a, x)
 		c.commitOutlook(ctx, v, a, x, final)

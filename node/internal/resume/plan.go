@@ -41,7 +41,16 @@ func Declared(words []string, facts *Facts, found *Checkpoints) *fsm.Addition {
 const kitFramework = "cvlab-kit"
 
 // frameworkOptions holds the parameter through which each framework takes a checkpoint.
-var frameworkOptions = map[string]string{"lightning": "ckpt_path", "transformers": "resume_from_checkpoint", "ultralytics": "resume"}
+var frameworkOptions = map[string]string{"lightning": "ckpt_path", "transformers": "resume_from_checkpoint", fsm.Ultralytics: "resume"}
+
+// Framework returns the name of the framework that trains, if cvlab can pass a checkpoint to it.
+func (f *Facts) Framework() string {
+	t := f.training()
+	if t == nil || frameworkOptions[t.framework.Name] == "" {
+		return ""
+	}
+	return t.framework.Name
+}
 
 // Automatic returns the addition that makes an observed training continue. In doubt it adds
 // nothing, and explains why. It returns nil if no training was seen to save anything.

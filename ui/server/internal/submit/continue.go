@@ -57,7 +57,11 @@ func (s *Handlers) continueRun(r *http.Request, e *fsm.Experiment, made *spec.Re
 		return nil, api.NewError(http.StatusUnprocessableEntity, why)
 	}
 	made.Spec.Continues = e.Token
-	return stayWithOutput(v, e, &made.Spec), nil
+	warnings := stayWithOutput(v, e, &made.Spec)
+	if usesUltralytics(v, e) && mayChangeSettings(v.Spec(e), &made.Spec) {
+		warnings = append(warnings, api.NewProblem("", message.New("continue.ultralytics_settings")))
+	}
+	return warnings, nil
 }
 
 // cannotResume returns why the options or the program of made rule out continuing e, or zero.
@@ -77,10 +81,28 @@ func cannotResume(v fsm.View, e *fsm.Experiment, made *spec.Result) message.Mess
 		return message.New("continue.checkpoints_deleted", "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	case isImported && made.Spec.OnResume == "" && !made.Spec.NeedsKit():
 		return message.New("continue.imported", "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
+	case e.Status == fsm.Completed && usesUltralytics(v, e) && made.Spec.OnResume == "":
+		return message.New("continue.ultralytics_finished", "experiment", e.ID)
 	case record != nil:
 		return message.New("continue.starts_over", "seen", record.Experiment, "experiment", e.ID, "args", cmdline.ShellWord(fsm.UsualOnResume))
 	}
 	return message.Message{}
+}
+
+// usesUltralytics reports whether an attempt of e, or of a run that it continues, has used it.
+func usesUltralytics(v fsm.View, e *fsm.Experiment) bool {
+	for a := range v.Lineage(e.ID) {
+		if a.Framework == fsm.Ultralytics {
+			return true
+		}
+	}
+	return false
+}
+
+// mayChangeSettings reports whether a run differs from the original where settings can be written.
+func mayChangeSettings(original, s *fsm.Spec) bool {
+	hasSameCommand := slices.Equal(original.Command, s.Command) && original.Shell == s.Shell
+	return !hasSameCommand || original.Config != s.Config || original.Code != s.Code
 }
 
 // startedOver returns the record which says that the program of s starts over, or nil. A new option
