@@ -60,7 +60,7 @@ func TestACheckpointHasTheShardsOfAllMachines(t *testing.T) {
 	wantOutput(t, ana, 0, say("files 1"), "the run has 2 machines")
 
 	for query, want := range map[string]map[string]string{"": whole, "&rank=0": first, "&rank=1": second} {
-		body := l.machines[1].fetch("/api/queue/1/zip?directory=checkpoint-1"+query)
+		body := l.machines[1].fetch("/api/queue/1/zip?directory=checkpoint-1" + query)
 		archive, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
 		l.must(err)
 		if diff := cmp.Diff(want, textsByName(t, archive)); diff != "" {
