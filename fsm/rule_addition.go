@@ -99,8 +99,8 @@ const MaxOutside = 5
 // maxFramework is the size limit of Attempt.Framework, in bytes.
 const maxFramework = 32
 
-// Ultralytics is the Attempt.Framework of a training that takes its settings from its checkpoint when
-// it resumes, and that strips the optimizer's state from the checkpoint when it ends.
+// Ultralytics is a value of Attempt.Framework. It takes its settings from the checkpoint when it
+// resumes, and strips the optimizer's state from the checkpoint when it ends.
 const Ultralytics = "ultralytics"
 
 // MaxReceived is the size limit of Experiment.Received, in bytes.

@@ -258,8 +258,8 @@ func (s sorter) isSameSave(name, best string) bool {
 	return !math.IsNaN(own) && own == other
 }
 
-// isOfOtherTraining reports whether a file is in another training's own directory, so that it has the
-// step or epoch of best only by chance.
+// isOfOtherTraining reports whether a file is in another training's own directory, so that it has
+// the step or epoch of best only by chance.
 func (s sorter) isOfOtherTraining(name, best string) bool {
 	for other, chosen := range s.best {
 		dir := path.Dir(saves.WholeSave(other))

@@ -17,8 +17,8 @@ type RankPage struct {
 	Rank int
 }
 
-// ListRanks lists the files of all machines of an attempt as one directory, because each machine may
-// hold other shards of a checkpoint. A path that several machines have is listed for the lowest rank.
+// ListRanks lists the files of all machines of an attempt as one directory, because each may hold
+// other shards of a checkpoint. A path that several machines have is listed for the lowest rank.
 // An error ends the sequence, and comes with the rank that caused it.
 func ListRanks(ctx context.Context, source Source, a *fsm.Attempt, pageSize int) iter.Seq2[RankPage, error] {
 	return func(yield func(RankPage, error) bool) {

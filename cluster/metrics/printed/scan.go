@@ -237,7 +237,7 @@ func (s *lineScanner) value(w *word, rest []byte) int {
 	return len(m[0])
 }
 
-// decimalPlaces counts the digits after the point of a number. It returns 0 if there is an exponent.
+// decimalPlaces returns the number of digits after the point, or 0 if there is an exponent.
 func decimalPlaces(number []byte) int {
 	_, fraction, _ := bytes.Cut(number, []byte("."))
 	if bytes.ContainsAny(fraction, "eE") {
