@@ -145,7 +145,11 @@ func open(o Options) (*Archive, error) {
 	s.Lend = o.Lend
 	budget := cmp.Or(o.Budget, diskbudget.New(o.Dir, func(int64) int64 { return 0 })).For(o.Dir)
 	files := &rundir.Files{RunsDir: o.RunsDir, Records: o.Records, Self: o.Self, Classifier: o.Classifier, HoldsMetrics: o.HoldsMetrics}
-	a.catalog, err = catalog.Open(catalog.Config{Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Status: o.status, Deleted: o.Deleted, Logger: o.Logger})
+	a.catalog, err = catalog.Open(catalog.Config{
+		Dir: o.Dir, Self: o.Self, Store: s, Files: files, Classifier: o.Classifier, Logger: o.Logger,
+		Status: o.status, Deleted: o.Deleted,
+		IsRunDeleted: func(run runs.Ref) bool { return a.topo.Deleted(run) },
+	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the archive: %w", err), s.Close())
 	}

@@ -105,6 +105,28 @@ func TestDeletedFilesStayDeleted(t *testing.T) {
 	}
 }
 
+// A transfer or a survey may have checked a run just before its deletion.
+func TestALateSnapshotOfADeletedRunIsNotStored(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2, func(*Options) {})
+	a, b := l.machines["a"], l.machines["b"]
+	a.write(t, "last.pt", "1")
+	l.finish(a.run)
+	until(t, "the copy", func() error {
+		if !b.hasFinal(a.run) {
+			return errors.New("it is not whole")
+		}
+		return nil
+	})
+	late := b.best(a.run, snapshot.Final)
+	l.delete(a, b)
+	_, err := b.DeleteCopies(t.Context())
+	must(t, err)
+	if err := b.catalog.Put(late); !errors.Is(err, fs.ErrNotExist) || len(b.kept(a.run)) > 0 {
+		t.Errorf("the error is %v, and b has %v", err, b.kept(a.run))
+	}
+}
+
 // Delete removes all files of the run, whatever the program left there, and nothing else. The next
 // deletion completes an interrupted one.
 func TestDeleteRemovesTheRunAndNothingElse(t *testing.T) {

@@ -51,6 +51,9 @@ type Config struct {
 	Status     func(runs.Ref) plan.Status
 	Deleted    func(runs.Ref) fsm.DeletedFiles // may be nil
 	Logger     *slog.Logger
+
+	// IsRunDeleted reports whether all files of a run were deleted. It may be nil.
+	IsRunDeleted func(runs.Ref) bool
 }
 
 // Catalog is safe for concurrent use.
@@ -168,9 +171,13 @@ func (c *Catalog) write(slot string, s *snapshot.Snapshot, durable bool) error {
 }
 
 // Put stores a snapshot, unless a newer one of its kind is here, and from then on retains that part
-// of its content which is in the store.
+// of its content which is in the store. For a deleted run, the error wraps fs.ErrNotExist.
 func (c *Catalog) Put(s *snapshot.Snapshot) error {
 	defer c.lock(s.Run.Experiment)()
+	// Remove may have run since the caller checked, so only a check under the lock is reliable.
+	if c.IsRunDeleted != nil && c.IsRunDeleted(s.Run) {
+		return fmt.Errorf("store a snapshot of a deleted run: %w", fs.ErrNotExist)
+	}
 	before, err := c.read(s.Run)
 	if err != nil {
 		return err
