@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { useKeys } from "../lib/keys";
 import { language, t } from "../i18n/i18n";
 import { hangul } from "../i18n/message";
@@ -42,7 +42,7 @@ const foreign = (text: string) => (language.value === "ko" && !hangul.test(text)
 export function Toasts() {
   const at = useRef<HTMLDivElement>(null);
   const list = toasts.value;
-  useEffect(() => {
+  useLayoutEffect(() => { // before painting, or a new toast would jump away from under the pointer
     const el = at.current!;
     if (el.matches(":popover-open")) el.hidePopover(); // to the top again
     if (!list.length) return;
