@@ -27,7 +27,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/membership"
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/cgroup"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"

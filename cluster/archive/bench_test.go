@@ -13,7 +13,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/mesh"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/deveronica/cvlab/cluster/archive"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )

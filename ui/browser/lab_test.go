@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster"
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"

@@ -8,10 +8,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/subpath"

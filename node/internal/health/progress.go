@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/stall"

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/raftlog"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 	"github.com/deveronica/cvlab/node/internal/resources"

@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/membership"
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/history"
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"

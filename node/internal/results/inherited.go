@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 )
 
 // inheritedRetry is how long a missing list of inherited files is not requested again from other

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/fixture"
 	"github.com/deveronica/cvlab/ui/curves"

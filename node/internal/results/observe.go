@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"

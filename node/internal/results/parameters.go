@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/ui/curves"

@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats/eventtest"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 

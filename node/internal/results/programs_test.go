@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/executor/programs"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/fsm"

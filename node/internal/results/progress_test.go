@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 )
 
 func TestLoggedEpoch(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/ui/api"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/curves"

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"

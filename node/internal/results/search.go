@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/analysis/search"
 	"github.com/deveronica/cvlab/ui/api"

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

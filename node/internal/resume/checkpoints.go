@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 

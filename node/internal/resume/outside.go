@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/saves"
+	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm/subpath"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 )
 
 // This file finds the authors of an execution: the programs that may have written its values.

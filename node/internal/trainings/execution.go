@@ -7,10 +7,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
-	"github.com/deveronica/cvlab/cluster/metrics/printed"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/printed"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )

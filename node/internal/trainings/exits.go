@@ -7,8 +7,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/executor/programs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
 )
 

@@ -12,7 +12,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/spec"
 )
 

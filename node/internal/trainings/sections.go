@@ -9,9 +9,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/executor/lib/outlog"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
-	"github.com/deveronica/cvlab/cluster/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"
 )

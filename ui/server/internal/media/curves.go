@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

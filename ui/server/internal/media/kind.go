@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/fsm/credential"
 	"github.com/deveronica/cvlab/ui/api"
 )

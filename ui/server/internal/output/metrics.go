@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics"
 	"github.com/deveronica/cvlab/cluster/runs"
+	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"

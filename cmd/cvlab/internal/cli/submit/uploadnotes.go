@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/cluster/metrics/formats"
+	"github.com/deveronica/cvlab/cluster/runs/metrics/formats"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"

@@ -1,7 +1,7 @@
 """Make what a script logs to W&B readable while it runs, and go offline if there is no API key.
 
 W&B buffers its .wandb file, often until the run ends. This module therefore appends each call to a
-journal in the run directory, which cluster/metrics reads instead of that file. It copies values that W&B
+journal in the run directory, which cluster/runs/metrics reads instead of that file. It copies values that W&B
 has already encoded, so it never touches a tensor, and it does not change what W&B receives.
 """
 
@@ -100,7 +100,7 @@ def encode(items: Any) -> str:
 
 
 class Journal:
-    """The calls to one W&B run, one JSON object per line. See cluster/metrics/wandb.go."""
+    """The calls to one W&B run, one JSON object per line. See cluster/runs/metrics/wandb.go."""
 
     def __init__(self, root: str, run: Any) -> None:
         self.files = os.path.realpath(run.dir)
