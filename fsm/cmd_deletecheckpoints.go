@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // DeletedFile is a file or link that was deleted from an attempt. Its size and time are retained so

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/strictjson"
+	"github.com/deveronica/cvlab/fsm/lib/strictjson"
 )
 
 // Command is one change of the state. Its Kind is its name in the log and never changes once released.

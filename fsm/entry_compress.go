@@ -7,7 +7,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/deveronica/cvlab/fsm/strictjson"
+	"github.com/deveronica/cvlab/fsm/lib/strictjson"
 )
 
 // compressed returns the body of an entry in Snappy's block format, as base64. It returns nil if

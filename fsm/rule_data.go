@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Data replaces the datasets and the local data of a single experiment.

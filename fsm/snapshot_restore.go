@@ -12,7 +12,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/deveronica/cvlab/fsm/strictjson"
+	"github.com/deveronica/cvlab/fsm/lib/strictjson"
 )
 
 // ErrDamagedSnapshot indicates a snapshot that is truncated, corrupted, or written by an

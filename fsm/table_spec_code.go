@@ -4,7 +4,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Reserved names in a tree of shipped code. The CLI adds them, and each machine turns them into the

@@ -9,7 +9,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/deveronica/cvlab/fsm/strictjson"
+	"github.com/deveronica/cvlab/fsm/lib/strictjson"
 )
 
 // frameHeader is the size of the length in front of a frame, in bytes, big endian.

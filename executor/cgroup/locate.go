@@ -12,7 +12,7 @@ import (
 	"github.com/opencontainers/cgroups/fscommon"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Paths holds the directories of one group. The key is Unified or the name of a v1 controller.

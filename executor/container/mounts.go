@@ -10,8 +10,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 const (

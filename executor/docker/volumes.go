@@ -14,8 +14,8 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/proc"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // volume is an option that mounts a path of the machine.

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/docker"
 	"github.com/deveronica/cvlab/executor/internal/mounts"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // exportsDir holds the exports of all jobs. It is outside the data directory, so that nothing which

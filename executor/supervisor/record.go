@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/container"
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/strictjson"
+	"github.com/deveronica/cvlab/fsm/lib/strictjson"
 )
 
 // Version is the format of the records and of the control messages. A reader refuses what is newer.

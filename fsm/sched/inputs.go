@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 

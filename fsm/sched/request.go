@@ -1,7 +1,7 @@
 package sched
 
 import (
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 )
 

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/internal/usertext"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // NoLocalData as the value of local_data turns off the search for data directories. The API removes

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/internal/lazyregexp"
 	"github.com/deveronica/cvlab/fsm/spec/internal/yamldoc"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // PathsOf returns the absolute paths in a spec's command, script, config and variables.

@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/peer"
 	"github.com/deveronica/cvlab/node/tlscert"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/gpu"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 )
 
 // Resources is what an attempt's own processes have used of their machine, and their share of it.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs/metrics"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // checkpoint is a saved model, with what its name says about it. Unknown numbers are NaN.

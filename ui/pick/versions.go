@@ -13,8 +13,8 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs/metrics/history"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/curves"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Paths in a tree are relative and slash-separated, and the root is "". They are bytes, not text.

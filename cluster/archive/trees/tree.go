@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // ID identifies a tree. It covers the header, and the names, types and content of the entries.

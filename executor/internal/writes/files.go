@@ -13,7 +13,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Watcher keeps the places.Seen of a job up to date.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Shared reports whether an absolute path is on a file server, so that other machines see it too.

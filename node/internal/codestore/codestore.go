@@ -26,7 +26,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/worker"
 	"github.com/deveronica/cvlab/ui/api"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Interpreter is the Python installation that a venv was created from. One that is installed among

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Relocation moves a copy of an environment, or only its base interpreter, below another directory.

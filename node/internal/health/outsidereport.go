@@ -9,7 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/sched"
 	"github.com/deveronica/cvlab/node/internal/gpu"

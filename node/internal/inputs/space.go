@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )

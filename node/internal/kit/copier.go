@@ -14,9 +14,9 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/credential"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/cluster/runs/saves"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // File is a file of an earlier attempt.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // This file chooses the checkpoints outside the run directory that are copied before a later

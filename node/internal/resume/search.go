@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/runs/saves"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Evidence is why a file outside the run directory is taken for one of its run. Facts store it.

@@ -17,7 +17,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/diskbudget"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 const (

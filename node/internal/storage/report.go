@@ -11,7 +11,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/cluster/raftlog"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/present"

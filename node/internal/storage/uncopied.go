@@ -12,7 +12,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/chans"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/ui/api"
 )

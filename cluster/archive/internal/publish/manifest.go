@@ -14,7 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // Manifest lists what a checkpoint consists of. It holds nothing else, so that the same files give the same digest.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
 	"github.com/deveronica/cvlab/cluster/runs"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // maxLinks is how many symbolic links one path may lead through.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker"
 )
 

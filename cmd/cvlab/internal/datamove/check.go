@@ -14,7 +14,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/datadir"
 )
 

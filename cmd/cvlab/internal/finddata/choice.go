@@ -12,8 +12,8 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // This file chooses among the datasets that a run could mean.

@@ -18,9 +18,9 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
-	"github.com/deveronica/cvlab/fsm/subpath"
 )
 
 // Submission is what is known about a run before it is submitted.

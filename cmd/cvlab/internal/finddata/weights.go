@@ -8,7 +8,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // weightsDir is where a run has the caches that it did not request. The libraries find them through

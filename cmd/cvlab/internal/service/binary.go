@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/deveronica/cvlab/executor/lib/atomicfile"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 )
 
 // systemBinary is where install puts a binary that root must not run from its current location.

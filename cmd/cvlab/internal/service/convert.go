@@ -21,7 +21,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/local"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/datadir"
 	"github.com/deveronica/cvlab/node/procinfo"
 	"github.com/deveronica/cvlab/ui/api"

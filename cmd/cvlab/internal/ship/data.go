@@ -11,8 +11,8 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 )
 
 // Ago formats t relative to now, such as "5s ago".

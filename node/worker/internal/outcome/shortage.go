@@ -9,7 +9,7 @@ import (
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/supervisor"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/node/internal/shortage"
 )

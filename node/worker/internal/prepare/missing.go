@@ -10,7 +10,7 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 

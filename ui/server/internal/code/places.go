@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/analysis"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/pick"

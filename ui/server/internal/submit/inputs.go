@@ -10,11 +10,11 @@ import (
 	"sync"
 
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
 	"github.com/deveronica/cvlab/fsm/spec/pathref"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/pick"
 	"github.com/deveronica/cvlab/ui/present"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm/bytesize"
+	"github.com/deveronica/cvlab/fsm/lib/bytesize"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/cli"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )

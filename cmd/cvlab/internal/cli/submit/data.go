@@ -16,9 +16,9 @@ import (
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/ship"
 	"github.com/deveronica/cvlab/cmd/cvlab/internal/term"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/spec"
 	"github.com/deveronica/cvlab/fsm/spec/cmdline"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/ui/api"
 	"github.com/deveronica/cvlab/ui/api/client"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/localdata"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/internal/envtree"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/deveronica/cvlab/executor"
 	"github.com/deveronica/cvlab/executor/lib/proc"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )

@@ -23,8 +23,8 @@ import (
 	"github.com/deveronica/cvlab/executor/account"
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )

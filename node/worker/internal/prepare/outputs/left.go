@@ -16,7 +16,7 @@ import (
 	"github.com/deveronica/cvlab/executor/lib/places"
 	"github.com/deveronica/cvlab/executor/lib/workdir"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 

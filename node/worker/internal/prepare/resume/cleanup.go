@@ -15,7 +15,7 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/fsm"
-	"github.com/deveronica/cvlab/fsm/subpath"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
 )
 

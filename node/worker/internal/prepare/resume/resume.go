@@ -13,8 +13,8 @@ import (
 
 	"github.com/deveronica/cvlab/cluster/archive"
 	"github.com/deveronica/cvlab/fsm"
+	"github.com/deveronica/cvlab/fsm/lib/subpath"
 	"github.com/deveronica/cvlab/fsm/message"
-	"github.com/deveronica/cvlab/fsm/subpath"
 	"github.com/deveronica/cvlab/node/worker/internal/checkpoint"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/hook"
 	"github.com/deveronica/cvlab/node/worker/internal/prepare/layout"
