@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 )
 

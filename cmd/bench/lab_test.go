@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab/labtest"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/testlib/needs"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab/labtest"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 )
 

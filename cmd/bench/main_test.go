@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/fsm/spec"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 )
 
 // summary condenses samples of one kind, in one unit. The zero value means that there were none.

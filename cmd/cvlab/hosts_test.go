@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	harness "github.com/deveronica/cvlab/cmd/internal/lab"
+	harness "github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/ui/api"
 )

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	harness "github.com/deveronica/cvlab/cmd/internal/lab"
+	harness "github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/executor/lib/processes"
 	"github.com/deveronica/cvlab/executor/lib/rmtree"
 	"github.com/deveronica/cvlab/fsm"

@@ -11,9 +11,9 @@ package main
 import (
 	"os"
 
-	"github.com/deveronica/cvlab/cmd/internal/faults"
-	"github.com/deveronica/cvlab/cmd/internal/history"
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/faults"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 )
 

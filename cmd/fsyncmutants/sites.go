@@ -33,7 +33,7 @@ type site struct {
 
 // isTestCode reports whether a directory holds only tests or their tools.
 func isTestCode(dir string) bool {
-	return slices.Contains([]string{"cmd/bench", "cmd/fsyncmutants", "cmd/internal/lab", "executor/testlib/powerloss"}, dir) ||
+	return slices.Contains([]string{"cmd/bench", "cmd/fsyncmutants", "cmd/internal/harness/lab", "executor/testlib/powerloss"}, dir) ||
 		slices.Contains([]string{"testdata", "node_modules"}, path.Base(dir)) ||
 		dir != "." && strings.HasPrefix(path.Base(dir), ".")
 }

@@ -24,7 +24,7 @@ func TestEveryFigureCanBeMeasured(t *testing.T) {
 		t.Errorf("dev/benchmarks.md: only %d fault tests", len(faults))
 	}
 	for _, f := range faults {
-		if !written(t, "cmd/internal/faults", "scenario_*.go", `id: "`+f[1]+`"`) {
+		if !written(t, "cmd/internal/harness/faults", "scenario_*.go", `id: "`+f[1]+`"`) {
 			t.Errorf("dev/benchmarks.md: there is no fault test %s", f[1])
 		}
 	}

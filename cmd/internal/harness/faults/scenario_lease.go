@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
 )
 
 // leaseScenarios let leases end. A lease is 6 s, and 12.12 s of silence are needed before an attempt may go on elsewhere.

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/history"
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

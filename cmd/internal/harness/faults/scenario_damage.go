@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 	"github.com/deveronica/cvlab/executor/lib/fsutil"
 	"github.com/deveronica/cvlab/executor/lib/processes"

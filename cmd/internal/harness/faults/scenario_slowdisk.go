@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 )
 
 // slowDiskScenarios returns the scenarios in which fsync on one disk is as slow as on a hard disk

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/executor/lib/proc"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 )
 
 // Sizes of F03.

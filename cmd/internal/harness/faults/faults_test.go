@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/history"
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/lab/labtest"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab/labtest"
 	"github.com/deveronica/cvlab/executor/testlib/leaks"
 	"github.com/deveronica/cvlab/executor/testlib/needs"
 	"github.com/deveronica/cvlab/executor/testlib/powerloss"

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/deveronica/cvlab/cluster/mesh"
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 	"github.com/deveronica/cvlab/fsm"
 )
 

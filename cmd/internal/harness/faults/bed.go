@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 )
 
 // bed is the cluster of one scenario, with the parts that drive, break and check it. Its methods

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 )
 
 // follow runs scenarios one after the other on one cluster. After one that failed the next gets a new cluster.

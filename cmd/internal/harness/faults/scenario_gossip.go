@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 )
 
 // shortForget is how long gossip keeps a dead member in clusters of the forgetful kind; usually it is a minute.

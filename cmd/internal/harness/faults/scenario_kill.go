@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 )
 
 // killScenarios end processes; what the dead ran goes on.

@@ -3,7 +3,7 @@ package faults
 import (
 	"testing"
 
-	"github.com/deveronica/cvlab/cmd/internal/history"
+	"github.com/deveronica/cvlab/cmd/internal/harness/history"
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )

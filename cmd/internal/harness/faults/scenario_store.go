@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/workload"
+	"github.com/deveronica/cvlab/cmd/internal/harness/workload"
 	"github.com/deveronica/cvlab/ui/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/deveronica/cvlab/cmd/internal/lab"
+	"github.com/deveronica/cvlab/cmd/internal/harness/lab"
 )
 
 // addressScenarios returns the scenarios in which machines lose or change their addresses, or a
