@@ -100,7 +100,7 @@ def encode(items: Any) -> str:
 
 
 class Journal:
-    """The calls to one W&B run, one JSON object per line. See cluster/runs/metrics/wandb.go."""
+    """The calls to one W&B run, one JSON object per line. See cluster/runs/metrics/formats."""
 
     def __init__(self, root: str, run: Any) -> None:
         self.files = os.path.realpath(run.dir)
