@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [layout, test, race, kernels, faults, builds, demo]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -38,8 +42,17 @@ jobs:
           pids=$(cat cgroup.procs)
           for pid in $pids; do echo "$pid" >cvlab-node/cgroup.procs || true; done
           echo '+cpu +memory' >cgroup.subtree_control
-      - uses: mamba-org/setup-micromamba@v2 # .ci/lint installs its linters with it
+      - if: matrix.step == 'builds' # .ci/lint installs its linters with micromamba
+        uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - name: Keep the binaries of the releases
+        if: matrix.step == 'test'
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/cvlab-releases
+          key: releases-${{ hashFiles('cmd/cvlab/otherversions_test.go') }}
+      - run: .ci/run "$STEP"
+        env:
+          STEP: ${{ matrix.step }}
