@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,64 +14,6 @@ import (
 	"github.com/deveronica/cvlab/fsm"
 	"github.com/deveronica/cvlab/ui/api"
 )
-
-// The commits of the releases. Their data and messages must remain readable forever.
-const (
-	firstRelease  = "c9d313b"  // state version 1
-	secondRelease = "e41a3922" // state version 11
-	thirdRelease  = "636ba69a" // state version 17
-	fourthRelease = "b8f37b99" // state version 18
-)
-
-// releasedBuild lets concurrent tests share one build.
-var releasedBuild sync.Mutex
-
-// releasedProgram builds a release from the repository's own history.
-func releasedProgram(t *testing.T, commit string) string {
-	t.Helper()
-	needs.Machine(t) // building a second binary takes two cores for a minute
-	releasedBuild.Lock()
-	defer releasedBuild.Unlock()
-	program := testProgram.path + "." + commit
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	root := filepath.Join("..", "..")
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		needs.Missing(t, "this clone has no history back to %s: clone all of it", commit)
-	}
-	dir := t.TempDir()
-	execute(t, root, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", dir)
-	execute(t, dir, "git", "checkout", "--quiet", commit)
-	// -trimpath lets later runs use the build cache.
-	buildVersion(t, dir, "-trimpath", "-o", program, "./cmd/cvlab")
-	return program
-}
-
-// nextProgram builds the current binary with one additional state version.
-func nextProgram(t *testing.T) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "cvlab.next")
-	buildVersion(t, ".", "-tags", "cvlab_next", "-o", program, ".")
-	return program
-}
-
-// buildVersion builds another version of cvlab, whose own packages are not in the build cache.
-// Without optimizations and with a larger heap, the compiler takes a third less time.
-func buildVersion(t *testing.T, dir string, args ...string) {
-	t.Helper()
-	const unoptimized = "-gcflags=github.com/deveronica/cvlab/...=-N -l -dwarf=false"
-	execute(t, dir, "env", append([]string{"GOGC=400", "go", "build", noDebugInfo, unoptimized}, args...)...)
-}
-
-func execute(t *testing.T, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-}
 
 // terminate stops the node as its service manager would. Its experiments keep running.
 func (m *machine) terminate() {
