@@ -52,7 +52,9 @@ require (
 	github.com/opencontainers/cgroups v0.1.2
 	github.com/pkg/sftp v1.13.13
 	golang.org/x/crypto v0.62.0
+	golang.org/x/image v0.41.0
 	golang.org/x/oauth2 v0.36.0
+	golang.org/x/time v0.15.0
 )
 
 require (
@@ -96,6 +98,5 @@ require (
 	github.com/yusufpapurcu/wmi v1.2.4 // indirect
 	golang.org/x/mod v0.43.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
-	golang.org/x/time v0.15.0 // indirect
 	golang.org/x/tools v0.53.0 // indirect
 )

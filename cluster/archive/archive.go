@@ -155,7 +155,7 @@ func open(o Options) (*Archive, error) {
 	}
 	patience, queue := cmp.Or(o.Patience, 30*time.Minute), replicate.NewQueue()
 	a.topo = peer.NewTopology(o.Self, o.Cluster, o.Copies, patience)
-	out := &transfer.Transport{Pool: a.topo.Pool, Limit: &wire.Limiter{Rate: o.Rate}, Store: s}
+	out := &transfer.Transport{Pool: a.topo.Pool, Limit: wire.NewLimiter(o.Rate), Store: s}
 	a.trees = &code.Trees{Dir: filepath.Join(o.Dir, "trees"), Needed: o.Code, Store: s, Topo: a.topo, Transport: out, Logger: o.Logger}
 	a.space = &catalog.Space{Catalog: a.catalog, Budget: budget, Limit: o.Size, Trees: a.trees.Keep}
 	surveyor := &survey.Surveyor{Topo: a.topo, Catalog: a.catalog, Space: a.space}

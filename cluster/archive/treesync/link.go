@@ -93,7 +93,7 @@ func (l *link) writeContent(ctx context.Context, content []byte) error {
 		if len(l.out) < len(part)-len(part)/16 {
 			kind, part = frameS2, l.out
 		}
-		if err := l.s.limit.Wait(ctx, len(part)); err != nil {
+		if err := wire.Wait(ctx, l.s.limit, len(part)); err != nil {
 			return err
 		}
 		if err := l.write(kind, part); err != nil {

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/archive/trees"
 )
@@ -72,7 +74,7 @@ type Progress struct {
 // Syncer serves a cache's trees and fetches trees into it. It is safe for concurrent use.
 type Syncer struct {
 	o       Options
-	limit   wire.Limiter
+	limit   *rate.Limiter
 	uploads chan struct{} // a semaphore of uploadSlots
 	buffers sync.Pool     // of *[]byte, for pieces
 	total   traffic
@@ -93,7 +95,7 @@ func New(o Options) *Syncer {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Syncer{
-		o: o, limit: wire.Limiter{Rate: o.Rate},
+		o: o, limit: wire.NewLimiter(o.Rate),
 		uploads: make(chan struct{}, uploadSlots), transfers: map[trees.ID]*transfer{},
 		buffers: sync.Pool{New: func() any { return new(make([]byte, 0, trees.PieceSize)) }},
 	}

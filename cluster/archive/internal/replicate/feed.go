@@ -12,6 +12,7 @@ import (
 	"github.com/deveronica/cvlab/cluster/archive/internal/capture"
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/snapshot"
+	"github.com/deveronica/cvlab/cluster/archive/internal/wire"
 	"github.com/deveronica/cvlab/cluster/runs"
 	"github.com/deveronica/cvlab/executor/lib/backoff"
 )
@@ -144,7 +145,10 @@ func (f *feeder) feedFile(ctx context.Context, l *peer.Link, run runs.Ref, name 
 			return nil
 		}
 		head, err := json.Marshal(peer.Request{Run: run, Path: name, From: from})
-		if err = cmp.Or(err, f.Transport.Limit.Wait(ctx, len(piece))); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := wire.Wait(ctx, f.Transport.Limit, len(piece)); err != nil {
 			return err
 		}
 		if err := l.Write(peer.FrameTail, append(head, '\n'), piece); err != nil {

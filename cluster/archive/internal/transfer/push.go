@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"golang.org/x/time/rate"
+
 	"github.com/deveronica/cvlab/cluster/archive/internal/peer"
 	"github.com/deveronica/cvlab/cluster/archive/internal/progress"
 	"github.com/deveronica/cvlab/cluster/archive/internal/store"
@@ -23,7 +25,7 @@ const (
 // Transport provides senders over pooled connections, under one rate limit.
 type Transport struct {
 	Pool  *peer.Pool
-	Limit *wire.Limiter
+	Limit *rate.Limiter
 	Store *store.Store
 	// Sent counts the bytes of content that were sent, before compression.
 	Sent atomic.Int64
@@ -152,7 +154,7 @@ func (s *Sender) send(ctx context.Context, chunks []store.Chunk) error {
 		n += len(c.Stored)
 		s.Sent.Add(int64(c.Size))
 	}
-	if err := s.Limit.Wait(ctx, n); err != nil {
+	if err := wire.Wait(ctx, s.Limit, n); err != nil {
 		return err
 	}
 	return s.Link.SendChunks(chunks)

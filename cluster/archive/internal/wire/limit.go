@@ -2,32 +2,26 @@ package wire
 
 import (
 	"context"
-	"sync"
-	"time"
+	"math"
 
-	"github.com/deveronica/cvlab/executor/lib/backoff"
+	"golang.org/x/time/rate"
 )
 
-// Limiter limits the rate at which bytes are sent. It is safe for concurrent use.
-type Limiter struct {
-	Rate int64 // bytes per second; 0 is no limit
-
-	mu   sync.Mutex
-	free time.Time // when the next byte may be sent
+// NewLimiter returns a limiter of bytes that allows a burst of a quarter of a second. A rate of 0
+// means no limit.
+func NewLimiter(bytesPerSecond int64) *rate.Limiter {
+	if bytesPerSecond <= 0 {
+		return rate.NewLimiter(rate.Inf, math.MaxInt)
+	}
+	return rate.NewLimiter(rate.Limit(bytesPerSecond), max(1, int(bytesPerSecond/4)))
 }
 
-// Wait blocks until n bytes may be sent or ctx ends. It allows a burst of a quarter of a second.
-func (l *Limiter) Wait(ctx context.Context, n int) error {
-	if l.Rate <= 0 {
-		return ctx.Err()
+// Wait blocks until l allows n bytes or ctx ends. Unlike l.WaitN, it accepts more than a burst.
+func Wait(ctx context.Context, l *rate.Limiter, n int) error {
+	for ; n > 0; n -= l.Burst() {
+		if err := l.WaitN(ctx, min(n, l.Burst())); err != nil {
+			return err
+		}
 	}
-	l.mu.Lock()
-	now := time.Now()
-	if earliest := now.Add(-time.Second / 4); l.free.Before(earliest) {
-		l.free = earliest
-	}
-	l.free = l.free.Add(time.Duration(float64(n) / float64(l.Rate) * float64(time.Second)))
-	pause := l.free.Sub(now)
-	l.mu.Unlock()
-	return backoff.Sleep(ctx, pause)
+	return ctx.Err()
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"image"
-	"image/draw"
 	_ "image/gif" // for image.Decode
 	"image/jpeg"
 	"image/png"
 	"io"
 	"sync"
 
+	"golang.org/x/image/draw"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -130,31 +130,15 @@ func losesInCopy(format string, head []byte) bool {
 	return format == "gif" || format == "png" && bytes.Contains(before, []byte("acTL")) || format == "jpeg" && bytes.Contains(head[:min(len(head), 64)], []byte("Exif"))
 }
 
-// shrink averages the pixels that each new pixel covers, so that thin lines and boxes stay visible.
+// shrink scales an image to at most side pixels in each dimension. Its filter weighs every pixel of
+// the original, so that thin lines and boxes stay visible.
 func shrink(from image.Image, side int) *image.RGBA {
-	b := from.Bounds()
-	longer := max(b.Dx(), b.Dy(), side)
-	w, h := max(1, b.Dx()*side/longer), max(1, b.Dy()*side/longer)
-	to, row := image.NewRGBA(image.Rect(0, 0, w, h)), image.NewRGBA(image.Rect(0, 0, b.Dx(), 1))
-	sums := make([]uint64, 4*w)
-	for y := range h {
-		clear(sums)
-		top, bottom := y*b.Dy()/h, (y+1)*b.Dy()/h
-		for line := top; line < bottom; line++ {
-			draw.Draw(row, row.Rect, from, b.Min.Add(image.Pt(0, line)), draw.Src)
-			for x := range w {
-				sum := sums[4*x : 4*x+4]
-				for i, v := range row.Pix[4*(x*b.Dx()/w) : 4*((x+1)*b.Dx()/w)] {
-					sum[i&3] += uint64(v)
-				}
-			}
-		}
-		for i, sum := range sums {
-			x := i / 4
-			covered := uint64((bottom - top) * ((x+1)*b.Dx()/w - x*b.Dx()/w))
-			to.Pix[y*to.Stride+i] = uint8(sum / covered)
-		}
-	}
+	bounds := from.Bounds()
+	longer := max(bounds.Dx(), bounds.Dy(), side)
+	width := max(1, bounds.Dx()*side/longer)
+	height := max(1, bounds.Dy()*side/longer)
+	to := image.NewRGBA(image.Rect(0, 0, width, height))
+	draw.BiLinear.Scale(to, to.Rect, from, bounds, draw.Src, nil)
 	return to
 }
 
