@@ -199,7 +199,8 @@ func (w *wrapper) runDetached(argv, env []string) int {
 	for name := range strings.FieldsSeq(names.String()) {
 		waiter := exec.Command("/bin/sh", slices.Concat([]string{"-c", await, "sh"}, w.client.Command, []string{"wait", name})...)
 		waiter.Env = append(os.Environ(), helperEntry)
-		err = cmp.Or(err, waiter.Start())
+		startErr := waiter.Start()
+		err = cmp.Or(err, startErr)
 	}
 	if err != nil {
 		fmt.Fprintf(w.stderr, "cvlab: cannot run docker: %v\n", err)

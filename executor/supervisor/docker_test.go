@@ -1,7 +1,7 @@
 package supervisor
 
 import (
-	"cmp"
+	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -23,7 +23,7 @@ func TestOnlyAClientThatBypassesTheWrapperIsNoted(t *testing.T) {
 		client.Env = []string{variable}
 		in, inErr := client.StdinPipe()
 		out, outErr := client.StdoutPipe()
-		if err := cmp.Or(inErr, outErr, client.Start()); err != nil {
+		if err := errors.Join(inErr, outErr, client.Start()); err != nil {
 			t.Fatal(err)
 		}
 		_, err := out.Read(make([]byte, 1)) // it has started

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -89,7 +88,10 @@ func (x *exports) export(file *os.File, q docker.Request) (point string, _ error
 func (x *exports) clone(file *os.File) (tree int, _ error) {
 	// Root's own account provides a thread that exits afterwards, and so may change its namespace.
 	err := new(account.Account).Try(func() (err error) {
-		if err := cmp.Or(unix.Unshare(unix.CLONE_FS), unix.Setns(int(x.ns.mounts.Fd()), unix.CLONE_NEWNS)); err != nil {
+		if err := unix.Unshare(unix.CLONE_FS); err != nil {
+			return err
+		}
+		if err := unix.Setns(int(x.ns.mounts.Fd()), unix.CLONE_NEWNS); err != nil {
 			return err
 		}
 		tree, err = unix.OpenTree(int(file.Fd()), "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH|unix.AT_RECURSIVE)
@@ -105,7 +107,11 @@ func (x *exports) create() error {
 		return nil
 	}
 	dir := exportsOf(x.rec)
-	if err := cmp.Or(os.MkdirAll(dir, 0o700), unix.Mount("cvlab", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "size=1m,mode=700")); err != nil {
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = unix.Mount("cvlab", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "size=1m,mode=700")
+	}
+	if err != nil {
 		return fmt.Errorf("create %s: %w", dir, err)
 	}
 	x.points = map[string]string{}

@@ -51,7 +51,10 @@ const MaxExported = maxEnv
 
 func readExported(v *yamldoc.Value) (map[string]string, error) {
 	all, err := texts(v)
-	return all, cmp.Or(err, checkEnv(all))
+	if err != nil {
+		return all, err
+	}
+	return all, checkEnv(all)
 }
 
 // EnvironmentSource splits an environment option of the form MACHINE:ENVIRONMENT.

@@ -158,7 +158,10 @@ func (s signatures) diff(w *bufio.Writer, content io.Reader) error {
 			return err
 		}
 	}
-	if err := cmp.Or(chunks.Err(), emit(nil)); err != nil {
+	if err := chunks.Err(); err != nil {
+		return err
+	}
+	if err := emit(nil); err != nil {
 		return err
 	}
 	return w.Flush()

@@ -249,17 +249,20 @@ func (r *Run) joinEntry(m matched, seam history.Seam, read *curveReader) (*entry
 		return r.extendBy(&e.Series, from.parts, lo, hi, shift)
 	}
 	shift := history.Seam{Steps: seam.Steps, Epochs: seam.Epochs}
-	err := cmp.Or(
-		add(m.past, 0, seam.Keep, history.Seam{}),
-		add(m.own, seam.Skip, seam.Placed, seam),
-		add(m.own, seam.Skip, seam.Rows, shift),
-	)
+	if err := add(m.past, 0, seam.Keep, history.Seam{}); err != nil {
+		return nil, err
+	}
+	if err := add(m.own, seam.Skip, seam.Placed, seam); err != nil {
+		return nil, err
+	}
+	if err := add(m.own, seam.Skip, seam.Rows, shift); err != nil {
+		return nil, err
+	}
 	if seam.Rows > 0 {
 		e.rows, e.unplaced, shift = "", int64(e.All.N), history.Seam{}
 		e.erratic, e.Stepped = false, false
 	}
-	err = cmp.Or(err, add(m.own, max(seam.Skip, seam.Placed, seam.Rows), math.MaxUint32, shift))
-	if err != nil {
+	if err := add(m.own, max(seam.Skip, seam.Placed, seam.Rows), math.MaxUint32, shift); err != nil {
 		return nil, err
 	}
 	curve := read.curve(&e.Series, clock.estimate)

@@ -84,7 +84,10 @@ func (o *overlay) open(dir string) string {
 // such as a trial, has used before.
 func (o *overlay) temporary() string {
 	dir, err := os.MkdirTemp(o.Dir, "work")
-	o.err = cmp.Or(o.err, err, os.Chmod(dir, 0o755))
+	if err == nil {
+		err = os.Chmod(dir, 0o755)
+	}
+	o.err = cmp.Or(o.err, err)
 	return dir
 }
 
@@ -197,8 +200,13 @@ func (l *Layer) relink(layer, sub string) error {
 			return err
 		}
 		to = filepath.Join(l.Anchor, filepath.Dir(name), to)
-		_, err = record.WriteString(name + "\x00" + to + "\x00")
-		return cmp.Or(err, root.Remove(name), root.Symlink(to, name))
+		if _, err := record.WriteString(name + "\x00" + to + "\x00"); err != nil {
+			return err
+		}
+		if err := root.Remove(name); err != nil {
+			return err
+		}
+		return root.Symlink(to, name)
 	})
-	return cmp.Or(err, record.Flush(), file.Close())
+	return errors.Join(err, record.Flush(), file.Close())
 }

@@ -1,7 +1,6 @@
 package mounts
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,7 +47,8 @@ func BenchmarkLayerReads(b *testing.B) {
 	python, source := needs.Python(b, "sys"), b.TempDir()
 	for i := range 200_000 {
 		dir := filepath.Join(source, strconv.Itoa(i/1000))
-		must(b, cmp.Or(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), make([]byte, 4096), 0o644)))
+		must(b, os.MkdirAll(dir, 0o755))
+		must(b, os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), make([]byte, 4096), 0o644))
 	}
 	unix.Sync()
 	seconds := map[string]float64{}
@@ -64,7 +64,8 @@ func BenchmarkLayerReads(b *testing.B) {
 	}
 	for b.Loop() {
 		m := Mount{Source: source, Target: b.TempDir(), Layer: &Layer{Dir: b.TempDir(), Mapped: true}}
-		must(b, cmp.Or(os.Mkdir(filepath.Join(m.Layer.Dir, places.Upper), 0o755), ApplyLayers([]Mount{m}, &account.Account{UID: 30001, GID: 30001})))
+		must(b, os.Mkdir(filepath.Join(m.Layer.Dir, places.Upper), 0o755))
+		must(b, ApplyLayers([]Mount{m}, &account.Account{UID: 30001, GID: 30001}))
 		read("direct-disk", source, true)
 		read("warm-up", source, false)
 		read("direct", source, false)

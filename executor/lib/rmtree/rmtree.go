@@ -53,7 +53,8 @@ func remove(ctx context.Context, parent *os.Root, name string) error {
 			first = cmp.Or(first, err)
 		}
 	}
-	return cmp.Or(first, parent.Remove(name))
+	removeErr := parent.Remove(name)
+	return cmp.Or(first, removeErr)
 }
 
 func list(dir *os.Root) ([]string, error) {

@@ -152,7 +152,12 @@ func (r *Relocation) Write(ctx context.Context, dir string, progress func(size i
 		err = makeDir(dir + librariesDir)
 		for name, library := range base.Libraries {
 			at := path.Join(dir, librariesDir, name)
-			err = cmp.Or(err, makeDir(at), os.Symlink(r.Path(library), path.Join(at, name)))
+			if err == nil {
+				err = makeDir(at)
+			}
+			if err == nil {
+				err = os.Symlink(r.Path(library), path.Join(at, name))
+			}
 		}
 	}
 	if err != nil {
@@ -162,7 +167,12 @@ func (r *Relocation) Write(ctx context.Context, dir string, progress func(size i
 }
 
 // makeDir creates a directory that the run's account can read, whatever the umask.
-func makeDir(dir string) error { return cmp.Or(os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755)) }
+func makeDir(dir string) error {
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o755)
+}
 
 // needs reports whether a path of the copy is part of the result.
 func (r *Relocation) needs(name string) bool {
@@ -231,7 +241,7 @@ func (w *writer) writeFile(name string) error {
 			_, err = out.WriteAt(p.data, p.offset)
 		}
 	}
-	return cmp.Or(err, out.Chmod(info.Mode().Perm()), out.Close())
+	return errors.Join(err, out.Chmod(info.Mode().Perm()), out.Close())
 }
 
 // changes returns the new text of a file or the patches for it. Both are nil if it stays the same.

@@ -257,7 +257,8 @@ func (s *Service) handOverInputs(ctx context.Context, x exposure, to map[string]
 	}
 	var err error
 	for _, d := range x.Code {
-		err = cmp.Or(err, s.copies.HandOverCode(ctx, d, to))
+		codeErr := s.copies.HandOverCode(ctx, d, to)
+		err = cmp.Or(err, codeErr)
 	}
 	if err != nil && ctx.Err() == nil {
 		s.Logger.InfoContext(ctx, "could not hand over all code yet", "error", err)

@@ -88,7 +88,8 @@ func (a *Archiver) Finalize(ctx context.Context, run runs.Ref) (*snapshot.Snapsh
 	if old.Checked() && slices.EqualFunc(old.Entries, s.Entries, sameFile) {
 		return old, nil
 	}
-	if err = cmp.Or(err, a.Catalog.Own(run)); err == nil {
+	ownErr := a.Catalog.Own(run) // also if the files could not be read
+	if err = cmp.Or(err, ownErr); err == nil {
 		err = a.Catalog.Put(s)
 	}
 	if err != nil {

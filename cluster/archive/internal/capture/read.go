@@ -191,7 +191,10 @@ func (r *reader) read(ctx context.Context, opened *runs.Reader, f file, earlier 
 		r.unstored = r.unstored || earlier != nil
 		e.Content, err = r.store.Name(ctx, from, r.pins)
 	}
-	if err = cmp.Or(err, unchanged()); err == nil && f.size() >= plan.LargeFile && !f.Stream {
+	if err == nil {
+		err = unchanged()
+	}
+	if err == nil && f.size() >= plan.LargeFile && !f.Stream {
 		r.known[e.Stamp] = e.Content
 	}
 	return e, err

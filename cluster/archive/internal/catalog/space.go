@@ -143,10 +143,15 @@ func (sp *Space) Prune(ctx context.Context) error {
 	expected := c.garbage.Swap(0)
 	freed, err := c.Store.Prune(ctx, func(keep func(store.Content) error) error {
 		list, err := c.listDirs()
-		for _, run := range list {
-			err = cmp.Or(err, c.keepRun(run, keep))
+		if err != nil {
+			return err
 		}
-		return cmp.Or(err, sp.Trees(keep))
+		for _, run := range list {
+			if err := c.keepRun(run, keep); err != nil {
+				return err
+			}
+		}
+		return sp.Trees(keep)
 	})
 	c.garbage.Add(max(0, expected-freed) / 2) // some of it may have been pinned
 	sp.Measure()
@@ -155,16 +160,22 @@ func (sp *Space) Prune(ctx context.Context) error {
 
 func (c *Catalog) keepRun(run runs.Ref, keep func(store.Content) error) error {
 	all, err := c.read(run)
+	if err != nil {
+		return err
+	}
 	own := c.Owns(run)
 	for _, s := range all {
 		for _, e := range s.Entries {
 			switch {
 			case !e.Dropped:
-				err = cmp.Or(err, keep(e.Content))
+				err = keep(e.Content)
 			case own && e.Content.List: // the list alone, which says how to send the original
-				err = cmp.Or(err, keep(store.Content{Digest: e.Content.Digest}))
+				err = keep(store.Content{Digest: e.Content.Digest})
+			}
+			if err != nil {
+				return err
 			}
 		}
 	}
-	return err
+	return nil
 }

@@ -1,7 +1,6 @@
 package code
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,15 +46,20 @@ func (ts *Trees) Evict() (evicted int, err error) {
 // Keep calls keep for the content of all trees.
 func (ts *Trees) Keep(keep func(store.Content) error) error {
 	trees, err := ts.List()
+	if err != nil {
+		return err
+	}
 	for _, d := range trees {
-		data, rerr := ts.ReadTree(d)
-		if !errors.Is(rerr, fs.ErrNotExist) {
-			err = cmp.Or(err, rerr)
+		data, err := ts.ReadTree(d)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 		entries, _ := store.DecodeListing(data) // a damaged tree is fetched again
 		for _, e := range entries {
-			err = cmp.Or(err, keep(e.Content))
+			if err := keep(e.Content); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }

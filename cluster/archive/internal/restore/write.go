@@ -99,22 +99,24 @@ func (w *writer) writeAll(ctx context.Context, into string, files []file, shape 
 }
 
 // setTimes goes from the oldest file to the newest, because programs also sort by change time.
-func (w *writer) setTimes(files []file) (err error) {
+func (w *writer) setTimes(files []file) (first error) {
 	slices.SortStableFunc(files, func(a, b file) int { return a.Modified.Compare(b.Modified) })
 	for _, f := range files {
 		name := runs.UnescapePath(f.Path)
+		var err error
 		if f.truncated {
-			err = cmp.Or(err, w.root.Remove(name))
+			err = w.root.Remove(name)
 		} else {
-			err = cmp.Or(err, w.root.Chtimes(name, f.Modified, f.Modified))
+			err = w.root.Chtimes(name, f.Modified, f.Modified)
 		}
+		first = cmp.Or(first, err)
 		if f.Content.List {
 			if info, err := w.root.Lstat(name); err == nil {
 				w.Archiver.Restored(info, f.Content)
 			}
 		}
 	}
-	return err
+	return first
 }
 
 func (w *writer) writeFile(ctx context.Context, f *file) error {

@@ -66,7 +66,10 @@ func (p *Preparer) test(ctx context.Context, run RunFunc, asNobody bool, gpus, a
 	if err := p.removeTestJob(); err != nil { // the node may have been killed during a test
 		return user, nil, err
 	}
-	defer func() { err = cmp.Or(err, p.removeTestJob()) }()
+	defer func() {
+		removeErr := p.removeTestJob()
+		err = cmp.Or(err, removeErr)
+	}()
 	defer p.Cleanup(ctx, o.Attempt.Token, o.Attempt.Experiment, o.Attempt.Number)
 	res, err := p.prepare(ctx, o, person)
 	if err == nil {

@@ -48,7 +48,8 @@ func filesCommand(env *cli.Env) *cobra.Command {
 			return err
 		}
 		// Published checkpoints are known even while the files are offline.
-		return cmp.Or(err, listCheckpointsAndMedia(ctx, env.IO, c, q))
+		publishedErr := listCheckpointsAndMedia(ctx, env.IO, c, q)
+		return cmp.Or(err, publishedErr)
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error { return listSelected(cmd.Context(), env, s, args, list) }
 	runFlags(c, &q.Attempt, &q.Rank)

@@ -122,7 +122,10 @@ func snapshotEnvironments(ctx context.Context, env *cli.Env, c *client.Client, p
 			continue
 		}
 		var scan api.Scan
-		err := cmp.Or(unable, checkEditable(dir, code))
+		err := unable
+		if err == nil {
+			err = checkEditable(dir, code)
+		}
 		if err == nil {
 			scan, err = c.SnapshotEnvironment(ctx, api.SnapshotRequest{Path: dir, Node: node})
 		}

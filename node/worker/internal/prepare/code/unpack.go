@@ -1,7 +1,6 @@
 package code
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -34,7 +33,10 @@ func (c *Hook) unpack(ctx context.Context, digest string) error {
 	}
 	// The old tree stays meanwhile, because the cleanup of interrupted attempts looks up names in it.
 	fresh, stale := tree+".new", tree+".old"
-	if err := cmp.Or(os.MkdirAll(home, 0o700), os.RemoveAll(fresh), os.RemoveAll(stale)); err != nil {
+	if err := os.MkdirAll(home, 0o700); err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(fresh), os.RemoveAll(stale)); err != nil {
 		return err
 	}
 	if err := c.source.Unpack(ctx, digest, fresh); err != nil {
@@ -43,7 +45,10 @@ func (c *Hook) unpack(ctx context.Context, digest string) error {
 	if err := os.Rename(tree, stale); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := cmp.Or(os.Rename(fresh, tree), os.RemoveAll(stale)); err != nil {
+	if err := os.Rename(fresh, tree); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(stale); err != nil {
 		return err
 	}
 	return atomicfile.WriteCached(marker, []byte(c.BootID), 0o600)

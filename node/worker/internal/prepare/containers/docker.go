@@ -1,7 +1,6 @@
 package containers
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,7 +33,15 @@ func (h *Hook) wrapDocker(o hook.Request) (res hook.Result, err error) {
 	}
 	dir := layout.RealPath(o.StateDir)
 	script := fmt.Sprintf("#!/bin/sh\nexec %s supervise %s %s \"$@\"\n", cmdline.ShellWord(program), docker.Argument, cmdline.ShellWord(dir))
-	err = cmp.Or(err, layout.MakeStateDir(dir), os.WriteFile(filepath.Join(dir, "docker"), []byte(script), 0o700), layout.HandOver(dir, o.Job.Account))
+	if err == nil {
+		err = layout.MakeStateDir(dir)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "docker"), []byte(script), 0o700)
+	}
+	if err == nil {
+		err = layout.HandOver(dir, o.Job.Account)
+	}
 	if err != nil {
 		return res, fmt.Errorf("write the run's docker command: %w", err)
 	}

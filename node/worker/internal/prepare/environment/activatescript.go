@@ -75,7 +75,14 @@ func wrap(o hook.Request, res *hook.Result, steps string) error {
 	text := fmt.Sprintf("%s\n__cvlab_begin %[3]s\n%[2]s__cvlab_end %[3]s\n", activateScript, o.Visible(steps), strings.Join(fixed, " "))
 	dir := o.StateDir + "-activation" // unlike the rest of the hook's state, it belongs to the user
 	script := filepath.Join(dir, "activate")
-	if err := cmp.Or(layout.MakeStateDir(dir), os.WriteFile(script, []byte(text), 0o600), layout.HandOver(dir, o.Job.Account)); err != nil {
+	err := layout.MakeStateDir(dir)
+	if err == nil {
+		err = os.WriteFile(script, []byte(text), 0o600)
+	}
+	if err == nil {
+		err = layout.HandOver(dir, o.Job.Account)
+	}
+	if err != nil {
 		return fmt.Errorf("write the activation script: %w", err)
 	}
 	res.Argv = append([]string{"bash", script}, res.Argv...)

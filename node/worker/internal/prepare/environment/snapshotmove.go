@@ -1,8 +1,8 @@
 package environment
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -48,7 +48,10 @@ func (h *Hook) relocateSnapshot(ctx context.Context, o hook.Request, c copied, w
 		ctx, done := store.Together(ctx, name)
 		defer done()
 		defer store.Lock(name)()
-		if err := cmp.Or(os.MkdirAll(store.Dir, 0o700), os.Chmod(store.Dir, layout.Passable)); err != nil {
+		if err := os.MkdirAll(store.Dir, 0o700); err != nil {
+			return err
+		}
+		if err := os.Chmod(store.Dir, layout.Passable); err != nil {
 			return err
 		}
 		_ = os.Symlink(c.dir, home+sourceSuffix) // it exists from the second run on
@@ -56,13 +59,16 @@ func (h *Hook) relocateSnapshot(ctx context.Context, o hook.Request, c copied, w
 			return nil
 		}
 		staging := home + ".new"
-		err := cmp.Or(os.RemoveAll(staging), os.Mkdir(staging, 0o700))
+		err := os.RemoveAll(staging)
+		if err == nil {
+			err = os.Mkdir(staging, 0o700)
+		}
 		if err == nil {
 			err = move.Write(ctx, filepath.Join(staging, filepath.Base(dir)), func(size int64) { archive.Progress(ctx, archive.ReadingTime(size)) })
 		}
 		// Only its account may enter the directory. From here on the node must not trust the content.
 		if err == nil && whole && o.Person != nil {
-			err = cmp.Or(os.Chmod(staging, 0o500), os.Lchown(staging, int(o.Person.UID), int(o.Person.GID)))
+			err = errors.Join(os.Chmod(staging, 0o500), os.Lchown(staging, int(o.Person.UID), int(o.Person.GID)))
 		}
 		if err == nil {
 			err = os.Rename(staging, home)

@@ -183,7 +183,10 @@ func followMove(job executor.Job, move *envtree.Relocation) error {
 		for _, e := range entries {
 			link := filepath.Join(dir, e.Name())
 			if target, err := os.Readlink(link); err == nil && move.Text(target) != target {
-				if err := cmp.Or(os.Remove(link), os.Symlink(move.Text(target), link)); err != nil {
+				if err := os.Remove(link); err != nil {
+					return err
+				}
+				if err := os.Symlink(move.Text(target), link); err != nil {
 					return err
 				}
 			}

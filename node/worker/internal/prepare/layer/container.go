@@ -1,7 +1,6 @@
 package layer
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -44,9 +43,13 @@ func MountForContainer(o hook.Request) error {
 		return nil
 	}
 	points, err := os.ReadDir(top)
-	err = cmp.Or(err, unix.Mount("cvlab", top, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=500,size=64k"))
+	if err == nil {
+		err = unix.Mount("cvlab", top, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=500,size=64k")
+	}
 	for _, point := range points {
-		err = cmp.Or(err, os.Mkdir(filepath.Join(top, point.Name()), 0o700))
+		if err == nil {
+			err = os.Mkdir(filepath.Join(top, point.Name()), 0o700)
+		}
 	}
 	if err == nil {
 		err = executor.MountLayers(o.Job.Mounts, o.Job.Account)

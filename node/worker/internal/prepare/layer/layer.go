@@ -157,13 +157,12 @@ func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *tree
 	state := layout.RealPath(o.StateDir)
 	l := &Layer{View: view, Dir: filepath.Join(filepath.Dir(state), mountsDir, filepath.Base(state)+"-"+name)}
 	l.State = filepath.Join(filepath.Base(state), name)
-	err := cmp.Or(rmtree.Remove(filepath.Join(state, name)), os.MkdirAll(l.Dir, 0o700))
+	err := errors.Join(rmtree.Remove(filepath.Join(state, name)), os.MkdirAll(l.Dir, 0o700))
 	for i, part := range view.Parts {
 		dir := filepath.Join(state, name, strconv.Itoa(i))
-		// The top directory of an overlay has the attributes of the upper one.
-		upper := filepath.Join(dir, places.Upper)
-		err = cmp.Or(err, os.MkdirAll(upper, 0o700), os.WriteFile(filepath.Join(dir, places.PathFile), []byte(part.Path), 0o600),
-			layout.HandOver(upper, o.Job.Account), os.Chmod(upper, part.Mode), os.Chtimes(upper, part.ModTime, part.ModTime))
+		if err == nil {
+			err = makePart(dir, part, o.Job.Account)
+		}
 		source := part.Dir
 		if view.Reader == nil { // the node's data directory may lie behind a link
 			source = layout.RealPath(source)
@@ -180,6 +179,22 @@ func (m *Maker) try(ctx context.Context, o hook.Request, name string, view *tree
 		return nil, cmp.Or(context.Cause(ctx), unsupported(err))
 	}
 	return l, nil
+}
+
+// makePart creates the directory that receives the changes to one part of a view.
+func makePart(dir string, part trees.Part, owner *account.Account) error {
+	upper := filepath.Join(dir, places.Upper)
+	if err := os.MkdirAll(upper, 0o700); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, places.PathFile), []byte(part.Path), 0o600); err != nil {
+		return err
+	}
+	if err := layout.HandOver(upper, owner); err != nil {
+		return err
+	}
+	// The top directory of an overlay has the attributes of the upper one.
+	return errors.Join(os.Chmod(upper, part.Mode), os.Chtimes(upper, part.ModTime, part.ModTime))
 }
 
 // Locate returns the path in the tree of a directory, given by its real path on this machine.

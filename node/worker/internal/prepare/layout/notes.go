@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,7 +43,10 @@ func (l *Layout) WriteNote(experiment uint64, attempt int, name string, v any) e
 	dir := l.StateDir(experiment, attempt, notesDir)
 	data, err := json.Marshal(v)
 	if err == nil {
-		err = cmp.Or(MakeStateDir(dir), os.WriteFile(filepath.Join(dir, name), data, 0o600))
+		err = MakeStateDir(dir)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, name), data, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)

@@ -87,7 +87,8 @@ func removeAgain(parts []places.Part, layer runs.Layer) (err error) {
 		}
 		for _, part := range slices.Backward(parts) {
 			if below, _ := filepath.Rel(part.Path, name); filepath.IsLocal(below) {
-				err = cmp.Or(err, inParent(part.Upper, below, hide))
+				hideErr := inParent(part.Upper, below, hide)
+				err = cmp.Or(err, hideErr)
 				break
 			}
 		}

@@ -3,7 +3,6 @@
 package scratch
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -38,7 +37,11 @@ func (*Hook) Name() string { return "scratch" }
 // Prestart implements hook.Prestarter.
 func (*Hook) Prestart(_ context.Context, o hook.Request) (res hook.Result, _ error) {
 	dir := layout.RealPath(o.StateDir)
-	if err := cmp.Or(layout.MakeStateDir(dir), layout.HandOver(dir, o.Job.Account)); err != nil {
+	err := layout.MakeStateDir(dir)
+	if err == nil {
+		err = layout.HandOver(dir, o.Job.Account)
+	}
+	if err != nil {
 		return res, fmt.Errorf("create the scratch directory: %w", err)
 	}
 	res.Set("CVLAB_SCRATCH", dir)

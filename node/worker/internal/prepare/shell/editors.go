@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +41,10 @@ func (h *Hook) editorMounts(ctx context.Context, o hook.Request, home string) (l
 			{Source: filepath.Join(target, "data"), Target: filepath.Join(target, "data")},
 		} {
 			if err == nil {
-				err = cmp.Or(m.Validate(), o.Person.Try(func() error { return os.MkdirAll(m.Source, 0o700) }))
+				err = m.Validate()
+			}
+			if err == nil {
+				err = o.Person.Try(func() error { return os.MkdirAll(m.Source, 0o700) })
 			}
 			if err != nil {
 				h.Logger.InfoContext(ctx, "failed to prepare an editor's directory", "directory", m.Target, "error", err)

@@ -119,12 +119,21 @@ func writeStartup(dir string, env map[string]string) error {
 		}
 	}
 	files, _ := fs.Sub(startup, "startup") // the name is valid
-	err := cmp.Or(layout.MakeStateDir(dir), os.CopyFS(dir, files), os.Chmod(filepath.Join(dir, "bin/bash"), 0o700),
-		os.WriteFile(filepath.Join(dir, "functions"), []byte(functions.String()), 0o600))
-	for _, name := range []string{".zshenv", ".zprofile", ".zshrc", ".zlogin", ".zlogout"} {
-		err = cmp.Or(err, os.Symlink("zshrc", filepath.Join(dir, name)))
+	if err := layout.MakeStateDir(dir); err != nil {
+		return err
 	}
-	return err
+	if err := os.CopyFS(dir, files); err != nil {
+		return err
+	}
+	if err := os.Chmod(filepath.Join(dir, "bin/bash"), 0o700); err != nil {
+		return err
+	}
+	for _, name := range []string{".zshenv", ".zprofile", ".zshrc", ".zlogin", ".zlogout"} {
+		if err := os.Symlink("zshrc", filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, "functions"), []byte(functions.String()), 0o600)
 }
 
 // makeSocketDir returns a state directory, or a new directory if its path is too long for sockets.
